@@ -79,7 +79,7 @@ impl Queue for Scheduler<Event> {
 
     #[inline]
     fn pop(&mut self) -> (u64, Event) {
-        let event = self.pop_before(SimTime::MAX).expect("an event is pending");
+        let event = *self.pop_before(SimTime::MAX).expect("an event is pending");
         (self.now().as_nanos(), event)
     }
 }

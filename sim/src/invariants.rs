@@ -137,31 +137,21 @@ impl StepMemory {
 ///
 /// # Errors
 /// The first invariant that does not hold, in the order of [`Invariant::OF_A_LEADER`].
-#[inline]
+#[inline(always)]
 pub fn check_step<const R: usize>(
     leader: &PartitionLeader<R>,
     memory: &mut StepMemory,
 ) -> Result<(), Invariant> {
-    // All of them at once and without branches: next to nothing ever fails, and a check that costs
-    // little can be done after every event.
-    let holds = (leader.high_watermark() >= memory.high_watermark)
-        & high_watermark_within_isr(leader)
-        & (leader.log_end_offset() >= memory.log_end_offset)
-        & leader.isr().contains(leader.slot())
-        & leader.isr().is_subset_of(leader.replicas())
-        & (memory.acknowledged_end <= leader.high_watermark())
-        & (memory.lost_below <= leader.log_end_offset());
-    let checked = if holds { Ok(()) } else { Err(first_broken(leader, memory)) };
+    let checked = first_broken(leader, memory).map_or(Ok(()), Err);
     memory.log_end_offset = leader.log_end_offset();
     memory.high_watermark = leader.high_watermark();
     checked
 }
 
 /// The first invariant that does not hold, of those in [`check_step`].
-#[cold]
-#[inline(never)]
-fn first_broken<const R: usize>(leader: &PartitionLeader<R>, memory: &StepMemory) -> Invariant {
-    if leader.high_watermark() < memory.high_watermark {
+#[inline(always)]
+fn first_broken<const R: usize>(leader: &PartitionLeader<R>, memory: &StepMemory) -> Option<Invariant> {
+    let broken = if leader.high_watermark() < memory.high_watermark {
         Invariant::HighWatermarkNeverBack
     } else if !high_watermark_within_isr(leader) {
         Invariant::HighWatermarkWithinIsr
@@ -173,28 +163,24 @@ fn first_broken<const R: usize>(leader: &PartitionLeader<R>, memory: &StepMemory
         Invariant::IsrWithinReplicas
     } else if memory.acknowledged_end > leader.high_watermark() {
         Invariant::AcknowledgedIsCommitted
-    } else {
+    } else if memory.lost_below > leader.log_end_offset() {
         Invariant::AcknowledgedIsKept
-    }
+    } else {
+        return None;
+    };
+    std::hint::cold_path();
+    Some(broken)
 }
 
 /// Whether the high watermark is at most the known log end offset of each ISR member. A member
 /// that has not fetched from this leader yet is not counted.
-#[inline]
+#[inline(always)]
 pub fn high_watermark_within_isr<const R: usize>(leader: &PartitionLeader<R>) -> bool {
     let high_watermark = leader.high_watermark();
-    let mut behind = high_watermark > leader.log_end_offset();
     let members = leader.isr().intersection(leader.replicas()).without(ReplicaSet::only(leader.slot()));
-    let mut rest = members.bits();
-    for follower in leader.followers() {
-        if rest == 0 {
-            break;
-        }
-        let known = follower.log_end_offset;
-        behind |= (rest & 1 != 0) & (known >= 0) & (known < high_watermark);
-        rest >>= 1;
-    }
-    !behind
+    // As an unsigned number, an unknown offset (−1) is above every high watermark.
+    let is_behind = |slot| (leader.follower(slot % R).log_end_offset as u64) < high_watermark as u64;
+    high_watermark <= leader.log_end_offset() && !members.iter().any(is_behind)
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 //! Memory is watched through `capacity`, which counts all that grows; `allocation.rs` counts what
 //! whole runs ask of the allocator.
 
-use isrlab_sim::engine::{EventQueue, Scheduler, SimDuration, SimTime, Streams};
+use isrlab_sim::engine::{EventQueue, SimDuration, SimTime, Streams};
 
 /// Runs with a constant number pending; the delays are log-uniform from 1 ns to 1 h.
 fn run(queue: &mut EventQueue<u32>, events: u32) {
@@ -30,23 +30,4 @@ fn a_long_run_needs_no_more_than_a_short_one() {
         assert!(queue.capacity() <= (2 * pending as usize).max(200), "{}", queue.capacity());
         assert!(queue.capacity() <= 2 * early, "{early} became {}", queue.capacity());
     }
-}
-
-#[test]
-fn rearming_many_timers_needs_no_more_than_they_do() {
-    let mut scheduler = Scheduler::new();
-    let timeout = SimDuration::from_secs(30);
-    let mut timers: Vec<_> =
-        (0..500u32).map(|n| scheduler.schedule_timer(SimTime::ZERO + timeout, n)).collect();
-    scheduler.schedule(SimTime::ZERO, u32::MAX);
-    for round in 0..1_000_000 {
-        assert_eq!(scheduler.pop(), Some(u32::MAX));
-        let timer = &mut timers[round % 500];
-        assert!(scheduler.cancel(*timer));
-        assert!(!scheduler.cancel(*timer));
-        *timer = scheduler.schedule_timer(scheduler.now() + timeout, round as u32);
-        scheduler.schedule_in(SimDuration::from_micros(10), u32::MAX);
-    }
-    assert_eq!(scheduler.pending(), 501);
-    assert!(scheduler.capacity() < 6_000, "{}", scheduler.capacity());
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_sim::engine::{EventQueue, Scheduler, SimDuration, SimTime, TimerId};
+use isrlab_sim::engine::{EventQueue, Scheduler, SimDuration, SimTime};
 use proptest::prelude::*;
 
 /// By time, then by order of pushing: what the queue must do.
@@ -13,10 +13,9 @@ struct Model {
 }
 
 impl Model {
-    fn push(&mut self, time: u64, event: u32) -> (u64, u64) {
+    fn push(&mut self, time: u64, event: u32) {
         self.pushed += 1;
         self.events.insert((time, self.pushed), event);
-        (time, self.pushed)
     }
 
     fn pop_before(&mut self, limit: u64) -> Option<(u64, u32)> {
@@ -38,8 +37,6 @@ enum Op {
     Pop(usize),
     PopBefore(u64),
     Peek,
-    /// Drop the events whose number is a multiple of this.
-    Retain(u32),
 }
 
 /// Delays of every order of magnitude, with many ties.
@@ -65,7 +62,6 @@ fn op() -> impl Strategy<Value = Op> {
         1 => (1..300usize).prop_map(Op::Pop),
         3 => delay().prop_map(Op::PopBefore),
         1 => Just(Op::Peek),
-        1 => (2..5u32).prop_map(Op::Retain),
     ]
 }
 
@@ -105,7 +101,7 @@ proptest! {
                     for _ in 0..40 {
                         let popped = queue
                             .pop_before(SimTime::from_nanos(limit))
-                            .map(|(time, event)| (time.as_nanos(), event));
+                            .map(|(time, &event)| (time.as_nanos(), event));
                         prop_assert_eq!(popped, model.pop_before(limit));
                         last = popped.map_or(last, |(time, _)| time);
                     }
@@ -114,10 +110,6 @@ proptest! {
                     queue.peek_time().map(SimTime::as_nanos),
                     model.events.keys().next().map(|key| key.0)
                 ),
-                Op::Retain(divisor) => {
-                    queue.retain(|event| event % divisor != 0);
-                    model.events.retain(|_, event| *event % divisor != 0);
-                }
             }
             prop_assert_eq!(queue.len(), model.events.len());
         }
@@ -148,48 +140,6 @@ proptest! {
             queue.push(next, event);
             model.push(next.as_nanos(), event);
         }
-    }
-
-    #[test]
-    fn cancelled_timers_never_fire_and_all_others_do(
-        ops in prop::collection::vec((0..10u8, delay(), any::<prop::sample::Index>()), 1..400),
-    ) {
-        let mut scheduler = Scheduler::new();
-        let mut model = Model::default();
-        let mut timers: Vec<(TimerId, (u64, u64))> = Vec::new();
-        for (number, (kind, delay, choice)) in ops.into_iter().enumerate() {
-            let at = scheduler.now() + SimDuration::from_nanos(delay);
-            let event = number as u32;
-            match kind {
-                0..2 => {
-                    scheduler.schedule(at, event);
-                    model.push(at.as_nanos(), event);
-                }
-                2..6 => {
-                    let id = scheduler.schedule_timer(at, event);
-                    timers.push((id, model.push(at.as_nanos(), event)));
-                }
-                6..8 if !timers.is_empty() => {
-                    // Also those that have fired or were cancelled before.
-                    let (id, key) = *choice.get(&timers);
-                    prop_assert_eq!(scheduler.cancel(id), model.events.remove(&key).is_some());
-                }
-                _ => {
-                    let popped = scheduler.pop_before(at);
-                    let expected = model.pop_before(at.as_nanos());
-                    prop_assert_eq!(popped, expected.map(|(_, event)| event));
-                    if let Some((time, _)) = expected {
-                        prop_assert_eq!(scheduler.now().as_nanos(), time);
-                    }
-                }
-            }
-            prop_assert_eq!(scheduler.pending(), model.events.len());
-        }
-        while let Some((time, event)) = model.pop_before(u64::MAX) {
-            prop_assert_eq!(scheduler.pop(), Some(event));
-            prop_assert_eq!(scheduler.now().as_nanos(), time);
-        }
-        prop_assert_eq!(scheduler.pop(), None);
     }
 }
 
@@ -236,20 +186,11 @@ fn events_between_a_limit_and_what_lies_behind_it_are_not_lost() {
 }
 
 #[test]
-fn a_timer_of_another_scheduler_is_not_found() {
-    let mut one = Scheduler::new();
-    let timer = one.schedule_timer(SimTime::from_secs(1), ());
-    assert!(!Scheduler::<()>::new().cancel(timer));
-    assert!(one.cancel(timer));
-    assert_eq!((one.pending(), one.pop()), (0, None));
-}
-
-#[test]
 fn an_event_at_the_limit_runs_and_one_after_it_stays() {
     let mut scheduler = Scheduler::new();
     scheduler.schedule(SimTime::from_millis(5), 'a');
     scheduler.schedule(SimTime::from_nanos(5_000_001), 'b');
-    assert_eq!(scheduler.pop_before(SimTime::from_millis(5)), Some('a'));
+    assert_eq!(scheduler.pop_before(SimTime::from_millis(5)), Some(&'a'));
     assert_eq!(scheduler.pop_before(SimTime::from_millis(5)), None);
     assert_eq!((scheduler.now(), scheduler.pending()), (SimTime::from_millis(5), 1));
     assert_eq!(scheduler.pop(), Some('b'));
@@ -262,18 +203,4 @@ fn the_past_cannot_be_scheduled() {
     scheduler.schedule(SimTime::from_secs(1), ());
     scheduler.pop();
     scheduler.schedule(SimTime::from_millis(999), ());
-}
-
-#[test]
-fn memory_is_bounded_by_what_is_pending() {
-    let mut scheduler = Scheduler::new();
-    let mut timeout = scheduler.schedule_timer(SimTime::from_secs(30), 0u32);
-    for event in 1..=1_000_000 {
-        scheduler.schedule_in(SimDuration::from_micros(1), event);
-        scheduler.pop();
-        assert!(scheduler.cancel(timeout));
-        timeout = scheduler.schedule_timer(scheduler.now() + SimDuration::from_secs(30), event);
-    }
-    assert_eq!(scheduler.pending(), 1);
-    assert!(scheduler.capacity() < 1_000, "{}", scheduler.capacity());
 }

@@ -85,8 +85,15 @@ impl Direction {
     }
 
     /// When a message of `bytes` that is sent at `now` arrives.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn arrival(&mut self, now: SimTime, bytes: u64) -> SimTime {
+        let arrival = if self.varying.is_some() { self.after_varying_time(now, bytes) } else { now };
+        self.floor = (arrival + self.fixed).max(self.floor);
+        self.floor
+    }
+
+    #[inline(never)]
+    fn after_varying_time(&mut self, now: SimTime, bytes: u64) -> SimTime {
         let mut arrival = now;
         if let Some(varying) = &mut self.varying {
             if self.limited {
@@ -102,8 +109,7 @@ impl Direction {
             arrival +=
                 if drawn == LONG { varying.long[place] } else { SimDuration::from_nanos(drawn.into()) };
         }
-        self.floor = (arrival + self.fixed).max(self.floor);
-        self.floor
+        arrival
     }
 
     pub(crate) fn stall_until(&mut self, end: SimTime) {

@@ -150,7 +150,7 @@ impl Cluster {
         let mut sampler = SampleClock::new(options.sample_every);
         let mut events = 0u64;
         let mut end = RunEnd::Finished;
-        while let Some(event) = self.scheduler.pop_before(self.end) {
+        while let Some(&event) = self.scheduler.pop_before(self.end) {
             let now = self.scheduler.now();
             if sampler.next <= now && !self.take_samples(&mut sampler, now, observer, keep_going) {
                 end = RunEnd::Interrupted;
@@ -250,6 +250,7 @@ impl Cluster {
             _ => self.dispatch_rare(event, now, observer),
         }
         if !self.ready.is_empty() {
+            std::hint::cold_path();
             self.serve_ready_connections(now, observer);
         }
     }
@@ -289,7 +290,7 @@ impl Cluster {
     }
 
     /// The broker that is to handle an event, if one is.
-    #[inline]
+    #[inline(never)]
     fn broker_of(&self, event: Event) -> Option<u32> {
         match event {
             Event::FetchArrives { fetcher, .. }
@@ -323,6 +324,7 @@ impl Cluster {
     }
 
     /// The periodic check of all partitions that a broker leads.
+    #[inline(never)]
     fn isr_check<O: Observer>(&mut self, broker: u32, now: SimTime, observer: &mut O) {
         if self.brokers[broker as usize].next_check <= now {
             self.schedule_next_check(broker);
@@ -382,6 +384,7 @@ impl Cluster {
 
     /// Takes the samples that are due by `now`; false: the run is to stop. Between two events
     /// there may be any number of samples, so that they too must ask.
+    #[inline(never)]
     fn take_samples<O: Observer>(
         &mut self,
         sampler: &mut SampleClock,

@@ -34,6 +34,7 @@
 //! `cargo bench -p isrlab-sim --bench queue` repeats the comparison with `BinaryHeap`.
 
 mod early;
+mod free;
 mod front;
 mod wheel;
 
@@ -94,7 +95,7 @@ impl<E: Copy> EventQueue<E> {
     }
 
     /// Adds an event. Any time is allowed, also one before the last event popped.
-    #[inline]
+    #[inline(always)]
     pub fn push(&mut self, time: SimTime, event: E) {
         let time = time.as_nanos();
         if time < self.front_end {
@@ -110,12 +111,12 @@ impl<E: Copy> EventQueue<E> {
     /// Takes the soonest event.
     #[inline]
     pub fn pop(&mut self) -> Option<(SimTime, E)> {
-        self.pop_before(SimTime::MAX)
+        self.pop_before(SimTime::MAX).map(|(time, &event)| (time, event))
     }
 
     /// Takes the soonest event unless it is later than `limit`.
     #[inline]
-    pub fn pop_before(&mut self, limit: SimTime) -> Option<(SimTime, E)> {
+    pub fn pop_before(&mut self, limit: SimTime) -> Option<(SimTime, &E)> {
         if self.front.is_empty() {
             self.refill(limit.as_nanos());
         }
@@ -130,14 +131,6 @@ impl<E: Copy> EventQueue<E> {
             self.refill(u64::MAX);
         }
         self.front.soonest_time().map(SimTime::from_nanos)
-    }
-
-    /// Keeps the events for which `keep` answers true, in their order. Takes time
-    /// in proportion to the length of the queue.
-    pub fn retain(&mut self, mut keep: impl FnMut(&E) -> bool) {
-        self.front.retain(&mut keep);
-        self.early.retain(&mut keep);
-        self.wheel.retain(&mut keep);
     }
 
     /// The number of events for which memory is held. It depends on the largest

@@ -93,19 +93,19 @@ pub struct FetchEffect {
 pub struct PartitionLeader<const R: usize> {
     log_end_offset: Offset,
     high_watermark: Offset,
-    epoch_start_offset: Offset,
     /// As the controller last confirmed it.
     isr: ReplicaSet,
     replicas: ReplicaSet,
-    /// Whom a proposed change adds and removes. Until the controller has answered, both count for the
-    /// high watermark.
+    /// Whom a proposed change adds. Until the controller has answered, they count for the high watermark.
     joining: ReplicaSet,
-    leaving: ReplicaSet,
-    /// Replicas that the controller would accept.
-    eligible: ReplicaSet,
     slot: u8,
     leading: bool,
     followers: [FollowerState; R],
+    epoch_start_offset: Offset,
+    /// Whom a proposed change removes. They still count for the high watermark.
+    leaving: ReplicaSet,
+    /// Replicas that the controller would accept.
+    eligible: ReplicaSet,
 }
 
 impl<const R: usize> PartitionLeader<R> {
@@ -323,7 +323,7 @@ impl<const R: usize> PartitionLeader<R> {
     /// [`ProduceError::NotEnoughReplicas`] for acks=all while the ISR is smaller than
     /// `min.insync.replicas`; [`ProduceError::NotLeaderOrFollower`] while it follows. Nothing is
     /// appended then.
-    #[inline]
+    #[inline(always)]
     pub fn append(
         &mut self,
         settings: &LeaderSettings,
@@ -344,7 +344,7 @@ impl<const R: usize> PartitionLeader<R> {
     /// A fetch from the follower at `slot` arrives: takes it into the follower's state, adds the
     /// follower to the ISR if it may join, and evaluates the high watermark if the version does
     /// so here. The caller reads from `offset` up to the log end as it was.
-    #[inline]
+    #[inline(always)]
     pub fn fetch(
         &mut self,
         settings: &LeaderSettings,
@@ -360,24 +360,40 @@ impl<const R: usize> PartitionLeader<R> {
             now,
         };
         let caught_up = settings.rules.caught_up.observe(&mut self.followers[slot], observation);
-        let may_join = !self.isr.contains(slot)
-            && settings.rules.join.admits(JoinView {
-                offset,
-                high_watermark: self.high_watermark,
-                epoch_start_offset: self.epoch_start_offset,
-                caught_up,
-            });
-        let proposed = may_join && settings.asks_controller && self.propose_join(settings, slot, now);
-        let joined = may_join && !settings.asks_controller;
-        if joined {
-            self.isr.insert(slot);
-        }
+        let (joined, proposed) = match self.isr.contains(slot) {
+            true => (false, false),
+            false => self.try_to_join(settings, slot, caught_up, now),
+        };
         let evaluate = match settings.high_watermark_on_fetch {
             HighWatermarkOnFetch::Always => true,
             HighWatermarkOnFetch::WhenChanged => joined || previous_offset != offset,
         };
         let high_watermark_rose = evaluate && self.maybe_raise_high_watermark(settings, now);
         FetchEffect { caught_up, joined, proposed, high_watermark_rose }
+    }
+
+    /// Handles the fetch of a follower outside the ISR. Returns whether it joined, and whether that was proposed.
+    #[cold]
+    fn try_to_join(
+        &mut self,
+        settings: &LeaderSettings,
+        slot: ReplicaSlot,
+        caught_up: bool,
+        now: TimeMs,
+    ) -> (bool, bool) {
+        let may_join = settings.rules.join.admits(JoinView {
+            offset: self.followers[slot].log_end_offset,
+            high_watermark: self.high_watermark,
+            epoch_start_offset: self.epoch_start_offset,
+            caught_up,
+        });
+        if settings.asks_controller {
+            return (false, may_join && self.propose_join(settings, slot, now));
+        }
+        if may_join {
+            self.isr.insert(slot);
+        }
+        (may_join, false)
     }
 
     /// Proposes to add a replica, if the controller would accept it and has no proposal already.
@@ -459,29 +475,34 @@ impl<const R: usize> PartitionLeader<R> {
             return false;
         }
         let mut lowest = self.log_end_offset;
-        // Slot by slot, without an index to be checked.
-        let mut isr = self.maximal_isr().bits();
-        let others = self.replicas.without(ReplicaSet::only(self.slot())).bits();
-        let mut others =
-            if settings.waits_for_ineligible { others } else { others & (isr | self.eligible.bits()) };
-        for follower in &self.followers {
-            if others == 0 {
-                break;
-            }
-            if others & 1 != 0
-                && follower.log_end_offset < lowest
-                && settings.rules.high_watermark.waits_for(follower, isr & 1 != 0, now, settings.lag.time_max)
-            {
+        for slot in self.follower_slots() {
+            // The remainder changes nothing, and saves the bounds check.
+            let follower = &self.followers[slot % R];
+            if follower.log_end_offset < lowest && self.waits_for(settings, slot, now) {
                 lowest = follower.log_end_offset;
+                if lowest <= self.high_watermark {
+                    return false;
+                }
             }
-            others >>= 1;
-            isr >>= 1;
         }
         let rises = lowest > self.high_watermark;
         if rises {
             self.high_watermark = lowest;
         }
         rises
+    }
+
+    /// Whether the high watermark waits for a follower.
+    #[inline(always)]
+    fn waits_for(&self, settings: &LeaderSettings, slot: ReplicaSlot, now: TimeMs) -> bool {
+        self.isr.contains(slot) || self.waits_for_outsider(settings, slot, now)
+    }
+
+    #[cold]
+    fn waits_for_outsider(&self, settings: &LeaderSettings, slot: ReplicaSlot, now: TimeMs) -> bool {
+        let (follower, joins) = (&self.followers[slot], self.joining.contains(slot));
+        (joins || settings.waits_for_ineligible || self.eligible.contains(slot))
+            && settings.rules.high_watermark.waits_for(follower, joins, now, settings.lag.time_max)
     }
 }
 

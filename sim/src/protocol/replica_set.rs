@@ -95,6 +95,7 @@ impl ReplicaSet {
     }
 
     /// The members in rising order.
+    #[inline(always)]
     pub fn iter(self) -> impl Iterator<Item = ReplicaSlot> {
         let mut rest = self.0;
         std::iter::from_fn(move || {

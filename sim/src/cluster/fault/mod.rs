@@ -79,6 +79,7 @@ impl Cluster {
         }
     }
 
+    #[inline(never)]
     pub(crate) fn fault_starts<O: Observer>(&mut self, fault: u32, now: SimTime, observer: &mut O) {
         let index = fault as usize;
         self.faults[index].take_turn();
@@ -149,6 +150,7 @@ impl Cluster {
         }
     }
 
+    #[inline(never)]
     pub(crate) fn fault_ends<O: Observer>(&mut self, fault: u32, now: SimTime, observer: &mut O) {
         observer.fault(now, fault as usize, false);
         let state = &mut self.faults[fault as usize];

@@ -73,7 +73,7 @@ impl Ledger {
     }
 
     /// A producer has got the acknowledgement of a batch.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn acknowledge(&mut self, batch: &Request, acks: Acks) {
         let latest = &mut self.latest[batch.partition as usize];
         let from = batch.end - Offset::from(batch.records);
@@ -86,6 +86,7 @@ impl Ledger {
     }
 
     #[cold]
+    #[inline(never)]
     fn begin_run(&mut self, partition: usize, run: Run) {
         let previous = std::mem::replace(&mut self.latest[partition], run);
         let earlier = &mut self.earlier[partition];

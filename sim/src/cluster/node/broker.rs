@@ -119,16 +119,22 @@ impl Broker {
     }
 
     /// A request arrived: when the handler that takes it is done, or none if that costs no time.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn serve(&mut self, now: SimTime) -> Option<SimTime> {
-        let takes_no_time = matches!(self.service_time, Sampler::Constant(SimDuration::ZERO));
-        if takes_no_time && self.extra_service_time.is_zero() {
-            return None;
-        }
+        (!self.serves_immediately()).then(|| self.occupy_handler(now))
+    }
+
+    #[inline(always)]
+    pub(crate) fn serves_immediately(&self) -> bool {
+        matches!(self.service_time, Sampler::Constant(SimDuration::ZERO)) && self.extra_service_time.is_zero()
+    }
+
+    #[inline(never)]
+    fn occupy_handler(&mut self, now: SimTime) -> SimTime {
         let handler = self.handlers.iter_mut().min().expect("at least one handler");
         let done = now.max(*handler) + self.service_time.sample() + self.extra_service_time;
         *handler = done;
-        Some(done)
+        done
     }
 }
 

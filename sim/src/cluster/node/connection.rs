@@ -63,14 +63,6 @@ pub(crate) struct AtBroker {
     pub(crate) to_producer: Direction,
 }
 
-impl AtBroker {
-    /// Whether the producer has closed it.
-    #[inline]
-    pub(crate) fn is_closed(&self) -> bool {
-        matches!(self.ended, Ended::ByProducer | Ended::AndRead | Ended::ByBoth)
-    }
-}
-
 impl Connection {
     pub(crate) fn new(
         (producer, broker): (u32, u32),
@@ -120,6 +112,12 @@ impl Connections {
     #[inline]
     pub(crate) fn get_mut(&mut self, number: u32) -> &mut Connection {
         &mut self.all[number as usize]
+    }
+
+    /// Whether the producer has closed a connection.
+    #[inline]
+    pub(crate) fn is_closed(&self, number: u32) -> bool {
+        number >= self.current
     }
 
     pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Connection> {

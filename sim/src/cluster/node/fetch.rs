@@ -42,7 +42,7 @@ impl Cluster {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn fetch_arrives<O: Observer>(&mut self, fetcher: u32, now: SimTime, observer: &mut O) {
         let state = &self.fetchers[fetcher as usize];
         let (broker, life) = (state.leader_broker as usize, state.life);
@@ -65,64 +65,74 @@ impl Cluster {
     pub(crate) fn fetch_served<O: Observer>(&mut self, fetcher: u32, now: SimTime, observer: &mut O) {
         self.stats.fetches += 1;
         let mut answer = AnswerBuilder::new(&self.limits, self.fetch_answer);
-        let mut answer_now = false;
         let state = &self.fetchers[fetcher as usize];
         let (count, broker) = (state.entries.len(), state.leader_broker);
         for at in 0..count {
             let entry = &self.fetchers[fetcher as usize].entries[at];
-            let mut index = entry.partition as usize;
+            let index = entry.partition as usize;
             let leader = &self.leaders[index];
-            let is_usual = leader.broker == broker
-                && leader.epoch == entry.epoch
-                && leader.term == entry.term
-                && leader.state.is_leading();
-            if !is_usual || entry.is_new {
-                match self.leader_for_fetch(fetcher, at, now, observer) {
-                    Some(place) => index = place,
-                    None => {
-                        answer_now = true;
-                        continue;
-                    }
-                }
+            if entry.is_known_to(leader, broker) && leader.state.isr().contains(entry.slot.into()) {
+                self.take_into_state((fetcher, at), index, Some(&mut answer), now, observer);
+            } else {
+                self.serve_unusual((fetcher, at), &mut answer, now, observer);
             }
-            let leader = &mut self.leaders[index];
-            let entry = &mut self.fetchers[fetcher as usize].entries[at];
-            answer.add(entry, leader, &self.records);
-            let high_watermark = entry.high_watermark;
-            let slot = usize::from(entry.slot);
-            if self.answers_new_high_watermarks {
-                let read = &mut leader.read_high_watermarks[slot];
-                answer_now |= *read < high_watermark;
-                *read = high_watermark;
-            }
-            self.take_into_state(fetcher, at, index, now, observer);
         }
         let enough = answer.bytes >= self.limits.replica_fetch_min_bytes;
-        if enough || answer_now || self.limits.replica_fetch_wait_max.is_zero() {
+        if enough || answer.is_urgent || self.limits.replica_fetch_wait_max.is_zero() {
             self.send_answer(fetcher, answer.bytes, now, observer);
         } else {
             self.wait_for_data(fetcher, now, observer);
         }
     }
 
-    /// A leader takes a fetch into its state, and perhaps changes the ISR and the high watermark.
-    #[inline(always)]
-    fn take_into_state<O: Observer>(
+    /// Serves one partition of a fetch that is not from a known member of the ISR.
+    #[inline(never)]
+    fn serve_unusual<O: Observer>(
         &mut self,
-        fetcher: u32,
-        at: usize,
-        index: usize,
+        (fetcher, at): (u32, usize),
+        answer: &mut AnswerBuilder,
         now: SimTime,
         observer: &mut O,
     ) {
-        let entry = &self.fetchers[fetcher as usize].entries[at];
-        let FetchEntry { offset, high_watermark, .. } = *entry;
-        let (records, slot) = (entry.records.into(), usize::from(entry.slot));
+        let state = &self.fetchers[fetcher as usize];
+        let entry = &state.entries[at];
+        let leader = &self.leaders[entry.partition as usize];
+        let place = match entry.is_known_to(leader, state.leader_broker) {
+            true => Some(entry.partition as usize),
+            false => self.leader_for_fetch(fetcher, at, now, observer),
+        };
+        match place {
+            Some(place) => self.take_into_state((fetcher, at), place, Some(answer), now, observer),
+            None => answer.is_urgent = true,
+        }
+    }
+
+    /// A leader reads for `answer`, takes the fetch into its state, and perhaps changes the ISR and the high
+    /// watermark.
+    #[inline(always)]
+    fn take_into_state<O: Observer>(
+        &mut self,
+        (fetcher, at): (u32, usize),
+        index: usize,
+        answer: Option<&mut AnswerBuilder>,
+        now: SimTime,
+        observer: &mut O,
+    ) {
+        let entry = &mut self.fetchers[fetcher as usize].entries[at];
         let leader = &mut self.leaders[index];
+        let (slot, old_isr) = (usize::from(entry.slot), leader.state.isr());
+        if let Some(answer) = answer {
+            answer.add(entry, leader, &self.records);
+            if self.answers_new_high_watermarks {
+                let read = std::mem::replace(&mut leader.read_high_watermarks[slot], entry.high_watermark);
+                answer.is_urgent |= read < entry.high_watermark;
+            }
+        }
+        let FetchEntry { offset, high_watermark, .. } = *entry;
+        let records = entry.records.into();
         let settings = &self.settings[leader.settings as usize];
         let lag = leader.state.log_end_offset() - offset;
         self.stats.max_lag_messages = self.stats.max_lag_messages.max(lag);
-        let old_isr = leader.state.isr();
         let before = *leader.state.follower(slot);
         let effect = leader.state.fetch(settings, slot, offset, clock_ms(now));
         let was_in_isr = old_isr.contains(slot);
@@ -140,10 +150,10 @@ impl Cluster {
             before,
             after: *cluster.leaders[index].state.follower(slot),
         });
-        if effect.joined {
+        if !was_in_isr && effect.joined {
             self.expand_isr(index, old_isr, now, observer);
         }
-        if effect.proposed {
+        if !was_in_isr && effect.proposed {
             self.propose_isr(index, now);
         }
         if effect.high_watermark_rose {
@@ -203,7 +213,7 @@ impl Cluster {
                     let answer = FetchEntry { high_watermark, records: 0, ..entry };
                     self.fetchers[fetcher as usize].entries[at] = answer;
                     if self.spec.profile.defects.contains(Defect::Kafka13141) {
-                        self.take_into_state(fetcher, at, place, now, observer);
+                        self.take_into_state((fetcher, at), place, None, now, observer);
                     }
                     let entry = &mut self.fetchers[fetcher as usize].entries[at];
                     (entry.epoch, entry.offset) = (epoch, end);

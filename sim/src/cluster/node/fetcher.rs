@@ -48,6 +48,16 @@ pub(crate) struct FetchEntry {
     pub(crate) is_new: bool,
 }
 
+impl FetchEntry {
+    /// Whether it continues earlier fetches from this leader on `broker`, so that epoch and log need no check.
+    #[inline(always)]
+    pub(crate) fn is_known_to(&self, leader: &Leader, broker: u32) -> bool {
+        (leader.broker, leader.epoch, leader.term) == (broker, self.epoch, self.term)
+            && leader.state.is_leading()
+            && !self.is_new
+    }
+}
+
 /// What a follower asks its leader about a partition before it fetches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
@@ -343,6 +353,8 @@ impl Fetcher {
 /// Fills an answer partition by partition, within the limits of bytes.
 pub(crate) struct AnswerBuilder {
     pub(crate) bytes: u64,
+    /// The answer has an error or a new high watermark, so the fetch does not wait for records.
+    pub(crate) is_urgent: bool,
     partition_max: u64,
     left: u64,
     rule: FetchAnswer,
@@ -353,6 +365,7 @@ impl AnswerBuilder {
     pub(crate) fn new(limits: &ReplicationSettings, rule: FetchAnswer) -> Self {
         AnswerBuilder {
             bytes: 0,
+            is_urgent: false,
             partition_max: limits.replica_fetch_max_bytes,
             left: limits.replica_fetch_response_max_bytes,
             rule,
@@ -361,11 +374,11 @@ impl AnswerBuilder {
 
     /// The answer to a consumer, whose own settings limit it.
     pub(crate) fn limited((partition_max, left): (u64, u64), rule: FetchAnswer) -> Self {
-        AnswerBuilder { bytes: 0, partition_max, left, rule }
+        AnswerBuilder { bytes: 0, is_urgent: false, partition_max, left, rule }
     }
 
     /// Answers one partition: the high watermark, and what fits of the records.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn add(&mut self, entry: &mut FetchEntry, leader: &Leader, records: &Records) {
         entry.high_watermark = leader.state.high_watermark();
         entry.term = leader.term;
@@ -380,6 +393,22 @@ impl AnswerBuilder {
     /// How many records from `offset` up to `end` fit; at least one is there.
     #[inline(always)]
     pub(crate) fn read(
+        &mut self,
+        (offset, end): (Offset, Offset),
+        leader: &Leader,
+        records: &Records,
+    ) -> Offset {
+        let bytes = leader.batches.bytes_of(end - offset);
+        if leader.batches.is_mixed() || bytes > self.partition_max || bytes > self.left {
+            return self.read_by_batch((offset, end), leader, records);
+        }
+        self.bytes += bytes;
+        self.left -= bytes;
+        end - offset
+    }
+
+    #[inline(never)]
+    fn read_by_batch(
         &mut self,
         (offset, end): (Offset, Offset),
         leader: &Leader,
@@ -402,7 +431,6 @@ impl AnswerBuilder {
 
     /// Not all records of a partition fit: what is sent of them instead. An answer ends at the very
     /// limit, within a batch, and the follower drops that part.
-    #[inline(never)]
     fn cut(&self, found: Offset, max: u64, first: impl FnOnce() -> BatchSize) -> (Offset, u64) {
         match self.rule {
             _ if found > 0 => (found, max),

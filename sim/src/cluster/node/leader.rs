@@ -116,7 +116,7 @@ impl Leader {
     }
 
     /// Checks the invariants after a step.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn check(&mut self) -> Result<(), Invariant> {
         check_step(&self.state, &mut self.memory)
     }

@@ -3,7 +3,7 @@
 use crate::cluster::Cluster;
 use crate::cluster::event::Event;
 use crate::cluster::node::broker::clock_ms;
-use crate::cluster::node::connection::{Ended, PRODUCE_ANSWER_BYTES};
+use crate::cluster::node::connection::{AtBroker, Ended, PRODUCE_ANSWER_BYTES};
 use crate::cluster::node::sizes::BatchSize;
 use crate::cluster::observe::happening::{AppendSource, Happening};
 use crate::cluster::observe::observer::{Observer, StepKind};
@@ -15,21 +15,30 @@ use crate::protocol::{Acks, Offset, ProduceError, TermId};
 impl Cluster {
     /// A request reaches the broker, which takes it in hand unless it has another of the same
     /// connection.
-    #[inline]
+    #[inline(never)]
     pub(crate) fn produce_arrives<O: Observer>(&mut self, number: u32, now: SimTime, observer: &mut O) {
-        let connection = self.requests.get(number).connection;
+        let request = self.requests.get(number);
+        let connection = request.connection;
         let end = &mut self.connections.get_mut(connection).at_broker;
         if end.in_hand != NONE {
             end.waiting.push_back(&mut self.requests, number);
             if self.requests.get(number).kind() == RequestKind::Produce {
                 self.tell(observer, now, |cluster| Happening::RequestQueued(cluster.request_view(number)));
             }
+        } else if end.ended == Ended::No
+            && request.is_one_batch()
+            && request.attempts == 0
+            && self.timestamps.is_none()
+            && self.brokers[end.broker as usize].serves_immediately()
+            && self.leaders[request.partition as usize].broker == end.broker
+        {
+            self.serve_batch::<O, true>(number, now, observer);
         } else {
             self.take_in_hand(number, connection, now, observer);
         }
     }
 
-    #[inline(always)]
+    #[inline(never)]
     fn take_in_hand<O: Observer>(&mut self, number: u32, connection: u32, now: SimTime, observer: &mut O) {
         let end = &mut self.connections.get_mut(connection).at_broker;
         match end.ended {
@@ -48,26 +57,15 @@ impl Cluster {
         }
     }
 
-    /// As [`Self::take_in_hand`], out of the usual path.
-    #[inline(never)]
-    fn take_next_in_hand<O: Observer>(
-        &mut self,
-        number: u32,
-        connection: u32,
-        now: SimTime,
-        observer: &mut O,
-    ) {
-        self.take_in_hand(number, connection, now, observer);
-    }
-
     /// Brokers take the next requests of connections that they have answered on.
+    #[inline(never)]
     pub(crate) fn serve_ready_connections<O: Observer>(&mut self, now: SimTime, observer: &mut O) {
         while let Some(connection) = self.ready.pop() {
             let end = &mut self.connections.get_mut(connection).at_broker;
             if end.in_hand == NONE
                 && let Some(next) = end.waiting.pop_front(&self.requests)
             {
-                self.take_next_in_hand(next, connection, now, observer);
+                self.take_in_hand(next, connection, now, observer);
             }
         }
     }
@@ -83,20 +81,7 @@ impl Cluster {
         }
     }
 
-    #[inline(always)]
     fn serve_now<O: Observer>(&mut self, number: u32, now: SimTime, observer: &mut O) {
-        let request = self.requests.get(number);
-        if request.more == NONE && request.kind() == RequestKind::Produce {
-            self.connections.get_mut(request.connection).at_broker.undecided = 1;
-            self.serve_batch(number, now, observer);
-        } else {
-            self.serve_others(number, now, observer);
-        }
-    }
-
-    /// Serves a request with several batches, or without any.
-    #[inline(never)]
-    fn serve_others<O: Observer>(&mut self, number: u32, now: SimTime, observer: &mut O) {
         let (connection, kind) = (self.requests.get(number).connection, self.requests.get(number).kind());
         if kind != RequestKind::Produce {
             let end = &mut self.connections.get_mut(connection).at_broker;
@@ -107,15 +92,13 @@ impl Cluster {
             self.answer_request(number, None, now, observer);
             return;
         }
-        let mut batches = Vec::new();
+        self.connections.get_mut(connection).at_broker.undecided =
+            self.requests.batches(number).count() as u16;
         let mut next = number;
         while next != NONE {
-            batches.push(next);
-            next = self.requests.get(next).more;
-        }
-        self.connections.get_mut(connection).at_broker.undecided = batches.len() as u16;
-        for batch in batches {
-            self.serve_batch(batch, now, observer);
+            let batch = next;
+            next = self.requests.get(batch).more;
+            self.serve_batch::<O, false>(batch, now, observer);
         }
     }
 
@@ -124,51 +107,35 @@ impl Cluster {
         self.brokers[broker as usize].metadata
     }
 
-    /// The leader appends a batch, or refuses it.
+    /// The leader appends a batch, or refuses it. With `USUAL` the batch is a whole request, and
+    /// [`Self::produce_arrives`] has ruled out the rare cases.
     #[inline(always)]
-    fn serve_batch<O: Observer>(&mut self, number: u32, now: SimTime, observer: &mut O) {
-        // Runs without timestamps have a way of their own, without a look at them.
-        if self.timestamps.is_some() {
-            self.serve_produce_with_timestamps(number, now, observer);
-        } else {
-            self.serve_produce::<O, false>(number, now, observer);
+    fn serve_batch<O: Observer, const USUAL: bool>(&mut self, number: u32, now: SimTime, observer: &mut O) {
+        let Request { partition, connection, records, bytes, attempts, .. } = *self.requests.get(number);
+        let partition = partition as usize;
+        let at_broker = &mut self.connections.get_mut(connection).at_broker;
+        let AtBroker { acks, broker, ended, .. } = *at_broker;
+        if USUAL {
+            (at_broker.in_hand, at_broker.undecided) = (number, 1);
         }
-    }
-
-    #[cold]
-    #[inline(never)]
-    fn serve_produce_with_timestamps<O: Observer>(&mut self, number: u32, now: SimTime, observer: &mut O) {
-        self.serve_produce::<O, true>(number, now, observer);
-    }
-
-    #[inline(always)]
-    fn serve_produce<O: Observer, const STAMPED: bool>(
-        &mut self,
-        number: u32,
-        now: SimTime,
-        observer: &mut O,
-    ) {
-        let request = *self.requests.get(number);
-        let (partition, bytes) = (request.partition as usize, u64::from(request.bytes));
-        let connection = self.connections.get(request.connection);
-        let (acks, broker) = (connection.at_broker.acks, connection.at_broker.broker);
-        let is_repeated = request.attempts > 0 || connection.at_broker.ended != Ended::No;
-        let Some(index) = self.leader_on(partition, broker) else {
+        let is_idempotent = acks == Acks::All && self.connections.get(connection).idempotent;
+        let is_stamped = !USUAL && self.timestamps.is_some();
+        let Some(index) = (if USUAL { Some(partition) } else { self.leader_on(partition, broker) }) else {
             self.answer_request(number, Some(ProduceError::NotLeaderOrFollower), now, observer);
             return;
         };
         let base = self.leaders[index].state.log_end_offset();
-        if acks == Acks::All && connection.idempotent && self.is_out_of_order(number, index, now, observer) {
+        if is_idempotent && self.is_out_of_order(number, index, now, observer) {
             return;
         }
-        if STAMPED && let Err(error) = self.check_timestamps(number, acks, base, now, observer) {
+        if is_stamped && let Err(error) = self.check_timestamps(number, acks, base, now, observer) {
             self.answer_request(number, Some(error), now, observer);
             return;
         }
         let leader = &mut self.leaders[index];
         let high_watermark = leader.state.high_watermark();
         let settings = &self.settings[leader.settings as usize];
-        let rose = match leader.state.append(settings, Offset::from(request.records), acks, clock_ms(now)) {
+        let rose = match leader.state.append(settings, Offset::from(records), acks, clock_ms(now)) {
             Ok(rose) => rose,
             Err(error) => {
                 self.answer_request(number, Some(error), now, observer);
@@ -178,9 +145,9 @@ impl Cluster {
         let end = leader.state.log_end_offset();
         let term = leader.term;
         leader.note_append(rose, now, &mut self.stats);
-        self.note_batch(index, base, request.bytes / request.records, request.records);
-        self.stats.records_appended += u64::from(request.records);
-        self.stats.bytes_appended += bytes;
+        self.note_batch(index, base, bytes / records, records);
+        self.stats.records_appended += u64::from(records);
+        self.stats.bytes_appended += u64::from(bytes);
         self.tell(observer, now, |cluster| Happening::Appended {
             partition,
             broker: cluster.brokers[broker as usize].id,
@@ -188,43 +155,58 @@ impl Cluster {
             from: base,
             to: end,
         });
-        if STAMPED {
+        if is_stamped {
             self.note_stamped(number, now, observer);
         }
         if rose {
+            std::hint::cold_path();
             self.tell_high_watermark(index, high_watermark, now, observer);
             self.complete_waiters(index, now, observer);
         }
-        self.wake_fetches(index, bytes, now, observer);
+        self.wake_fetches(index, bytes.into(), now, observer);
+        if !USUAL && (attempts > 0 || ended != Ended::No) {
+            self.note_repeated(number, (term, end), now, observer);
+        }
         let batch = self.requests.get_mut(number);
         (batch.term, batch.end) = (term, end);
-        if is_repeated {
-            self.note_repeated(&request, (term, end), now, observer);
-        }
         match acks {
-            Acks::None | Acks::Leader => self.answer_request_here(number, None, now, observer),
-            Acks::All => {
-                if self.connections.get(request.connection).idempotent {
-                    self.sequences_of(number).appended(&request, term, end);
-                }
-                self.leaders[index].waiters.push_back(&mut self.requests, number);
-                self.complete_waiters(index, now, observer);
+            Acks::None | Acks::Leader if USUAL => {
+                self.send_produce_answer(connection, RequestKind::Produce, now, observer);
             }
+            Acks::None | Acks::Leader => self.answer_request(number, None, now, observer),
+            Acks::All => self.wait_for_high_watermark(number, index, now, observer),
         }
         self.check_leader_here(index);
-        let records = Offset::from(request.records);
+        let records = Offset::from(records);
         self.tell_step(index, now, StepKind::Appended { records }, observer);
+    }
+
+    #[inline(never)]
+    fn wait_for_high_watermark<O: Observer>(
+        &mut self,
+        number: u32,
+        index: usize,
+        now: SimTime,
+        observer: &mut O,
+    ) {
+        let batch = *self.requests.get(number);
+        if self.connections.get(batch.connection).idempotent {
+            self.sequences_of(number).appended(&batch, batch.term, batch.end);
+        }
+        self.leaders[index].waiters.push_back(&mut self.requests, number);
+        self.complete_waiters(index, now, observer);
     }
 
     /// A batch was appended that may be in the log already.
     #[cold]
     fn note_repeated<O: Observer>(
         &mut self,
-        batch: &Request,
+        number: u32,
         at: (TermId, Offset),
         now: SimTime,
         observer: &mut O,
     ) {
+        let batch = self.requests.get(number);
         let producer = self.connections.get(batch.connection).at_broker.producer;
         let Some((term, end)) = self.ledger.append_again(producer, batch, at) else { return };
         if self.records.history.contains(at.0, at.1, term, end - 1) {
@@ -241,7 +223,7 @@ impl Cluster {
 
     /// Judges a batch of an idempotent producer. One that is in the log already, or that must wait for
     /// an earlier one, is answered here; returns whether that is so.
-    #[inline]
+    #[inline(never)]
     fn is_out_of_order<O: Observer>(
         &mut self,
         number: u32,
@@ -299,6 +281,7 @@ impl Cluster {
         }
     }
 
+    #[cold]
     #[inline(never)]
     fn note_other_batch(&mut self, index: usize, at: Offset, size: BatchSize) {
         let leader = &self.leaders[index];
@@ -330,6 +313,7 @@ impl Cluster {
     }
 
     /// Answers the requests that the high watermark has passed.
+    #[inline(never)]
     pub(crate) fn complete_waiters<O: Observer>(&mut self, index: usize, now: SimTime, observer: &mut O) {
         loop {
             let leader = &mut self.leaders[index];
@@ -362,18 +346,6 @@ impl Cluster {
         now: SimTime,
         observer: &mut O,
     ) {
-        self.answer_request_here(batch, error, now, observer);
-    }
-
-    /// The same, in the usual path.
-    #[inline(always)]
-    fn answer_request_here<O: Observer>(
-        &mut self,
-        batch: u32,
-        error: Option<ProduceError>,
-        now: SimTime,
-        observer: &mut O,
-    ) {
         let request = self.requests.get_mut(batch);
         request.error = error;
         let (number, kind) = (request.connection, request.kind());
@@ -382,21 +354,37 @@ impl Cluster {
         }
         let end = &mut self.connections.get_mut(number).at_broker;
         end.undecided -= 1;
-        if end.undecided > 0 {
-            return;
+        if end.undecided == 0 {
+            self.send_produce_answer(number, kind, now, observer);
         }
+    }
+
+    /// Answers the request that the broker has in hand on a connection.
+    #[inline(always)]
+    fn send_produce_answer<O: Observer>(
+        &mut self,
+        number: u32,
+        kind: RequestKind,
+        now: SimTime,
+        observer: &mut O,
+    ) {
+        let end = &mut self.connections.get_mut(number).at_broker;
         let request = std::mem::replace(&mut end.in_hand, NONE);
         if !end.waiting.is_empty() {
             self.ready.push(number);
         }
         let answers = end.acks != Acks::None || kind != RequestKind::Produce;
-        if answers && end.ended == Ended::No {
+        let is_open = end.ended == Ended::No;
+        if answers && is_open {
             let arrival = end.to_producer.arrival(now, PRODUCE_ANSWER_BYTES);
             self.scheduler.schedule(arrival, Event::ProduceAnswered { request });
             self.tell_answered(request, Some(arrival), now, observer);
         } else {
             self.tell_answered(request, None, now, observer);
-            self.connections.forget(&mut self.requests, request);
+            match is_open {
+                true => self.requests.release_all(request),
+                false => self.connections.forget(&mut self.requests, request),
+            }
         }
     }
 
@@ -411,11 +399,9 @@ impl Cluster {
         if !observer.wants_happenings() || self.requests.get(request).kind() != RequestKind::Produce {
             return;
         }
-        let mut next = request;
-        while next != NONE {
-            let happening = Happening::RequestAnswered { request: self.request_view(next), arrives };
+        for batch in self.requests.batches(request) {
+            let happening = Happening::RequestAnswered { request: self.request_view(batch), arrives };
             observer.happened(now, &happening);
-            next = self.requests.get(next).more;
         }
     }
 

@@ -177,11 +177,9 @@ impl<O: Observer> ProducerWorld for Surroundings<'_, O> {
         let arrival = self.connections.get_mut(connection).to_broker.arrival(now, bytes);
         self.scheduler.schedule(arrival, Event::ProduceArrives { request });
         if self.observer.wants_happenings() && requests.get(request).kind() == RequestKind::Produce {
-            let mut next = request;
-            while next != NONE {
-                let request = self.view(requests, next);
+            for batch in requests.batches(request) {
+                let request = self.view(requests, batch);
                 self.tell(now, |_| Happening::RequestSent { request, arrives: arrival });
-                next = requests.get(next).more;
             }
         }
     }
@@ -206,7 +204,7 @@ impl<O: Observer> ProducerWorld for Surroundings<'_, O> {
         self.connections.close(number, requests, in_flight);
     }
 
-    #[inline]
+    #[inline(always)]
     fn schedule(&mut self, timer: Timer, broker: u32, at: SimTime) {
         let connection = self.connection(broker);
         self.scheduler.schedule(at, Event::ProducerTimer { connection, timer });
@@ -227,7 +225,7 @@ impl<O: Observer> ProducerWorld for Surroundings<'_, O> {
         self.tell(now, |world| Happening::RequestWaits(world.view(requests, batch)));
     }
 
-    #[inline]
+    #[inline(always)]
     fn acknowledged(&mut self, batch: &Request, now: SimTime) {
         let latency = (now - batch.created).as_nanos();
         self.stats.requests_acked += 1;
@@ -276,12 +274,12 @@ impl<O: Observer> ProducerWorld for Surroundings<'_, O> {
 impl Cluster {
     /// Lets a producer's client act on the cluster around it.
     #[inline(always)]
-    pub(crate) fn producer_acts<O: Observer>(
+    pub(crate) fn producer_acts<O: Observer, T>(
         &mut self,
         producer: u32,
         observer: &mut O,
-        act: impl FnOnce(&mut client::Producer, &mut RequestTable, &mut Surroundings<'_, O>),
-    ) {
+        act: impl FnOnce(&mut client::Producer, &mut RequestTable, &mut Surroundings<'_, O>) -> T,
+    ) -> T {
         let client = &mut self.producers[producer as usize].client;
         let mut surroundings = Surroundings {
             producer,
@@ -295,25 +293,53 @@ impl Cluster {
             latency: &mut self.latency,
             observer,
         };
-        act(client, &mut self.requests, &mut surroundings);
+        act(client, &mut self.requests, &mut surroundings)
     }
 
-    #[inline(always)]
+    /// The same, out of line: the usual path then keeps its [`Surroundings`] in registers.
+    #[inline(never)]
+    fn producer_acts_apart<O: Observer>(
+        &mut self,
+        producer: u32,
+        observer: &mut O,
+        act: impl FnOnce(&mut client::Producer, &mut RequestTable, &mut Surroundings<'_, O>),
+    ) {
+        self.producer_acts(producer, observer, act);
+    }
+
+    /// Producer and broker of a current connection. A division is faster than a cache miss.
+    #[inline]
+    fn ends_of(&self, connection: u32) -> (u32, u32) {
+        let brokers = self.brokers.len() as u32;
+        (connection / brokers, connection % brokers)
+    }
+
     pub(crate) fn schedule_next_arrival(&mut self, producer: u32) {
         if let Some(at) = self.producers[producer as usize].next_arrival() {
             self.scheduler.schedule(at, Event::RequestArises { producer });
         }
     }
 
-    #[inline]
+    #[inline(never)]
     pub(crate) fn request_arises<O: Observer>(&mut self, producer: u32, now: SimTime, observer: &mut O) {
         let state = &mut self.producers[producer as usize];
         let records = (state.next_records, state.record_bytes);
         let partition = state.choose_partition();
-        self.producer_acts(producer, observer, |client, requests, world| {
-            client.append(partition, records, now, requests, world);
-        });
-        self.schedule_next_arrival(producer);
+        let next = state.next_arrival();
+        let is_done = self.producer_acts(
+            producer,
+            observer,
+            #[inline(always)]
+            |client, requests, world| client.append_as_usual(partition, records, now, requests, world),
+        );
+        if !is_done {
+            self.producer_acts_apart(producer, observer, move |client, requests, world| {
+                client.append(partition, records, now, requests, world);
+            });
+        }
+        if let Some(at) = next {
+            self.scheduler.schedule(at, Event::RequestArises { producer });
+        }
     }
 
     #[inline(never)]
@@ -324,25 +350,31 @@ impl Cluster {
         now: SimTime,
         observer: &mut O,
     ) {
-        let brokers = self.brokers.len() as u32;
-        let (producer, broker) = (connection / brokers, connection % brokers);
+        let (producer, broker) = self.ends_of(connection);
         self.producer_acts(producer, observer, |client, requests, world| {
             client.timer((timer, broker), now, requests, world);
         });
     }
 
-    #[inline]
+    #[inline(never)]
     pub(crate) fn produce_answered<O: Observer>(&mut self, request: u32, now: SimTime, observer: &mut O) {
         let connection = self.requests.get(request).connection;
-        let end = &self.connections.get(connection).at_broker;
-        if end.is_closed() {
+        if self.connections.is_closed(connection) {
             self.connections.forget(&mut self.requests, request);
             return;
         }
-        let (producer, broker) = (end.producer, end.broker);
-        self.producer_acts(producer, observer, |client, requests, world| {
-            client.answered(broker, request, now, requests, world);
-        });
+        let (producer, broker) = self.ends_of(connection);
+        let is_done = self.producer_acts(
+            producer,
+            observer,
+            #[inline(always)]
+            |client, requests, world| client.answered_as_usual(broker, request, now, requests, world),
+        );
+        if !is_done {
+            self.producer_acts_apart(producer, observer, move |client, requests, world| {
+                client.answered(broker, request, now, requests, world);
+            });
+        }
     }
 }
 

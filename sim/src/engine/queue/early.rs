@@ -66,6 +66,7 @@ impl<E: Copy> Early<E> {
     }
 
     /// Adds an event that comes after all with its time.
+    #[inline(never)]
     pub(super) fn push_newest(&mut self, time: u64, event: E) {
         self.newest += 1;
         self.heap.push(Aged { time, age: self.newest, event });
@@ -85,9 +86,5 @@ impl<E: Copy> Early<E> {
             };
             take(time, event);
         }
-    }
-
-    pub(super) fn retain(&mut self, keep: &mut impl FnMut(&E) -> bool) {
-        self.heap.retain(|aged| keep(&aged.event));
     }
 }

@@ -8,39 +8,20 @@ pub(super) const STAGED_MAX: usize = 24;
 /// Staged events whose times differ by less than this can be sorted.
 pub(super) const SPAN_MAX: u64 = 1 << 24;
 
-const IN_ORDER: [u8; PLACES] = {
-    let mut cells = [0; PLACES];
-    let mut cell = 0;
-    while cell < PLACES {
-        cells[cell] = cell as u8;
-        cell += 1;
-    }
-    cells
-};
-
 /// A short sorted list of events, the latest first, so that the soonest is taken
 /// off its end. An insertion moves the sooner ones up by one, which for a handful
 /// is quicker than any tree.
-///
-/// Only the times and the numbers of the events' cells move, never the events:
-/// large events cost no more than small ones, and, more important, all moves are
-/// of whole machine words. (A struct that is written field by field and soon read
-/// as a whole makes the processor wait for its store buffer, which took longer
-/// than all the rest.)
 #[derive(Clone, Debug)]
 pub(super) struct Front<E> {
     len: usize,
     times: [u64; PLACES],
-    /// A permutation of all cells. The first `len` belong to `times`, the others
-    /// are free.
-    cells: [u8; PLACES],
-    /// The cells used so far.
-    events: Vec<E>,
+    /// `None` only in places that were never used.
+    events: [Option<E>; PLACES],
 }
 
 impl<E: Copy> Front<E> {
     pub(super) fn new() -> Self {
-        Self { len: 0, times: [0; PLACES], cells: IN_ORDER, events: Vec::with_capacity(PLACES) }
+        Self { len: 0, times: [0; PLACES], events: [None; PLACES] }
     }
 
     #[inline]
@@ -72,20 +53,15 @@ impl<E: Copy> Front<E> {
     /// Inserts an event after all events whose times come before it.
     #[inline]
     fn insert(&mut self, time: u64, event: E, comes_before: impl Fn(u64) -> bool) {
-        let mut hole = self.len;
-        let cell = self.cells[hole];
-        match self.events.get_mut(usize::from(cell)) {
-            Some(place) => *place = event,
-            None => self.events.push(event),
-        }
+        // The remainder changes nothing, and saves the bounds checks.
+        let mut hole = self.len % PLACES;
+        self.len = hole + 1;
         while hole > 0 && comes_before(self.times[hole - 1]) {
             self.times[hole] = self.times[hole - 1];
-            self.cells[hole] = self.cells[hole - 1];
+            self.events[hole] = self.events[hole - 1];
             hole -= 1;
         }
-        self.times[hole] = time;
-        self.cells[hole] = cell;
-        self.len += 1;
+        self.stage(hole, time, event);
     }
 
     /// Puts an event in the empty front, to be sorted with others: the `index`-th one, the newer
@@ -93,10 +69,7 @@ impl<E: Copy> Front<E> {
     #[inline]
     pub(super) fn stage(&mut self, index: usize, time: u64, event: E) {
         self.times[index] = time;
-        match self.events.get_mut(index) {
-            Some(place) => *place = event,
-            None => self.events.push(event),
-        }
+        self.events[index] = Some(event);
     }
 
     /// Makes the first `count` that were staged the contents of the front, as they are: each is
@@ -104,7 +77,6 @@ impl<E: Copy> Front<E> {
     #[inline]
     pub(super) fn accept_staged(&mut self, count: usize) {
         debug_assert!(self.is_empty() && self.times[..count].is_sorted_by(|one, next| one >= next));
-        self.cells = IN_ORDER;
         self.len = count;
     }
 
@@ -112,7 +84,6 @@ impl<E: Copy> Front<E> {
     /// nor [`SPAN_MAX`] or more after it.
     pub(super) fn sort_staged(&mut self, count: usize, start: u64) {
         debug_assert!(self.is_empty());
-        self.cells = IN_ORDER;
         self.len = count;
         if count <= STAGED_MAX / 2 {
             self.sort_lanes::<{ STAGED_MAX / 2 }>(count, start);
@@ -127,6 +98,7 @@ impl<E: Copy> Front<E> {
     #[inline(always)]
     fn sort_lanes<const LANES: usize>(&mut self, count: usize, start: u64) {
         let staged: [u64; LANES] = std::array::from_fn(|index| self.times[index]);
+        let events: [Option<E>; LANES] = std::array::from_fn(|index| self.events[index]);
         // A greater key is popped later; those that are not used come after all, in their places.
         let keys: [i32; LANES] = std::array::from_fn(|index| {
             let key = (staged[index].wrapping_sub(start) as i32) << 6 | (LANES - index) as i32;
@@ -140,9 +112,9 @@ impl<E: Copy> Front<E> {
             }
         }
         for index in 0..LANES {
-            let place = places[index] as usize % LANES;
+            let place = places[index] as usize % PLACES;
             self.times[place] = staged[index];
-            self.cells[place] = index as u8;
+            self.events[place] = events[index];
         }
     }
 
@@ -154,37 +126,25 @@ impl<E: Copy> Front<E> {
 
     /// Takes the soonest event unless it is later than `limit`.
     #[inline]
-    pub(super) fn pop_before(&mut self, limit: u64) -> Option<(u64, E)> {
-        let last = self.len.checked_sub(1)?;
+    pub(super) fn pop_before(&mut self, limit: u64) -> Option<(u64, &E)> {
+        let last = self.len.checked_sub(1)? % PLACES;
         let time = self.times[last];
         if time > limit {
             return None;
         }
         self.len = last;
-        Some((time, self.events[usize::from(self.cells[last])]))
+        Some((time, self.events[last].as_ref()?))
     }
 
     /// The event that is the `place`-th from the latest, which is 0.
     pub(super) fn nth_latest(&self, place: usize) -> (u64, E) {
-        (self.times[place], self.events[usize::from(self.cells[place])])
+        (self.times[place], self.events[place].expect("the place is in use"))
     }
 
     /// Drops the latest events.
     pub(super) fn drop_latest(&mut self, count: usize) {
         self.times[..self.len].rotate_left(count);
-        self.cells[..self.len].rotate_left(count);
+        self.events[..self.len].rotate_left(count);
         self.len -= count;
-    }
-
-    pub(super) fn retain(&mut self, keep: &mut impl FnMut(&E) -> bool) {
-        let mut kept = 0;
-        for place in 0..self.len {
-            if keep(&self.events[usize::from(self.cells[place])]) {
-                self.times.swap(kept, place);
-                self.cells.swap(kept, place);
-                kept += 1;
-            }
-        }
-        self.len = kept;
     }
 }

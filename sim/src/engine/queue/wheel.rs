@@ -1,5 +1,6 @@
 //! A hierarchy of wheels for any number of events at any distance.
 
+use super::free::FreeNodes;
 use super::front::{Front, SPAN_MAX, STAGED_MAX};
 
 /// Bits of the time that one level looks at.
@@ -29,15 +30,15 @@ const NONE: u32 = u32::MAX;
 /// whatever the times are, there is nothing to tune, and events with equal times
 /// always share a slot, in order: no sequence number is needed.
 ///
-/// Events are nodes of lists in one vector, which grows to the largest number
-/// pending at once and no further.
+/// Events are nodes of lists in one vector, whose size depends only on the largest number
+/// pending at the same time.
 #[derive(Clone, Debug)]
 pub(super) struct Wheel<E> {
     now: u64,
     len: usize,
     nodes: Vec<Node<E>>,
-    free: u32,
-    slots: Box<[Slot]>,
+    free: FreeNodes,
+    slots: Box<[Slot; LEVELS * SLOTS]>,
     /// What is left of a level 0 slot that was too long to be handed out at once,
     /// the oldest first. All have the wheel's time.
     rest: u32,
@@ -58,14 +59,13 @@ struct Node<E> {
 struct Slot {
     newest: u32,
     oldest: u32,
+    len: u32,
 }
 
 /// The events that are staged in the front.
 #[derive(Clone, Copy)]
 struct Staged {
     count: usize,
-    /// The node of the oldest of the last slot.
-    oldest: u32,
     /// They are of one slot, and none is later than a newer one: they were pushed in the order of
     /// their times.
     sorted: bool,
@@ -73,7 +73,7 @@ struct Staged {
 
 impl Default for Staged {
     fn default() -> Self {
-        Staged { count: 0, oldest: NONE, sorted: true }
+        Staged { count: 0, sorted: true }
     }
 }
 
@@ -83,7 +83,7 @@ fn end(start: u64, level: usize) -> u64 {
     start.saturating_add(1 << (level as u32 * BITS))
 }
 
-const EMPTY: Slot = Slot { newest: NONE, oldest: NONE };
+const EMPTY: Slot = Slot { newest: NONE, oldest: NONE, len: 0 };
 
 /// Which slots of a level are in use: one bit for each, and one for each word of
 /// such bits.
@@ -99,8 +99,8 @@ impl<E: Copy> Wheel<E> {
             now: 0,
             len: 0,
             nodes: Vec::new(),
-            free: NONE,
-            slots: vec![EMPTY; LEVELS * SLOTS].into_boxed_slice(),
+            free: FreeNodes::default(),
+            slots: vec![EMPTY; LEVELS * SLOTS].try_into().expect("the length is the same"),
             rest: NONE,
             used: [Used { words: 0, slots: [0; SLOTS / 64] }; LEVELS],
             used_levels: 0,
@@ -134,20 +134,20 @@ impl<E: Copy> Wheel<E> {
     }
 
     /// Adds an event that comes after all with its time.
-    #[inline]
+    #[inline(always)]
     pub(super) fn push_newest(&mut self, time: u64, event: E) {
+        let Some(node) = self.free.take_nearby() else { return self.push_further(time, event) };
         let (level, digit) = self.place(time);
-        let next = self.slots[level * SLOTS + digit].newest;
-        let node = self.free;
-        if let Some(place) = self.nodes.get_mut(node as usize) {
-            self.free = place.next;
-            *place = Node { time, event, next };
-            self.len += 1;
-            self.mark_newest(level, digit, node);
-        } else {
-            let node = self.allocate(time, event);
-            self.link_newest(node, time);
-        }
+        self.nodes[node as usize] = Node { time, event, next: self.slots[level * SLOTS + digit].newest };
+        self.len += 1;
+        self.mark_newest(level, digit, node);
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn push_further(&mut self, time: u64, event: E) {
+        let node = self.allocate(time, event);
+        self.link_newest(node, time);
     }
 
     /// Adds an event that comes before all with its time.
@@ -166,7 +166,8 @@ impl<E: Copy> Wheel<E> {
             let node = self.allocate(time, event);
             self.nodes[node as usize].next = NONE;
             self.nodes[oldest as usize].next = node;
-            self.slots[level * SLOTS + digit].oldest = node;
+            let slot = &mut self.slots[level * SLOTS + digit];
+            (slot.oldest, slot.len) = (node, slot.len + 1);
         }
     }
 
@@ -196,12 +197,7 @@ impl<E: Copy> Wheel<E> {
             self.now = start;
             let slot = self.take_slot(level, digit);
             let mut staged = Staged::default();
-            if self.stage(slot, &mut staged, front) {
-                if level > SORTED_LEVEL_MAX {
-                    self.drain(slot.newest, &mut |time, event| front.insert_oldest(time, event));
-                    return end(start, level);
-                }
-                self.release_list(slot, staged.oldest, staged.count);
+            if level <= SORTED_LEVEL_MAX && self.stage(slot, &mut staged, front) {
                 return self.fill(front, staged, start, end(start, level), limit);
             }
             let oldest = self.reverse(slot.newest);
@@ -234,14 +230,11 @@ impl<E: Copy> Wheel<E> {
                 break;
             }
             let slot = self.slots[level * SLOTS + digit];
-            let before = staged;
             if !self.stage(slot, &mut staged, front) {
-                staged = before;
                 break;
             }
             staged.sorted = false;
             self.take_slot(level, digit);
-            self.release_list(slot, staged.oldest, staged.count - before.count);
             self.now = next;
             covered = end(next, level);
         }
@@ -261,44 +254,15 @@ impl<E: Copy> Wheel<E> {
         (self.now & above) | (digit as u64) << shift
     }
 
-    pub(super) fn retain(&mut self, keep: &mut impl FnMut(&E) -> bool) {
-        self.rest = self.retain_list(self.rest, keep);
-        for level in 0..LEVELS {
-            for word in 0..SLOTS / 64 {
-                let mut digits = self.used[level].slots[word];
-                while digits != 0 {
-                    let digit = word * 64 + digits.trailing_zeros() as usize;
-                    digits &= digits - 1;
-                    let slot = self.take_slot(level, digit);
-                    let oldest = self.reverse(slot.newest);
-                    let oldest = self.retain_list(oldest, keep);
-                    self.deal(oldest);
-                }
-            }
-        }
-    }
-
-    /// Frees the nodes of a list that are not kept; answers its first node.
-    fn retain_list(&mut self, first: u32, keep: &mut impl FnMut(&E) -> bool) -> u32 {
-        let mut kept = NONE;
-        let mut node = first;
-        while node != NONE {
-            let next = self.nodes[node as usize].next;
-            if keep(&self.nodes[node as usize].event) {
-                self.nodes[node as usize].next = kept;
-                kept = node;
-            } else {
-                self.release(node);
-            }
-            node = next;
-        }
-        self.reverse(kept)
-    }
-
     #[inline]
     fn place(&self, time: u64) -> (usize, usize) {
         debug_assert!(time >= self.now);
         let differing = (time ^ self.now) | 1;
+        // Most events are between 4 µs and 17 ms away.
+        if differing >> BITS != 0 && differing >> (2 * BITS) == 0 {
+            return (1, (time >> BITS) as usize % SLOTS);
+        }
+        std::hint::cold_path();
         let level = differing.ilog2() / BITS;
         let digit = (time >> (level * BITS)) as usize % SLOTS;
         (level as usize, digit)
@@ -318,23 +282,19 @@ impl<E: Copy> Wheel<E> {
     #[inline]
     fn allocate(&mut self, time: u64, event: E) -> u32 {
         self.len += 1;
-        let node = self.free;
-        if node == NONE {
-            assert!(self.nodes.len() < NONE as usize, "too many events are pending");
-            self.nodes.push(Node { time, event, next: NONE });
-            return (self.nodes.len() - 1) as u32;
+        let content = Node { time, event, next: NONE };
+        // With a fifth of the nodes free, the next one is never far.
+        if self.len + self.len / 4 > self.nodes.len() {
+            self.nodes.resize(self.free.grow(), content);
         }
-        let place = &mut self.nodes[node as usize];
-        self.free = place.next;
-        place.time = time;
-        place.event = event;
+        let node = self.free.take();
+        self.nodes[node as usize] = content;
         node
     }
 
     #[inline]
     fn release(&mut self, node: u32) {
-        self.nodes[node as usize].next = self.free;
-        self.free = node;
+        self.free.release(node);
         self.len -= 1;
     }
 
@@ -358,6 +318,7 @@ impl<E: Copy> Wheel<E> {
             self.used_levels |= 1 << level;
         }
         slot.newest = node;
+        slot.len += 1;
     }
 
     #[inline]
@@ -373,32 +334,25 @@ impl<E: Copy> Wheel<E> {
         std::mem::replace(&mut self.slots[level * SLOTS + digit], EMPTY)
     }
 
-    /// Stages the events of a slot behind those that are staged; false: there are too many.
+    /// Stages the events of a slot behind those that are staged, and frees their nodes. Does nothing and
+    /// returns false if there are too many.
     #[inline]
-    fn stage(&self, slot: Slot, staged: &mut Staged, front: &mut Front<E>) -> bool {
-        let mut node = slot.newest;
-        let mut last = u64::MAX;
-        while node != NONE {
-            if staged.count == TAKE_MAX {
-                return false;
-            }
+    fn stage(&mut self, slot: Slot, staged: &mut Staged, front: &mut Front<E>) -> bool {
+        let places = staged.count..staged.count + slot.len as usize;
+        if places.end > TAKE_MAX {
+            return false;
+        }
+        staged.count = places.end;
+        self.len -= places.len();
+        let (mut node, mut last) = (slot.newest, u64::MAX);
+        for place in places {
             let Node { time, event, next } = self.nodes[node as usize];
-            front.stage(staged.count, time, event);
+            front.stage(place, time, event);
+            self.free.release(node);
             staged.sorted &= time <= last;
-            staged.count += 1;
-            staged.oldest = node;
-            last = time;
-            node = next;
+            (node, last) = (next, time);
         }
         true
-    }
-
-    /// Frees the nodes of a slot.
-    #[inline]
-    fn release_list(&mut self, slot: Slot, oldest: u32, count: usize) {
-        self.nodes[oldest as usize].next = self.free;
-        self.free = slot.newest;
-        self.len -= count;
     }
 
     /// Hands out the events of a list and frees its nodes.

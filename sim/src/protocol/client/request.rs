@@ -90,6 +90,12 @@ impl Request {
         }
     }
 
+    /// Whether it is a produce request with a single batch.
+    #[inline]
+    pub fn is_one_batch(&self) -> bool {
+        self.more == NONE && self.kind() == RequestKind::Produce
+    }
+
     /// The number of the broker's metadata that an answer carries. An answer to a metadata request
     /// always does, an error since 3.7 (KIP-951); 0: none.
     #[inline]
@@ -136,7 +142,7 @@ pub struct RequestTable {
 }
 
 impl RequestTable {
-    #[inline]
+    #[inline(always)]
     pub fn add(&mut self, request: Request) -> u32 {
         match self.free.pop() {
             Some(number) => {
@@ -155,7 +161,14 @@ impl RequestTable {
         self.free.push(number);
     }
 
+    /// The batches of a request.
+    #[inline]
+    pub fn batches(&self, first: u32) -> impl Iterator<Item = u32> + Clone {
+        std::iter::successors(Some(first), |&batch| Some(self.get(batch).more).filter(|&more| more != NONE))
+    }
+
     /// Releases a request with all its batches.
+    #[inline(always)]
     pub fn release_all(&mut self, first: u32) {
         let mut number = first;
         while number != NONE {

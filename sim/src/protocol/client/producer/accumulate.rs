@@ -11,6 +11,25 @@ impl Producer {
         self.blocked.len()
     }
 
+    /// Does the same as [`Self::append`], only faster, if the records are one batch that can be sent
+    /// immediately. Otherwise it does nothing and returns false.
+    #[inline(always)]
+    pub fn append_as_usual<W: ProducerWorld>(
+        &mut self,
+        partition: u32,
+        (records, record_bytes): (u32, u32),
+        now: SimTime,
+        requests: &mut RequestTable,
+        world: &mut W,
+    ) -> bool {
+        let Some(bytes @ 1..) = records.checked_mul(record_bytes) else { return false };
+        (self.settings.arrival_is_request || bytes <= self.batch_memory)
+            && !(self.is_full || self.wants_metadata)
+            && self.memory_of(bytes) <= self.free_bytes
+            && self.expiry.is_pending()
+            && self.send_directly(Request::produce(partition, records, bytes, now), requests, world)
+    }
+
     /// The application hands over records for one partition.
     #[inline]
     pub fn append<W: ProducerWorld>(
@@ -49,20 +68,18 @@ impl Producer {
         while left > 0 {
             let count = left.min(most);
             let bytes = count * record_bytes;
-            let memory = self.memory_of(bytes);
-            if memory > self.free_bytes {
+            if self.memory_of(bytes) > self.free_bytes {
                 break;
             }
-            self.free_bytes -= memory;
             let batch = Request::produce(partition, count, bytes, now);
-            world.created(&batch, now);
-            let batch = requests.add(batch);
             if !self.expiry.is_pending() {
                 self.await_expiry(now + self.lifetime(), world);
             }
-            let number = self.lane_of(partition);
-            if !self.send_directly(number, batch, now, requests, world) {
-                self.enqueue(number, batch, now, requests, world);
+            if !self.send_directly(batch, requests, world) {
+                self.free_bytes -= self.memory_of(bytes);
+                world.created(&batch, now);
+                let batch = requests.add(batch);
+                self.enqueue(self.lane_of(partition), batch, now, requests, world);
             }
             left -= count;
         }

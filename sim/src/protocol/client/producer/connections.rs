@@ -1,7 +1,7 @@
 //! Connections to brokers, and the metadata that comes through them.
 
 use super::lane::{Line, Place};
-use super::{Producer, ProducerWorld, Timer};
+use super::{Producer, ProducerSettings, ProducerWorld, Timer};
 use crate::engine::SimTime;
 use crate::protocol::ProduceError;
 use crate::protocol::client::request::{InFlight, NONE, Request, RequestKind, RequestTable};
@@ -17,9 +17,8 @@ enum State {
     Greeting,
 }
 
-/// The producer's end of its connection to one broker. One cache line.
+/// The producer's end of its connection to one broker.
 #[derive(Clone, Copy, Debug)]
-#[repr(align(64))]
 pub(super) struct Connection {
     pub(super) in_flight: InFlight,
     /// Partitions that this broker leads and that have a batch to send.
@@ -49,6 +48,25 @@ impl Connection {
     pub(super) fn is_open(&self) -> bool {
         self.state == State::Open
     }
+
+    /// Notes a request as in flight, which may time out.
+    #[inline(always)]
+    pub(super) fn note_sent<W: ProducerWorld>(
+        &mut self,
+        (broker, number): (u32, u32),
+        now: SimTime,
+        settings: &ProducerSettings,
+        requests: &mut RequestTable,
+        world: &mut W,
+    ) {
+        self.in_flight.sent(requests.get_mut(number), number);
+        if !self.deadline.is_pending() {
+            std::hint::cold_path();
+            let at = now + settings.request_timeout;
+            self.deadline.needs(at);
+            world.schedule(Timer::Connection, broker, at);
+        }
+    }
 }
 
 /// How a producer keeps its metadata fresh.
@@ -72,25 +90,6 @@ impl Default for Refresh {
 }
 
 impl Producer {
-    /// Notes a request as in flight, which may time out.
-    #[inline(always)]
-    pub(super) fn note_sent<W: ProducerWorld>(
-        &mut self,
-        broker: u32,
-        number: u32,
-        now: SimTime,
-        requests: &mut RequestTable,
-        world: &mut W,
-    ) {
-        let connection = &mut self.connections[broker as usize];
-        connection.in_flight.sent(requests.get_mut(number), number);
-        if !connection.deadline.is_pending() {
-            let at = now + self.settings.request_timeout;
-            connection.deadline.needs(at);
-            world.schedule(Timer::Connection, broker, at);
-        }
-    }
-
     fn await_connection<W: ProducerWorld>(&mut self, broker: u32, at: SimTime, world: &mut W) {
         if self.connections[broker as usize].deadline.needs(at) {
             world.schedule(Timer::Connection, broker, at);
@@ -102,11 +101,7 @@ impl Producer {
         requests: &'a RequestTable,
     ) -> impl Iterator<Item = u32> + Clone + use<'a> {
         let sent = self.connections.iter().flat_map(|connection| connection.in_flight.newest_first(requests));
-        sent.flat_map(|first| {
-            std::iter::successors(Some(first), |&batch| {
-                Some(requests.get(batch).more).filter(|&more| more != NONE)
-            })
-        })
+        sent.flat_map(|first| requests.batches(first))
     }
 
     /// Connects to a broker, now or when its backoff ends.
@@ -149,7 +144,7 @@ impl Producer {
         world: &mut W,
     ) {
         let number = requests.add(Request::of_kind(kind, now));
-        self.note_sent(broker, number, now, requests, world);
+        self.connections[broker as usize].note_sent((broker, number), now, &self.settings, requests, world);
         world.send(requests, number, broker, now);
     }
 

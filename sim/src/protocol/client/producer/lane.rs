@@ -18,10 +18,8 @@ pub(super) enum Place {
     Leaderless,
 }
 
-/// The batches for one partition that are not in flight, and what keeps them in order. One cache
-/// line.
+/// The batches for one partition that are not in flight, and what keeps them in order.
 #[derive(Clone, Copy, Debug)]
-#[repr(align(64))]
 pub(super) struct Lane {
     pub(super) queue: RequestQueue,
     /// When the backoff of the first batch ends.

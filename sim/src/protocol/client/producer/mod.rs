@@ -17,6 +17,7 @@ use super::settings::ProducerSettings;
 use super::timer::Deadline;
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::ProduceError;
+use smallvec::SmallVec;
 use std::collections::VecDeque;
 
 /// Timers of a producer. [`Producer::timer`] must be called at their time.
@@ -109,8 +110,6 @@ impl Blocked {
 pub struct Producer {
     /// Free bytes of `buffer.memory`.
     free_bytes: u64,
-    lanes: Box<[Lane]>,
-    connections: Box<[Connection]>,
     first_partition: u32,
     /// Number of the newest metadata it has.
     metadata: u32,
@@ -130,6 +129,9 @@ pub struct Producer {
     /// The partition that is first in line after a disturbance.
     turn: u32,
     refresh: Refresh,
+    // Inline, because following a pointer is a cache miss when there are thousands of producers.
+    lanes: SmallVec<[Lane; 1]>,
+    connections: SmallVec<[Connection; 3]>,
 }
 
 impl Producer {

@@ -7,6 +7,42 @@ use crate::protocol::ProduceError;
 use crate::protocol::client::request::{NONE, Request, RequestKind, RequestTable};
 
 impl Producer {
+    /// Does the same as [`Self::answered`], only faster, if one batch succeeded and nothing waits for it.
+    /// Otherwise it does nothing and returns false.
+    #[inline(always)]
+    pub fn answered_as_usual<W: ProducerWorld>(
+        &mut self,
+        broker: u32,
+        request: u32,
+        now: SimTime,
+        requests: &mut RequestTable,
+        world: &mut W,
+    ) -> bool {
+        let batch = requests.get(request);
+        let is_usual = batch.is_one_batch()
+            && batch.error.is_none()
+            && !(self.disturbed || self.is_full || self.wants_metadata)
+            && self.lanes[self.lane_of(batch.partition) as usize].place != Place::Blocked
+            && self.connections.as_slice()[broker as usize].line.len == 0;
+        if is_usual {
+            self.connections.as_mut_slice()[broker as usize].in_flight.answered(requests, request);
+            self.succeeded(batch, now, world);
+            requests.release(request);
+        }
+        is_usual
+    }
+
+    #[inline(always)]
+    fn succeeded<W: ProducerWorld>(&mut self, batch: &Request, now: SimTime, world: &mut W) {
+        let lane = &mut self.lanes.as_mut_slice()[(batch.partition - self.first_partition) as usize];
+        lane.in_flight -= 1;
+        lane.acked_sequence = lane.acked_sequence.max(batch.sequence + batch.records);
+        if !batch.is_given_up() {
+            self.free_bytes += self.memory_of(batch.bytes);
+            world.acknowledged(batch, now);
+        }
+    }
+
     /// A broker has answered a request. Its batches belong to the producer again.
     #[inline(always)]
     pub fn answered<W: ProducerWorld>(
@@ -51,17 +87,13 @@ impl Producer {
         let batch = requests.get(number);
         let lane_number = self.lane_of(batch.partition);
         let lane = &mut self.lanes[lane_number as usize];
-        lane.in_flight -= 1;
         if let Some(error) = batch.error {
+            lane.in_flight -= 1;
             self.attempt_failed(number, error, now, requests, world);
             return;
         }
-        lane.acked_sequence = lane.acked_sequence.max(batch.sequence + batch.records);
         let blocked = lane.place == Place::Blocked;
-        if !batch.is_given_up() {
-            self.free_bytes += self.memory_of(batch.bytes);
-            world.acknowledged(batch, now);
-        }
+        self.succeeded(batch, now, world);
         requests.release(number);
         // Its partition waited for this batch.
         if blocked && !self.disturbed {

@@ -4,7 +4,7 @@ use super::lane::{Line, Place};
 use super::{Producer, ProducerWorld, Timer};
 use crate::engine::SimTime;
 use crate::protocol::Acks;
-use crate::protocol::client::request::{NONE, RequestTable};
+use crate::protocol::client::request::{NONE, Request, RequestTable};
 
 impl Producer {
     /// Puts a partition in line for its leader if its first batch may be sent; returns that broker.
@@ -83,38 +83,37 @@ impl Producer {
     #[inline(always)]
     pub(super) fn send_directly<W: ProducerWorld>(
         &mut self,
-        number: u32,
-        batch: u32,
-        now: SimTime,
+        mut batch: Request,
         requests: &mut RequestTable,
         world: &mut W,
     ) -> bool {
-        let lane = &mut self.lanes[number as usize];
-        if self.disturbed
-            || lane.place != Place::Idle
-            || lane.metadata != self.metadata
-            || lane.leader == NONE
-            || lane.unresolved != NONE
-            || !self.settings.linger.is_zero()
-            || self.settings.max_in_flight == 1
-        {
+        let memory = self.memory_of(batch.bytes);
+        let lane = &mut self.lanes.as_mut_slice()[(batch.partition - self.first_partition) as usize];
+        let (broker, now) = (lane.leader, batch.created);
+        let Some(connection) = self.connections.get_mut(broker as usize) else { return false };
+        let is_ready = !self.disturbed
+            && lane.place == Place::Idle
+            && lane.metadata == self.metadata
+            && lane.unresolved == NONE
+            && self.settings.linger.is_zero()
+            && self.settings.max_in_flight != 1
+            && connection.is_open()
+            && connection.line.len == 0
+            && connection.in_flight.len() < self.settings.max_in_flight;
+        if !is_ready {
             return false;
         }
-        let broker = lane.leader;
-        let connection = &self.connections[broker as usize];
-        if !connection.is_open()
-            || connection.line.len > 0
-            || connection.in_flight.len() >= self.settings.max_in_flight
-        {
-            return false;
-        }
-        lane.send(requests.get_mut(batch), now);
+        world.created(&batch, now);
+        lane.send(&mut batch, now);
+        let number = requests.add(batch);
         if self.settings.acks == Acks::None {
-            self.complete_unacknowledged(batch, now, requests, world);
+            lane.in_flight -= 1;
+            world.acknowledged(&batch, now);
         } else {
-            self.note_sent(broker, batch, now, requests, world);
+            self.free_bytes -= memory;
+            connection.note_sent((broker, number), now, &self.settings, requests, world);
         }
-        world.send(requests, batch, broker, now);
+        world.send(requests, number, broker, now);
         true
     }
 
@@ -195,7 +194,13 @@ impl Producer {
             } else {
                 first = next;
                 if self.settings.acks != Acks::None {
-                    self.note_sent(broker, first, now, requests, world);
+                    self.connections[broker as usize].note_sent(
+                        (broker, first),
+                        now,
+                        &self.settings,
+                        requests,
+                        world,
+                    );
                 }
             }
             last = next;
@@ -209,7 +214,6 @@ impl Producer {
     }
 
     /// With acks=0 a request is complete as soon as it is sent.
-    #[inline(always)]
     fn complete_unacknowledged<W: ProducerWorld>(
         &mut self,
         first: u32,
