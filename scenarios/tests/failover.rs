@@ -43,8 +43,12 @@ within = "1.5s"
 "#;
 
 fn verdict(text: &str) -> Verdict {
+    verdict_under(text, None)
+}
+
+fn verdict_under(text: &str, profile: Option<&str>) -> Verdict {
     let scenario = Scenario::parse(text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
-    let profile = scenario.variants()[0];
+    let profile = profile.map_or(scenario.variants()[0], |name| name.parse().unwrap());
     let mut cluster = Cluster::new(&scenario.cluster_spec(&profile).unwrap(), 1).unwrap();
     let mut observer = ExpectationObserver::new(&scenario, &profile);
     let run = cluster.run(&RunOptions::default(), &mut observer, &mut |_| true);
@@ -131,6 +135,16 @@ fn defects_cause_what_their_scenarios_expect() {
     for entry in added {
         assert!(verdict(entry.text).held, "{}", entry.name);
         assert!(!verdict(&entry.text.replace("\ndefects = ", "\nfixed = ")).held, "{}", entry.name);
+    }
+}
+
+#[test]
+fn defects_of_profiles_cause_what_their_scenarios_expect() {
+    for (defect, profile) in [("KAFKA-16452", "kafka-3.7"), ("produce-stall", "kafka-0.10.2")] {
+        let entry = isrlab_scenarios::library().iter().find(|entry| entry.name == defect.to_lowercase());
+        let text = entry.unwrap().text;
+        assert!(verdict_under(text, Some(profile)).held, "{defect}");
+        assert!(!verdict_under(&format!("fixed = \"{defect}\"\n{text}"), Some(profile)).held, "{defect}");
     }
 }
 

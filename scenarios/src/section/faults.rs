@@ -115,6 +115,22 @@ variants! { FAULT for FaultKind, "[[fault]]", "A failure or an admin action.";
         "partition": PARTITION, 0, "The partition." => partition;
         let topic = |fields: &Fields| Some(fields.get::<Option<usize>>("topic")?.unwrap_or(0));
     }
+    kind "offload-records", "The replicas of a partition move the records below their last checkpoint to tiered storage. Followers \
+                        and consumers can still read them. This matters only for KAFKA-16452." => FaultKind::OffloadRecords {
+        "topic": Kind::Of(Section::Topic), ("the only topic"), "The topic.";
+        "partition": PARTITION, 0, "The partition." => partition;
+        let topic = |fields: &Fields| Some(fields.get::<Option<usize>>("topic")?.unwrap_or(0));
+    }
+    kind "delete-checkpoints", "A broker loses the file with its high watermarks. A running broker soon writes it again. A stopped \
+                           broker starts with high watermarks of 0." => FaultKind::DeleteCheckpoints {
+        "broker": Kind::BrokerOrLeader, required, "The broker that loses the file." => broker;
+    }
+    kind "empty-isr-change", "The leader asks the controller for the current ISR (Kafka 2.7 and later). This matters only for \
+                         KAFKA-12751." => FaultKind::EmptyIsrChange {
+        "topic": Kind::Of(Section::Topic), ("the only topic"), "The topic.";
+        "partition": PARTITION, 0, "The partition." => partition;
+        let topic = |fields: &Fields| Some(fields.get::<Option<usize>>("topic")?.unwrap_or(0));
+    }
     kind "reassignment", "An operator moves a partition to other brokers. New replicas fetch the whole log. The old ones leave \
                      when the new ones are in the ISR." => FaultKind::Reassignment {
         "topic": Kind::Of(Section::Topic), ("the only topic"), "The topic.";
@@ -227,7 +243,9 @@ fn check_target(
             let (topic, partition) = world.topics.partition(fields, ("topic", "partition"), context)?;
             context.replica(fields, "leader", *leader, &world.replicas((topic, partition)))?;
         }
-        FaultKind::DeleteRecords { .. } => {
+        FaultKind::DeleteRecords { .. }
+        | FaultKind::OffloadRecords { .. }
+        | FaultKind::EmptyIsrChange { .. } => {
             world.topics.partition(fields, ("topic", "partition"), context)?;
         }
         FaultKind::Reassignment { replicas, .. } => {

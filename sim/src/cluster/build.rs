@@ -204,6 +204,7 @@ impl Cluster {
                     may_diverge: false,
                     known_defect: None,
                     log_start_offset: 0,
+                    local_start_offsets: Vec::new(),
                     isr_since: SimTime::ZERO,
                     has_acks_all: false,
                     outage: None,

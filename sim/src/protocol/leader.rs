@@ -1,6 +1,6 @@
 //! The leader of one partition.
 
-use super::criterion::{IsrRules, JoinView, LagLimits};
+use super::criterion::{HighWatermarkRule, IsrRules, JoinView, LagLimits};
 use super::follower::FollowerLog;
 use super::follower_state::{FetchObservation, FollowerState};
 use super::produce::{Acks, ProduceError};
@@ -59,7 +59,12 @@ impl LeaderSettings {
     /// The rules and defaults of a profile, for a leader that asks its controller where the version does so.
     pub fn with_controller(profile: &Profile) -> Self {
         let (controller, defects) = (&profile.controller, profile.defects);
+        let mut rules = profile.criterion.rules();
+        if !defects.contains(Defect::ProduceStall) {
+            rules.high_watermark = HighWatermarkRule::Isr;
+        }
         LeaderSettings {
+            rules,
             asks_controller: controller.alter_partition_version().is_some(),
             approval_keeps_high_watermark: defects.contains(Defect::Kafka13091),
             waits_for_ineligible: defects.contains(Defect::Kafka15021) || !controller.checks_members(),
@@ -238,6 +243,15 @@ impl<const R: usize> PartitionLeader<R> {
         let proposes = self.proposed_isr().is_none() && !members.is_empty();
         if proposes {
             self.leaving = members;
+        }
+        proposes
+    }
+
+    /// Proposes the current ISR, unless a proposal is under way. Returns whether there is a new proposal.
+    pub fn propose_same_isr(&mut self) -> bool {
+        let proposes = self.proposed_isr().is_none();
+        if proposes {
+            self.joining = ReplicaSet::only(self.slot());
         }
         proposes
     }

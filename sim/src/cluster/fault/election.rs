@@ -67,6 +67,18 @@ impl Cluster {
         true
     }
 
+    /// Makes the leader ask for the current ISR. Returns whether it could ask.
+    pub(super) fn propose_same_isr(&mut self, partition: PartitionRef, now: SimTime) -> bool {
+        let partition = self.partition_index(partition);
+        let Ok(place) = self.reachable_leader(partition) else { return false };
+        let asks =
+            self.settings_of(partition).asks_controller && self.leaders[place].state.propose_same_isr();
+        if asks {
+            self.propose_isr(place, now);
+        }
+        asks
+    }
+
     /// Requests that wait for the former leader's high watermark fail; their producers retry.
     pub(crate) fn fail_waiters<O: Observer>(
         &mut self,

@@ -2,6 +2,7 @@
 
 mod election;
 mod link;
+mod storage;
 
 use crate::cluster::Cluster;
 use crate::cluster::event::Event;
@@ -132,6 +133,9 @@ impl Cluster {
                 self.elect((topic, partition), leader, now, observer)
             }
             FaultKind::DeleteRecords { topic, partition } => self.delete_records((topic, partition)),
+            FaultKind::OffloadRecords { topic, partition } => self.offload_records((topic, partition)),
+            FaultKind::DeleteCheckpoints { .. } => self.delete_checkpoints(broker),
+            FaultKind::EmptyIsrChange { topic, partition } => self.propose_same_isr((topic, partition), now),
             FaultKind::Reassignment { topic, partition, replicas } => {
                 self.reassign((topic, partition), &replicas, now, observer)
             }
@@ -176,6 +180,9 @@ impl Cluster {
             FaultKind::LinkStall { .. }
             | FaultKind::Election { .. }
             | FaultKind::DeleteRecords { .. }
+            | FaultKind::OffloadRecords { .. }
+            | FaultKind::EmptyIsrChange { .. }
+            | FaultKind::DeleteCheckpoints { .. }
             | FaultKind::Reassignment { .. }
             | FaultKind::Crash { .. }
             | FaultKind::PowerLoss { .. }

@@ -42,6 +42,8 @@ pub(crate) struct ControllerNode {
     replaced_at: Option<SimTime>,
     /// One that paused was replaced, and does not know it yet.
     was_replaced: bool,
+    /// Only with KAFKA-14154. Otherwise leaders turn to the new controller immediately.
+    stale: Option<StaleController>,
     /// Messages that arrived in its pause.
     waiting: Vec<u32>,
     /// Who or what causes the records that are written now.
@@ -54,6 +56,14 @@ enum Absence {
     Dead,
     /// With ZooKeeper a broker is the controller, and none runs.
     NoBroker,
+}
+
+/// A controller that was replaced during its pause. Leaders are still connected to it.
+#[derive(Clone, Debug)]
+struct StaleController {
+    state: Box<Controller>,
+    /// Messages with ISR changes that wait for the end of the pause.
+    waiting: Vec<u32>,
 }
 
 /// A message between a broker and the controller.
@@ -120,6 +130,7 @@ impl ControllerNode {
             absent: None,
             replaced_at: None,
             was_replaced: false,
+            stale: None,
             waiting: Vec::new(),
             author: IsrAuthor::Leader,
         }
@@ -237,6 +248,11 @@ impl Cluster {
 
     pub(crate) fn controller_receives<O: Observer>(&mut self, letter: u32, now: SimTime, observer: &mut O) {
         self.with_controller(|cluster, node| {
+            if let Some(stale) = &mut node.stale
+                && matches!(node.letters[letter as usize].content, Content::AlterPartition { .. })
+            {
+                return stale.waiting.push(letter);
+            }
             let is_for_zookeeper = cluster.spec.profile.controller.has_zookeeper()
                 && matches!(
                     node.letters[letter as usize].content,
@@ -298,7 +314,12 @@ impl Cluster {
             && node.absent.is_some()
         {
             (node.absent, node.was_replaced) = (Some(Absence::Dead), true);
-            return self.start_controller(now, observer);
+            let stays = self.spec.profile.defects.contains(Defect::Kafka14154);
+            let stale =
+                stays.then(|| StaleController { state: Box::new(node.state.clone()), waiting: Vec::new() });
+            self.start_controller(now, observer);
+            self.with_controller(|_, node| node.stale = stale);
+            return;
         }
         self.with_controller(|cluster, node| {
             if node.absent.is_none() && node.tasks_at.is_some_and(|at| at <= now) {
@@ -387,6 +408,7 @@ impl Cluster {
     pub(crate) fn start_controller<O: Observer>(&mut self, now: SimTime, observer: &mut O) {
         let waiting = self.with_controller(|cluster, node| {
             node.replaced_at = None;
+            cluster.wake_stale_controller(node, now);
             match node.absent.take() {
                 Some(Absence::Dead) => node.state.fail_over(now.as_millis() as i64),
                 None if std::mem::take(&mut node.was_replaced)
@@ -404,6 +426,25 @@ impl Cluster {
         });
         for letter in waiting.into_iter().flatten() {
             self.controller_receives(letter, now, observer);
+        }
+    }
+
+    /// A replaced controller answers by what it knew before its pause. It cannot write to ZooKeeper.
+    fn wake_stale_controller(&mut self, node: &mut ControllerNode, now: SimTime) {
+        let Some(StaleController { state, waiting }) = node.stale.take() else { return };
+        let refuse = |proposal: Proposal| {
+            let known = state.partition(PartitionIndex(proposal.partition));
+            let is_same = known.is_some_and(|known| known.leader_epoch == proposal.leader_epoch);
+            let error =
+                if is_same { ControllerError::NotController } else { ControllerError::FencedLeaderEpoch };
+            (proposal, Err(error))
+        };
+        for letter in waiting {
+            let Letter { broker, life, content } = node.open(letter);
+            if let Content::AlterPartition { proposals, .. } = content {
+                let answer = Content::PartitionsAltered(proposals.into_iter().map(refuse).collect());
+                self.send_to_broker(node, (broker, life), answer, now);
+            }
         }
     }
 

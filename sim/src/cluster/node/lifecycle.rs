@@ -172,7 +172,7 @@ impl Cluster {
                     }
                 }
                 BrokerTimer::Checkpoint => {
-                    cluster.write_checkpoints(broker);
+                    cluster.write_checkpoints(broker, observer);
                     let at = now + cluster.limits.high_watermark_checkpoint_interval;
                     cluster.set_broker_timer(node, broker, timer, at);
                 }
@@ -402,7 +402,7 @@ impl Cluster {
         observer: &mut O,
     ) {
         if clean {
-            self.write_checkpoints(broker);
+            self.write_checkpoints(broker, observer);
         }
         let old = &mut node.brokers[broker as usize];
         let (to_controller, from_controller) = (old.to_controller.clone(), old.from_controller.clone());
@@ -494,6 +494,7 @@ impl Cluster {
         self.forget_leadership((partition, broker), error, now, observer);
         self.stop_fetching(partition, slot, now, observer);
         *self.replica_mut(partition, slot) = Replica::new(broker, broker_id);
+        self.limit_local_start(partition, slot, 0);
     }
 
     /// All logs are on the disk as they are now; what comes later is lost in this power loss.
@@ -507,7 +508,8 @@ impl Cluster {
             .collect();
     }
 
-    fn write_checkpoints(&mut self, broker: u32) {
+    fn write_checkpoints<O: Observer>(&mut self, broker: u32, observer: &mut O) {
+        observer.checkpointed(self.brokers[broker as usize].id);
         for at in 0..self.brokers[broker as usize].replicas.len() {
             let index = self.brokers[broker as usize].replicas[at] as usize;
             let (partition, slot) = (index / self.replicas_each, index % self.replicas_each);

@@ -118,7 +118,7 @@ impl Cluster {
     ) {
         let Some(slot) = self.slot_on(partition, broker) else { return };
         let index = self.replica_index(partition, slot);
-        let replica = &mut self.replicas[index];
+        let replica = &self.replicas[index];
         if state.partition_epoch < replica.partition_epoch {
             return;
         }
@@ -135,6 +135,10 @@ impl Cluster {
             }
             return;
         }
+        if state.leader == Some(id) && self.fails_to_lead(partition, slot) {
+            return self.stop_fetching(partition, slot, now, observer);
+        }
+        let replica = &mut self.replicas[index];
         (replica.leader_epoch, replica.partition_epoch) = (state.leader_epoch, state.partition_epoch);
         let isr = self.slots(partition, &state.isr);
         let replicas = self.slots(partition, &state.replicas);
@@ -347,6 +351,7 @@ impl Cluster {
         let FollowerLog { log_end_offset: from, high_watermark } = self.replica(partition, slot).log;
         self.stats.records_truncated_below_hw += (high_watermark - to).max(0) as u64;
         self.truncate_replica(partition, slot, to);
+        self.limit_local_start(partition, slot, to);
         self.check_logs(partition);
         if to < from {
             self.stats.records_truncated += (from - to) as u64;
@@ -463,6 +468,9 @@ impl Cluster {
             let Some(place) = place.filter(|_| is_current) else { continue };
             let slot = self.leaders[place].state.slot();
             match answer {
+                Ok(altered)
+                    if altered.partition_epoch == proposal.partition_epoch
+                        && self.spec.profile.defects.contains(Defect::Kafka12751) => {}
                 Ok(altered) if altered.leader_epoch == proposal.leader_epoch => {
                     self.replica_mut(proposal.partition as usize, slot).partition_epoch =
                         altered.partition_epoch;

@@ -44,6 +44,8 @@ pub(crate) struct Partition {
     pub(crate) known_defect: Option<LossCause>,
     /// All records below were deleted.
     pub(crate) log_start_offset: Offset,
+    /// By slot: records below are only in tiered storage. Empty without tiered storage.
+    pub(crate) local_start_offsets: Vec<Offset>,
     /// Since when the ISR is as it is.
     pub(crate) isr_since: SimTime,
     /// A producer with acks=all writes to it.

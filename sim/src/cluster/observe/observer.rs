@@ -33,6 +33,11 @@ pub trait Observer {
         let _ = change;
     }
 
+    /// A broker writes its high watermarks to its disk.
+    fn checkpointed(&mut self, broker: i32) {
+        let _ = broker;
+    }
+
     /// The controller refused the ISR that a leader asked for.
     fn isr_refused(&mut self, at: SimTime, partition: usize, leader: i32, error: ControllerError) {
         let _ = (at, partition, leader, error);

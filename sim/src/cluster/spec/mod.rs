@@ -542,6 +542,20 @@ pub enum FaultKind {
         topic: usize,
         partition: usize,
     },
+    /// Replicas move the records below their checkpoints to tiered storage.
+    OffloadRecords {
+        /// Index into [`ClusterSpec::topics`].
+        topic: usize,
+        partition: usize,
+    },
+    /// The broker loses the checkpoints of its high watermarks.
+    DeleteCheckpoints { broker: BrokerRef },
+    /// The leader asks the controller for the current ISR.
+    EmptyIsrChange {
+        /// Index into [`ClusterSpec::topics`].
+        topic: usize,
+        partition: usize,
+    },
     /// An operator moves a partition to these brokers. New replicas fetch the whole log, and the old
     /// ones leave when they have joined the ISR.
     Reassignment {
@@ -596,6 +610,9 @@ impl FaultKind {
             FaultKind::Election { .. }
             | FaultKind::DeleteRecords { .. }
             | FaultKind::Reassignment { .. }
+            | FaultKind::OffloadRecords { .. }
+            | FaultKind::EmptyIsrChange { .. }
+            | FaultKind::DeleteCheckpoints { .. }
             | FaultKind::Shutdown { .. } => SimDuration::ZERO,
         }
     }
@@ -608,6 +625,7 @@ impl FaultKind {
             | FaultKind::PowerLoss { broker, .. }
             | FaultKind::DiskLoss { broker, .. }
             | FaultKind::Shutdown { broker, .. }
+            | FaultKind::DeleteCheckpoints { broker }
             | FaultKind::SlowDisk { broker, .. } => Some(*broker),
             FaultKind::Election { leader, .. } => Some(BrokerRef::Id(*leader)),
             FaultKind::LinkStall { link, .. }
@@ -617,6 +635,8 @@ impl FaultKind {
             | FaultKind::ControllerFailover { .. }
             | FaultKind::DeleteRecords { .. }
             | FaultKind::Reassignment { .. }
+            | FaultKind::OffloadRecords { .. }
+            | FaultKind::EmptyIsrChange { .. }
             | FaultKind::ShareWrites { .. } => None,
         }
     }

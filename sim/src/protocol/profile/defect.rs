@@ -1,6 +1,7 @@
 //! Known defects of Kafka, as switches.
 
 use super::{ControllerRules, FollowerTruncation, Profile};
+use crate::protocol::criterion::HighWatermarkRule;
 use std::str::FromStr;
 
 /// A defect that the simulator reproduces. `KAFKA-15021` is its name in scenarios.
@@ -18,26 +19,53 @@ pub enum Defect {
     Kafka7415,
     Kafka8733,
     Kafka9672,
+    Kafka12751,
     Kafka12996,
     Kafka13091,
     Kafka13141,
     Kafka13173,
     Kafka14139,
     Kafka14144,
+    Kafka14154,
     Kafka14704,
     Kafka15021,
     Kafka15221,
+    Kafka16452,
     Kafka19476,
     Kafka19996,
+    ProduceStall,
 }
 
 impl Defect {
-    pub const ALL: [Defect; 22] = {
+    pub const ALL: [Defect; 26] = {
         use Defect::*;
         [
-            Kafka1097, Kafka1211, Kafka2143, Kafka2729, Kafka3410, Kafka6361, Kafka7164, Kafka7395,
-            Kafka7415, Kafka8733, Kafka9672, Kafka12996, Kafka13091, Kafka13141, Kafka13173, Kafka14139,
-            Kafka14144, Kafka14704, Kafka15021, Kafka15221, Kafka19476, Kafka19996,
+            Kafka1097,
+            Kafka1211,
+            Kafka2143,
+            Kafka2729,
+            Kafka3410,
+            Kafka6361,
+            Kafka7164,
+            Kafka7395,
+            Kafka7415,
+            Kafka8733,
+            Kafka9672,
+            Kafka12751,
+            Kafka12996,
+            Kafka13091,
+            Kafka13141,
+            Kafka13173,
+            Kafka14139,
+            Kafka14144,
+            Kafka14154,
+            Kafka14704,
+            Kafka15021,
+            Kafka15221,
+            Kafka16452,
+            Kafka19476,
+            Kafka19996,
+            ProduceStall,
         ]
     };
 
@@ -97,6 +125,11 @@ impl Defect {
                 "While a reassignment removes a replica, the ISR check of its leader fails, and the other partitions of \
                  that broker are not checked either.",
             ),
+            Defect::Kafka12751 => (
+                "KAFKA-12751",
+                "A leader ignores the answer to an ISR change that changed nothing. It cannot change the ISR again \
+                 before the next leader epoch (2.7.0 to 2.8.0).",
+            ),
             Defect::Kafka12996 => (
                 "KAFKA-12996",
                 "A follower whose log ends before its leader's starts, and that has other records, gives the partition \
@@ -127,6 +160,11 @@ impl Defect {
                 "With ZooKeeper a leader that missed the answer to an ISR change can no longer change the ISR, \
                  because the controller refuses the repeated request (a release candidate of 3.3.0).",
             ),
+            Defect::Kafka14154 => (
+                "KAFKA-14154",
+                "A controller that was replaced during a pause refuses an ISR change with a newer leader epoch. The \
+                 leader does not ask the new controller (ZooKeeper, during the development of 3.3).",
+            ),
             Defect::Kafka14704 => (
                 "KAFKA-14704",
                 "A follower takes over the leader's high watermark before it truncates, so its own can cover \
@@ -142,6 +180,11 @@ impl Defect {
                 "A broker that lost its disk can slip into the ISR if it fetches just before the leader asks for it: \
                  the request then names its new broker epoch.",
             ),
+            Defect::Kafka16452 => (
+                "KAFKA-16452",
+                "With tiered storage a broker cannot lead if its high watermark is below its first local record. That \
+                 happens when it has lost its checkpoint.",
+            ),
             Defect::Kafka19476 => (
                 "KAFKA-19476",
                 "A record of a share group stays acquired forever when a state write fails after its acquisition \
@@ -151,6 +194,12 @@ impl Defect {
                 "KAFKA-19996",
                 "Below min.insync.replicas a slow follower joins the ISR at each fetch and leaves it at each \
                  check, because joining only requires reaching the high watermark, which does not move.",
+            ),
+            Defect::ProduceStall => (
+                "produce-stall",
+                "The high watermark waits for a caught-up follower outside the ISR. If that follower stops, only the \
+                 next record or fetch ends the wait, so a request with acks=all can time out. Without this defect the \
+                 high watermark waits only for the ISR, as before KAFKA-4485.",
             ),
         }
     }
@@ -167,7 +216,7 @@ impl Defect {
     };
 
     /// Whether the simulator can reproduce it under a profile.
-    pub const fn occurs_in(self, profile: &Profile) -> bool {
+    pub fn occurs_in(self, profile: &Profile) -> bool {
         match self {
             Defect::Kafka1211
             | Defect::Kafka2143
@@ -177,16 +226,20 @@ impl Defect {
             | Defect::Kafka7395
             | Defect::Kafka7415
             | Defect::Kafka8733
+            | Defect::Kafka16452
             | Defect::Kafka19476 => true,
             Defect::Kafka1097 => {
                 let fences = FollowerTruncation::SharedEpochEndFenced as u8;
                 profile.controller.has_zookeeper() && (profile.follower_truncation as u8) < fences
             }
+            Defect::ProduceStall => {
+                matches!(profile.criterion.rules().high_watermark, HighWatermarkRule::IsrAndCaughtUp)
+            }
             Defect::Kafka9672 => profile.controller.has_zookeeper(),
             Defect::Kafka2729 => {
                 matches!(profile.controller, ControllerRules::ZooKeeper(rules) if !rules.removes_dead_at_start)
             }
-            Defect::Kafka13091 | Defect::Kafka14144 => {
+            Defect::Kafka12751 | Defect::Kafka13091 | Defect::Kafka14144 | Defect::Kafka14154 => {
                 let asks = profile.controller.alter_partition_version().is_some();
                 asks && profile.controller.has_zookeeper()
             }

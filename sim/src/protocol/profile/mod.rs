@@ -336,9 +336,9 @@ mod tests {
     fn scenarios_add_and_fix_defects() {
         let has = |profile: Profile| profile.defects.iter().map(Defect::name).collect::<Vec<_>>();
         let profile: Profile = "kafka-3.5".parse().unwrap();
-        assert_eq!(has(profile), ["KAFKA-8733", "KAFKA-15021", "KAFKA-15221"]);
+        assert_eq!(has(profile), ["KAFKA-8733", "KAFKA-15021", "KAFKA-15221", "produce-stall"]);
         let changed = profile.with_defects(&[Defect::Kafka13141], &[Defect::Kafka15021, Defect::Kafka14704]);
-        assert_eq!(has(changed), ["KAFKA-8733", "KAFKA-13141", "KAFKA-15221"]);
+        assert_eq!(has(changed), ["KAFKA-8733", "KAFKA-13141", "KAFKA-15221", "produce-stall"]);
         let ControllerRules::Kraft(rules) = changed.controller else { panic!("3.5 runs with KRaft") };
         assert_eq!(rules.shrink, ShrinkRule::KeepsEpoch);
         for profile in Profile::all() {

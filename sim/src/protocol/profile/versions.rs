@@ -88,6 +88,7 @@ impl Profile {
                              watermark also waits for caught-up replicas outside the ISR.", {
                 criterion = IsrCriterion::Post4485;
                 new_leader_reset = NewLeaderReset::IsrNow;
+                defects = profile.defects.with(&[ProduceStall]);
             }
             "kafka-0.11.0", "A follower truncates to the end of its latest leader epoch instead of its high \
                              watermark (KIP-101), and receives whole batches. Unclean leader election is off by \
@@ -176,7 +177,7 @@ impl Profile {
             }
             "kafka-3.6", "A controlled shutdown no longer stalls the high watermark (KAFKA-15021).", {
                 controller = kraft(3, 6);
-                defects = profile.defects.without(&[Kafka15021]);
+                defects = profile.defects.with(&[Kafka16452]).without(&[Kafka15021]);
             }
             "kafka-3.7", "The high watermark stops while the ISR is below min.insync.replicas (KAFKA-15583), which \
                           counts at most the number of replicas. Brokers name the new leader when they refuse a \
@@ -187,8 +188,10 @@ impl Profile {
                 names_new_leaders = true;
                 defects = profile.defects.with(&[Kafka19996]).without(&[Kafka15221]);
             }
-            "kafka-3.8", "A reassignment ends only when all replicas that stay are in the ISR.", {
+            "kafka-3.8", "A reassignment ends only when all replicas that stay are in the ISR. With tiered storage a \
+                          broker can lead after it has lost its checkpoint (KAFKA-16452).", {
                 controller = kraft(3, 8);
+                defects = profile.defects.without(&[Kafka16452]);
             }
             "kafka-3.9", "unclean.leader.election.enable has an effect in KRaft, too. The last version with \
                           ZooKeeper.", {
