@@ -10,13 +10,14 @@ use isrlab_models::checker::{Options, Verdict, check};
 use isrlab_models::replication::{Constants, Replication, Variant};
 
 /// Checks that answer in seconds, and the number of rows that the tables have for them.
-const SMALL: [(&str, usize); 9] = [
+const SMALL: [(&str, usize); 10] = [
     (
         "kip-966 --min-isr 1 --wipes 0 --shrinks 1 --variant elr --variant no-partition-epoch --variant as-released",
         24,
     ),
     ("replication --replicas 2 --max-leader-epoch 1 --max-offset 2 --max-version 2", 22),
     ("replication --replicas 2", 22),
+    ("replication --replicas 2 --crashes 1 --max-offset 1", 20),
     ("replication --replicas 2 --log-size 3 --max-records 3 --max-offset 2", 20),
     ("replication --max-leader-epoch 1 --max-offset 1 --max-version 2", 20),
     ("timestamps --max-records 2", TIMESTAMPS),

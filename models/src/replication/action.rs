@@ -24,4 +24,8 @@ pub enum Action {
     LeaderShrinkIsr { leader: u8, replica: u8 },
     /// The true leader adds a follower to the ISR.
     LeaderExpandIsr { leader: u8, replica: u8 },
+    /// A replica writes its high watermark to its disk.
+    Checkpoint { replica: u8 },
+    /// A replica is killed and starts again with its log and its checkpoint.
+    Crash { replica: u8 },
 }

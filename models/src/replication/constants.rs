@@ -14,6 +14,8 @@ pub struct Constants {
     pub max_records: u32,
     /// The highest leader epoch, 0 to 14; the first is 0.
     pub max_leader_epoch: u32,
+    /// Crashes of replicas, 0 to 7. The specification has none.
+    pub crashes: u32,
 }
 
 impl Constants {
@@ -27,7 +29,7 @@ impl Constants {
 
     /// Constants in the order in which the tables name them: R, L, M, E.
     pub const fn new(replicas: u32, log_size: u32, max_records: u32, max_leader_epoch: u32) -> Self {
-        Self { replicas, log_size, max_records, max_leader_epoch }
+        Self { replicas, log_size, max_records, max_leader_epoch, crashes: 0 }
     }
 
     pub fn validate(self) -> Result<(), String> {
@@ -36,12 +38,13 @@ impl Constants {
             ("log-size", self.log_size, 1, Self::MAX_LOG_SIZE as u32),
             ("max-records", self.max_records, 0, Self::MAX_RECORDS as u32),
             ("max-leader-epoch", self.max_leader_epoch, 0, Self::MAX_EPOCHS as u32 - 1),
+            ("crashes", self.crashes, 0, 7),
         ])?;
         let bits = Layout::new(self, true).bits();
         if bits > Self::MAX_BITS {
             return Err(format!(
-                "a state takes {bits} bits, more than {}; lower --replicas, --log-size, --max-records or \
-                 --max-leader-epoch",
+                "a state takes {bits} bits, more than {}; lower --replicas, --log-size, --max-records, \
+                 --max-leader-epoch or --crashes",
                 Self::MAX_BITS
             ));
         }

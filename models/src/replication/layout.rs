@@ -34,6 +34,10 @@ pub(super) struct ReplicaFields {
     /// Leader epoch plus 1; 0 is none.
     pub epoch: Field,
     pub isr: Field,
+    /// The high watermark on its disk. This field and the next have no bits without crashes.
+    pub checkpoint: Field,
+    /// The quorum's epoch, plus 1, when it crashed; 0 once it has taken a request again.
+    pub crashed_in: Field,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -56,6 +60,8 @@ pub(super) struct Layout {
     pub next_record: Field,
     /// One bit for each record that was ever committed by a true leader; no bits without history.
     pub committed: Field,
+    /// Crashes so far.
+    pub crashes: Field,
     pub slot_bits: u32,
     /// The log end offset by the number of significant bits of the log.
     pub end_by_bits: [u8; 33],
@@ -69,7 +75,7 @@ fn bits_for(most: u32) -> u32 {
 
 impl Layout {
     pub fn new(constants: Constants, history: bool) -> Self {
-        let Constants { replicas, log_size, max_records, max_leader_epoch } = constants;
+        let Constants { replicas, log_size, max_records, max_leader_epoch, crashes } = constants;
         let mut bits = 0;
         let mut field = |width: u32| {
             let mask = u32::try_from((1u64 << width) - 1).expect("a field has at most 32 bits");
@@ -87,6 +93,7 @@ impl Layout {
             quorum_isr: Field::default(),
             next_record: Field::default(),
             committed: Field::default(),
+            crashes: Field::default(),
             slot_bits,
             end_by_bits: [0; 33],
             bits: 0,
@@ -96,6 +103,10 @@ impl Layout {
             replica.high_watermark = field(bits_for(log_size));
             replica.epoch = field(epoch_bits);
             replica.isr = field(replicas);
+            if crashes > 0 {
+                replica.checkpoint = field(bits_for(log_size));
+                replica.crashed_in = field(epoch_bits);
+            }
         }
         for request in &mut layout.requests[..=max_leader_epoch as usize] {
             request.leader = field(bits_for(replicas));
@@ -108,6 +119,7 @@ impl Layout {
         layout.quorum_isr = field(replicas);
         layout.next_record = field(bits_for(max_records));
         layout.committed = field(if history { max_records } else { 0 });
+        layout.crashes = field(bits_for(crashes));
         layout.bits = bits;
         for significant in 0..=log_size * slot_bits {
             layout.end_by_bits[significant as usize] =

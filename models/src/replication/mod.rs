@@ -53,6 +53,11 @@ pub static CHECK: Check = Check {
         Setting::number("log-size", "2", "Maximum records in a log (1 to 8)"),
         Setting::number("max-records", "2", "Maximum records written in total (0 to 14)"),
         Setting::number("max-leader-epoch", "2", "Highest leader epoch; the first is 0 (0 to 14)"),
+        Setting::number(
+            "crashes",
+            "0",
+            "How often a replica may crash and restart from its checkpoint (0 to 7; not kip-497)",
+        ),
         Setting::number("max-offset", "3", "kip-497: highest log end offset (0 to 7)"),
         Setting::number("max-version", "3", "kip-497: highest version of the ISR (0 to 6)"),
         Setting::flag("history", "Remember in each state which records were ever committed").explore_only(),
@@ -65,7 +70,10 @@ fn models(values: &Values<'_>) -> Result<Vec<Model>, String> {
     let [replicas, log_size, max_records, max_leader_epoch, max_offset, max_version] =
         ["replicas", "log-size", "max-records", "max-leader-epoch", "max-offset", "max-version"]
             .map(|name| values.number(name));
-    let constants = Constants::new(replicas, log_size, max_records, max_leader_epoch);
+    let constants = Constants {
+        crashes: values.number("crashes"),
+        ..Constants::new(replicas, log_size, max_records, max_leader_epoch)
+    };
     let mut models = Vec::new();
     for variant in values.chosen("variant", &Variant::ALL, Variant::name) {
         // The first three claims are judged, and their states counted, without history.

@@ -43,7 +43,8 @@ impl<W: Word> Replication<W> {
     /// With `history` a state also holds which records were ever committed by a true leader, which
     /// the fourth claim needs; the state space grows accordingly.
     pub fn new(variant: Variant, constants: Constants, history: bool) -> Result<Self, String> {
-        Self::with_rules(variant.name(), variant.rules(), constants, history)
+        let rules = Rules { handles_out_of_range: constants.crashes > 0, ..variant.rules() };
+        Self::with_rules(variant.name(), rules, constants, history)
     }
 
     pub fn with_rules(name: &str, rules: Rules, constants: Constants, history: bool) -> Result<Self, String> {
@@ -91,7 +92,13 @@ impl<W: Word> Checkable for Replication<W> {
     }
 
     fn has_kind(&self, kind: &str) -> bool {
-        kind != "truncate" || self.rules.truncate_when == TruncateWhen::Fetching
+        match kind {
+            "truncate" => {
+                self.rules.truncate_when == TruncateWhen::Fetching || self.truncates_to_leader_end()
+            }
+            "checkpoint" | "crash" => self.constants.crashes > 0,
+            _ => true,
+        }
     }
 
     fn claims(&self) -> Vec<Claim> {
@@ -176,8 +183,8 @@ mod tests {
 
     #[test]
     fn renamed_states_have_one_representative_and_are_judged_alike() {
-        let model =
-            Replication::<u64>::new(Variant::TruncateToHw, Constants::new(3, 1, 1, 1), true).expect("fits");
+        let constants = Constants { crashes: 1, ..Constants::new(3, 1, 1, 1) };
+        let model = Replication::<u64>::new(Variant::TruncateToHw, constants, true).expect("fits");
         for state in reachable(&model) {
             let canonical = model.canonical(&state);
             assert_eq!(model.canonical(&canonical), canonical);

@@ -107,6 +107,9 @@ impl Timeline {
                 self.fetch(self.copiers, self.now + 1_000);
             }
             Action::Truncate { .. } => {}
+            Action::Checkpoint { .. } | Action::Crash { .. } => {
+                return Err("a counterexample with crashes cannot be saved".to_owned());
+            }
             Action::RaiseHighWatermark { leader } => {
                 let isr = (after.replicas()[usize::from(leader)].isr | self.copiers) & !(1 << leader);
                 if self.shrinking >> leader & 1 == 1 {

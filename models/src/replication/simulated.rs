@@ -5,55 +5,84 @@ use isrlab_sim::cluster::spec::{
     Arrivals, BrokerSpec, FaultKind, FaultSpec, LinkSpec, LinksSpec, Node, PartitionSpec, PartitionStart,
     ProducerSpec, RecordedArrival, ReplicationSettings, TopicSpec,
 };
-use isrlab_sim::cluster::{Belief, Cluster, ClusterSpec, LeaderChange, Observer, RunOptions};
+use isrlab_sim::cluster::{
+    Belief, BrokerChange, BrokerChangeKind, Cluster, ClusterSpec, IsrChange, IsrChangeKind, LeaderChange,
+    Observer, RunOptions,
+};
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use isrlab_sim::protocol::profile::Defect;
 use isrlab_sim::protocol::{FollowerTruncation, Offset, Profile};
 
 use super::view::ReplicaView;
-use super::{Action, Constants, Fencing, Replication, State, Variant};
+use super::{Action, Constants, Fencing, Replication, Rules, State, Variant};
 use crate::checker::Checkable;
 
-const RECORDS: usize = 6;
-const ELECTIONS: usize = 4;
 const HOUR: SimDuration = SimDuration::from_secs(3_600);
+/// Microseconds in which the elections happen. Each crash adds twice as many.
+const PHASE: u64 = 15_000_000;
+
+#[derive(Clone, Copy)]
+struct Size {
+    records: u32,
+    elections: u32,
+    crashes: u32,
+}
 
 /// The model, which takes every step that the simulator takes.
 struct Shadow {
     model: Replication<u128>,
     state: State<u128>,
     path: Vec<Action>,
+    /// The model's epoch for each of the simulator. The model needs two to replace a dead leader.
+    epochs: Vec<u8>,
     truncations: u32,
-    /// A follower of 0.10.2 had more records than its leader, and truncated once more. The specification
-    /// has no such step.
-    has_left: bool,
+    /// Crashes that lowered a high watermark, but not to 0.
+    fallbacks: u32,
+    /// Steps that need [`Rules::handles_out_of_range`].
+    unspecified: u32,
 }
 
 impl Shadow {
-    fn new(variant: Variant) -> Self {
-        let constants = Constants::new(2, RECORDS as u32, RECORDS as u32, ELECTIONS as u32);
-        let model = Replication::new(variant, constants, false).expect("fits");
+    fn new(variant: Variant, Size { records, elections, crashes }: Size) -> Self {
+        let constants = Constants { crashes, ..Constants::new(2, records, records, elections + 2 * crashes) };
+        let rules = Rules { handles_out_of_range: true, ..variant.rules() };
+        let model = Replication::with_rules(variant.name(), rules, constants, false).expect("fits");
         let state = model.initial_states()[0];
-        let mut shadow = Shadow { model, state, path: Vec::new(), truncations: 0, has_left: false };
-        shadow.take(Action::ElectLeader { leader: 0 });
+        let mut shadow = Shadow {
+            model,
+            state,
+            path: Vec::new(),
+            epochs: Vec::new(),
+            truncations: 0,
+            fallbacks: 0,
+            unspecified: 0,
+        };
+        shadow.decide(Action::ElectLeader { leader: 0 });
         shadow.take(Action::BecomeLeader { replica: 0, epoch: 0 });
         shadow
     }
 
     fn take(&mut self, action: Action) {
-        let mut next = None;
-        self.model.for_each_step(&self.state, |step, state| {
-            if step == action {
-                next = Some(state);
-            }
-        });
+        let mut specified = self.model.clone();
+        specified.rules.handles_out_of_range = false;
+        self.unspecified += u32::from(specified.after(&self.state, &action).is_none());
         self.path.push(action);
-        self.state = next
+        self.state = (self.model.after(&self.state, &action))
             .unwrap_or_else(|| panic!("{} does not allow the last step of {:?}", self.model.name, self.path));
+    }
+
+    /// Takes a step with which the simulated controller begins an epoch.
+    fn decide(&mut self, action: Action) {
+        self.epochs.push(self.model.view(self.state).quorum_epoch as u8);
+        self.take(action);
     }
 
     fn replica(&self, broker: i32) -> ReplicaView {
         self.model.view(self.state).replicas()[broker as usize - 1]
+    }
+
+    fn crashed_in(&self, replica: u8) -> u32 {
+        self.model.layout.replicas[usize::from(replica)].crashed_in.get(self.state.0)
     }
 
     /// A replica has learned that the other one leads. That shows only when it fetches or truncates.
@@ -61,7 +90,8 @@ impl Shadow {
         let (own, leader) = (self.replica(broker), self.replica(3 - broker));
         let view = self.model.view(self.state);
         let names_leader = |epoch: &usize| i32::from(view.requests()[*epoch].leader) == 3 - broker;
-        let next = (own.epoch as usize..view.requests().len()).find(names_leader);
+        let known = own.epoch.max(self.crashed_in(broker as u8 - 1));
+        let next = (known as usize..view.requests().len()).find(names_leader);
         let epoch = if self.is_fenced() { leader.epoch as usize - 1 } else { next.expect("a decision") };
         self.take(Action::BecomeFollower { replica: broker as u8 - 1, epoch: epoch as u8 });
     }
@@ -89,24 +119,47 @@ impl Observer for Shadow {
     }
 
     fn leader_changed(&mut self, change: &LeaderChange) {
-        if self.has_left {
-            return;
+        let leader = change.to.expect("one broker lives") as u8 - 1;
+        if self.crashed_in(1 - leader) > 0 {
+            self.take(Action::ControllerShrinkIsr { replica: 1 - leader });
         }
-        let leader = change.to.expect("both brokers live") as u8 - 1;
-        self.take(Action::ElectLeader { leader });
+        self.decide(Action::ElectLeader { leader });
+    }
+
+    fn isr_changed(&mut self, change: &IsrChange) {
+        let replica = change.replicas[0].slot as u8;
+        if change.kind == IsrChangeKind::Expand {
+            self.take(Action::LeaderExpandIsr { leader: 1 - replica, replica });
+        } else if self.model.view(self.state).quorum_isr == change.old_isr.bits() {
+            self.decide(Action::ControllerShrinkIsr { replica });
+        }
+        self.compare("ISR", change.new_isr.bits().into(), self.model.view(self.state).quorum_isr);
+    }
+
+    fn checkpointed(&mut self, broker: i32) {
+        // The model leaves out checkpoints that change nothing or follow the last crash.
+        let action = Action::Checkpoint { replica: broker as u8 - 1 };
+        if self.model.after(&self.state, &action).is_some() {
+            self.take(action);
+        }
+    }
+
+    fn broker_changed(&mut self, change: &BrokerChange) {
+        if change.kind == BrokerChangeKind::Stopped {
+            let before = self.replica(change.broker).high_watermark;
+            self.take(Action::Crash { replica: change.broker as u8 - 1 });
+            self.fallbacks += u32::from((1..before).contains(&self.replica(change.broker).high_watermark));
+        }
     }
 
     fn believes(&mut self, belief: &Belief) {
-        let (replica, epoch) = (belief.broker as u8 - 1, belief.leader_epoch as u8);
-        if belief.leads && !self.has_left {
+        if belief.leads {
+            let (replica, epoch) = (belief.broker as u8 - 1, self.epochs[belief.leader_epoch as usize]);
             self.take(Action::BecomeLeader { replica, epoch });
         }
     }
 
     fn happened(&mut self, _: SimTime, happening: &Happening<'_>) {
-        if self.has_left {
-            return;
-        }
         match *happening {
             Happening::Appended { broker, source: AppendSource::Request(_), from, to, .. } => {
                 (from..to).for_each(|_| self.take(Action::Write { leader: broker as u8 - 1 }));
@@ -126,12 +179,17 @@ impl Observer for Shadow {
             }
             Happening::Truncated { broker, to, .. } => {
                 self.truncations += 1;
+                let is_ahead = |shadow: &Self| Offset::from(shadow.replica(broker).end_offset) > to;
                 // It may take several questions to the leader.
-                if Offset::from(self.replica(broker).end_offset) > to {
+                if is_ahead(self) {
                     self.follow(broker);
                 }
-                self.has_left = self.model.rules.truncation == FollowerTruncation::ToHighWatermark
-                    && Offset::from(self.replica(broker).end_offset) > to;
+                if is_ahead(self) {
+                    self.take(Action::Truncate { follower: broker as u8 - 1, leader: 2 - broker as u8 });
+                }
+            }
+            Happening::Elected { leader, leo, .. } => {
+                self.compare("log end", leo, self.replica(leader).end_offset)
             }
             Happening::HighWatermark { broker, leads, to, .. } => {
                 while leads && Offset::from(self.replica(broker).high_watermark) < to {
@@ -144,15 +202,21 @@ impl Observer for Shadow {
     }
 }
 
-/// Two brokers that lead in turn and learn of it at random times, and a producer with a few records.
-fn cluster(profile: &str, mut random: impl FnMut(u64) -> u64) -> ClusterSpec {
+/// Two brokers that lead in turn and learn of it at random times, and a producer with a few records. Then
+/// brokers crash, one at a time.
+fn cluster(profile: &str, size: Size, mut random: impl FnMut(u64) -> u64) -> ClusterSpec {
     let profile: Profile = profile.parse().expect("a profile");
-    // The specifications do not have these.
-    let profile = profile.with_defects(&[], &[Defect::Kafka7164, Defect::Kafka7415]);
+    // No specification has KAFKA-7164, and only that of KIP-101 has KAFKA-7415.
+    let mut profile = profile.with_defects(&[], &[Defect::Kafka7164]);
+    if profile.follower_truncation != FollowerTruncation::EpochEnd {
+        profile = profile.with_defects(&[], &[Defect::Kafka7415]);
+    }
+    let crashed: Vec<i32> = (0..size.crashes).map(|_| 1 + random(2) as i32).collect();
+    let length = PHASE * u64::from(1 + 2 * size.crashes);
     let mut time = |below| SimTime::ZERO + SimDuration::from_micros(1 + random(below));
-    let mut arrivals: Vec<SimTime> = (0..RECORDS).map(|_| time(15_000_000)).collect();
+    let mut arrivals: Vec<SimTime> = (0..size.records).map(|_| time(length)).collect();
     arrivals.sort_unstable();
-    let mut elections: Vec<SimTime> = (0..ELECTIONS).map(|_| time(15_000_000)).collect();
+    let mut elections: Vec<SimTime> = (0..size.elections).map(|_| time(PHASE)).collect();
     elections.sort_unstable();
     let fault = |name: String, at, kind| FaultSpec {
         name,
@@ -173,7 +237,16 @@ fn cluster(profile: &str, mut random: impl FnMut(u64) -> u64) -> ClusterSpec {
         let (from, to) = (vec![Node::Controller], vec![Node::Broker(broker)]);
         let length = time(5_000_000) - SimTime::ZERO;
         let kind = FaultKind::Partition { from, to, both_ways: false, length };
-        faults.push(fault(format!("late news {broker}"), time(15_000_000), kind));
+        faults.push(fault(format!("late news {broker}"), time(PHASE), kind));
+    }
+    for (number, broker) in (0..).zip(crashed) {
+        let restart_after = Some(time(PHASE) - SimTime::ZERO);
+        let at = time(PHASE / 3) + SimDuration::from_micros(PHASE * (1 + 2 * number));
+        faults.push(fault(
+            format!("crash {number}"),
+            at,
+            FaultKind::Crash { broker: broker.into(), restart_after },
+        ));
     }
     let arrivals = arrivals.into_iter().map(|at| RecordedArrival { at, records: None }).collect();
     let follower = LinkSpec {
@@ -190,11 +263,11 @@ fn cluster(profile: &str, mut random: impl FnMut(u64) -> u64) -> ClusterSpec {
             replica_fetch_wait_max: HOUR,
             replica_fetch_max_bytes: 100,
             replica_fetch_backoff: SimDuration::from_millis(50),
-            zookeeper_session_timeout: HOUR,
+            zookeeper_session_timeout: SimDuration::from_secs(12),
             leader_imbalance_check_interval: None,
             ..ReplicationSettings::of_profile(&profile)
         },
-        duration: SimDuration::from_secs(25),
+        duration: SimDuration::from_micros(length + PHASE),
         brokers: vec![BrokerSpec::new(1), BrokerSpec::new(2)],
         topics: vec![TopicSpec { name: "orders".into(), partitions: vec![partition], timestamps: None }],
         producers: vec![ProducerSpec::new("app", 0, Arrivals::Recorded { arrivals })],
@@ -205,28 +278,54 @@ fn cluster(profile: &str, mut random: impl FnMut(u64) -> u64) -> ClusterSpec {
     }
 }
 
+/// Follows random runs of a version, and returns the shadow of each.
+fn follow_runs(profile: &str, variant: Variant, size: Size) -> Vec<Shadow> {
+    let follow = |seed: u64| {
+        let mut drawn = seed;
+        let spec = cluster(profile, size, |below| {
+            drawn = drawn.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+            (drawn >> 33) % below
+        });
+        let mut shadow = Shadow::new(variant, size);
+        let mut cluster = Cluster::new(&spec, seed).expect("a sound cluster");
+        let run = cluster.run(&RunOptions::default(), &mut shadow, &mut |_| true);
+        run.unwrap_or_else(|broken| panic!("{profile}, seed {seed}: {broken}"));
+        shadow
+    };
+    (0..1_000).map(follow).collect()
+}
+
+const VERSIONS: [(&str, Variant); 4] = [
+    ("kafka-0.10.2", Variant::TruncateToHw),
+    ("kafka-1.1", Variant::Kip101),
+    ("kafka-2.0", Variant::Kip279),
+    ("kafka-2.1", Variant::Kip320),
+];
+const WITHOUT_CRASHES: Size = Size { records: 6, elections: 4, crashes: 0 };
+
 #[test]
 fn the_model_allows_every_step_of_the_simulator() {
-    let variants = [
-        ("kafka-0.10.2", Variant::TruncateToHw),
-        ("kafka-2.0", Variant::Kip279),
-        ("kafka-2.1", Variant::Kip320),
-    ];
-    for (profile, variant) in variants {
-        let (mut truncations, mut left) = (0, 0);
-        for seed in 0..1_000u64 {
-            let mut drawn = seed;
-            let spec = cluster(profile, |below| {
-                drawn = drawn.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-                (drawn >> 33) % below
-            });
-            let mut shadow = Shadow::new(variant);
-            let mut cluster = Cluster::new(&spec, seed).expect("a sound cluster");
-            let run = cluster.run(&RunOptions::default(), &mut shadow, &mut |_| true);
-            run.unwrap_or_else(|broken| panic!("{profile}: {broken}"));
-            truncations += shadow.truncations;
-            left += u32::from(shadow.has_left);
-        }
-        assert!(truncations > 20 && left < 200, "{profile}: {truncations} truncations, {left} left");
+    for (profile, variant) in VERSIONS {
+        let runs = follow_runs(profile, variant, WITHOUT_CRASHES);
+        let truncations: u32 = runs.iter().map(|run| run.truncations).sum();
+        assert!(truncations > 20, "{profile}: {truncations} truncations");
+        let unspecified = runs.iter().filter(|run| run.unspecified > 0).count();
+        let expected = if matches!(variant, Variant::TruncateToHw | Variant::Kip101) { 1..200 } else { 0..1 };
+        assert!(expected.contains(&unspecified), "{profile}: {unspecified} runs leave the specification");
     }
+}
+
+#[test]
+fn the_model_with_crashes_allows_every_step_of_the_simulator() {
+    for (profile, variant) in VERSIONS {
+        let runs = follow_runs(profile, variant, Size { records: 4, elections: 2, crashes: 2 });
+        let fallbacks: u32 = runs.iter().map(|run| run.fallbacks).sum();
+        assert!(fallbacks > 20, "{profile}: {fallbacks} high watermarks fell back to a checkpoint");
+    }
+}
+
+#[test]
+#[should_panic(expected = "kip-101 does not allow")]
+fn the_model_of_another_version_refuses_a_step() {
+    follow_runs("kafka-0.10.2", Variant::Kip101, WITHOUT_CRASHES);
 }

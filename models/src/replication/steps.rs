@@ -32,6 +32,25 @@ impl<W: Word> Replication<W> {
         if let Some(leader) = view.true_leader() {
             self.leader_isr_steps(state.0, view, leader, &mut visit);
         }
+        if self.layout.crashes.get(state.0) < self.constants.crashes {
+            self.crash_steps(state.0, view, &mut visit);
+        }
+    }
+
+    /// A crash keeps the log. The replica forgets its role, and its high watermark falls back to its checkpoint.
+    #[inline(never)]
+    fn crash_steps(&self, word: W, view: &View<'_>, visit: &mut impl FnMut(Action, W)) {
+        let crashes = self.layout.crashes;
+        for (replica, (own, fields)) in (0..).zip(view.replicas().iter().zip(&self.layout.replicas)) {
+            let checkpoint = fields.checkpoint.get(word);
+            if checkpoint != own.high_watermark {
+                visit(Action::Checkpoint { replica }, fields.checkpoint.set(word, own.high_watermark));
+            }
+            let next = fields.high_watermark.set(word, checkpoint.min(own.end_offset));
+            let next = fields.isr.set(fields.epoch.set(next, 0), 0);
+            let next = fields.crashed_in.set(next, view.quorum_epoch);
+            visit(Action::Crash { replica }, crashes.set(next, crashes.get(word) + 1));
+        }
     }
 
     /// With history, notes what the true leader has committed.
@@ -100,11 +119,14 @@ impl<W: Word> Replication<W> {
     fn request_steps(&self, word: W, view: &View<'_>, visit: &mut impl FnMut(Action, W)) {
         for (replica, believes) in view.replicas().iter().enumerate() {
             let requests = view.requests().iter().enumerate();
-            for (epoch, request) in requests.skip(believes.epoch as usize) {
+            let fields = &self.layout.replicas[replica];
+            // After a crash it gets only later decisions: the controller notices the end of its session.
+            let known = believes.epoch.max(fields.crashed_in.get(word));
+            let word = fields.crashed_in.set(word, 0);
+            for (epoch, request) in requests.skip(known as usize) {
                 let Some(leader) = (request.leader as usize).checked_sub(1) else {
                     continue;
                 };
-                let fields = &self.layout.replicas[replica];
                 let taken = fields.epoch.set(word, epoch as u32 + 1);
                 let taken = fields.isr.set(taken, request.isr.into());
                 let (epoch, replica) = (epoch as u8, replica as u8);
@@ -142,22 +164,32 @@ impl<W: Word> Replication<W> {
     }
 
     /// Cuts a follower's log by the variant's rule; `None` if the rule names an offset beyond the
-    /// log's end (a log is never extended, and the offset is not lowered either).
+    /// log's end, which the specification does not allow.
     #[inline]
     fn truncate(&self, word: W, view: &View<'_>, follower: usize, leader: usize) -> Option<W> {
         let f = &view.replicas()[follower];
-        let fields = &self.layout.replicas[follower];
         // As specified, only KIP-101 has a leader that does not know an epoch.
         let rule = self.rules.truncation;
         let current_epoch = if rule == FollowerTruncation::EpochEnd { NO_EPOCH } else { i32::MAX };
         let own = (&view.log(follower, rule), f.high_watermark.into());
         let offset = truncation_offset(rule, own, (&view.log(leader, rule), current_epoch));
-        let offset = u32::try_from(offset).ok().filter(|&offset| offset <= f.end_offset)?;
+        let offset = u32::try_from(offset).ok()?;
+        let is_allowed = offset <= f.end_offset || self.rules.handles_out_of_range;
+        is_allowed.then(|| self.cut_log(word, view, follower, offset.min(f.end_offset)))
+    }
+
+    pub(super) fn truncates_to_leader_end(&self) -> bool {
+        self.rules.handles_out_of_range && self.rules.truncation == FollowerTruncation::ToHighWatermark
+    }
+
+    #[inline]
+    fn cut_log(&self, word: W, view: &View<'_>, follower: usize, offset: u32) -> W {
+        let (f, fields) = (&view.replicas()[follower], &self.layout.replicas[follower]);
         let mut word = fields.log.set(word, self.layout.first_records(f.log, offset));
         for gone in offset..f.end_offset {
             word = self.forget_if_nowhere(word, view, follower, gone);
         }
-        Some(fields.high_watermark.set(word, f.high_watermark.min(offset)))
+        fields.high_watermark.set(word, f.high_watermark.min(offset))
     }
 
     /// Clears the epoch of the record that `replica` loses at `offset`, if no other log has it.
@@ -226,6 +258,10 @@ impl<W: Word> Replication<W> {
             // The minimum, even if that is lower than what the follower had.
             let next = fields.high_watermark.set(next, l.high_watermark.min(offset + 1));
             visit(Action::Fetch { follower: to, leader: from }, next);
+        }
+        if self.truncates_to_leader_end() && l.end_offset < offset {
+            let next = self.cut_log(word, view, follower, l.end_offset);
+            visit(Action::Truncate { follower: to, leader: from }, next);
         }
         let rule = self.rules.truncation;
         let last = || (view.log(follower, rule).latest_epoch(), offset.into());

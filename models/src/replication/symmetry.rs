@@ -40,9 +40,13 @@ impl<W: Word> Replication<W> {
         };
         for (old, &new) in order.iter().enumerate() {
             let (from, to) = (&layout.replicas[old], &layout.replicas[usize::from(new)]);
-            for (from, to) in
-                [(from.log, to.log), (from.high_watermark, to.high_watermark), (from.epoch, to.epoch)]
-            {
+            for (from, to) in [
+                (from.log, to.log),
+                (from.high_watermark, to.high_watermark),
+                (from.epoch, to.epoch),
+                (from.checkpoint, to.checkpoint),
+                (from.crashed_in, to.crashed_in),
+            ] {
                 next = to.set(next, from.get(word));
             }
             rename_set(&mut next, from.isr, to.isr);

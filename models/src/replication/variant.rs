@@ -37,6 +37,10 @@ pub struct Rules {
     /// Whether the ISR can grow only when the leader's high watermark is at the end of its log or
     /// at a record of its own epoch.
     pub expand_waits_for_own_epoch: bool,
+    /// Adds two steps that Kafka takes and the specification lacks. A replica also becomes a follower if its
+    /// log ends before the offset to truncate to. And before KIP-101 a follower truncates to its leader's log
+    /// end if it is ahead.
+    pub handles_out_of_range: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, IntoStaticStr)]
@@ -74,6 +78,7 @@ impl Variant {
             high_watermark: Fencing::None,
             isr: Fencing::None,
             expand_waits_for_own_epoch: false,
+            handles_out_of_range: false,
         };
         let fenced = |truncation, truncate_when, fencing| Rules {
             truncation,
@@ -82,6 +87,7 @@ impl Variant {
             high_watermark: fencing,
             isr: fencing,
             expand_waits_for_own_epoch: true,
+            handles_out_of_range: false,
         };
         match self {
             Self::TruncateToHw => unfenced(FollowerTruncation::ToHighWatermark),

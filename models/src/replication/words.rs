@@ -57,9 +57,14 @@ impl<W: Word> Described for Replication<W> {
     }
 
     fn bound(&self) -> String {
-        let Constants { replicas, log_size, max_records, max_leader_epoch } = self.constants;
+        let Constants { replicas, log_size, max_records, max_leader_epoch, crashes } = self.constants;
+        let crashes = match crashes {
+            0 => String::new(),
+            1 => ", 1 crash".to_owned(),
+            _ => format!(", {crashes} crashes"),
+        };
         format!(
-            "{replicas} replicas, log size {log_size}, {max_records} records, leader epochs 0 to {max_leader_epoch}"
+            "{replicas} replicas, log size {log_size}, {max_records} records, leader epochs 0 to {max_leader_epoch}{crashes}"
         )
     }
 
@@ -77,6 +82,7 @@ impl<W: Word> Described for Replication<W> {
                 (column(leader), column(follower))
             }
             Action::RaiseHighWatermark { leader } => (column(leader), column(leader)),
+            Action::Checkpoint { replica } | Action::Crash { replica } => (column(replica), column(replica)),
             Action::LeaderShrinkIsr { leader, .. } | Action::LeaderExpandIsr { leader, .. } => {
                 (column(leader), CONTROLLER)
             }
@@ -136,6 +142,16 @@ impl<W: Word> Described for Replication<W> {
                 leader_name(&before, leader.into()),
                 after.replicas()[usize::from(leader)].high_watermark
             ),
+            Action::Checkpoint { replica } => format!(
+                "{} writes its high watermark {} to its checkpoint",
+                replica_name(replica.into()),
+                after.replicas()[usize::from(replica)].high_watermark
+            ),
+            Action::Crash { replica } => format!(
+                "{} crashes and restarts with high watermark {}",
+                replica_name(replica.into()),
+                after.replicas()[usize::from(replica)].high_watermark
+            ),
             Action::LeaderShrinkIsr { leader, replica } => format!(
                 "{} removes {} from the ISR, which is now {}",
                 leader_name(&before, leader.into()),
@@ -179,6 +195,10 @@ impl<W: Word> Described for Replication<W> {
             variables.extend(
                 parts.into_iter().map(|(part, value)| Variable::new(format!("{name}: {part}"), value)),
             );
+            if self.constants.crashes > 0 {
+                let checkpoint = self.layout.replicas[i].checkpoint.get(state.0);
+                variables.push(Variable::new(format!("{name}: checkpoint"), checkpoint));
+            }
         }
         variables
     }
