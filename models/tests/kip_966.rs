@@ -138,7 +138,7 @@ fn kafka_can_commit_a_record_that_a_member_of_the_isr_lacks() {
     let line = "kip-966 --variant as-released --replicas 3 --isr 1 --min-isr 1 --wipes 0 --fencings 0";
     let answers = answers(line);
     let report = &answers.reports[0];
-    assert_eq!((report.distinct_states, report.depth), (14_817, Some(31)));
+    assert_eq!((report.distinct_states, report.depth), (14_945, Some(31)));
     let violated =
         report.claims.iter().filter_map(|claim| Some((claim.name, claim.counterexample_states()?)));
     assert_eq!(violated.collect::<Vec<_>>(), [("candidates-complete", 20), ("quorum-superset", 12)]);

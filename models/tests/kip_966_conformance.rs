@@ -1,10 +1,10 @@
 //! What a simulated cluster does under `kafka-4.4`, the variant `as-released` allows.
 //!
 //! An observer sees what the controller decides, whose process runs, how long the logs are, and what leaders know when
-//! they take a step. It does not see messages under way. So the test keeps all states of the model that fit what
-//! was seen so far, and after each event of the simulator it looks for those that fit now.
+//! they take a step. It does not see messages under way. So the test searches for one path through the model that
+//! passes all observations in their order.
 
-use std::collections::HashSet;
+use std::collections::{HashSet, VecDeque};
 
 use isrlab_models::checker::Checkable;
 use isrlab_models::kip_966::{Action, Kip966, Limits, REQUESTS, State, Variant};
@@ -24,7 +24,7 @@ use proptest::test_runner::RngSeed;
 
 type Model = Kip966<REQUESTS>;
 
-/// More states than that do not fit what was seen.
+/// The test fails if the search for a path needs more states.
 const STATES_MAX: usize = 300_000;
 
 /// What was seen. Sets have a bit for each broker's id.
@@ -35,6 +35,8 @@ struct Seen {
     isr: u8,
     unfenced: u8,
     running: u8,
+    /// Registrations so far, including the first one of each broker.
+    registrations: u8,
     /// The log end offset of each broker, by id.
     ends: [i64; 5],
 }
@@ -55,49 +57,19 @@ fn set(slots: isrlab_sim::protocol::ReplicaSet) -> u8 {
     (slots.bits() << 1) as u8
 }
 
-struct Conformance {
-    model: Model,
-    states: Vec<State<REQUESTS>>,
+/// The cluster after an event of the simulator.
+#[derive(Clone, Debug, PartialEq)]
+struct Observation {
     seen: Seen,
-    /// As it was when the states were last looked for.
-    explained: Seen,
+    /// Brokers that registered in this event.
     registered: u8,
     /// After the last step of a leader in this event.
     view: Option<View>,
-    last_view: Option<View>,
-    at: SimTime,
-    steps: usize,
-    taken: HashSet<usize>,
-    problem: Option<String>,
 }
 
-impl Conformance {
-    fn new(model: Model, brokers: u8) -> Self {
-        let all = (2u8 << brokers) - 2;
-        let seen = Seen { leader: 1, leader_epoch: 0, isr: all, unfenced: all, running: all, ends: [0; 5] };
-        Conformance {
-            states: model.initial_states(),
-            model,
-            explained: seen.clone(),
-            seen,
-            registered: 0,
-            view: None,
-            last_view: None,
-            at: SimTime::ZERO,
-            steps: 0,
-            taken: HashSet::new(),
-            problem: None,
-        }
-    }
-
+impl Observation {
     /// Whether the model may take a step on the way to what was seen. Messages travel unseen.
-    fn may_take(
-        &self,
-        from: &State<REQUESTS>,
-        action: &Action,
-        to: &State<REQUESTS>,
-        view: Option<&View>,
-    ) -> bool {
+    fn may_take(&self, from: &State<REQUESTS>, action: &Action, to: &State<REQUESTS>) -> bool {
         let has = |set: u8, broker: u8| set >> broker & 1 == 1;
         let end = |state: &State<REQUESTS>, broker: u8| i64::from(state.broker(broker).log.end()) - 1;
         match *action {
@@ -112,7 +84,7 @@ impl Conformance {
             }),
             // Other fetches can also come later.
             Action::SendFetch { broker, .. } => {
-                let is_fetching = view.is_some_and(|view| view.follower == Some(broker));
+                let is_fetching = self.view.as_ref().is_some_and(|view| view.follower == Some(broker));
                 is_fetching || end(from, broker) != self.seen.ends[usize::from(broker)]
             }
             Action::Stop { broker, clean, .. } => !clean && !has(self.seen.running, broker),
@@ -130,7 +102,13 @@ impl Conformance {
         }
     }
 
-    fn fits(&self, state: &State<REQUESTS>, view: Option<&View>) -> bool {
+    /// Whether the two differ at most by who fetched.
+    fn is_like(&self, other: &Self) -> bool {
+        let known = |view: &Option<View>| view.clone().map(|view| View { follower: None, ..view });
+        self.seen == other.seen && known(&self.view) == known(&other.view)
+    }
+
+    fn fits(&self, state: &State<REQUESTS>) -> bool {
         let partition = state.partition();
         let up = state.ids().filter(|&id| state.broker(id).is_up()).fold(0, |up, id| up | 1 << id);
         let ends = state
@@ -140,64 +118,91 @@ impl Conformance {
         ends && i32::from(partition.leader) == seen.leader.max(0)
             && i32::from(partition.leader_epoch) - 1 == seen.leader_epoch
             && (partition.isr.0, state.unfenced.0, up) == (seen.isr, seen.unfenced, seen.running)
-            && view.is_none_or(|view| {
+            && state.last_broker_epoch == seen.registrations
+            && self.view.as_ref().is_none_or(|view| {
                 let leader = state.broker(view.leader);
                 i64::from(leader.high_watermark) - 1 == view.high_watermark
                     && (leader.metadata.isr.0, leader.metadata.maximal_isr.0) == (view.isr, view.maximal_isr)
                     && view.known.iter().all(|&(id, end)| i64::from(leader.peer(id).end) - 1 == end)
             })
     }
+}
 
-    /// An event of the simulator is over: keeps the states that the model can be in now.
-    fn explain(&mut self) {
-        let view = self.view.take();
-        let fetched = view.as_ref().is_some_and(|view| view.follower.is_some());
-        let is_known = self.seen == self.explained
-            && self.registered == 0
-            && !fetched
-            && (view.is_none() || view == self.last_view);
-        if self.problem.is_some() || is_known {
-            return;
-        }
-        let mut reached: HashSet<State<REQUESTS>> = self.states.iter().copied().collect();
-        let mut queue = std::mem::take(&mut self.states);
-        while let Some(state) = queue.pop() {
-            let fits = self.fits(&state, view.as_ref());
-            if fits {
-                self.states.push(state);
+/// Returns the kinds of the actions, one bit each, on a path that passes all observations.
+///
+/// The search takes as few unseen steps as possible to reach the next observation. It returns to an earlier
+/// observation only if there is no way on. All states that fit would be too many with three brokers.
+fn find_path(model: &Model, observations: &[(SimTime, Observation)]) -> Result<u32, String> {
+    let mut queues = vec![VecDeque::new(); observations.len() + 1];
+    queues[0].extend(model.initial_states().into_iter().map(|state| (state, 0u32)));
+    let mut reached = HashSet::new();
+    let (mut passed, mut furthest) = (0, 0);
+    while reached.len() < STATES_MAX {
+        let Some((state, kinds)) = queues[passed].pop_front() else {
+            let Some(earlier) = passed.checked_sub(1) else { break };
+            passed = earlier;
+            continue;
+        };
+        let Some((_, next)) = observations.get(passed) else { return Ok(kinds) };
+        model.for_each_step(&state, |action, to| {
+            if next.may_take(&state, &action, &to) && reached.insert((passed, model.pack(&to))) {
+                queues[passed].push_back((to, kinds | 1 << model.action_kind(&action)));
             }
-            let mut taken = Vec::new();
-            self.model.for_each_step(&state, |action, next| {
-                let may_come_later = fits && !fetched && matches!(action, Action::TakeFetch { .. });
-                if !may_come_later
-                    && self.may_take(&state, &action, &next, view.as_ref())
-                    && reached.insert(next)
-                {
-                    taken.push(self.model.action_kind(&action));
-                    queue.push(next);
-                }
-            });
-            self.taken.extend(taken);
-            if reached.len() > STATES_MAX {
-                self.problem = Some(format!("{}: too many states fit {:?}", self.at, self.seen));
-                return;
-            }
+        });
+        if next.fits(&state) && reached.insert((passed + 1, model.pack(&state))) {
+            passed += 1;
+            furthest = furthest.max(passed);
+            queues[passed].push_back((state, kinds));
         }
-        self.steps += 1;
-        if self.states.is_empty() {
-            self.problem = Some(format!(
-                "{}: the model does not allow {:?} with {view:?} after {:?}",
-                self.at, self.seen, self.explained
-            ));
+    }
+    let (at, Observation { seen, view, .. }) = &observations[furthest.min(observations.len() - 1)];
+    let problem =
+        if reached.len() < STATES_MAX { "the model does not allow" } else { "the search gave up at" };
+    Err(format!("{at}: {problem} {seen:?} with {view:?} after {:?}", observations[..furthest].last()))
+}
+
+struct Recorder {
+    observations: Vec<(SimTime, Observation)>,
+    at: SimTime,
+    seen: Seen,
+    registered: u8,
+    view: Option<View>,
+}
+
+impl Recorder {
+    fn new(brokers: u8) -> Self {
+        let all = (2u8 << brokers) - 2;
+        let seen = Seen {
+            leader: 1,
+            leader_epoch: 0,
+            isr: all,
+            unfenced: all,
+            running: all,
+            registrations: brokers,
+            ends: [0; 5],
+        };
+        Recorder { observations: Vec::new(), at: SimTime::ZERO, seen, registered: 0, view: None }
+    }
+
+    fn end_event(&mut self) {
+        let (view, registered) = (self.view.take(), std::mem::take(&mut self.registered));
+        let new = Observation { seen: self.seen.clone(), registered, view };
+        // Idle followers fetch again and again. Two of the same fetch are enough to deliver the response to one.
+        let unchanged =
+            self.observations.iter().rev().map(|(_, old)| old).take_while(|old| old.is_like(&new));
+        let is_known = match new.view {
+            None => self.observations.last().is_some_and(|(_, last)| last.seen == new.seen),
+            Some(_) => unchanged.filter(|old| **old == new).count() >= 2,
+        };
+        if !is_known {
+            self.observations.push((self.at, new));
         }
-        self.last_view = view.or(self.last_view.take());
-        (self.explained, self.registered) = (self.seen.clone(), 0);
     }
 }
 
-impl Observer for Conformance {
+impl Observer for Recorder {
     fn event(&mut self, at: SimTime, _: u64) {
-        self.explain();
+        self.end_event();
         self.at = at;
     }
 
@@ -216,6 +221,7 @@ impl Observer for Conformance {
             BrokerChangeKind::Started => self.seen.running |= bit,
             BrokerChangeKind::Registered => {
                 self.registered |= bit;
+                self.seen.registrations += 1;
                 self.seen.unfenced &= !bit;
             }
             BrokerChangeKind::Fenced => self.seen.unfenced &= !bit,
@@ -278,6 +284,10 @@ impl Shape {
         let arrivals = Arrivals::Recorded { arrivals: arrivals.collect() };
         let mut producer = ProducerSpec::new("producer", 0, arrivals);
         producer.settings.acks = Acks::All;
+        // A fetch of the model returns one record. Two followers that get several at once have no path there.
+        if self.brokers > 2 {
+            replication.replica_fetch_max_bytes = 1;
+        }
         let ids: Vec<i32> = (1..=self.brokers.into()).collect();
         let link = LinkSpec::constant(SimDuration::from_millis(1));
         let faults = self.faults.iter().enumerate().map(|(number, (at, kind))| FaultSpec {
@@ -311,7 +321,7 @@ impl Shape {
     }
 
     /// Runs a cluster of that version, and follows it in the model.
-    fn follow(&self, profile: &str) -> Result<Conformance, String> {
+    fn follow(&self, profile: &str) -> Result<(Recorder, u32), String> {
         let brokers = u32::from(self.brokers);
         let limits = Limits {
             brokers,
@@ -327,15 +337,13 @@ impl Shape {
             spare_last: false,
         };
         let model = Model::new(Variant::AsReleased, limits)?;
-        let mut conformance = Conformance::new(model, self.brokers);
+        let mut recorder = Recorder::new(self.brokers);
         let mut cluster = Cluster::new(&self.spec(profile), self.seed).map_err(|error| error.to_string())?;
-        let ran = cluster.run(&RunOptions::default(), &mut conformance, &mut |_| true);
+        let ran = cluster.run(&RunOptions::default(), &mut recorder, &mut |_| true);
         ran.map_err(|violation| violation.to_string())?;
-        conformance.explain();
-        match conformance.problem.take() {
-            Some(problem) => Err(problem),
-            None => Ok(conformance),
-        }
+        recorder.end_event();
+        let kinds = find_path(&model, &recorder.observations)?;
+        Ok((recorder, kinds))
     }
 }
 
@@ -377,10 +385,8 @@ fn dies_cut_off(faults: &[(u64, FaultKind)]) -> bool {
     })
 }
 
-fn shape() -> impl Strategy<Value = Shape> {
-    // With three brokers, too many states fit what is seen.
-    (1u32..=2).prop_flat_map(|min_isr| {
-        let brokers = 2u8;
+fn shape(brokers: u8) -> impl Strategy<Value = Shape> {
+    (1..=u32::from(brokers)).prop_flat_map(move |min_isr| {
         let writes = prop::collection::vec(1_000u64..80_000, 1..5).prop_map(|mut writes| {
             writes.sort_unstable();
             writes
@@ -401,7 +407,13 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, rng_seed: RngSeed::Fixed(966), ..ProptestConfig::default() })]
 
     #[test]
-    fn the_model_allows_what_the_simulator_does(shape in shape()) {
+    fn the_model_allows_what_the_simulator_does_with_two_brokers(shape in shape(2)) {
+        let followed = shape.follow("kafka-4.4");
+        prop_assert!(followed.is_ok(), "{}", followed.err().unwrap_or_default());
+    }
+
+    #[test]
+    fn the_model_allows_what_the_simulator_does_with_three_brokers(shape in shape(3)) {
         let followed = shape.follow("kafka-4.4");
         prop_assert!(followed.is_ok(), "{}", followed.err().unwrap_or_default());
     }
@@ -418,14 +430,13 @@ fn a_crash_and_the_fencing_that_follows_are_two_steps() {
         faults: vec![(10_000, FaultKind::DiskLoss { broker: 1.into(), restart_after })],
         seed: 1,
     };
-    let followed = shape.follow("kafka-4.4").unwrap_or_else(|problem| panic!("{problem}"));
-    assert!(followed.steps > 10, "{}", followed.steps);
+    let (followed, taken) = shape.follow("kafka-4.4").unwrap_or_else(|problem| panic!("{problem}"));
+    assert!(followed.observations.len() > 10);
     assert_eq!((followed.seen.leader, followed.seen.isr), (2, 0b110));
     assert_eq!(followed.seen.ends[1..3], [2, 2]);
     let kinds = ["wipe", "fence", "start", "register", "unfence", "take-alter", "write"];
     for kind in kinds {
-        let number = <Action as strum::VariantNames>::VARIANTS.iter().position(|name| *name == kind);
-        assert!(followed.taken.contains(&number.expect("a kind")), "{kind}");
+        assert!(has_kind(taken, kind), "{kind}");
     }
 }
 
@@ -443,4 +454,24 @@ fn a_run_under_other_rules_does_not_conform() {
     assert!(shape.follow("kafka-4.4").is_ok());
     let problem = shape.follow("kafka-3.9").err().expect("another ISR");
     assert!(problem.contains("the model does not allow Seen { leader: 0"), "{problem}");
+}
+
+/// Broker 3 is fenced, and the high watermark passes it. It is unfenced before it fetches again.
+#[test]
+fn a_follower_behind_the_high_watermark_can_hold_it_back() {
+    let length = SimDuration::from_secs(20);
+    let (from, to) = (vec![Node::Broker(3)], vec![Node::Controller]);
+    let link = LinkSelector { client: Some(LinkEnd::Broker(3)), broker: None };
+    let faults = vec![
+        (14_000, FaultKind::Partition { from, to, both_ways: true, length }),
+        (25_000, FaultKind::LinkStall { link, length }),
+    ];
+    let shape = Shape { brokers: 3, min_isr: 2, writes: vec![22_000, 28_000, 40_000], faults, seed: 1 };
+    let (_, taken) = shape.follow("kafka-4.4").unwrap_or_else(|problem| panic!("{problem}"));
+    assert!(has_kind(taken, "keep-waiting"));
+}
+
+fn has_kind(kinds: u32, kind: &str) -> bool {
+    let number = <Action as strum::VariantNames>::VARIANTS.iter().position(|name| *name == kind);
+    kinds >> number.expect("a kind") & 1 == 1
 }

@@ -34,6 +34,11 @@ pub enum Action {
         broker: Id,
         follower: Id,
     },
+    /// A follower outside the ISR is behind the high watermark, but was caught up within `replica.lag.time.max.ms`. So the
+    /// leader's next step does not raise the high watermark.
+    KeepWaiting {
+        broker: Id,
+    },
     TakeAlter {
         message: u64,
         leader: Id,
@@ -90,6 +95,7 @@ impl Action {
             Self::Write { broker, .. }
             | Self::SendFetch { broker, .. }
             | Self::SendAlter { broker, .. }
+            | Self::KeepWaiting { broker }
             | Self::StopWaiting { broker, .. }
             | Self::ReadMetadata { broker, .. }
             | Self::Stop { broker, .. }

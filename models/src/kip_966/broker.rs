@@ -212,7 +212,7 @@ impl<const DONE: usize> Kip966<DONE> {
         }
         let broker = next.broker_mut(id);
         broker.forget_peers_outside(Brokers::NONE);
-        broker.active = Brokers::NONE;
+        (broker.active, broker.keeps_waiting) = (Brokers::NONE, false);
         broker.proposal = 0;
         broker.first_written = 0;
         broker.epoch_start = 0;
@@ -502,7 +502,7 @@ impl<const DONE: usize> Kip966<DONE> {
         let broker = next.broker_mut(id);
         broker.role = Role::None;
         broker.forget_peers_outside(Brokers::NONE);
-        broker.active = Brokers::NONE;
+        (broker.active, broker.keeps_waiting) = (Brokers::NONE, false);
         broker.proposal = 0;
         broker.first_written = 0;
         broker.incarnation = 0;

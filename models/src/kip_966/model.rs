@@ -167,6 +167,7 @@ impl<const DONE: usize> Checkable for Kip966<DONE> {
             // Otherwise fetches make leaders propose ISRs.
             "send-alter" => !is_released || self.limits.shrinks > 0,
             "stop-waiting" => is_released,
+            "keep-waiting" => is_released && self.limits.replicas > self.limits.min_isr,
             "reassign" => self.limits.reassignments > 0,
             _ => true,
         }

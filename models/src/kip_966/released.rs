@@ -337,7 +337,7 @@ impl<const DONE: usize> Kip966<DONE> {
         for other in (Brokers::first(self.limits.brokers as u8) - Brokers::only(id)).ids() {
             let end = broker.peer(other).end;
             // One that has reached the high watermark counts as caught up until `Action::StopWaiting`.
-            let last_caught_up = if end >= high_watermark { NOW } else { 0 };
+            let last_caught_up = if end >= high_watermark || broker.keeps_waiting { NOW } else { 0 };
             leader.set_follower(
                 slot(other),
                 FollowerState {
@@ -358,6 +358,7 @@ impl<const DONE: usize> Kip966<DONE> {
     fn keep(&self, rules: &Released, next: &mut State<DONE>, id: Id, leader: &Leader) {
         let broker = next.broker_mut(id);
         let old = broker.high_watermark;
+        broker.keeps_waiting = false;
         broker.epoch_start = compact(leader.epoch_start_offset());
         (broker.metadata.isr, broker.metadata.maximal_isr) =
             (members(leader.isr()), members(leader.maximal_isr()));
@@ -476,6 +477,31 @@ impl<const DONE: usize> Kip966<DONE> {
             next.broker_mut(id).set_peer(follower, Peer { end: 0, ..known });
             visit(Action::StopWaiting { broker: id, follower }, next);
         }
+        if self.may_keep_waiting(state, id) {
+            let mut next = *state;
+            next.broker_mut(id).keeps_waiting = true;
+            visit(Action::KeepWaiting { broker: id }, next);
+        }
+    }
+
+    /// Whether a follower outside the ISR is behind, and the high watermark could rise without it.
+    fn may_keep_waiting(&self, state: &State<DONE>, id: Id) -> bool {
+        let leader = state.broker(id);
+        let Metadata { replicas, maximal_isr, leader_epoch, .. } = leader.metadata;
+        let outside = replicas - (maximal_isr & state.partition().isr) - Brokers::only(id);
+        // One that has not fetched was only caught up if it was in the ISR in this epoch.
+        let may_be_caught_up = |&other: &Id| {
+            let mut changes = (1..=state.metadata_len()).map(|number| state.learned(number));
+            leader.peer(other).end > 0
+                || changes.any(|change| change.leader_epoch == leader_epoch && change.isr.has(other))
+        };
+        !leader.keeps_waiting
+            && u32::from(leader.high_watermark) <= self.limits.records
+            && replicas.ids().count() > self.limits.min_isr as usize
+            && outside
+                .ids()
+                .filter(may_be_caught_up)
+                .any(|other| leader.peer(other).end < leader.high_watermark)
     }
 
     /// A broker learns that it leads in a new epoch, or that the ISR has changed. `old` is what it knew before.

@@ -186,6 +186,8 @@ pub struct Broker {
     pub metadata: Metadata,
     /// Brokers that may join the ISR, as far as this leader knows. Only `as-released` has this.
     pub active: Brokers,
+    /// Followers behind the high watermark count as caught up in this leader's next step.
+    pub keeps_waiting: bool,
     /// Records of the metadata log that it has read.
     pub metadata_read: u8,
     /// The AlterPartition request that it waits for, as a word; 0 if none.
@@ -240,7 +242,10 @@ impl Broker {
     fn list(&mut self, list: &mut impl List) {
         const STATUSES: [Status; 4] = [Status::Running, Status::Starting, Status::Stopped, Status::Wiped];
         const ROLES: [Role; 3] = [Role::None, Role::Follower, Role::Leader];
-        let mut state = self.status as u8 | (self.role as u8) << 2 | u8::from(self.registered) << 4;
+        let mut state = self.status as u8
+            | (self.role as u8) << 2
+            | u8::from(self.registered) << 4
+            | u8::from(self.keeps_waiting) << 5;
         list.bytes([
             &mut state,
             &mut self.epoch,
@@ -253,7 +258,8 @@ impl Broker {
         ]);
         self.status = STATUSES[usize::from(state & 3)];
         self.role = ROLES[usize::from(state >> 2 & 3)];
-        self.registered = state >> 4 == 1;
+        self.registered = state >> 4 & 1 == 1;
+        self.keeps_waiting = state >> 5 == 1;
         let under_way = |fetcher: &Fetcher| u8::from(fetcher.delayed) | u8::from(fetcher.pending) << 1;
         let mut flags = self.fetchers.iter().rev().fold(0, |flags, fetcher| flags << 2 | under_way(fetcher));
         let Metadata { replicas, isr, maximal_isr, leader, leader_epoch, .. } = &mut self.metadata;

@@ -124,6 +124,7 @@ impl<const DONE: usize> Described for Kip966<DONE> {
             Action::ReadMetadata { broker, .. } => (CONTROLLER, column(broker)),
             Action::SendFetch { broker, .. }
             | Action::SendAlter { broker, .. }
+            | Action::KeepWaiting { broker }
             | Action::StopWaiting { broker, .. }
             | Action::Stop { broker, .. }
             | Action::Wipe { broker, .. }
@@ -202,6 +203,9 @@ impl<const DONE: usize> Described for Kip966<DONE> {
             }
             Action::ReadMetadata { broker, record } => {
                 format!("broker {broker} learns of {}", outcome(&from.record(record)))
+            }
+            Action::KeepWaiting { broker } => {
+                format!("broker {broker} still waits for a follower that is behind and not in the ISR")
             }
             Action::StopWaiting { broker, follower } => {
                 format!("broker {broker} no longer waits for broker {follower}, which is not in the ISR")
