@@ -33,7 +33,8 @@ fn asked() -> String {
 }
 
 fn command_of(args: impl IntoIterator<Item = String>) -> String {
-    const WITH_VALUE: [&str; 6] = ["--out", "--threads", "--junit", "--traces", "--save", "--format"];
+    const WITH_VALUE: [&str; 7] =
+        ["--out", "--resume", "--threads", "--junit", "--traces", "--save", "--format"];
     let mut words = vec!["isrlab".to_owned()];
     let mut args = args.into_iter();
     while let Some(arg) = args.next() {

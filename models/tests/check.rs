@@ -257,3 +257,50 @@ fn the_command_line_refuses_unknown_names_and_values() {
         assert!(error.contains(accepted), "{error}");
     }
 }
+
+#[test]
+fn a_resumed_check_gives_the_same_bytes() {
+    // Whole states, and fingerprints. The memory limits end both in the middle of a round.
+    let checks = [
+        ("replication --variant kip-101 --max-leader-epoch 1", ["400kB", "800kB"]),
+        ("kip-966 --variant kafka-3.5", ["3MB", "4500kB"]),
+    ];
+    for (check, [small, larger]) in checks {
+        let folder = tempfile::tempdir().unwrap();
+        let check = format!("{check} --format json");
+        let resume = |options: &str| run(&format!("{check} --resume {} {options}", folder.path().display()));
+        let stops = [
+            "--max-memory 1",
+            "--max-states 7",
+            &format!("--max-memory {small} --threads 3"),
+            "--timeout 0s",
+            &format!("--max-memory {larger} --threads 1"),
+            "--max-states 100 --symmetry",
+        ];
+        for stop in stops {
+            let (_, _, progress) = resume(stop);
+            assert!(progress.contains("stopped by"), "{check} {stop}: {progress}");
+        }
+        let whole = run(&check);
+        assert!(whole.1.contains("violated"));
+        // The second run finds a finished search.
+        for _ in 0..2 {
+            let (code, out, progress) = resume("--threads 2");
+            assert!(progress.contains("states came from the saved search"), "{progress}");
+            assert_eq!((code, &out), (whole.0, &whole.1), "{check}");
+        }
+    }
+}
+
+#[test]
+fn resume_is_refused_where_it_cannot_work() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    for (check, message) in [
+        ("isr", "`check isr` cannot be resumed"),
+        ("kip-966 --engine stateright", "accepted is --engine fast"),
+        ("kip-966", "accepted is a folder"),
+    ] {
+        let (code, _, progress) = run(&format!("{check} --resume {}", file.path().display()));
+        assert!(code == exit::USAGE && progress.contains(message), "{progress}");
+    }
+}

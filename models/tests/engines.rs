@@ -8,6 +8,7 @@ use std::sync::atomic::AtomicBool;
 
 use common::Grid;
 use isrlab_models::async_isr::{AsyncIsr, AsyncIsrConstants, AsyncIsrVariant};
+use isrlab_models::checker::fast::{SavedSearches, resume};
 use isrlab_models::checker::{Checkable, Engine, Limits, Options, Report, StopReason, Verdict, check};
 use isrlab_models::kip_966::{self, Kip966, Limits as Faults, REQUESTS};
 use isrlab_models::replication::{Constants, Replication, Variant};
@@ -241,4 +242,21 @@ fn progress_is_told_and_ends_at_the_whole_count() {
     assert_eq!((last.states, last.pending), (250_000, Some(0)));
     assert_eq!(last.depth, report.depth.expect("known"));
     assert!(last.states_per_second() > 0.0);
+}
+
+#[test]
+fn a_search_that_dies_continues_from_its_last_periodic_save() {
+    let model = Replication::<u64>::new(Variant::Kip101, Constants::new(2, 2, 2, 2), false).expect("fits");
+    let folder = tempfile::tempdir().unwrap();
+    let mut saved = SavedSearches::open(folder.path()).unwrap();
+    saved.period = std::time::Duration::ZERO;
+    let mut options = Options::default();
+    options.limits.max_states = Some(3_000);
+    // Progress is reported before the final save.
+    let dies = || resume(&model, &options, &mut saved, &mut |_| panic!("killed"));
+    assert!(std::panic::catch_unwind(std::panic::AssertUnwindSafe(dies)).is_err());
+    let mut resumed = 0;
+    let report = resume(&model, &Options::default(), &mut saved, &mut |progress| resumed = progress.resumed);
+    assert!((1..=3_000).contains(&resumed), "{resumed}");
+    assert_eq!(report, Ok(run(&model, Engine::Fast, 1, false)));
 }

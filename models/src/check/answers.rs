@@ -12,6 +12,7 @@ use super::expected::{Comparison, compare, table};
 use super::progress::Ticker;
 use super::text::distinct;
 use super::{Model, exit};
+use crate::checker::fast::SavedSearches;
 use crate::checker::{ClaimReport, Engine, Limits, Options, Report, Verdict};
 use crate::trace::Trace;
 
@@ -137,6 +138,25 @@ impl<'a> Search<'a> {
         }
     }
 
+    fn one(
+        &mut self,
+        name: &str,
+        model: &dyn super::AnyModel,
+        options: &Options,
+        mut saved: Option<&mut SavedSearches>,
+    ) -> Result<Report, String> {
+        let mut tick = |progress: &_| self.ticker.tick(name, progress);
+        let report = match &mut saved {
+            Some(saved) => model.resume(options, saved, &mut tick)?,
+            None => model.search(options, &mut tick),
+        };
+        self.ticker.end(name, report.distinct_states, report.stopped);
+        for note in saved.into_iter().flat_map(|saved| saved.notes.drain(..)) {
+            let _ = writeln!(self.ticker.out, "{note}");
+        }
+        Ok(report)
+    }
+
     /// Searches each model and compares its answers with the table of expected ones.
     fn each(&mut self, models: Vec<Model>, answers: &mut Answers) -> Result<(), String> {
         let known = distinct(models.iter().flat_map(|model| model.model.claim_names()));
@@ -144,6 +164,7 @@ impl<'a> Search<'a> {
         let engine = self.common.engine.unwrap_or(Engine::Fast);
         // stateright reports another depth with several threads, and only counts are exact.
         let threads = if engine == Engine::Fast { self.threads() } else { 1 };
+        let mut saved = self.common.resume.as_deref().map(SavedSearches::open).transpose()?;
         let table = table();
         let total = models.len();
         for (number, Model { variant, condition, model }) in (1..).zip(models) {
@@ -157,8 +178,7 @@ impl<'a> Search<'a> {
                 symmetry: self.common.symmetry,
                 ..Options::default()
             };
-            let report = model.search(&options, &mut |progress| self.ticker.tick(&search, progress));
-            self.ticker.end(&search, report.distinct_states);
+            let report = self.one(&search, &*model, &options, saved.as_mut())?;
             let model: std::rc::Rc<dyn super::AnyModel> = model.into();
             for (number, claim) in report.claims.iter().enumerate() {
                 let answered = |cell: &Cell| {
@@ -210,6 +230,17 @@ pub(super) fn answer(args: &CheckArgs, search: &mut Search<'_>) -> Result<Answer
         sentences: Vec::new(),
         unexercised: Vec::new(),
     };
+    if args.common.resume.is_some() {
+        if args.check.own.is_some() {
+            return Err(format!(
+                "--resume: `check {}` cannot be resumed; all other checks can",
+                args.check.name
+            ));
+        }
+        if args.common.engine == Some(Engine::Stateright) {
+            return Err("--resume: stateright cannot save a search; accepted is --engine fast".to_owned());
+        }
+    }
     let values = args.values();
     match args.check.own {
         Some(own) => own(&values, search, &mut answers)?,

@@ -58,6 +58,9 @@ pub struct Common {
     /// Stop everything after this time, such as 90s or 5m
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub timeout: Option<Duration>,
+    /// Continue the searches in this folder, and save them there when they stop and every 10 minutes
+    #[arg(long, value_name = "DIR")]
+    pub resume: Option<PathBuf>,
     /// Treat states as equal if only the replica ids differ (faster)
     #[arg(long)]
     pub symmetry: bool,

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 
 use super::args::ExploreArgs;
 use super::exit;
+use crate::checker::fast::{self, SavedSearches};
 use crate::checker::{self, Checkable, ExploreError, Options, Progress, Report};
 use crate::trace::Trace;
 
@@ -13,6 +14,12 @@ pub trait AnyModel: 'static {
     fn name(&self) -> String;
     fn claim_names(&self) -> Vec<&'static str>;
     fn search(&self, options: &Options, progress: &mut dyn FnMut(&Progress)) -> Report;
+    fn resume(
+        &self,
+        options: &Options,
+        saved: &mut SavedSearches,
+        progress: &mut dyn FnMut(&Progress),
+    ) -> Result<Report, String>;
     fn as_scenario(&self, counterexample: &Trace) -> Result<String, String>;
     /// Serves the model until the process ends.
     fn serve(&self, port: u16, ready: &mut dyn FnMut(SocketAddr)) -> Result<(), ExploreError>;
@@ -29,6 +36,15 @@ impl<M: Checkable> AnyModel for M {
 
     fn search(&self, options: &Options, progress: &mut dyn FnMut(&Progress)) -> Report {
         checker::check(self, options, progress)
+    }
+
+    fn resume(
+        &self,
+        options: &Options,
+        saved: &mut SavedSearches,
+        progress: &mut dyn FnMut(&Progress),
+    ) -> Result<Report, String> {
+        fast::resume(self, options, saved, progress)
     }
 
     fn as_scenario(&self, counterexample: &Trace) -> Result<String, String> {

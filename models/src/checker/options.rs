@@ -47,6 +47,8 @@ impl Default for Options {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Progress {
     pub states: u64,
+    /// The part of `states` that earlier runs have visited.
+    pub resumed: u64,
     pub transitions: u64,
     /// Depth reached, in states from the initial one (which counts as 1).
     pub depth: u32,
@@ -63,6 +65,6 @@ impl Progress {
     /// Distinct states visited per second; 0 before the clock has moved.
     pub fn states_per_second(&self) -> f64 {
         let seconds = self.elapsed.as_secs_f64();
-        if seconds > 0.0 { self.states as f64 / seconds } else { 0.0 }
+        if seconds > 0.0 { (self.states - self.resumed) as f64 / seconds } else { 0.0 }
     }
 }

@@ -113,6 +113,7 @@ fn watch(
                 }
             }
             progress(&Progress {
+                resumed: 0,
                 states: meter.states.load(Relaxed),
                 transitions: meter.transitions(),
                 depth: u32::try_from(depth()).unwrap_or(u32::MAX),

@@ -290,6 +290,7 @@ fn on_threads(
     };
     let progress = || Progress {
         states: states.load(Relaxed),
+        resumed: 0,
         transitions: 0,
         depth: depth.load(Relaxed) as u32,
         pending: None,
@@ -305,9 +306,10 @@ fn on_threads(
             search.ticker.tick(&name(), &progress());
         }
     });
-    search.ticker.end(&name(), progress().states);
     let mut results = results.into_inner().expect("no worker panicked");
     results.sort_by_key(|(number, _)| *number);
+    let stopped = results.iter().find_map(|(_, result)| result.as_ref().err().copied());
+    search.ticker.end(&name(), progress().states, stopped);
     results.into_iter().map(|(_, result)| result).collect()
 }
 

@@ -8,10 +8,12 @@
 //! count, verdict or counterexample.
 
 mod estimate;
+mod saved;
 mod search;
 mod shard;
 mod word;
 mod written;
 
-pub use search::check;
+pub use saved::SavedSearches;
+pub use search::{check, resume};
 pub use word::{Fields, Word};

@@ -1,5 +1,7 @@
 //! The search: threads that expand chunks, then fill shards, then take stock, round after round.
 
+mod resuming;
+
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::Ordering::Relaxed;
@@ -7,7 +9,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Barrier, Mutex, PoisonError, RwLock, RwLockReadGuard};
 use std::time::{Duration, Instant};
 
+use serde::{Deserialize, Serialize};
+
 use super::estimate::states_left;
+use super::saved::SavedSearches;
 use super::shard::{self, Candidate, Id, NO_PARENT, SHARDS, Shard};
 use super::word::Word;
 use super::written::Written;
@@ -29,27 +34,42 @@ const RECENT: usize = 4096;
 const TICK: Duration = Duration::from_millis(50);
 
 pub fn check<M: Checkable>(model: &M, options: &Options, progress: &mut dyn FnMut(&Progress)) -> Report {
-    check_with(model, options, progress, if M::IS_WHOLE { usize::MAX } else { ORDER_MAX })
+    check_with(model, options, None, progress, ORDER_MAX).expect("only reading a saved search can fail")
+}
+
+/// As [`check`], but continues the search that `saved` has for this model, and saves it there again.
+///
+/// # Errors
+/// If the saved search cannot be used. Its file stays as it is.
+pub fn resume<M: Checkable>(
+    model: &M,
+    options: &Options,
+    saved: &mut SavedSearches,
+    progress: &mut dyn FnMut(&Progress),
+) -> Result<Report, String> {
+    check_with(model, options, Some(saved), progress, ORDER_MAX)
 }
 
 fn check_with<M: Checkable>(
     model: &M,
     options: &Options,
+    mut saved: Option<&mut SavedSearches>,
     progress: &mut dyn FnMut(&Progress),
     order_max: usize,
-) -> Report {
-    let search = Search::new(model, options, order_max);
-    let found = search.run(progress);
+) -> Result<Report, String> {
+    let out_of_time = |reason: &StopReason| matches!(reason, StopReason::Interrupt | StopReason::Timeout);
+    let search = Search::new(model, options, if M::IS_WHOLE { usize::MAX } else { order_max });
+    let mut found = search.run(saved.as_deref_mut(), progress)?;
     let violations = found.tally.first_violation.iter().flatten();
     let late: Vec<Id> = violations.copied().filter(|&id| search.path_to(id).is_none()).collect();
-    if late.is_empty() || !options.counterexamples {
-        return search.report(&found);
+    if late.is_empty() || !options.counterexamples || found.stopped.as_ref().is_some_and(out_of_time) {
+        return Ok(search.report(&found));
     }
     let started = search.started;
     drop(search);
     let again = Search { started, wanted: late, ..Search::new(model, options, usize::MAX) };
-    again.run(progress);
-    again.report(&found)
+    found.stopped = found.stopped.or(again.run(saved, progress)?.stopped.filter(out_of_time));
+    Ok(again.report(&found))
 }
 
 /// States that each shard keeps in order if words are fingerprints: eight million in all. Paths consist of
@@ -67,7 +87,7 @@ struct Expansion<W> {
 }
 
 /// Counts, and the first state in breadth-first order that violates each claim.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 struct Tally {
     states: u64,
     taken: [u64; MAX_ACTION_KINDS],
@@ -113,7 +133,10 @@ impl Plan {
     }
 }
 
+#[derive(Default)]
 struct Found {
+    /// States that earlier runs have visited.
+    resumed: u64,
     tally: Tally,
     /// The number of states at each depth.
     levels: Vec<u64>,
@@ -174,10 +197,17 @@ impl<'a, M: Checkable> Search<'a, M> {
         }
     }
 
-    fn run(&self, progress: &mut dyn FnMut(&Progress)) -> Found {
-        self.seed();
-        let mut found = Found { tally: Tally::default(), levels: Vec::new(), stopped: None };
-        let mut told = self.started;
+    fn run(
+        &self,
+        mut saved: Option<&mut SavedSearches>,
+        progress: &mut dyn FnMut(&Progress),
+    ) -> Result<Found, String> {
+        let loaded = saved.as_deref_mut().map_or(Ok(None), |saved| self.load(saved))?;
+        let mut found = loaded.unwrap_or_else(|| {
+            self.seed();
+            Found::default()
+        });
+        let (mut told, mut saved_at) = (self.started, Instant::now());
         self.plan_next(&mut found);
         let barrier = Barrier::new(self.threads);
         std::thread::scope(|scope| {
@@ -188,6 +218,11 @@ impl<'a, M: Checkable> Search<'a, M> {
             }
             self.work(&barrier, || {
                 self.take_stock(&mut found);
+                if let Some(saved) = saved.as_deref_mut().filter(|saved| saved_at.elapsed() >= saved.period) {
+                    self.save(saved, &found);
+                    saved_at = Instant::now();
+                }
+                self.plan_next(&mut found);
                 if told.elapsed() >= TICK {
                     told = Instant::now();
                     progress(&self.progress(&found));
@@ -198,7 +233,10 @@ impl<'a, M: Checkable> Search<'a, M> {
             resume_unwind(panic);
         }
         progress(&self.progress(&found));
-        found
+        if let Some(saved) = saved {
+            self.save_at_end(saved, &found);
+        }
+        Ok(found)
     }
 
     fn seed(&self) {
@@ -392,8 +430,14 @@ impl<'a, M: Checkable> Search<'a, M> {
         changed
     }
 
-    /// Adds up a round and plans the next. Only one thread runs, between two barriers.
+    /// Adds up a round. Only one thread runs, between two barriers.
     fn take_stock(&self, found: &mut Found) {
+        if self.full.load(Relaxed) {
+            // Some states of this round found no room. A resumed search repeats the round.
+            let mut plan = write(&self.plan);
+            plan.to = plan.from;
+            return;
+        }
         let chunks = read(&self.plan).chunks();
         for expansion in &self.expansions[..chunks] {
             found.tally.add(&read(expansion).tally);
@@ -402,14 +446,16 @@ impl<'a, M: Checkable> Search<'a, M> {
         for number in (0..SHARDS).filter(|number| (from + 1..=to).contains(&starts[number + 1])) {
             self.change(number, Shard::forget_level);
         }
-        self.plan_next(found);
         self.next_chunk.store(0, Relaxed);
         self.next_shard.store(0, Relaxed);
     }
 
+    fn has_panicked(&self) -> bool {
+        self.panic.lock().unwrap_or_else(PoisonError::into_inner).is_some()
+    }
+
     fn plan_next(&self, found: &mut Found) {
         let mut plan = write(&self.plan);
-        let panicked = self.panic.lock().unwrap_or_else(PoisonError::into_inner).is_some();
         let mut level_ends = plan.to == plan.starts[SHARDS];
         if level_ends && !self.full.load(Relaxed) {
             self.start_level(&mut plan);
@@ -417,7 +463,7 @@ impl<'a, M: Checkable> Search<'a, M> {
             found.levels.extend((!level_ends).then_some(plan.starts[SHARDS] as u64));
         }
         let has_all = !self.wanted.is_empty() && self.wanted.iter().all(|&id| self.path_to(id).is_some());
-        if panicked || has_all || (level_ends && !self.full.load(Relaxed)) {
+        if self.has_panicked() || has_all || (level_ends && !self.full.load(Relaxed)) {
             plan.finished = true;
             return;
         }
@@ -456,6 +502,7 @@ impl<'a, M: Checkable> Search<'a, M> {
         let known: usize = self.shards.iter().map(|shard| read(shard).len()).sum();
         Progress {
             states: found.tally.states,
+            resumed: found.resumed,
             transitions: found.tally.transitions(),
             depth: found.depth(),
             pending: Some(known as u64 - found.tally.states),
@@ -533,9 +580,19 @@ mod tests {
             spare_last: false,
         };
         let model = Kip966::<REQUESTS>::new(Variant::Kafka35, faults).expect("valid");
-        let check = |order_max| check_with(&model, &Options::default(), &mut |_| (), order_max);
+        let check =
+            |order_max| check_with(&model, &Options::default(), None, &mut |_| (), order_max).unwrap();
         let report = check(usize::MAX);
         assert!(report.claims.iter().filter(|claim| claim.counterexample.is_some()).count() > 2);
         assert_eq!(check(1), report);
+
+        let folder = tempfile::tempdir().unwrap();
+        let mut saved = SavedSearches::open(folder.path()).unwrap();
+        for max_states in [Some(report.distinct_states / 2), None, None] {
+            let mut options = Options::default();
+            options.limits.max_states = max_states;
+            let resumed = check_with(&model, &options, Some(&mut saved), &mut |_| (), 1).unwrap();
+            assert_eq!(resumed == report, max_states.is_none());
+        }
     }
 }

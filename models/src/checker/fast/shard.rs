@@ -1,6 +1,8 @@
 //! A part of the set of visited states: an open-addressing table and the states in the order they
 //! were found, each with its parent.
 
+use serde::{Deserialize, Serialize};
+
 use super::word::Word;
 use super::written::{Level, Reader, Written};
 
@@ -39,6 +41,7 @@ pub(super) struct Candidate<W> {
 /// The shard is full: memory, or the numbers for its states, ran out.
 pub(super) struct Full;
 
+#[derive(Serialize, Deserialize)]
 pub(super) struct Shard<W> {
     number: usize,
     /// Linear probing; [`Word::EMPTY`] is free.
@@ -72,6 +75,15 @@ impl<W: Word> Shard<W> {
             level: Level::default(),
             next_level: Level::default(),
         }
+    }
+
+    /// Completes a shard that was read from a file.
+    pub fn restore(&mut self) {
+        self.table.shrink_to_fit();
+        self.order.shrink_to_fit();
+        self.parents.shrink_to_fit();
+        self.level.restore();
+        self.next_level.restore();
     }
 
     pub fn len(&self) -> usize {
@@ -126,9 +138,13 @@ impl<W: Word> Shard<W> {
             }
             self.touch(batch);
             for candidate in batch {
-                if self.insert(*candidate)? && !written.is_empty() {
+                let Err(slot) = self.find(candidate.word) else { continue };
+                // A state is added completely or not at all, so that the search can be resumed.
+                id(self.number, self.len).ok_or(Full)?;
+                if !written.is_empty() {
                     self.next_level.push(written.get(candidate.written as usize), &mut allow)?;
                 }
+                self.insert(slot, *candidate);
             }
         }
         Ok(())
@@ -180,18 +196,14 @@ impl<W: Word> Shard<W> {
         }
     }
 
-    /// Adds a state and says whether it is new.
-    fn insert(&mut self, candidate: Candidate<W>) -> Result<bool, Full> {
-        let Err(slot) = self.find(candidate.word) else { return Ok(false) };
+    fn insert(&mut self, slot: usize, candidate: Candidate<W>) {
         assert!(candidate.word != W::EMPTY, "a state packs to the word that marks a free place");
-        id(self.number, self.len).ok_or(Full)?;
         self.table[slot] = candidate.word;
         if self.len < self.order_max {
             self.order.push(candidate.word);
             self.parents.push(candidate.parent);
         }
         self.len += 1;
-        Ok(true)
     }
 
     fn grow(&mut self, allow: &mut impl FnMut(usize) -> bool) -> Result<(), Full> {

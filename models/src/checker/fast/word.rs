@@ -3,9 +3,24 @@
 use std::fmt::Debug;
 use std::hash::Hash;
 
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
 /// A machine word with bit fields of up to 32 bits.
 pub trait Word:
-    Copy + Eq + Ord + Hash + Debug + Default + Into<u128> + TryFrom<u128> + Send + Sync + 'static
+    Copy
+    + Eq
+    + Ord
+    + Hash
+    + Debug
+    + Default
+    + Into<u128>
+    + TryFrom<u128>
+    + Serialize
+    + DeserializeOwned
+    + Send
+    + Sync
+    + 'static
 {
     const BITS: u32;
 

@@ -1,6 +1,7 @@
 //! States that do not fit into their words, each written as a list of numbers.
 
 use ahash::AHashMap;
+use serde::{Deserialize, Serialize};
 
 use super::shard::Full;
 use super::word::Word;
@@ -42,11 +43,12 @@ impl Written {
 /// They are much alike: most numbers of a state are those of the first state, and the others take few
 /// values. So a state is its length, one bit for each number that differs, and the places of these numbers in
 /// a list of all that occur.
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub(super) struct Level {
     states: usize,
     first: Vec<u64>,
     blocks: Vec<Block>,
+    #[serde(skip)]
     places: AHashMap<u64, u32>,
     numbers: Vec<u64>,
     /// Numbers that came lately, with their places: most come again.
@@ -54,6 +56,7 @@ pub(super) struct Level {
 }
 
 /// A run of states. Blocks do not move when a level grows.
+#[derive(Serialize, Deserialize)]
 struct Block {
     /// How many states are in the blocks before.
     start: usize,
@@ -70,6 +73,14 @@ const STATE_MAX: usize = 1 + 32 + 255 * 5;
 impl Level {
     pub fn memory(&self) -> usize {
         self.blocks.len() * BLOCK + self.numbers.capacity() * 8 + self.places.capacity() * 17
+    }
+
+    /// Completes a level that was read from a file.
+    pub fn restore(&mut self) {
+        self.places = self.numbers.iter().copied().zip(0..).collect();
+        if let Some(Block { bytes, .. }) = self.blocks.last_mut() {
+            bytes.reserve_exact(BLOCK - bytes.len());
+        }
     }
 
     /// Adds a state. `allow` is asked before memory is taken.

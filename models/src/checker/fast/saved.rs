@@ -1,0 +1,188 @@
+//! Searches on disk, one file for each.
+//!
+//! A file is a list of parts. Each has its length and a checksum, which also covers all parts before it. The
+//! first part names the search and the program, because states mean nothing to another model or build.
+
+use std::fs::{self, File, TryLockError};
+use std::io::{self, ErrorKind, Read, Write};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use crc32fast::Hasher;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+/// A folder with saved searches. Only one process can use it at a time.
+pub struct SavedSearches {
+    folder: PathBuf,
+    /// Checksum of the running program.
+    program: u32,
+    /// How often a running search is saved, in case the process is killed.
+    pub period: Duration,
+    /// Lines for the user about what was resumed and saved.
+    pub notes: Vec<String>,
+    _lock: File,
+}
+
+impl SavedSearches {
+    /// Opens the folder, and creates it if necessary.
+    pub fn open(folder: &Path) -> Result<Self, String> {
+        let name = folder.display();
+        let failed = |error| format!("--resume {name}: {error}; accepted is a folder that can be written");
+        fs::create_dir_all(folder).map_err(failed)?;
+        let lock = File::create(folder.join(".isrlab-searches.lock")).map_err(failed)?;
+        lock.try_lock().map_err(|error| match error {
+            TryLockError::WouldBlock => {
+                format!(
+                    "--resume {name}: another check uses this folder; wait for it, or name another folder"
+                )
+            }
+            TryLockError::Error(error) => failed(error),
+        })?;
+        let program = std::env::current_exe().and_then(fs::read);
+        let program =
+            program.map_err(|error| format!("--resume: failed to identify this program: {error}"))?;
+        Ok(Self {
+            folder: folder.to_owned(),
+            program: crc32fast::hash(&program),
+            period: Duration::from_secs(600),
+            notes: Vec::new(),
+            _lock: lock,
+        })
+    }
+
+    pub(super) fn path(&self, search: &str) -> PathBuf {
+        self.folder.join(format!("{:08x}.search", crc32fast::hash(search.as_bytes())))
+    }
+
+    /// Reads a search; `None` if it was never saved.
+    pub(super) fn load<T>(
+        &self,
+        search: &str,
+        read: impl FnOnce(&mut Parts) -> io::Result<T>,
+    ) -> Result<Option<T>, String> {
+        let path = self.path(search);
+        let loaded = File::open(&path).map(Parts::new).and_then(|mut parts| {
+            let (name, program): (String, u32) = parts.read()?;
+            if name != search {
+                return Err(io::Error::other(format!("it holds another search ({name})")));
+            }
+            if program != self.program {
+                return Err(io::Error::other("another build of isrlab wrote it"));
+            }
+            read(&mut parts)
+        });
+        match loaded {
+            Ok(loaded) => Ok(Some(loaded)),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(format!(
+                "failed to resume from {}: {error}; delete the file to start again, or name another folder",
+                path.display()
+            )),
+        }
+    }
+
+    /// Replaces the file of a search, and returns whether that worked. The old file stays until the new one is complete.
+    pub(super) fn save(&mut self, search: &str, write: impl FnOnce(&mut Parts) -> io::Result<()>) -> bool {
+        let path = self.path(search);
+        let partial = path.with_extension("partial");
+        let saved = File::create(&partial).map(Parts::new).and_then(|mut parts| {
+            parts.write(&(search, self.program))?;
+            write(&mut parts)?;
+            parts.file.sync_all()
+        });
+        let saved = saved.and_then(|()| fs::rename(&partial, &path));
+        if let Err(error) = &saved {
+            let _ = fs::remove_file(&partial);
+            self.notes.push(format!("warning: failed to save the search to {}: {error}", path.display()));
+        }
+        saved.is_ok()
+    }
+}
+
+pub(super) struct Parts {
+    file: File,
+    checksum: Hasher,
+}
+
+impl Parts {
+    fn new(file: File) -> Self {
+        Self { file, checksum: Hasher::new() }
+    }
+
+    fn checksum_with(&mut self, bytes: &[u8]) -> u64 {
+        self.checksum.update(bytes);
+        self.checksum.clone().finalize().into()
+    }
+
+    pub fn write(&mut self, part: &impl Serialize) -> io::Result<()> {
+        let bytes = postcard::to_stdvec(part).map_err(io::Error::other)?;
+        let head = [bytes.len() as u64, self.checksum_with(&bytes)].map(u64::to_le_bytes);
+        self.file.write_all(head.as_flattened())?;
+        self.file.write_all(&bytes)
+    }
+
+    pub fn read<T: DeserializeOwned>(&mut self) -> io::Result<T> {
+        let damaged = || io::Error::other("it is damaged, incomplete or not a saved search");
+        let explain =
+            |error: io::Error| if error.kind() == ErrorKind::UnexpectedEof { damaged() } else { error };
+        let mut head = [[0; 8]; 2];
+        self.file.read_exact(head.as_flattened_mut()).map_err(explain)?;
+        let [len, checksum] = head.map(u64::from_le_bytes);
+        if len > self.file.metadata()?.len() {
+            return Err(damaged());
+        }
+        let mut bytes = vec![0; len as usize];
+        self.file.read_exact(&mut bytes).map_err(explain)?;
+        if self.checksum_with(&bytes) != checksum {
+            return Err(damaged());
+        }
+        postcard::from_bytes(&bytes).map_err(|_| damaged())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn with_a_search() -> (tempfile::TempDir, SavedSearches) {
+        let folder = tempfile::tempdir().unwrap();
+        let mut saved = SavedSearches::open(folder.path()).unwrap();
+        assert!(saved.save("one", |parts| parts.write(&4485u32)));
+        (folder, saved)
+    }
+
+    #[test]
+    fn every_cut_and_every_changed_byte_is_noticed() {
+        let (_folder, saved) = with_a_search();
+        let whole = fs::read(saved.path("one")).unwrap();
+        for at in 0..whole.len() {
+            let mut changed = whole.clone();
+            changed[at] ^= 1;
+            for bytes in [&whole[..at], &changed] {
+                fs::write(saved.path("one"), bytes).unwrap();
+                assert!(saved.load("one", Parts::read::<u32>).unwrap_err().contains("damaged"), "{at}");
+            }
+        }
+    }
+
+    #[test]
+    fn other_searches_builds_and_processes_are_refused() {
+        let (folder, mut saved) = with_a_search();
+        assert_eq!(saved.load("two", Parts::read::<u32>), Ok(None));
+        fs::copy(saved.path("one"), saved.path("two")).unwrap();
+        assert!(saved.load("two", Parts::read::<u32>).unwrap_err().contains("another search (one)"));
+        saved.program ^= 1;
+        assert!(saved.load("one", Parts::read::<u32>).unwrap_err().contains("another build"));
+        assert!(SavedSearches::open(folder.path()).is_err_and(|error| error.contains("another check")));
+    }
+
+    #[test]
+    fn a_failed_save_keeps_the_old_file() {
+        let (_folder, mut saved) = with_a_search();
+        assert!(!saved.save("one", |parts| parts.write(&1u32).and(Err(ErrorKind::StorageFull.into()))));
+        assert!(saved.notes[0].contains("failed to save"));
+        assert!(!saved.path("one").with_extension("partial").exists());
+        assert_eq!(saved.load("one", Parts::read::<u32>), Ok(Some(4485)));
+    }
+}
