@@ -3,13 +3,14 @@
 use crate::args::{Changes, PlayArgs};
 use crate::{output, replay};
 use isrlab_models::http::{self, Request};
-use isrlab_play::{Backend, WORKER, answer, page};
+use isrlab_play::{Backend, WORKER, answer, page, percent};
 use isrlab_reports::folder::WholeFile;
+use isrlab_reports::run::{Control, Progress};
 use isrlab_reports::{ExitCode, ReportError};
 use std::hash::{BuildHasher, RandomState};
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 const QUESTION_BYTES_MAX: usize = 8 * 1024 * 1024;
@@ -47,19 +48,27 @@ fn serve(port: u16, page: String) -> Result<ExitCode, ReportError> {
     let url = format!("http://{address}{root}");
     // What stops the run that is under way.
     let running: Mutex<Arc<AtomicBool>> = Mutex::default();
+    let done = AtomicU32::new(0);
     output::result(&format!("The playground is at {url}\n"), ExitCode::Held);
     output::note("Ctrl-C stops it.");
     http::serve(&listener, QUESTION_BYTES_MAX, move |Request { method, path, host, body }| {
         let known = path.strip_prefix(&root).filter(|_| hosts.contains(host));
         Ok(match (method.as_str(), known) {
             ("GET", Some("")) => http::response("200 OK", "text/html; charset=utf-8", page.as_bytes()),
+            ("POST", Some("progress")) => http::response(
+                "200 OK",
+                "application/json",
+                done.load(Ordering::Relaxed).to_string().as_bytes(),
+            ),
             ("POST", Some(question @ ("answer" | "stop"))) => {
                 let stop = Arc::new(AtomicBool::new(false));
                 let mut running = running.lock().unwrap_or_else(PoisonError::into_inner);
                 std::mem::replace(&mut *running, stop.clone()).store(true, Ordering::Relaxed);
                 drop(running);
+                done.store(0, Ordering::Relaxed);
+                let progress = &|progress: &Progress| done.store(percent(progress), Ordering::Relaxed);
                 let found = match question {
-                    "answer" => answer(&String::from_utf8_lossy(body), &stop),
+                    "answer" => answer(&String::from_utf8_lossy(body), Control { stop: &stop, progress }),
                     _ => "{}".to_owned(),
                 };
                 http::response("200 OK", "application/json", found.as_bytes())

@@ -55,7 +55,7 @@ fn exported(lab: &Lab, module: &str) -> String {
 /// What the simulator answers to a question, from within the page.
 const ASK_SERVER: &str = "fetch('answer', { method: 'POST', body: QUESTION }).then((found) => found.text())";
 const ASK_MODULE: &str = "new Promise((done) => { const worker = new Worker('worker.js'); \
-     worker.onmessage = ({ data }) => done(data); worker.postMessage(QUESTION); })";
+     worker.onmessage = ({ data }) => typeof data === 'string' && done(data); worker.postMessage(QUESTION); })";
 
 #[test]
 fn the_playground_answers_by_clicks() {
@@ -73,6 +73,10 @@ fn the_playground_answers_by_clicks() {
     for (url, ask) in &sites {
         browser.visit(url, DESKTOP);
         breaks_two_brokers(&mut browser);
+        compares_versions(&mut browser);
+        loses_records_behind_a_cut_link(&mut browser);
+        stops_a_long_run(&mut browser);
+        breaks_a_large_cluster(&mut browser);
         shows_why_a_follower_is_dropped(&mut browser);
         browser.has_no_complaints();
         let question = r#"JSON.stringify({ ask: "run", text: document.getElementById("text").value, name: "kafka-4485", profiles: ["kafka-0.10.1", "kafka-4.4"] })"#;
@@ -91,30 +95,89 @@ fn the_playground_answers_by_clicks() {
     }
 }
 
-fn click(browser: &mut Browser, broker: u32, act: &str) {
-    let buttons = format!("[...document.querySelectorAll('[data-broker=\"{broker}\"] button')]");
-    browser.value(&format!("{buttons}.find((one) => one.textContent === '{act}').click()"));
+/// Clicks the button with this text inside an element.
+fn click(browser: &mut Browser, within: &str, text: &str) {
+    let buttons = format!("[...document.querySelectorAll('{within} button')]");
+    browser.value(&format!("{buttons}.find((one) => one.textContent === '{text}').click()"));
+}
+
+fn broker(id: u32) -> String {
+    format!("[data-broker=\"{id}\"]")
+}
+
+/// Enters a value as a person would.
+fn enter(browser: &mut Browser, field: &str, value: &str) {
+    browser.value(&format!(
+        "['input', 'change'].forEach((kind) => \
+         Object.assign(document.querySelector('{field}'), {{ value: '{value}' }}).dispatchEvent(new Event(kind)))"
+    ));
+}
+
+fn shows(element: &str, text: &str) -> String {
+    format!("document.querySelector('{element}').textContent.includes('{text}')")
+}
+
+fn has(event: &str) -> String {
+    shows("#events", event)
+}
+
+fn compares_versions(browser: &mut Browser) {
+    for version in ["kafka-2.8", "kafka-0.11"] {
+        enter(browser, "#versions label:last-child select", version);
+        browser.wait_for(&shows("#difference", &format!("{version}: ")));
+    }
+    assert_eq!(browser.number("document.querySelectorAll('.film').length"), 3.0);
+}
+
+fn loses_records_behind_a_cut_link(browser: &mut Browser) {
+    enter(browser, "#scenario", "");
+    browser.wait_for(&has("Nothing: every replica"));
+    click(browser, &broker(1), "controller");
+    click(browser, "#menu", "Cut");
+    browser.wait_for(&has("Broker 1 still believes"));
+    enter(browser, "#time", "45000");
+    browser.wait_for(&shows(&broker(1), "believes it leads"));
+    browser.wait_for(&shows(&broker(1), "controller (cut)"));
+    assert_eq!(browser.value(&has(" lost")), false);
+    enter(browser, "#key", "[[producer]] acks");
+    enter(browser, "#value", "1");
+    click(browser, "#setting", "Set");
+    browser.wait_for(&has(" lost"));
+}
+
+fn stops_a_long_run(browser: &mut Browser) {
+    browser.value("text.value = text.value.replace('120s', '20h'); apply.click()");
+    browser.wait_for("!busy.hidden && progress.value > 0");
+    click(browser, "#busy", "Stop");
+    browser.wait_for(&shows("#problem", "The run was stopped"));
+}
+
+fn breaks_a_large_cluster(browser: &mut Browser) {
+    browser.value(
+        "text.value = text.value.replace('20h', '60s').replace('brokers = 3', 'brokers = 40') \
+         .replace('partitions = 3', 'partitions = 400'); apply.click()",
+    );
+    browser.wait_for("document.querySelectorAll('.tiles button').length === 40");
+    click(browser, ".tiles", "37");
+    click(browser, &broker(37), "Kill");
+    browser.wait_for(&has("Broker 37: fenced"));
+    enter(browser, "#time", "60000");
+    browser.wait_for(&shows(&broker(37), "30 replicas: 0 lead, 30 not in the ISR"));
 }
 
 /// What happens to producers when one broker dies, and when a second one does.
 fn breaks_two_brokers(browser: &mut Browser) {
-    let has = |text: &str| format!("document.getElementById('events').textContent.includes('{text}')");
     let producers =
         "[...document.querySelectorAll('#brokers .chips li')].map((one) => one.textContent).join()";
     assert_eq!(browser.text(producers), "Producers can write everything");
-    click(browser, 1, "Kill");
+    click(browser, &broker(1), "Kill");
     browser.wait_for(&has("Broker 1: fenced"));
     assert!(browser.text(producers).contains("the leader is not running"));
-    let go_to = |seconds: u32| {
-        format!(
-            "(() => {{ const time = document.getElementById('time'); time.value = {seconds}000; time.dispatchEvent(new Event('input')); }})()"
-        )
-    };
-    browser.value(&go_to(45));
+    enter(browser, "#time", "45000");
     assert_eq!(browser.text(producers), "Producers can write everything");
-    click(browser, 2, "Kill");
+    click(browser, &broker(2), "Kill");
     browser.wait_for(&has("Broker 2: fenced"));
-    browser.value(&go_to(55));
+    enter(browser, "#time", "55000");
     assert!(
         browser.text(producers).contains("the ISR is smaller than min.insync.replicas"),
         "{}",
@@ -125,7 +188,7 @@ fn breaks_two_brokers(browser: &mut Browser) {
 }
 
 fn shows_why_a_follower_is_dropped(browser: &mut Browser) {
-    browser.value("(() => { const choice = document.getElementById('scenario'); choice.value = 'kafka-4485'; choice.dispatchEvent(new Event('change')); })()");
+    enter(browser, "#scenario", "kafka-4485");
     browser.wait_for("document.getElementById('title').textContent.startsWith('KAFKA-4485')");
     assert_eq!(browser.text("document.getElementById('now').textContent"), "20.000 s");
     let first = browser.text("document.querySelector('#events li').textContent");
@@ -133,6 +196,9 @@ fn shows_why_a_follower_is_dropped(browser: &mut Browser) {
         first.contains("Broker 2 leaves the ISR") && first.contains("KAFKA-4485 changed this rule"),
         "{first}"
     );
+    (0..5).for_each(|_| click(browser, "#story", "Next"));
+    browser.wait_for(&shows("#told", "Broker 2 joins the ISR"));
+    browser.wait_for(&shows("#now", "20.030 s"));
 }
 
 #[test]

@@ -50,7 +50,7 @@ pub use diagnostic::{DIAGNOSTICS_MAX, Diagnostic, Diagnostics};
 pub use expect::{Expectation, ExpectationObserver, ShareRule, Verdict};
 pub use library::{LibraryEntry, library};
 pub use properties::Properties;
-pub use reference::reference;
+pub use reference::{keys_of, reference};
 pub use scenario::{FILE_BYTES_MAX, InputFile, Scenario};
 pub use schema::schema;
 pub use source::{Position, Snippet};

@@ -58,15 +58,24 @@ fn keys(page: &mut String, keys: impl Iterator<Item = &'static Key>) {
     }
     page.push_str("\n| key | value | default | meaning |\n| --- | --- | --- | --- |\n");
     for key in keys {
-        let default = match key.default {
-            Default::Required => "required".to_owned(),
-            Default::Int(value) => format!("`{value}`"),
-            Default::Str(text) => format!("`\"{text}\"`"),
-            Default::Says(words) => words.to_owned(),
-        };
-        let cells = [code(key.name), key.kind.accepts(), default, key.about.to_owned()];
+        let cells = [code(key.name), key.kind.accepts(), default(key), key.about.to_owned()];
         row(page, &cells);
     }
+}
+
+fn default(key: &Key) -> String {
+    match key.default {
+        Default::Required => "required".to_owned(),
+        Default::Int(value) => format!("`{value}`"),
+        Default::Str(text) => format!("`\"{text}\"`"),
+        Default::Says(words) => words.to_owned(),
+    }
+}
+
+/// The keys of a table such as `[settings]`, each with its meaning and default.
+pub fn keys_of(title: &str) -> Vec<(&'static str, String)> {
+    let keys = TABLES.iter().filter(|spec| spec.title == title).flat_map(|spec| spec.own_keys());
+    keys.map(|key| (key.name, format!("{} Default: {}.", key.about, default(key)))).collect()
 }
 
 fn metrics(page: &mut String) {

@@ -496,3 +496,35 @@ fn a_clone_goes_on_as_the_original_does() {
     };
     assert!(go_on(cluster.clone()) == go_on(cluster));
 }
+
+/// Separates two brokers from 30 s to 35 s.
+fn cut(one: i32, other: i32) -> FaultSpec {
+    let [from, to] = [one, other].map(|id| vec![Node::Broker(id)]);
+    FaultSpec {
+        name: "cut".into(),
+        ..fault(FaultKind::Partition { from, to, both_ways: true, length: ms(5_000) })
+    }
+}
+
+#[test]
+fn a_follower_that_is_cut_off_stops_writes() {
+    let mut spec = six_partitions("kafka-3.9", 40);
+    spec.faults = vec![cut(1, 2)];
+    let (story, _) = tell(&spec, 1);
+    let outages =
+        story.outages.iter().map(|outage| (outage.partition, outage.until - outage.from, outage.reason));
+    let waits = |(partition, follower)| (partition, ms(5_000), Unavailability::WaitsForFollower(follower));
+    assert_eq!(outages.collect::<Vec<_>>(), [(0, 2), (1, 1), (3, 2), (4, 1)].map(waits));
+    assert!(story.gap(&[0]) > 4_900 && story.gap(&[2, 5]) < 100, "{:?}", story.gaps);
+}
+
+#[test]
+fn a_new_fetcher_does_not_cross_a_network_partition() {
+    let mut spec = six_partitions("kafka-3.9", 40);
+    spec.topics[0].partitions.truncate(1);
+    spec.producers.truncate(1);
+    let election = fault(FaultKind::Election { topic: 0, partition: 0, leader: 2 });
+    spec.faults = vec![cut(2, 3), FaultSpec { at: at_ms(31_000), ..election }];
+    let (story, _) = tell(&spec, 1);
+    assert!((3_900..4_200).contains(&story.gap(&[0])), "{:?}", story.gaps);
+}

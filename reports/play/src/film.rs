@@ -1,19 +1,29 @@
 //! What the cluster looks like at each time of a run.
 
 use crate::events::{Event, broker_events, events, reason_in_words};
-use isrlab_reports::recording::{Recording, RunRecording};
+use isrlab_reports::layout::Layout;
+use isrlab_reports::recording::{PartitionRecording, Recording, RunRecording, Traffic};
 use isrlab_sim::cluster::ClusterSpec;
+use isrlab_sim::cluster::spec::{FaultKind, LinkEnd, LinkSelector, Node};
 use serde::Serialize;
+
+/// Samples of all partitions together that the page gets.
+const SAMPLES_MAX: usize = 20_000;
 
 /// One run. All times are milliseconds.
 #[derive(Serialize)]
 pub struct Film {
     profile: &'static str,
+    has_zookeeper: bool,
     brokers: Vec<Broker>,
-    /// Those with the most changes.
     partitions: Vec<Partition>,
-    partitions_total: usize,
-    outages: Vec<Outage>,
+    producers: Vec<String>,
+    consumers: Vec<String>,
+    interval: f64,
+    traffic: Vec<Traffic>,
+    /// When there was no active controller.
+    no_controller: Vec<(f64, f64)>,
+    link_faults: Vec<LinkFault>,
     events: Vec<Event>,
 }
 
@@ -27,44 +37,40 @@ struct Broker {
 #[derive(Serialize)]
 struct Partition {
     name: String,
+    /// The first one leads at the start.
+    brokers: Vec<i32>,
+    /// Large clusters have none for partitions in which nothing happened.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    history: Option<History>,
+}
+
+#[derive(Serialize)]
+struct History {
     /// Who led from when on.
     leaders: Vec<(f64, Option<i32>)>,
-    /// Sampling times.
+    /// When a replaced leader still believed that it led.
+    stale_leaders: Vec<(f64, f64, i32)>,
+    /// When it could not be written, and why.
+    outages: Vec<(f64, f64, String)>,
+    /// Sampling times. Large clusters only keep the samples of the partitions with the most changes.
     at: Vec<f64>,
-    /// The leader's log end offset.
-    leo: Vec<i64>,
     replicas: Vec<Replica>,
 }
 
 #[derive(Serialize)]
 struct Replica {
-    broker: i32,
-    /// Whether it was in the ISR, from when on.
-    isr: Vec<(f64, bool)>,
-    /// Records that it lacked at each sampling time.
-    lag: Vec<i64>,
+    /// Whether it was in the ISR, from when on; `None` while the broker has no replica.
+    isr: Vec<(f64, Option<bool>)>,
+    /// Log end offset and high watermark at each sampling time.
+    log: Vec<(i64, i64)>,
 }
 
-/// A time in which some partitions could not be written.
+/// A fault of the links between two groups of nodes. An empty group is every broker and client.
 #[derive(Serialize)]
-struct Outage {
-    from: f64,
-    until: f64,
-    why: String,
-    partitions: Vec<String>,
-}
-
-fn outages(run: &RunRecording) -> Vec<Outage> {
-    let affected = run.incidents.iter().flat_map(|incident| &incident.affected);
-    let outages = affected.flat_map(|affected| {
-        affected.story.unwritable.iter().map(|&(from, until, reason)| Outage {
-            from: ms(from),
-            until: ms(until),
-            why: reason_in_words(reason),
-            partitions: affected.partitions.clone(),
-        })
-    });
-    outages.collect()
+struct LinkFault {
+    ends: [Vec<String>; 2],
+    state: &'static str,
+    windows: Vec<(f64, f64)>,
 }
 
 pub(crate) fn ms(ns: u64) -> f64 {
@@ -73,32 +79,86 @@ pub(crate) fn ms(ns: u64) -> f64 {
 
 impl Film {
     pub(crate) fn of(spec: &ClusterSpec, recording: &Recording, run: &RunRecording) -> Film {
+        let changes: Vec<_> = broker_events(run).collect();
         let broker = |id: i32| {
-            let own = broker_events(run).filter(|(_, of, _)| *of == id);
+            let own = changes.iter().filter(|(_, of, _)| *of == id);
             Broker { id, changes: own.map(|(at, _, what)| (ms(*at), *what)).collect() }
         };
-        let partitions = recording.partitions.iter().zip(&run.partitions).map(|(name, partition)| {
-            let (samples, story) = (&partition.samples, &partition.story);
-            let replicas = samples.replicas.iter().map(|replica| Replica {
-                broker: replica.broker,
-                isr: replica.isr.iter().map(|(at, is_in)| (ms(*at), *is_in == Some(true))).collect(),
-                lag: replica.lag_messages.clone(),
-            });
-            Partition {
-                name: name.to_string(),
-                leaders: story.leaders.iter().map(|(at, leader)| (ms(*at), *leader)).collect(),
-                at: samples.at.iter().copied().map(ms).collect(),
-                leo: samples.leo.clone(),
-                replicas: replicas.collect(),
-            }
+        let layout = Layout::of(spec);
+        let recorded = recording.all_partitions(run);
+        let samples: usize = recorded.iter().map(|partition| partition.samples.at.len()).sum();
+        let partitions = layout.partitions.iter().zip(&recorded).map(|(name, partition)| Partition {
+            name: name.to_string(),
+            brokers: name.brokers.clone(),
+            history: History::of(partition, samples / SAMPLES_MAX + 1),
         });
+        let faults = spec.faults.iter().zip(&run.faults).map(|(fault, recorded)| {
+            (&fault.kind, recorded.windows.iter().map(|&(from, until)| (ms(from), ms(until))).collect())
+        });
+        let failovers =
+            faults.clone().filter(|(kind, _)| matches!(kind, FaultKind::ControllerFailover { .. }));
         Film {
             profile: spec.profile.name,
+            has_zookeeper: spec.profile.controller.has_zookeeper(),
             brokers: spec.brokers.iter().map(|known| broker(known.id)).collect(),
             partitions: partitions.collect(),
-            partitions_total: recording.partitions_total,
-            events: events(spec, run),
-            outages: outages(run),
+            producers: spec.producers.iter().map(|producer| producer.name.clone()).collect(),
+            consumers: spec.consumers.iter().map(|consumer| consumer.name.clone()).collect(),
+            interval: ms(run.clients.interval_ns),
+            traffic: run.clients.traffic.clone(),
+            link_faults: faults.filter_map(|(kind, windows)| LinkFault::of(kind, windows)).collect(),
+            no_controller: failovers.flat_map(|(_, windows)| windows).collect(),
+            events: events(spec, run, &layout, &recorded),
         }
+    }
+}
+
+impl History {
+    /// Keeps every Nth sample.
+    fn of(partition: &PartitionRecording, every: usize) -> Option<History> {
+        let PartitionRecording { samples, story, stale_leaders, .. } = partition;
+        let replicas = samples.replicas.iter().map(|replica| Replica {
+            isr: replica.isr.iter().map(|&(at, is_in)| (ms(at), is_in)).collect(),
+            log: replica.log.iter().copied().step_by(every).collect(),
+        });
+        let outages =
+            story.unwritable.iter().map(|&(from, to, reason)| (ms(from), ms(to), reason_in_words(reason)));
+        (!samples.replicas.is_empty()).then(|| History {
+            leaders: story.leaders.iter().map(|&(at, leader)| (ms(at), leader)).collect(),
+            stale_leaders: stale_leaders
+                .iter()
+                .map(|&(from, to, broker)| (ms(from), ms(to), broker))
+                .collect(),
+            outages: outages.collect(),
+            at: samples.at.iter().copied().step_by(every).map(ms).collect(),
+            replicas: replicas.collect(),
+        })
+    }
+}
+
+impl LinkFault {
+    fn of(kind: &FaultKind, windows: Vec<(f64, f64)>) -> Option<LinkFault> {
+        let name = |node: &Node| match node {
+            Node::Broker(id) => id.to_string(),
+            Node::Client(_) => "clients".to_owned(),
+            Node::Controller => "controller".to_owned(),
+        };
+        let ends = |link: &LinkSelector| {
+            let client = link.client.iter().map(|client| match client {
+                LinkEnd::Broker(id) => id.to_string(),
+                LinkEnd::Client(_) => "clients".to_owned(),
+            });
+            [client.collect(), link.broker.iter().map(i32::to_string).collect()]
+        };
+        let (ends, state) = match kind {
+            FaultKind::Partition { from, to, .. } => {
+                ([from, to].map(|end| end.iter().map(name).collect()), "cut")
+            }
+            FaultKind::LinkStall { link, .. } => (ends(link), "stalled"),
+            FaultKind::LinkDelay { link, .. } => (ends(link), "slow"),
+            FaultKind::LinkLoss { link, .. } => (ends(link), "lossy"),
+            _ => return None,
+        };
+        Some(LinkFault { ends, state, windows })
     }
 }

@@ -8,24 +8,27 @@ mod film;
 #[cfg(target_family = "wasm")]
 mod module;
 mod page;
+mod reasons;
+mod refusals;
 
 pub use page::{Backend, WORKER, page};
 
 use film::Film;
 use isrlab_reports::document::{self, Section};
 use isrlab_reports::figure::{self, Figure};
-use isrlab_reports::run::{self, Control};
+use isrlab_reports::run::{self, Control, Progress};
 use isrlab_reports::{ClusterSimulator, Plan, ReportError};
-use isrlab_scenarios::{Scenario, library};
+use isrlab_scenarios::{Scenario, keys_of, library};
 use isrlab_sim::protocol::Profile;
 use serde::{Deserialize, Serialize};
-use std::sync::atomic::AtomicBool;
 
 /// The cluster that the playground begins with.
 const START: &str = include_str!("../web/start.toml");
 
 /// Samples of all partitions together.
-const SAMPLES_MAX: usize = 500_000;
+const SAMPLES_MAX: usize = 150_000;
+/// Kafka versions side by side.
+const PROFILES_MAX: usize = 4;
 
 #[derive(Deserialize)]
 #[serde(tag = "ask", rename_all = "lowercase")]
@@ -38,7 +41,7 @@ enum Question {
     Run {
         text: String,
         name: String,
-        /// One or two. None: the oldest and the newest that the scenario compares.
+        /// If empty, the oldest and the newest that the scenario compares.
         profiles: Vec<String>,
     },
 }
@@ -46,10 +49,19 @@ enum Question {
 #[derive(Serialize)]
 #[serde(untagged)]
 enum Answer {
-    Choices { scenarios: Vec<(String, String)>, profiles: Vec<&'static str> },
-    Text { text: String },
+    Choices {
+        scenarios: Vec<(String, String)>,
+        profiles: Vec<&'static str>,
+        /// The keys of each table, and what they mean.
+        settings: Vec<(&'static str, Vec<(&'static str, String)>)>,
+    },
+    Text {
+        text: String,
+    },
     Run(Box<Shown>),
-    Problem { problem: String },
+    Problem {
+        problem: String,
+    },
 }
 
 /// A scenario that has run.
@@ -65,18 +77,23 @@ struct Shown {
     films: Vec<Film>,
 }
 
-/// Answers a question of the page, both as JSON. `stop` ends a run before its time.
-pub fn answer(question: &str, stop: &AtomicBool) -> String {
+/// Answers a question of the page, both as JSON.
+pub fn answer(question: &str, control: Control<'_>) -> String {
     let answer = match serde_json::from_str(question) {
         Ok(Question::Choices) => choices(),
         Ok(Question::Open { name }) => open(&name),
-        Ok(Question::Run { text, name, profiles }) => match shown(&text, &name, &profiles, stop) {
+        Ok(Question::Run { text, name, profiles }) => match shown(&text, &name, &profiles, control) {
             Ok(shown) => Answer::Run(Box::new(shown)),
             Err(problem) => Answer::Problem { problem },
         },
         Err(error) => Answer::Problem { problem: format!("not a question of this page: {error}") },
     };
     serde_json::to_string(&answer).expect("answers are plain data")
+}
+
+/// How much of a run is done, from 0 to 100.
+pub fn percent(progress: &Progress) -> u32 {
+    (100.0 * progress.virtual_ns_done as f64 / progress.virtual_ns.max(1) as f64) as u32
 }
 
 fn choices() -> Answer {
@@ -86,6 +103,9 @@ fn choices() -> Answer {
     Answer::Choices {
         scenarios: library().iter().map(|entry| (entry.name.to_owned(), title(entry))).collect(),
         profiles: Profile::all().map(|profile| profile.name).collect(),
+        settings: ["[settings]", "[[producer]]", "[[consumer]]", "[[topic]]"]
+            .map(|table| (table, keys_of(table)))
+            .into(),
     }
 }
 
@@ -97,7 +117,7 @@ fn open(name: &str) -> Answer {
     }
 }
 
-fn shown(text: &str, name: &str, profiles: &[String], stop: &AtomicBool) -> Result<Shown, String> {
+fn shown(text: &str, name: &str, profiles: &[String], control: Control<'_>) -> Result<Shown, String> {
     // A name without a folder: a scenario from a link reads no file.
     let origin = format!("{}.toml", name.replace(['/', '\\', ':'], "-"));
     let scenario = Scenario::parse(text, &origin).map_err(|problems| problems.to_string())?;
@@ -112,9 +132,12 @@ fn shown(text: &str, name: &str, profiles: &[String], stop: &AtomicBool) -> Resu
         let last = plan.profiles.len() - 1;
         plan.profiles.drain(1.min(last)..last);
     } else {
-        plan.profiles = profiles.iter().take(2).map(|name| name.parse()).collect::<Result<_, String>>()?;
+        plan.profiles =
+            profiles.iter().take(PROFILES_MAX).map(|name| name.parse()).collect::<Result<_, String>>()?;
     }
-    let control = Control { stop, progress: &|_| () };
+    if cfg!(not(target_family = "wasm")) {
+        plan.threads = plan.profiles.len();
+    }
     let (report, recording) =
         run::record(&plan, &ClusterSimulator, control).map_err(|error| match error {
             ReportError::Interrupted => "The run was stopped.".to_owned(),
@@ -144,7 +167,7 @@ fn shown(text: &str, name: &str, profiles: &[String], stop: &AtomicBool) -> Resu
 fn sampled(scenario: Scenario) -> Result<Scenario, String> {
     let spec = scenario.cluster_spec(&scenario.variants()[0]).map_err(|problems| problems.to_string())?;
     let partitions: usize = spec.topics.iter().map(|topic| topic.partitions.len()).sum();
-    let samples = (SAMPLES_MAX / partitions.max(1)).max(50) as u64;
+    let samples = (SAMPLES_MAX / partitions.max(1)).max(15) as u64;
     let every_ms = scenario.duration().as_millis() / samples;
     if every_ms <= scenario.sample_every().as_millis() {
         return Ok(scenario);
@@ -157,9 +180,14 @@ fn sampled(scenario: Scenario) -> Result<Scenario, String> {
 mod tests {
     use super::*;
     use serde_json::{Value, json};
+    use std::sync::atomic::AtomicBool;
 
     fn ask(question: Value) -> Value {
-        serde_json::from_str(&answer(&question.to_string(), &AtomicBool::new(false))).unwrap()
+        serde_json::from_str(&answer(
+            &question.to_string(),
+            Control { stop: &AtomicBool::new(false), progress: &|_| () },
+        ))
+        .unwrap()
     }
 
     fn text_of(name: &str) -> String {
@@ -187,6 +215,40 @@ mod tests {
         let why: Vec<&str> = why.collect();
         assert!(why[0].contains("fenced broker 1"), "{why:?}");
         assert!(why.last().unwrap().contains("\"killed\""), "{why:?}");
+    }
+
+    /// The reasons for the first event with these words.
+    fn why(name: &str, profile: &str, words: &str) -> String {
+        let events = run(name, &[profile])["films"][0]["events"].take();
+        let found = events.as_array().unwrap().iter().find(|event| event["what"].to_string().contains(words));
+        found.unwrap_or_else(|| panic!("no {words:?} in {events}"))["why"].to_string()
+    }
+
+    #[test]
+    fn refusals_and_losses_lead_back_to_a_fault() {
+        for (name, profile, what, reason) in [
+            ("under-min-isr", "kafka-4.4", "NOT_ENOUGH_REPLICAS", "smaller than min.insync.replicas"),
+            ("zombie-leader", "kafka-4.4", "REQUEST_TIMED_OUT", "fenced broker 1"),
+            ("zombie-leader", "kafka-4.4", "still believes", "no heartbeat"),
+            ("zombie-leader", "kafka-4.4", "truncates", "fenced broker 1"),
+            ("zombie-leader", "kafka-2.6", "is refused", "fenced broker 1"),
+            ("acks-one-loses", "kafka-4.4", " lost", "acks=1"),
+        ] {
+            let why = why(name, profile, what);
+            assert!(why.contains(reason) && why.contains("The scenario has a fault"), "{what}: {why}");
+        }
+    }
+
+    #[test]
+    fn only_a_leader_that_misses_its_replacement_is_stale() {
+        let stale =
+            |name| run(name, &["kafka-4.4"])["films"][0]["partitions"][0]["history"]["stale_leaders"].take();
+        assert_eq!(stale("broker-killed"), json!([]));
+        let [[from, until, broker]]: [[f64; 3]; 1] = serde_json::from_value(stale("zombie-leader")).unwrap();
+        assert!(
+            (37e3..41e3).contains(&from) && (90e3..91e3).contains(&until) && broker == 1.0,
+            "{from} {until}"
+        );
     }
 
     #[test]

@@ -2,8 +2,14 @@
 // A function that a browser calls has a name that nothing else may have, which the lint calls unsafe.
 #![allow(unsafe_code)]
 
+use isrlab_reports::run::Control;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Mutex, PoisonError};
+
+#[link(wasm_import_module = "page")]
+unsafe extern "C" {
+    safe fn progress(percent: u32);
+}
 
 /// The question, then its answer.
 static TEXT: Mutex<Vec<u8>> = Mutex::new(Vec::new());
@@ -21,7 +27,8 @@ pub extern "C" fn room(bytes: usize) -> *const u8 {
 pub extern "C" fn answer() -> usize {
     let mut text = TEXT.lock().unwrap_or_else(PoisonError::into_inner);
     let question = String::from_utf8_lossy(&text).into_owned();
-    *text = crate::answer(&question, &AtomicBool::new(false)).into_bytes();
+    let control = Control { stop: &AtomicBool::new(false), progress: &|done| progress(crate::percent(done)) };
+    *text = crate::answer(&question, control).into_bytes();
     text.len()
 }
 

@@ -5,6 +5,9 @@ use maud::{PreEscaped, html};
 
 /// Runs the module beside the page, so that the page stays alive.
 pub const WORKER: &str = include_str!("../web/worker.js");
+const TEXT: &str = include_str!("../web/text.js");
+const ACTS: &str = include_str!("../web/acts.js");
+const CLUSTER: &str = include_str!("../web/cluster.js");
 const SCRIPT: &str = include_str!("../web/play.js");
 const STYLE: &str = include_str!("../web/play.css");
 const MAIN: &str = include_str!("../web/play.html");
@@ -37,7 +40,7 @@ pub fn page(backend: Backend, name: &str, text: &str) -> String {
             (PreEscaped(MAIN))
         },
         style: STYLE,
-        scripts: &[PAGE, FIGURE, SCRIPT],
+        scripts: &[PAGE, FIGURE, TEXT, ACTS, CLUSTER, SCRIPT],
         allows,
     };
     frame.page()

@@ -1,7 +1,9 @@
 // The playground. The text of the scenario is all there is: each click changes it, and the simulator runs again.
 "use strict";
 (() => {
-  const { el, button } = isrlab, { Figure, decoded, last, duration } = isrlab.figure;
+  const { el, button, select } = isrlab, { Figure, decoded, duration } = isrlab.figure;
+  const { written, seconds, withValue, withFault, withNewFault, setting, withSetting } = isrlab.text;
+  const VERSIONS_MAX = 4;
   const $ = (id) => document.getElementById(id), start = $("start").dataset;
   const state = { name: start.name, text: start.text, profiles: [], at: null, fault: null, follow: null, shown: null };
 
@@ -9,68 +11,47 @@
   const ask = start.backend === "server" ? server() : module();
   function server() {
     const post = async (path, body) => (await fetch(path, { method: "POST", body })).json();
-    return { answer: (question) => post("answer", JSON.stringify(question)), stop: () => post("stop", "") };
+    return { answer: (question) => post("answer", JSON.stringify(question)), stop: () => post("stop", ""), progress: () => post("progress", "") };
   }
   function module() {
-    let worker = null, done = null;
-    const begin = () => { worker = new Worker("worker.js"); worker.onmessage = ({ data }) => done(JSON.parse(data)); worker.onerror = () => done({ problem: "The simulator does not run in this browser." }); };
+    let worker = null, percent = 0;
+    const waiting = [], fail = (problem) => waiting.splice(0).forEach((done) => done({ problem }));
+    function begin() {
+      worker = new Worker("worker.js");
+      worker.onmessage = ({ data }) => { if (typeof data === "number") percent = data; else waiting.shift()(JSON.parse(data)); };
+      worker.onerror = () => fail("The simulator does not run in this browser.");
+    }
     begin();
     return {
-      answer: (question) => new Promise((resolve) => { done = resolve; worker.postMessage(JSON.stringify(question)); }),
-      stop: () => { worker.terminate(); begin(); done({ problem: "The run was stopped." }); },
+      answer: (question) => new Promise((resolve) => { percent = 0; waiting.push(resolve); worker.postMessage(JSON.stringify(question)); }),
+      stop: () => { worker.terminate(); begin(); fail("The run was stopped."); },
+      progress: async () => percent,
     };
   }
 
-  // The text: its tables, and the faults among them.
-  const tables = (text) => text.split(/^(?=\[)/m);
-  const isFault = (table) => table.startsWith("[[fault]]");
-  const line = (key) => new RegExp(`^"?${key.replaceAll(".", "\\.")}"? *= *(.*)$`, "m");
-  const value = (table, key) => line(key).exec(table)?.[1].replace(/^"|"$/g, "");
-  const withValue = (table, key, to) => {
-    const next = to === null ? "" : `${key.includes(".") ? `"${key}"` : key} = "${to}"`;
-    return line(key).test(table) ? table.replace(line(key), next) : table.trimEnd() + `\n${next}\n\n`;
-  };
-  const UNITS = { ms: 1, s: 1e3, m: 6e4, h: 3.6e6 };
-  const ms = (text) => { const [, number, unit] = /^([\d.]+) *(ms|s|m|h)$/.exec(text ?? "") ?? []; return number ? number * UNITS[unit] : null; };
-  const written = (ms) => (ms % 1000 === 0 ? `${ms / 1000}s` : `${Math.round(ms)}ms`);
-  const length = (kind) => (["crash", "shutdown", "power-loss", "disk-loss"].includes(kind) ? "restart.after" : "for");
-  const faults = () => tables(state.text).filter(isFault).map((table) => {
-    const kind = value(table, "kind");
-    return { table, kind, name: value(table, "name"), broker: value(table, "broker"), at: ms(value(table, "at")) ?? 0, key: length(kind), lasts: kind === "election" ? 0 : ms(value(table, length(kind))) };
-  });
-  /** Replaces a fault, or adds one; null deletes it. What the scenario expected no longer applies. */
-  function setFault(index, table) {
-    const kept = tables(state.text).filter((table) => !table.startsWith("[[expect"));
-    const places = kept.flatMap((table, i) => (isFault(table) ? [i] : []));
-    if (index === null) kept.push("\n" + table); else kept.splice(places[index], 1, ...(table ? [table] : []));
-    return kept.join("").replace(/\n{3,}/g, "\n\n");
-  }
+  const faults = () => isrlab.text.faults(state.text);
+  const setFault = (index, table) => withFault(state.text, index, table);
 
-  // What a click on a broker does.
-  const ACTS = [
-    ["Kill", "kind = \"crash\"", "restart.after", 30_000, "kill -9; it starts again after 30 s"],
-    ["Freeze", "kind = \"pause\"", "for", 20_000, "A long garbage collection, for 20 s"],
-    ["Shut down", "kind = \"shutdown\"", "restart.after", 30_000, "A controlled shutdown; it starts again after 30 s"],
-    ["Cut off", "kind = \"partition\"", "for", 20_000, "No other node can reach it for 20 s"],
-    ["Slow disk", "kind = \"slow-disk\"\nextra = \"200ms\"", "for", 20_000, "It needs 200 ms more for each request, for 20 s"],
-    ["Slow fetches", "kind = \"link-delay\"\nextra = \"200ms\"", "for", 20_000, "Its fetches from leaders take 200 ms longer, for 20 s"],
-  ];
-  const act = ([title, kind, key, lasts], broker) =>
-    add(`${title.toLowerCase().replace(" ", "-")}-${broker}`, `${kind}\n${TARGET[/"(.*?)"/.exec(kind)[1]] ?? "broker"} = ${broker}\n"${key}" = "${written(lasts)}"`);
-  const TARGET = { partition: "from", "link-delay": "\"client.broker\"" };
-  const lead = (partition, broker) => {
-    const [, topic, number] = /^(.*)-(\d+)$/.exec(partition);
-    add(`${partition}-to-${broker}`, `kind = "election"\ntopic = "${topic}"\npartition = ${number}\nleader = ${broker}`);
+  // Clicks on the cluster.
+  const page = {
+    chosen: null,
+    choose(broker) { page.chosen = broker; goTo(state.at); },
+    /** Adds a fault at the time that is shown. */
+    act([title, , keys], target) {
+      const names = faults().map(({ name }) => name), at = Math.min(Math.ceil(state.at), state.shown.duration_ms - 1);
+      const word = `${title} ${target}`.toLowerCase().replaceAll(" ", "-");
+      let name = word;
+      for (let i = 2; names.includes(name); i++) name = `${word}-${i}`;
+      state.fault = names.length;
+      state.follow = at;
+      change(withNewFault(state.text, { name, at: written(at), ...keys }));
+    },
+    offer(target, acts) {
+      $("menu-title").textContent = `At ${seconds(state.at)}: ${target}`;
+      $("menu-acts").replaceChildren(...acts.flatMap((act) => [el("button", { text: act[0], onclick: () => page.act(act, target) }), el("span", { text: act[1] })]));
+      $("menu").showModal();
+    },
   };
-  /** Adds a fault at the time that is shown. */
-  function add(word, lines) {
-    const names = faults().map(({ name }) => name), at = Math.min(Math.round(state.at), state.shown.duration_ms - 1);
-    let name = word;
-    for (let i = 2; names.includes(name); i++) name = `${word}-${i}`;
-    state.fault = names.length;
-    state.follow = at;
-    change(setFault(null, `[[fault]]\nname = "${name}"\nat = "${written(at)}"\n${lines}\n`));
-  }
 
   // Running. While one run is under way, only the newest change waits.
   const past = [], future = [];
@@ -97,19 +78,22 @@
     if (busy) { waits = true; return; }
     busy = true;
     document.body.ariaBusy = "true";
-    const slow = setTimeout(() => $("busy").replaceChildren("running… ", button("Stop", "Stop this run", () => ask.stop())), 400);
+    const slow = setInterval(async () => { $("busy").hidden = false; $("progress").value = await ask.progress().catch(() => 0); }, 300);
     const { text, name, profiles } = state;
     const answer = await ask.answer({ ask: "run", text, name: name || "mine", profiles }).catch((error) => ({ problem: `No answer: ${error.message}. Is isrlab play still running?` }));
-    clearTimeout(slow);
-    $("busy").replaceChildren();
+    clearInterval(slow);
+    $("busy").hidden = true;
+    $("progress").value = 0;
     busy = false;
     $("problem").hidden = !answer.problem;
     $("problem").textContent = answer.problem ?? "";
-    if (!answer.problem) {
+    // An answer to an older question must not undo the choices of the one that waits.
+    if (!answer.problem && profiles === state.profiles) {
       if (text === past.at(-1)?.text) state.committed = answer.films[0];
-      if (state.besideBefore && state.before) answer.films = [answer.films[0], { ...state.before, profile: BEFORE }];
+      if (state.besideBefore && state.before) answer.films.push({ ...state.before, profile: BEFORE });
       show(answer);
     }
+    $("undo").disabled = past.length < 2; $("redo").disabled = future.length === 0;
     if (document.activeElement !== $("text")) $("text").value = state.text;
     if (waits) { waits = false; await run(); } else document.body.ariaBusy = "false";
   }
@@ -121,12 +105,9 @@
     const first = state.at === null;
     state.shown = answer;
     state.profiles = answer.films.map(({ profile }) => profile).filter((name) => name !== BEFORE);
-    $("version").value = state.profiles[0];
-    $("other").value = state.besideBefore ? BEFORE : state.profiles[1] ?? "";
+    showVersions();
+    showSetting();
     $("title").textContent = answer.title;
-    $("about").hidden = !answer.about;
-    if (first) $("about").open = state.name !== "";
-    $("about").lastElementChild.textContent = answer.about.replace(/(?<!\n)\n(?!\n)/g, " ").replace(/`(.+?)`|\*(\w.*?)\*/g, "$1$2");
     $("verdict").innerHTML = answer.verdict;
     const before = first ? null : metrics();
     $("results").innerHTML = answer.results;
@@ -138,7 +119,8 @@
     $("time").max = answer.duration_ms;
     const events = answer.films.flatMap(({ events }) => events);
     if (first) state.at = events.length > 0 ? events[0].at : answer.duration_ms / 4;
-    showDifference();
+    $("difference").replaceChildren(...answer.films.slice(1).map((film) => el("p", { text: difference(answer.films[0], film) })));
+    writeStory(answer);
     showEvents();
     showFaults();
     const view = figure && !figure.isWhole && figure.whole[1] === answer.duration_ms ? [figure.from, figure.to] : null;
@@ -158,7 +140,6 @@
     saving = setTimeout(save, 500);
     $("line").textContent = `isrlab replay ${isLibrary ? state.name : "mine.toml"}${options}`;
     $("command").dataset.copy = $("line").textContent;
-    $("undo").disabled = past.length < 2; $("redo").disabled = future.length === 0;
   }
 
   /** The cells of the last table, which has a row for each version and a column for each metric. */
@@ -166,44 +147,68 @@
     .flatMap(({ cells }) => [...cells].map((cell) => [`${cells[0].textContent} ${cell.dataset.head}`, cell])));
 
   /** The first moment at which two versions differ. */
-  function showDifference() {
-    const [one, two] = state.shown.films;
-    $("difference").textContent = "";
-    if (!two) return;
+  function difference(one, two) {
     // Heartbeats begin at random times, so that the controller acts up to a second or two earlier or later.
-    const deed = ({ what }) => what.replace(/, after .*/, "");
+    const deed = ({ what }) => what.replace(/, after .*| \(.*/, "");
     const alone = (film, other) => film.events.find((event) => !other.events.some((known) => deed(known) === deed(event) && Math.abs(known.at - event.at) < 2000));
     const [first] = [alone(one, two), alone(two, one)].filter(Boolean).sort((a, b) => a.at - b.at);
     const when = ({ profile, events }) => {
       const found = events.filter((event) => deed(event) === deed(first)).sort((a, b) => Math.abs(a.at - first.at) - Math.abs(b.at - first.at))[0];
       return `${profile}: ${found ? `at ${seconds(found.at)}` : "never"}`;
     };
-    $("difference").textContent = first ? `First difference – ${deed(first)}. ${when(one)}; ${when(two)}.` : "The same happens in both, at nearly the same times.";
+    return first ? `First difference – ${deed(first)}. ${when(one)}; ${when(two)}.` : `The same happens in ${one.profile} and ${two.profile}, at nearly the same times.`;
   }
 
-  const seconds = (ms) => `${(ms / 1000).toFixed(3)} s`;
+  function showVersions() {
+    const chosen = [...state.profiles, ...(state.besideBefore ? [BEFORE] : [])], lists = () => [...$("versions").querySelectorAll("select")];
+    const focused = lists().indexOf(document.activeElement), versions = state.versions.map((name) => [name, name]);
+    const changed = () => {
+      const names = new Set(lists().map(({ value }) => value).filter(Boolean));
+      state.besideBefore = names.delete(BEFORE);
+      state.profiles = past.at(-1).profiles = [...names];
+      run();
+    };
+    $("versions").replaceChildren(...[...chosen, ""].slice(0, VERSIONS_MAX).map((name, index) =>
+      (index === 0 ? select("Kafka ", versions, name, changed) : select("beside ", [["", "nothing"], [BEFORE, BEFORE], ...versions], name, changed))));
+    lists()[focused]?.focus();
+  }
+
+  const chosenSetting = () => $("key").value.split(" ");
+  function showSetting() {
+    $("value").value = setting(state.text, ...chosenSetting()) ?? "";
+    $("meaning").textContent = $("key").selectedOptions[0].dataset.about.replaceAll("`", "");
+  }
+
+  // The story: the scenario's own paragraphs, then each event with its reasons.
+  let story = [], storyStep = 0;
+  function writeStory({ about, films }) {
+    const paragraphs = about.replace(/`(.+?)`|\*(\w.*?)\*/g, "$1$2").split(/\n\n+/).filter(Boolean).map((text) => ({ text }));
+    const events = films.flatMap(({ profile, events }) => events.map(({ at, what, why }) =>
+      ({ at, head: `${seconds(at)}${films.length > 1 ? `, ${profile}` : ""}: ${what}. `, text: why.join(" ") })));
+    story = [...paragraphs, ...events.sort((a, b) => a.at - b.at)];
+    tell(0);
+  }
+  function tell(index) {
+    storyStep = index;
+    $("story").hidden = story.length === 0;
+    $("told").replaceChildren(el("b", { text: story[index]?.head }), story[index]?.text ?? "");
+    $("step").textContent = `Step ${index + 1} of ${story.length}`;
+    $("back").disabled = index === 0; $("next").disabled = index >= story.length - 1;
+  }
+  function turn(by) {
+    tell(storyStep + by);
+    if ("at" in story[storyStep]) goTo(story[storyStep].at);
+  }
+
   function showEvents() {
     const { films } = state.shown;
     $("events").replaceChildren(...films.map(({ profile, events }) => el("div", {}, films.length > 1 ? el("h3", { text: profile }) : null,
       el("ol", { tabindex: "0" }, ...events.map(({ at, what, why, mark }) => {
-        const jump = choice(button(seconds(at), "Show the cluster at this time", () => goTo(at)));
+        const jump = el("button", { class: "jump", text: seconds(at), title: "Show the cluster at this time", onclick: () => goTo(at) });
         return el("li", { class: mark, "data-at": at }, jump, " ", what, why.length > 0 ? el("details", {}, el("summary", { text: "Why?" }), el("ul", {}, ...why.map((text) => el("li", { text })))) : null);
       }), events.length === 0 ? el("li", { text: "Nothing: every replica stays in the ISR, and producers can always write." }) : null))));
   }
 
-  // The cluster at a time.
-  const at = (list, time) => list[last(list.map(([since]) => since), time)]?.[1];
-  const STATES = { stopped: ["stopped", "bad"], paused: ["frozen", "bad"], started: ["starting", "unsure"], registered: ["starting", "unsure"], "registration-refused": ["starting", "unsure"], "shutting-down": ["shutting down", "unsure"] };
-  function brokerAt({ changes }, time) {
-    let now = ["running", ""], isFenced = false;
-    for (const [since, what] of changes) {
-      if (since > time) break;
-      if (what === "fenced") isFenced = true;
-      else if (what === "unfenced") [isFenced, now] = [false, ["running", ""]];
-      else now = STATES[what] ?? ["running", ""];
-    }
-    return isFenced ? [`${now[0]}, fenced`, now[1] || "unsure"] : now;
-  }
   function goTo(time) {
     state.at = time;
     $("time").value = time;
@@ -211,49 +216,17 @@
     $("now").textContent = seconds(time);
     figure?.keep(time);
     const { films } = state.shown;
-    const label = $("brokers").contains(document.activeElement) ? document.activeElement.ariaLabel.replace(/ at .*/, "") : null;
-    $("brokers").replaceChildren(...films.map((film) => draw(film, time, films.length > 1)));
-    if (label) [...$("brokers").querySelectorAll("button")].find((button) => button.ariaLabel.startsWith(label))?.focus({ preventScroll: true });
-    const { partitions, partitions_total: total } = films[0];
-    $("more").textContent = total > partitions.length ? `Shown: ${partitions.length} of ${total} partitions, those with the most changes.` : "";
+    const label = $("brokers").contains(document.activeElement) ? document.activeElement.ariaLabel : null;
+    // What lasts until the end of the run is still shown at the end.
+    const cluster = (film) => isrlab.cluster(film, Math.min(time, state.shown.duration_ms - 1e-3), page);
+    $("brokers").replaceChildren(...films.map((film) => el("div", { class: "film" }, films.length > 1 ? el("h3", { text: film.profile }) : null, ...cluster(film))));
+    if (label) [...$("brokers").querySelectorAll("button")].find((button) => button.ariaLabel === label)?.focus({ preventScroll: true });
     for (const list of $("events").querySelectorAll("ol")) {
       const now = [...list.children].findLast(({ dataset }) => Number(dataset.at) <= time + 1e-6);
       list.querySelector(".now")?.classList.remove("now");
       now?.classList.add("now");
       list.scrollTop = now ? now.offsetTop - list.offsetTop - 60 : 0;
     }
-  }
-  const choice = (button) => { button.className = "jump"; return button; };
-  function draw({ profile, brokers, partitions, partitions_total: total, outages }, time, isNamed) {
-    const now = partitions.map((partition) => ({ ...partition, i: Math.max(0, last(partition.at, time)), leader: at(partition.leaders, time) }));
-    const stuck = outages.filter(({ from, until }) => from <= time && time < until), reasons = new Map();
-    for (const { from, why, partitions } of stuck) {
-      const text = `${why}, since ${seconds(from)}`;
-      reasons.set(text, [...(reasons.get(text) ?? []), ...partitions]);
-    }
-    // orders-2 before orders-10.
-    for (const names of reasons.values()) names.sort((a, b) => a.length - b.length || (a < b ? -1 : 1));
-    const some = (names) => (names.length > 6 ? `${names.slice(0, 5).join(", ")} and ${names.length - 5} others` : names.join(", "));
-    const chips = [...reasons].map(([why, names]) => el("li", { class: "bad", text: `Producers cannot write ${some(names)}: ${why}` }));
-    const count = stuck.reduce((sum, { partitions }) => sum + partitions.length, 0), fine = total - count;
-    if (fine > 0) chips.push(el("li", { class: "good", text: count === 0 ? "Producers can write everything" : `Producers can write the other ${fine}` }));
-    const trouble = brokers.filter((broker) => broker.changes.length > 0), calm = brokers.filter((broker) => broker.changes.length === 0);
-    const cards = [...trouble, ...calm].slice(0, 12).sort((a, b) => a.id - b.id).map((broker) => {
-      const [words, mark] = brokerAt(broker, time);
-      const rows = now.flatMap(({ name, leader, leo, i, replicas }) => {
-        const replica = replicas.find(({ broker: of }) => of === broker.id);
-        if (!replica) return [];
-        const isIn = at(replica.isr, time) ?? true, lag = replica.lag[i] ?? 0;
-        return [leader === broker.id ? el("tr", { class: "leads" }, el("td", { text: name }), el("td", { text: "leads" }), el("td", { text: `${(leo[i] ?? 0).toLocaleString("en")} ${leo[i] === 1 ? "record" : "records"}` }))
-          : el("tr", { class: isIn ? null : "out" }, el("td", { text: name }), el("td", {}, isIn ? choice(button("in the ISR", `Make broker ${broker.id} the leader of ${name} at ${seconds(time)}`, () => lead(name, broker.id))) : "not in the ISR"), el("td", { text: lag > 0 ? `${lag.toLocaleString("en")} behind` : "" }))];
-      });
-      return el("article", { class: `broker ${mark}`, "data-broker": broker.id }, el("h3", {}, `Broker ${broker.id}`, el("span", { text: words })), el("table", {}, el("tbody", {}, ...rows)),
-        el("div", { class: "acts" }, ...ACTS.map((one) => button(one[0], `${one[0]} broker ${broker.id} at ${seconds(time)}. ${one[4]}`, () => act(one, broker.id)))));
-    });
-    const box = el("div", { class: "film", "data-profile": profile }, isNamed ? el("h3", { text: profile }) : null, el("ul", { class: "chips", "aria-label": "What producers see" }, ...chips));
-    const grid = el("div", { class: "grid" }, ...cards);
-    box.append(grid, brokers.length > cards.length ? el("p", { class: "hint", text: `${brokers.length - cards.length} more brokers.` }) : "");
-    return box;
   }
 
   // Faults are bars below the slider.
@@ -285,8 +258,13 @@
       const text = target.value.replaceAll(" ", ""), time = /^[\d.]+$/.test(text) ? `${text}s` : text;
       change(setFault(state.fault, withValue(faults()[state.fault].table, key, time || null)));
     } }));
-    $("fault").replaceChildren(el("b", { text: chosen.name }), field("starts at", "at", chosen.at), field(chosen.key === "for" ? "lasts" : "starts again after", chosen.key, chosen.lasts),
-      button("Delete", `Delete the fault ${chosen.name}`, () => { const index = state.fault; state.fault = null; change(setFault(index, null)); }));
+    const endNow = button("End now", "End the fault, or start the broker again, at the time that is shown", () => {
+      const { table, key, at } = faults()[state.fault];
+      endNow.blur();
+      change(setFault(state.fault, withValue(table, key, written(Math.max(1, state.at - at)))));
+    });
+    $("fault").replaceChildren(el("b", { text: chosen.name }), field("starts at", "at", chosen.at), ...(chosen.lasts === 0 ? [] : [field(chosen.key === "for" ? "lasts" : "starts again after", chosen.key, chosen.lasts), endNow]),
+      button("Delete", `Delete the fault ${chosen.name}`, () => { const index = state.fault; state.fault = null; change(setFault(index, "")); }));
   }
   /** The later times of faults that repeat. */
   function repeated() {
@@ -295,7 +273,7 @@
   }
   function drag(event, index) {
     const bar = event.currentTarget, box = bar.getBoundingClientRect(), { at, lasts, key } = faults()[index], whole = state.shown.duration_ms;
-    const isEnd = lasts !== null && box.right - event.clientX < 8, scale = whole / $("faults").clientWidth;
+    const isEnd = lasts > 0 && box.right - event.clientX < 8, scale = whole / $("faults").clientWidth;
     let hasMoved = false;
     const moved = ({ clientX }) => {
       const by = Math.round((clientX - event.clientX) * scale / 100) * 100, table = faults()[index].table;
@@ -318,9 +296,10 @@
     if (playing) { cancelAnimationFrame(playing); playing = null; $("run").textContent = "▶ Play"; return; }
     $("run").textContent = "❚❚ Pause";
     // The whole run in half a minute.
-    let before = performance.now(), from = state.at >= state.shown.duration_ms ? 0 : state.at;
+    let before = performance.now();
+    if (state.at >= state.shown.duration_ms) state.at = 0;
     const frame = (now) => {
-      from = Math.min(state.shown.duration_ms, (Math.abs(state.at - from) > 1 ? state.at : from) + (now - before) * state.shown.duration_ms / 30_000);
+      const from = Math.min(state.shown.duration_ms, state.at + Math.max(0, now - before) * state.shown.duration_ms / 30_000);
       before = now;
       goTo(from);
       if (from < state.shown.duration_ms) playing = requestAnimationFrame(frame); else play();
@@ -330,7 +309,9 @@
   function toEvent(direction) {
     const times = state.shown.films.flatMap(({ events }) => events.map(({ at }) => at)).sort((a, b) => a - b);
     const target = direction > 0 ? times.find((at) => at > state.at + 1e-6) : times.findLast((at) => at < state.at - 1e-6);
-    if (target !== undefined) goTo(target);
+    if (target === undefined) return;
+    tell(story.findIndex(({ at }) => at === target));
+    goTo(target);
   }
   async function open(name, text) {
     const found = text ?? (await ask.answer({ ask: "open", name })).text;
@@ -339,7 +320,7 @@
     state.opened = found;
     await change(found);
   }
-  const link = (text) => btoa(String.fromCharCode(...new TextEncoder().encode(text))).replace(/\+/g, "-").replace(/\//g, "_").replace(/=+$/, "");
+  const link = (text) => btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join("")).replace(/\+/g, "-").replace(/\//g, "_").replace(/=+$/, "");
   const linked = (text) => new TextDecoder().decode(Uint8Array.from(atob(text.replace(/-/g, "+").replace(/_/g, "/")), (c) => c.charCodeAt(0)));
 
   $("time").addEventListener("input", ({ target }) => goTo(Number(target.value)));
@@ -350,10 +331,15 @@
   $("redo").addEventListener("click", () => step(future, past));
   $("apply").addEventListener("click", () => { state.profiles = []; change($("text").value); });
   $("scenario").addEventListener("change", ({ target }) => open(target.value));
-  for (const id of ["version", "other"]) $(id).addEventListener("change", () => {
-    state.besideBefore = $("other").value === BEFORE;
-    state.profiles = [$("version").value, $("other").value].filter((name, i, all) => name && name !== BEFORE && all.indexOf(name) === i);
-    run();
+  $("back").addEventListener("click", () => turn(-1));
+  $("next").addEventListener("click", () => turn(1));
+  $("stop").addEventListener("click", ask.stop);
+  // Playing replaces the buttons in every frame, so a click would never end.
+  $("brokers").addEventListener("pointerdown", () => { if (playing) play(); });
+  $("key").addEventListener("change", showSetting);
+  $("setting").addEventListener("submit", (event) => {
+    event.preventDefault();
+    change(withSetting(state.text, ...chosenSetting(), $("value").value.trim() || null));
   });
   $("fault").addEventListener("submit", (event) => event.preventDefault());
   $("save").addEventListener("click", () => {
@@ -368,7 +354,7 @@
     setTimeout(() => { $("share").textContent = "Copy a link"; }, 1600);
   });
   addEventListener("keydown", (event) => {
-    if (event.target.closest("input:not([type=range]), textarea, select, .figure, button")) { if (!(event.ctrlKey || event.metaKey)) return; }
+    if (event.target.closest("input:not([type=range]), textarea, select, summary, .figure, button")) { if (!(event.ctrlKey || event.metaKey)) return; }
     if (event.target.closest("textarea")) return;
     const isUndo = (event.ctrlKey || event.metaKey) && event.key.toLowerCase() === "z";
     if (isUndo) { event.preventDefault(); $(event.shiftKey ? "redo" : "undo").click(); }
@@ -376,15 +362,16 @@
   });
 
   (async () => {
-    const { scenarios, profiles } = await ask.answer({ ask: "choices" });
+    const { scenarios, profiles, settings } = await ask.answer({ ask: "choices" });
     $("scenario").append(el("option", { value: "", text: "My cluster" }), ...scenarios.map(([name, title]) => el("option", { value: name, text: `${name}: ${title}`, selected: name === state.name })));
-    $("version").append(...profiles.map((name) => el("option", { text: name })));
-    $("other").append(el("option", { value: "", text: "nothing" }), el("option", { text: BEFORE }), ...profiles.map((name) => el("option", { text: name })));
+    state.versions = profiles;
+    $("key").append(...settings.map(([table, keys]) => el("optgroup", { label: table },
+      ...keys.map(([key, about]) => el("option", { value: `${table} ${key}`, text: key, "data-about": about })))));
     let sent = null;
     if (location.hash.length > 1) try { sent = JSON.parse(linked(location.hash.slice(1))); } catch { $("problem").hidden = false; $("problem").textContent = "This link is damaged. Ask for a new one."; }
     await open(sent?.name ?? state.name, sent?.text ?? (state.text || undefined));
     if (sent?.profiles?.length > 0) { state.profiles = sent.profiles; await run(); }
-    if (sent?.at) goTo(sent.at);
+    if (state.shown && sent?.at > 0) goTo(Math.min(sent.at, state.shown.duration_ms));
     $("scenario").value = state.name;
     document.body.dataset.ready = "true";
   })();

@@ -8,6 +8,7 @@ use crate::document::human;
 use crate::recording::{self, LagLimit, PartitionRecording, Recording, RunRecording, Samples, Story};
 
 const LANE: f64 = 10.6;
+const STALE_LEADER: &str = "believes it leads";
 /// The scale ends at this many times the limit, so that the limit stays visible.
 const LIMITS_MAX: f64 = 8.0;
 
@@ -53,6 +54,9 @@ pub fn figure(source: &Source<'_>) -> Option<Figure> {
         sign("left the ISR", "bad", Shape::Down),
         sign("rejoined", "good", Shape::Up),
     ];
+    if panels.iter().flat_map(|panel| &panel.areas[0].marks).any(|mark| mark.name == STALE_LEADER) {
+        key.insert(2, sign(STALE_LEADER, "bad", Shape::Bar));
+    }
     key.extend(limit.map(|name| Sign { text: name, look: LIMIT }));
     if panels.iter().any(|panel| !panel.bands.is_empty()) {
         key.push(sign("fault", "band", Shape::Band));
@@ -94,6 +98,11 @@ fn panel(recording: &Recording, criteria: &str, run: &RunRecording, partition: &
         lag_area(run.limit, partition),
         records_area(samples),
     ];
+    areas[0].marks.extend(partition.stale_leaders.iter().map(|&(from, until, broker)| {
+        let lane = samples.replicas.iter().position(|replica| replica.broker == broker);
+        let data = Data::Spans { lane, spans: vec![(ms(from), ms(until))] };
+        Mark { name: STALE_LEADER.to_owned(), look: Look::of("bad", Shape::Bar), data }
+    }));
     if steps.is_some() {
         areas.extend([exact_lag_area(samples, &partition.steps), offsets_area(samples, &partition.steps)]);
     }

@@ -1,18 +1,21 @@
 //! What is kept of a replay for figures and documents. Long series are thinned once, here, so that
 //! extremes stay and memory does not grow with the length of a run.
 
+mod clients;
 mod incidents;
 mod recorder;
 mod series;
 mod steps;
 mod thin;
 
+pub use clients::{Burst, Clients, Traffic};
 pub use incidents::{Affected, BrokerEvent, Harm, Incident, IncidentRecorder, Story};
 pub use recorder::RunRecorder;
 pub use steps::Steps;
 
 use crate::layout::PartitionName;
-use isrlab_sim::cluster::Loss;
+use isrlab_sim::cluster::{Loss, Truncation};
+use isrlab_sim::protocol::controller::kraft::ControllerError;
 use serde::Serialize;
 
 /// Seeds that are recorded.
@@ -32,6 +35,8 @@ pub struct Recording {
     /// The partitions shown, the same in every run: those whose ISR or leader changed most
     /// come first.
     pub partitions: Vec<PartitionName>,
+    /// Their numbers among all partitions.
+    pub numbers: Vec<usize>,
     pub partitions_total: usize,
     /// Partitions whose ISR or leader changed in any recorded run.
     pub partitions_changed: usize,
@@ -47,6 +52,9 @@ pub struct RunRecording {
     pub limit: LagLimit,
     /// In the order of [`Recording::partitions`].
     pub partitions: Vec<PartitionRecording>,
+    /// All other partitions by number, without steps.
+    pub others: Vec<PartitionRecording>,
+    pub clients: Clients,
     /// The first 5,000 ISR changes of all partitions.
     pub changes: Vec<Change>,
     pub changes_total: u64,
@@ -56,6 +64,10 @@ pub struct RunRecording {
     pub broker_events: Vec<BrokerEvent>,
     /// The first losses of acknowledged records.
     pub losses: Vec<Loss>,
+    /// The first truncations.
+    pub truncations: Vec<Truncation>,
+    /// The first refused ISR changes: time, partition, leader, error.
+    pub refusals: Vec<(u64, usize, i32, ControllerError)>,
     /// Faults, then scripted events of mirrors and share groups.
     pub faults: Vec<FaultRecording>,
     pub lags: Vec<LagSeries>,
@@ -89,6 +101,8 @@ pub struct PartitionRecording {
     pub elections: u64,
     /// Who led, and when the partition could not be written.
     pub story: Story,
+    /// When a replaced leader still believed that it led: from, until, broker.
+    pub stale_leaders: Vec<(u64, u64, i32)>,
 }
 
 impl PartitionRecording {
@@ -115,6 +129,8 @@ pub struct Samples {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ReplicaSeries {
     pub broker: i32,
+    /// Log end offset and high watermark of its own log.
+    pub log: Vec<(i64, i64)>,
     pub lag_messages: Vec<i64>,
     /// `None` if the replica was never caught up under this leader.
     pub lag_ms: Vec<Option<i64>>,
@@ -210,6 +226,15 @@ pub struct StampSeries {
 }
 
 impl Recording {
+    /// The partitions of a run by number.
+    pub fn all_partitions<'a>(&self, run: &'a RunRecording) -> Vec<&'a PartitionRecording> {
+        let mut all: Vec<_> = run.others.iter().collect();
+        for (&number, shown) in self.numbers.iter().zip(&run.partitions) {
+            all[number] = shown;
+        }
+        all
+    }
+
     /// Chooses the partitions to show in all `runs`, which still hold every recorded partition.
     pub(crate) fn choose_partitions(&mut self, names: &[PartitionName]) {
         let mut changes = vec![0; names.len()];
@@ -225,8 +250,11 @@ impl Recording {
             let mut all = std::mem::take(&mut run.partitions);
             let chosen = order.iter().map(|&at| all.get_mut(at).map(std::mem::take).unwrap_or_default());
             run.partitions = chosen.collect();
+            all.iter_mut().for_each(|other| other.steps = Steps::default());
+            run.others = all;
         }
         self.partitions = order.iter().map(|&partition| names[partition].clone()).collect();
+        self.numbers = order;
         self.partitions_total = names.len();
         self.partitions_changed = changes.iter().filter(|&&total| total > 0).count();
     }

@@ -3,23 +3,25 @@
 use super::incidents::IncidentRecorder;
 use super::series::{LagRecorder, PartitionRecorder, StampRecorder};
 use super::steps::{StepRecorder, Steps};
-use super::{Change, FaultRecording, LagLimit, PartitionRecording, RunRecording};
+use super::{Change, Clients, FaultRecording, LagLimit, PartitionRecording, RunRecording};
 use crate::layout::Layout;
 use isrlab_sim::cluster::spec::{FaultKind, MirrorStep, ShareStep};
 use isrlab_sim::cluster::{
-    BrokerChange, ClusterSpec, IsrChange, IsrChangeKind, LagSample, LeaderChange, Loss, Observer, Sample,
-    StampedBatch, Step, Unavailable,
+    Belief, BrokerChange, ClusterSpec, IsrChange, IsrChangeKind, LagSample, LeaderChange, Loss, Observer,
+    Sample, StampedBatch, Step, Truncation, Unavailable,
 };
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::protocol::controller::kraft::ControllerError;
 use isrlab_sim::protocol::{Acks, IsrCriterion};
 use std::sync::Arc;
 
 const CHANGES_MAX: usize = 5_000;
-const LOSSES_MAX: usize = 500;
+/// Losses, truncations and refused ISR changes, each.
+const FIRST_MAX: usize = 500;
 const FAULT_WINDOWS_MAX: usize = 2_000;
 const LAGS_MAX: usize = 16;
 const STAMPS_MAX: usize = 6;
-/// Partitions of one run that stay in memory when it ends.
+/// Partitions of one run whose samples stay in memory when it ends.
 const PARTITIONS_KEPT: usize = 256;
 /// Above this many partitions, the steps of leaders are not recorded.
 const PARTITIONS_WITH_STEPS: usize = 256;
@@ -83,6 +85,7 @@ impl RunRecorder {
             open_faults: vec![None; spec.faults.len()],
             recording: RunRecording {
                 limit,
+                clients: Clients::new(spec.duration),
                 faults: faults.chain(scripted(spec)).collect(),
                 lags_total: spec.lag.mirrors.len() + spec.lag.share_groups.len(),
                 stamps_total: stamped().count(),
@@ -114,7 +117,10 @@ impl RunRecorder {
         let partitions = self.partitions.into_iter().zip(is_kept).zip(stories);
         let partitions = partitions.map(|((partition, is_kept), story)| {
             let steps = steps.next().map_or_else(Steps::default, |steps| steps.finish(end_ns));
-            if is_kept { PartitionRecording { story, ..partition.finish(steps) } } else { Default::default() }
+            match is_kept || partition.changes() > 0 || !story.unwritable.is_empty() {
+                true => PartitionRecording { story, ..partition.finish(end_ns, steps, is_kept) },
+                false => PartitionRecording::default(),
+            }
         });
         RunRecording {
             end_ns,
@@ -156,7 +162,24 @@ impl Observer for RunRecorder {
     }
 
     fn leader_changed(&mut self, change: &LeaderChange) {
+        self.partitions[change.partition].leader_changed(change);
         self.incidents.leader_changed(change);
+    }
+
+    fn believes(&mut self, belief: &Belief) {
+        self.partitions[belief.partition].believes(belief);
+    }
+
+    fn isr_refused(&mut self, at: SimTime, partition: usize, leader: i32, error: ControllerError) {
+        keep_first(&mut self.recording.refusals, (at.as_nanos(), partition, leader, error));
+    }
+
+    fn truncated(&mut self, truncation: &Truncation) {
+        keep_first(&mut self.recording.truncations, *truncation);
+    }
+
+    fn consumed(&mut self, at: SimTime, _: usize, records: u64) {
+        self.recording.clients.traffic_at(at).records_consumed += records;
     }
 
     fn unavailable(&mut self, time: &Unavailable) {
@@ -168,21 +191,24 @@ impl Observer for RunRecorder {
     }
 
     fn produced(&mut self, at: SimTime, partition: usize, acks: Acks, latency_ns: u64) {
+        let traffic = self.recording.clients.traffic_at(at);
+        traffic.batches_acked += 1;
+        traffic.latency_ns_max = traffic.latency_ns_max.max(latency_ns);
         self.incidents.produced(at, partition, acks, latency_ns);
     }
 
     fn produce_failed(&mut self, at: SimTime, partition: usize, latency_ns: u64) {
+        self.recording.clients.failed(at, partition, None, latency_ns);
         self.incidents.produce_failed(at, partition, latency_ns);
     }
 
     fn produce_error(&mut self, at: SimTime, partition: usize, kind: &'static str, age_ns: u64) {
+        self.recording.clients.failed(at, partition, Some(kind), age_ns);
         self.incidents.produce_error(at, partition, kind, age_ns);
     }
 
     fn lost(&mut self, loss: &Loss) {
-        if self.recording.losses.len() < LOSSES_MAX {
-            self.recording.losses.push(*loss);
-        }
+        keep_first(&mut self.recording.losses, *loss);
         self.incidents.lost(loss);
     }
 
@@ -224,6 +250,12 @@ impl Observer for RunRecorder {
         {
             recorded.windows.push((from, at));
         }
+    }
+}
+
+fn keep_first<T>(list: &mut Vec<T>, item: T) {
+    if list.len() < FIRST_MAX {
+        list.push(item);
     }
 }
 

@@ -5,9 +5,13 @@ use super::{LagRule, LagSeries, PartitionRecording, ReplicaSeries, Samples, Stam
 use crate::table::timestamps::{fault_of, made};
 use isrlab_sim::cluster::clock::ClockSpec;
 use isrlab_sim::cluster::{
-    BatchOutcome, IsrChange, IsrChangeKind, LagSample, ReplicaSample, Sample, StampedBatch,
+    BatchOutcome, Belief, IsrChange, IsrChangeKind, LagSample, LeaderChange, ReplicaSample, Sample,
+    StampedBatch,
 };
 use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, TimestampPolicy, TimestampType};
+
+/// A leader that learns of its successor within this time is not reported as stale, nanoseconds.
+const STALE_NS: u64 = 100_000_000;
 
 struct SampleState {
     at: u64,
@@ -23,6 +27,10 @@ pub struct PartitionRecorder {
     brokers: Vec<i32>,
     isr: Vec<Vec<(u64, Option<bool>)>>,
     leader: Option<i32>,
+    /// The controller's choice of the leader.
+    elected: Option<i32>,
+    /// Brokers that believe that they lead, and since when they are wrong.
+    believers: Vec<(i32, Option<u64>)>,
     samples: Thinner<SampleState, 2>,
     recording: PartitionRecording,
 }
@@ -33,6 +41,8 @@ impl PartitionRecorder {
             brokers: brokers.to_vec(),
             isr: vec![vec![(0, Some(true))]; brokers.len()],
             leader: None,
+            elected: brokers.first().copied(),
+            believers: brokers.iter().take(1).map(|&first| (first, None)).collect(),
             samples: Thinner::new(samples_max),
             recording: PartitionRecording::default(),
         }
@@ -54,6 +64,31 @@ impl PartitionRecorder {
         } else {
             self.recording.shrinks += changed;
             self.recording.first_shrink_ns.get_or_insert(at);
+        }
+    }
+
+    pub fn leader_changed(&mut self, change: &LeaderChange) {
+        self.elected = change.to;
+        self.review_believers(change.at.as_nanos(), |broker| Some(broker) != change.to);
+    }
+
+    pub fn believes(&mut self, belief: &Belief) {
+        let elected = self.elected;
+        let goes_on = |broker| belief.leads || broker != belief.broker;
+        if self.believers.iter().all(|&(broker, _)| broker != belief.broker) {
+            self.believers.push((belief.broker, None));
+        }
+        self.review_believers(belief.at.as_nanos(), |broker| goes_on(broker) && Some(broker) != elected);
+        self.believers.retain(|&(broker, _)| goes_on(broker));
+    }
+
+    fn review_believers(&mut self, at: u64, is_stale: impl Fn(i32) -> bool) {
+        for (broker, since) in &mut self.believers {
+            if is_stale(*broker) {
+                since.get_or_insert(at);
+            } else if let Some(from) = since.take().filter(|&from| at.saturating_sub(from) >= STALE_NS) {
+                self.recording.stale_leaders.push((from, at, *broker));
+            }
         }
     }
 
@@ -86,12 +121,14 @@ impl PartitionRecorder {
         });
     }
 
-    pub fn finish(self, steps: Steps) -> PartitionRecording {
-        let (samples, total) = self.samples.finish();
+    pub fn finish(mut self, end_ns: u64, steps: Steps, keeps_samples: bool) -> PartitionRecording {
+        self.review_believers(end_ns, |_| false);
+        let (samples, total) = if keeps_samples { self.samples.finish() } else { Default::default() };
         let replicas = self.brokers.into_iter().zip(self.isr).enumerate().map(|(slot, (broker, isr))| {
             let of = samples.iter().filter_map(|sample| sample.replicas.get(slot));
             ReplicaSeries {
                 broker,
+                log: of.clone().map(|replica| (replica.leo, replica.high_watermark)).collect(),
                 lag_messages: of.clone().map(|replica| replica.lag_messages).collect(),
                 lag_ms: of.map(|replica| replica.lag_ms).collect(),
                 isr,

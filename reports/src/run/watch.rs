@@ -6,11 +6,12 @@ use crate::recording::RunRecorder;
 use crate::table::RunTable;
 use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::cluster::{
-    BrokerChange, IsrChange, LagSample, LeaderChange, Loss, Observer, Sample, StampedBatch, Step, Truncation,
-    Unavailable,
+    Belief, BrokerChange, IsrChange, LagSample, LeaderChange, Loss, Observer, Sample, StampedBatch, Step,
+    Truncation, Unavailable,
 };
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::Acks;
+use isrlab_sim::protocol::controller::kraft::ControllerError;
 use std::cell::Cell;
 use std::path::Path;
 
@@ -76,6 +77,20 @@ impl Observer for Watch<'_> {
 
     fn leader_changed(&mut self, change: &LeaderChange) {
         tell!(self.leader_changed(change));
+    }
+
+    fn believes(&mut self, belief: &Belief) {
+        tell!(self.believes(belief));
+    }
+
+    fn isr_refused(&mut self, at: SimTime, partition: usize, leader: i32, error: ControllerError) {
+        tell!(self.isr_refused(at, partition, leader, error));
+    }
+
+    fn consumed(&mut self, at: SimTime, partition: usize, records: u64) {
+        if let Some(recorder) = &mut self.recorder {
+            recorder.consumed(at, partition, records);
+        }
     }
 
     fn unavailable(&mut self, time: &Unavailable) {

@@ -146,6 +146,7 @@ pub fn change(at: SimTime, kind: IsrChangeKind) -> IsrChange {
 /// A sample in which broker 2 is behind and broker 3 has never fetched.
 pub fn sample(at: SimTime, observer: &mut (impl Observer + ?Sized)) {
     let replica = |broker, leo, known_leo, lag_ms, in_isr| ReplicaSample {
+        high_watermark: 0,
         broker,
         leo,
         known_leo,

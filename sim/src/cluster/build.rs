@@ -235,7 +235,7 @@ impl Cluster {
         let actor = format!("broker {} fetcher {number}", id(follower));
         let (mut to_leader, mut to_follower) =
             directions(link, &self.streams, &actor, &format!("broker {}", id(leader)));
-        self.apply_lasting_faults(&client, id(leader), [&mut to_leader, &mut to_follower]);
+        self.apply_lasting_faults(id(follower), id(leader), [&mut to_leader, &mut to_follower]);
         let index = self.fetchers.len() as u32;
         let recorded = self.spec.brokers[follower as usize].fetch_arrivals.as_deref();
         self.fetchers.push(Fetcher::new((follower, leader), recorded, (to_leader, to_follower)));

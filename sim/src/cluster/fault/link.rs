@@ -9,6 +9,24 @@ fn fits(link: &LinkSelector, client: &LinkEnd, broker: i32) -> bool {
     link.broker.is_none_or(|id| id == broker) && link.client.as_ref().is_none_or(|end| end == client)
 }
 
+/// Whether a network partition holds back the requests of a connection, and its responses.
+fn separates((from, to): (&[Node], &[Node]), both_ways: bool, ends: &[Node; 2]) -> [bool; 2] {
+    let forwards = from.contains(&ends[0]) && to.contains(&ends[1]);
+    let backwards = from.contains(&ends[1]) && to.contains(&ends[0]);
+    [forwards || (both_ways && backwards), backwards || (both_ways && forwards)]
+}
+
+/// Whether a fault holds back a follower's fetches, and their responses.
+fn stalls(kind: &FaultKind, follower: i32, leader: i32) -> [bool; 2] {
+    match kind {
+        FaultKind::LinkStall { link, .. } => [fits(link, &LinkEnd::Broker(follower), leader); 2],
+        FaultKind::Partition { from, to, both_ways, .. } => {
+            separates((from, to), *both_ways, &[follower, leader].map(Node::Broker))
+        }
+        _ => [false; 2],
+    }
+}
+
 impl Cluster {
     /// Calls `act` on the ends of every connection and its directions, there and back.
     fn for_each_connection(&mut self, mut act: impl FnMut([Node; 2], &mut Direction, &mut Direction)) {
@@ -57,22 +75,31 @@ impl Cluster {
         any
     }
 
-    /// A connection that is made while a fault of its link lasts suffers from it like the others.
-    pub(crate) fn apply_lasting_faults(&self, client: &LinkEnd, broker: i32, both: [&mut Direction; 2]) {
-        for direction in both {
+    /// Applies the faults that are under way to the connection of a new fetcher.
+    pub(crate) fn apply_lasting_faults(&self, follower: i32, leader: i32, both: [&mut Direction; 2]) {
+        let client = &LinkEnd::Broker(follower);
+        for (way, direction) in both.into_iter().enumerate() {
             for fault in &self.faults {
                 let Some(ends) = fault.ends else { continue };
                 match &fault.spec.kind {
-                    FaultKind::LinkStall { link, .. } if fits(link, client, broker) => {
-                        direction.stall_until(ends)
-                    }
-                    FaultKind::LinkDelay { link, extra, .. } if fits(link, client, broker) => {
+                    kind if stalls(kind, follower, leader)[way] => direction.stall_until(ends),
+                    FaultKind::LinkDelay { link, extra, .. } if fits(link, client, leader) => {
                         direction.add_delay(*extra);
+                    }
+                    FaultKind::LinkLoss { link, one_in, .. } if fits(link, client, leader) => {
+                        let purpose = format!("lost messages {way} of fetcher {}", self.fetchers.len());
+                        direction.lose(Some((*one_in, self.streams.stream(&fault.spec.name, &purpose))));
                     }
                     _ => {}
                 }
             }
         }
+    }
+
+    /// Whether a fault of the network keeps one broker from fetching from another.
+    pub(crate) fn cannot_fetch(&self, follower: i32, leader: i32) -> bool {
+        let mut lasting = self.faults.iter().filter(|fault| fault.ends.is_some());
+        lasting.any(|fault| stalls(&fault.spec.kind, follower, leader).contains(&true))
     }
 
     /// Calls `act` on every direction of a connection from a node in `from` to one in `to`, and with
@@ -85,15 +112,13 @@ impl Cluster {
     ) -> bool {
         let mut any = false;
         self.for_each_connection(|ends, there, back| {
-            let forwards = from.contains(&ends[0]) && to.contains(&ends[1]);
-            let backwards = from.contains(&ends[1]) && to.contains(&ends[0]);
-            if forwards || (both_ways && backwards) {
-                act(there);
+            for (is_cut, direction) in separates((from, to), both_ways, &ends).into_iter().zip([there, back])
+            {
+                if is_cut {
+                    act(direction);
+                    any = true;
+                }
             }
-            if backwards || (both_ways && forwards) {
-                act(back);
-            }
-            any |= forwards || backwards;
         });
         any
     }

@@ -115,6 +115,7 @@ impl Cluster {
                 self.for_each_between((&from, &to), both_ways, |direction| direction.stall_until(end))
             }
             FaultKind::LinkStall { link, .. } => {
+                self.note_availability_of_all(now, observer);
                 self.for_each_direction(&link, |direction| direction.stall_until(end))
             }
             FaultKind::LinkDelay { link, extra, .. } => {
@@ -179,8 +180,8 @@ impl Cluster {
             FaultKind::Partition { from, to, .. } => {
                 self.cut_off_brokers((&from, &to), false, now, observer);
             }
-            FaultKind::LinkStall { .. }
-            | FaultKind::Election { .. }
+            FaultKind::LinkStall { .. } => self.note_availability_of_all(now, observer),
+            FaultKind::Election { .. }
             | FaultKind::DeleteRecords { .. }
             | FaultKind::OffloadRecords { .. }
             | FaultKind::EmptyIsrChange { .. }

@@ -71,7 +71,9 @@ impl Cluster {
                 SimTime::from_millis(now.as_millis() + (lag_max - age + 1).max(0) as u64)
             };
             // One that has started may fetch before it serves.
-            let is_gone = state.is_paused() || !state.serves && fetcher == NO_FETCHER;
+            let is_gone = state.is_paused()
+                || !state.serves && fetcher == NO_FETCHER
+                || self.cannot_fetch(broker_id, self.leader_id(partition));
             (is_awaited && is_gone).then_some((Unavailability::WaitsForFollower(broker_id), ends))
         });
         awaited.max_by_key(|(reason, ends)| (*ends, *reason))
@@ -98,6 +100,12 @@ impl Cluster {
     pub(crate) fn note_availability_of<O: Observer>(&mut self, broker: u32, now: SimTime, observer: &mut O) {
         for at in 0..self.brokers[broker as usize].replicas.len() {
             let partition = self.brokers[broker as usize].replicas[at] as usize / self.replicas_each;
+            self.note_availability(partition, now, observer);
+        }
+    }
+
+    pub(crate) fn note_availability_of_all<O: Observer>(&mut self, now: SimTime, observer: &mut O) {
+        for partition in 0..self.partitions.len() {
             self.note_availability(partition, now, observer);
         }
     }
@@ -133,8 +141,8 @@ impl Cluster {
             if !producers.is_empty() && producers.iter().all(|producer| apart(producer, &node)) {
                 let cut_off = &mut self.brokers[broker].cut_off;
                 *cut_off = if begins { *cut_off + 1 } else { *cut_off - 1 };
-                self.note_availability_of(broker as u32, now, observer);
             }
         }
+        self.note_availability_of_all(now, observer);
     }
 }

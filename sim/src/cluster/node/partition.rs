@@ -244,11 +244,13 @@ impl Cluster {
         for (slot, replica) in self.replicas_of(partition).iter().enumerate() {
             let is_assigned = assigned.contains(slot);
             let leads = slot == leader.slot();
-            let held = if leads { leo } else { self.log_of(partition, slot).log_end_offset };
+            let FollowerLog { log_end_offset: held, high_watermark } =
+                if leads { leader.log() } else { self.log_of(partition, slot) };
             let known = leader.follower(slot);
             into.push(ReplicaSample {
                 broker: replica.broker_id,
                 leo: held,
+                high_watermark,
                 known_leo: if leads { leo } else { known.log_end_offset },
                 lag_messages: if is_assigned { leo - held } else { 0 },
                 lag_ms: match leads {

@@ -220,7 +220,7 @@ pub enum Unavailability {
     LeaderNotReady,
     /// Fewer in-sync replicas than `min.insync.replicas`.
     UnderMinIsr,
-    /// The high watermark waits for a follower whose broker is stopped or paused.
+    /// The high watermark waits for a follower whose broker is stopped, paused or cut off from the leader.
     WaitsForFollower(i32),
 }
 
@@ -316,7 +316,7 @@ pub enum LagParts<'a> {
     },
 }
 
-/// An observer that looks away.
+/// Ignores every callback.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoObserver;
 
@@ -466,6 +466,8 @@ pub struct ReplicaSample {
     pub broker: i32,
     /// The log end offset of its own log: what it holds.
     pub leo: Offset,
+    /// The high watermark of its own log.
+    pub high_watermark: Offset,
     /// Its log end offset as the leader knows it; −1: unknown. The leader's own is its LEO.
     pub known_leo: Offset,
     /// Records that the leader has and the replica does not hold.

@@ -2,7 +2,7 @@ use std::fmt::{self, Write};
 
 /// Why the controller refused a request. Displays as Kafka's name for the error, such as
 /// `INELIGIBLE_REPLICA`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum ControllerError {
     BrokerIdNotRegistered,
     DuplicateBrokerRegistration,

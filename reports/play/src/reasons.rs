@@ -1,0 +1,276 @@
+//! Chains of causes, from an event back to the fault.
+
+use crate::events::{Kind, reason_in_words};
+use crate::film::ms;
+use crate::refusals;
+use isrlab_reports::document::human::{count, duration, plural, time};
+use isrlab_reports::layout::Layout;
+use isrlab_reports::recording::{BrokerEvent, Burst, Change, PartitionRecording, RunRecording};
+use isrlab_sim::cluster::spec::{BrokerRef, FaultKind, LinkEnd, Node};
+use isrlab_sim::cluster::{ClusterSpec, Loss, LossCause, Unavailability};
+use isrlab_sim::protocol::controller::ControllerRules;
+use isrlab_sim::protocol::{IsrCriterion, ProduceError};
+
+fn loss_in_words(cause: LossCause) -> String {
+    match cause {
+        LossCause::AcksOne => {
+            "Their producer waited only for the former leader (acks=1), and the new one had not \
+                               fetched them yet."
+                .to_owned()
+        }
+        LossCause::UncleanElection => {
+            "The new leader was not in the ISR. unclean.leader.election.enable=true allows that.".to_owned()
+        }
+        LossCause::DiskLoss => {
+            "A broker started again without records that had not reached its disk.".to_owned()
+        }
+        known => format!("This version has a known defect: {}.", known.name()),
+    }
+}
+
+pub struct Reasons<'a> {
+    pub spec: &'a ClusterSpec,
+    pub run: &'a RunRecording,
+    pub layout: &'a Layout,
+    pub partitions: &'a [&'a PartitionRecording],
+}
+
+/// A reason, followed by its own reasons.
+fn because(nearest: impl Into<String>, further: impl IntoIterator<Item = String>) -> Vec<String> {
+    [nearest.into()].into_iter().chain(further).collect()
+}
+
+impl Reasons<'_> {
+    pub fn of_loss(&self, loss: &Loss) -> Vec<String> {
+        because(loss_in_words(loss.cause), self.of_last_election(loss.at.as_nanos(), loss.partition))
+    }
+
+    /// Why the first batch of a burst failed.
+    pub fn of_burst(&self, burst: &Burst) -> Vec<String> {
+        let &Burst { partition, created_ns, from_ns: at, error, .. } = burst;
+        let PartitionRecording { story, stale_leaders, .. } = self.partitions[partition];
+        let overlap = |from: u64, until: u64| until.min(at).checked_sub(from.max(created_ns));
+        let outages = story.unwritable.iter().filter(|&&(from, until, _)| overlap(from, until).is_some());
+        let is_under_min = error.is_some_and(|name| name.starts_with(ProduceError::NotEnoughReplicas.name()));
+        let outage = outages.max_by_key(|&&(from, until, reason)| {
+            (is_under_min && reason == Unavailability::UnderMinIsr, overlap(from, until))
+        });
+        let stale = stale_leaders.iter().find(|&&(from, until, _)| overlap(from, until).is_some());
+        let further = match (stale, outage) {
+            _ if error == Some(ProduceError::NotLeaderOrFollower.name()) => {
+                self.of_last_election(at, partition)
+            }
+            (Some(&(from, _, broker)), _) if !is_under_min => because(
+                format!("Broker {broker} still believed that it led."),
+                self.of_last_election(from, partition),
+            ),
+            (_, Some(&(from, _, reason))) => {
+                let leader =
+                    story.leaders.iter().rfind(|(since, _)| *since <= from).and_then(|known| known.1);
+                let (name, words) = (&self.layout.partitions[partition], reason_in_words(reason));
+                let why =
+                    self.of_partition(from, &Kind::Unwritable { reason, leader }, Some(partition), None);
+                because(format!("{name} could not be written from {} on: {words}.", time(ms(from))), why)
+            }
+            _ => self.of_replicas(at, partition),
+        };
+        because(refusals::of_produce(error), further)
+    }
+
+    /// Who last became the leader of a partition, and why.
+    fn of_last_election(&self, at: u64, partition: usize) -> Vec<String> {
+        let mut changes = self.partitions[partition].story.leaders.windows(2);
+        let Some(&[(_, from), (since, to)]) = changes.rfind(|change| change[1].0 <= at) else {
+            return self.of_replicas(at, partition);
+        };
+        let who = to.map_or("Nobody".to_owned(), |to| format!("Broker {to}"));
+        let said = format!("{who} has led {} since {}.", self.layout.partitions[partition], time(ms(since)));
+        because(said, self.of_partition(since, &Kind::Led { from, to }, Some(partition), None))
+    }
+
+    /// What is wrong with the brokers of a partition.
+    fn of_replicas(&self, at: u64, partition: usize) -> Vec<String> {
+        let brokers = self.layout.partitions[partition].brokers.iter();
+        let mut why: Vec<String> = brokers.flat_map(|&broker| self.silence(at, broker)).collect();
+        why.dedup();
+        why
+    }
+
+    /// The faults that begin at a time, or are under way, and concern a broker.
+    fn faults(&self, at: u64, broker: i32, is_new: bool) -> impl Iterator<Item = String> {
+        let is_now = move |&(from, until): &(u64, u64)| from == at || (!is_new && from < at && at <= until);
+        let concerns = move |kind: &FaultKind| match kind {
+            FaultKind::LinkStall { link, .. }
+            | FaultKind::LinkDelay { link, .. }
+            | FaultKind::LinkLoss { link, .. } => {
+                link.client.as_ref().is_none_or(|client| *client == LinkEnd::Broker(broker))
+            }
+            FaultKind::Partition { from, to, .. } => {
+                from.iter().chain(to).any(|node| *node == Node::Broker(broker))
+            }
+            kind => !matches!(kind.broker(), Some(BrokerRef::Id(known)) if known != broker),
+        };
+        let faults = self.run.faults.iter().zip(&self.spec.faults);
+        let found =
+            faults.filter(move |(fault, spec)| fault.windows.iter().any(is_now) && concerns(&spec.kind));
+        found.map(|(fault, _)| format!("The scenario has a fault at this time: \"{}\".", fault.name))
+    }
+
+    /// Why a broker is silent or slow at a time, if it is.
+    fn silence(&self, at: u64, broker: i32) -> Vec<String> {
+        let before = self.run.broker_events.iter().filter(|event| event.1 == broker && event.0 <= at);
+        let mut last = before.filter(|event| {
+            matches!(event.2, "stopped" | "paused" | "shutting-down" | "unfenced" | "resumed")
+        });
+        let (since, what) = match last.next_back() {
+            Some(&(since, _, "stopped")) => (since, "stopped"),
+            Some(&(since, _, "paused")) => (since, "froze"),
+            Some(&(since, _, "shutting-down")) => (since, "began to shut down"),
+            _ => return self.faults(at, broker, false).collect(),
+        };
+        let said = format!("Broker {broker} {what} at {}.", time(ms(since)));
+        because(said, self.faults(since, broker, true))
+    }
+
+    pub fn of_broker(&self, at: u64, broker: i32, what: &str) -> Vec<String> {
+        match what {
+            "stopped" | "paused" | "shutting-down" => self.faults(at, broker, true).collect(),
+            "unfenced" => {
+                vec![format!("The controller hears from broker {broker} again. It may lead, and join ISRs.")]
+            }
+            "fenced" => {
+                let settings = &self.spec.replication;
+                let (who, key, timeout) = match self.spec.profile.controller {
+                    ControllerRules::Kraft(_) => {
+                        ("The controller", "broker.session.timeout.ms", settings.broker_session_timeout)
+                    }
+                    ControllerRules::ZooKeeper(_) => {
+                        ("ZooKeeper", "zookeeper.session.timeout.ms", settings.zookeeper_session_timeout)
+                    }
+                };
+                let is_announced = self.run.broker_events.iter().any(|event| {
+                    (event.1, event.2) == (broker, "shutting-down")
+                        && at.saturating_sub(event.0) < timeout.as_nanos()
+                });
+                let heard = format!("{who} had no heartbeat from broker {broker} for {key} ({timeout}).");
+                (!is_announced).then_some(heard).into_iter().chain(self.silence(at, broker)).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// Why the controller acted at a time: whom it fenced, or who was shutting down.
+    fn of_controller(&self, at: u64) -> Vec<String> {
+        let events = &self.run.broker_events;
+        if let Some(&(_, broker, what)) = events.iter().find(|event| event.0 == at && event.2 == "fenced") {
+            let said = format!("The controller fenced broker {broker}: it may not lead or be in an ISR.");
+            return because(said, self.of_broker(at, broker, what));
+        }
+        let Some(&(since, broker, _)) =
+            events.iter().rfind(|event| event.0 <= at && event.2 == "shutting-down")
+        else {
+            return Vec::new();
+        };
+        let has_stopped =
+            |event: &BrokerEvent| event.1 == broker && event.2 == "stopped" && (since..at).contains(&event.0);
+        if events.iter().any(has_stopped) {
+            return Vec::new();
+        }
+        let said = format!("Broker {broker} is shutting down, and hands over its partitions first.");
+        because(said, self.faults(since, broker, true))
+    }
+
+    pub fn of_partition(
+        &self,
+        at: u64,
+        kind: &Kind,
+        partition: Option<usize>,
+        change: Option<&Change>,
+    ) -> Vec<String> {
+        let no_leader = "No replica is both alive and a member of the ISR.".to_owned();
+        let election = || partition.into_iter().flat_map(|partition| self.of_last_election(at, partition));
+        match (kind, change) {
+            (Kind::StaleLeader { .. }, _) => {
+                because("It has not received the controller's decision yet.", election())
+            }
+            (Kind::Refused { error, .. }, _) => because(refusals::of_isr_change(*error), election()),
+            (Kind::Truncated { broker }, _) if self.run.broker_events.contains(&(at, *broker, "stopped")) => {
+                because("The records are not on its disk.", self.silence(at, *broker))
+            }
+            (Kind::Truncated { .. }, _) => {
+                because("A follower removes records that its leader may not have.", election())
+            }
+            (Kind::Led { to, .. }, _) => {
+                let mut why = self.of_controller(at);
+                why.extend(to.iter().flat_map(|to| self.faults(at, *to, true)));
+                match to {
+                    _ if !why.is_empty() => why,
+                    Some(to) => vec![format!(
+                        "Broker {to} is the first replica that may lead: alive, and a member of the ISR. Leadership \
+                         also returns to the first replica of the list when it is back."
+                    )],
+                    None => vec![no_leader],
+                }
+            }
+            (Kind::Left { replica, cause }, Some(change)) => self.of_removal(at, *replica, cause, change),
+            (Kind::Joined { .. }, Some(Change { replica_leo: Some(reached), hw, .. })) => vec![format!(
+                "It has fetched up to offset {}, and the high watermark was {}.",
+                count(*reached as f64),
+                count(*hw as f64)
+            )],
+            (Kind::Unwritable { reason, leader }, _) => match reason {
+                Unavailability::WaitsForFollower(broker) => {
+                    let said = format!(
+                        "With acks=all a write waits for every member of the ISR, and broker {broker} is still one."
+                    );
+                    because(said, self.silence(at, *broker))
+                }
+                Unavailability::UnderMinIsr | Unavailability::NoLeader => {
+                    let said = (*reason == Unavailability::NoLeader).then_some(no_leader);
+                    let silent = partition.into_iter().flat_map(|partition| self.of_replicas(at, partition));
+                    said.into_iter().chain(silent).collect()
+                }
+                _ => leader.map(|leader| self.silence(at, leader)).unwrap_or_default(),
+            },
+            _ => Vec::new(),
+        }
+    }
+
+    fn of_removal(&self, at: u64, replica: i32, cause: &str, change: &Change) -> Vec<String> {
+        let settings = &self.spec.replication;
+        let behind = change.replica_leo.map_or(0, |reached| change.leo - reached);
+        let records = plural(behind as f64, "record", "records");
+        let mut why = match cause {
+            "controller" => return self.of_controller(at),
+            "lag-messages" => vec![format!(
+                "It was {records} behind; replica.lag.max.messages allows {}.",
+                count(settings.replica_lag_max_messages as f64)
+            )],
+            _ => {
+                let limit = settings.replica_lag_time_max;
+                let long =
+                    change.since.map_or_else(|| "that long".to_owned(), |since| duration(since as f64));
+                vec![format!(
+                    "It had not been caught up for {long}, and replica.lag.time.max.ms allows {limit}. The leader looks \
+                     for such followers every {}.",
+                    duration(self.check_period_ms())
+                )]
+            }
+        };
+        if cause == "lag-time" && self.spec.profile.criterion == IsrCriterion::Pre4485 {
+            why.push(format!(
+                "In this version only a fetch that asks for the very end of the leader's log counts as caught up. The \
+                 last fetch was {records} short of it. KAFKA-4485 changed this rule."
+            ));
+        }
+        why.extend(self.silence(at, replica));
+        why
+    }
+
+    fn check_period_ms(&self) -> f64 {
+        let settings = &self.spec.replication;
+        let lag_time_ms = settings.replica_lag_time_max.as_millis() as i64;
+        let usual_ms = self.spec.profile.criterion.rules().check_period(lag_time_ms) as f64;
+        settings.isr_check_period.map_or(usual_ms, |period| ms(period.as_nanos()))
+    }
+}

@@ -1,0 +1,48 @@
+//! What the errors of brokers and controllers mean.
+
+use isrlab_sim::protocol::ProduceError;
+use isrlab_sim::protocol::controller::kraft::ControllerError;
+
+/// Explains a produce error with this name; `None` stands for a batch that the producer gave up.
+pub fn of_produce(name: Option<&str>) -> &'static str {
+    use ProduceError::*;
+    match ProduceError::ALL.into_iter().find(|error| Some(error.name()) == name) {
+        None => {
+            "The batch ran out of time or retries, or its error cannot be retried. The application gets an exception."
+        }
+        Some(NotEnoughReplicas) => {
+            "The leader refuses acks=all while the ISR is smaller than min.insync.replicas."
+        }
+        Some(NotEnoughReplicasAfterAppend) => {
+            "The leader appended the batch, but then the ISR fell below min.insync.replicas."
+        }
+        Some(NotLeaderOrFollower) => {
+            "The producer sent the batch to a broker that does not lead the partition."
+        }
+        Some(InvalidTimestamp | TimestampExceededThreshold) => {
+            "The topic does not accept the timestamp of a record."
+        }
+        Some(UnknownServerError) => "The broker failed while it checked the batch.",
+        Some(RequestTimedOut) => {
+            "The batch was not acknowledged within request.timeout.ms or delivery.timeout.ms."
+        }
+        Some(NetworkException) => "The connection closed while the request was in flight.",
+        Some(UnknownTopicOrPartition) => "The broker has just started and has no metadata yet.",
+        Some(OutOfOrderSequenceNumber) => "An earlier batch of this idempotent producer is not in the log.",
+    }
+}
+
+pub fn of_isr_change(error: ControllerError) -> &'static str {
+    use ControllerError::*;
+    match error {
+        FencedLeaderEpoch => "The controller has started a newer leader epoch.",
+        InvalidUpdateVersion => "The partition has changed since the leader last got its state.",
+        IneligibleReplica | OperationNotAttempted => {
+            "A proposed member is fenced, is shutting down, or has restarted."
+        }
+        StaleBrokerEpoch => "The broker has registered again since it sent the request.",
+        NotController => "The request reached a controller that has been replaced.",
+        NewLeaderElected => "The change completed a reassignment, which moved the leadership.",
+        _ => "The request does not fit the controller's state of the partition.",
+    }
+}
