@@ -320,7 +320,7 @@ impl ShareGroup {
 
     fn fetch(&mut self, member: MemberId, now: SimTime, end: Offset) {
         let from = self.leader.next_fetch_offset().max(self.log_start);
-        let to = end.min(from + Offset::from(self.spec.max_records));
+        let to = end.min(self.fetch_end(from));
         let acquired = if from < to && self.leader.can_acquire() {
             let fetched = [OffsetRange::new(from, to - 1)];
             self.leader.acquire(member, self.spec.max_records, &fetched, millis(now))
@@ -338,6 +338,15 @@ impl ShareGroup {
         }
         self.agenda.add(done + self.spec.fetch_interval, Step::Fetch { member });
         self.watch_locks();
+    }
+
+    /// Where a fetch has `max.poll.records` records. Those that are done, or held by a member, do not count.
+    fn fetch_end(&self, from: Offset) -> Offset {
+        let passed_over =
+            self.leader.runs().filter(|(range, record)| range.last >= from && !record.is_available());
+        passed_over.fold(from + Offset::from(self.spec.max_records), |to, (range, _)| {
+            if range.first < to { to + range.last + 1 - range.first.max(from) } else { to }
+        })
     }
 
     fn acknowledge(&mut self, member: MemberId, range: OffsetRange, first_delivery: bool, now: SimTime) {
