@@ -110,7 +110,11 @@ fn verdict(logs: &Logs, rows: &[Row]) -> Verdict {
         (Mark::Alert, format!("The ISR flapped in {} of {all}: {what}", count(flapped as f64)))
     } else if out > 0 {
         (Mark::Alert, format!("Replicas left the ISR of {} of {all} and stayed out", count(out as f64)))
-    } else if logs.findings.iter().any(|finding| finding.cause == Cause::Fenced) {
+    } else if logs
+        .findings
+        .iter()
+        .any(|finding| matches!(finding.cause, Cause::Fenced | Cause::ControllerPaused))
+    {
         (Mark::Alert, "Brokers failed, but the logs do not say which ISRs changed".to_owned())
     } else {
         (Mark::Good, "No replica left an ISR".to_owned())

@@ -14,6 +14,8 @@ const SAME_CAUSE_MS: i64 = 20_000;
 const ONE_CHECK_MS: i64 = 1_000;
 /// A replica that is back after so short a time was not really behind.
 const SHORT_MS: i64 = 1_000;
+/// A controller that wakes from a pause reads the waiting heartbeats within this time.
+const WAKING_MS: i64 = 500;
 /// How often something happens before it counts as a pattern.
 const OFTEN: usize = 3;
 /// A process that starts this long after a removal, or sooner, had died.
@@ -33,6 +35,7 @@ pub enum Cause {
     TooSlow,
     LeaderPaused,
     Fenced,
+    ControllerPaused,
     Follower,
     FollowerOrSmallRequests,
     Unknown,
@@ -94,6 +97,12 @@ impl Cause {
                 "session-timed-out",
                 true,
                 "Look at the broker's own log and GC log before this time, and at its network.",
+            ),
+            Cause::ControllerPaused => (
+                "controller-or-broker-paused",
+                false,
+                "Look for a pause in the controller's GC log, and for heartbeats of other brokers that timed out. If there \
+                 is neither, this broker was silent for just over the session timeout.",
             ),
             Cause::Follower => (
                 "follower-or-network",
@@ -273,12 +282,15 @@ impl<'a> Search<'a> {
                 let is_it = |change: &&BrokerChange| {
                     (change.broker, change.event) == (broker, event) && near.contains(&change.at)
                 };
-                history.brokers.iter().find(is_it).map(|change| (cause, change.entry))
+                history.brokers.iter().find(is_it).map(|change| (cause, change))
             };
             let named = named(BrokerEvent::ShutsDown, 3 * SAME_CAUSE_MS, Cause::ShutDown)
                 .or_else(|| named(BrokerEvent::Fenced, SAME_CAUSE_MS, Cause::Fenced));
-            if let Some((cause, line)) = named {
-                self.episodes.push(Episode { cause, broker, removals, line: Some(line) });
+            if let Some((cause, change)) = named {
+                // A leader's removal shows that the broker itself was late.
+                let was_late = removals.iter().any(|change| change.by != Author::Controller);
+                let cause = if cause == Cause::Fenced && !was_late { self.why_fenced(change) } else { cause };
+                self.episodes.push(Episode { cause, broker, removals, line: Some(change.entry) });
             } else if removals.iter().all(|change| self.is_unknown_to_leader(change)) {
                 self.add(Cause::NewLeader, broker, removals);
             } else if removals.iter().all(|change| change.by == Author::Controller) {
@@ -302,6 +314,15 @@ impl<'a> Search<'a> {
         unexplained.into_iter().for_each(|removals| self.add(cause, broker, removals));
     }
 
+    /// A KRaft controller that was paused fences brokers whose heartbeats wait for it, and then unfences them.
+    fn why_fenced(&self, fenced: &BrokerChange) -> Cause {
+        let mut soon =
+            self.entries.all[fenced.entry..].iter().take_while(|entry| entry.at - fenced.at <= WAKING_MS);
+        let is_back =
+            soon.any(|entry| entry.found.broker == Some(fenced.broker) && entry.text.contains("to unfence"));
+        if is_back { Cause::ControllerPaused } else { Cause::Fenced }
+    }
+
     fn of_episodes(&self, episodes: &[Episode<'_>]) -> Finding {
         let Episode { cause, broker, .. } = episodes[0];
         let all = || episodes.iter().flat_map(|episode| &episode.removals).copied();
@@ -321,6 +342,10 @@ impl<'a> Search<'a> {
                 } else {
                     ""
                 }
+            ),
+            Cause::ControllerPaused => format!(
+                "{}. The broker left the ISR of {partitions} ({back})",
+                briefly_fenced(broker, &often)
             ),
             Cause::Unknown if all().all(|change| change.by == Author::Unknown) => format!(
                 "Broker {broker} came back to the ISR of {partitions}; the logs do not say when or why it had left"
@@ -378,17 +403,21 @@ impl<'a> Search<'a> {
         let of = all.iter().filter_map(|change| {
             let cause = match change.event {
                 BrokerEvent::ShutsDown => Cause::ShutDown,
-                BrokerEvent::Fenced if !ends_shutdown(change) => Cause::Fenced,
+                BrokerEvent::Fenced if !ends_shutdown(change) => self.why_fenced(change),
                 _ => return None,
             };
-            let is_known =
-                |finding: &Finding| (finding.cause, finding.broker) == (cause, Some(change.broker));
+            let is_known = |finding: &Finding| {
+                (finding.cause, finding.broker) == (cause, Some(change.broker))
+                    || finding.lines.contains(&change.entry)
+            };
             (!found.iter().any(is_known)).then_some(((cause, change.broker), change))
         });
         let finding = |((cause, broker), changes): ((Cause, i32), Vec<&BrokerChange>)| {
             let often = often(changes.len());
             let what = if cause == Cause::Fenced {
                 format!("The session of broker {broker} timed out{often}")
+            } else if cause == Cause::ControllerPaused {
+                briefly_fenced(broker, &often)
             } else {
                 format!("Broker {broker} was shut down{often}")
             };
@@ -437,6 +466,12 @@ impl<'a> Search<'a> {
         };
         grouped(all).into_iter().map(finding).collect()
     }
+}
+
+fn briefly_fenced(broker: i32, often: &str) -> String {
+    format!(
+        "The controller may have been paused: it fenced broker {broker}{often} and unfenced it immediately"
+    )
 }
 
 fn back_in_words<'a>(removals: impl Iterator<Item = &'a Change> + Clone) -> String {
