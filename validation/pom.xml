@@ -4,12 +4,7 @@
   <artifactId>validation</artifactId>
   <version>1</version>
   <dependencies>
-    <dependency>
-      <groupId>org.apache.kafka</groupId>
-      <artifactId>kafka_2.13</artifactId>
-      <version>KAFKA_VERSION</version>
-    </dependency>
-    <!-- Kafka's jars do not depend on what writes their logs. -->
+    <!-- These write the logs. They come first, because old versions bring a logger of their own. -->
     <dependency>
       <groupId>org.apache.logging.log4j</groupId>
       <artifactId>log4j-slf4j-impl</artifactId>
@@ -19,6 +14,22 @@
       <groupId>org.apache.logging.log4j</groupId>
       <artifactId>log4j-1.2-api</artifactId>
       <version>2.25.5</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.kafka</groupId>
+      <artifactId>kafka_SCALA_VERSION</artifactId>
+      <version>KAFKA_VERSION</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.kafka</groupId>
+      <artifactId>kafka-tools</artifactId>
+      <version>KAFKA_VERSION</version>
+    </dependency>
+    <!-- Kafka 0.10 needs this part of Java 8. -->
+    <dependency>
+      <groupId>javax.xml.bind</groupId>
+      <artifactId>jaxb-api</artifactId>
+      <version>2.3.1</version>
     </dependency>
   </dependencies>
 </project>

@@ -68,6 +68,9 @@ pub enum Command {
     /// Read the logs of real brokers: which ISRs flapped, and why
     #[command(after_help = LOGS_EXIT_CODES)]
     Logs(LogsArgs),
+    /// Read a live cluster: which brokers can be restarted now, and a scenario of it
+    #[command(after_help = crate::snapshot::EXIT_CODES)]
+    Snapshot(crate::snapshot::SnapshotArgs),
     /// Break a cluster in the browser, and see what follows
     #[command(after_help = PLAY_EXIT_CODES)]
     Play(PlayArgs),

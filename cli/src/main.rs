@@ -11,6 +11,7 @@ mod play;
 mod progress;
 mod replay;
 mod report;
+mod snapshot;
 mod sweep;
 mod trace;
 mod trace_args;
@@ -32,6 +33,7 @@ fn main() -> std::process::ExitCode {
         Command::Merge(args) => sweep::merge(&args),
         Command::Trace(args) => trace::trace(&args),
         Command::Logs(args) => logs::logs(&args),
+        Command::Snapshot(args) => snapshot::snapshot(&args),
         Command::Play(args) => play::play(&args),
         Command::List(args) => library::list(&args),
         Command::Show(args) => library::show(&args),

@@ -96,35 +96,6 @@ fn recorded_clusters_have_the_causes_that_were_injected() {
     assert_eq!(runs, 43);
 }
 
-/// Those of `validation/`. Its recordings say what was done to which broker.
-#[test]
-fn runs_of_the_bench_have_the_causes_that_were_injected() {
-    let folder = PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../validation/recordings"));
-    let mut runs = 0;
-    for file in std::fs::read_dir(folder).unwrap() {
-        let path = file.unwrap().path();
-        let run: serde_json::Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
-        let texts = |list: &serde_json::Value| -> Vec<String> {
-            list.as_array().unwrap().iter().map(|text| text.as_str().unwrap().to_owned()).collect()
-        };
-        let logs = read(&texts(&run["log"]).join("\n"));
-        assert_eq!(causes(&logs), texts(&run["causes"]), "{}", path.display());
-        assert_eq!(logs.entries.unreadable, 0, "{}", path.display());
-        let struck: Vec<&str> = run["actions"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .map(|action| action["target"].as_str().unwrap())
-            .collect();
-        for finding in &logs.findings {
-            let broker = finding.broker.map(|id| format!("broker {id}")).unwrap();
-            assert!(struck.contains(&broker.as_str()), "{}: {}", path.display(), finding.cause.name());
-        }
-        runs += 1;
-    }
-    assert!(runs >= 24, "only {runs} runs");
-}
-
 #[test]
 fn whatever_collectors_put_around_a_line_does_not_matter() {
     let line =

@@ -49,7 +49,7 @@ mod versions;
 pub use diagnostic::{DIAGNOSTICS_MAX, Diagnostic, Diagnostics};
 pub use expect::{Expectation, ExpectationObserver, ShareRule, Verdict};
 pub use library::{LibraryEntry, library};
-pub use properties::Properties;
+pub use properties::{Properties, entries as property_entries};
 pub use reference::reference;
 pub use scenario::{FILE_BYTES_MAX, InputFile, Scenario};
 pub use schema::schema;

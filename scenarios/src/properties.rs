@@ -17,6 +17,11 @@ pub struct Properties {
 }
 
 impl Properties {
+    /// Whether a scenario can have this broker setting.
+    pub fn is_used(name: &str) -> bool {
+        SETTINGS.key(name).is_some()
+    }
+
     /// Adds the settings of a file, one for each line.
     ///
     /// # Errors
@@ -25,7 +30,7 @@ impl Properties {
         // Within a file the last value counts, as in Kafka.
         let entries = entries(text).into_iter().collect::<BTreeMap<_, _>>();
         for (name, value) in entries {
-            let list = if SETTINGS.key(&name).is_some() {
+            let list = if Properties::is_used(&name) {
                 match self.used.iter().find(|(known, _)| *known == name) {
                     Some((_, other)) if *other != value => {
                         return Err(format!(
@@ -66,7 +71,7 @@ pub(crate) fn given(table: &Fields) -> (Vec<(&'static str, String)>, Vec<&'stati
 }
 
 /// Names and values as Java reads them: `=`, `:` or a blank between, `\` at the end of a line that goes on.
-fn entries(text: &str) -> Vec<(String, String)> {
+pub fn entries(text: &str) -> Vec<(String, String)> {
     let mut entries = Vec::new();
     let mut lines = text.lines();
     while let Some(line) = lines.next() {
@@ -74,15 +79,36 @@ fn entries(text: &str) -> Vec<(String, String)> {
         if line.is_empty() || line.starts_with(['#', '!']) {
             continue;
         }
-        while line.ends_with('\\') {
+        while line.chars().rev().take_while(|&c| c == '\\').count() % 2 == 1 {
             line.pop();
             line += lines.next().unwrap_or_default().trim_start();
         }
         let end = line.find(['=', ':', ' ', '\t']).unwrap_or(line.len());
-        let value = line[end..].trim_start().trim_start_matches(['=', ':']).trim();
-        entries.push((line[..end].to_owned(), value.to_owned()));
+        let value = line[end..].trim_start();
+        let value = value.strip_prefix(['=', ':']).unwrap_or(value).trim();
+        entries.push((line[..end].to_owned(), unescaped(value)));
     }
     entries
+}
+
+fn unescaped(value: &str) -> String {
+    let (mut text, mut chars) = (String::new(), value.chars());
+    while let Some(c) = chars.next() {
+        if c != '\\' {
+            text.push(c);
+            continue;
+        }
+        text.extend(match chars.next() {
+            Some('n') => Some('\n'),
+            Some('r') => Some('\r'),
+            Some('t') => Some('\t'),
+            Some('u') => u32::from_str_radix(&String::from_iter(chars.by_ref().take(4)), 16)
+                .ok()
+                .and_then(char::from_u32),
+            other => other,
+        });
+    }
+    text
 }
 
 #[cfg(test)]
@@ -104,6 +130,7 @@ mod tests {
             (vec!["log.dirs".into()], vec!["my.own".into()])
         );
         assert_eq!(entries("a=\\\nb"), [pair("a", "b")]);
+        assert_eq!(entries("a==\\:\\u00e9\\n\\\\\nb"), [pair("a", "=:é\n\\"), pair("b", "")]);
     }
 
     #[test]

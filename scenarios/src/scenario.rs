@@ -298,9 +298,9 @@ impl Scenario {
         others.chain(settings.iter().map(|(name, value)| format!("{name}={value}\n"))).collect()
     }
 
-    /// What the scenario sets for a producer, as Kafka's producer reads it.
-    pub fn producer_properties(&self, name: &str) -> String {
-        let mut tables = self.model.fields.tables("producer");
+    /// What the scenario sets for a `producer`, `consumer` or `topic`, as Kafka reads it.
+    pub fn properties_of(&self, table: &'static str, name: &str) -> String {
+        let mut tables = self.model.fields.tables(table);
         let table = tables.find(|table| table.get::<String>("name").as_deref() == Some(name));
         let settings = table.map(properties::given).unwrap_or_default().0;
         settings.iter().map(|(name, value)| format!("{name}={value}\n")).collect()

@@ -1,19 +1,48 @@
-//! A cluster of released Kafka brokers on this machine.
+//! The released jars of a Kafka version.
 
-use crate::plan::{Action, Plan};
-use std::collections::BTreeMap;
-use std::fmt::Write as _;
-use std::io::{BufRead, BufReader};
-use std::net::TcpListener;
+use crate::{read, write};
+use isrlab_sim::protocol::Profile;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::sync::mpsc::{Receiver, channel};
-use std::time::Duration;
+use std::process::Command;
+
+/// A release of Kafka, and the profile that simulates it.
+#[derive(Clone)]
+pub struct Version {
+    pub name: String,
+    pub profile: Profile,
+    numbers: Vec<u32>,
+}
+
+impl std::str::FromStr for Version {
+    type Err = String;
+
+    fn from_str(name: &str) -> Result<Version, String> {
+        let numbers: Vec<u32> = name.split('.').map(str::parse).collect::<Result<_, _>>().unwrap_or_default();
+        let minor = name.rsplit_once('.').map_or("", |(minor, _)| minor);
+        let profile = [name, minor].into_iter().find_map(|name| format!("kafka-{name}").parse().ok());
+        match (profile, &numbers[..]) {
+            (Some(profile), [0, 10 | 11, _, _] | [1..=u32::MAX, _, _]) => {
+                Ok(Version { name: name.to_owned(), profile, numbers })
+            }
+            _ => {
+                Err("expected a release from 0.10 on that isrlab simulates, such as 4.0.2 or 0.10.1.1"
+                    .to_owned())
+            }
+        }
+    }
+}
+
+impl Version {
+    pub(crate) fn is_at_least(&self, major: u32, minor: u32) -> bool {
+        self.numbers[..2] >= [major, minor][..]
+    }
+}
 
 /// What runs Java programs with the jars of one Kafka version.
 pub struct Kafka {
     classpath: String,
-    folder: PathBuf,
+    pub(crate) folder: PathBuf,
+    pub(crate) version: Version,
 }
 
 const SOURCES: &str = env!("CARGO_MANIFEST_DIR");
@@ -23,17 +52,20 @@ impl Kafka {
     ///
     /// # Errors
     /// If Java, Maven or the jars are missing.
-    pub fn get(version: &str, folder: &Path) -> Result<Kafka, String> {
+    pub fn get(release: &Version, folder: &Path) -> Result<Kafka, String> {
         check_java()?;
-        let folder = folder.join(version);
+        let version = &release.name;
+        let folder = std::path::absolute(folder.join(version)).map_err(|error| error.to_string())?;
+        let scala = if release.is_at_least(2, 4) { "2.13" } else { "2.11" };
+        let pom =
+            include_str!("../pom.xml").replace("KAFKA_VERSION", version).replace("SCALA_VERSION", scala);
         let file = folder.join("classpath");
         let known = std::fs::read_to_string(&file).unwrap_or_default();
         let is_there = |classpath: &str| {
             !classpath.is_empty() && std::env::split_paths(classpath).all(|jar| jar.exists())
         };
-        if !is_there(&known) {
+        if !is_there(&known) || read(&folder.join("pom.xml")).as_ref() != Ok(&pom) {
             eprintln!("Getting Kafka {version} with Maven");
-            let pom = include_str!("../pom.xml").replace("KAFKA_VERSION", version);
             write(&folder.join("pom.xml"), &pom)?;
             let mut maven = Command::new("mvn");
             maven.args([
@@ -52,17 +84,26 @@ impl Kafka {
                 return Err(format!("Maven found no Kafka {version}: {reason}"));
             }
         }
-        let classpath =
-            std::fs::read_to_string(&file).map_err(|error| format!("{}: {error}", file.display()))?;
-        Ok(Kafka { classpath, folder })
+        let classpath = format!("{}:{}", read(&file)?, folder.join("classes").display());
+        let kafka = Kafka { classpath, folder, version: release.clone() };
+        kafka.compile_clients()?;
+        Ok(kafka)
     }
 
-    fn java(&self, log: &Path) -> Command {
+    fn compile_clients(&self) -> Result<(), String> {
+        let mut javac = Command::new("javac");
+        javac.args(["-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", &self.classpath, "-d"]);
+        javac.arg(self.folder.join("classes")).current_dir(format!("{SOURCES}/java")).arg("Clients.java");
+        javac.args(self.version.is_at_least(4, 2).then_some("ShareClients.java"));
+        output("javac, the compiler of the Java Development Kit,", &mut javac).map(drop)
+    }
+
+    pub(crate) fn java(&self, class: &str, log: &Path) -> Command {
         let mut java = Command::new("java");
         java.args(["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Duser.timezone=UTC"])
             .arg(format!("-Dlog4j2.configurationFile={SOURCES}/log4j2.xml"))
             .arg(format!("-Disrlab.log={}", log.display()))
-            .args(["-cp", &self.classpath]);
+            .args(["-cp", &self.classpath, class]);
         java
     }
 }
@@ -77,199 +118,9 @@ fn check_java() -> Result<(), String> {
     if major >= 17 { Ok(()) } else { Err(format!("Java {version} is too old: {WANTED}")) }
 }
 
-fn write(path: &Path, text: &str) -> Result<(), String> {
-    let folder = path.parent().unwrap_or(Path::new("."));
-    std::fs::create_dir_all(folder)
-        .and_then(|()| std::fs::write(path, text))
-        .map_err(|error| format!("{}: {error}", path.display()))
-}
-
-/// One controller and the scenario's brokers, each a process of its own. They are killed when it is dropped.
-pub struct Cluster<'a> {
-    kafka: &'a Kafka,
-    folder: PathBuf,
-    ports: BTreeMap<i32, u16>,
-    processes: BTreeMap<i32, Child>,
-}
-
-impl<'a> Cluster<'a> {
-    /// # Errors
-    /// If a process cannot be started.
-    pub fn start(kafka: &'a Kafka, name: &str, plan: &Plan) -> Result<Cluster<'a>, String> {
-        let folder = kafka.folder.join(name);
-        match std::fs::remove_dir_all(&folder) {
-            Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                return Err(format!("{}: {error}", folder.display()));
-            }
-            _ => {}
-        }
-        let controller = plan.brokers.iter().max().unwrap_or(&0) + 1;
-        let ids = plan.brokers.iter().copied().chain([controller]);
-        // All at the same time, so that each port is another one.
-        let sockets = ids.map(|id| Ok((id, TcpListener::bind("127.0.0.1:0")?)));
-        let sockets = sockets.collect::<std::io::Result<Vec<_>>>().map_err(|error| error.to_string())?;
-        let ports = sockets.iter().map(|(id, socket)| Ok((*id, socket.local_addr()?.port())));
-        let ports = ports.collect::<std::io::Result<BTreeMap<_, _>>>().map_err(|error| error.to_string())?;
-        drop(sockets);
-        let mut cluster = Cluster { kafka, folder, ports, processes: BTreeMap::new() };
-        for &id in cluster.ports.clone().keys() {
-            cluster.configure(id, controller, &plan.server_properties)?;
-        }
-        for id in [controller].into_iter().chain(plan.brokers.iter().copied()) {
-            cluster.launch(id)?;
-        }
-        Ok(cluster)
-    }
-
-    fn properties(&self, id: i32) -> PathBuf {
-        self.folder.join(format!("{id}.properties"))
-    }
-
-    /// Logs of the controller and the brokers.
-    pub fn logs(&self) -> Vec<PathBuf> {
-        self.ports.keys().map(|&id| self.log(id)).collect()
-    }
-
-    pub fn log(&self, id: i32) -> PathBuf {
-        self.folder.join(format!("{id}.log"))
-    }
-
-    pub fn client_log(&self) -> PathBuf {
-        self.folder.join("clients.log")
-    }
-
-    fn configure(&self, id: i32, controller: i32, settings: &str) -> Result<(), String> {
-        let (role, listener) =
-            if id == controller { ("controller", "CONTROLLER") } else { ("broker", "PLAINTEXT") };
-        let mut text = settings.to_owned();
-        let _ = write!(
-            text,
-            "process.roles={role}\nnode.id={id}\nlisteners={listener}://127.0.0.1:{}\n\
-             controller.listener.names=CONTROLLER\ncontroller.quorum.voters={controller}@127.0.0.1:{}\n\
-             listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT\nlog.dirs={}\n",
-            self.ports[&id],
-            self.ports[&controller],
-            self.folder.join(format!("{id}.data")).display(),
-        );
-        let file = self.properties(id);
-        write(&file, &text)?;
-        let mut format = self.kafka.java(&self.folder.join("format.log"));
-        format.args(["kafka.tools.StorageTool", "format", "-t", "AAAAAAAAAAAAAAAAAAAAAQ", "-c"]).arg(&file);
-        let output = format.output().map_err(|error| error.to_string())?;
-        if output.status.success() {
-            Ok(())
-        } else {
-            Err(format!("kafka-storage format failed: {}", String::from_utf8_lossy(&output.stderr)))
-        }
-    }
-
-    fn launch(&mut self, id: i32) -> Result<(), String> {
-        let mut java = self.kafka.java(&self.log(id));
-        java.arg("kafka.Kafka").arg(self.properties(id)).stdout(Stdio::null()).stderr(Stdio::null());
-        self.processes.insert(id, java.spawn().map_err(|error| error.to_string())?);
-        Ok(())
-    }
-
-    /// # Errors
-    /// If the process is gone, or cannot be started.
-    pub fn act(&mut self, action: Action, id: i32) -> Result<(), String> {
-        let process = self.processes.get_mut(&id).expect("a plan names brokers that exist");
-        let signal = match action {
-            Action::Pause => "-STOP",
-            Action::Resume => "-CONT",
-            Action::Kill => "-KILL",
-            Action::Terminate => "-TERM",
-            Action::Start => {
-                process.wait().map_err(|error| error.to_string())?;
-                return self.launch(id);
-            }
-        };
-        let sent = Command::new("kill").args([signal, &process.id().to_string()]).status();
-        match sent {
-            Ok(status) if status.success() => Ok(()),
-            _ => Err(format!("broker {id} ended by itself, see {}", self.log(id).display())),
-        }
-    }
-
-    /// Starts Kafka's own producer and consumer.
-    ///
-    /// # Errors
-    /// If they cannot be started.
-    pub fn clients(&self, plan: &Plan) -> Result<Clients, String> {
-        let (producer, topic) =
-            (self.folder.join("producer.properties"), self.folder.join("topic.properties"));
-        write(&producer, &plan.producer_properties)?;
-        write(&topic, &plan.topic_properties)?;
-        let servers: Vec<String> =
-            plan.brokers.iter().map(|id| format!("127.0.0.1:{}", self.ports[id])).collect();
-        let mut java = self.kafka.java(&self.client_log());
-        java.arg(format!("{SOURCES}/Clients.java"))
-            .args([&servers.join(","), &plan.topic, &plan.replicas])
-            .args([plan.record_every_us.to_string(), plan.record_bytes.to_string()])
-            .args([producer, topic]);
-        let mut process = java
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()
-            .map_err(|error| format!("the clients cannot be started: {error}"))?;
-        let output = process.stdout.take().expect("it is piped");
-        let (sender, lines) = channel();
-        std::thread::spawn(move || {
-            BufReader::new(output).lines().map_while(Result::ok).try_for_each(|line| sender.send(line))
-        });
-        Ok(Clients { process, lines, seen: Vec::new() })
-    }
-}
-
-impl Drop for Cluster<'_> {
-    fn drop(&mut self) {
-        for process in self.processes.values_mut() {
-            let _ = process.kill();
-            let _ = process.wait();
-        }
-    }
-}
-
-pub struct Clients {
-    process: Child,
-    lines: Receiver<String>,
-    /// What they printed so far.
-    pub seen: Vec<String>,
-}
-
-impl Clients {
-    /// Waits for a line.
-    ///
-    /// # Errors
-    /// If it does not come in time.
-    pub fn wait_for(&mut self, word: &str, most: Duration) -> Result<(), String> {
-        let end = std::time::Instant::now() + most;
-        loop {
-            let left = end.saturating_duration_since(std::time::Instant::now());
-            let line = self
-                .lines
-                .recv_timeout(left)
-                .map_err(|_| format!("the clients did not say \"{word}\" within {} s", most.as_secs()))?;
-            if line == word {
-                return Ok(());
-            }
-            self.seen.push(line);
-        }
-    }
-
-    /// Ends the load, and waits until everything was read.
-    ///
-    /// # Errors
-    /// If that takes too long.
-    pub fn finish(&mut self) -> Result<(), String> {
-        drop(self.process.stdin.take());
-        self.wait_for("done", Duration::from_secs(150))
-    }
-}
-
-impl Drop for Clients {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
+/// Runs a command, and returns what it printed.
+pub(crate) fn output(name: &str, command: &mut Command) -> Result<String, String> {
+    let output = command.output().map_err(|error| format!("{name} cannot be run: {error}"))?;
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    if output.status.success() { Ok(text) } else { Err(format!("{name} failed: {text}")) }
 }

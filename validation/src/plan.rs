@@ -1,14 +1,17 @@
 //! What a scenario asks of a real cluster, or the first thing in it that cannot be done there.
 
+use crate::kafka::Version;
+use crate::network::{is_of_network, slow_links};
 use isrlab_scenarios::Scenario;
+use isrlab_sim::cluster::spec::clock::TimestampUnit;
 use isrlab_sim::cluster::spec::{
-    Arrivals, BrokerRef, BrokerSpec, ClusterSpec, FaultKind, LinkSpec, PartitionSpec, PartitionStart,
-    Partitioner,
+    Arrivals, BrokerRef, BrokerSpec, ClusterSpec, FaultKind, FaultSpec, FirstReading, Node, PartitionStart,
+    Partitioner, TopicSpec,
 };
-use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::protocol::Profile;
+use isrlab_sim::engine::{Distribution, SimTime};
+use isrlab_sim::protocol::timestamp::TimestampRules;
 
-/// Something that is done to the process of a broker.
+/// Something that is done to the process of a broker or of the controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
     Pause,
@@ -32,126 +35,253 @@ impl Action {
 }
 
 pub struct Plan {
-    pub brokers: Vec<i32>,
-    pub topic: String,
-    /// `1,2,3;2,3,1`: the replicas of each partition.
-    pub replicas: String,
-    /// Settings of the topic, one a line.
-    pub topic_properties: String,
-    pub record_every_us: u64,
-    pub record_bytes: u32,
-    pub duration_ms: u64,
+    pub name: String,
+    /// The id of the controller, or of the ZooKeeper server.
+    pub controller: i32,
+    pub(crate) spec: ClusterSpec,
     /// In order of time.
-    pub actions: Vec<(u64, Action, i32)>,
-    pub server_properties: String,
-    pub producer_properties: String,
+    pub(crate) actions: Vec<(u64, Action, i32)>,
+    pub(crate) server_properties: String,
+    pub(crate) topic_properties: String,
+    /// The files that `Clients.java` reads.
+    pub(crate) client_properties: [(&'static str, String); 3],
 }
 
 impl Plan {
     /// # Errors
     /// What the scenario has that cannot be applied to a real cluster.
-    pub fn of(scenario: &Scenario, profile: &Profile) -> Result<Plan, String> {
-        let spec = scenario.cluster_spec(profile).map_err(|problems| problems.to_string())?;
-        check_brokers(&spec)?;
-        let [topic] = &spec.topics[..] else { return Err("only one [[topic]] can be applied".to_owned()) };
-        let [producer] = &spec.producers[..] else {
-            return Err("only one [[producer]] can be applied".to_owned());
-        };
-        let Arrivals::Constant { interval, until: None, .. } = producer.arrivals else {
-            return Err(format!("producer.{}.arrivals: only a constant rate can be applied", producer.name));
-        };
-        if producer.partitioner != Partitioner::RoundRobin || producer.records_per_arrival != 1 {
-            return Err(format!(
-                "producer.{}: only single records, to each partition in turn, can be applied",
-                producer.name
-            ));
-        }
-        let least = topic.partitions[0].min_insync_replicas;
-        let is_plain = |partition: &PartitionSpec| {
-            partition.start == PartitionStart::Established && partition.min_insync_replicas == least
-        };
-        if topic.timestamps.is_some() || !topic.partitions.iter().all(is_plain) {
-            return Err(format!(
-                "topic.{}: only replicas and min.insync.replicas can be applied",
-                topic.name
-            ));
-        }
-        if !spec.lag.mirrors.is_empty() || !spec.lag.share_groups.is_empty() {
-            return Err("[[mirror]] and [[share-group]] cannot be applied".to_owned());
-        }
-        let server_properties = scenario.server_properties();
+    pub fn of(scenario: &Scenario, version: &Version) -> Result<Plan, String> {
+        let spec = scenario.cluster_spec(&version.profile).map_err(|problems| problems.to_string())?;
+        check_cluster(&spec, version)?;
+        check_links(&spec)?;
+        let mut server_properties = scenario.server_properties();
         if let Some(other) = server_properties.lines().find_map(|line| line.strip_prefix("# ")) {
             return Err(format!("{other}, and cannot be applied"));
         }
-        let replicas = topic.partitions.iter().map(|partition| {
-            let ids: Vec<String> = partition.replicas.iter().map(i32::to_string).collect();
-            ids.join(",")
-        });
+        let (share_load, share_settings) = share_group(&spec, version)?;
+        server_properties += &share_settings;
+        let client = |table, name: &str| format!("client.id={name}\n{}", scenario.properties_of(table, name));
+        let consumer =
+            client("consumer", spec.consumers.first().map_or("consumer", |consumer| &consumer.name));
+        let controller =
+            (1..).find(|id| spec.brokers.iter().all(|broker| broker.id != *id)).expect("a free id");
         Ok(Plan {
-            brokers: spec.brokers.iter().map(|broker| broker.id).collect(),
-            topic: topic.name.clone(),
-            replicas: replicas.collect::<Vec<_>>().join(";"),
-            topic_properties: least.map_or(String::new(), |least| format!("min.insync.replicas={least}\n")),
-            record_every_us: interval.as_nanos() / 1_000,
-            record_bytes: producer.record_bytes,
-            duration_ms: spec.duration.as_millis(),
-            actions: actions(&spec)?,
+            name: scenario.name().to_owned(),
+            controller,
+            actions: actions(&spec, controller)?,
             server_properties,
-            producer_properties: scenario.producer_properties(&producer.name),
+            topic_properties: scenario.properties_of("topic", &spec.topics[0].name),
+            client_properties: [
+                ("load", load(&spec)? + &share_load),
+                ("producer", client("producer", &spec.producers[0].name)),
+                ("consumer", format!("enable.auto.commit=false\n{consumer}")),
+            ],
+            spec,
         })
     }
+
+    pub fn brokers(&self) -> impl Iterator<Item = i32> {
+        self.spec.brokers.iter().map(|broker| broker.id)
+    }
+
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = i32> {
+        [self.controller].into_iter().chain(self.brokers())
+    }
+
+    pub(crate) fn has_zookeeper(&self) -> bool {
+        self.spec.profile.controller.has_zookeeper()
+    }
+
+    pub(crate) fn topic(&self) -> &TopicSpec {
+        &self.spec.topics[0]
+    }
+
+    /// `1:2:3,2:3:1`: the replicas of each partition.
+    pub(crate) fn replicas(&self) -> String {
+        let of_one = |ids: &[i32]| ids.iter().map(i32::to_string).collect::<Vec<_>>().join(":");
+        self.topic()
+            .partitions
+            .iter()
+            .map(|partition| of_one(&partition.replicas))
+            .collect::<Vec<_>>()
+            .join(",")
+    }
 }
 
-fn check_brokers(spec: &ClusterSpec) -> Result<(), String> {
-    for broker in &spec.brokers {
-        if *broker != BrokerSpec::new(broker.id) {
-            return Err(format!("broker.{}: real brokers have speeds and clocks of their own", broker.id));
-        }
-    }
-    let usual = LinkSpec::constant(SimDuration::from_micros(500));
-    let links = &spec.links;
-    if let Some(link) = links.overrides.first() {
-        return Err(format!("link.{} cannot be applied", link.name));
-    }
-    for (name, link) in [("follower", &links.follower), ("producer", &links.producer)] {
-        if *link != usual {
-            return Err(format!("link.{name} cannot be applied"));
-        }
-    }
-    Ok(())
+/// Refuses the first of these things that the scenario has.
+fn refuse(place: &str, things: &[(&str, bool)]) -> Result<(), String> {
+    let found = things.iter().find(|(_, is_there)| *is_there);
+    found.map_or(Ok(()), |(thing, _)| Err(format!("{place}{thing} cannot be applied to a real cluster")))
 }
 
-fn actions(spec: &ClusterSpec) -> Result<Vec<(u64, Action, i32)>, String> {
+fn check_cluster(spec: &ClusterSpec, version: &Version) -> Result<(), String> {
+    refuse(
+        "",
+        &[
+            ("more than one [[topic]]", spec.topics.len() > 1),
+            ("more or less than one [[producer]]", spec.producers.len() != 1),
+            ("more than one [[consumer]]", spec.consumers.len() > 1),
+            ("more than one [[share-group]]", spec.lag.share_groups.len() > 1),
+            ("[[mirror]]", !spec.lag.mirrors.is_empty()),
+            ("a change by `defects` or `fixed`", spec.profile.defects != version.profile.defects),
+        ],
+    )?;
+    if let Some(broker) = spec.brokers.iter().find(|broker| **broker != BrokerSpec::new(broker.id)) {
+        return Err(format!("broker.{}: real brokers have speeds and clocks of their own", broker.id));
+    }
+    for consumer in &spec.consumers {
+        let keys = [("rate", !consumer.record_time.is_zero()), ("partition", consumer.partition.is_some())];
+        refuse(&format!("consumer.{}.", consumer.name), &keys)?;
+    }
+    let topic = &spec.topics[0];
+    let rules = if version.is_at_least(0, 11) { TimestampRules::V2024 } else { TimestampRules::V0_10 };
+    refuse(
+        &format!("topic.{}.", topic.name),
+        &[
+            (
+                "start",
+                topic.partitions.iter().any(|partition| partition.start != PartitionStart::Established),
+            ),
+            (
+                "timestamp.rules of another version",
+                topic.timestamps.is_some_and(|policy| policy.rules != rules),
+            ),
+        ],
+    )
+}
+
+fn check_links(spec: &ClusterSpec) -> Result<(), String> {
+    slow_links(spec).into_iter().try_for_each(|(name, link)| {
+        let is_random = |latency| !matches!(latency, Distribution::Constant(_));
+        refuse(
+            &format!("link.{name}"),
+            &[
+                (".bandwidth", link.bandwidth.is_some()),
+                (": a random latency", is_random(link.request_latency) || is_random(link.response_latency)),
+                (" with ZooKeeper", name == "controller" && spec.profile.controller.has_zookeeper()),
+            ],
+        )
+    })
+}
+
+fn load(spec: &ClusterSpec) -> Result<String, String> {
+    let (topic, producer) = (&spec.topics[0], &spec.producers[0]);
+    let Arrivals::Constant { first, interval, until } = producer.arrivals else {
+        return Err(format!("producer.{}.arrivals: only a constant rate can be applied", producer.name));
+    };
+    refuse(
+        &format!("producer.{}.", producer.name),
+        &[
+            ("partition", producer.partitioner != Partitioner::RoundRobin),
+            ("records.per.request", producer.settings.arrival_is_request),
+            ("records", producer.records_per_arrival != 1),
+            ("timestamp.unit", producer.timestamps.unit != TimestampUnit::Milliseconds),
+        ],
+    )?;
+    Ok(format!(
+        "topic={}\npartitions={}\nrecord.bytes={}\nfirst.ns={}\ninterval.ns={}\nuntil.ns={}\n\
+         clock.offset.ns={}\nclock.drift.ppm={}\n",
+        topic.name,
+        topic.partitions.len(),
+        producer.record_bytes,
+        first.as_nanos(),
+        interval.as_nanos(),
+        until.map_or(i64::MAX as u64, SimTime::as_nanos),
+        producer.timestamps.clock.offset_ns,
+        producer.timestamps.clock.drift_ppm,
+    ))
+}
+
+/// The settings for `ShareClients.java`, and those for the brokers.
+fn share_group(spec: &ClusterSpec, version: &Version) -> Result<(String, String), String> {
+    let Some(group) = spec.lag.share_groups.first() else { return Ok(Default::default()) };
+    refuse(
+        &format!("share-group.{}", group.name),
+        &[
+            (" before Kafka 4.2", !version.is_at_least(4, 2)),
+            (" on a topic with several partitions", spec.topics[0].partitions.len() > 1),
+            (".forget.every", group.forget_every.is_some()),
+            (".write.latency", !group.write_latency.is_zero()),
+            (".describe.gap", !group.describe_gap.is_zero()),
+            (".describe.first", group.first_reading != FirstReading::Summary),
+            (".fencing", !group.fencing),
+            (".state.version", group.written_before_upgrade),
+            (".fail.overs", !group.fail_overs.is_empty()),
+            (".log.start.at", !group.log_starts.is_empty()),
+            (".alter.at", !group.alterations.is_empty()),
+            (": a script", !group.script.is_empty()),
+        ],
+    )?;
+    let load = format!(
+        "group.id={}\nmembers={}\nmax.poll.records={}\nrelease.every={}\nreject.every={}\n\
+         process.ns={}\nfetch.interval.ns={}\ndescribe.interval.ns={}\n",
+        group.name,
+        group.members,
+        group.max_records,
+        group.release_every.unwrap_or(0),
+        group.reject_every.unwrap_or(0),
+        group.process_time.as_nanos(),
+        group.fetch_interval.as_nanos(),
+        group.describe_interval.as_nanos(),
+    );
+    let settings = format!(
+        "group.share.delivery.count.limit={}\ngroup.share.partition.max.record.locks={}\n\
+         group.share.record.lock.duration.ms={}\n",
+        group.settings.delivery_count_limit,
+        group.settings.max_record_locks,
+        group.settings.record_lock_duration_ms,
+    );
+    Ok((load, settings))
+}
+
+/// The times at which a fault begins.
+pub(crate) fn turns(fault: &FaultSpec, spec: &ClusterSpec) -> impl Iterator<Item = SimTime> {
+    let end = SimTime::ZERO + spec.duration;
+    let all = std::iter::successors(Some(fault.at), |at| fault.every.map(|every| *at + every));
+    all.take_while(move |at| *at < fault.until.unwrap_or(end).min(end))
+}
+
+fn actions(spec: &ClusterSpec, controller: i32) -> Result<Vec<(u64, Action, i32)>, String> {
     let mut actions = Vec::new();
     for fault in &spec.faults {
-        let (begin, end, broker, after) = match fault.kind {
-            FaultKind::Pause { broker, length } => (Action::Pause, Action::Resume, broker, Some(length)),
-            FaultKind::Crash { broker, restart_after } => {
-                (Action::Kill, Action::Start, broker, restart_after)
+        let strikes_controller = match &fault.kind {
+            FaultKind::Partition { from, to, .. } => {
+                from.iter().chain(to).any(|node| *node == Node::Controller)
             }
-            FaultKind::Shutdown { broker, restart_after } => {
-                (Action::Terminate, Action::Start, broker, restart_after)
+            kind => matches!(kind, FaultKind::ControllerFailover { .. }),
+        };
+        refuse(
+            &format!("fault.{}", fault.name),
+            &[
+                (".spread", !fault.spread.is_zero()),
+                (
+                    ": a fault of a controller with ZooKeeper",
+                    strikes_controller && spec.profile.controller.has_zookeeper(),
+                ),
+            ],
+        )?;
+        let (begin, end, after) = match fault.kind {
+            FaultKind::Pause { length, .. } | FaultKind::ControllerFailover { pauses: true, length } => {
+                (Action::Pause, Action::Resume, Some(length))
             }
+            FaultKind::ControllerFailover { length, .. } => (Action::Kill, Action::Start, Some(length)),
+            FaultKind::Crash { restart_after, .. } => (Action::Kill, Action::Start, restart_after),
+            FaultKind::Shutdown { restart_after, .. } => (Action::Terminate, Action::Start, restart_after),
+            _ if is_of_network(&fault.kind) => continue,
             _ => {
                 return Err(format!(
-                    "fault.{}: only the kinds pause, crash and shutdown can be applied",
+                    "fault.{}: only the kinds pause, crash, shutdown, controller-failover, partition, link-delay and \
+                     link-stall can be applied",
                     fault.name
                 ));
             }
         };
-        let BrokerRef::Id(broker) = broker else {
+        let BrokerRef::Id(node) = fault.kind.broker().unwrap_or(controller.into()) else {
             return Err(format!("fault.{}.broker: only the id of a broker can be applied", fault.name));
         };
-        if fault.spread > SimDuration::ZERO {
-            return Err(format!("fault.{}.spread cannot be applied", fault.name));
-        }
-        let until = fault.until.unwrap_or(SimTime::ZERO + spec.duration);
-        let mut at = fault.at;
-        while at < until {
-            actions.push((at.as_millis(), begin, broker));
-            actions.extend(after.map(|after| ((at + after).as_millis(), end, broker)));
-            let Some(every) = fault.every else { break };
-            at += every;
+        for at in turns(fault, spec) {
+            actions.push((at.as_millis(), begin, node));
+            actions.extend(after.map(|after| ((at + after).as_millis(), end, node)));
         }
     }
     actions.sort_by_key(|action| action.0);

@@ -11,6 +11,7 @@ mod logs;
 mod replay;
 mod sections;
 mod sequence;
+mod snapshot;
 mod sweep;
 mod sweep_report;
 pub(crate) mod text;
@@ -18,6 +19,7 @@ pub(crate) mod text;
 pub use logs::{logs, logs_files};
 pub(crate) use replay::grouped;
 pub use replay::{replay, replay_page};
+pub use snapshot::snapshot;
 pub use sweep::{seeds_in_words, sweep, sweep_page};
 pub use sweep_report::{Failure, MetricColumns, SweepReport};
 

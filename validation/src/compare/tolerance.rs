@@ -1,6 +1,6 @@
 //! What must agree between a recording and the simulation of it, and how closely.
 
-use crate::recording::{BrokerStep, By, IsrStep, PartitionStory, Recording, Story, errors};
+use super::recording::{BrokerStep, By, IsrStep, PartitionStory, Recording, Story, errors};
 use std::collections::BTreeSet;
 
 /// Fencing follows the last heartbeat by exactly the session timeout; the recorded controller was up to half a
@@ -21,6 +21,9 @@ const GAP_MS: i64 = 2_500;
 /// meanwhile. Simulated ones join after a few round trips, before a producer tries again.
 const GAP_AFTER_EMPTY_ISR_MS: i64 = 3_000;
 
+/// Near a limit for timestamps, the time that a record needs to the broker decides whether it is accepted.
+const ACCEPTED_PERCENT: i64 = 2;
+
 const WAKING_MS: i64 = 1_000;
 const NOT_LEADER: &str = "NOT_LEADER_OR_FOLLOWER";
 
@@ -34,6 +37,8 @@ pub fn differences(recording: &Recording, simulated: &Story) -> Vec<String> {
         compare_partition(number, observed, simulated, &mut found);
     }
     compare_errors(recording, observed, simulated, &mut found);
+    compare_share_lags(observed, simulated, &mut found);
+    compare_timestamps(observed, simulated, &mut found);
     let checked = |story: &Story| (story.lost, story.duplicated);
     if checked(observed) != checked(simulated) {
         found.push(format!(
@@ -162,6 +167,8 @@ fn compare_errors(recording: &Recording, observed: &Story, simulated: &Story, fo
         let is_compared = |error: &&String| match error.as_str() {
             "NOT_ENOUGH_REPLICAS" => !had_no_leader,
             SECOND_BATCH => false,
+            // The producer does not retry this one; `compare_timestamps` covers it.
+            "INVALID_TIMESTAMP" => false,
             error => !is_late(error),
         };
         if !observed.errors.iter().filter(is_compared).eq(simulated.errors.iter().filter(is_compared)) {
@@ -170,6 +177,33 @@ fn compare_errors(recording: &Recording, observed: &Story, simulated: &Story, fo
                 observed.errors, simulated.errors
             ));
         }
+    }
+}
+
+/// While records arrive, a lag depends on the millisecond at which it is read. From the highest one on, both must
+/// report the same values in the same order.
+fn compare_share_lags(observed: &Story, simulated: &Story, found: &mut Vec<String>) {
+    let (observed, simulated) = (falling_lags(observed), falling_lags(simulated));
+    if observed != simulated {
+        found.push(format!("lags of the share group: recorded {observed:?}, simulated {simulated:?}"));
+    }
+}
+
+/// The different lags that were reported, from the highest one on.
+pub fn falling_lags(story: &Story) -> Vec<i64> {
+    let lags = story.share_lags.iter().map(|(_, lag)| *lag);
+    let highest = lags.clone().max();
+    let mut lags: Vec<i64> = lags.skip_while(|lag| Some(*lag) != highest).collect();
+    lags.dedup();
+    lags
+}
+
+fn compare_timestamps(observed: &Story, simulated: &Story, found: &mut Vec<String>) {
+    let [observed, simulated] = [observed, simulated].map(|story| story.timestamps.unwrap_or_default());
+    let is_close =
+        (observed.accepted - simulated.accepted).abs() * 100 <= simulated.accepted * ACCEPTED_PERCENT;
+    if !is_close || observed.nearest_refused_ms != simulated.nearest_refused_ms {
+        found.push(format!("timestamps: recorded {observed:?}, simulated {simulated:?}"));
     }
 }
 

@@ -1,10 +1,11 @@
 //! Recordings of Kafka 0.10 clusters with ZooKeeper: the scenario that repeats one, and what must agree.
 
-use crate::compare::isr_changes;
+use crate::files::{further, json, read};
 use crate::page::seconds;
-use crate::recording::{By, IsrStep, PartitionStory, further, ids, json, number, read, text};
-use crate::simulate::simulate;
 use isrlab_scenarios::Scenario;
+use isrlab_validation::compare::recording::{By, IsrStep, PartitionStory, ids, number, text};
+use isrlab_validation::compare::simulate::simulate;
+use isrlab_validation::compare::tolerance::isr_changes;
 use serde_json::Value;
 use std::fmt::Write;
 
@@ -59,7 +60,7 @@ impl Run {
         let phases =
             if json["answer_delay_ms"].as_object().is_some_and(|delays| delays.is_empty()) { 1 } else { 4 };
         let runs = (0..phases).map(|phase| {
-            let mut story = simulate(&scenario(json, phase, &name)).partitions.remove(0);
+            let mut story = simulate(&scenario(json, phase, &name)).unwrap().partitions.remove(0);
             story.isr.iter_mut().for_each(|step| step.at_ms -= START_MS);
             (differences(json, &recorded, &story), story)
         });

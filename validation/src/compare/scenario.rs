@@ -1,7 +1,10 @@
 //! The scenario that repeats a recording: the same cluster, load and faults.
 
-use crate::recording::{Action, Bench, BrokerStep, Described, Recording, Setup};
+use super::recording::{Action, Bench, BrokerStep, Described, Recording};
+use crate::Version;
+use crate::plan::turns;
 use isrlab_scenarios::{Diagnostics, Scenario};
+use isrlab_sim::cluster::spec::FaultKind;
 use std::fmt::Write;
 
 const SESSION_MS: i64 = 9_000;
@@ -11,20 +14,10 @@ const ROUND_TRIP_MS: i64 = 2;
 /// The controller fences all brokers that one check finds within this time.
 const ONE_CHECK_MS: i64 = 50;
 
-pub fn scenario(recording: &Recording) -> Scenario {
-    let scenario = match &recording.setup {
-        Setup::Described(described) => Scenario::parse(&text(recording, described), &recording.name),
-        Setup::Bench(bench) => of_bench(recording, bench),
-    };
-    scenario.unwrap_or_else(|problems| panic!("{}: {problems}", recording.name))
-}
-
 /// The scenario that the bench ran, with what only the recording can say.
-fn of_bench(recording: &Recording, bench: &Bench) -> Result<Scenario, Diagnostics> {
-    let path = crate::in_repository(&format!("validation/scenarios/{}.toml", bench.scenario));
-    let version = bench.version.rsplit_once('.').expect("a version").0;
-    let scenario =
-        Scenario::from_path(path)?.with_overrides(&[("compare".into(), format!("kafka-{version}"))])?;
+pub fn of_bench(recording: &Recording, bench: &Bench, scenario: &Scenario) -> Result<Scenario, Diagnostics> {
+    let version: Version = bench.version.parse().expect("the bench ran this version");
+    let scenario = scenario.with_overrides(&[("compare".into(), version.profile.name.to_owned())])?;
     let spec = scenario.cluster_spec(&scenario.variants()[0])?;
     // A broker waits for the answer before the interval begins.
     let interval_ms = spec.replication.broker_heartbeat_interval.as_millis() as i64 + ROUND_TRIP_MS;
@@ -36,10 +29,21 @@ fn of_bench(recording: &Recording, bench: &Bench) -> Result<Scenario, Diagnostic
         observed.extend(startup_time(recording, broker).map(|time| (broker, "startup.time", time)));
         observed.extend(recovery_time(recording, broker).map(|time| (broker, "recovery.time", time)));
     }
-    let overrides: Vec<(String, String)> = observed
+    let mut overrides: Vec<(String, String)> = observed
         .iter()
         .map(|(broker, key, time)| (format!("broker.{broker}.{key}"), format!("{time}ms")))
         .collect();
+    // A controller that was killed needs time to start.
+    let killed = spec
+        .faults
+        .iter()
+        .filter(|fault| matches!(fault.kind, FaultKind::ControllerFailover { pauses: false, .. }));
+    if let (Some(fault), Some(back_ms)) = (killed.max_by_key(|fault| fault.at), recording.controller_back_ms)
+    {
+        let begins = turns(fault, &spec).map(|at| at.as_millis() as i64);
+        let length = begins.map(|at| back_ms - at).filter(|length| *length > 0).min();
+        overrides.extend(length.map(|length| (format!("fault.{}.for", fault.name), format!("{length}ms"))));
+    }
     scenario.with_overrides(&overrides)
 }
 
@@ -51,12 +55,18 @@ fn last_heartbeats(recording: &Recording, bench: &Bench) -> Vec<(i32, i64)> {
     let fenced: Vec<(i64, i32)> = fenced.map(|step| (step.0, step.1)).collect();
     for found in fenced.chunk_by(|one, next| next.0 - one.0 < ONE_CHECK_MS).filter(|found| found.len() > 1) {
         let is_found = |broker| found.iter().any(|(_, id)| Some(*id) == broker);
-        let silent = recording.actions.iter().find(|action| is_found(action.broker));
-        let silent_ms = silent.expect("something was done to a fenced broker").at_ms;
+        let silent =
+            recording.actions.iter().find(|action| action.broker.is_none() || is_found(action.broker));
+        let Some(silent_ms) = silent.map(|action| action.at_ms) else { continue };
         for (after, (_, broker)) in (1..).zip(found.iter().rev()) {
             heartbeats.retain(|(id, _)| id != broker);
             heartbeats.push((*broker, silent_ms - 10 * after));
         }
+    }
+    // A controller that wakes from a pause fences one broker before it reads the heartbeats.
+    let pause = recording.actions.iter().find(|action| action.broker.is_none() && action.action == "pause");
+    if let (Some(pause), [(_, first)]) = (pause, &fenced[..]) {
+        heartbeats.iter_mut().for_each(|(id, at)| *at = pause.at_ms - if id == first { 20 } else { 10 });
     }
     heartbeats
 }

@@ -2,8 +2,6 @@
 
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::Read;
-use std::path::Path;
 
 /// What was done to a process.
 #[derive(Clone, Debug)]
@@ -62,6 +60,25 @@ pub struct Story {
     pub truncated_records: i64,
     pub lost: u64,
     pub duplicated: u64,
+    /// Each time at which a share group's lag was reported, and the lag.
+    pub share_lags: Vec<(i64, i64)>,
+    pub timestamps: Option<Timestamps>,
+}
+
+/// What a topic with limits for timestamps did with the records.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Timestamps {
+    pub accepted: i64,
+    /// The least by which a refused record was too old, and too new.
+    pub nearest_refused_ms: [Option<i64>; 2],
+}
+
+impl Timestamps {
+    pub(crate) fn note_refused(&mut self, timestamp: i64, from: i64, to: i64) {
+        let (too_old, too_new) = (from.saturating_sub(timestamp), timestamp.saturating_sub(to));
+        let nearest = &mut self.nearest_refused_ms[usize::from(too_new > too_old)];
+        *nearest = Some(too_old.max(too_new).min(nearest.unwrap_or(i64::MAX)));
+    }
 }
 
 pub struct Recording {
@@ -99,52 +116,8 @@ pub struct Bench {
     pub checks_ms: Vec<(i32, i64)>,
     /// For each broker the last heartbeat before something was done to it.
     pub heartbeats_ms: Vec<(i32, i64)>,
-    /// What `isrlab logs` says about the logs of the run.
-    pub causes: Vec<String>,
-}
-
-/// The recordings in the repository, then those of the same kind in the folders that `RECORDED_CLUSTERS` names.
-pub fn all() -> Vec<Recording> {
-    let own = read(include_bytes!("kafka-3.9.jsonl.gz"));
-    let mut recordings: Vec<Recording> =
-        own.lines().map(|line| Recording::parse(&json(line), true)).collect();
-    recordings.extend(further("events").iter().map(|json| Recording::parse(json, false)));
-    recordings
-}
-
-/// The recordings of `validation/`.
-pub fn of_bench() -> Vec<Recording> {
-    let folder = crate::in_repository("validation/recordings");
-    in_folder(&folder).iter().map(|json| Recording::parse(json, true)).collect()
-}
-
-/// The recordings with this key in the folders that `RECORDED_CLUSTERS` names (separated by `:`).
-pub fn further(key: &str) -> Vec<Value> {
-    let mut found = Vec::new();
-    for folder in std::env::var("RECORDED_CLUSTERS").iter().flat_map(|folders| folders.split(':')) {
-        found.extend(in_folder(Path::new(folder)));
-    }
-    found.retain(|json| json.get(key).is_some());
-    found
-}
-
-fn in_folder(folder: &Path) -> Vec<Value> {
-    let entries = std::fs::read_dir(folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
-    let mut paths: Vec<_> = entries.map(|entry| entry.expect("a readable folder").path()).collect();
-    paths.sort();
-    let recordings = paths.iter().filter(|path| path.extension().is_some_and(|end| end == "json"));
-    recordings.map(|path| json(&std::fs::read_to_string(path).expect("a readable file"))).collect()
-}
-
-pub fn json(text: &str) -> Value {
-    serde_json::from_str(text).expect("a recording is JSON")
-}
-
-/// Decompresses recordings.
-pub fn read(bytes: &[u8]) -> String {
-    let mut text = String::new();
-    flate2::read::GzDecoder::new(bytes).read_to_string(&mut text).expect("the recordings are UTF-8");
-    text
+    /// The lines of the logs that `isrlab logs` reads.
+    pub log: Vec<String>,
 }
 
 pub fn text(value: &Value) -> &str {
@@ -160,7 +133,7 @@ pub fn ids(value: &Value) -> Vec<i32> {
 }
 
 impl Recording {
-    fn parse(json: &Value, in_repository: bool) -> Recording {
+    pub fn parse(json: &Value, in_repository: bool) -> Recording {
         let setup = match json.get("kafka") {
             Some(version) => Setup::Bench(Bench::parse(json, text(version))),
             None => Setup::Described(Described::parse(json, in_repository)),
@@ -174,7 +147,18 @@ impl Recording {
             setup,
             story: Story {
                 partitions: vec![PartitionStory::default(); partitions],
-                lost: number(&json["check"]["acknowledgedButNotConsumed"]) as u64,
+                lost: (number(&json["check"]["acknowledgedButNotConsumed"]) as u64)
+                    .max(json["check"]["missingAtEnd"].as_u64().unwrap_or(0)),
+                share_lags: json["shareLag"]
+                    .as_array()
+                    .into_iter()
+                    .flatten()
+                    .map(|lag| (number(&lag[0]), number(&lag[1])))
+                    .collect(),
+                timestamps: json["timestamps"].as_object().map(|found| Timestamps {
+                    accepted: number(&found["accepted"]),
+                    nearest_refused_ms: [0, 1].map(|side| found["nearestRefusedMs"][side].as_i64()),
+                }),
                 duplicated: number(&json["check"]["consumedTwice"]) as u64,
                 ..Story::default()
             },
@@ -262,13 +246,13 @@ impl Bench {
             let times = json[key].as_object().expect("times of brokers").iter();
             times.map(|(id, at)| (id.parse().expect("a broker"), number(at))).collect()
         };
-        let causes = json["causes"].as_array().expect("causes").iter();
+        let lines = json["log"].as_array().expect("lines").iter();
         Bench {
             scenario: text(&json["name"]).to_owned(),
             version: version.to_owned(),
             checks_ms: times("isrChecksMs"),
             heartbeats_ms: times("lastHeartbeatsMs"),
-            causes: causes.map(|cause| text(cause).to_owned()).collect(),
+            log: lines.map(|line| text(line).to_owned()).collect(),
         }
     }
 }

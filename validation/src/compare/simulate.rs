@@ -1,10 +1,10 @@
 //! Runs a scenario and keeps what a recording has.
 
-use crate::recording::{BrokerStep, By, IsrStep, LeaderStep, PartitionStory, Story};
+use super::recording::{BrokerStep, By, IsrStep, LeaderStep, PartitionStory, Story};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::cluster::{
-    BrokerChange, BrokerChangeKind, Cluster, IsrAuthor, IsrChange, LeaderChange, Loss, Observer, RunOptions,
-    Truncation,
+    BatchOutcome, BrokerChange, BrokerChangeKind, Cluster, IsrAuthor, IsrChange, LagSample, LeaderChange,
+    Loss, Observer, RunOptions, StampedBatch, Truncation,
 };
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::Acks;
@@ -18,10 +18,10 @@ struct Watcher {
     last_read_ms: Vec<i64>,
 }
 
-pub fn simulate(scenario: &Scenario) -> Story {
+pub fn simulate(scenario: &Scenario) -> Result<Story, String> {
     let name = scenario.name();
     let profile = scenario.variants()[0];
-    let spec = scenario.cluster_spec(&profile).unwrap_or_else(|problem| panic!("{name}: {problem}"));
+    let spec = scenario.cluster_spec(&profile).map_err(|problem| format!("{name}: {problem}"))?;
     let replicas: Vec<Vec<i32>> = spec
         .topics
         .iter()
@@ -35,13 +35,14 @@ pub fn simulate(scenario: &Scenario) -> Story {
         last_read_ms: vec![0; replicas.len()],
         replicas,
     };
-    let mut cluster =
-        Cluster::new(&spec, scenario.seed()).unwrap_or_else(|problem| panic!("{name}: {problem}"));
-    let ended = cluster.run(&RunOptions::default(), &mut watcher, &mut |_| true);
-    let (_, summary) = ended.unwrap_or_else(|violation| panic!("{name}: {violation}"));
+    let mut cluster = Cluster::new(&spec, scenario.seed()).map_err(|problem| format!("{name}: {problem}"))?;
+    // Lags are only reported with samples.
+    let options = RunOptions { sample_every: spec.lag.share_groups.first().map(|_| spec.lag.watch_interval) };
+    let ended = cluster.run(&options, &mut watcher, &mut |_| true);
+    let (_, summary) = ended.map_err(|violation| format!("{name}: {violation}"))?;
     watcher.story.lost += summary.consumers.missed;
     watcher.story.duplicated += summary.consumers.read_again;
-    watcher.story
+    Ok(watcher.story)
 }
 
 fn millis(at: SimTime) -> i64 {
@@ -82,6 +83,26 @@ impl Observer for Watcher {
 
     fn produce_error(&mut self, _: SimTime, partition: usize, kind: &'static str, _: u64) {
         self.story.partitions[partition].errors.insert(kind.to_owned());
+    }
+
+    fn lag_sampled(&mut self, sample: &LagSample<'_>) {
+        if let (Some(lag), Some(age_ms)) = (sample.reported, sample.end_age_ms) {
+            self.story.share_lags.push((millis(sample.at) - age_ms, lag));
+            self.story.share_lags.dedup();
+        }
+    }
+
+    fn stamped(&mut self, stamped: &StampedBatch<'_>) {
+        let timestamps = self.story.timestamps.get_or_insert_default();
+        let allowed = stamped.policy.allowed(stamped.broker_clock);
+        match (stamped.outcome, stamped.batch.records) {
+            (BatchOutcome::Appended(_), records) => timestamps.accepted += records.len() as i64,
+            // A batch of several records can be refused because of another one.
+            (BatchOutcome::Rejected(_), [record]) => {
+                timestamps.note_refused(record.timestamp, allowed.from, allowed.to)
+            }
+            _ => {}
+        }
     }
 
     fn lost(&mut self, loss: &Loss) {

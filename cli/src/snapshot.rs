@@ -1,0 +1,98 @@
+//! `isrlab snapshot`.
+
+use crate::args::{Format, profile};
+use crate::output;
+use isrlab_reports::folder::WholeFile;
+use isrlab_reports::snapshot::{Snapshot, Source};
+use isrlab_reports::{ExitCode, ReportError, document};
+use isrlab_sim::protocol::Profile;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+pub const EXIT_CODES: &str = "\
+Exit codes:
+  0  the cluster was read; with --can-restart, the answer is yes
+  1  with --can-restart, the answer is no
+  2  invalid options or input, or the cluster cannot be written as a scenario
+  3  the cluster could not be read, an answer is unknown, or a file could not be written
+  4  the cluster has no topic that the user may describe";
+
+#[derive(Debug, clap::Args)]
+pub struct SnapshotArgs {
+    /// Brokers to connect to, separated by commas
+    #[arg(long, required = true, value_name = "HOST:PORT", value_delimiter = ',')]
+    bootstrap_server: Vec<String>,
+    /// A client.properties with TLS and SASL settings, as for Kafka's own tools
+    #[arg(long, value_name = "FILE")]
+    command_config: Option<PathBuf>,
+    /// Only ask whether these brokers can be restarted at the same time, and answer with the exit code
+    #[arg(long, value_name = "ID", value_delimiter = ',', conflicts_with_all = ["to_scenario", "topic"])]
+    can_restart: Vec<i32>,
+    /// Write the scenario to this file [default: isrlab-out/snapshot-N.toml, with the next free N]
+    #[arg(long, value_name = "FILE")]
+    to_scenario: Option<PathBuf>,
+    /// Put only these topics into the scenario; the answers about restarts always cover all topics
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    topic: Vec<String>,
+    /// Kafka version of the scenario, such as kafka-3.9 [default: that of the cluster]
+    #[arg(long, value_name = "NAME", value_parser = profile)]
+    profile: Option<Profile>,
+    /// Write no scenario
+    #[arg(long, conflicts_with_all = ["to_scenario", "topic"])]
+    no_files: bool,
+    /// Replace an existing scenario
+    #[arg(long, requires = "to_scenario")]
+    force: bool,
+    /// Longest wait for a connection or a response
+    #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = clap::value_parser!(u64).range(1..=3600))]
+    timeout: u64,
+    /// Output format
+    #[arg(long, value_enum, default_value = "text")]
+    format: Format,
+}
+
+pub fn snapshot(args: &SnapshotArgs) -> ExitCode {
+    try_snapshot(args).unwrap_or_else(|error| output::failure(&error))
+}
+
+fn try_snapshot(args: &SnapshotArgs) -> Result<ExitCode, ReportError> {
+    if let Some(path) = args.to_scenario.as_ref().filter(|path| path.exists() && !args.force) {
+        let problem = "exists; choose another file, or replace it with --force";
+        return Err(ReportError::refused(format!("--to-scenario: {} {problem}", path.display())));
+    }
+    let writes = !args.no_files && args.can_restart.is_empty();
+    let mut snapshot = Snapshot::read(&Source {
+        servers: &args.bootstrap_server,
+        command_config: args.command_config.as_deref(),
+        timeout: Duration::from_secs(args.timeout),
+        measures_load: writes,
+    })?;
+    snapshot.profile = args.profile.or(snapshot.profile);
+    let together = Vec::from_iter(BTreeSet::from_iter(args.can_restart.iter().copied()));
+    if let Some(id) = together.iter().find(|id| !snapshot.brokers.contains_key(id)) {
+        let known = snapshot.brokers.keys();
+        return Err(ReportError::refused(format!(
+            "--can-restart: the cluster has no broker {id}; its brokers are {known:?}"
+        )));
+    }
+    let (found, code) = document::snapshot(&snapshot, &together);
+    let code = output::result(&if args.format == Format::Json { found.json() } else { found.text() }, code);
+    if writes && !snapshot.partitions.is_empty() {
+        let scenario = snapshot.scenario(&args.topic);
+        let scenario = scenario
+            .map_err(|problem| ReportError::refused(format!("no scenario was written: {problem}")))?;
+        let path = args.to_scenario.clone().map_or_else(free_path, Ok)?;
+        WholeFile::write(&path, scenario.as_bytes())?;
+        output::note(&format!("Wrote {0}; isrlab replay {0} simulates it", path.display()));
+    }
+    Ok(code)
+}
+
+/// An earlier snapshot cannot be taken again, so it is never replaced.
+fn free_path() -> Result<PathBuf, ReportError> {
+    let folder = Path::new("isrlab-out");
+    std::fs::create_dir_all(folder).map_err(|error| ReportError::io("create", folder, error))?;
+    let mut paths = (1..).map(|number| folder.join(format!("snapshot-{number}.toml")));
+    Ok(paths.find(|path| !path.exists()).expect("some number is free"))
+}

@@ -1,0 +1,81 @@
+import java.io.ByteArrayOutputStream;
+import java.io.PrintStream;
+import java.time.Duration;
+import java.util.*;
+import java.util.concurrent.CountDownLatch;
+import org.apache.kafka.clients.consumer.*;
+import org.apache.kafka.common.serialization.*;
+import org.apache.kafka.tools.consumer.group.ShareGroupCommand;
+import org.apache.kafka.tools.consumer.group.ShareGroupCommandOptions;
+
+/** Adds a share group to `Clients`, and prints what `kafka-share-groups` reports as `lag PARTITION LAG MS`. */
+public class ShareClients extends Clients {
+    public static void main(String[] args) throws Exception {
+        configure(args[0]);
+        CountDownLatch receives = new CountDownLatch(1);
+        for (int member = 0; member < number("members"); member++) {
+            thread(() -> work(receives));
+        }
+        thread(() -> describe(receives));
+        run(receives);
+    }
+
+    static Void work(CountDownLatch receives) {
+        Map<String, Object> settings = new HashMap<>();
+        List.of("bootstrap.servers", "group.id", "max.poll.records").forEach(name -> settings.put(name, load.get(name)));
+        settings.put("share.acknowledgement.mode", "explicit");
+        settings.put("share.acquire.mode", "record_limit");
+        try (var member = new KafkaShareConsumer<>(settings, new LongDeserializer(), new ByteArrayDeserializer())) {
+            member.subscribe(List.of(load.getProperty("topic")));
+            while (!stops) {
+                boolean isOfScenario = false;
+                for (var record : member.poll(Duration.ofMillis(200))) {
+                    receives.countDown();
+                    isOfScenario |= record.key() >= firstNumber;
+                    member.acknowledge(record, outcome(record));
+                }
+                sleepUntil(System.nanoTime() + (isOfScenario ? number("process.ns") : 0));
+                member.commitSync();
+                sleepUntil(System.nanoTime() + (isOfScenario ? number("fetch.interval.ns") : 0));
+            }
+        }
+        return null;
+    }
+
+    static AcknowledgeType outcome(ConsumerRecord<Long, ?> record) {
+        if (isEach("reject.every", record)) {
+            return AcknowledgeType.REJECT;
+        }
+        boolean isFirstDelivery = record.deliveryCount().orElseThrow() == 1;
+        return isFirstDelivery && isEach("release.every", record) ? AcknowledgeType.RELEASE : AcknowledgeType.ACCEPT;
+    }
+
+    static boolean isEach(String every, ConsumerRecord<Long, ?> record) {
+        return number(every) > 0 && record.key() >= firstNumber && (record.key() - firstNumber + 1) % number(every) == 0;
+    }
+
+    static Void describe(CountDownLatch receives) throws InterruptedException {
+        receives.await();
+        // The first call loads the tool's classes.
+        printLag();
+        started.await();
+        for (long next = System.nanoTime(); !stops; printLag()) {
+            sleepUntil(next += number("describe.interval.ns"));
+        }
+        return null;
+    }
+
+    /** Runs the tool in this process, because a new process would take seconds. */
+    static void printLag() {
+        var output = new ByteArrayOutputStream();
+        System.setOut(new PrintStream(output, true));
+        ShareGroupCommand.run(new ShareGroupCommandOptions(new String[] {
+            "--bootstrap-server", load.getProperty("bootstrap.servers"), "--describe", "--group", load.getProperty("group.id")
+        }));
+        var rows = output.toString().strip().lines().map(line -> List.of(line.split(" +"))).toList();
+        int column = rows.size() < 2 ? -1 : rows.get(0).indexOf("LAG");
+        if (column >= 0 && !rows.get(1).get(column).equals("-")) {
+            print("lag", 0, Long.parseLong(rows.get(1).get(column)), "");
+        }
+    }
+}

@@ -1,0 +1,209 @@
+//! A cluster of released Kafka brokers on this machine.
+
+use crate::kafka::{Kafka, output};
+use crate::plan::{Action, Plan};
+use crate::proxy::{Gate, Proxy};
+use crate::{read, write};
+use std::collections::BTreeMap;
+use std::net::TcpListener;
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+/// Longest wait for a line in a log.
+const PATIENCE: Duration = Duration::from_secs(120);
+
+/// One controller or ZooKeeper server, and the scenario's brokers. Their processes are killed when it is dropped.
+pub struct Cluster<'a> {
+    pub(crate) kafka: &'a Kafka,
+    pub(crate) plan: &'a Plan,
+    pub folder: PathBuf,
+    ports: BTreeMap<i32, u16>,
+    proxies: BTreeMap<i32, Proxy>,
+    processes: BTreeMap<i32, Child>,
+}
+
+impl<'a> Cluster<'a> {
+    /// Chooses the ports. With a gate, all messages of Kafka's protocol pass through it.
+    pub fn new(kafka: &'a Kafka, plan: &'a Plan, gate: Option<Gate>) -> Result<Cluster<'a>, String> {
+        let folder = kafka.folder.join("runs").join(format!("{}.run", plan.name));
+        if folder.exists() {
+            std::fs::remove_dir_all(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
+        }
+        let (ports, proxies, processes) = Default::default();
+        let mut cluster = Cluster { kafka, plan, folder, ports, proxies, processes };
+        cluster.choose_ports(gate).map_err(|error| format!("failed to open a port: {error}"))?;
+        Ok(cluster)
+    }
+
+    fn choose_ports(&mut self, gate: Option<Gate>) -> std::io::Result<()> {
+        // The sockets stay open until the end, so that all ports differ.
+        let mut sockets = Vec::new();
+        for id in self.plan.nodes() {
+            let socket = TcpListener::bind("127.0.0.1:0")?;
+            self.ports.insert(id, socket.local_addr()?.port());
+            sockets.push(socket);
+            if let Some(gate) = gate.clone().filter(|_| !self.is_zookeeper(id)) {
+                self.proxies.insert(id, Proxy::start(id, self.ports[&id], gate)?);
+            }
+        }
+        Ok(())
+    }
+
+    /// Starts all processes and creates the topic. `more` gives further settings for a node; they win.
+    pub fn start(&mut self, more: impl Fn(i32) -> String) -> Result<(), String> {
+        for id in self.plan.nodes() {
+            write(&self.properties(id), &(self.settings(id) + &more(id)))?;
+            if !self.plan.has_zookeeper() {
+                let mut format = self.tool("kafka.tools.StorageTool");
+                format.args(["format", "-t", "AAAAAAAAAAAAAAAAAAAAAQ", "-c"]).arg(self.properties(id));
+                output("kafka-storage", &mut format)?;
+            }
+        }
+        self.plan.nodes().try_for_each(|id| self.launch(id))?;
+        self.plan.brokers().try_for_each(|id| self.wait_for(id, " started (kafka.server.Kafka"))?;
+        self.create_topic()
+    }
+
+    fn create_topic(&self) -> Result<(), String> {
+        let version = &self.kafka.version;
+        let package = if version.is_at_least(3, 7) { "org.apache.kafka.tools" } else { "kafka.admin" };
+        let mut create = self.tool(&format!("{package}.TopicCommand"));
+        if version.is_at_least(3, 0) {
+            create.args(["--bootstrap-server", &self.servers()]);
+        } else {
+            create.args(["--zookeeper", &self.address(self.plan.controller)]);
+        }
+        create.args([
+            "--create",
+            "--topic",
+            &self.plan.topic().name,
+            "--replica-assignment",
+            &self.plan.replicas(),
+        ]);
+        create.args(self.plan.topic_properties.lines().flat_map(|setting| ["--config", setting]));
+        output("kafka-topics", &mut create).map(drop)
+    }
+
+    /// A command that runs one of Kafka's tools.
+    pub fn tool(&self, class: &str) -> Command {
+        self.kafka.java(class, &self.folder.join("tools.log"))
+    }
+
+    /// Waits until the log of a node has these words.
+    pub fn wait_for(&mut self, id: i32, words: &str) -> Result<(), String> {
+        let start = Instant::now();
+        while !read(&self.log(id)).is_ok_and(|log| log.contains(words)) {
+            let has_ended = !matches!(self.process(id).try_wait(), Ok(None));
+            if has_ended || start.elapsed() > PATIENCE {
+                return Err(format!("node {id} did not log {words:?}, see {}", self.log(id).display()));
+            }
+            std::thread::sleep(Duration::from_millis(50));
+        }
+        Ok(())
+    }
+
+    /// Where a node listens.
+    pub fn port(&self, id: i32) -> u16 {
+        self.ports[&id]
+    }
+
+    /// Where others reach a node.
+    pub fn address(&self, id: i32) -> String {
+        format!("127.0.0.1:{}", self.proxies.get(&id).map_or(self.ports[&id], |proxy| proxy.port))
+    }
+
+    pub fn servers(&self) -> String {
+        self.plan.brokers().map(|id| self.address(id)).collect::<Vec<_>>().join(",")
+    }
+
+    pub fn log(&self, id: i32) -> PathBuf {
+        self.folder.join(format!("{id}.log"))
+    }
+
+    pub(crate) fn client_log(&self) -> PathBuf {
+        self.folder.join("clients.log")
+    }
+
+    fn properties(&self, id: i32) -> PathBuf {
+        self.folder.join(format!("{id}.properties"))
+    }
+
+    fn is_zookeeper(&self, id: i32) -> bool {
+        id == self.plan.controller && self.plan.has_zookeeper()
+    }
+
+    fn process(&mut self, id: i32) -> &mut Child {
+        self.processes.get_mut(&id).expect("a plan names nodes that exist")
+    }
+
+    fn settings(&self, id: i32) -> String {
+        let (port, data) = (self.ports[&id], self.folder.join(format!("{id}.data")));
+        let (data, controller) = (data.display(), self.plan.controller);
+        if self.is_zookeeper(id) {
+            return format!(
+                "dataDir={data}\nclientPort={port}\nclientPortAddress=127.0.0.1\nadmin.enableServer=false\n"
+            );
+        }
+        let (role, name) =
+            if id == controller { ("controller", "CONTROLLER") } else { ("broker", "PLAINTEXT") };
+        let mut listeners = format!("{name}://127.0.0.1:{port}\n");
+        // From 3.9 on, brokers fetch metadata from the address that the controller advertises.
+        if id != controller || self.kafka.version.is_at_least(3, 9) {
+            listeners += &format!("advertised.listeners={name}://{}\n", self.address(id));
+        }
+        let address = self.address(controller);
+        let membership = if self.plan.has_zookeeper() {
+            format!("broker.id={id}\nzookeeper.connect={address}\n")
+        } else {
+            format!(
+                "process.roles={role}\nnode.id={id}\ncontroller.listener.names=CONTROLLER\n\
+                 controller.quorum.voters={controller}@{address}\n"
+            )
+        };
+        let small = include_str!("../server.properties");
+        format!("{small}{}{membership}listeners={listeners}log.dirs={data}\n", self.plan.server_properties)
+    }
+
+    fn launch(&mut self, id: i32) -> Result<(), String> {
+        let class = if self.is_zookeeper(id) {
+            "org.apache.zookeeper.server.ZooKeeperServerMain"
+        } else {
+            "kafka.Kafka"
+        };
+        let mut java = self.kafka.java(class, &self.log(id));
+        java.arg(self.properties(id)).stdout(Stdio::null()).stderr(Stdio::null());
+        self.processes.insert(id, java.spawn().map_err(|error| error.to_string())?);
+        Ok(())
+    }
+
+    /// # Errors
+    /// If the process is gone, or cannot be started.
+    pub fn act(&mut self, action: Action, id: i32) -> Result<(), String> {
+        let process = self.process(id);
+        let signal = match action {
+            Action::Pause => "-STOP",
+            Action::Resume => "-CONT",
+            Action::Kill => "-KILL",
+            Action::Terminate => "-TERM",
+            Action::Start => {
+                process.wait().map_err(|error| error.to_string())?;
+                return self.launch(id);
+            }
+        };
+        let sent = Command::new("kill").args([signal, &process.id().to_string()]).status();
+        match sent {
+            Ok(status) if status.success() => Ok(()),
+            _ => Err(format!("node {id} ended by itself, see {}", self.log(id).display())),
+        }
+    }
+}
+
+impl Drop for Cluster<'_> {
+    fn drop(&mut self) {
+        for process in self.processes.values_mut() {
+            let _ = process.kill();
+            let _ = process.wait();
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! The links of a scenario and their faults, as delays in the proxies.
+
+use crate::plan::{Plan, turns};
+use crate::proxy::{Gate, Message};
+use isrlab_sim::cluster::spec::{ClusterSpec, FaultKind, LinkEnd, LinkSelector, LinkSpec, Node};
+use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+/// The links that differ from the defaults, with their names. The loopback interface stands for the defaults.
+pub fn slow_links(spec: &ClusterSpec) -> Vec<(&str, &LinkSpec)> {
+    let defaults = [
+        ("follower", &spec.links.follower, 500),
+        ("producer", &spec.links.producer, 500),
+        ("controller", &spec.replication.controller_link, 1_000),
+    ];
+    let changed = defaults
+        .into_iter()
+        .filter(|(_, link, us)| **link != LinkSpec::constant(SimDuration::from_micros(*us)));
+    let others = spec.links.overrides.iter().map(|other| (other.name.as_str(), &other.link));
+    changed.map(|(name, link, _)| (name, link)).chain(others).collect()
+}
+
+pub fn is_of_network(fault: &FaultKind) -> bool {
+    matches!(fault, FaultKind::LinkDelay { .. } | FaultKind::LinkStall { .. } | FaultKind::Partition { .. })
+}
+
+/// Delays messages from `start` until the scenario ends; `None` if the scenario needs no proxy.
+pub fn gate(plan: &Plan, start: Arc<OnceLock<Instant>>) -> Option<Gate> {
+    let (spec, controller) = (plan.spec.clone(), plan.controller);
+    if slow_links(&spec).is_empty() && !spec.faults.iter().any(|fault| is_of_network(&fault.kind)) {
+        return None;
+    }
+    Some(Arc::new(move |message: &Message| {
+        let Some(&start) = start.get() else { return };
+        let (broker, server) = if message.server == controller {
+            (message.controlled_broker(), Node::Controller)
+        } else {
+            (message.follower(), Node::Broker(message.server))
+        };
+        let client = broker.map_or_else(|| Node::Client(message.client.clone()), Node::Broker);
+        let sent = SimTime::from_nanos(message.sent.saturating_duration_since(start).as_nanos() as u64);
+        let arrives = arrival(&spec, [&client, &server], message.is_response, sent);
+        let arrives = Duration::from_nanos(arrives.as_nanos().min(spec.duration.as_nanos()));
+        std::thread::sleep(arrives.saturating_sub(start.elapsed()));
+    }))
+}
+
+fn arrival(spec: &ClusterSpec, ends: [&Node; 2], is_response: bool, sent: SimTime) -> SimTime {
+    let link = link_between(spec, ends);
+    let (latency, [sender, receiver]) =
+        if is_response { (link.response_latency, [ends[1], ends[0]]) } else { (link.request_latency, ends) };
+    let Distribution::Constant(mut latency) = latency else {
+        unreachable!("the plan refuses other latencies")
+    };
+    let mut held_until = sent;
+    for fault in &spec.faults {
+        let begun = turns(fault, spec).take_while(|at| *at <= sent).last();
+        let Some(end) = begun.map(|at| at + fault.kind.length()).filter(|end| sent < *end) else { continue };
+        let selects = |link: &LinkSelector| fits(link.client.as_ref(), link.broker, ends);
+        let crosses = |from: &[Node], to: &[Node]| from.contains(sender) && to.contains(receiver);
+        match &fault.kind {
+            FaultKind::LinkDelay { link, extra, .. } if selects(link) => latency += *extra,
+            FaultKind::LinkStall { link, .. } if selects(link) => held_until = held_until.max(end),
+            FaultKind::Partition { from, to, both_ways, .. }
+                if crosses(from, to) || (*both_ways && crosses(to, from)) =>
+            {
+                held_until = held_until.max(end);
+            }
+            _ => {}
+        }
+    }
+    held_until.max(sent + latency)
+}
+
+fn link_between<'a>(spec: &'a ClusterSpec, ends: [&Node; 2]) -> &'a LinkSpec {
+    let other = spec.links.overrides.iter().find(|other| fits(Some(&other.client), other.broker, ends));
+    match (other, ends) {
+        (Some(other), _) => &other.link,
+        (_, [_, Node::Controller]) => &spec.replication.controller_link,
+        (_, [Node::Broker(_), _]) => &spec.links.follower,
+        _ => &spec.links.producer,
+    }
+}
+
+fn fits(client: Option<&LinkEnd>, broker: Option<i32>, ends: [&Node; 2]) -> bool {
+    let is_client = client.is_none_or(|client| match (client, ends[0]) {
+        (LinkEnd::Broker(one), Node::Broker(other)) => one == other,
+        (LinkEnd::Client(one), Node::Client(other)) => one == other,
+        _ => false,
+    });
+    is_client && matches!(ends[1], Node::Broker(id) if broker.is_none_or(|broker| broker == *id))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stall_holds_only_its_link_and_repeats() {
+        let text = "title = 't'\nduration = '9s'\nbrokers = 3\ntopic = [{ name = 't', replicas = [1, 2, 3] }]\n\
+                    link.follower = { 'request.latency' = '1ms', 'response.latency' = '7ms' }\n\
+                    fault = [{ name = 'f', kind = 'link-stall', 'client.broker' = 3, at = '1s', for = '1s', every = '3s' }]";
+        let scenario = isrlab_scenarios::Scenario::parse(text, "stall").unwrap();
+        let spec = scenario.cluster_spec(&scenario.variants()[0]).unwrap();
+        let arrives = |follower, is_response, ms| {
+            arrival(&spec, [&Node::Broker(follower), &Node::Broker(1)], is_response, SimTime::from_millis(ms))
+                .as_millis()
+        };
+        assert_eq!([500, 1_500, 2_500, 4_000].map(|ms| arrives(3, false, ms)), [501, 2_000, 2_501, 5_000]);
+        assert_eq!(arrives(2, true, 1_500), 1_507);
+    }
+}

@@ -1,0 +1,113 @@
+//! A proxy in front of a broker or controller. It delays messages, and never changes or reorders them.
+
+use std::io::{self, Read, Write};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, mpsc};
+use std::thread::spawn;
+use std::time::Instant;
+
+/// The API key of fetches, also those of metadata.
+pub const FETCH: i16 = 1;
+
+#[derive(Clone, Debug)]
+pub struct Message {
+    /// The `client.id` of the connection's latest request.
+    pub client: String,
+    /// The API key of that request.
+    pub api: i16,
+    /// The id of the node behind the proxy.
+    pub server: i32,
+    pub is_response: bool,
+    pub sent: Instant,
+}
+
+impl Message {
+    /// The broker whose fetcher uses the connection.
+    pub fn follower(&self) -> Option<i32> {
+        self.client.strip_prefix("broker-")?.split_once("-fetcher-")?.0.parse().ok()
+    }
+
+    /// The broker that talks to the controller over the connection.
+    pub fn controlled_broker(&self) -> Option<i32> {
+        self.client.trim_start_matches("raft-client-").parse().ok()
+    }
+}
+
+/// Blocks until the message may arrive.
+pub type Gate = Arc<dyn Fn(&Message) + Send + Sync>;
+
+pub(crate) struct Proxy {
+    pub port: u16,
+    stops: Arc<AtomicBool>,
+}
+
+impl Proxy {
+    pub fn start(server: i32, server_port: u16, gate: Gate) -> io::Result<Proxy> {
+        let listener = TcpListener::bind("127.0.0.1:0")?;
+        let proxy = Proxy { port: listener.local_addr()?.port(), stops: Arc::default() };
+        let stops = proxy.stops.clone();
+        spawn(move || {
+            for client in listener.incoming().flatten().take_while(|_| !stops.load(Ordering::Relaxed)) {
+                let Ok(node) = TcpStream::connect(("127.0.0.1", server_port)) else { continue };
+                let (client, node, header) = (Arc::new(client), Arc::new(node), Header::default());
+                forward([client.clone(), node.clone()], (server, false), header.clone(), gate.clone());
+                forward([node, client], (server, true), header, gate.clone());
+            }
+        });
+        Ok(proxy)
+    }
+}
+
+impl Drop for Proxy {
+    fn drop(&mut self) {
+        self.stops.store(true, Ordering::Relaxed);
+        // Wakes the listener.
+        let _ = TcpStream::connect(("127.0.0.1", self.port));
+    }
+}
+
+/// API key and client id of a connection's latest request.
+type Header = Arc<Mutex<(i16, String)>>;
+
+/// Reads in one thread and writes in another, so that the delays of messages overlap as on a real link.
+fn forward([from, to]: [Arc<TcpStream>; 2], (server, is_response): (i32, bool), header: Header, gate: Gate) {
+    let (sender, under_way) = mpsc::channel();
+    spawn(move || {
+        while let Ok(frame) = read_frame(&from) {
+            let mut header = header.lock().expect("no thread panics with the lock");
+            if !is_response {
+                *header = header_of(&frame).unwrap_or_default();
+            }
+            let (api, client) = header.clone();
+            let _ = sender.send((Message { client, api, server, is_response, sent: Instant::now() }, frame));
+        }
+    });
+    spawn(move || {
+        let _ = to.set_nodelay(true);
+        let _ = under_way.iter().try_for_each(|(message, frame)| {
+            gate(&message);
+            (&*to).write_all(&frame)
+        });
+        to.shutdown(Shutdown::Both)
+    });
+}
+
+fn read_frame(mut stream: &TcpStream) -> io::Result<Vec<u8>> {
+    let mut length = [0; 4];
+    stream.read_exact(&mut length)?;
+    let mut frame = length.to_vec();
+    stream.take(u32::from_be_bytes(length).into()).read_to_end(&mut frame)?;
+    Ok(frame)
+}
+
+fn header_of(frame: &[u8]) -> Option<(i16, String)> {
+    let short = |at: usize| Some(i16::from_be_bytes(*frame.get(at..)?.first_chunk()?));
+    let client = frame.get(14..14 + usize::try_from(short(12)?).ok()?)?;
+    // Old fetchers do not name their broker. The first field of a fetch does.
+    if client.starts_with(b"ReplicaFetcherThread") && short(4)? == FETCH {
+        let broker = i32::from_be_bytes(*frame[14 + client.len()..].first_chunk()?);
+        return Some((FETCH, format!("broker-{broker}-fetcher-0")));
+    }
+    Some((short(4)?, String::from_utf8_lossy(client).into_owned()))
+}

@@ -1,0 +1,38 @@
+//! `isrlab logs` names the faults that the bench injected.
+
+use isrlab_reports::logs::Logs;
+use isrlab_validation::compare::recording::Bench;
+use std::collections::BTreeSet;
+
+/// The causes in the logs of a run, each with its broker.
+pub fn named(bench: &Bench) -> BTreeSet<(&'static str, i32)> {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, bench.log.join("\n")).unwrap();
+    let logs = Logs::read(&[file.path().to_owned()]).unwrap();
+    assert_eq!(logs.entries.unreadable, 0, "{}", bench.scenario);
+    logs.findings.iter().map(|finding| (finding.cause.name(), finding.broker.unwrap())).collect()
+}
+
+#[test]
+fn each_broker_that_left_an_isr_has_the_injected_cause() {
+    for recording in crate::files::of_bench() {
+        let bench = crate::bench_of(&recording);
+        let fenced: Vec<i32> = recording.story.brokers.iter().map(|step| step.1).collect();
+        let (cause, brokers): (_, &[i32]) = match bench.scenario.as_str() {
+            _ if recording.story.partitions.iter().all(|partition| partition.isr.is_empty()) => ("", &[]),
+            "controlled-shutdown" => ("shutdown", &[3]),
+            "rolling-restart" => ("shutdown", &[1, 2, 3]),
+            "all-killed" => ("session-timed-out", &[1, 2, 3]),
+            "two-killed" | "two-killed-acks-1" => ("session-timed-out", &[2, 3]),
+            "controller-paused-10s" => ("controller-or-broker-paused", &fenced),
+            _ if !fenced.is_empty() => ("session-timed-out", &[3]),
+            // Only a line about a return to the ISR reveals that version.
+            "link-delayed" if bench.version.starts_with("0.10.1") => ("follower-or-kafka-4485", &[3]),
+            _ => ("follower-or-network", &[3]),
+        };
+        let named = named(bench);
+        let is_named = brokers.iter().all(|&broker| named.contains(&(cause, broker)));
+        let blames_others = named.iter().any(|(_, broker)| !brokers.contains(broker));
+        assert!(is_named && !blames_others, "{}: {named:?}", recording.name);
+    }
+}

@@ -1,0 +1,128 @@
+//! Forces the order of messages of "a leader that forgets its proposal" (docs/kip-966.md) on a real cluster.
+//! Messages are only delayed. No process stops, and no log is lost.
+//!
+//!     ISRLAB_KAFKA=4.4.0 cargo test -p isrlab-validation --test real_clusters -- --ignored --nocapture --test-threads 1
+
+use isrlab_scenarios::Scenario;
+use isrlab_validation::proxy::{FETCH, Message};
+use isrlab_validation::{Clients, Cluster, Kafka, Plan, Version};
+use std::sync::{Arc, Condvar, Mutex};
+use std::time::Duration;
+
+const ALTER_PARTITION: i16 = 56;
+const HEARTBEAT: i16 = 63;
+const LEADER: i32 = 1;
+const FOLLOWER: i32 = 2;
+
+/// The messages that the experiment delays. All but the first are between the leader and the controller.
+#[derive(Clone, Copy, PartialEq)]
+enum Kind {
+    FollowerFetch,
+    MetadataFetch,
+    Metadata,
+    IsrRequest,
+    IsrAnswer,
+    Heartbeat,
+}
+use Kind::*;
+
+#[derive(Default)]
+struct Network {
+    held: Mutex<Vec<Kind>>,
+    changed: Condvar,
+}
+
+impl Network {
+    /// From now on these messages wait, and all others pass.
+    fn hold(&self, kinds: &[Kind]) {
+        *self.held.lock().unwrap() = kinds.to_vec();
+        self.changed.notify_all();
+    }
+
+    fn pass(&self, message: &Message) {
+        let kind = match (message.controlled_broker(), message.api, message.is_response) {
+            (Some(LEADER), FETCH, false) => MetadataFetch,
+            (Some(LEADER), FETCH, true) => Metadata,
+            (Some(LEADER), ALTER_PARTITION, false) => IsrRequest,
+            (Some(LEADER), ALTER_PARTITION, true) => IsrAnswer,
+            (Some(LEADER), HEARTBEAT, false) => Heartbeat,
+            (_, FETCH, false) if message.follower() == Some(FOLLOWER) => FollowerFetch,
+            _ => return,
+        };
+        drop(self.changed.wait_while(self.held.lock().unwrap(), |held| held.contains(&kind)));
+    }
+}
+
+/// Returns how many acknowledged records are missing at the end.
+fn lost_records(replicas: usize, old_metadata_arrive: bool) -> Result<usize, String> {
+    let version: Version = std::env::var("ISRLAB_KAFKA").as_deref().unwrap_or("4.4.0").parse()?;
+    let name = format!("forgotten-proposal-{replicas}-{old_metadata_arrive}");
+    // The leader checks its high watermark again with the next append. Here that is a retry after a timeout.
+    let text = format!(
+        "title = '{name}'\nduration = '1m'\nbrokers = {replicas}\n\
+         settings = {{ 'min.insync.replicas' = {}, 'replica.lag.time.max.ms' = '2s' }}\n\
+         topic = [{{ name = 't', 'replication.factor' = {replicas} }}]\n\
+         producer = [{{ name = 'producer', acks = 'all', rate = '10/s', 'request.timeout.ms' = '3s' }}]\n",
+        replicas - 1
+    );
+    let plan = Plan::of(&Scenario::parse(&text, &name).map_err(|problems| problems.to_string())?, &version)?;
+    let kafka = Kafka::get(&version, env!("CARGO_TARGET_TMPDIR").as_ref())?;
+    let network = Arc::new(Network::default());
+    let gate = network.clone();
+    let mut cluster = Cluster::new(&kafka, &plan, Some(Arc::new(move |message| gate.pass(message))))?;
+    cluster.start(|_| String::new())?;
+    let mut clients = Clients::start(&cluster)?;
+    let wait = |ms| std::thread::sleep(Duration::from_millis(ms));
+    wait(3_000);
+
+    // The leader removes the follower, and learns from the controller's answer that this is accepted.
+    network.hold(&[FollowerFetch, IsrRequest]);
+    cluster.wait_for(LEADER, "Shrinking ISR")?;
+    // A fetch of metadata waits at the controller for up to 500 ms. The leader gives it up after 2 s.
+    network.hold(&[FollowerFetch, IsrRequest, MetadataFetch]);
+    wait(600);
+    network.hold(&[FollowerFetch, MetadataFetch]);
+    cluster.wait_for(LEADER, "and version updated to 1")?;
+    // The controller sends the metadata of that change. They are still under way when the follower joins again.
+    network.hold(&[FollowerFetch, Metadata]);
+    wait(200);
+    network.hold(&[MetadataFetch, Metadata, IsrAnswer]);
+    cluster.wait_for(plan.controller, "partitionEpoch: 1 -> 2")?;
+    // They are the last thing that the leader hears from the controller, and the follower falls behind.
+    let cut = [Metadata, FollowerFetch, MetadataFetch, IsrAnswer, Heartbeat];
+    network.hold(&cut[usize::from(old_metadata_arrive)..]);
+    if old_metadata_arrive {
+        cluster.wait_for(LEADER, "Skipped the become-leader state change")?;
+    }
+    cluster.wait_for(plan.controller, "leader: 1 -> 2")?;
+    wait(1_000);
+    network.hold(&[]);
+    wait(3_000);
+
+    clients.finish()?;
+    println!(
+        "Kafka {}: {} acknowledged records are lost; logs: {}",
+        version.name,
+        clients.lost(),
+        cluster.folder.display()
+    );
+    Ok(clients.lost())
+}
+
+#[test]
+#[ignore = "needs Java and Maven"]
+fn records_are_lost_with_two_replicas_and_min_isr_1() {
+    assert!(lost_records(2, true).unwrap() > 0);
+}
+
+#[test]
+#[ignore = "needs Java and Maven"]
+fn records_are_lost_with_three_replicas_and_min_isr_2() {
+    assert!(lost_records(3, true).unwrap() > 0);
+}
+
+#[test]
+#[ignore = "needs Java and Maven"]
+fn nothing_is_lost_if_the_old_metadata_do_not_arrive() {
+    assert_eq!(lost_records(3, false).unwrap(), 0);
+}
