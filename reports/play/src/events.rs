@@ -16,6 +16,10 @@ const NAMES_MAX: usize = 4;
 /// Shorter times without writes are left out: a new leader needs them to learn that it leads.
 const SHORT_NS: u64 = 20_000_000;
 
+/// With more partitions than this, the ISRs that a broker joins within [`JOINS_NS`] are one event.
+const LARGE: usize = 12;
+const JOINS_NS: u64 = 1_000_000_000;
+
 #[derive(Serialize)]
 pub struct Event {
     /// Milliseconds.
@@ -133,13 +137,19 @@ fn of_partitions<'a>(
     recorded: &[&PartitionRecording],
 ) -> BTreeMap<(u64, Kind), Group<'a>> {
     let mut found = BTreeMap::<_, Group>::new();
+    let mut first_joins = BTreeMap::new();
     for change in &run.changes {
         let replica = change.replica;
         let kind = match change.joined {
             true => Kind::Joined { replica },
             false => Kind::Left { replica, cause: change.cause },
         };
-        let group = found.entry((change.at, kind)).or_default();
+        let mut at = change.at;
+        if change.joined && recorded.len() > LARGE {
+            at = first_joins.get(&replica).copied().filter(|first| at - first < JOINS_NS).unwrap_or(at);
+            first_joins.insert(replica, at);
+        }
+        let group = found.entry((at, kind)).or_default();
         group.names.push(change.partition.clone());
         group.change.get_or_insert(change);
     }

@@ -41,13 +41,13 @@ isrlab.cluster = (() => {
     all.length > ACTS_SHOWN ? button("More…", `More faults of ${target}`, () => page.offer(target, all.slice(ACTS_SHOWN))) : null);
 
   function writable({ partitions }) {
-    const stuck = partitions.filter(({ outage }) => outage), reasons = {}, fine = partitions.length - stuck.length;
+    const stuck = partitions.filter(({ outage }) => outage), reasons = {}, fine = partitions.filter(({ outage, stale }) => !outage && stale.length === 0).length;
     for (const { name, outage: [from, , why] } of stuck) (reasons[why] ??= { from, names: [] }).names.push(name);
     const stale = partitions.filter(({ stale }) => stale.length > 0).map(({ name }) => name);
     return el("ul", { class: "chips", "aria-label": "What producers see" },
       ...Object.entries(reasons).map(([why, { from, names }]) => el("li", { class: "bad", text: `Producers cannot write ${some(names)}: ${why}, since ${seconds(from)}` })),
-      fine > 0 ? el("li", { class: "good", text: stuck.length === 0 ? "Producers can write everything" : `Producers can write the other ${count(fine)}` }) : null,
-      stale.length > 0 ? el("li", { class: "unsure", text: `Producers may still be sending to a replaced leader of ${some(stale)}` }) : null);
+      stale.length > 0 ? el("li", { class: "unsure", text: `Producers may still be sending to a replaced leader of ${some(stale)}` }) : null,
+      fine > 0 ? el("li", { class: "good", text: fine === partitions.length ? "Producers can write everything" : `Producers can write the other ${count(fine)}` }) : null);
   }
 
   function controller(view) {

@@ -97,18 +97,19 @@ impl<E: Copy> Front<E> {
     /// insertion has one for each event.
     #[inline(always)]
     fn sort_lanes<const LANES: usize>(&mut self, count: usize, start: u64) {
-        let staged: [u64; LANES] = std::array::from_fn(|index| self.times[index]);
-        let events: [Option<E>; LANES] = std::array::from_fn(|index| self.events[index]);
-        // A greater key is popped later; those that are not used come after all, in their places.
-        let keys: [i32; LANES] = std::array::from_fn(|index| {
+        // Plain loops, because the release build does not inline iterator adapters here.
+        let (mut staged, mut events, mut keys) = ([0; LANES], [None; LANES], [0; LANES]);
+        for index in 0..LANES {
+            (staged[index], events[index]) = (self.times[index], self.events[index]);
+            // A greater key is popped later; those that are not used come after all, in their places.
             let key = (staged[index].wrapping_sub(start) as i32) << 6 | (LANES - index) as i32;
-            if index < count { key } else { -(index as i32) }
-        });
+            keys[index] = if index < count { key } else { -(index as i32) };
+        }
         // How many are greater: the place, the latest being at 0.
         let mut places = [0i32; LANES];
-        for other in keys {
-            for (place, &key) in places.iter_mut().zip(&keys) {
-                *place += i32::from(other > key);
+        for &other in &keys {
+            for index in 0..LANES {
+                places[index] += i32::from(other > keys[index]);
             }
         }
         for index in 0..LANES {

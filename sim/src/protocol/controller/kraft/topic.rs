@@ -53,7 +53,8 @@ impl Controller {
         let clears_elr = self.write_setting(Some(topic), min_isr);
         self.write_setting(Some(topic), unclean);
         if clears_elr {
-            self.clear_elr(Some(topic));
+            // The topic has no partitions yet.
+            self.log(MetadataChange::ElrCleared(Some(topic)));
         }
         self.add_partitions(topic, states);
         Ok(topic)
