@@ -169,12 +169,12 @@ fn breaks_a_large_cluster(browser: &mut Browser) {
 fn breaks_two_brokers(browser: &mut Browser) {
     let producers =
         "[...document.querySelectorAll('#brokers .chips li')].map((one) => one.textContent).join()";
-    assert_eq!(browser.text(producers), "Producers can write everything");
+    assert_eq!(browser.text(producers), "Producers can write to all partitions");
     click(browser, &broker(1), "Kill");
     browser.wait_for(&has("Broker 1: fenced"));
     assert!(browser.text(producers).contains("the leader is not running"));
     enter(browser, "#time", "45000");
-    assert_eq!(browser.text(producers), "Producers can write everything");
+    assert_eq!(browser.text(producers), "Producers can write to all partitions");
     click(browser, &broker(2), "Kill");
     browser.wait_for(&has("Broker 2: fenced"));
     enter(browser, "#time", "55000");

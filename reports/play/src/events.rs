@@ -102,8 +102,8 @@ pub fn events(
 }
 
 fn burst_in_words(burst: &Burst) -> String {
-    let what = burst.error.map_or("give up a batch".to_owned(), |error| format!("get {error}"));
-    let times = plural(burst.count as f64, "time", "times");
+    let what = burst.error.map_or("give up".to_owned(), |error| format!("get {error}"));
+    let times = plural(burst.count as f64, "batch", "batches");
     match burst.until_ns - burst.from_ns {
         0..SHORT_NS => format!("Producers {what} ({times})"),
         _ => format!("Producers {what} ({times} until {})", time(ms(burst.until_ns))),

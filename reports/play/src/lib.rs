@@ -71,6 +71,8 @@ struct Shown {
     about: String,
     duration_ms: f64,
     verdict: String,
+    /// Faults that had no effect, such as the crash of a broker that was not running.
+    idle_faults: Vec<String>,
     /// Tables.
     results: String,
     timeline: Option<Figure>,
@@ -152,7 +154,9 @@ fn shown(text: &str, name: &str, profiles: &[String], control: Control<'_>) -> R
         let spec = plan.scenario.cluster_spec(profile).map_err(|problems| problems.to_string())?;
         Ok(Film::of(&spec, &recording, run))
     });
+    let faults = report.cells.iter().flat_map(|cell| &cell.exercised.faults);
     Ok(Shown {
+        idle_faults: faults.filter(|(_, count)| *count == 0).map(|(name, _)| name.clone()).collect(),
         title: report.title.clone(),
         about: report.about.clone(),
         duration_ms: recording.duration_ns as f64 / 1e6,
@@ -232,6 +236,8 @@ mod tests {
             ("zombie-leader", "kafka-4.4", "still believes", "no heartbeat"),
             ("zombie-leader", "kafka-4.4", "truncates", "fenced broker 1"),
             ("zombie-leader", "kafka-2.6", "is refused", "fenced broker 1"),
+            ("unclean-election", "kafka-4.4", " lost", "No member of the ISR was available"),
+            ("rolling-restart", "kafka-4.4", "fenced", "controlled shutdown"),
             ("acks-one-loses", "kafka-4.4", " lost", "acks=1"),
         ] {
             let why = why(name, profile, what);

@@ -56,7 +56,13 @@ impl Reasons<'_> {
             (is_under_min && reason == Unavailability::UnderMinIsr, overlap(from, until))
         });
         let stale = stale_leaders.iter().find(|&&(from, until, _)| overlap(from, until).is_some());
+        let stopped = self.run.broker_events.iter().rfind(|event| event.0 <= at && event.2 == "stopped");
         let further = match (stale, outage) {
+            _ if error == Some(ProduceError::NetworkException.name())
+                && let Some(&(_, broker, _)) = stopped =>
+            {
+                self.silence(at, broker)
+            }
             _ if error == Some(ProduceError::NotLeaderOrFollower.name()) => {
                 self.of_last_election(at, partition)
             }
@@ -116,6 +122,48 @@ impl Reasons<'_> {
         found.map(|(fault, _)| format!("The scenario has a fault at this time: \"{}\".", fault.name))
     }
 
+    /// When the controlled shutdown began that a broker is in, or has not restarted from.
+    fn shutdown(&self, at: u64, broker: i32) -> Option<u64> {
+        let own = self.run.broker_events.iter().filter(|event| event.1 == broker && event.0 <= at);
+        let started = own.clone().rfind(|event| event.2 == "started").map_or(0, |event| event.0);
+        let announced = own.clone().rfind(|event| event.2 == "shutting-down").map_or(0, |event| event.0);
+        let faults = self.run.faults.iter().zip(&self.spec.faults).flat_map(|(fault, spec)| {
+            fault.windows.iter().map(|window| window.0).filter(|&from| match spec.kind {
+                FaultKind::Shutdown { broker: BrokerRef::Id(id), .. } => id == broker,
+                FaultKind::Shutdown { .. } => from <= announced,
+                _ => false,
+            })
+        });
+        faults.filter(|from| (started..=at).contains(from)).max()
+    }
+
+    /// The faults that stop or pause a broker at a time.
+    fn failure(&self, at: u64, broker: i32) -> Vec<String> {
+        let now: Vec<String> = self.faults(at, broker, true).collect();
+        match self.shutdown(at, broker) {
+            Some(since) if now.is_empty() => self.faults(since, broker, true).collect(),
+            _ => now,
+        }
+    }
+
+    /// Why the controller chose this broker.
+    fn choice(&self, at: u64, partition: usize, to: i32) -> String {
+        let replica = self.partitions[partition].samples.replicas.iter().find(|replica| replica.broker == to);
+        let before = replica.and_then(|replica| replica.isr.iter().rfind(|(since, _)| *since < at));
+        let why = match before {
+            Some((_, Some(false))) if self.spec.replication.unclean_leader_election => {
+                "was not in the ISR. No member of the ISR was available, and unclean.leader.election.enable is true"
+            }
+            Some((_, Some(false))) => {
+                "was not in the ISR, but it was an eligible leader replica or the last known leader"
+            }
+            _ => {
+                "may lead, because it is alive and a member of the ISR. The first replica of the list is preferred"
+            }
+        };
+        format!("Broker {to} {why}.")
+    }
+
     /// Why a broker is silent or slow at a time, if it is.
     fn silence(&self, at: u64, broker: i32) -> Vec<String> {
         let before = self.run.broker_events.iter().filter(|event| event.1 == broker && event.0 <= at);
@@ -129,12 +177,18 @@ impl Reasons<'_> {
             _ => return self.faults(at, broker, false).collect(),
         };
         let said = format!("Broker {broker} {what} at {}.", time(ms(since)));
-        because(said, self.faults(since, broker, true))
+        because(said, self.failure(since, broker))
     }
 
     pub fn of_broker(&self, at: u64, broker: i32, what: &str) -> Vec<String> {
         match what {
-            "stopped" | "paused" | "shutting-down" => self.faults(at, broker, true).collect(),
+            "stopped" | "paused" | "shutting-down" => self.failure(at, broker),
+            "registration-refused" => {
+                because("The session of its previous process has not ended yet.", self.silence(at, broker))
+            }
+            "fenced" if self.shutdown(at, broker).is_some() => {
+                because(format!("Broker {broker} asked for a controlled shutdown."), self.failure(at, broker))
+            }
             "unfenced" => {
                 vec![format!("The controller hears from broker {broker} again. It may lead, and join ISRs.")]
             }
@@ -148,12 +202,8 @@ impl Reasons<'_> {
                         ("ZooKeeper", "zookeeper.session.timeout.ms", settings.zookeeper_session_timeout)
                     }
                 };
-                let is_announced = self.run.broker_events.iter().any(|event| {
-                    (event.1, event.2) == (broker, "shutting-down")
-                        && at.saturating_sub(event.0) < timeout.as_nanos()
-                });
                 let heard = format!("{who} had no heartbeat from broker {broker} for {key} ({timeout}).");
-                (!is_announced).then_some(heard).into_iter().chain(self.silence(at, broker)).collect()
+                because(heard, self.silence(at, broker))
             }
             _ => Vec::new(),
         }
@@ -177,7 +227,7 @@ impl Reasons<'_> {
             return Vec::new();
         }
         let said = format!("Broker {broker} is shutting down, and hands over its partitions first.");
-        because(said, self.faults(since, broker, true))
+        because(said, self.failure(since, broker))
     }
 
     pub fn of_partition(
@@ -203,13 +253,12 @@ impl Reasons<'_> {
             (Kind::Led { to, .. }, _) => {
                 let mut why = self.of_controller(at);
                 why.extend(to.iter().flat_map(|to| self.faults(at, *to, true)));
-                match to {
-                    _ if !why.is_empty() => why,
-                    Some(to) => vec![format!(
-                        "Broker {to} is the first replica that may lead: alive, and a member of the ISR. Leadership \
-                         also returns to the first replica of the list when it is back."
-                    )],
-                    None => vec![no_leader],
+                match (to, partition) {
+                    (Some(to), Some(partition)) if why.is_empty() => {
+                        because(self.choice(at, partition, *to), self.of_replicas(at, partition))
+                    }
+                    (None, _) => because(no_leader, why),
+                    _ => why,
                 }
             }
             (Kind::Left { replica, cause }, Some(change)) => self.of_removal(at, *replica, cause, change),
@@ -226,7 +275,13 @@ impl Reasons<'_> {
                     because(said, self.silence(at, *broker))
                 }
                 Unavailability::UnderMinIsr | Unavailability::NoLeader => {
-                    let said = (*reason == Unavailability::NoLeader).then_some(no_leader);
+                    let said = match reason {
+                        Unavailability::NoLeader => Some(no_leader),
+                        _ => self.spec.profile.high_watermark_frozen_below_min_isr.then(|| {
+                            "In this version the high watermark stands still meanwhile. A request that waits for it blocks \
+                             its connection, so producers may get no error before request.timeout.ms.".to_owned()
+                        }),
+                    };
                     let silent = partition.into_iter().flat_map(|partition| self.of_replicas(at, partition));
                     said.into_iter().chain(silent).collect()
                 }
@@ -251,7 +306,7 @@ impl Reasons<'_> {
                 let long =
                     change.since.map_or_else(|| "that long".to_owned(), |since| duration(since as f64));
                 vec![format!(
-                    "It had not been caught up for {long}, and replica.lag.time.max.ms allows {limit}. The leader looks \
+                    "It had not been caught up for {long}, and replica.lag.time.max.ms allows {limit}. The leader checks \
                      for such followers every {}.",
                     duration(self.check_period_ms())
                 )]

@@ -47,7 +47,7 @@ isrlab.cluster = (() => {
     return el("ul", { class: "chips", "aria-label": "What producers see" },
       ...Object.entries(reasons).map(([why, { from, names }]) => el("li", { class: "bad", text: `Producers cannot write ${some(names)}: ${why}, since ${seconds(from)}` })),
       stale.length > 0 ? el("li", { class: "unsure", text: `Producers may still be sending to a replaced leader of ${some(stale)}` }) : null,
-      fine > 0 ? el("li", { class: "good", text: fine === partitions.length ? "Producers can write everything" : `Producers can write the other ${count(fine)}` }) : null);
+      fine > 0 ? el("li", { class: "good", text: fine === partitions.length ? "Producers can write to all partitions" : `Producers can write to ${count(fine)} of ${count(partitions.length)} partitions` }) : null);
   }
 
   function controller(view) {

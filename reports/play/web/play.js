@@ -7,6 +7,8 @@
   const $ = (id) => document.getElementById(id), start = $("start").dataset;
   const state = { name: start.name, text: start.text, profiles: [], at: null, fault: null, follow: null, shown: null };
 
+  const complain = (problem) => Object.assign($("problem"), { hidden: !problem, textContent: problem ?? "" });
+
   // Who answers: the server that sent this page, or the simulator in a worker.
   const ask = start.backend === "server" ? server() : module();
   function server() {
@@ -85,8 +87,8 @@
     $("busy").hidden = true;
     $("progress").value = 0;
     busy = false;
-    $("problem").hidden = !answer.problem;
-    $("problem").textContent = answer.problem ?? "";
+    complain(answer.problem);
+    $("cluster").hidden = Boolean(answer.problem) && !state.shown;
     // An answer to an older question must not undo the choices of the one that waits.
     if (!answer.problem && profiles === state.profiles) {
       if (text === past.at(-1)?.text) state.committed = answer.films[0];
@@ -102,7 +104,7 @@
   /** Puts everything into the address: a reload shows the same again. */
   const save = () => history.replaceState(null, "", "#" + link(JSON.stringify({ name: state.name, text: state.text, profiles: state.profiles, at: state.at })));
   function show(answer) {
-    const first = state.at === null;
+    const first = state.at === null, known = state.shown?.films.map(({ profile }) => profile);
     state.shown = answer;
     state.profiles = answer.films.map(({ profile }) => profile).filter((name) => name !== BEFORE);
     showVersions();
@@ -112,6 +114,7 @@
     const before = first ? null : metrics();
     $("results").innerHTML = answer.results;
     if (before) for (const [name, cell] of metrics()) {
+      if (!known.includes(name.split(" ")[0])) continue;
       // A column that is 0 everywhere is left out.
       const was = before.get(name)?.firstChild.textContent ?? "0";
       if (was !== cell.firstChild.textContent && cell.classList.contains("num")) cell.append(el("small", { text: `was ${was}` }));
@@ -233,7 +236,7 @@
   function showFaults() {
     const whole = state.shown.duration_ms, hadFocus = $("faults").contains(document.activeElement);
     $("faults").replaceChildren(...faults().map(({ name, at, lasts }, index) => {
-      const bar = button(name, `${name}: starts at ${seconds(at)}${lasts ? `, lasts ${duration(lasts)}` : ""}. Drag it, or its end; or select it to edit`, () => { state.fault = state.fault === index ? null : index; showFaults(); });
+      const bar = button(state.shown.idle_faults.includes(name) ? `no effect: ${name}` : name, `${name}: starts at ${seconds(at)}${lasts ? `, lasts ${duration(lasts)}` : ""}. Drag it, or its end; or select it to edit`, () => { state.fault = state.fault === index ? null : index; showFaults(); });
       bar.style.left = `${100 * at / whole}%`;
       bar.style.width = `${Math.min(100 - 100 * at / whole, 100 * (lasts ?? whole) / whole)}%`;
       bar.style.top = `${3 + 26 * (index % 4)}px`;
@@ -260,6 +263,7 @@
     } }));
     const endNow = button("End now", "End the fault, or start the broker again, at the time that is shown", () => {
       const { table, key, at } = faults()[state.fault];
+      if (state.at <= at) return complain("First move the slider to a time after the start of the fault.");
       endNow.blur();
       change(setFault(state.fault, withValue(table, key, written(Math.max(1, state.at - at)))));
     });
@@ -323,6 +327,8 @@
   const link = (text) => btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join("")).replace(/\+/g, "-").replace(/\//g, "_").replace(/=+$/, "");
   const linked = (text) => new TextDecoder().decode(Uint8Array.from(atob(text.replace(/-/g, "+").replace(/_/g, "/")), (c) => c.charCodeAt(0)));
 
+  const isLink = () => location.hash.length > 1 && !$(location.hash.slice(1));
+  addEventListener("hashchange", () => { if (isLink()) location.reload(); });
   $("time").addEventListener("input", ({ target }) => goTo(Number(target.value)));
   $("run").addEventListener("click", play);
   $("before").addEventListener("click", () => toEvent(-1));
@@ -358,7 +364,7 @@
     if (event.target.closest("textarea")) return;
     const isUndo = (event.ctrlKey || event.metaKey) && event.key.toLowerCase() === "z";
     if (isUndo) { event.preventDefault(); $(event.shiftKey ? "redo" : "undo").click(); }
-    if (event.key === " ") { event.preventDefault(); play(); }
+    if (event.key === " " && state.shown) { event.preventDefault(); play(); }
   });
 
   (async () => {
@@ -368,11 +374,14 @@
     $("key").append(...settings.map(([table, keys]) => el("optgroup", { label: table },
       ...keys.map(([key, about]) => el("option", { value: `${table} ${key}`, text: key, "data-about": about })))));
     let sent = null;
-    if (location.hash.length > 1) try { sent = JSON.parse(linked(location.hash.slice(1))); } catch { $("problem").hidden = false; $("problem").textContent = "This link is damaged. Ask for a new one."; }
+    try { sent = JSON.parse(linked(location.hash.slice(1))); } catch { /* Reported below. */ }
+    if (typeof sent?.text !== "string") sent = null;
+    const isDamaged = !sent && isLink();
     await open(sent?.name ?? state.name, sent?.text ?? (state.text || undefined));
     if (sent?.profiles?.length > 0) { state.profiles = sent.profiles; await run(); }
     if (state.shown && sent?.at > 0) goTo(Math.min(sent.at, state.shown.duration_ms));
     $("scenario").value = state.name;
+    if (isDamaged) complain("This link is damaged. Ask for a new one.");
     document.body.dataset.ready = "true";
   })();
 })();
