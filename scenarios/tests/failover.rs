@@ -188,3 +188,32 @@ fn faults_name_brokers_leaders_and_groups_of_nodes() {
         assert!(error.contains(wanted), "{text}: {error}");
     }
 }
+
+/// Broker 1 rejoins the ISR 3 s after its restart. The controller looks for preferred leaders at 47 s, 97 s and 147 s.
+#[test]
+fn a_late_isr_change_notification_delays_the_preferred_election() {
+    // Broker 3 leaves and rejoins the ISR every 4 s, so the leader notifies only once a minute.
+    let flapping =
+        "{ name = 'flap', kind = 'link-stall', 'client.broker' = 3, at = '30s', for = '3s', every = '4s' }";
+    for (version, restart_s, other_fault, elected_s) in [
+        ("2.6", 34, "", 47),
+        ("2.6", 40, "", 97),
+        ("2.5", 40, "", 47),
+        ("2.7", 40, "", 47),
+        ("2.6", 34, flapping, 97),
+        ("2.6", 70, flapping, 147),
+        // The last notification is more than a minute old.
+        ("2.6", 90, "", 97),
+    ] {
+        let text = format!(
+            "title = 'late'\nduration = '160s'\nbrokers = 3\ncompare = 'kafka-{version}'
+            settings = {{ 'leader.imbalance.check.interval.seconds' = 50, 'replica.lag.time.max.ms' = 1000 }}
+            topic = [{{ name = 't', replicas = [1, 2, 3] }}]
+            producer = [{{ name = 'app', rate = '10/s' }}]
+            fault = [{{ name = 'stop', kind = 'shutdown', broker = 1, at = '0s', 'restart.after' = '{restart_s}s' }}, {other_fault}]
+            expect = [{{ that = 'it returns', 'leader.changes' = ['0s', '{elected_s}s'], within = '1s' }}]"
+        );
+        let verdict = verdict(&text);
+        assert!(verdict.held, "{}\n{text}", verdict.got);
+    }
+}

@@ -15,7 +15,7 @@ use crate::engine::{SimDuration, SimTime};
 use crate::invariants::{Invariant, StepMemory};
 use crate::protocol::client::RequestQueue;
 use crate::protocol::controller::kraft::{BrokerEpoch, ControllerError, MetadataChange, PartitionState};
-use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::controller::{BrokerId, Controller, PartitionIndex};
 use crate::protocol::profile::Defect;
 use crate::protocol::{FollowerLog, Offset, PartitionLeader, ReplicaSet, ReplicaSlot};
 
@@ -386,7 +386,12 @@ impl Cluster {
             if process.is_cut_off(now, cluster.limits.broker_heartbeat_interval) {
                 return Err(ControllerError::NotController);
             }
+            let index = PartitionIndex(proposal.partition);
+            let old = node.state.partition(index).map(|state| state.isr.clone());
             let written = cluster.alter_partition(&mut node.state, broker, 0, &proposal);
+            if let (Controller::ZooKeeper(controller), Some(old), Ok(_)) = (&mut node.state, old, &written) {
+                controller.note_isr_write(now.as_millis() as i64, BrokerId(broker as u16), index, old);
+            }
             if node.state.watches_isrs() {
                 cluster.wake_controller(node, now);
             }

@@ -137,7 +137,9 @@ impl Profile {
                 defaults.replica_lag_time_max_ms = 30_000;
                 defaults.zookeeper_session_timeout_ms = 18_000;
             }
-            "kafka-2.6", "A follower that does not know the high watermark waits for data again.", {
+            "kafka-2.6", "A follower that does not know the high watermark waits for data again. Leadership returns to \
+                          the preferred replica only after the controller was notified that it is in the ISR.", {
+                controller = zookeeper(2, 6);
                 answers_when_high_watermark_is_new = false;
             }
             "kafka-2.7", "A follower learns from the answer to a fetch where to truncate, and no longer asks first. The \

@@ -20,8 +20,9 @@ impl Controller {
         recovery: LeaderRecovery,
     ) {
         self.store(partition, leader, isr);
-        let Partition { state, is_written, is_offline, .. } = &mut self.partitions[partition.0 as usize];
-        (state.recovery, *is_written, *is_offline) = (recovery, true, false);
+        let Partition { state, is_written, is_offline, cached_isr, .. } =
+            &mut self.partitions[partition.0 as usize];
+        (state.recovery, *is_written, *is_offline, *cached_isr) = (recovery, true, false, None);
         let state = state.clone();
         self.log(MetadataChange::PartitionChanged(partition, state));
     }
@@ -62,6 +63,9 @@ impl Controller {
     }
 
     fn leave_isr(&mut self, partition: PartitionIndex, broker: BrokerId) {
+        // The controller reads each partition of the broker again.
+        let Partition { state, cached_isr, .. } = &mut self.partitions[partition.0 as usize];
+        cached_isr.take_if(|_| state.replicas.contains(&broker));
         if let Some((leader, isr)) = self.without(partition, broker) {
             let recovery = self.partitions[partition.0 as usize].state.recovery;
             self.write(partition, leader, isr, recovery);
@@ -135,8 +139,9 @@ impl Controller {
                 continue;
             }
             for partition in self.partition_numbers() {
-                let state = &self.partitions[partition.0 as usize].state;
-                if state.replicas.first() == Some(&broker) && state.leader != Some(broker) {
+                let Partition { state, cached_isr, .. } = &self.partitions[partition.0 as usize];
+                let seems_in_sync = cached_isr.as_ref().is_none_or(|isr| isr.contains(&broker));
+                if seems_in_sync && state.replicas.first() == Some(&broker) && state.leader != Some(broker) {
                     self.prefer_leader(partition, broker);
                 }
             }

@@ -4,6 +4,7 @@
 //! controller. The controller reacts in [`Controller::run_tasks`].
 
 mod election;
+mod notification;
 mod reassignment;
 mod rules;
 
@@ -19,6 +20,7 @@ use super::kraft::{
 use super::{BrokerId, PartitionIndex};
 use crate::invariants::Invariant;
 use crate::protocol::{Offset, TimeMs};
+use notification::Notifier;
 
 /// ZooKeeper's default `tickTime`. Sessions end at multiples of it.
 const TICK_MS: TimeMs = 3_000;
@@ -58,11 +60,14 @@ struct Broker {
     live: Option<BrokerEpoch>,
     /// Attempts at a controlled shutdown, and when the next is due.
     shutdown: Option<(u32, TimeMs)>,
+    notifier: Notifier,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Partition {
     state: PartitionState,
+    /// The ISR in the controller's cache, while ZooKeeper has a later one.
+    cached_isr: Option<BrokerList>,
     /// `unclean.leader.election.enable`.
     allows_unclean: bool,
     /// The current controller has written its state.
@@ -102,6 +107,7 @@ impl Controller {
         self.partitions.push(Partition {
             state,
             allows_unclean,
+            cached_isr: None,
             is_written: false,
             is_offline: false,
             removal_ms: None,
@@ -169,6 +175,7 @@ impl Controller {
             last_ping_ms: now_ms,
             live: broker.live,
             shutdown: None,
+            notifier: Notifier::new(now_ms),
         };
         Ok(self.sessions)
     }
@@ -262,6 +269,7 @@ impl Controller {
             let due_ms = *self.balance_ms.get_or_insert(now_ms + interval_ms);
             if due_ms <= now_ms {
                 self.balance_ms = Some(now_ms + interval_ms);
+                self.receive_notifications(now_ms);
                 self.balance_leaders();
             }
         }
@@ -276,7 +284,9 @@ impl Controller {
         self.is_new = true;
         self.balance_ms = self.settings.leader_balance_interval_ms.map(|_| now_ms + FIRST_BALANCE_MS);
         self.brokers.iter_mut().for_each(|broker| broker.shutdown = None);
-        self.partitions.iter_mut().for_each(|partition| partition.is_written = false);
+        self.partitions
+            .iter_mut()
+            .for_each(|partition| (partition.is_written, partition.cached_isr) = (false, None));
     }
 
     /// A controller that has been replaced wakes up, and handles the deaths of brokers that it was told

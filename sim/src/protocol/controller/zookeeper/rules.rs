@@ -21,6 +21,9 @@ pub struct ControllerRules {
     pub waits_for_old_session: bool,
     /// A reassignment can replace one that has not ended (KIP-455, 2.4 on). Before, it is refused.
     pub replaces_reassignments: bool,
+    /// The automatic preferred election skips a replica that is not in the cached ISR (2.6 on). From 2.7 on the
+    /// controller writes the ISRs itself, so its cache is current.
+    pub balances_by_cached_isr: bool,
 }
 
 impl ControllerRules {
@@ -41,6 +44,7 @@ impl ControllerRules {
             shutdown_in_isr_order: version < 10,
             waits_for_old_session: version < 9,
             replaces_reassignments: version >= 204,
+            balances_by_cached_isr: version >= 206,
         }
     }
 }
