@@ -5,43 +5,44 @@ mod common;
 mod replay;
 
 use common::Lab;
-use replay::{answers, parse, replay};
-
-/// Replays every counterexample of a check under each version that it names. Returns the claims, and what the
-/// scenarios expected and did not get.
-fn replay_all(line: &str) -> (Vec<&'static str>, Vec<String>) {
-    let answers = answers(line);
-    let (mut claims, mut unmet) = (Vec::new(), Vec::new());
-    for cell in &answers.matrix {
-        let Some(trace) = answers.trace(cell) else { continue };
-        let text = (cell.scenario)(Some(trace)).expect("can be replayed").expect("there is a counterexample");
-        let scenario = parse(&text);
-        for profile in scenario.variants() {
-            let missed = replay(&scenario, profile);
-            unmet.extend(missed.iter().map(|what| format!("{}, {}: {what}", cell.model, cell.claim)));
-        }
-        claims.push(cell.claim);
-    }
-    (claims, unmet)
-}
+use replay::replay_all;
 
 #[test]
 fn one_lost_log_loses_records_before_kip_966_and_not_since() {
-    let (claims, unmet) = replay_all("kip-966 --variant kafka-3.5");
-    assert_eq!(unmet, Vec::<String>::new());
-    assert_eq!(claims, ["not-lost-globally", "leader-complete", "candidates-complete", "read-consistent"]);
+    assert_eq!(replay_all("kip-966 --variant kafka-3.5"), (4, vec![]));
 }
 
 #[test]
-fn as_many_lost_logs_as_min_isr_end_a_partition() {
-    for line in [
-        "kip-966 --variant elr --fencings 0 --wipes 2",
-        "kip-966 --variant elr --min-isr 1 --fencings 0 --stops 1",
-    ] {
-        let (claims, unmet) = replay_all(line);
-        assert_eq!(unmet, Vec::<String>::new(), "{line}");
-        assert_eq!(claims, ["not-lost-globally"], "{line}");
+fn as_many_lost_logs_as_min_isr_lose_records() {
+    for options in ["--fencings 0 --wipes 2", "--min-isr 1 --fencings 0 --stops 1"] {
+        assert_eq!(replay_all(&format!("kip-966 --variant elr {options}")), (1, vec![]), "{options}");
     }
+}
+
+#[test]
+fn the_simulator_needs_each_check() {
+    for check in
+        ["min-isr-guard", "unclean-check", "broker-epoch", "high-watermark-check", "epoch-start-check"]
+    {
+        let count = if check == "min-isr-guard" { 3 } else { 4 };
+        assert_eq!(
+            replay_all(&format!("kip-966 --variant no-{check} --max-states 230000")),
+            (count, vec![]),
+            "{check}"
+        );
+    }
+}
+
+#[test]
+fn the_simulator_shows_both_exceptions_of_kafka() {
+    let line = "kip-966 --variant as-released";
+    assert_eq!(
+        replay_all(&format!("{line} --min-isr 1 --wipes 0 --shrinks 1 --max-states 60000")),
+        (5, vec![])
+    );
+    let (replayed, refused) = replay_all(&format!("{line} --fencings 0 --stops 1"));
+    assert_eq!((replayed, refused.len()), (4, 1));
+    assert!(refused[0].contains("does not show recovery-quorum"), "{refused:?}");
 }
 
 #[test]
@@ -50,6 +51,6 @@ fn what_a_cluster_does_not_show_is_not_saved() {
         "check kip-966 --variant elr --replicas 3 --min-isr 3 --wipes 0 --fencings 2 --max-states 100000";
     let args: Vec<&str> = line.split(' ').chain(["--quiet", "--save", "saved.toml"]).collect();
     let lab = Lab::new();
-    lab.run(&args).code(3).err_has("does not show isr-elr-valid: the leader still has every record");
+    lab.run(&args).code(3).err_has("does not show isr-elr-valid: the claim is not about records");
     assert!(!lab.path("saved.toml").exists());
 }

@@ -16,6 +16,7 @@ mod lag_scenario;
 pub mod mirror_lag;
 mod range;
 pub mod replication;
+mod script;
 pub mod share_lag;
 pub mod timestamps;
 pub mod trace;

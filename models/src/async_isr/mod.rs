@@ -8,6 +8,7 @@
 
 mod constants;
 mod model;
+mod scenario;
 mod state;
 mod words;
 

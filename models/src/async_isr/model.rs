@@ -5,6 +5,7 @@ use strum::{EnumDiscriminants, IntoStaticStr, VariantArray, VariantNames};
 use super::constants::AsyncIsrConstants;
 use super::state::AsyncIsrState;
 use crate::checker::{Checkable, Claim, Fields, Judgement};
+use crate::trace::Trace;
 
 pub const VALID_HIGH_WATERMARK: &str = "valid-high-watermark";
 
@@ -108,6 +109,10 @@ impl Checkable for AsyncIsr {
 
     fn action_kind(&self, action: &AsyncIsrAction) -> usize {
         AsyncIsrActionDiscriminants::from(action) as usize
+    }
+
+    fn scenario(&self, counterexample: &Trace) -> Result<String, String> {
+        super::scenario::scenario(self, counterexample)
     }
 
     fn claims(&self) -> Vec<Claim> {

@@ -1,199 +1,173 @@
-//! A counterexample as a scenario: its faults, in the same order, on a simulated cluster.
-//!
-//! The simulator decides by itself when a follower fetches and when a broker learns of a new leader. So the
-//! scenario has only the faults and the records of the counterexample, far enough apart to have their effect.
+//! A counterexample as a scenario: a simulated cluster takes the same steps.
 
-use std::fmt::Write;
+use isrlab_sim::cluster::Claims;
 
 use super::action::Action;
-use super::set::{Id, NOBODY};
+use super::message::{Fetch, Message};
+use super::set::Id;
 use super::state::State;
 use super::{Kip966, Variant};
 use crate::checker::{Described, retrace};
+use crate::script::{Script, Stage, Taken, in_some_order};
 use crate::trace::Trace;
 
-/// Seconds until the first step.
-const START: u32 = 10;
-/// Seconds in which the controller notices a silent broker, and the others learn what it decides.
-const NOTICED: u32 = 15;
-/// Seconds in which a broker starts, registers and finds its leader.
-const SETTLED: u32 = 10;
+/// Time in which the controller notices a silent broker.
+const NOTICED_MS: u64 = 11_000;
+/// Time in which a broker that is back gets unfenced.
+const SETTLED_MS: u64 = 3_000;
 
-struct Fault {
-    kind: &'static str,
-    broker: Id,
-    at: u32,
-    /// When the broker starts again or reaches the controller again.
-    end: Option<u32>,
-}
+type Step<const DONE: usize> = Taken<State<DONE>, Action>;
 
-struct Timeline {
-    faults: Vec<Fault>,
-    writes: Vec<u32>,
-    /// Followers that copied a record.
-    copied: Vec<Id>,
-    now: u32,
-}
-
-impl Timeline {
-    fn begin(&mut self, kind: &'static str, broker: Id) {
-        self.faults.push(Fault { kind, broker, at: self.now, end: None });
-        self.now += NOTICED;
+pub(super) fn scenario<const DONE: usize>(model: &Kip966<DONE>, trace: &Trace) -> Result<String, String> {
+    let claim = trace.violated.name;
+    if !Claims::NAMES.contains(&claim) {
+        return Err(format!("a simulated cluster does not show {claim}: the claim is not about records"));
     }
+    if model.variant == Variant::NoPartitionEpoch {
+        return Err("without the partition epoch, heartbeats must overtake an ISR change to do harm, but a simulated \
+                    broker's messages reach the controller in order".to_owned());
+    }
+    let path = retrace(model, trace).ok_or_else(|| format!("this is no trace of {}", model.title()))?;
+    let last = &path[path.len() - 1].state;
+    let alone = Stage { fixed_in: None, ..stage(model, last) };
+    let stage = stage(model, last);
+    let log_ends: Vec<u32> =
+        stage.replicas.iter().map(|&id| u32::from(last.broker(id).log.end()) - 1).collect();
+    in_some_order(model, &path, |steps| {
+        let mut writer = Writer::default();
+        (model.limits.isr..model.limits.replicas)
+            .for_each(|index| writer.script.time_out(1, index as Id + 1));
+        for (index, step) in steps.iter().enumerate() {
+            writer.script.begin_step(step.number);
+            writer.hold_metadata(step);
+            if model.released.is_some() {
+                writer.hold_answer(step);
+            }
+            writer.take(step, &steps[index + 1..])?;
+        }
+        let save = |stage| writer.script.confirmed(stage, trace, &log_ends);
+        // KIP-966 does not prevent every loss of Kafka 3.5.
+        save(&stage).or_else(|error| if stage.fixed_in.is_some() { save(&alone) } else { Err(error) })
+    })
+}
 
-    fn end(&mut self, broker: Id) {
-        let fault = self.faults.iter_mut().rev().find(|fault| fault.broker == broker);
-        if let Some(fault) = fault.filter(|fault| fault.end.is_none()) {
-            fault.end = Some(self.now);
-            self.now += SETTLED;
+fn stage<const DONE: usize>(model: &Kip966<DONE>, last: &State<DONE>) -> Stage {
+    let (profile, defect) = match model.variant {
+        Variant::Elr | Variant::AsReleased => ("kafka-4.4", None),
+        Variant::Kafka35 => ("kafka-3.5", None),
+        Variant::NoBrokerEpoch => ("kafka-4.4", Some("KAFKA-14139")),
+        mutant => ("kafka-4.4", Some(mutant.name())),
+    };
+    let limits = &model.limits;
+    let is_promised = model.variant == Variant::Kafka35 && u32::from(last.wiped) < limits.min_isr;
+    Stage {
+        profile,
+        defect,
+        fixed_in: is_promised.then_some("kafka-4.4"),
+        brokers: limits.brokers,
+        replicas: (1..=limits.replicas as Id).collect(),
+        min_isr: limits.min_isr,
+    }
+}
+
+/// The leader that proposes an ISR in this step.
+fn proposer<const DONE: usize>(step: &Step<DONE>) -> Option<Id> {
+    let broker = step.action.broker()?;
+    let proposal = step.after.broker(broker).pending_proposal()?;
+    (Some(proposal) != step.before.broker(broker).pending_proposal()).then_some(broker)
+}
+
+#[derive(Default)]
+struct Writer {
+    script: Script,
+    /// Faults that keep a broker from the controller.
+    absences: Vec<(Id, usize)>,
+    /// The latest record of the metadata log that is held back.
+    held: u8,
+    /// Faults that hold back the controller's answers to a leader.
+    answers: Vec<(Id, usize)>,
+}
+
+impl Writer {
+    /// Brokers learn of a change only when they read it. The simulated controller answers a proposal immediately.
+    fn hold_metadata<const DONE: usize>(&mut self, step: &Step<DONE>) {
+        let Taken { before, after, .. } = step;
+        let record = before.metadata_len() + 1;
+        if (proposer(step).is_some() || after.metadata_len() >= record) && self.held < record {
+            self.held = record;
+            before.ids().for_each(|broker| self.script.hold(broker, record.into()));
         }
     }
 
-    fn is_cut_off(&self, broker: Id) -> bool {
-        let last = self.faults.iter().rev().find(|fault| fault.broker == broker);
-        last.is_some_and(|fault| fault.kind == "partition")
+    /// Metadata can overtake the answer to a proposal.
+    fn hold_answer<const DONE: usize>(&mut self, step: &Step<DONE>) {
+        if matches!(step.action, Action::TakeAlterReply { .. } | Action::Start { .. }) {
+            for (_, fault) in self.answers.extract_if(.., |answer| Some(answer.0) == step.action.broker()) {
+                self.script.end(fault);
+            }
+        }
+        if let Some(leader) = proposer(step) {
+            let keys = format!("from = \"controller\"\nto = {leader}\n\"both.ways\" = false");
+            self.answers.push((leader, self.script.begin("partition", keys, "for")));
+        }
     }
-}
 
-pub(super) fn scenario<const DONE: usize>(model: &Kip966<DONE>, trace: &Trace) -> Result<String, String> {
-    let profiles: &[&str] = match model.variant {
-        Variant::Elr | Variant::AsReleased => &["kafka-4.4"],
-        Variant::Kafka35 => &["kafka-3.5", "kafka-4.4"],
-        _ => return Err(format!("no Kafka version has the rules of {}", model.variant.name())),
-    };
-    if model.limits.isr < model.limits.replicas {
-        return Err(
-            "a scenario begins with all replicas in the ISR; use the same number for --isr and --replicas"
-                .into(),
-        );
-    }
-    let path = retrace(model, trace).ok_or_else(|| format!("this is no trace of {}", model.title()))?;
-    let mut timeline = Timeline { faults: Vec::new(), writes: Vec::new(), copied: Vec::new(), now: START };
-    for pair in path.windows(2) {
-        let action = pair[1].action.ok_or("a step of a trace has an action")?;
-        match action {
-            // A simulated leader learns of a fencing immediately and refuses records then, so those that it accepts
-            // in ignorance come before the fault.
-            Action::Write { broker, .. } => {
-                let state = &pair[0].state;
-                let is_current = state.broker(broker).metadata.partition_epoch == state.partition_epoch();
-                let before = timeline.faults.last().filter(|_| !is_current).map(|fault| fault.at - 1);
-                timeline.writes.push(before.unwrap_or(timeline.now));
-                timeline.now += 1;
+    fn take<const DONE: usize>(&mut self, step: &Step<DONE>, later: &[Step<DONE>]) -> Result<(), String> {
+        match step.action {
+            Action::Write { broker, .. } => self.script.write(broker),
+            Action::TakeFetch { message } => self.fetch(message, later),
+            Action::SendAlter { broker, removed } => {
+                removed.ids().for_each(|follower| self.script.time_out(broker, follower));
+                let leader = &step.after.broker(broker).metadata;
+                for follower in leader.maximal_isr.ids().filter(|&id| !leader.isr.has(id)) {
+                    self.script.fault("late-fetch", format!("broker = {broker}\nfollower = {follower}"));
+                }
             }
-            Action::Wipe { broker, .. } => timeline.begin("disk-loss", broker),
-            Action::Stop { broker, clean, .. } => {
-                timeline.begin(if clean { "shutdown" } else { "crash" }, broker);
+            Action::StopWaiting { broker, follower } => self.script.time_out(broker, follower),
+            Action::ReadMetadata { broker, record } => self.script.learn(broker, record.into()),
+            Action::Wipe { broker, .. } => self.stop("disk-loss", broker),
+            Action::Stop { broker, clean, .. } => self.stop(if clean { "shutdown" } else { "crash" }, broker),
+            Action::Fence { broker, .. } if self.absences.iter().all(|absence| absence.0 != broker) => {
+                self.absences.push((broker, self.script.cut_off(broker)));
+                self.script.now += NOTICED_MS;
             }
-            Action::Fence { broker, .. } if pair[0].state.is_known(broker) => {
-                timeline.begin("partition", broker);
+            Action::Register { .. } => {
+                if let Some(broker) = step.action.broker() {
+                    // A starting broker needs the latest metadata before it is unfenced.
+                    self.script.learn(broker, usize::MAX);
+                    self.bring_back(broker);
+                }
             }
-            Action::Start { broker } | Action::Unfence { broker, .. } => timeline.end(broker),
-            Action::ReadMetadata { broker, .. } if timeline.is_cut_off(broker) => timeline.end(broker),
-            Action::TakeFetchReply { .. } => {
-                let grown =
-                    |&id: &Id| pair[0].state.broker(id).log.end() < pair[1].state.broker(id).log.end();
-                timeline.copied.extend(action.broker().filter(grown));
-            }
-            Action::Reassign { .. } => return Err("scenarios have no reassignments".to_owned()),
-            Action::SendAlter { removed, .. } if !removed.is_empty() => {
-                return Err("a scenario cannot say when a leader removes a follower from the ISR".to_owned());
+            Action::Unfence { broker, .. } => self.bring_back(broker),
+            Action::Reassign { .. } => {
+                return Err("counterexamples with reassignments cannot be saved".to_owned());
             }
             _ => {}
         }
+        Ok(())
     }
-    timeline.writes.sort_unstable();
-    let mut leaders: Vec<Id> = path.iter().map(|moment| moment.state.partition().leader).collect();
-    leaders.dedup();
-    let last = &path[path.len() - 1].state;
-    let leader = last.partition().leader;
-    let has_returned = |fault: &Fault| fault.kind != "partition" && fault.end.is_some();
-    if model.released.is_none() && leader == NOBODY && timeline.faults.iter().any(has_returned) {
-        return Err(
-            "Kafka elects the last leader again when it is back, and the specification nobody".to_owned()
-        );
-    }
-    if leader != NOBODY && last.broker(leader).log.end() >= last.consumed.end() {
-        return Err(format!(
-            "a simulated cluster does not show {}: the leader still has every record",
-            trace.violated.name
-        ));
-    }
-    let mut out = String::new();
-    write(&mut out, model, trace, &timeline, last, &leaders, profiles)
-        .expect("writing to a string does not fail");
-    Ok(out)
-}
 
-fn write<const DONE: usize>(
-    out: &mut String,
-    model: &Kip966<DONE>,
-    trace: &Trace,
-    timeline: &Timeline,
-    last: &State<DONE>,
-    leaders: &[Id],
-    profiles: &[&str],
-) -> std::fmt::Result {
-    let quoted =
-        |names: &[&str]| names.iter().map(|name| format!("\"{name}\"")).collect::<Vec<_>>().join(", ");
-    let end = timeline.now + 2 * NOTICED;
-    out.push_str(&trace.scenario_head(
-        "Here the same faults happen in the same order. The rest is up to the simulated cluster.",
-    ));
-    writeln!(
-        out,
-        "duration = \"{end}s\"\nbrokers = {}\ncompare = [{}]\n",
-        model.limits.brokers,
-        quoted(profiles)
-    )?;
-    let replicas: Vec<String> = (1..=model.limits.replicas).map(|id| id.to_string()).collect();
-    writeln!(out, "[[topic]]\nname = \"orders\"\nreplicas = [{}]", replicas.join(", "))?;
-    writeln!(out, "\"min.insync.replicas\" = {}\n", model.limits.min_isr)?;
-    let times: Vec<String> = timeline.writes.iter().map(|at| format!("\"{at}s\"")).collect();
-    writeln!(out, "[[producer]]\nname = \"app\"\nacks = \"all\"")?;
-    writeln!(out, "arrivals = {{ kind = \"recorded\", times = [{}] }}\n", times.join(", "))?;
-    writeln!(out, "[[consumer]]\nname = \"billing\"\n")?;
-    for (number, Fault { kind, broker, at, end: over }) in (1..).zip(&timeline.faults) {
-        writeln!(out, "[[fault]]\nname = \"{kind}-{number}\"\nkind = \"{kind}\"\nat = \"{at}s\"")?;
-        if *kind == "partition" {
-            writeln!(out, "from = {broker}\nto = \"controller\"\nfor = \"{}s\"\n", over.unwrap_or(end) - at)?;
+    fn fetch<const DONE: usize>(&mut self, message: u64, later: &[Step<DONE>]) {
+        let Message::Fetch(Fetch { from, .. }) = Message::of(message) else { return };
+        let own = later.iter().map(|step| step.action).filter(|action| action.broker() == Some(from));
+        let mut own = own.take_while(|action| !matches!(action, Action::SendFetch { .. }));
+        if own.any(|action| matches!(action, Action::TakeFetchReply { .. })) {
+            self.script.fetch(from);
         } else {
-            let restart =
-                over.map_or(String::new(), |over| format!("\"restart.after\" = \"{}s\"\n", over - at));
-            writeln!(out, "broker = {broker}\n{restart}")?;
+            self.script.report_offset(from);
         }
     }
-    for id in (2..=model.limits.replicas as Id).filter(|id| !timeline.copied.contains(id)) {
-        writeln!(out, "# Broker {id} copies nothing in the counterexample.")?;
-        writeln!(out, "[[fault]]\nname = \"slow-{id}\"\nkind = \"link-stall\"\n\"client.broker\" = {id}")?;
-        writeln!(out, "at = \"1s\"\nfor = \"{}s\"\n", end - 1)?;
+
+    fn stop(&mut self, kind: &'static str, broker: Id) {
+        let fault = self.script.begin(kind, format!("broker = {broker}"), "restart.after");
+        self.absences.push((broker, fault));
+        self.script.now += NOTICED_MS;
     }
-    let expect = |out: &mut String, that: &str, under: &str, what: &str| {
-        writeln!(out, "[[expect]]\nthat = \"{that}\"\nunder = \"{under}\"\n{what}\n")
-    };
-    if last.partition().leader == NOBODY {
-        let name = |id: &Id| if *id == NOBODY { "\"none\"".to_owned() } else { id.to_string() };
-        let leaders: Vec<String> = leaders.iter().map(name).collect();
-        let leaders = format!("leaders = [{}]", leaders.join(", "));
-        return expect(out, "nobody can lead the partition any more", profiles[0], &leaders);
-    }
-    let lost = last.acknowledged & !last.broker(last.partition().leader).log.values() != 0;
-    // KIP-966 promises no more than that.
-    let is_promised = u32::from(last.wiped) < model.limits.min_isr;
-    let promised = profiles[1..].iter().filter(|_| is_promised);
-    if lost {
-        let metric = "metric = \"records_lost\"";
-        expect(out, "an acknowledged record is lost", profiles[0], &format!("{metric}\n\"at.least\" = 1"))?;
-        for profile in promised {
-            expect(out, "nothing is lost with KIP-966", profile, &format!("{metric}\nequals = 0"))?;
-        }
-    } else {
-        let back = "metric = \"consumer_offsets_back\"\n\"at.least\" = 1";
-        expect(out, "the consumer has read a record that no longer exists", profiles[0], back)?;
-        for profile in promised {
-            let unread = "metric = \"records_read\"\nequals = 0";
-            expect(out, "with KIP-966 nobody reads a record that only one broker has", profile, unread)?;
+
+    fn bring_back(&mut self, broker: Id) {
+        for (_, fault) in self.absences.extract_if(.., |absence| absence.0 == broker) {
+            self.script.end(fault);
+            self.script.now += SETTLED_MS;
         }
     }
-    Ok(())
 }

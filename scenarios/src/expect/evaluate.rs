@@ -103,12 +103,9 @@ pub(crate) fn evaluate(
             }
             Check::State { subject, at, wanted } => {
                 let look = observer.looks.iter().find(|look| look.index == index);
-                of_state(
-                    &format!("{subject} at {at}:"),
-                    wanted,
-                    look.and_then(|look| look.seen.as_deref()),
-                    length,
-                )
+                let seen = look.and_then(|look| look.seen.clone());
+                let seen = seen.map(|seen| state::with_claims(seen, wanted, (subject, *at), summary));
+                of_state(&format!("{subject} at {at}:"), wanted, seen.as_deref(), length)
             }
             Check::Leaders { .. } => {
                 let reigns = observer.reigns.iter().find(|reigns| reigns.index == index);

@@ -3,7 +3,8 @@
 
 use std::fmt;
 
-use isrlab_sim::cluster::{LagParts, LagSample, ReplicaSample, Sample};
+use isrlab_sim::cluster::{LagParts, LagSample, ReplicaSample, RunSummary, Sample};
+use isrlab_sim::engine::SimTime;
 
 use crate::fields::{Datum, Field, Read};
 
@@ -29,6 +30,7 @@ pub(crate) enum Value {
     /// `None` if it is unknown.
     Number(Option<i64>),
     List(Vec<i64>),
+    Name(String),
 }
 
 pub(super) type State = Vec<(&'static str, Value)>;
@@ -65,6 +67,25 @@ pub(super) fn of_partition(sample: &Sample<'_>) -> State {
         ("log.ends", of_each(|replica| replica.leo)),
         ("known.log.ends", of_each(|replica| replica.known_leo)),
     ]
+}
+
+/// Adds the claims that a partition violates. If the wanted one is among them, the others are left out.
+pub(super) fn with_claims(
+    mut seen: State,
+    wanted: &State,
+    (subject, at): (&Subject, SimTime),
+    summary: &RunSummary,
+) -> State {
+    let Subject::Partition { number, .. } = subject else { return seen };
+    let Some(claims) = summary.claims.get(*number) else { return seen };
+    let entry = |name: &str| ("violates", Value::Name(name.to_owned()));
+    let violated = claims.violated_at(at);
+    seen.push(match violated.iter().find(|name| wanted.contains(&entry(name))) {
+        Some(name) => entry(name),
+        None if violated.is_empty() => entry("nothing"),
+        None => entry(&violated.join(" and ")),
+    });
+    seen
 }
 
 pub(super) fn of_lag(sample: &LagSample<'_>) -> State {
@@ -109,6 +130,7 @@ pub(super) fn in_words(state: &[(&'static str, Value)]) -> String {
         match value {
             Value::Number(Some(value)) => format!("{name} {value}"),
             Value::Number(None) => format!("{name} unknown"),
+            Value::Name(value) => format!("{name} {value}"),
             Value::List(values) => format!("{name} {values:?}"),
         }
     });

@@ -1,6 +1,8 @@
 //! Failures and admin actions.
 
-use isrlab_sim::cluster::spec::{BrokerRef, FaultKind, FaultSpec, LinkEnd, LinkSelector, Node, WriteFault};
+use isrlab_sim::cluster::spec::{
+    BrokerRef, FaultKind, FaultSpec, LinkEnd, LinkSelector, Node, ScriptedStep, WriteFault,
+};
 use isrlab_sim::engine::SimTime;
 
 use super::links::SELECTOR;
@@ -130,6 +132,37 @@ variants! { FAULT for FaultKind, "[[fault]]", "A failure or an admin action.";
         "topic": Kind::Of(Section::Topic), ("the only topic"), "The topic.";
         "partition": PARTITION, 0, "The partition." => partition;
         let topic = |fields: &Fields| Some(fields.get::<Option<usize>>("topic")?.unwrap_or(0));
+    }
+    kind "metadata-delay", "A broker learns of later decisions of the controller only when the fault ends. It then skips to the \
+                       last one that no other delay holds back." => FaultKind::MetadataDelay {
+        "broker": Kind::BrokerOrLeader, required, "The broker that learns late." => broker;
+        "for": DURATION, required, "How long it lasts." => length;
+    }
+    kind "metadata-refresh", "Producers that have not sent anything yet take the metadata of one broker, even if they are old."
+        => FaultKind::Step {
+        "broker": Kind::BrokerOrLeader, required, "The broker that they ask." => broker;
+        let step = |_| Some(ScriptedStep::MetadataRefresh);
+    }
+    kind "fetch", "One fetch of a broker with `fetches = []` reaches each of its leaders." => FaultKind::Step {
+        "broker": Kind::BrokerOrLeader, required, "The follower." => broker;
+        "response.lost": FLAG, "false", "Whether the connection breaks before the response arrives.";
+        let step = |fields: &Fields| fields.get("response.lost").map(|response_lost| ScriptedStep::Fetch { response_lost });
+    }
+    kind "late-fetch", "A leader handles a delayed copy of a follower's last fetch, and may propose the follower for the ISR \
+                   (Kafka 2.7 and later)." => FaultKind::Step {
+        "broker": Kind::BrokerOrLeader, required, "The leader." => broker;
+        "follower": BROKER_ID, required, "The broker that sent the fetch. It may have restarted since.";
+        let step = |fields: &Fields| fields.get("follower").map(|follower| ScriptedStep::LateFetch { follower });
+    }
+    kind "lag-timeout", "A leader checks its ISRs as if `replica.lag.time.max.ms` had passed for one follower." => FaultKind::Step {
+        "broker": Kind::BrokerOrLeader, required, "The leader." => broker;
+        "follower": BROKER_ID, required, "The broker that is late.";
+        let step = |fields: &Fields| fields.get("follower").map(|follower| ScriptedStep::LagTimeout { follower });
+    }
+    kind "isr-removal", "A ZooKeeper controller removes a running broker from all ISRs, and elects nobody in its place. Nothing \
+                    happens with KRaft." => FaultKind::Step {
+        "broker": Kind::BrokerOrLeader, required, "The broker that the controller considers failed." => broker;
+        let step = |_| Some(ScriptedStep::IsrRemoval);
     }
     kind "reassignment", "An operator moves a partition to other brokers. New replicas fetch the whole log. The old ones leave \
                      when the new ones are in the ISR." => FaultKind::Reassignment {

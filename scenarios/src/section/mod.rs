@@ -299,12 +299,15 @@ impl Model {
         let defects: Vec<Defect> = self.fields.get("defects").unwrap_or_default();
         if let Some(defect) = defects.iter().find(|defect| !defect.occurs_in(profile)) {
             let message = format!("{} cannot happen under {}", defect.name(), profile.name);
-            problems.add(self.fields.span_of("defects"), "defects", message).accepted("a later version");
+            problems.add(self.fields.span_of("defects"), "defects", message).accepted(
+                if *defect == Defect::Kip320FirstTry { "a version up to 2.6" } else { "a later version" },
+            );
         }
         let fixed: Vec<Defect> = self.fields.get("fixed").unwrap_or_default();
         let mut spec =
             ClusterSpec { profile: profile.with_defects(&defects, &fixed), ..self.cluster.clone() };
         settings::apply(&mut spec, self.fields.table("settings"), problems);
+        spec.replication.judges_claims = self.fields.tables("expect").any(|fields| fields.has("violates"));
         producers::apply(&mut spec, &self.fields, problems);
         consumers::apply(&mut spec, &self.fields);
         if let Some(link) = links::controller(&self.fields) {

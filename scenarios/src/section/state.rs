@@ -1,5 +1,6 @@
 //! Expectations about the state of a partition, a mirror or a share group at a time.
 
+use isrlab_sim::cluster::Claims;
 use isrlab_sim::cluster::spec::REPLICAS_MAX;
 use isrlab_sim::engine::{SimDuration, SimTime};
 
@@ -19,6 +20,9 @@ table! { PARTITION_STATE, "state of a partition", "What a partition is like at a
         "The log end offset of each replica, in the order of the assignment.";
     "known.log.ends": list(&OFFSET_OR_UNKNOWN, 1, REPLICAS_MAX), ("not checked"),
         "The log end offsets as the leader knows them; -1 if the follower has not fetched yet.";
+    "violates": Kind::Choice(&Claims::NAMES), ("not checked"),
+        "A claim of `check replication` or `check kip-966` that the partition violates, or `nothing` if all hold. A record \
+         counts as committed once a sample has shown it below a leader's high watermark.";
 }
 
 table! { LAG_STATE, "lag of a mirror or share group", "What a lag is like at a time.";
@@ -92,7 +96,7 @@ pub(super) fn state(fields: &Fields, world: &World<'_>, context: &mut Context<'_
     check_time(at - SimTime::ZERO, of_partition, fields, world, context)?;
     let mut wanted: Vec<(&'static str, Value)> = Vec::new();
     for key in asked.into_iter().filter(|key| fields.has(key)) {
-        wanted.push((key, fields.get(key)?));
+        wanted.push((key, if key == "violates" { Value::Name(fields.get(key)?) } else { fields.get(key)? }));
     }
     let subject = if of_partition {
         let (topic, partition) = world.topics.partition(fields, ("topic", "partition"), context)?;
@@ -104,7 +108,7 @@ pub(super) fn state(fields: &Fields, world: &World<'_>, context: &mut Context<'_
                 Value::List(offsets) => {
                     context.sized(fields, key, offsets.clone(), replicas)?;
                 }
-                Value::Number(_) => {}
+                Value::Number(_) | Value::Name(_) => {}
             }
         }
         let number = world.topics.global_partition((topic, partition));

@@ -202,7 +202,12 @@ impl Cluster {
                     unclean: false,
                     disk_lost_records: false,
                     may_diverge: false,
-                    known_defect: None,
+                    known_defect: spec
+                        .profile
+                        .defects
+                        .iter()
+                        .find(|defect| defect.is_model_variant())
+                        .map(super::LossCause::Defect),
                     log_start_offset: 0,
                     local_start_offsets: Vec::new(),
                     isr_since: SimTime::ZERO,

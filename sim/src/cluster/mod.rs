@@ -32,6 +32,7 @@ mod sampler;
 pub mod spec;
 mod world;
 
+pub use measure::claims::Claims;
 pub use measure::latency::LatencyRecorder;
 pub use measure::ledger::LossCause;
 pub use measure::metric::{METRICS, Metric, MetricValue};

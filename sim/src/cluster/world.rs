@@ -323,7 +323,7 @@ impl Cluster {
     }
 
     /// The periodic check of all partitions that a broker leads.
-    fn isr_check<O: Observer>(&mut self, broker: u32, now: SimTime, observer: &mut O) {
+    pub(crate) fn isr_check<O: Observer>(&mut self, broker: u32, now: SimTime, observer: &mut O) {
         if self.brokers[broker as usize].next_check <= now {
             self.schedule_next_check(broker);
         }
@@ -344,6 +344,7 @@ impl Cluster {
                 self.shrink_isr(place, late, now, observer);
             } else if leader.state.propose_shrink(late) {
                 self.propose_isr(place, now);
+                self.shrink_at_once(place, now, observer);
             }
             self.tell_step(place, now, StepKind::Checked, observer);
         }
@@ -395,6 +396,9 @@ impl Cluster {
                 return false;
             }
             for partition in 0..self.partitions.len() {
+                if self.limits.judges_claims {
+                    self.judge_claims(partition, at);
+                }
                 self.sample_replicas(partition, clock_ms(at), &mut sampler.replicas);
                 let leader = &self.leaders[partition].state;
                 observer.sampled(&Sample {

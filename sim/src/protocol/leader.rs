@@ -1,6 +1,6 @@
 //! The leader of one partition.
 
-use super::criterion::{HighWatermarkRule, IsrRules, JoinView, LagLimits};
+use super::criterion::{HighWatermarkRule, IsrRules, JoinRule, JoinView, LagLimits};
 use super::follower::FollowerLog;
 use super::follower_state::{FetchObservation, FollowerState};
 use super::produce::{Acks, ProduceError};
@@ -63,8 +63,15 @@ impl LeaderSettings {
         if !defects.contains(Defect::ProduceStall) {
             rules.high_watermark = HighWatermarkRule::Isr;
         }
+        if defects.contains(Defect::NoHighWatermarkCheck) {
+            rules.join = JoinRule::AtEpochStart;
+        } else if defects.contains(Defect::NoEpochStartCheck) {
+            rules.join = JoinRule::AtHighWatermark;
+        }
         LeaderSettings {
             rules,
+            high_watermark_frozen_below_min_isr: profile.high_watermark_frozen_below_min_isr
+                && !defects.contains(Defect::NoMinIsrGuard),
             asks_controller: controller.alter_partition_version().is_some(),
             approval_keeps_high_watermark: defects.contains(Defect::Kafka13091),
             waits_for_ineligible: defects.contains(Defect::Kafka15021) || !controller.checks_members(),
@@ -262,8 +269,7 @@ impl<const R: usize> PartitionLeader<R> {
         self.leaving = self.isr.without(isr);
     }
 
-    /// Overwrites what is known of a follower. For models and tests that start in the middle of a
-    /// run; the simulator never calls it.
+    /// Overwrites what is known of a follower. For models, tests and scripted steps.
     pub fn set_follower(&mut self, slot: ReplicaSlot, state: FollowerState) {
         self.followers[slot] = state;
     }

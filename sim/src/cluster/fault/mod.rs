@@ -2,6 +2,7 @@
 
 mod election;
 mod link;
+pub(crate) mod step;
 mod storage;
 
 use crate::cluster::Cluster;
@@ -134,6 +135,8 @@ impl Cluster {
             }
             FaultKind::DeleteRecords { topic, partition } => self.delete_records((topic, partition)),
             FaultKind::OffloadRecords { topic, partition } => self.offload_records((topic, partition)),
+            FaultKind::Step { step, .. } => self.take_step(broker, step, now, observer),
+            FaultKind::MetadataDelay { .. } => self.hold_metadata(fault, broker),
             FaultKind::DeleteCheckpoints { .. } => self.delete_checkpoints(broker),
             FaultKind::EmptyIsrChange { topic, partition } => self.propose_same_isr((topic, partition), now),
             FaultKind::Reassignment { topic, partition, replicas } => {
@@ -177,7 +180,9 @@ impl Cluster {
             FaultKind::Partition { from, to, .. } => {
                 self.cut_off_brokers((&from, &to), false, now, observer);
             }
+            FaultKind::MetadataDelay { .. } => self.release_metadata(fault, broker, now, observer),
             FaultKind::LinkStall { .. }
+            | FaultKind::Step { .. }
             | FaultKind::Election { .. }
             | FaultKind::DeleteRecords { .. }
             | FaultKind::OffloadRecords { .. }

@@ -19,6 +19,8 @@ pub enum LossCause {
     /// A replica had joined the ISR of a new leader whose high watermark was behind the former
     /// one's (KAFKA-7128, up to 2.0.0).
     JoinedEarly,
+    /// A leader read metadata that it knew already, and stopped waiting for a follower that it had proposed.
+    ForgottenProposal,
     /// None that Kafka has: the simulator is wrong.
     Unknown,
 }
@@ -31,6 +33,7 @@ impl LossCause {
             LossCause::DiskLoss => "disk-loss",
             LossCause::Defect(defect) => defect.name(),
             LossCause::JoinedEarly => "KAFKA-7128",
+            LossCause::ForgottenProposal => "forgotten-proposal",
             LossCause::Unknown => "unknown",
         }
     }

@@ -2,6 +2,7 @@
 
 mod availability;
 pub(crate) use availability::Outage;
+pub(crate) mod claims;
 pub(crate) mod latency;
 pub(crate) mod ledger;
 pub mod metric;

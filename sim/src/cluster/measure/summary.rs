@@ -9,6 +9,8 @@ use crate::protocol::timestamp::NO_TIMESTAMP;
 /// The numbers of one run. Times are of the virtual clock.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct RunSummary {
+    /// By partition; empty unless the run judges claims.
+    pub claims: Vec<super::claims::Claims>,
     /// Virtual time that the run covered, nanoseconds.
     pub duration_ns: u64,
     /// Events handled.

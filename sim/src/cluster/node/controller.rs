@@ -5,6 +5,7 @@ use super::leader::Registrations;
 use super::lifecycle::Lifecycle;
 use crate::cluster::Cluster;
 use crate::cluster::event::Event;
+use crate::cluster::fault::step::HeldMetadata;
 use crate::cluster::observe::observer::{BrokerChangeKind, IsrAuthor, LeaderChange, Observer};
 use crate::engine::SimTime;
 use crate::protocol::client::{Leader, NONE};
@@ -32,6 +33,7 @@ pub(crate) struct ControllerNode {
     /// Records of the metadata log that some running broker has not applied yet.
     pub(crate) log: VecDeque<MetadataRecord>,
     prune_at: usize,
+    pub(crate) held: Vec<HeldMetadata>,
     /// Messages under way, by number; numbers are used again.
     letters: Vec<Letter>,
     free: Vec<u32>,
@@ -124,6 +126,7 @@ impl ControllerNode {
             brokers,
             log: VecDeque::new(),
             prune_at: RECORDS_KEPT,
+            held: Vec::new(),
             letters: Vec::new(),
             free: Vec::new(),
             tasks_at: None,
@@ -154,6 +157,12 @@ impl ControllerNode {
         let letter = &mut self.letters[number as usize];
         let content = std::mem::replace(&mut letter.content, Content::Delivered);
         Letter { content, ..*letter }
+    }
+
+    /// The last record of the metadata log that a broker may get now.
+    pub(crate) fn last_offset_for(&self, broker: u32) -> Offset {
+        let held = self.held.iter().find(|held| held.broker == broker);
+        held.map_or(self.state.next_offset() - 1, |held| held.after)
     }
 
     /// The broker that a letter belongs to.
@@ -520,10 +529,11 @@ impl Cluster {
             }
         }
         node.prune();
-        let up_to = node.state.next_offset() - 1;
         for broker in 0..node.brokers.len() {
+            let up_to = node.last_offset_for(broker as u32);
+            let is_latest = up_to == node.state.next_offset() - 1;
             let process = &mut node.brokers[broker];
-            let is_behind = !process.has_metadata || process.metadata_offset < up_to;
+            let is_behind = if process.has_metadata { process.metadata_offset < up_to } else { is_latest };
             if process.awaits_metadata && is_behind && node.state.informs(BrokerId(broker as u16)) {
                 process.awaits_metadata = false;
                 let life = process.life;
@@ -593,7 +603,7 @@ impl Cluster {
                     cluster.partitions_altered(node, broker, answers, now, observer);
                 }
                 Content::Metadata { up_to } => {
-                    cluster.apply_metadata(node, broker, up_to, now, observer);
+                    cluster.apply_metadata(node, broker, (up_to, false), now, observer);
                     cluster.send_to_controller(node, broker, Content::FetchMetadata, now);
                 }
                 _ => {}

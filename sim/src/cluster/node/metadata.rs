@@ -4,13 +4,13 @@
 use super::controller::{AlteredPartition, Content, ControllerNode, Proposal};
 use super::leader::Leader;
 use super::replica::{NO_FETCHER, Replica};
-use crate::cluster::Cluster;
 use crate::cluster::event::{BrokerTimer, Event};
 use crate::cluster::node::broker::clock_ms;
 use crate::cluster::node::fetcher::{FetchState, fetcher_number};
 use crate::cluster::observe::happening::Happening;
 use crate::cluster::observe::observer::{Belief, Observer, Truncation};
 use crate::cluster::spec::REPLICAS_MAX;
+use crate::cluster::{Cluster, LossCause};
 use crate::engine::{SimDuration, SimTime};
 use crate::invariants::{Invariant, StepMemory};
 use crate::protocol::client::RequestQueue;
@@ -23,12 +23,12 @@ use crate::protocol::{FollowerLog, Offset, PartitionLeader, ReplicaSet, ReplicaS
 const ALTER_RETRY: SimDuration = SimDuration::from_millis(50);
 
 impl Cluster {
-    /// A broker applies the metadata log up to an offset.
+    /// A broker applies the metadata log up to an offset. If it `skips`, only the last change of each partition counts.
     pub(crate) fn apply_metadata<O: Observer>(
         &mut self,
         node: &mut ControllerNode,
         broker: u32,
-        up_to: Offset,
+        (up_to, skips): (Offset, bool),
         now: SimTime,
         observer: &mut O,
     ) {
@@ -77,8 +77,13 @@ impl Cluster {
                 }
             }
         }
-        for record in node.log.range(first..end) {
-            if let MetadataChange::PartitionChanged(partition, state) = &record.change {
+        let changes_from = |from: usize, partition: PartitionIndex| {
+            node.log.range(from..end).any(|later| matches!(later.change, MetadataChange::PartitionChanged(other, _) if other == partition))
+        };
+        for (next, record) in (first + 1..).zip(node.log.range(first..end)) {
+            if let MetadataChange::PartitionChanged(partition, state) = &record.change
+                && !(skips && changes_from(next, *partition))
+            {
                 self.apply_partition(broker, partition.0 as usize, state, active, now, observer);
             }
         }
@@ -127,6 +132,7 @@ impl Cluster {
         if !state.replicas.contains(&id) && !state.isr.contains(&id) {
             return self.delete_replica(partition, slot, now, observer);
         }
+        let is_repeated = state.partition_epoch == replica.partition_epoch;
         let new_epoch = state.leader_epoch > replica.leader_epoch;
         // With ZooKeeper a leader learns of its own changes only by their answers.
         if !new_epoch && self.spec.profile.controller.has_zookeeper() {
@@ -147,6 +153,9 @@ impl Cluster {
                 self.stop_fetching(partition, slot, now, observer);
                 self.lead(partition, slot, (state.leader_epoch, isr, replicas), active, now, observer);
             } else if let Some(place) = self.leader_on(partition, broker) {
+                if is_repeated && joins(&self.leaders[place].state).is_some() {
+                    self.partitions[partition].known_defect.get_or_insert(LossCause::ForgottenProposal);
+                }
                 self.leaders[place].state.set_replicas(replicas);
                 self.update_eligible(place, active);
                 self.commit_isr(place, isr, now, observer);
@@ -179,10 +188,12 @@ impl Cluster {
     ) {
         let broker = self.replica(partition, slot).broker;
         let former = self.brokers[self.leaders[partition].broker as usize].id;
+        let mut place = self.place_for_leader(partition, slot);
+        // The latest leader is in the first place, where it is found fastest.
         if self.leaders[partition].epoch <= epoch {
-            self.put_leader_first(partition, slot);
+            self.leaders.swap(partition, place);
+            place = partition;
         }
-        let Some(place) = self.leader_on(partition, broker) else { return };
         let Replica { log, term, broker_id, .. } = *self.replica(partition, slot);
         let settings = self.settings[self.leaders[place].settings as usize];
         let leader = &mut self.leaders[place];
@@ -421,6 +432,21 @@ impl Cluster {
             node.brokers[broker as usize].proposing.push(partition);
             cluster.send_proposals(node, broker, now);
         });
+    }
+
+    /// With [`Defect::ShrinkAtOnce`] a leader does not wait for the controller before it uses a smaller ISR.
+    pub(crate) fn shrink_at_once<O: Observer>(&mut self, place: usize, now: SimTime, observer: &mut O) {
+        let leader = &mut self.leaders[place];
+        let (Some(isr), true) =
+            (leader.state.proposed_isr(), self.spec.profile.defects.contains(Defect::ShrinkAtOnce))
+        else {
+            return;
+        };
+        let (leaving, before) = (leader.state.isr().without(isr), leader.state.high_watermark());
+        leader.state.remove_from_isr(&self.settings[leader.settings as usize], leaving, clock_ms(now));
+        if leader.state.high_watermark() > before {
+            self.high_watermark_rose(place, before, now, observer);
+        }
     }
 
     pub(crate) fn send_proposals(&mut self, node: &mut ControllerNode, broker: u32, now: SimTime) {

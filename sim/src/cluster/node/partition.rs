@@ -248,7 +248,7 @@ impl Cluster {
             let known = leader.follower(slot);
             into.push(ReplicaSample {
                 broker: replica.broker_id,
-                leo: held,
+                leo: self.log_of(partition, slot).log_end_offset,
                 known_leo: if leads { leo } else { known.log_end_offset },
                 lag_messages: if is_assigned { leo - held } else { 0 },
                 lag_ms: match leads {
@@ -350,19 +350,17 @@ impl Cluster {
         others.find(|&place| self.leaders[place].broker == broker)
     }
 
-    /// Puts what the broker of `slot` knows of the partition as its leader in the first place, where
-    /// it is found fastest. It is made if that broker never led.
-    pub(crate) fn put_leader_first(&mut self, partition: usize, slot: ReplicaSlot) {
+    /// As [`Self::leader_on`], but makes a place if the broker of `slot` never led.
+    pub(crate) fn place_for_leader(&mut self, partition: usize, slot: ReplicaSlot) -> usize {
         let broker = self.replica(partition, slot).broker;
-        let place = self.leader_on(partition, broker).unwrap_or_else(|| {
+        self.leader_on(partition, broker).unwrap_or_else(|| {
             let facts = &self.partitions[partition];
             let leader =
                 Leader::new(partition as u32, broker, facts.settings, facts.slot_count as usize, slot);
             self.partitions[partition].other_leaders.push(self.leaders.len() as u32);
             self.leaders.push(leader);
             self.leaders.len() - 1
-        });
-        self.leaders.swap(partition, place);
+        })
     }
 }
 

@@ -55,6 +55,7 @@ impl Cluster {
     /// Whether requests of followers are fenced by the leader epoch (KIP-320).
     pub(crate) fn checks_epochs(&self) -> bool {
         self.truncation >= FollowerTruncation::SharedEpochEndFenced
+            && !self.spec.profile.defects.contains(Defect::Kip320FirstTry)
     }
 
     /// A broker follows a leader in a new epoch.
@@ -252,6 +253,7 @@ impl Cluster {
     ) {
         let place = self.active_leader_on(partition, leader);
         let was_deposed = place.is_some_and(|place| place != partition);
+        let is_elected = self.partitions[partition].leader == self.slot_on(partition, leader);
         // The leader may not know yet that it leads.
         let leader = match place {
             Some(place) => self.leader_log(place),
@@ -265,10 +267,13 @@ impl Cluster {
         let kept = to.min(own.end).min(leader.end) - right;
         let is_wrong = to.min(own.end) != right.min(own.end);
         let follows_deposed = was_deposed && to < own.end;
+        let follows_old_request = !is_elected && to < own.end;
         self.stats.records_diverged += kept.max(0) as u64;
         if (is_wrong || follows_deposed) && !self.checks_epochs() {
             let defect = if is_wrong { defect } else { Defect::Kafka7395 };
             self.partitions[partition].known_defect = Some(LossCause::Defect(defect));
+        } else if follows_old_request && defect == Defect::Kafka1211 {
+            self.partitions[partition].known_defect.get_or_insert(LossCause::Defect(defect));
         }
     }
 }

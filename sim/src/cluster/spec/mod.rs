@@ -63,6 +63,8 @@ pub fn replicas_ever(partition: &PartitionSpec, faults: &[FaultSpec], place: Par
 /// The broker settings that replication depends on, by Kafka's names.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ReplicationSettings {
+    /// Judges the claims of the model checks at each sampling time.
+    pub judges_claims: bool,
     /// `replica.lag.time.max.ms`, whole milliseconds.
     pub replica_lag_time_max: SimDuration,
     /// `replica.lag.max.messages`, records; only `max-messages` reads it.
@@ -107,6 +109,7 @@ impl ReplicationSettings {
         let defaults = &profile.defaults;
         let millis = |value: i64| SimDuration::from_millis(value as u64);
         ReplicationSettings {
+            judges_claims: false,
             replica_lag_time_max: millis(defaults.replica_lag_time_max_ms),
             replica_lag_max_messages: defaults.replica_lag_max_messages,
             replica_fetch_wait_max: millis(defaults.replica_fetch_wait_max_ms),
@@ -548,6 +551,10 @@ pub enum FaultKind {
         topic: usize,
         partition: usize,
     },
+    /// One step of the protocol happens now.
+    Step { broker: BrokerRef, step: ScriptedStep },
+    /// The broker learns of later decisions of the controller only when the fault ends.
+    MetadataDelay { broker: BrokerRef, length: SimDuration },
     /// The broker loses the checkpoints of its high watermarks.
     DeleteCheckpoints { broker: BrokerRef },
     /// The leader asks the controller for the current ISR.
@@ -574,6 +581,16 @@ pub enum FaultKind {
     },
 }
 
+/// A step of the protocol whose time a scenario fixes. Followers are broker ids.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ScriptedStep {
+    Fetch { response_lost: bool },
+    LateFetch { follower: i32 },
+    LagTimeout { follower: i32 },
+    IsrRemoval,
+    MetadataRefresh,
+}
+
 /// An end of a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Node {
@@ -597,6 +614,7 @@ impl FaultKind {
     pub fn length(&self) -> SimDuration {
         match self {
             FaultKind::Pause { length, .. }
+            | FaultKind::MetadataDelay { length, .. }
             | FaultKind::SlowDisk { length, .. }
             | FaultKind::Partition { length, .. }
             | FaultKind::LinkStall { length, .. }
@@ -612,6 +630,7 @@ impl FaultKind {
             | FaultKind::Reassignment { .. }
             | FaultKind::OffloadRecords { .. }
             | FaultKind::EmptyIsrChange { .. }
+            | FaultKind::Step { .. }
             | FaultKind::DeleteCheckpoints { .. }
             | FaultKind::Shutdown { .. } => SimDuration::ZERO,
         }
@@ -625,6 +644,8 @@ impl FaultKind {
             | FaultKind::PowerLoss { broker, .. }
             | FaultKind::DiskLoss { broker, .. }
             | FaultKind::Shutdown { broker, .. }
+            | FaultKind::Step { broker, .. }
+            | FaultKind::MetadataDelay { broker, .. }
             | FaultKind::DeleteCheckpoints { broker }
             | FaultKind::SlowDisk { broker, .. } => Some(*broker),
             FaultKind::Election { leader, .. } => Some(BrokerRef::Id(*leader)),

@@ -26,6 +26,8 @@ pub enum JoinRule {
     /// At or above the high watermark, and the start offset of the leader's epoch (KAFKA-7128,
     /// 2.0.1 and later).
     AtHighWatermarkAndEpochStart,
+    /// At or above the start offset of the leader's epoch. No release has it.
+    AtEpochStart,
 }
 
 impl JoinRule {
@@ -35,6 +37,7 @@ impl JoinRule {
         match self {
             JoinRule::AtHighWatermark => view.offset >= view.high_watermark,
             JoinRule::CaughtUp => view.caught_up,
+            JoinRule::AtEpochStart => view.offset >= view.epoch_start_offset,
             JoinRule::AtHighWatermarkAndEpochStart => {
                 view.offset >= view.high_watermark && view.offset >= view.epoch_start_offset
             }

@@ -34,10 +34,17 @@ pub enum Defect {
     Kafka19476,
     Kafka19996,
     ProduceStall,
+    // Variants of the model checks come last.
+    Kip320FirstTry,
+    ShrinkAtOnce,
+    NoMinIsrGuard,
+    NoUncleanCheck,
+    NoHighWatermarkCheck,
+    NoEpochStartCheck,
 }
 
 impl Defect {
-    pub const ALL: [Defect; 26] = {
+    pub const ALL: [Defect; 32] = {
         use Defect::*;
         [
             Kafka1097,
@@ -66,6 +73,12 @@ impl Defect {
             Kafka19476,
             Kafka19996,
             ProduceStall,
+            Kip320FirstTry,
+            ShrinkAtOnce,
+            NoMinIsrGuard,
+            NoUncleanCheck,
+            NoHighWatermarkCheck,
+            NoEpochStartCheck,
         ]
     };
 
@@ -195,6 +208,29 @@ impl Defect {
                 "Below min.insync.replicas a slow follower joins the ISR at each fetch and leaves it at each \
                  check, because joining only requires reaching the high watermark, which does not move.",
             ),
+            Defect::Kip320FirstTry => (
+                "kip-320-first-try",
+                "Fetches show a follower where to truncate, but carry no leader epoch. Never released.",
+            ),
+            Defect::ShrinkAtOnce => (
+                "kip-497-shrink-at-once",
+                "A leader stops waiting for a follower as soon as it asks to remove it. Never released.",
+            ),
+            Defect::NoMinIsrGuard => (
+                "no-min-isr-guard",
+                "The high watermark advances below min.insync.replicas, even with an ELR. Never released.",
+            ),
+            Defect::NoUncleanCheck => {
+                ("no-unclean-check", "A broker stays in the ELR after an unclean shutdown. Never released.")
+            }
+            Defect::NoHighWatermarkCheck => (
+                "no-high-watermark-check",
+                "A follower joins the ISR before it has reached the high watermark. Never released.",
+            ),
+            Defect::NoEpochStartCheck => (
+                "no-epoch-start-check",
+                "A follower joins the ISR before it has reached the leader's epoch. Never released.",
+            ),
             Defect::ProduceStall => (
                 "produce-stall",
                 "The high watermark waits for a caught-up follower outside the ISR. If that follower stops, only the \
@@ -235,6 +271,8 @@ impl Defect {
             Defect::ProduceStall => {
                 matches!(profile.criterion.rules().high_watermark, HighWatermarkRule::IsrAndCaughtUp)
             }
+            Defect::Kip320FirstTry => profile.controller.alter_partition_version().is_none(),
+            Defect::ShrinkAtOnce => profile.controller.alter_partition_version().is_some(),
             Defect::Kafka9672 => profile.controller.has_zookeeper(),
             Defect::Kafka2729 => {
                 matches!(profile.controller, ControllerRules::ZooKeeper(rules) if !rules.removes_dead_at_start)
@@ -246,11 +284,20 @@ impl Defect {
             Defect::Kafka12996 | Defect::Kafka13141 | Defect::Kafka14704 => {
                 matches!(profile.follower_truncation, FollowerTruncation::InFetch)
             }
-            Defect::Kafka13173 => !profile.controller.has_zookeeper(),
+            Defect::Kafka13173
+            | Defect::NoMinIsrGuard
+            | Defect::NoUncleanCheck
+            | Defect::NoHighWatermarkCheck
+            | Defect::NoEpochStartCheck => !profile.controller.has_zookeeper(),
             Defect::Kafka14139 | Defect::Kafka15021 | Defect::Kafka15221 | Defect::Kafka19996 => {
                 profile.controller.checks_members()
             }
         }
+    }
+
+    /// Whether it is an unsafe variant of a model check, which no release had.
+    pub const fn is_model_variant(self) -> bool {
+        self as u8 >= Defect::Kip320FirstTry as u8
     }
 
     /// The name of its report, such as `KAFKA-15021`.
@@ -274,7 +321,7 @@ impl FromStr for Defect {
 
 /// A set of defects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Defects(u32);
+pub struct Defects(u64);
 
 impl Defects {
     pub const NONE: Defects = Defects(0);

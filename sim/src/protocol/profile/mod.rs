@@ -215,6 +215,9 @@ impl Profile {
                 };
                 rules.alter_partition_version = version;
                 rules.fences_by_old_state = defects.contains(Defect::Kafka13173);
+                if defects.contains(Defect::NoUncleanCheck) {
+                    rules.restart = RestartRule::KeepsPlaces;
+                }
             }
             ControllerRules::ZooKeeper(rules) => {
                 rules.refuses_repeated_changes = defects.contains(Defect::Kafka14144);
@@ -229,6 +232,7 @@ impl Profile {
     /// The generation of truncation that has these defects.
     fn truncation_with(self, defects: Defects) -> FollowerTruncation {
         let generations = [
+            (Defect::Kip320FirstTry, FollowerTruncation::InFetch),
             (Defect::Kafka1211, FollowerTruncation::ToHighWatermark),
             (Defect::Kafka6361, FollowerTruncation::EpochEnd),
             (Defect::Kafka7395, FollowerTruncation::SharedEpochEnd),

@@ -165,6 +165,11 @@ impl Producer {
         }
     }
 
+    /// Replaces its metadata, even by older ones.
+    pub fn set_metadata(&mut self, metadata: u32) {
+        self.metadata = metadata;
+    }
+
     /// Starts the clock of `metadata.max.age.ms`.
     pub fn start<W: ProducerWorld>(&mut self, now: SimTime, world: &mut W) {
         self.await_metadata_age(now, world);

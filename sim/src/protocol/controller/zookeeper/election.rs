@@ -56,7 +56,7 @@ impl Controller {
     }
 
     /// Removes a broker that has died from the ISRs. If it was still the leader, there is none now.
-    pub(super) fn leave_isrs(&mut self, broker: BrokerId) {
+    pub fn leave_isrs(&mut self, broker: BrokerId) {
         for partition in self.partition_numbers() {
             self.leave_isr(partition, broker);
         }

@@ -1,0 +1,37 @@
+//! A counterexample as a scenario.
+
+use super::model::{AsyncIsr, AsyncIsrAction, AsyncIsrVariant};
+use crate::checker::{Described, retrace};
+use crate::script::{Script, Stage};
+use crate::trace::Trace;
+
+const LEADER: u8 = 1;
+
+pub(super) fn scenario(model: &AsyncIsr, trace: &Trace) -> Result<String, String> {
+    let path = retrace(model, trace).ok_or_else(|| format!("this is no trace of {}", model.title()))?;
+    let mut script = Script::default();
+    script.cut_off(LEADER);
+    for action in path.iter().filter_map(|moment| moment.action) {
+        script.step += 1;
+        match action {
+            AsyncIsrAction::Write => script.write(LEADER),
+            AsyncIsrAction::LeaderRequestShrink { replica } => script.time_out(LEADER, replica + 1),
+            AsyncIsrAction::Replicate { replica } => {
+                script.fetch(replica + 1);
+                script.report_offset(replica + 1);
+            }
+            // A shortest counterexample ends before the controller has answered.
+            _ => return Err(format!("step {} is not part of a shortest counterexample", script.step)),
+        }
+    }
+    let brokers = model.constants.replicas;
+    let stage = Stage {
+        profile: "kafka-2.7",
+        defect: (model.variant == AsyncIsrVariant::ShrinkAtOnce).then_some(model.variant.into()),
+        fixed_in: None,
+        brokers,
+        replicas: (1..=brokers as u8).collect(),
+        min_isr: 1,
+    };
+    script.confirmed(&stage, trace, &path[path.len() - 1].state.offsets.map(u32::from)[..brokers as usize])
+}
