@@ -207,7 +207,7 @@ fn every_counterexample_is_written_in_each_format() {
         names
     };
     let expected = ["strong-isr", "weak-isr"]
-        .map(|claim| ["itf.json", "json", "txt"].map(|ending| format!("kip-101-{claim}.{ending}")));
+        .map(|claim| ["itf.json", "json", "toml", "txt"].map(|ending| format!("kip-101-{claim}.{ending}")));
     assert_eq!(files(&format!("{SMALL} kip-101")), expected.concat());
     let one = "mirror-lag --offsets 2 --rule jira --condition source-recreated --claim never-negative";
     let expected = ["itf.json", "json", "toml", "txt"]
