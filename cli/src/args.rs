@@ -271,6 +271,10 @@ pub struct LogsArgs {
     /// min.insync.replicas of the topics, to see how long partitions were below it
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=32))]
     pub min_insync_replicas: Option<u32>,
+    /// Use the settings of the brokers and controllers (server.properties); repeatable.
+    /// --min-insync-replicas is applied after it
+    #[arg(long, value_name = "FILE")]
+    pub properties: Vec<PathBuf>,
     /// Write the failures in the logs to this file, as a scenario for `isrlab replay`
     #[arg(long, value_name = "FILE")]
     pub to_scenario: Option<PathBuf>,

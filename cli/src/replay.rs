@@ -7,7 +7,7 @@ use crate::{interrupt, output};
 use isrlab_reports::folder::{Replace, Seeds};
 use isrlab_reports::run::{self, Control};
 use isrlab_reports::{ClusterSimulator, ExitCode, Plan, document};
-use isrlab_scenarios::{Diagnostics, Scenario, library};
+use isrlab_scenarios::{Diagnostics, Properties, Scenario, library};
 use isrlab_sim::protocol::Profile;
 use std::path::{Path, PathBuf};
 
@@ -64,8 +64,14 @@ pub fn load(reference: &str, changes: &Changes) -> Result<Scenario, Diagnostics>
 }
 
 fn with_properties(scenario: &Scenario, changes: &Changes) -> Result<Scenario, Diagnostics> {
-    const NAMES_MAX: usize = 8;
     let (scenario, properties) = scenario.with_properties(&changes.properties)?;
+    note_unused(properties);
+    Ok(scenario)
+}
+
+/// Names the settings of `--properties` that are not used.
+pub fn note_unused(properties: Properties) {
+    const NAMES_MAX: usize = 8;
     let all = properties.used.len() + properties.not_simulated.len();
     for (names, what) in
         [(properties.not_simulated, "not simulated"), (properties.unknown, "not settings of Kafka")]
@@ -78,7 +84,6 @@ fn with_properties(scenario: &Scenario, changes: &Changes) -> Result<Scenario, D
         }
     }
     output::note(&format!("note: --properties: {} of {all} settings are used", properties.used.len()));
-    Ok(scenario)
 }
 
 /// The profiles on the command line, without duplicates.

@@ -105,6 +105,78 @@ fn only_a_longer_session_would_have_helped_against_a_pause() {
     lab.run(&["logs", "none.log", "--to-scenario", "none.toml"]).code(2).err_has("no failure of a broker");
 }
 
+/// The mean of a metric in each row of `--what-if`.
+fn means(json: &serde_json::Value, metric: &str) -> Vec<f64> {
+    let trials = json["what_if"].as_array().unwrap();
+    trials.iter().map(|trial| trial["metrics"][metric]["mean"].as_f64().unwrap()).collect()
+}
+
+fn words(line: &str) -> Vec<&str> {
+    line.split(' ').collect()
+}
+
+#[test]
+fn logs_are_read_with_the_settings_of_the_brokers() {
+    let lab = Lab::new();
+    lab.write("a.log", LINES);
+    lab.write("one", "log.dirs=/a\nmin.insync.replicas=2\nreplica.lag.time.max.ms=4000\n");
+    lab.write("two", "log.dirs=/b\nbroker.session.timeout.ms=6s\nauto.leader.rebalance.enable=false\n");
+    let run = |more: &str| lab.run(&words(&format!("logs a.log --properties one --properties two {more}")));
+    let got = run("--format json --to-scenario a.toml --what-if replica.lag.time.max.ms=30s").code(0);
+    assert_eq!(got.err.matches("log.dirs").count(), 1, "{}", got.err);
+    let json = got.out_has("began at 2018-07-10 04:38:06.000").out_has("only the fetches").json();
+    assert_eq!(json["partitions"][0]["under_min_isr_ms"], 10_000);
+    assert_eq!(means(&json, "isr_shrinks"), [1.0, 0.0]);
+    assert!(lab.read("a.toml").contains("\"client.broker\" = 2\nfor = \"15000ms\""));
+    lab.run(&words("show a.toml --as-properties"))
+        .out_has("enable=false\nbroker.session.timeout.ms=6000\nmin.insync.replicas=2\n");
+
+    let json = run("--format json --min-insync-replicas 1 --to-scenario b.toml").json();
+    assert_eq!(json["partitions"][0]["under_min_isr_ms"], 0);
+    lab.run(&words("show b.toml --as-properties")).out_has("min.insync.replicas=1\n");
+
+    lab.write("a.log", FENCED);
+    run("--to-scenario c.toml").code(0);
+    assert!(lab.read("c.toml").contains("broker = 3\nfor = \"9247ms\""));
+    run("--to-scenario one --force").code(2).err_has("is one of the properties files");
+}
+
+#[test]
+fn every_command_checks_the_properties() {
+    let lab = Lab::new();
+    lab.write("a.log", LINES);
+    lab.write("one", "min.insync.replicas=many\n");
+    lab.write("two", "min.insync.replicas=2\n");
+    for command in ["logs a.log", "replay healthy", "sweep healthy", "trace healthy"] {
+        let run = |files: &str| lab.run(&words(&format!("{command} --properties {files}"))).code(2);
+        run("one").err_has("--properties: settings.min.insync.replicas");
+        run("one --properties two").err_has("in another file");
+        run("missing").err_has("cannot be read");
+    }
+}
+
+#[test]
+fn a_paused_controller_is_simulated_as_one() {
+    let lab = Lab::new();
+    let log = FENCED.replace("42,022", "38,900").replace("42,360", "39,200");
+    let other = log.lines().filter(|line| line.contains("broker 3"));
+    let other: String = other.map(|line| line.replace("broker 3", "broker 4") + "\n").collect();
+    let assumed = "assumes that the controller paused";
+    lab.write("a.log", &log);
+    let got = lab.run(&words("logs a.log --format json --what-if broker.session.timeout.ms=18s"));
+    let json = got.code(0).out_has(assumed).json();
+    assert_eq!(means(&json, "isr_shrinks"), [1.0, 0.0]);
+    // A paused leader would block its partition for 9 s.
+    assert!(means(&json, "unavailable_ms_max")[0] < 1_000.0, "{json}");
+
+    // The same pause fences a second broker. Ten minutes later broker 3 itself pauses.
+    lab.write("a.log", log + &other + &FENCED.replace("07:00:", "07:10:"));
+    lab.run(&words("logs a.log --to-scenario a.toml")).code(0).err_has(assumed);
+    let scenario = lab.read("a.toml");
+    let kinds: Vec<&str> = scenario.lines().filter_map(|line| line.strip_prefix("kind = ")).collect();
+    assert_eq!(kinds, ["\"controller-failover\"", "\"pause\""]);
+}
+
 #[test]
 #[cfg(unix)]
 fn a_live_log_is_followed() {

@@ -46,6 +46,14 @@ impl Diagnostics {
         Diagnostics { list: vec![problem.locate(&Sources::new(file, ""))], omitted: 0 }
     }
 
+    /// Names the option that gave the values, instead of `--set`.
+    pub(crate) fn given_with(mut self, option: &str) -> Self {
+        for diagnostic in self.list.iter_mut().filter(|diagnostic| diagnostic.file == "--set") {
+            option.clone_into(&mut diagnostic.file);
+        }
+        self
+    }
+
     /// A mistake at a place of a file that is not text.
     pub(crate) fn at(file: &str, position: Position, message: &str) -> Self {
         let mut diagnostics = Diagnostics::of_file(file, message, None);

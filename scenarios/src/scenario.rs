@@ -140,7 +140,8 @@ impl Scenario {
         }
         let mut all = self.overrides.clone();
         all.extend(properties.used.iter().map(|(name, value)| (format!("settings.{name}"), value.clone())));
-        Ok((self.reread(&all, Scope::Replay)?, properties))
+        let scenario = self.reread(&all, Scope::Replay).map_err(|wrong| wrong.given_with("--properties"))?;
+        Ok((scenario, properties))
     }
 
     /// Replaces values, like `--set KEY=VALUE`. Earlier overrides stay. Values need no quotes.

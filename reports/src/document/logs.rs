@@ -67,14 +67,20 @@ fn rows(logs: &Logs, min_isr: Option<usize>) -> Vec<Row> {
     let history = &logs.history;
     let end = logs.span().1;
     let under_replicated = history.times_below(|partition| partition.replicas.len(), end);
-    let under_min = min_isr.map(|least| history.times_below(|_| least, end));
+    let [of_topics, of_brokers] = [min_isr, logs.settings.min_isr()]
+        .map(|least| least.map(|least| history.times_below(|_| least, end)));
+    // A topic can override the brokers' setting, so the lines of its leader come first.
+    let under_min = |place: usize| {
+        let time = |times: &Option<Vec<i64>>| times.as_ref().map(|times| times[place]);
+        time(&of_topics).or_else(|| logged_under_min(logs, place)).or(time(&of_brokers))
+    };
     let mut rows: Vec<Row> = (0..history.partitions.len())
         .map(|place| Row {
             place,
             removals: history.partitions[place].unseen,
             returns: history.partitions[place].unseen,
             under_replicated: under_replicated[place],
-            under_min: under_min.as_ref().map(|times| times[place]).or_else(|| logged_under_min(logs, place)),
+            under_min: under_min(place),
         })
         .collect();
     for change in history.changes.iter().filter(|change| !change.joined) {
@@ -218,8 +224,9 @@ fn what_if(trials: &[Trial]) -> Option<Section> {
     };
     let note = "Simulated: the failures in the logs, with 100 requests per second and acks=all for each topic. Times under \
                 UnderReplicated are added up over all partitions. If the first row is not like the logs, give the version with \
-                --profile and min.insync.replicas with --min-insync-replicas (otherwise 1).";
-    let blocks = vec![Block::Table(table), Block::Note(note.to_owned())];
+                --profile and the brokers' settings with --properties (otherwise Kafka's defaults).";
+    let mut blocks = vec![Block::Table(table), Block::Note(note.to_owned())];
+    blocks.extend(trials[0].assumptions.iter().map(|&text| Block::Note(text.to_owned())));
     Section::of("what-if", "What if", Place::Everywhere, blocks)
 }
 
@@ -326,7 +333,8 @@ fn data(logs: &Logs, rows: &[Row], trials: &[Trial]) -> Value {
             json!({ "mean": moments.mean(), "min": moments.min(), "max": moments.max() })
         };
         let metrics = TRIED.iter().map(|(name, ..)| ((*name).to_owned(), metric(name)));
-        json!({ "change": trial.change, "metrics": metrics.collect::<serde_json::Map<_, _>>() })
+        let metrics: serde_json::Map<_, _> = metrics.collect();
+        json!({ "change": trial.change, "assumptions": trial.assumptions, "metrics": metrics })
     };
     json!({
         "from": clock(start),

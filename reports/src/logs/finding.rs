@@ -3,6 +3,7 @@
 use super::history::{Author, BrokerChange, Change, History};
 use super::input::Entries;
 use super::line::{BrokerEvent, Event};
+use super::text::clock;
 use crate::document::grouped;
 use crate::document::human::{count, duration, listed, plural};
 use std::collections::BTreeSet;
@@ -146,6 +147,26 @@ pub struct Finding {
     pub lines: Vec<usize>,
 }
 
+impl Finding {
+    /// Says when the trouble began: a leader waits for the lag time before it removes a follower.
+    fn add_start(&mut self, lag_time_ms: i64) {
+        if matches!(
+            self.cause,
+            Cause::LeaderPaused | Cause::Follower | Cause::FollowerOrSmallRequests | Cause::TooSlow
+        ) {
+            let (lag, start) = (duration(lag_time_ms as f64), clock(self.times[0].0 - lag_time_ms));
+            self.text += &format!(". The lag time is {lag}, so the delay began at {start} or earlier");
+        }
+    }
+
+    /// Whether this finding explains the fencing with a pause of the controller.
+    pub(super) fn blames_controller(&self, fenced: &BrokerChange, entries: &Entries) -> bool {
+        (self.cause, self.broker) == (Cause::ControllerPaused, Some(fenced.broker))
+            && self.times.iter().any(|(at, _)| (at - fenced.at).abs() <= SAME_CAUSE_MS)
+            && why_fenced(fenced, entries) == Cause::ControllerPaused
+    }
+}
+
 /// Removals with one cause.
 struct Episode<'a> {
     cause: Cause,
@@ -164,7 +185,7 @@ struct Search<'a> {
     episodes: Vec<Episode<'a>>,
 }
 
-pub fn findings(history: &History, entries: &Entries) -> Vec<Finding> {
+pub fn findings(history: &History, entries: &Entries, lag_time_ms: Option<i64>) -> Vec<Finding> {
     let is_old = |text: &str| text.contains("Expanding ISR for partition [");
     let has_old_rule = entries.all.iter().any(|entry| is_old(&entry.text));
     let mut search = Search { history, entries, has_old_rule, episodes: Vec::new() };
@@ -181,6 +202,9 @@ pub fn findings(history: &History, entries: &Entries) -> Vec<Finding> {
     let episodes = std::mem::take(&mut search.episodes);
     let episodes = grouped(episodes.into_iter().map(|episode| ((episode.cause, episode.broker), episode)));
     let mut found: Vec<Finding> = episodes.iter().map(|(_, episodes)| search.of_episodes(episodes)).collect();
+    if let Some(lag_time_ms) = lag_time_ms {
+        found.iter_mut().for_each(|finding| finding.add_start(lag_time_ms));
+    }
     found.extend(search.of_brokers(&found));
     found.extend(search.of_lines());
     found.sort_by_key(|finding| (finding.cause == Cause::ShutDown, finding.times[0].0, finding.cause));
@@ -289,7 +313,11 @@ impl<'a> Search<'a> {
             if let Some((cause, change)) = named {
                 // A leader's removal shows that the broker itself was late.
                 let was_late = removals.iter().any(|change| change.by != Author::Controller);
-                let cause = if cause == Cause::Fenced && !was_late { self.why_fenced(change) } else { cause };
+                let cause = if cause == Cause::Fenced && !was_late {
+                    why_fenced(change, self.entries)
+                } else {
+                    cause
+                };
                 self.episodes.push(Episode { cause, broker, removals, line: Some(change.entry) });
             } else if removals.iter().all(|change| self.is_unknown_to_leader(change)) {
                 self.add(Cause::NewLeader, broker, removals);
@@ -312,15 +340,6 @@ impl<'a> Search<'a> {
             (true, false) => Cause::TooSlow,
         };
         unexplained.into_iter().for_each(|removals| self.add(cause, broker, removals));
-    }
-
-    /// A KRaft controller that was paused fences brokers whose heartbeats wait for it, and then unfences them.
-    fn why_fenced(&self, fenced: &BrokerChange) -> Cause {
-        let mut soon =
-            self.entries.all[fenced.entry..].iter().take_while(|entry| entry.at - fenced.at <= WAKING_MS);
-        let is_back =
-            soon.any(|entry| entry.found.broker == Some(fenced.broker) && entry.text.contains("to unfence"));
-        if is_back { Cause::ControllerPaused } else { Cause::Fenced }
     }
 
     fn of_episodes(&self, episodes: &[Episode<'_>]) -> Finding {
@@ -403,7 +422,7 @@ impl<'a> Search<'a> {
         let of = all.iter().filter_map(|change| {
             let cause = match change.event {
                 BrokerEvent::ShutsDown => Cause::ShutDown,
-                BrokerEvent::Fenced if !ends_shutdown(change) => self.why_fenced(change),
+                BrokerEvent::Fenced if !ends_shutdown(change) => why_fenced(change, self.entries),
                 _ => return None,
             };
             let is_known = |finding: &Finding| {
@@ -466,6 +485,14 @@ impl<'a> Search<'a> {
         };
         grouped(all).into_iter().map(finding).collect()
     }
+}
+
+/// A KRaft controller that was paused fences brokers whose heartbeats wait for it, and then unfences them.
+fn why_fenced(fenced: &BrokerChange, entries: &Entries) -> Cause {
+    let mut soon = entries.all[fenced.entry..].iter().take_while(|entry| entry.at - fenced.at <= WAKING_MS);
+    let is_back =
+        soon.any(|entry| entry.found.broker == Some(fenced.broker) && entry.text.contains("to unfence"));
+    if is_back { Cause::ControllerPaused } else { Cause::Fenced }
 }
 
 fn briefly_fenced(broker: i32, often: &str) -> String {

@@ -5,6 +5,7 @@ mod history;
 mod input;
 mod line;
 mod scenario;
+mod settings;
 mod text;
 mod what_if;
 
@@ -12,6 +13,7 @@ pub use finding::{Cause, Finding};
 pub use history::{Author, BrokerChange, Change, Election, History, Partition};
 pub use input::{Entries, Entry};
 pub use line::{BrokerEvent, Ids};
+pub use settings::Settings;
 pub use text::{clock, time};
 pub use what_if::Trial;
 
@@ -27,15 +29,21 @@ pub struct Logs {
     pub entries: Entries,
     pub history: History,
     pub findings: Vec<Finding>,
+    pub(crate) settings: Settings,
 }
 
 impl Logs {
     /// Reads log files, plain or compressed; `-` is standard input.
     pub fn read(files: &[PathBuf]) -> Result<Self, ReportError> {
+        Logs::read_with(files, Settings::default())
+    }
+
+    /// Like [`Logs::read`], for brokers whose settings are known.
+    pub fn read_with(files: &[PathBuf], settings: Settings) -> Result<Self, ReportError> {
         let entries = Entries::of(files)?;
         let history = History::of(&entries);
-        let findings = finding::findings(&history, &entries);
-        Ok(Logs { entries, history, findings })
+        let findings = finding::findings(&history, &entries, settings.number(settings::LAG_TIME));
+        Ok(Logs { entries, history, findings, settings })
     }
 
     /// Waits for new lines until `stop`, and writes each new change of an ISR to `out`, as long as

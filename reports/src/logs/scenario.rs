@@ -2,6 +2,7 @@
 //! scenario says so.
 
 use super::finding::Cause;
+use super::settings::{LAG_TIME, MIN_ISR};
 use super::text::clock;
 use super::{BrokerChange, BrokerEvent, Ids, Logs};
 use isrlab_sim::protocol::Profile;
@@ -16,13 +17,37 @@ const CALM_MS: i64 = 60_000;
 const PARTITIONS_MAX: usize = 50;
 const REPLICAS_MAX: usize = 8;
 
-/// Something that happened to a broker.
+const CONTROLLER: &str = "controller-failover";
+const CONTROLLER_PAUSED: &str = "The simulation assumes that the controller paused for the session timeout, not the \
+    broker that it fenced. The real pause may have been longer, and the simulated controller may fence another broker.";
+const STALL: &str = "link-stall";
+const FETCHES_STALLED: &str = "The simulation assumes that only the fetches of the removed follower stalled. A pause \
+    of this length would have ended its session.";
+const LEADER_FENCED: &str = "The simulation assumes that the leader paused for longer than the session timeout, so it \
+    loses its session. The logs may not show this: check that the settings are those of that time.";
+
+/// Something that happened to a broker, or to the controller that fenced it.
 struct Fault {
     kind: &'static str,
     broker: i32,
     from: i64,
     until: Option<i64>,
     why: &'static str,
+}
+
+impl Fault {
+    /// The keys that say where it happens and for how long. The scenario ends at `end`.
+    fn keys(&self, end: i64) -> String {
+        let Fault { kind, broker, from, until, .. } = *self;
+        let length = (until.unwrap_or(end) - from).max(1);
+        match kind {
+            CONTROLLER => format!("how = \"pause\"\nfor = \"{length}ms\"\n"),
+            STALL => format!("\"client.broker\" = {broker}\nfor = \"{length}ms\"\n"),
+            "pause" => format!("broker = {broker}\nfor = \"{length}ms\"\n"),
+            _ if until.is_some() => format!("broker = {broker}\n\"restart.after\" = \"{length}ms\"\n"),
+            _ => format!("broker = {broker}\n"),
+        }
+    }
 }
 
 /// Shortens the time between failures: a month of logs need not be simulated whole.
@@ -39,14 +64,22 @@ fn leave_out_calm_times(faults: &mut [Fault]) {
     }
 }
 
-fn session_timeout(profile: &Profile) -> i64 {
+/// The name of the session timeout, and its default.
+fn session_timeout(profile: &Profile) -> (&'static str, i64) {
     match profile.controller.has_zookeeper() {
-        true => profile.defaults.zookeeper_session_timeout_ms,
-        false => profile.defaults.broker_session_timeout_ms,
+        true => ("zookeeper.session.timeout.ms", profile.defaults.zookeeper_session_timeout_ms),
+        false => ("broker.session.timeout.ms", profile.defaults.broker_session_timeout_ms),
     }
 }
 
 impl Logs {
+    /// The choices that the scenario makes where the logs allow more than one failure.
+    pub fn assumptions(&self, profile: &Profile) -> Vec<&'static str> {
+        let faults = self.faults(profile);
+        let is_made = |why: &&str| faults.iter().any(|fault| fault.why == *why);
+        [CONTROLLER_PAUSED, FETCHES_STALLED, LEADER_FENCED].into_iter().filter(is_made).collect()
+    }
+
     /// The scenario for a Kafka version, as TOML.
     ///
     /// # Errors
@@ -60,8 +93,12 @@ impl Logs {
             return Err("the logs show no failure of a broker that could be simulated".to_owned());
         };
         let start = first.from - MARGIN_MS;
-        let end = faults.iter().map(|fault| fault.until.unwrap_or(fault.from)).max().unwrap_or(start)
-            + 2 * MARGIN_MS;
+        // A failure without an end must last until a leader or the controller notices it.
+        let noticed =
+            [LAG_TIME, session_timeout(profile).0].map(|name| self.settings.number(name).unwrap_or(0));
+        let noticed = noticed[0].max(noticed[1]) * 3 / 2;
+        let ends = faults.iter().map(|fault| fault.until.unwrap_or(fault.from + noticed));
+        let end = ends.max().unwrap_or(start) + 2 * MARGIN_MS;
         let (brokers, topics) = self.topics();
         if topics.is_empty() {
             return Err("the logs name no partition with its replicas".to_owned());
@@ -86,16 +123,12 @@ impl Logs {
             );
         }
         for (number, fault) in faults.iter().enumerate() {
-            let Fault { kind, broker, from, until, why } = fault;
-            let length = match (kind, until) {
-                (&"pause", until) => format!("for = \"{}ms\"\n", until.unwrap_or(end).max(from + 1) - from),
-                (_, Some(until)) => format!("\"restart.after\" = \"{}ms\"\n", (until - from).max(1)),
-                (_, None) => String::new(),
-            };
+            let Fault { kind, from, why, .. } = fault;
+            let keys = fault.keys(end);
             let at = from - start;
             let _ = write!(
                 text,
-                "\n# {}: {why}\n[[fault]]\nname = \"{kind}-{}\"\nkind = \"{kind}\"\nbroker = {broker}\nat = \"{at}ms\"\n{length}",
+                "\n# {}: {why}\n[[fault]]\nname = \"{kind}-{}\"\nkind = \"{kind}\"\nat = \"{at}ms\"\n{keys}",
                 clock(real[number]),
                 number + 1
             );
@@ -104,8 +137,9 @@ impl Logs {
     }
 
     fn settings(&self, profile: &Profile, min_isr: Option<usize>, faults: &[Fault]) -> String {
-        let mut settings =
-            min_isr.map_or(String::new(), |least| format!("\"min.insync.replicas\" = {least}\n"));
+        let mut known = self.settings.clone();
+        known.0.extend(min_isr.map(|least| (MIN_ISR.to_owned(), least.to_string())));
+        let mut settings = known.toml();
         // A broker was paused, and its session did not end: the timeout must have been longer.
         let lengths = faults
             .iter()
@@ -113,16 +147,25 @@ impl Logs {
             .map(|fault| fault.until.unwrap_or(0) - fault.from);
         let longest = lengths.max().unwrap_or(0);
         let is_fenced = self.history.brokers.iter().any(|change| change.event == BrokerEvent::Fenced);
-        if !is_fenced && longest >= session_timeout(profile) {
-            let key = if profile.controller.has_zookeeper() { "zookeeper" } else { "broker" };
+        let (key, default) = session_timeout(profile);
+        if !is_fenced && known.number(key).is_none() && longest >= default {
             settings += "# No session timed out in the logs, so the timeout was longer than the pauses.\n";
-            settings += &format!("\"{key}.session.timeout.ms\" = {}\n", (longest / 1_000 + 5) * 1_000);
+            settings += &format!("\"{key}\" = {}\n", (longest / 1_000 + 5) * 1_000);
         }
         if settings.is_empty() { settings } else { format!("\n[settings]\n{settings}") }
     }
 
     fn faults(&self, profile: &Profile) -> Vec<Fault> {
-        let session = session_timeout(profile);
+        let (key, default) = session_timeout(profile);
+        let session = self.settings.number(key);
+        let lag = self.settings.number(LAG_TIME).unwrap_or(profile.defaults.replica_lag_time_max_ms);
+        let mut faults = self.logged_faults(session.unwrap_or(default));
+        faults.extend(self.inferred_faults(lag, session));
+        faults
+    }
+
+    /// Shutdowns and sessions that timed out.
+    fn logged_faults(&self, session: i64) -> Vec<Fault> {
         let mut faults: Vec<Fault> = Vec::new();
         for change in &self.history.brokers {
             let BrokerChange { at, broker, event, .. } = *change;
@@ -140,19 +183,36 @@ impl Logs {
                 BrokerEvent::Fenced if was_restarted => {
                     ("crash", at - session, "Its session timed out, and its process was started again.")
                 }
+                BrokerEvent::Fenced
+                    if self
+                        .findings
+                        .iter()
+                        .any(|finding| finding.blames_controller(change, &self.entries)) =>
+                {
+                    (CONTROLLER, at - session, CONTROLLER_PAUSED)
+                }
                 BrokerEvent::Fenced => (
                     "pause",
                     at - session,
                     "Its session timed out: it was silent for about the session timeout.",
                 ),
             };
-            let is_under_way =
-                |fault: &Fault| fault.broker == broker && fault.until.is_none_or(|until| at <= until);
+            let until = if kind == CONTROLLER { Some(at) } else { until };
+            let is_under_way = |fault: &Fault| match fault.kind {
+                // One pause of the controller can fence several brokers.
+                CONTROLLER => kind == CONTROLLER && Some(from) <= fault.until,
+                _ => fault.broker == broker && fault.until.is_none_or(|until| at <= until),
+            };
             if !faults.iter().any(is_under_way) {
                 faults.push(Fault { kind, broker, from, until, why });
             }
         }
-        let lag = profile.defaults.replica_lag_time_max_ms;
+        faults
+    }
+
+    /// Delays that made leaders remove followers. `session` is the session timeout, if it is known.
+    fn inferred_faults(&self, lag: i64, session: Option<i64>) -> Vec<Fault> {
+        let mut faults = Vec::new();
         for finding in &self.findings {
             let why = match finding.cause {
                 Cause::LeaderPaused => {
@@ -166,7 +226,14 @@ impl Logs {
             let Some(broker) = finding.broker else { continue };
             faults.extend(finding.times.iter().map(|&(at, back)| {
                 let until = if finding.cause == Cause::LeaderPaused { Some(at) } else { back };
-                Fault { kind: "pause", broker, from: at - lag - lag / 4, until, why }
+                let from = at - lag - lag / 4;
+                let ends_session = session.is_some_and(|session| until.unwrap_or(at) - from >= session);
+                let (kind, why) = match finding.cause {
+                    _ if !ends_session => ("pause", why),
+                    Cause::LeaderPaused => ("pause", LEADER_FENCED),
+                    _ => (STALL, FETCHES_STALLED),
+                };
+                Fault { kind, broker, from, until, why }
             }));
         }
         faults

@@ -15,6 +15,8 @@ const SEEDS: u64 = 50;
 pub struct Trial {
     /// `replica.lag.time.max.ms=60s`; empty for none.
     pub change: String,
+    /// See [`Logs::assumptions`].
+    pub assumptions: Vec<&'static str>,
     result: CellResult,
 }
 
@@ -58,7 +60,7 @@ impl Logs {
                 .pop()
                 .filter(|cell| cell.runs_finished == SEEDS)
                 .ok_or(ReportError::Interrupted)?;
-            Ok(Trial { change, result })
+            Ok(Trial { change, assumptions: self.assumptions(profile), result })
         };
         [&none].into_iter().chain(changes).map(trial).collect()
     }
