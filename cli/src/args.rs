@@ -58,7 +58,7 @@ pub enum Command {
     Replay(ReplayArgs),
     /// Run a scenario with many combinations of settings and seeds
     #[command(after_help = EXIT_CODES)]
-    Sweep(SweepArgs),
+    Sweep(Box<SweepArgs>),
     /// Merge the parts of a sweep that ran on several machines
     #[command(after_help = EXIT_CODES)]
     Merge(MergeArgs),
@@ -87,6 +87,19 @@ pub enum Command {
     /// Step through a model in a browser
     #[command(subcommand)]
     Explore(ExploreArgs),
+    /// Serve isrlab to an AI agent: the Model Context Protocol on standard input and output
+    Mcp(McpArgs),
+    /// Run shards for `sweep --on`
+    #[command(hide = true)]
+    Worker {
+        round: PathBuf,
+        /// End when standard input closes
+        #[arg(long)]
+        until_eof: bool,
+    },
+    /// Merge for `sweep --on slurm`, or submit the missing runs
+    #[command(hide = true)]
+    SlurmMerge { round: PathBuf },
     /// Print the JSON Schema of scenario files
     Schema,
     /// Print a shell completion script
@@ -243,6 +256,19 @@ pub struct SweepArgs {
     pub strict: bool,
     #[command(flatten)]
     pub wanted: Wanted,
+    #[command(flatten)]
+    pub remote: crate::remote::Remote,
+}
+
+/// What `mcp` takes.
+#[derive(Debug, Args)]
+pub struct McpArgs {
+    /// Stop a call after this time
+    #[arg(long, value_name = "N", default_value_t = 120, value_parser = clap::value_parser!(u64).range(1..))]
+    pub max_seconds: u64,
+    /// Stop a call when its files reach this size
+    #[arg(long, value_name = "N", default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..))]
+    pub max_megabytes: u64,
 }
 
 /// What `merge` takes.

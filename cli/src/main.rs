@@ -6,9 +6,12 @@ mod check;
 mod interrupt;
 mod library;
 mod logs;
+#[cfg(feature = "mcp")]
+mod mcp;
 mod output;
 mod play;
 mod progress;
+mod remote;
 mod replay;
 mod report;
 mod sweep;
@@ -36,6 +39,17 @@ fn main() -> std::process::ExitCode {
         Command::List(args) => library::list(&args),
         Command::Show(args) => library::show(&args),
         Command::Validate(args) => library::validate(&args),
+        #[cfg(feature = "mcp")]
+        Command::Mcp(args) => mcp::serve(args),
+        #[cfg(not(feature = "mcp"))]
+        Command::Mcp(_) => {
+            output::error(
+                "this build has no MCP server; install one with cargo install --path cli --features full",
+            );
+            ExitCode::BadInput
+        }
+        Command::Worker { round, until_eof } => remote::worker(&round, until_eof),
+        Command::SlurmMerge { round } => remote::slurm::merge_job(&round),
         Command::Schema => library::print_schema(),
         Command::Completions { shell } => {
             let mut script = Vec::new();

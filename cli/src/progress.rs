@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 pub struct Bar {
     bar: ProgressBar,
     wanted: bool,
+    line_every: Duration,
     state: Mutex<State>,
 }
 
@@ -33,7 +34,10 @@ impl Bar {
         };
         let template = "{bar:30} {percent:>3} %  {msg}  {eta} left";
         bar.set_style(ProgressStyle::with_template(template).expect("the template is sound"));
-        Bar { bar, wanted, state: Mutex::new(State { started: Instant::now(), drawn: None }) }
+        // The Python package draws its own bar from the lines.
+        let line_every =
+            if std::env::var_os("ISRLAB_FREQUENT_PROGRESS").is_some() { PATIENCE } else { LINE_EVERY };
+        Bar { bar, wanted, line_every, state: Mutex::new(State { started: Instant::now(), drawn: None }) }
     }
 
     /// To be called often: most calls do nothing.
@@ -42,7 +46,7 @@ impl Bar {
         let now = Instant::now();
         let elapsed = now - state.started;
         let (patience, every) =
-            if self.bar.is_hidden() { (LINE_EVERY, LINE_EVERY) } else { (PATIENCE, REDRAW_EVERY) };
+            if self.bar.is_hidden() { (self.line_every, self.line_every) } else { (PATIENCE, REDRAW_EVERY) };
         if !self.wanted || elapsed < patience || state.drawn.is_some_and(|drawn| now - drawn < every) {
             return;
         }
@@ -57,7 +61,8 @@ impl Bar {
         );
         if self.bar.is_hidden() {
             let left = elapsed.as_secs_f64() * (1.0 - share) / share.max(1e-9);
-            crate::output::note(&format!("{:.0} %: {told}; about {left:.0} s left", share * 100.0));
+            let left = if share > 0.0 { format!("; about {left:.0} s left") } else { String::new() };
+            crate::output::note(&format!("{:.0} %: {told}{left}", share * 100.0));
         } else {
             self.bar.set_position((share * 1e6) as u64);
             self.bar.set_message(told);

@@ -6,7 +6,8 @@ use crate::progress::Bar;
 use crate::replay::{chosen, cores, default_folder, load, print_notes};
 use crate::{interrupt, output};
 use isrlab_reports::document::{self, SweepReport};
-use isrlab_reports::folder::{FolderKind, Replace, Seeds};
+use isrlab_reports::folder::{DATASET, FolderKind, Replace, Seeds};
+use isrlab_reports::run::shards::{Sharded, dataset_of_table};
 use isrlab_reports::run::{self, Control, default_plots};
 use isrlab_reports::{ClusterSimulator, ExitCode, Plan, ReportError};
 use isrlab_scenarios::{Axis, VaryError};
@@ -19,17 +20,33 @@ pub fn sweep(args: &SweepArgs) -> ExitCode {
             Err(code) => return code,
         },
     };
-    let threads = args.threads.map_or_else(cores, |threads| threads.get());
     let bar = Bar::new(!args.wanted.quiet);
     let stop = interrupt::catch();
     let control = Control { stop: &stop, progress: &|progress| bar.update(progress) };
-    let report = match (&plan, &args.resume) {
-        (Some(plan), _) => run::sweep(plan, &ClusterSimulator, control),
-        (None, Some(folder)) => run::resume(folder, threads, &ClusterSimulator, control),
-        (None, None) => unreachable!("the command line has a scenario or --resume"),
-    };
+    let report = run(args, plan.as_ref(), control);
     bar.finish();
     end(report, &args.wanted)
+}
+
+/// Without a plan, the sweep is resumed.
+fn run(args: &SweepArgs, plan: Option<&Plan>, control: Control<'_>) -> Result<SweepReport, ReportError> {
+    args.remote.check()?;
+    let threads = args.threads.map_or_else(cores, |threads| threads.get());
+    let resumed = || args.resume.as_deref().expect("the command line has a scenario or --resume");
+    let open = || match plan {
+        Some(plan) => Sharded::begin(plan.clone(), control.stop).map(Some),
+        None => Sharded::open(resumed(), threads),
+    };
+    let mut report = match (args.remote.sweep(args.resume.as_deref(), &open, control)?, plan) {
+        (Some(report), _) => report,
+        (None, Some(plan)) => run::sweep(plan, &ClusterSimulator, control)?,
+        (None, None) => run::resume(resumed(), threads, &ClusterSimulator, control)?,
+    };
+    if args.remote.dataset && report.manifest.is_finished() {
+        dataset_of_table(&report.folder)?;
+        report.notes.push(format!("The data set is {}", report.folder.join(DATASET).display()));
+    }
+    Ok(report)
 }
 
 pub fn merge(args: &MergeArgs) -> ExitCode {

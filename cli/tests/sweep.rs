@@ -112,6 +112,11 @@ fn the_command_line_is_checked() {
         (&["sweep", "healthy", "--seeds", "2", "--plot", "flaps"], "isr_flaps"),
         (&["sweep", "healthy", "--seeds", "2", "--resume", "x"], "cannot be used with"),
         (&["sweep", "--resume", "nowhere"], "holds no sweep to continue: it has no manifest.json"),
+        (&["sweep", "healthy", "--seeds", "2", "--on", "ray"], "slurm, dask"),
+        (&["sweep", "healthy", "--seeds", "2", "--tasks", "2"], "--on"),
+        (&["sweep", "healthy", "--seeds", "2", "--on", "dask", "--partition", "p"], "need --on slurm"),
+        (&["sweep", "healthy", "--seeds", "2", "--on", "slurm", "--scheduler", "s"], "needs --on dask"),
+        (&["sweep", "healthy", "--seeds", "2", "--on", "slurm", "--sbatch", "job.sh"], "expected an option"),
         (&["merge", "nowhere", "--out", "m"], "holds no sweep to continue"),
         (&["merge", "nowhere"], "--out"),
     ] {

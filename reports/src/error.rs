@@ -21,6 +21,8 @@ pub enum ReportError {
     Input { path: PathBuf, line: Option<u64>, problem: String },
     /// A request that cannot be carried out.
     Refused(String),
+    /// Work on a cluster ended early.
+    Incomplete(String),
     /// The user interrupted it before there was a result.
     Interrupted,
 }
@@ -55,7 +57,9 @@ impl ReportError {
 
     pub fn exit_code(&self) -> ExitCode {
         match self {
-            ReportError::Io { .. } | ReportError::Interrupted => ExitCode::Inconclusive,
+            ReportError::Io { .. } | ReportError::Incomplete(_) | ReportError::Interrupted => {
+                ExitCode::Inconclusive
+            }
             ReportError::Input { .. } | ReportError::Refused(_) => ExitCode::BadInput,
         }
     }
@@ -71,7 +75,7 @@ impl fmt::Display for ReportError {
                 write!(f, "{}, line {line}: {problem}", path.display())
             }
             ReportError::Input { path, line: None, problem } => write!(f, "{}: {problem}", path.display()),
-            ReportError::Refused(message) => f.write_str(message),
+            ReportError::Refused(message) | ReportError::Incomplete(message) => f.write_str(message),
             ReportError::Interrupted => f.write_str("interrupted before there was a result"),
         }
     }

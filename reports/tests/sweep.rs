@@ -1,6 +1,8 @@
 //! Sweeps: the order of the grid, resuming, shards, what is kept of failing runs, statistics.
 
 mod common;
+#[path = "sweep/shards.rs"]
+mod shards;
 
 use common::{contents, control, read_csv, script, summary};
 use isrlab_reports::ci::Outcome;

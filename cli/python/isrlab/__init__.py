@@ -13,10 +13,13 @@ Options have the names of the command line, with underscores: `--min-insync-repl
 
 from __future__ import annotations
 
+import html
 import json
 import os
+import re
 import shutil
 import subprocess
+import sys
 import sysconfig
 import tempfile
 import weakref
@@ -26,6 +29,7 @@ from pathlib import Path
 from typing import Any
 
 import tomli_w
+from tqdm import tqdm
 
 __all__ = ["Diagnostic", "Failure", "Result", "check", "logs", "replay", "sweep"]
 
@@ -108,7 +112,7 @@ class Result:
         return {file.stem: file.read_text("utf-8") for file in sorted(self.folder.glob("*.svg"))}
 
     def _repr_html_(self) -> str:
-        return f"<p><b>{self.verdict}</b></p>" + "".join(self.pictures.values())
+        return f"<p><b>{html.escape(self.verdict)}</b></p>" + "".join(self.pictures.values())
 
 
 def replay(scenario: Scenario, *, out: str | os.PathLike[str] | None = None, **options: Any) -> Result:
@@ -118,7 +122,9 @@ def replay(scenario: Scenario, *, out: str | os.PathLike[str] | None = None, **o
 
 def sweep(scenario: Scenario, *, out: str | os.PathLike[str] | None = None, **options: Any) -> Result:
     """Runs a scenario with many combinations of settings and seeds, such as
-    `vary={"replica.lag.time.max.ms": ["10s", "30s"]}`."""
+    `vary={"replica.lag.time.max.ms": ["10s", "30s"]}`. `on="slurm"` or `on="dask"` runs it on a cluster."""
+    if options.get("on") == "slurm" and out is None:
+        raise ValueError('on="slurm" needs out, a folder that all nodes can see')
     vary = options.pop("vary", None)
     if isinstance(vary, Mapping):
         vary = {key: values if isinstance(values, str) else ",".join(map(str, values)) for key, values in vary.items()}
@@ -166,6 +172,37 @@ def _text(value: Any) -> str:
     return str(value).lower() if isinstance(value, bool) else os.fspath(value) if isinstance(value, os.PathLike) else str(value)
 
 
+def _call(command: list[str]) -> subprocess.CompletedProcess[str]:
+    environment = {"ISRLAB_PYTHON": sys.executable, "ISRLAB_FREQUENT_PROGRESS": "1", **os.environ}
+    with tempfile.TemporaryFile("w+", encoding="utf-8") as stdout:
+        streams: dict[str, Any] = {"stdin": subprocess.DEVNULL, "stdout": stdout, "stderr": subprocess.PIPE}
+        with subprocess.Popen(command, env=environment, encoding="utf-8", start_new_session=True, **streams) as process:
+            try:
+                stderr = "".join(_show_progress(process.stderr or ()))
+            except BaseException:
+                # The command gets one signal, and time to cancel its jobs on a cluster.
+                process.terminate()
+                process.communicate()
+                raise
+        stdout.seek(0)
+        return subprocess.CompletedProcess(command, process.returncode, stdout.read(), stderr)
+
+
+def _show_progress(lines: Iterable[str]) -> Iterable[str]:
+    """Draws the lines about progress as a bar, and passes on the others."""
+    with tqdm(total=100, delay=0.5, miniters=0, leave=False) as bar:
+        for line in lines:
+            if runs := re.match(r"(\d+) %: (.*)", line):
+                bar.bar_format, bar.desc = "{bar:20} {n} %  {desc}", runs[2]
+                bar.update(int(runs[1]) - bar.n)
+            elif "states/s" in line:
+                # The size of a search is unknown until it ends.
+                bar.bar_format, bar.desc = "{desc}", line.strip()
+                bar.update(0)
+            else:
+                yield line
+
+
 def _run(verb: str, subject: Any, out: Any, options: Mapping[str, Any]) -> Result:
     own = Path(tempfile.mkdtemp(prefix="isrlab-"))
     try:
@@ -185,7 +222,7 @@ def _run_in(own: Path, verb: str, subject: Any, folder: Path, options: Mapping[s
     subjects = subject if isinstance(subject, list) else [os.fspath(subject)]
     program = _program()
     command = [program, verb, *subjects, "--format", "json", "--out", os.fspath(folder), *_words(options)]
-    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, encoding="utf-8")
+    done = _call(command)
     if done.stdout.startswith("{"):
         return Result(json.loads(done.stdout), folder)
     diagnostics: tuple[Diagnostic, ...] = ()

@@ -1,6 +1,9 @@
 """`python -m unittest` in this folder, with the package installed."""
 
+import contextlib
+import io
 import unittest
+from pathlib import Path
 
 import isrlab
 
@@ -40,6 +43,20 @@ class Package(unittest.TestCase):
         mistakes = {mistake.key: mistake for mistake in caught.exception.diagnostics}
         self.assertEqual((mistakes["durration"].line, caught.exception.exit_code), (2, 2))
         self.assertIn("duration", mistakes["durration"].help)
+
+    def test_logs_are_read(self):
+        result = isrlab.logs(Path(__file__).parents[3] / "reports/tests/logs/recorded.log.gz")
+        self.assertIn("flapped in 22 of 23 partitions", result.verdict)
+        self.assertEqual(set(result.table("isr_changes")["change"]), {"shrink", "expand"})
+
+    def test_a_long_sweep_shows_a_bar_and_can_be_interrupted(self):
+        class Screen(io.StringIO):
+            def write(self, text):
+                if "of 72000 runs" in text:
+                    raise KeyboardInterrupt
+
+        with contextlib.redirect_stderr(Screen()), self.assertRaises(KeyboardInterrupt):
+            isrlab.sweep("flapping-map", seeds=1000)
 
     def test_models_are_checked(self):
         result = isrlab.check("timestamps")

@@ -23,6 +23,12 @@ use std::path::{Component, Path, PathBuf};
 /// The page that `isrlab replay` and `isrlab report` write.
 pub const REPORT_FILE: &str = "report.html";
 
+/// The folder with the journals of a sweep on a cluster, until they are merged.
+pub const SHARDS: &str = "journal.shards";
+
+/// The folder with the runs of a sweep as partitioned Parquet.
+pub const DATASET: &str = "runs.dataset";
+
 /// What temporary files begin with.
 const TEMPORARY: &str = ".isrlab-";
 
@@ -83,6 +89,10 @@ impl Folder {
             )));
         };
         earlier.check_replaceable(path, kind, scenario, replace)?;
+        if earlier.kind == FolderKind::Sweep {
+            folder.remove_tree(SHARDS)?;
+            folder.remove_tree(DATASET)?;
+        }
         // The manifest goes last: until then the folder is recognised as isrlab's.
         let listed = earlier.files.iter().map(|entry| entry.file.as_str()).filter(|file| is_plain_name(file));
         for name in listed.chain([REPORT_FILE, MANIFEST]) {
@@ -122,6 +132,15 @@ impl Folder {
             return Ok(());
         }
         fs::remove_file(&file).map_err(|source| ReportError::io("remove", &file, source))
+    }
+
+    /// Removes a folder with its content, if it exists. Links are not followed.
+    pub fn remove_tree(&self, name: &str) -> Result<(), ReportError> {
+        let tree = self.file(name);
+        match fs::remove_dir_all(&tree) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+            removed => removed.map_err(|source| ReportError::io("remove", &tree, source)),
+        }
     }
 
     /// Removes the temporary files of a process that was killed.

@@ -58,7 +58,10 @@ impl From<RunRecord> for Ended {
 /// Takes the runs in order.
 pub trait Output: Send {
     /// The files for rows about what happens in a run.
-    fn event_files(&mut self) -> &mut [CsvFile];
+    fn event_files(&mut self) -> &mut [CsvFile] {
+        &mut []
+    }
+
     fn add(&mut self, ended: Ended) -> Result<(), ReportError>;
 }
 
@@ -80,6 +83,8 @@ pub struct State<O> {
     pub output: O,
     /// The next run to start.
     next: usize,
+    /// No run starts from this one on.
+    end: usize,
     /// The first run that has not ended.
     live: usize,
     /// Runs that ended before an earlier one.
@@ -90,7 +95,19 @@ pub struct State<O> {
 
 impl<O: Output> State<O> {
     pub fn new(output: O) -> Self {
-        State { output, next: 0, live: 0, waiting: BTreeMap::new(), error: None, is_abandoned: false }
+        State::of_runs(output, 0..usize::MAX)
+    }
+
+    pub fn of_runs(output: O, std::ops::Range { start, end }: std::ops::Range<usize>) -> Self {
+        State {
+            output,
+            next: start,
+            end,
+            live: start,
+            waiting: BTreeMap::new(),
+            error: None,
+            is_abandoned: false,
+        }
     }
 
     pub fn runs_ended(&self) -> usize {
@@ -230,7 +247,7 @@ impl<'a, O: Output> Driver<'a, O> {
             while state.has(state.next) {
                 state.next += 1;
             }
-            if state.next >= self.plan.runs() {
+            if state.next >= self.plan.runs().min(state.end) {
                 return None;
             }
             if state.next < state.live + window {

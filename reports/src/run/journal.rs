@@ -7,7 +7,7 @@ use super::record::RunRecord;
 use crate::error::ReportError;
 use crate::folder::{Folder, open_member};
 use std::fs::File;
-use std::io::{BufRead, BufReader, Seek, SeekFrom, Write};
+use std::io::{BufRead, BufReader, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
@@ -28,6 +28,61 @@ impl Journal {
         Ok(journal)
     }
 
+    /// Begins the journal of a shard; `None` if another worker has begun it.
+    pub fn claim(path: &Path, header: &str) -> Result<Option<Self>, ReportError> {
+        let file = match File::create_new(path) {
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => return Ok(None),
+            file => file.map_err(|source| ReportError::results("create", path, source))?,
+        };
+        let journal = Journal { path: path.to_owned(), file: Mutex::new((file, 0)) };
+        journal.write_line(header.into())?;
+        Ok(Some(journal))
+    }
+
+    /// Passes on every run, and returns the length of the whole lines.
+    pub fn read(
+        path: &Path,
+        header: &str,
+        mut each: impl FnMut(RunRecord) -> Result<(), ReportError>,
+    ) -> Result<u64, ReportError> {
+        let Some(mut file) = open_member(path)? else { return Ok(0) };
+        let (mut whole, mut number) = (0, 0);
+        each_line(path, &mut file, |line| {
+            number += 1;
+            whole += line.len() as u64 + 1;
+            match number {
+                1 if line == header.as_bytes() => Ok(()),
+                1 => Err(damaged(path, number)),
+                _ => each(serde_json::from_slice(line).map_err(|_| damaged(path, number))?),
+            }
+        })?;
+        Ok(whole)
+    }
+
+    /// The run in the last whole line. Only the end of the file is read.
+    pub fn last_run(path: &Path) -> Result<Option<usize>, ReportError> {
+        let Some(mut file) = open_member(path)? else { return Ok(None) };
+        let failed = |source| ReportError::io("read", path, source);
+        let (length, mut window) = (file.metadata().map_err(failed)?.len(), 4_096);
+        loop {
+            let mut end = Vec::new();
+            file.seek(SeekFrom::Start(length.saturating_sub(window))).map_err(failed)?;
+            file.read_to_end(&mut end).map_err(failed)?;
+            if let [_unfinished, line, _earlier] =
+                end.rsplitn(3, |byte| *byte == b'\n').collect::<Vec<_>>()[..]
+            {
+                return match serde_json::from_slice::<RunRecord>(line) {
+                    Ok(record) => Ok(Some(record.run)),
+                    Err(_) => Err(damaged(path, count_lines(path)? as u64)),
+                };
+            }
+            if window >= length {
+                return Ok(None);
+            }
+            window *= 8;
+        }
+    }
+
     /// Opens the journal of a killed sweep and passes every run in it to `known`, which says
     /// whether the run belongs there.
     pub fn resume(
@@ -44,15 +99,10 @@ impl Journal {
             .write(true)
             .open(&path)
             .map_err(|source| ReportError::io("open", &path, source))?;
-        let (mut whole, mut number) = (0, 0);
-        each_line(&path, &mut file, |line| {
-            number += 1;
-            let fits = match number {
-                1 => line == header.as_bytes(),
-                _ => serde_json::from_slice(line).is_ok_and(&mut known),
-            };
-            whole += line.len() as u64 + 1;
-            if fits { Ok(()) } else { Err(damaged(&path, number)) }
+        let mut line = 1;
+        let whole = Journal::read(&path, header, |record| {
+            line += 1;
+            if known(record) { Ok(()) } else { Err(damaged(&path, line)) }
         })?;
         let cut = file.set_len(whole).and_then(|()| file.seek(SeekFrom::Start(whole)));
         cut.map_err(|source| ReportError::io("shorten", &path, source))?;
@@ -65,14 +115,7 @@ impl Journal {
 
     /// The number of runs in the journal of a folder.
     pub fn count(folder: &Path) -> Result<usize, ReportError> {
-        let path = folder.join(JOURNAL);
-        let Some(mut file) = open_member(&path)? else { return Ok(0) };
-        let mut lines = 0usize;
-        each_line(&path, &mut file, |_| {
-            lines += 1;
-            Ok(())
-        })?;
-        Ok(lines.saturating_sub(1))
+        Ok(count_lines(&folder.join(JOURNAL))?.saturating_sub(1))
     }
 
     /// Appends a run, whole or not at all.
@@ -95,10 +138,20 @@ impl Journal {
     }
 }
 
-fn damaged(path: &Path, line: u64) -> ReportError {
+pub fn damaged(path: &Path, line: u64) -> ReportError {
     let problem = "is not as isrlab wrote it for this sweep; nothing was changed. Delete the file from this line on to \
                    keep the runs above it, or start again with --restart";
     ReportError::input(path, Some(line), problem)
+}
+
+fn count_lines(path: &Path) -> Result<usize, ReportError> {
+    let Some(mut file) = open_member(path)? else { return Ok(0) };
+    let mut lines = 0;
+    each_line(path, &mut file, |_| {
+        lines += 1;
+        Ok(())
+    })?;
+    Ok(lines)
 }
 
 /// Passes on every line that has an end, without it.
@@ -149,6 +202,8 @@ mod tests {
             std::fs::write(&path, &bytes[..cut]).unwrap();
             let lines = bytes[..cut].iter().filter(|byte| **byte == b'\n').count();
             let whole = lines.saturating_sub(1);
+            let last = records[..whole].last().map(|record| record.run);
+            assert_eq!(Journal::last_run(&path).unwrap(), last, "cut at {cut}");
             let (journal, known) = resumed(&folder).unwrap();
             assert_eq!(known, records[..whole], "cut at {cut}");
             journal.append(&record(9)).unwrap();

@@ -61,7 +61,7 @@ fn check(shards: &[(Manifest, &Path)]) -> Result<(), ReportError> {
         if !manifest.is_finished() {
             return Err(refuse(format!(
                 "{folder} is not finished ({} of {} runs): finish it with isrlab sweep --resume {folder}",
-                Journal::count(folder)?,
+                Journal::count(folder)?.max(super::shards::runs_done(folder)?),
                 manifest.runs,
                 folder = folder.display()
             )));

@@ -11,6 +11,7 @@ mod plan;
 mod record;
 mod replay;
 mod results;
+pub mod shards;
 mod simulate;
 mod spool;
 mod sweep;

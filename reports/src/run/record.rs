@@ -12,6 +12,18 @@ pub struct RunRecord {
     pub outcome: RunOutcome,
 }
 
+impl RunRecord {
+    /// Whether a journal of this plan can have the run.
+    pub(super) fn belongs_to(&self, plan: &super::Plan) -> bool {
+        let is_whole = match &self.outcome {
+            RunOutcome::Finished { metrics, .. } => metrics.len() == METRICS.len(),
+            RunOutcome::Violated(_) => true,
+            RunOutcome::Cut { .. } => false,
+        };
+        is_whole && self.run < plan.runs()
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum RunOutcome {
     Finished {

@@ -133,7 +133,7 @@ impl ExpectationResult {
         VerdictKind::worst(self.violated, self.inconclusive, self.held)
     }
 
-    fn add(&mut self, kind: VerdictKind, case: FirstCase) {
+    fn add(&mut self, kind: VerdictKind, case: impl FnOnce() -> FirstCase) {
         let before = (self.runs() > 0).then(|| self.worst());
         match kind {
             VerdictKind::Held => self.held += 1,
@@ -142,7 +142,7 @@ impl ExpectationResult {
             VerdictKind::Inconclusive => self.inconclusive += 1,
         }
         if before != Some(self.worst()) {
-            self.first = case;
+            self.first = case();
         }
     }
 }
@@ -193,7 +193,7 @@ impl CellResult {
                 self.expectations.push(unjudged(plan, verdict.index));
                 self.expectations.len() - 1
             });
-            let case = FirstCase {
+            let case = || FirstCase {
                 seed,
                 got: verdict.got.clone(),
                 wanted: verdict.wanted.clone(),

@@ -8,17 +8,18 @@ use super::journal::{JOURNAL, Journal};
 use super::plan::Plan;
 use super::record::{RunOutcome, RunRecord};
 use super::results::{CellResult, SHARES};
+use super::shards::Sharded;
 use super::simulate::Simulator;
 use crate::document::SweepReport;
 use crate::error::ReportError;
 use crate::figure;
-use crate::folder::{FileEntry, Folder, FolderKind, Manifest, REPORT_FILE, RunState, check_files};
+use crate::folder::{FileEntry, Folder, FolderKind, Manifest, REPORT_FILE, RunState, SHARDS, check_files};
 use crate::judge::VerdictKind;
 use crate::table::{
-    CellRow, Cells, Column, CsvFile, Expectations, FailureRow, Failures, Runs, Table, TableFile, columns_of,
+    CellRow, Cells, Column, Expectations, FailureRow, Failures, Runs, Table, TableFile, columns_of,
     identity_columns,
 };
-use isrlab_sim::cluster::{Cluster, METRICS};
+use isrlab_sim::cluster::Cluster;
 use rayon::prelude::*;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -45,35 +46,58 @@ pub fn resume(
     simulator: &dyn Simulator,
     control: Control<'_>,
 ) -> Result<SweepReport, ReportError> {
+    let (folder, manifest, plan) = open(path, threads)?;
+    if manifest.is_finished() {
+        check_files(path, &manifest.files)?;
+        remove_journals(&folder)?;
+        return SweepReport::read(path, &manifest, vec!["note: nothing was missing".to_owned()]);
+    }
+    if folder.file(SHARDS).exists() {
+        let sharded = Sharded::of(plan, folder)?;
+        sharded.run_here(simulator, control)?;
+        return sharded.merge(control.stop);
+    }
+    let mut state = State::new(SweepOutput::begin(&plan, &folder)?);
+    let journal = read_journal(&plan, &folder, &mut state)?;
+    let state = state.into_result()?;
+    let notes = vec![format!("note: {} of {} runs were already finished", state.runs_ended(), plan.runs())];
+    run(&plan, simulator, control, &folder, &journal, state, notes)
+}
+
+/// Locks the folder of a sweep, and makes sure that this program can continue it.
+pub fn open(path: &Path, threads: usize) -> Result<(Folder, Manifest, Plan), ReportError> {
     Manifest::of_sweep(path)?;
     let folder = Folder::open(path)?;
     // Another process may have finished it before the folder was free.
     let manifest = Manifest::of_sweep(path)?;
     Plan::check_version(&manifest, path)?;
     let plan = Plan::of_manifest(&manifest, path, threads)?;
-    if manifest.is_finished() {
-        check_files(path, &manifest.files)?;
-        folder.remove(JOURNAL)?;
-        return SweepReport::read(path, &manifest, vec!["note: nothing was missing".to_owned()]);
+    if !manifest.is_finished() {
+        plan.check_inputs(&manifest.inputs)?;
+        folder.remove_leftovers()?;
     }
-    plan.check_inputs(&manifest.inputs)?;
-    folder.remove_leftovers()?;
-    let mut state = State::new(SweepOutput::begin(&plan, &folder)?);
-    let journal = Journal::resume(&folder, &plan.journal_header(), |record| {
-        let fits = match &record.outcome {
-            RunOutcome::Finished { metrics, .. } => metrics.len() == METRICS.len(),
-            RunOutcome::Violated(_) => true,
-            RunOutcome::Cut { .. } => false,
-        };
-        let is_new = fits && record.run < plan.runs() && !state.has(record.run);
+    Ok((folder, manifest, plan))
+}
+
+/// Passes the runs of the folder's journal to `state`.
+pub fn read_journal(
+    plan: &Plan,
+    folder: &Folder,
+    state: &mut State<impl Output>,
+) -> Result<Journal, ReportError> {
+    Journal::resume(folder, &plan.journal_header(), |record| {
+        let is_new = record.belongs_to(plan) && !state.has(record.run);
         if is_new {
             state.take(Ended::from(record));
         }
         is_new
-    })?;
-    let state = state.into_result()?;
-    let notes = vec![format!("note: {} of {} runs were already finished", state.runs_ended(), plan.runs())];
-    run(&plan, simulator, control, &folder, &journal, state, notes)
+    })
+}
+
+fn remove_journals(folder: &Folder) -> Result<(), ReportError> {
+    // NFS cannot remove a folder with an open file, such as the log of the merge job. The result is complete anyway.
+    let _ = folder.remove_tree(SHARDS);
+    folder.remove(JOURNAL)
 }
 
 fn run(
@@ -93,7 +117,7 @@ fn run(
 
 /// Checks every cell, so that a mistake is found now and not after hours. Returns notes about keys
 /// that make no difference.
-fn check(plan: &Plan, stop: &AtomicBool) -> Result<Vec<String>, ReportError> {
+pub fn check(plan: &Plan, stop: &AtomicBool) -> Result<Vec<String>, ReportError> {
     plan.check()?;
     // Every shard checks the whole grid, so that all of them are refused.
     (0..plan.cells_in_all()).into_par_iter().try_for_each(|number| {
@@ -185,7 +209,7 @@ pub fn finish(
     manifest.write(folder)?;
     if is_complete {
         // Only now: until the manifest says so, only the journal has all runs.
-        folder.remove(JOURNAL)?;
+        remove_journals(folder)?;
     }
     report.manifest = manifest;
     report.replaced = folder.replaced;
@@ -193,7 +217,7 @@ pub fn finish(
 }
 
 /// Writes the rows of runs in the order of the grid.
-struct SweepOutput<'a> {
+pub struct SweepOutput<'a> {
     plan: &'a Plan,
     runs: TableFile<Runs>,
     cells: TableFile<Cells>,
@@ -204,7 +228,7 @@ struct SweepOutput<'a> {
 }
 
 impl<'a> SweepOutput<'a> {
-    fn begin(plan: &'a Plan, folder: &Folder) -> Result<Self, ReportError> {
+    pub fn begin(plan: &'a Plan, folder: &Folder) -> Result<Self, ReportError> {
         begin(plan, folder)?;
         Ok(SweepOutput {
             plan,
@@ -216,7 +240,7 @@ impl<'a> SweepOutput<'a> {
         })
     }
 
-    fn end(mut self) -> Result<Vec<FileEntry>, ReportError> {
+    pub fn end(mut self) -> Result<Vec<FileEntry>, ReportError> {
         self.flush()?;
         Ok(vec![self.runs.entry(), self.cells.entry(), self.expectations.entry(), self.failures.entry()])
     }
@@ -232,12 +256,13 @@ impl<'a> SweepOutput<'a> {
         &mut self,
         identity: &[String],
         record: &RunRecord,
-        command: &str,
+        command: impl Fn() -> String,
     ) -> Result<(), ReportError> {
         if let RunOutcome::Violated(violated) = &record.outcome {
             let got = format!("event {}: {}", violated.event_number, violated.event);
             let (what, at_ns) = (&violated.invariant, Some(violated.at_ns));
-            let row = FailureRow { kind: "invariant", what, at_ns, got: &got, wanted: "", command };
+            let row =
+                FailureRow { kind: "invariant", what, at_ns, got: &got, wanted: "", command: &command() };
             return self.failures.push(identity, &row);
         }
         let verdicts = record.outcome.verdicts().iter();
@@ -246,7 +271,8 @@ impl<'a> SweepOutput<'a> {
             // An expectation about a share of the runs tolerates some in which it does not hold.
             if let Some(known) = known.filter(|known| known.share().is_none()) {
                 let (what, got, wanted) = (known.that(), &verdict.got, &verdict.wanted);
-                let row = FailureRow { kind: "expectation", what, at_ns: None, got, wanted, command };
+                let row =
+                    FailureRow { kind: "expectation", what, at_ns: None, got, wanted, command: &command() };
                 self.failures.push(identity, &row)?;
             }
         }
@@ -271,16 +297,13 @@ impl<'a> SweepOutput<'a> {
 }
 
 impl Output for SweepOutput<'_> {
-    fn event_files(&mut self) -> &mut [CsvFile] {
-        &mut []
-    }
-
     fn add(&mut self, ended: Ended) -> Result<(), ReportError> {
         let record = &ended.record;
         let (cell, seed) = self.plan.run(record.run);
         let identity = self.plan.identity(cell, Some(seed));
         self.runs.push(&identity, &record)?;
-        self.add_failures(&identity, record, &self.plan.repeat_command(cell, seed))?;
+        let plan = self.plan;
+        self.add_failures(&identity, record, || plan.repeat_command(cell, seed))?;
         self.cell.add(self.plan, record);
         if (record.run + 1).is_multiple_of(self.plan.seeds.count as usize) {
             self.end_cell(cell)?;

@@ -31,7 +31,7 @@ pub use expectations::Expectations;
 pub use failures::{FailureRow, Failures};
 pub use observed::observed;
 #[cfg(feature = "parquet")]
-pub use parquet::write_parquet;
+pub use parquet::{write_parquet, write_parquet_rows};
 pub use read::read_rows;
 pub use reference::{csv_reference, sweep_reference};
 pub use rows::{Chunk, Millis, Rows};

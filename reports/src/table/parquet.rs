@@ -11,6 +11,7 @@ use parquet::file::properties::{WriterProperties, WriterVersion};
 use parquet::file::writer::{SerializedColumnWriter, SerializedFileWriter};
 use parquet::schema::types::{Type, TypePtr};
 use std::io::Write;
+use std::path::Path;
 use std::sync::Arc;
 
 /// Rows held in memory.
@@ -21,12 +22,7 @@ pub fn write_parquet(folder: &Folder, name: &str, columns: &[Column]) -> Result<
     let csv = folder.file(&format!("{name}.csv"));
     folder.write_by(&format!("{name}.parquet"), |file| {
         let convert = || -> Result<(), ParquetError> {
-            let properties = WriterProperties::builder()
-                .set_compression(Compression::SNAPPY)
-                .set_writer_version(WriterVersion::PARQUET_1_0)
-                .set_created_by(format!("isrlab {VERSION}"))
-                .build();
-            let mut writer = SerializedFileWriter::new(file, schema(columns)?, Arc::new(properties))?;
+            let mut writer = begin(file, columns)?;
             let external = |error: csv::Error| ParquetError::External(Box::new(error));
             let mut reader = csv::Reader::from_path(&csv).map_err(external)?;
             let mut records = reader.records();
@@ -41,6 +37,29 @@ pub fn write_parquet(folder: &Folder, name: &str, columns: &[Column]) -> Result<
         };
         convert().map_err(std::io::Error::other)
     })
+}
+
+/// Writes rows of a CSV file as a Parquet file.
+pub fn write_parquet_rows(
+    path: &Path,
+    columns: &[Column],
+    rows: &[csv::StringRecord],
+) -> Result<(), ReportError> {
+    let write = || {
+        let mut writer = begin(std::fs::File::create(path)?, columns)?;
+        write_group(&mut writer, columns, rows)?;
+        writer.close().map(drop)
+    };
+    write().map_err(|error| ReportError::results("write", path, std::io::Error::other(error)))
+}
+
+fn begin<W: Write + Send>(file: W, columns: &[Column]) -> Result<SerializedFileWriter<W>, ParquetError> {
+    let properties = WriterProperties::builder()
+        .set_compression(Compression::SNAPPY)
+        .set_writer_version(WriterVersion::PARQUET_1_0)
+        .set_created_by(format!("isrlab {VERSION}"))
+        .build();
+    SerializedFileWriter::new(file, schema(columns)?, Arc::new(properties))
 }
 
 fn schema(columns: &[Column]) -> Result<TypePtr, ParquetError> {

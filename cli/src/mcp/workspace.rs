@@ -1,0 +1,130 @@
+//! Keeps the tools inside the folder in which the server started, and within their limits.
+
+use super::Context;
+use super::answer::shortened;
+use crate::args::McpArgs;
+use std::path::{Component, Path, PathBuf};
+use std::process::Stdio;
+use std::time::{Duration, Instant};
+
+const OUT: [&str; 2] = ["isrlab-out", "mcp"];
+const SCENARIO_BYTES_MAX: usize = 1_000_000;
+pub const TICK: Duration = Duration::from_millis(100);
+
+pub struct Workspace {
+    root: PathBuf,
+    limits: McpArgs,
+    /// Commands run one after the other: each uses all cores.
+    turn: tokio::sync::Mutex<()>,
+}
+
+/// A command that has printed a result.
+pub struct Ended {
+    pub code: Option<i32>,
+    pub json: serde_json::Value,
+    pub stderr: String,
+}
+
+impl Workspace {
+    pub fn new(limits: McpArgs) -> std::io::Result<Self> {
+        Ok(Workspace { root: Path::new(".").canonicalize()?, limits, turn: Default::default() })
+    }
+
+    /// Resolves links, and returns a path that starts with a dot. All refusals look the same, so
+    /// that they do not show which files exist outside.
+    pub fn file(&self, given: &str) -> Result<String, String> {
+        let path = self.root.join(given);
+        let is_direct = !path.components().any(|part| part == Component::ParentDir);
+        let real = path.canonicalize().ok().filter(|real| is_direct && real.is_file());
+        let inside = real.as_deref().and_then(|real| real.strip_prefix(&self.root).ok());
+        inside.and_then(|inside| Path::new(".").join(inside).into_os_string().into_string().ok()).ok_or_else(
+            || format!("{:?} is not a file inside {}", shortened(given, 200), self.root.display()),
+        )
+    }
+
+    /// The word for a scenario on the command line. Text is saved, so that the run can be repeated.
+    pub fn scenario(&self, given: &str) -> Result<String, String> {
+        if isrlab_scenarios::library().iter().any(|entry| entry.name == given) {
+            return Ok(given.to_owned());
+        }
+        if !given.contains('\n') {
+            return self.file(given).map_err(|error| format!("{error}, nor a scenario that `list` names"));
+        }
+        if given.len() > SCENARIO_BYTES_MAX {
+            return Err(format!(
+                "the scenario has {} bytes; the maximum is {SCENARIO_BYTES_MAX}",
+                given.len()
+            ));
+        }
+        let file = self.new_folder("scenario")?.join("scenario.toml");
+        std::fs::write(&file, given)
+            .map_err(|error| format!("failed to write {}: {error}", file.display()))?;
+        Ok(file.display().to_string())
+    }
+
+    /// Creates `isrlab-out/mcp/NAME-N`. No call replaces the files of another.
+    pub fn new_folder(&self, name: &str) -> Result<PathBuf, String> {
+        let mut out = PathBuf::new();
+        for part in OUT {
+            out.push(part);
+            if out.is_symlink() {
+                return Err(format!("{} is a link; results need a real folder", out.display()));
+            }
+        }
+        let failed = |error| format!("failed to create a folder in {}: {error}", out.display());
+        std::fs::create_dir_all(&out).map_err(failed)?;
+        let mut number = 0u64;
+        loop {
+            number += 1;
+            let folder = out.join(format!("{name}-{number}"));
+            match std::fs::create_dir(&folder) {
+                Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists => {}
+                created => return created.map(|()| folder).map_err(failed),
+            }
+        }
+    }
+
+    /// Runs `isrlab` as a child process. A limit or a cancelled call kills it.
+    pub async fn run(
+        &self,
+        words: &[String],
+        out: Option<&Path>,
+        context: &Context,
+    ) -> Result<Ended, String> {
+        let mut command =
+            tokio::process::Command::new(crate::remote::this_program().map_err(|error| error.to_string())?);
+        command.args(words).arg("--format=json").args(out.map(|out| format!("--out={}", out.display())));
+        command.stdin(Stdio::null()).env_remove("GITHUB_ACTIONS").kill_on_drop(true);
+        let _turn = self.turn.lock().await;
+        let output = tokio::select! {
+            output = command.output() => output.map_err(|error| format!("failed to start isrlab: {error}"))?,
+            limit = self.limit_reached(out) => {
+                return Err(format!("{limit}; ask for fewer seeds, a shorter duration or a smaller model"));
+            }
+            () = context.ct.cancelled() => return Err("the call was cancelled".to_owned()),
+        };
+        let stderr = shortened(String::from_utf8_lossy(&output.stderr).trim(), 4_000);
+        match serde_json::from_slice(&output.stdout) {
+            Ok(json) if !stderr.lines().any(|line| line.starts_with("error: ")) => {
+                Ok(Ended { code: output.status.code(), json, stderr })
+            }
+            _ if stderr.is_empty() => Err(format!("isrlab ended without a result ({})", output.status)),
+            _ => Err(stderr),
+        }
+    }
+
+    async fn limit_reached(&self, out: Option<&Path>) -> String {
+        let (McpArgs { max_seconds, max_megabytes }, started) = (&self.limits, Instant::now());
+        loop {
+            tokio::time::sleep(TICK).await;
+            let files = out.into_iter().flat_map(std::fs::read_dir).flatten().flatten();
+            let bytes: u64 = files.flat_map(|file| file.metadata()).map(|file| file.len()).sum();
+            if bytes / 1_000_000 >= *max_megabytes {
+                return format!("the call was stopped at {max_megabytes} MB of files (--max-megabytes)");
+            }
+            if started.elapsed().as_secs() >= *max_seconds {
+                return format!("the call was stopped after {max_seconds} s (--max-seconds)");
+            }
+        }
+    }
+}

@@ -1,0 +1,164 @@
+"""Runs the shards of one round as Dask tasks. dask.rs starts this script and reads its messages."""
+
+import sys
+
+# Files in the user's folder must not replace modules.
+sys.path = [folder for folder in sys.path if folder]
+
+import contextlib
+import json
+import logging
+import os
+import queue
+import shutil
+import signal
+import subprocess
+import sysconfig
+import tempfile
+import threading
+import time
+import zlib
+from pathlib import Path
+
+ATTEMPTS = 5
+
+
+def run_shard(shard, order, program):
+    """Runs on a worker. Returns the exit code, the worker's address, and the files or an error message."""
+    from distributed import get_worker
+
+    worker = get_worker()
+    places = [os.environ.get("ISRLAB", ""), program, os.path.join(sysconfig.get_path("scripts"), "isrlab"), "isrlab"]
+    program = next(filter(None, map(shutil.which, places)), None)
+    if program is None:
+        return 3, worker.address, "isrlab is not installed; install it there, or set ISRLAB to its path"
+    task = worker.state.tasks[worker.get_current_task()]
+    with tempfile.TemporaryDirectory(dir=worker.local_directory) as folder:
+        Path(folder, "order.json").write_text(json.dumps({**order, "shards": [shard]}))
+        code, error = run_until_cancelled([program, "worker", "--until-eof", folder], task)
+        if code != 0:
+            return code, worker.address, error.strip().removeprefix("error: ") or f"isrlab ended with status {code}"
+        files = [file for file in Path(folder).rglob("*") if file.suffix in (".jsonl", ".parquet")]
+        return 0, worker.address, {file.relative_to(folder).parts: zlib.compress(file.read_bytes(), 1) for file in files}
+
+
+def run_until_cancelled(command, task):
+    # The pipe closes if this worker dies, and that ends the process.
+    read, write = os.pipe()
+    with open(read), open(write, "w"), subprocess.Popen(command, stdin=read, stderr=subprocess.PIPE) as process:
+        while True:
+            try:
+                error = process.communicate(timeout=0.2)[1]
+                return process.returncode, error.decode(errors="replace")
+            except subprocess.TimeoutExpired:
+                # Dask does not stop a task that has begun.
+                if task.state == "cancelled":
+                    process.kill()
+
+
+def save(folder, files):
+    # The journal comes last: only then does the shard count as done.
+    for parts in sorted(files, key=len, reverse=True):
+        path = folder.joinpath(*parts)
+        if not path.resolve().is_relative_to(folder.resolve()):
+            raise OSError(f"a worker returned the file {path}, which is outside the sweep")
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(zlib.decompress(files[parts]))
+
+
+def run_round(client, folder, program):
+    from distributed import as_completed
+
+    order = json.loads((folder / "order.json").read_bytes())
+    shards = order.pop("shards")
+    # As a task, the order is sent once, and Dask can restore it after a worker has died.
+    order = client.submit(json.loads, json.dumps(order))
+    running, attempts = as_completed(), {}
+
+    def submit(index, failed_on=()):
+        others = [worker for worker in client.nthreads() if worker not in failed_on] if failed_on else []
+        where = {"workers": others, "allow_other_workers": True} if others else {}
+        future = client.submit(run_shard, shards[index], order, program, pure=False, priority=-index, retries=2, **where)
+        attempts[future.key] = index, failed_on
+        running.add(future)
+
+    for index in range(len(shards)):
+        submit(index)
+    for future in running:
+        index, failed_on = attempts.pop(future.key)
+        code, worker, result = future.result()
+        future.release()
+        if code == 0:
+            save(folder, result)
+            say(count=shards[index]["end"] - shards[index]["start"])
+        elif code == 2:
+            return say(refused=f"{result} (worker {worker})")
+        elif len(failed_on) + 1 == ATTEMPTS:
+            return say(failed=f"a shard failed {ATTEMPTS} times, the last time on {worker}: {result}")
+        else:
+            print(f"note: a shard failed on {worker} and runs again: {result}", file=sys.stderr)
+            submit(index, (*failed_on, worker))
+
+
+def connect(stack, scheduler, tasks):
+    from dask.system import CPU_COUNT
+    from distributed import Client, LocalCluster
+
+    if scheduler is None:
+        private = {"host": "127.0.0.1", "dashboard_address": "127.0.0.1:0", "scheduler_kwargs": {"dashboard": False}}
+        cluster = LocalCluster(n_workers=tasks or CPU_COUNT, threads_per_worker=1, silence_logs=logging.CRITICAL, **private)
+        scheduler = stack.enter_context(cluster)
+    return stack.enter_context(Client(scheduler))
+
+
+def serve(rounds, scheduler, tasks, program):
+    with contextlib.ExitStack() as stack:
+        try:
+            client = connect(stack, scheduler, tasks)
+        except ImportError:
+            say(refused=f'--on dask: {sys.executable} has no Dask; run pip install "dask[distributed]", or set ISRLAB_PYTHON')
+            return
+        except Exception as error:
+            say(refused=f"--on dask: cannot use {scheduler or 'a local cluster'}: {error}")
+            return
+        threads = sum(client.nthreads().values())
+        if threads == 0:
+            print("note: the Dask scheduler has no workers yet; the sweep waits for them", file=sys.stderr)
+        say(count=tasks or threads)
+        try:
+            run_round(client, Path(json.loads(rounds.get())), program)
+        except Exception as error:
+            say(failed=f"--on dask: {type(error).__name__}: {error}")
+        wait_for_interrupt()
+
+
+def say(**message):
+    print(json.dumps(message), flush=True)
+
+
+def read_input(rounds):
+    """Passes on the folder of the round. The end of the input interrupts the main thread."""
+    for line in open(0, "rb", buffering=0, closefd=False):
+        rounds.put(line)
+    if hasattr(signal, "pthread_kill"):
+        signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+    else:
+        signal.raise_signal(signal.SIGINT)
+        rounds.put(None)
+
+
+def main():
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    rounds = queue.Queue()
+    with contextlib.suppress(KeyboardInterrupt, BrokenPipeError):
+        threading.Thread(target=read_input, args=[rounds], daemon=True).start()
+        serve(rounds, **json.loads(sys.argv[1]))
+        wait_for_interrupt()
+
+
+def wait_for_interrupt():
+    while True:
+        time.sleep(0.1)
+
+
+main()
