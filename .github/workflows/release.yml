@@ -1,0 +1,81 @@
+# A tag such as v0.1.0 publishes wheels and archives. Started by hand, this only builds and tests them.
+name: Release
+
+on:
+  push:
+    tags: ["v*"]
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  playground:
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v4
+      - name: The tag is the version
+        if: github.ref_type == 'tag'
+        run: grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+      - run: rustup toolchain install && rustup target add wasm32-unknown-unknown
+      - run: cargo build --locked -p isrlab-play --target wasm32-unknown-unknown --profile web
+      - uses: actions/upload-artifact@v4
+        with:
+          name: playground
+          path: target/wasm32-unknown-unknown/web/isrlab_play.wasm
+
+  build:
+    needs: playground
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { runner: ubuntu-latest, target: x86_64-unknown-linux-gnu }
+          - { runner: ubuntu-24.04-arm, target: aarch64-unknown-linux-gnu }
+          - { runner: macos-15-intel, target: x86_64-apple-darwin }
+          - { runner: macos-latest, target: aarch64-apple-darwin }
+          - { runner: windows-latest, target: x86_64-pc-windows-msvc }
+    runs-on: ${{ matrix.runner }}
+    steps:
+      # Built-in scenarios must have the same bytes on every system.
+      - run: git config --global core.autocrlf false
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with: { python-version: "3.12" }
+      # pip installs the files of this folder beside the program, where `play --export` looks.
+      - uses: actions/download-artifact@v4
+        with: { name: playground, path: cli/isrlab.data/scripts }
+      # cli/pyproject.toml turns on the feature `full`.
+      - uses: PyO3/maturin-action@v1
+        with:
+          target: ${{ matrix.target }}
+          manylinux: "2014"
+          args: --locked --profile dist --manifest-path cli/Cargo.toml --out wheels
+      - run: .ci/archive wheels/*.whl isrlab-${{ matrix.target }}
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release-${{ matrix.target }}
+          path: |
+            wheels/*.whl
+            isrlab-*.tar.gz
+
+  publish:
+    if: github.event_name == 'push'
+    needs: build
+    runs-on: ubuntu-latest
+    environment: pypi
+    permissions:
+      contents: write
+      id-token: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with: { pattern: release-*, merge-multiple: true }
+      - run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --generate-notes wheels/*.whl isrlab-*.tar.gz
+        env:
+          GH_TOKEN: ${{ github.token }}
+      - uses: pypa/gh-action-pypi-publish@release/v1
+        with: { packages-dir: wheels }
