@@ -17,28 +17,29 @@ from distributed import get_task_stream
 PROGRAM = isrlab._program()
 CLIENT = Path(__file__).resolve().parents[2] / "src/remote/dask_client.py"
 CELLS = 72
-WORK_S = 9
+WORK_S = 8
 LARGE_SEEDS = 10_000
 SHORT = "--duration=50ms"
-TINY_SHARDS = 144
+TINY_SHARDS = 72
 
 
 def sweep(seeds, *options):
     return [PROGRAM, "sweep", "flapping-map", f"--seeds={seeds}", "--out=out", "--restart", "--quiet", *options]
 
 
-def timed(command, codes=(0,), watch=lambda: None):
+def timed(command, watch=lambda: None):
     started = time.monotonic()
     with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as process:
         watch()
         errors = process.stderr.read()
-    assert process.returncode in codes, errors
+    # With few seeds, a finished sweep is inconclusive (3).
+    assert process.returncode in (0, 3) and b"error: " not in errors, errors
     return time.monotonic() - started
 
 
 def new_round(seeds, *options, size=None):
     """A round that no job works on. `size` replaces its shards with shards of equal length."""
-    timed(sweep(seeds, "--on=slurm", "--sbatch=--hold", "--detach", *options), codes=[3])
+    timed(sweep(seeds, "--on=slurm", "--sbatch=--hold", "--detach", *options))
     clusters.cancel_jobs()
     (file,) = Path("out").glob("*/*/order.json")
     order = json.loads(file.read_text())

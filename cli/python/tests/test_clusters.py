@@ -41,6 +41,7 @@ def freeze_mid_shard():
         with contextlib.suppress(psutil.Error):
             if worker.status() != psutil.STATUS_STOPPED:
                 worker.suspend()
+                wait_for(lambda: worker.status() in (psutil.STATUS_STOPPED, psutil.STATUS_ZOMBIE), "the signal")
                 if any(file.path.endswith(".jsonl") and file.mode != "r" and file.position > 1500 for file in worker.open_files()):
                     return worker
                 worker.resume()
@@ -60,7 +61,7 @@ class OnAnyEngine:
         return self.start(*words, "--out", self.out, *self.on)
 
     def end(self, process, code):
-        stderr = process.communicate(timeout=1800)[1]
+        stderr = process.communicate(timeout=600)[1]
         self.assertEqual(process.returncode, code, stderr)
         return stderr
 
@@ -71,7 +72,7 @@ class OnAnyEngine:
 
     def assert_dataset_has_the_runs(self, folder):
         table = duckdb.read_parquet(str(LAB / "plain/runs.parquet"))
-        dataset = duckdb.read_parquet(str(folder / "runs.dataset/*/*.parquet"))
+        dataset = duckdb.read_parquet(str(folder / "runs.dataset/*/*.parquet"), hive_partitioning=True)
         columns = ", ".join(f'"{name}"' for name in table.columns)
         checksum = f"count(*), sum(hash({columns}))"
         self.assertEqual(dataset.aggregate(checksum).fetchall(), table.aggregate(checksum).fetchall())

@@ -48,6 +48,7 @@ class Server(unittest.IsolatedAsyncioTestCase):
             self.assertEqual((mistake["line"], mistake["key"]), (1, "sead"))
             replay = await self.call("replay", scenario=text.replace("equals = 2", "equals = 3"), profiles=["kafka-4.4"])
             self.assertEqual(replay["status"], "violated")
+            self.assertIn("verdict: violated", replay["findings"][-1])
             files = {file.as_uri() for file in (self.root / replay["folder"]).iterdir()}
             self.assertEqual({str(link.uri) for link in self.last.content[1:]}, files)
             sweep = await self.call("sweep", scenario="broker-killed", vary={"min.insync.replicas": [1, 2]})

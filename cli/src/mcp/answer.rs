@@ -147,7 +147,9 @@ fn findings(json: &Value) -> Vec<String> {
     let sentences = items(&json["findings"]).iter().chain(items(&json["sentences"])).filter_map(text);
     let rows =
         ["violations", "failures", "what_if", "causes"].into_iter().flat_map(|name| items(&json[name]));
-    sentences.chain(rows.chain(&claims).map(row)).collect()
+    let expectations = items(&json["variants"]).iter().flat_map(|variant| items(&variant["expectations"]));
+    let failed = expectations.filter(|expectation| expectation["verdict"] == "violated");
+    sentences.chain(failed.chain(rows).chain(&claims).map(row)).collect()
 }
 
 /// The plain fields of an object as one line.

@@ -30,7 +30,9 @@ pub fn sweep(
     control: Control<'_>,
 ) -> Result<Option<SweepReport>, ReportError> {
     let mut client = Client::start(options)?;
-    let workers = Workers { count: client.next_count(control.stop)?, short_shards: true };
+    // A client that is still connecting does not read its input.
+    let count = client.next_count(control.stop).inspect_err(|_| drop(client.child.kill()))?;
+    let workers = Workers { count, short_shards: true };
     let Some(sweep) = open()? else { return Ok(None) };
     if let Some((round, count)) = sweep.next_round(workers, options.dataset, &ClusterSimulator)? {
         let before = shards::runs_done(sweep.path())?;

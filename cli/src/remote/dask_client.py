@@ -9,14 +9,11 @@ import contextlib
 import json
 import logging
 import os
-import queue
 import shutil
-import signal
 import subprocess
 import sysconfig
 import tempfile
 import threading
-import time
 import zlib
 from pathlib import Path
 
@@ -111,7 +108,7 @@ def connect(stack, scheduler, tasks):
     return stack.enter_context(Client(scheduler))
 
 
-def serve(rounds, scheduler, tasks, program):
+def main(scheduler, tasks, program):
     with contextlib.ExitStack() as stack:
         try:
             client = connect(stack, scheduler, tasks)
@@ -125,40 +122,22 @@ def serve(rounds, scheduler, tasks, program):
         if threads == 0:
             print("note: the Dask scheduler has no workers yet; the sweep waits for them", file=sys.stderr)
         say(count=tasks or threads)
-        try:
-            run_round(client, Path(json.loads(rounds.get())), program)
-        except Exception as error:
-            say(failed=f"--on dask: {type(error).__name__}: {error}")
-        wait_for_interrupt()
+        # The only line of input names the round. At the end of the input the client closes, which cancels its tasks.
+        for line in sys.stdin.buffer:
+            threading.Thread(target=try_round, args=[client, Path(json.loads(line)), program], daemon=True).start()
+        logging.disable()
+
+
+def try_round(client, folder, program):
+    try:
+        run_round(client, folder, program)
+    except BaseException as error:
+        say(failed=f"--on dask: {type(error).__name__}: {error}")
 
 
 def say(**message):
-    print(json.dumps(message), flush=True)
+    with contextlib.suppress(BrokenPipeError):
+        os.write(1, json.dumps(message).encode() + b"\n")
 
 
-def read_input(rounds):
-    """Passes on the folder of the round. The end of the input interrupts the main thread."""
-    for line in open(0, "rb", buffering=0, closefd=False):
-        rounds.put(line)
-    if hasattr(signal, "pthread_kill"):
-        signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
-    else:
-        signal.raise_signal(signal.SIGINT)
-        rounds.put(None)
-
-
-def main():
-    signal.signal(signal.SIGINT, signal.default_int_handler)
-    rounds = queue.Queue()
-    with contextlib.suppress(KeyboardInterrupt, BrokenPipeError):
-        threading.Thread(target=read_input, args=[rounds], daemon=True).start()
-        serve(rounds, **json.loads(sys.argv[1]))
-        wait_for_interrupt()
-
-
-def wait_for_interrupt():
-    while True:
-        time.sleep(0.1)
-
-
-main()
+main(**json.loads(sys.argv[1]))

@@ -15,7 +15,14 @@ struct Mortal {
 }
 
 impl Simulator for Mortal {
-    fn run(&self, spec: &ClusterSpec, seed: u64, every: Option<SimDuration>, watch: &mut Watch<'_>, keep_going: &mut dyn FnMut(SimTime) -> bool) -> RunStop {
+    fn run(
+        &self,
+        spec: &ClusterSpec,
+        seed: u64,
+        every: Option<SimDuration>,
+        watch: &mut Watch<'_>,
+        keep_going: &mut dyn FnMut(SimTime) -> bool,
+    ) -> RunStop {
         let ended = ClusterSimulator.run(spec, seed, every, watch, keep_going);
         self.stop.store(self.runs.fetch_add(1, Ordering::Relaxed) + 1 == self.limit, Ordering::Relaxed);
         ended
