@@ -61,7 +61,7 @@ class OnAnyEngine:
         return self.start(*words, "--out", self.out, *self.on)
 
     def end(self, process, code):
-        stderr = process.communicate(timeout=600)[1]
+        stderr = process.communicate(timeout=3600 if os.environ.get("ISRLAB_MILLION") else 300)[1]
         self.assertEqual(process.returncode, code, stderr)
         return stderr
 
