@@ -135,6 +135,7 @@ def cancel_jobs():
 def dask(folder, workers=4):
     from distributed import LocalCluster
 
-    logging.getLogger("distributed").setLevel(logging.CRITICAL)
+    # The scheduler logs every client and worker that a test ends.
+    logging.disable()
     private = {"host": "127.0.0.1", "dashboard_address": "127.0.0.1:0", "silence_logs": logging.CRITICAL}
     return LocalCluster(n_workers=workers, threads_per_worker=1, local_directory=str(folder), **private)

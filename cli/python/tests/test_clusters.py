@@ -67,6 +67,7 @@ class OnAnyEngine:
 
     def end_as_plain(self, process):
         stderr = self.end(process, PLAIN.returncode)
+        self.assertNotIn("error: ", stderr)
         self.assertEqual(digests(self.out), digests(LAB / "plain"))
         return stderr
 
@@ -115,7 +116,7 @@ class Slurm(OnAnyEngine, unittest.TestCase):
         self.assertIn(f"on {job['SLURMD_NODENAME']} ended as FAILED", self.end_as_plain(sweep))
         self.assert_dataset_has_the_runs(self.out)
         self.assert_dataset_has_the_runs(LAB / "plain")
-        tasks = output("sacct", "-nPX", "--format=jobid,nodelist", "--name", job["SLURM_JOB_NAME"]).split()
+        tasks = output("squeue", "--states=all", "--noheader", "--format=%i|%N", "--name", job["SLURM_JOB_NAME"]).split()
         again = {task.split("|")[1] for task in tasks if "_" in task and not task.startswith(job["SLURM_ARRAY_JOB_ID"] + "_")}
         self.assertEqual(again, set(clusters.NODES) - {job["SLURMD_NODENAME"]})
 

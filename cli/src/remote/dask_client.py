@@ -14,10 +14,13 @@ import subprocess
 import sysconfig
 import tempfile
 import threading
+import time
 import zlib
 from pathlib import Path
 
 ATTEMPTS = 5
+# Without a pause, a broken worker would take most of the shards.
+PAUSE_AFTER_FAILURE_S = 0.3
 
 
 def run_shard(shard, order, program):
@@ -28,12 +31,14 @@ def run_shard(shard, order, program):
     places = [os.environ.get("ISRLAB", ""), program, os.path.join(sysconfig.get_path("scripts"), "isrlab"), "isrlab"]
     program = next(filter(None, map(shutil.which, places)), None)
     if program is None:
+        time.sleep(PAUSE_AFTER_FAILURE_S)
         return 3, worker.address, "isrlab is not installed; install it there, or set ISRLAB to its path"
     task = worker.state.tasks[worker.get_current_task()]
     with tempfile.TemporaryDirectory(dir=worker.local_directory) as folder:
         Path(folder, "order.json").write_text(json.dumps({**order, "shards": [shard]}))
         code, error = run_until_cancelled([program, "worker", "--until-eof", folder], task)
         if code != 0:
+            time.sleep(PAUSE_AFTER_FAILURE_S)
             return code, worker.address, error.strip().removeprefix("error: ") or f"isrlab ended with status {code}"
         files = [file for file in Path(folder).rglob("*") if file.suffix in (".jsonl", ".parquet")]
         return 0, worker.address, {file.relative_to(folder).parts: zlib.compress(file.read_bytes(), 1) for file in files}
@@ -70,31 +75,37 @@ def run_round(client, folder, program):
     shards = order.pop("shards")
     # As a task, the order is sent once, and Dask can restore it after a worker has died.
     order = client.submit(json.loads, json.dumps(order))
-    running, attempts = as_completed(), {}
+    # A worker is a suspect if its latest shard failed.
+    running, attempts, suspects = as_completed(), {}, set()
 
-    def submit(index, failed_on=()):
-        others = [worker for worker in client.nthreads() if worker not in failed_on] if failed_on else []
+    def submit(index, failures=0, others=()):
         where = {"workers": others, "allow_other_workers": True} if others else {}
         future = client.submit(run_shard, shards[index], order, program, pure=False, priority=-index, retries=2, **where)
-        attempts[future.key] = index, failed_on
+        attempts[future.key] = index, failures
         running.add(future)
 
     for index in range(len(shards)):
         submit(index)
     for future in running:
-        index, failed_on = attempts.pop(future.key)
+        index, failures = attempts.pop(future.key)
         code, worker, result = future.result()
         future.release()
         if code == 0:
+            suspects.discard(worker)
             save(folder, result)
             say(count=shards[index]["end"] - shards[index]["start"])
         elif code == 2:
             return say(refused=f"{result} (worker {worker})")
-        elif len(failed_on) + 1 == ATTEMPTS:
-            return say(failed=f"a shard failed {ATTEMPTS} times, the last time on {worker}: {result}")
         else:
-            print(f"note: a shard failed on {worker} and runs again: {result}", file=sys.stderr)
-            submit(index, (*failed_on, worker))
+            others = list(set(client.nthreads()) - suspects - {worker})
+            # Dask also gives shards to idle suspects. That must not use up the attempts of a shard.
+            if worker not in suspects or not others:
+                failures += 1
+                if failures == ATTEMPTS:
+                    return say(failed=f"a shard failed {ATTEMPTS} times, the last time on {worker}: {result}")
+                print(f"note: a shard failed on {worker} and runs again: {result}", file=sys.stderr)
+            suspects.add(worker)
+            submit(index, failures, others)
 
 
 def connect(stack, scheduler, tasks):
