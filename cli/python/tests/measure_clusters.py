@@ -17,7 +17,7 @@ from distributed import get_task_stream
 PROGRAM = isrlab._program()
 CLIENT = Path(__file__).resolve().parents[2] / "src/remote/dask_client.py"
 CELLS = 72
-WORK_S = 8
+WORK_S = 6
 LARGE_SEEDS = 10_000
 SHORT = "--duration=50ms"
 TINY_SHARDS = 72
@@ -37,6 +37,17 @@ def timed(command, watch=lambda: None):
     return time.monotonic() - started
 
 
+def cpu_s():
+    """CPU time of the commands that have ended. A busy machine changes it less than the wall time."""
+    return os.times().children_user + os.times().children_system
+
+
+def cost_of_worker(folder):
+    before = cpu_s()
+    timed([PROGRAM, "worker", folder])
+    return cpu_s() - before
+
+
 def new_round(seeds, *options, size=None):
     """A round that no job works on. `size` replaces its shards with shards of equal length."""
     timed(sweep(seeds, "--on=slurm", "--sbatch=--hold", "--detach", *options))
@@ -50,23 +61,23 @@ def new_round(seeds, *options, size=None):
 
 
 def cost_of_cells(seeds=4):
-    """Seconds per run in each cell, measured apart from isrlab's own estimate."""
+    """CPU seconds per run in each cell, measured apart from isrlab's own estimate."""
     folder, shards = new_round(seeds, size=seeds)
     ends = [time.time()]
-    timed([PROGRAM, "worker", folder])
+    total_s = cost_of_worker(folder)
     ends += [(folder / f"{shard['start']}.jsonl").stat().st_mtime for shard in shards]
-    return [(end - start) / seeds for start, end in zip(ends, ends[1:])]
+    return [(end - start) / (ends[-1] - ends[0]) * total_s / seeds for start, end in zip(ends, ends[1:])]
 
 
 def cost_of_steps(seeds, size):
-    """Seconds for the worker, the data set and the merge, with runs that cost almost nothing."""
-    work_s = timed([PROGRAM, "worker", new_round(seeds, SHORT, "--dataset", size=size)[0]])
+    """CPU seconds for the worker, the data set and the merge, with runs that cost almost nothing."""
+    work_s = cost_of_worker(new_round(seeds, SHORT, "--dataset", size=size)[0])
     command = [PROGRAM, "sweep", "--resume=out", "--on=slurm", "--dataset", "--threads=1"]
-    started = time.monotonic()
+    before = cpu_s()
     with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as process:
         assert b"is ready" in process.stderr.readline()
-        ready = time.monotonic()
-    return work_s, ready - started, time.monotonic() - ready
+        publish_s = sum(psutil.Process(process.pid).cpu_times()[:2])
+    return work_s, publish_s, cpu_s() - before - publish_s
 
 
 def cost_of_dask_shard(cluster):
@@ -136,8 +147,8 @@ def main(cluster):
     merge_s = (cost_of_steps(510, size=510)[2] - few_s) / (500 * CELLS)
     print(f"A run takes {min(run_s) * 1e3:.1f} to {max(run_s) * 1e3:.1f} ms, and merging it {merge_s * 1e6:.0f} µs.")
     print(f"Overhead per shard: Slurm {shard_s * 1e3:.1f} ms, Dask {cost_of_dask_shard(cluster) * 1e3:.1f} ms.")
-    print_efficiency(round(WORK_S / sum(run_s)), cluster)
     print_simulation(run_s, shard_s, publish_s, few_s + merge_s * CELLS * LARGE_SEEDS)
+    print_efficiency(round(WORK_S / sum(run_s)), cluster)
 
 
 if __name__ == "__main__":
