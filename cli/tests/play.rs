@@ -122,7 +122,7 @@ fn has(event: &str) -> String {
 }
 
 fn compares_versions(browser: &mut Browser) {
-    for version in ["kafka-2.8", "kafka-0.11"] {
+    for version in ["kafka-2.8", "kafka-2.6"] {
         enter(browser, "#versions label:last-child select", version);
         browser.wait_for(&shows("#difference", &format!("{version}: ")));
     }
