@@ -284,7 +284,7 @@ impl Shape {
         let arrivals = Arrivals::Recorded { arrivals: arrivals.collect() };
         let mut producer = ProducerSpec::new("producer", 0, arrivals);
         producer.settings.acks = Acks::All;
-        // A fetch of the model returns one record. Two followers that get several at once have no path there.
+        // A fetch of the model returns one record. It has no path for two followers that each get several.
         if self.brokers > 2 {
             replication.replica_fetch_max_bytes = 1;
         }
