@@ -8,7 +8,7 @@ use crate::key::{Default, KIND, Key, TableSpec};
 use crate::section::TABLES;
 
 const INTRODUCTION: &str = "\
-<!-- Generated from the declarations in scenarios/src/section. Do not edit; see scenarios/tests/documentation.rs. -->
+<!-- Generated from the declarations in scenarios/src/section. Do not edit; see scenarios/tests/integration/documentation.rs. -->
 
 # Scenario reference
 

@@ -4,7 +4,6 @@ import contextlib
 import getpass
 import logging
 import os
-import shutil
 import socket
 import subprocess
 import tempfile
@@ -16,8 +15,6 @@ import psutil
 
 NODES = ["n1", "n2"]
 PATH = os.environ["PATH"] + ":/usr/sbin"
-PROGRAMS = ["munged", "mariadbd", "slurmdbd", "slurmctld", "slurmd", "sbatch"]
-HAS_SLURM = all(shutil.which(program, path=PATH) for program in PROGRAMS)
 
 BOTH = """
 SlurmUser={user}

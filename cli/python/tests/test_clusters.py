@@ -88,7 +88,6 @@ class OnAnyEngine:
         wait_for(lambda: not workers_in(LAB), "the end of the workers", 20)
 
 
-@unittest.skipUnless(clusters.HAS_SLURM, "Slurm is not installed")
 class Slurm(OnAnyEngine, unittest.TestCase):
     on = ["--on=slurm", "--partition=short", "--tasks=4"]
 

@@ -88,7 +88,7 @@ impl<const DONE: usize> Kip966<DONE> {
         &self,
         state: &State<DONE>,
         id: Id,
-        visit: &mut impl FnMut(Action, State<DONE>),
+        visit: &mut dyn FnMut(Action, State<DONE>),
     ) {
         let broker = state.broker(id);
         if !broker.is_up() {
@@ -160,7 +160,7 @@ impl<const DONE: usize> Kip966<DONE> {
     }
 
     /// Reads any later record of the metadata log that concerns this broker, without those in between.
-    fn read_metadata(&self, state: &State<DONE>, id: Id, visit: &mut impl FnMut(Action, State<DONE>)) {
+    fn read_metadata(&self, state: &State<DONE>, id: Id, visit: &mut dyn FnMut(Action, State<DONE>)) {
         let Broker { role, metadata, metadata_read, active, .. } = *state.broker(id);
         let is_released = self.released.is_some();
         if is_released && role == Role::Leader && active != state.unfenced {
@@ -232,7 +232,7 @@ impl<const DONE: usize> Kip966<DONE> {
         }
     }
 
-    fn write(&self, state: &State<DONE>, id: Id, visit: &mut impl FnMut(Action, State<DONE>)) {
+    fn write(&self, state: &State<DONE>, id: Id, visit: &mut dyn FnMut(Action, State<DONE>)) {
         let Broker { log, metadata, .. } = *state.broker(id);
         if self.released.is_none() && self.is_below_min(metadata.maximal_isr) {
             return;
@@ -262,7 +262,7 @@ impl<const DONE: usize> Kip966<DONE> {
     }
 
     /// Proposes ISRs to the controller.
-    fn propose(&self, state: &State<DONE>, id: Id, visit: &mut impl FnMut(Action, State<DONE>)) {
+    fn propose(&self, state: &State<DONE>, id: Id, visit: &mut dyn FnMut(Action, State<DONE>)) {
         let broker = state.broker(id);
         if broker.pending_proposal().is_some() {
             return;
@@ -450,7 +450,7 @@ impl<const DONE: usize> Kip966<DONE> {
         Some(next)
     }
 
-    fn stops(&self, state: &State<DONE>, id: Id, visit: &mut impl FnMut(Action, State<DONE>)) {
+    fn stops(&self, state: &State<DONE>, id: Id, visit: &mut dyn FnMut(Action, State<DONE>)) {
         if let Some(rules) = &self.released {
             return self.released_stops(rules, state, id, visit);
         }

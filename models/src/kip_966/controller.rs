@@ -73,7 +73,7 @@ impl<const DONE: usize> Kip966<DONE> {
         if leader == NOBODY { self.elect(&state, isr, elr, visit) } else { visit(leader, state) }
     }
 
-    pub(super) fn fencings(&self, state: &State<DONE>, visit: &mut impl FnMut(Action, State<DONE>)) {
+    pub(super) fn fencings(&self, state: &State<DONE>, visit: &mut dyn FnMut(Action, State<DONE>)) {
         if let Some(rules) = &self.released {
             return self.released_fencings(rules, state, visit);
         }
@@ -194,7 +194,7 @@ impl<const DONE: usize> Kip966<DONE> {
         }
     }
 
-    pub(super) fn reassignments(&self, state: &State<DONE>, visit: &mut impl FnMut(Action, State<DONE>)) {
+    pub(super) fn reassignments(&self, state: &State<DONE>, visit: &mut dyn FnMut(Action, State<DONE>)) {
         let old = state.partition();
         if u32::from(state.reassigned) >= self.limits.reassignments || !(old.adding | old.removing).is_empty()
         {

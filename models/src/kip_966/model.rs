@@ -55,7 +55,7 @@ impl<const DONE: usize> Kip966<DONE> {
         }
     }
 
-    fn steps(&self, state: &State<DONE>, visit: &mut impl FnMut(Action, State<DONE>)) {
+    fn steps(&self, state: &State<DONE>, visit: &mut dyn FnMut(Action, State<DONE>)) {
         for id in state.ids() {
             self.broker_steps(state, id, visit);
         }
@@ -66,7 +66,7 @@ impl<const DONE: usize> Kip966<DONE> {
         self.reassignments(state, visit);
     }
 
-    fn deliver(&self, state: &State<DONE>, place: usize, visit: &mut impl FnMut(Action, State<DONE>)) {
+    fn deliver(&self, state: &State<DONE>, place: usize, visit: &mut dyn FnMut(Action, State<DONE>)) {
         let message = state.network[place];
         let (action, next) = match Message::of(message) {
             Message::Register(request) => {

@@ -180,7 +180,7 @@ impl<const DONE: usize> Kip966<DONE> {
         &self,
         rules: &Released,
         state: &State<DONE>,
-        visit: &mut impl FnMut(Action, State<DONE>),
+        visit: &mut dyn FnMut(Action, State<DONE>),
     ) {
         for id in state.ids() {
             let process = state.broker(id);
@@ -303,7 +303,7 @@ impl<const DONE: usize> Kip966<DONE> {
         rules: &Released,
         state: &State<DONE>,
         id: Id,
-        visit: &mut impl FnMut(Action, State<DONE>),
+        visit: &mut dyn FnMut(Action, State<DONE>),
     ) {
         let leader = state.partition().leader;
         let is_last = state.partition().isr == Brokers::only(id);
@@ -453,7 +453,7 @@ impl<const DONE: usize> Kip966<DONE> {
         rules: &Released,
         state: &State<DONE>,
         id: Id,
-        visit: &mut impl FnMut(Action, State<DONE>),
+        visit: &mut dyn FnMut(Action, State<DONE>),
     ) {
         let broker = state.broker(id);
         let leader = self.leader(broker, id);

@@ -43,11 +43,11 @@ impl Simulator for ClusterSimulator {
     }
 }
 
-pub(crate) fn simulate<O: Observer>(
+pub(crate) fn simulate(
     spec: &ClusterSpec,
     seed: u64,
     sample_every: Option<SimDuration>,
-    observer: &mut O,
+    observer: &mut dyn Observer,
     keep_going: &mut dyn FnMut(SimTime) -> bool,
 ) -> RunStop {
     let mut cluster = match Cluster::new(spec, seed) {

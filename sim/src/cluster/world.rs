@@ -143,10 +143,10 @@ impl Cluster {
     ///
     /// # Errors
     /// The first violation of an invariant; the run stops there.
-    pub fn run<O: Observer>(
+    pub fn run(
         &mut self,
         options: &RunOptions,
-        observer: &mut O,
+        observer: &mut dyn Observer,
         keep_going: &mut dyn FnMut(SimTime) -> bool,
     ) -> Result<(RunEnd, RunSummary), Box<Violation>> {
         let mut sampler = SampleClock::new(options.sample_every);
@@ -191,7 +191,7 @@ impl Cluster {
     /// cancellation check is due.
     // Not a return value, because the compiler would take every event apart byte by byte.
     #[inline(never)]
-    fn handle_events<O: Observer>(&mut self, limit: SimTime, last: &mut Option<Event>, observer: &mut O) {
+    fn handle_events(&mut self, limit: SimTime, last: &mut Option<Event>, observer: &mut dyn Observer) {
         while let Some(&event) = self.scheduler.pop_before(limit) {
             let now = self.scheduler.now();
             self.stats.events += 1;
@@ -206,14 +206,14 @@ impl Cluster {
 
     /// Handles an event that was put aside in a pause.
     #[inline(never)]
-    pub(crate) fn dispatch_deferred<O: Observer>(&mut self, event: Event, now: SimTime, observer: &mut O) {
+    pub(crate) fn dispatch_deferred(&mut self, event: Event, now: SimTime, observer: &mut dyn Observer) {
         self.dispatch(event, now, observer);
     }
 
     /// Handles an event, or, while its broker is paused, puts it aside.
     // In the loop itself, which is the only busy caller.
     #[inline(always)]
-    fn dispatch<O: Observer>(&mut self, event: Event, now: SimTime, observer: &mut O) {
+    fn dispatch(&mut self, event: Event, now: SimTime, observer: &mut dyn Observer) {
         if self.paused_brokers > 0 && self.defer_if_paused(event, now, observer) {
             return;
         }
@@ -266,7 +266,7 @@ impl Cluster {
 
     #[cold]
     #[inline(never)]
-    fn defer_if_paused<O: Observer>(&mut self, event: Event, now: SimTime, observer: &mut O) -> bool {
+    fn defer_if_paused(&mut self, event: Event, now: SimTime, observer: &mut dyn Observer) -> bool {
         let paused = self.broker_of(event).filter(|&broker| self.brokers[broker as usize].is_paused());
         let Some(broker) = paused else { return false };
         if let Event::IsrCheck { broker } = event {
@@ -279,7 +279,7 @@ impl Cluster {
 
     /// Handles an event that comes of a controller or a failure.
     #[inline(never)]
-    fn dispatch_rare<O: Observer>(&mut self, event: Event, now: SimTime, observer: &mut O) {
+    fn dispatch_rare(&mut self, event: Event, now: SimTime, observer: &mut dyn Observer) {
         match event {
             Event::FetcherDisconnected { fetcher, life } => {
                 if self.fetchers[fetcher as usize].life == life {
@@ -353,7 +353,7 @@ impl Cluster {
 
     /// The periodic check of all partitions that a broker leads.
     #[inline(never)]
-    pub(crate) fn isr_check<O: Observer>(&mut self, broker: u32, now: SimTime, observer: &mut O) {
+    pub(crate) fn isr_check(&mut self, broker: u32, now: SimTime, observer: &mut dyn Observer) {
         if self.brokers[broker as usize].next_check <= now {
             self.schedule_next_check(broker);
         }
@@ -386,7 +386,7 @@ impl Cluster {
     }
 
     /// A leader that needs nobody's consent removes members from its ISR.
-    fn shrink_isr<O: Observer>(&mut self, place: usize, late: ReplicaSet, now: SimTime, observer: &mut O) {
+    fn shrink_isr(&mut self, place: usize, late: ReplicaSet, now: SimTime, observer: &mut dyn Observer) {
         let isr = self.leaders[place].state.isr().without(late);
         if late.is_empty() || !self.write_isr(place, isr, now, observer) {
             return;
@@ -403,7 +403,7 @@ impl Cluster {
     }
 
     #[inline(never)]
-    fn take_sample<O: Observer>(&mut self, sampler: &mut SampleClock, observer: &mut O) {
+    fn take_sample(&mut self, sampler: &mut SampleClock, observer: &mut dyn Observer) {
         let at = sampler.next;
         self.record_idle_fetches();
         for partition in 0..self.partitions.len() {
@@ -439,7 +439,7 @@ impl Cluster {
     }
 
     /// Closes what is still open, and gives the numbers of the run.
-    fn finish<O: Observer>(&mut self, now: SimTime, observer: &mut O) -> RunSummary {
+    fn finish(&mut self, now: SimTime, observer: &mut dyn Observer) -> RunSummary {
         self.end_idle();
         self.finish_consumers(now);
         for partition in 0..self.partitions.len() {

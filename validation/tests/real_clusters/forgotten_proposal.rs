@@ -110,19 +110,19 @@ fn lost_records(replicas: usize, old_metadata_arrive: bool) -> Result<usize, Str
 }
 
 #[test]
-#[ignore = "needs Java and Maven"]
+#[ignore = "needs Java and Maven: .ci/full brokers"]
 fn records_are_lost_with_two_replicas_and_min_isr_1() {
     assert!(lost_records(2, true).unwrap() > 0);
 }
 
 #[test]
-#[ignore = "needs Java and Maven"]
+#[ignore = "needs Java and Maven: .ci/full brokers"]
 fn records_are_lost_with_three_replicas_and_min_isr_2() {
     assert!(lost_records(3, true).unwrap() > 0);
 }
 
 #[test]
-#[ignore = "needs Java and Maven"]
+#[ignore = "needs Java and Maven: .ci/full brokers"]
 fn nothing_is_lost_if_the_old_metadata_do_not_arrive() {
     assert_eq!(lost_records(3, false).unwrap(), 0);
 }

@@ -1,7 +1,6 @@
 //! The simulator does what real Kafka clusters did: every recording is repeated and compared.
 //!
-//! `UPDATE_DOCS=1 cargo test -p isrlab-validation --test real_clusters` writes docs/validation.md and the scenarios
-//! anew. `RECORDED_CLUSTERS` may name further folders with recordings.
+//! `RECORDED_CLUSTERS` may name further folders with recordings.
 
 mod causes;
 mod files;
@@ -13,21 +12,11 @@ mod zookeeper;
 use isrlab_scenarios::Scenario;
 use isrlab_validation::compare::recording::{Bench, Recording, Setup};
 use isrlab_validation::compare::{Comparison, scenario};
+use snapbox::{Data, assert_data_eq, file};
 use std::path::{Path, PathBuf};
 
 fn in_repository(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)
-}
-
-fn hold_up_to_date(path: &str, wanted: &str) {
-    if std::env::var_os("UPDATE_DOCS").is_some() {
-        std::fs::write(in_repository(path), wanted).unwrap_or_else(|error| panic!("{path}: {error}"));
-    }
-    let current = std::fs::read_to_string(in_repository(path)).unwrap_or_default().replace("\r\n", "\n");
-    assert!(
-        current == wanted,
-        "{path} is out of date: run UPDATE_DOCS=1 cargo test -p isrlab-validation --test real_clusters"
-    );
 }
 
 /// The runs that differ from their simulation, and why.
@@ -89,10 +78,8 @@ fn each_recording_is_repeated() {
     }
     assert!(all.is_empty(), "{} differences:\n{}", all.len(), all.join("\n"));
     if std::env::var_os("RECORDED_CLUSTERS").is_none() {
-        hold_up_to_date(
-            "docs/validation.md",
-            &(page::bench(&bench) + &page::by_hand(&rows) + &zookeeper::table(&zookeeper)),
-        );
+        let page = page::bench(&bench) + &page::by_hand(&rows) + &zookeeper::table(&zookeeper);
+        assert_data_eq!(page, file!["../../../docs/validation.md"].raw());
     }
 }
 
@@ -103,7 +90,8 @@ fn each_recording_has_its_scenario() {
             && described.in_repository
         {
             let name = format!("scenarios/recorded/kafka-3.9/{}.toml", recording.name);
-            hold_up_to_date(&name, &scenario::text(recording, described));
+            let file = Data::read_from(&in_repository(&name), None);
+            assert_data_eq!(scenario::text(recording, described), file.raw());
         }
     }
 }

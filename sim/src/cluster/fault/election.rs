@@ -12,12 +12,12 @@ use crate::protocol::controller::{BrokerId, PartitionIndex};
 impl Cluster {
     /// Moves leadership through the controller. Returns whether it was done: not if the candidate is
     /// dead or out of the ISR.
-    pub(super) fn elect<O: Observer>(
+    pub(super) fn elect(
         &mut self,
         partition: PartitionRef,
         leader: i32,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) -> bool {
         let index = self.partition_index(partition);
         let broker = BrokerId(self.broker_index(BrokerRef::Id(leader)) as u16);
@@ -34,12 +34,12 @@ impl Cluster {
     }
 
     /// Moves a partition to other brokers. Returns whether the controller accepts that.
-    pub(super) fn reassign<O: Observer>(
+    pub(super) fn reassign(
         &mut self,
         partition: PartitionRef,
         replicas: &[i32],
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) -> bool {
         let index = PartitionIndex(self.partition_index(partition) as u32);
         let brokers = replicas.iter().map(|id| BrokerId(self.broker_index(BrokerRef::Id(*id)) as u16));
@@ -80,12 +80,12 @@ impl Cluster {
     }
 
     /// Requests that wait for the former leader's high watermark fail; their producers retry.
-    pub(crate) fn fail_waiters<O: Observer>(
+    pub(crate) fn fail_waiters(
         &mut self,
         mut waiters: RequestQueue,
         error: ProduceError,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         while let Some(waiter) = waiters.pop_front(&self.requests) {
             self.answer_request(waiter, Some(error), now, observer);

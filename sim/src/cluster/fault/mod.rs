@@ -82,7 +82,7 @@ impl Cluster {
     }
 
     #[inline(never)]
-    pub(crate) fn fault_starts<O: Observer>(&mut self, fault: u32, now: SimTime, observer: &mut O) {
+    pub(crate) fn fault_starts(&mut self, fault: u32, now: SimTime, observer: &mut dyn Observer) {
         let index = fault as usize;
         self.faults[index].take_turn();
         self.schedule_fault(fault, now);
@@ -159,7 +159,7 @@ impl Cluster {
     }
 
     #[inline(never)]
-    pub(crate) fn fault_ends<O: Observer>(&mut self, fault: u32, now: SimTime, observer: &mut O) {
+    pub(crate) fn fault_ends(&mut self, fault: u32, now: SimTime, observer: &mut dyn Observer) {
         observer.fault(now, fault as usize, false);
         let state = &mut self.faults[fault as usize];
         if state.ends.is_some_and(|ends| ends <= now) {
@@ -199,7 +199,7 @@ impl Cluster {
         }
     }
 
-    fn pause_broker<O: Observer>(&mut self, broker: u32, now: SimTime, observer: &mut O) {
+    fn pause_broker(&mut self, broker: u32, now: SimTime, observer: &mut dyn Observer) {
         if self.brokers[broker as usize].pause(now) {
             self.paused_brokers += 1;
             self.tell_broker(broker, BrokerChangeKind::Paused, now, observer);
@@ -207,7 +207,7 @@ impl Cluster {
         }
     }
 
-    fn resume_broker<O: Observer>(&mut self, broker: u32, now: SimTime, observer: &mut O) {
+    fn resume_broker(&mut self, broker: u32, now: SimTime, observer: &mut dyn Observer) {
         let index = broker as usize;
         if self.brokers[index].is_paused() && self.brokers[index].resume() {
             self.paused_brokers -= 1;

@@ -11,12 +11,12 @@ use crate::protocol::{FollowerState, Offset, ReplicaSlot};
 
 impl Cluster {
     /// Returns whether the broker could take the step.
-    pub(super) fn take_step<O: Observer>(
+    pub(super) fn take_step(
         &mut self,
         broker: u32,
         step: ScriptedStep,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) -> bool {
         match step {
             ScriptedStep::IsrRemoval => self.remove_from_isrs(broker, now, observer),
@@ -36,7 +36,7 @@ impl Cluster {
         self.brokers[broker as usize].serves && !self.brokers[broker as usize].is_paused()
     }
 
-    fn remove_from_isrs<O: Observer>(&mut self, broker: u32, now: SimTime, observer: &mut O) -> bool {
+    fn remove_from_isrs(&mut self, broker: u32, now: SimTime, observer: &mut dyn Observer) -> bool {
         let removed = self.with_controller(|cluster, node| {
             let Controller::ZooKeeper(controller) = &mut node.state else { return false };
             controller.leave_isrs(BrokerId(broker as u16));
@@ -46,12 +46,12 @@ impl Cluster {
         removed == Some(true)
     }
 
-    fn fetch_once<O: Observer>(
+    fn fetch_once(
         &mut self,
         broker: u32,
         response_lost: bool,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) -> bool {
         let mut has_fetched = false;
         for index in 0..self.fetchers.len() {
@@ -98,7 +98,7 @@ impl Cluster {
         has_proposed
     }
 
-    fn time_out<O: Observer>(&mut self, broker: u32, follower: i32, now: SimTime, observer: &mut O) -> bool {
+    fn time_out(&mut self, broker: u32, follower: i32, now: SimTime, observer: &mut dyn Observer) -> bool {
         let replicas = self.led_replicas(broker, follower);
         for &(place, slot) in &replicas {
             let leader = &mut self.leaders[place].state;
@@ -118,12 +118,12 @@ impl Cluster {
         true
     }
 
-    pub(super) fn release_metadata<O: Observer>(
+    pub(super) fn release_metadata(
         &mut self,
         fault: u32,
         broker: u32,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         self.with_controller(|cluster, node| {
             node.held.retain(|held| held.fault != fault);

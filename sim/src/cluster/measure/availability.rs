@@ -80,12 +80,7 @@ impl Cluster {
     }
 
     /// Something has changed on which a partition's availability depends.
-    pub(crate) fn note_availability<O: Observer>(
-        &mut self,
-        partition: usize,
-        now: SimTime,
-        observer: &mut O,
-    ) {
+    pub(crate) fn note_availability(&mut self, partition: usize, now: SimTime, observer: &mut dyn Observer) {
         let found = self.why_unavailable(partition, now);
         let outage = self.partitions[partition].outage;
         if found != outage.map(|outage| (outage.reason, outage.ends)) {
@@ -97,21 +92,21 @@ impl Cluster {
     }
 
     /// The same for all partitions with a replica on a broker.
-    pub(crate) fn note_availability_of<O: Observer>(&mut self, broker: u32, now: SimTime, observer: &mut O) {
+    pub(crate) fn note_availability_of(&mut self, broker: u32, now: SimTime, observer: &mut dyn Observer) {
         for at in 0..self.brokers[broker as usize].replicas.len() {
             let partition = self.brokers[broker as usize].replicas[at] as usize / self.replicas_each;
             self.note_availability(partition, now, observer);
         }
     }
 
-    pub(crate) fn note_availability_of_all<O: Observer>(&mut self, now: SimTime, observer: &mut O) {
+    pub(crate) fn note_availability_of_all(&mut self, now: SimTime, observer: &mut dyn Observer) {
         for partition in 0..self.partitions.len() {
             self.note_availability(partition, now, observer);
         }
     }
 
     /// Counts and reports the time for which a partition could not be written for its current reason.
-    pub(crate) fn report_outage<O: Observer>(&mut self, partition: usize, until: SimTime, observer: &mut O) {
+    pub(crate) fn report_outage(&mut self, partition: usize, until: SimTime, observer: &mut dyn Observer) {
         let Some(outage) = &mut self.partitions[partition].outage else { return };
         let Outage { began, reason, since, ends } = *outage;
         let until = until.min(ends);
@@ -124,12 +119,12 @@ impl Cluster {
     }
 
     /// A network partition begins or ends: brokers that it separates from all producers cannot be written.
-    pub(crate) fn cut_off_brokers<O: Observer>(
+    pub(crate) fn cut_off_brokers(
         &mut self,
         (from, to): (&[Node], &[Node]),
         begins: bool,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let apart = |one: &Node, other: &Node| {
             from.contains(one) && to.contains(other) || from.contains(other) && to.contains(one)

@@ -212,12 +212,12 @@ pub(crate) enum LinkStep {
 
 impl Cluster {
     /// A broker's process ends. Its connections are closed at `closed`.
-    pub(crate) fn disconnect_producers<O: Observer>(
+    pub(crate) fn disconnect_producers(
         &mut self,
         broker: u32,
         closed: SimTime,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         for number in 0..self.connections.all.len() as u32 {
             let is_current = number < self.connections.current;
@@ -240,7 +240,7 @@ impl Cluster {
     }
 
     /// Nobody will handle this request.
-    pub(crate) fn drop_request<O: Observer>(&mut self, request: u32, now: SimTime, observer: &mut O) {
+    pub(crate) fn drop_request(&mut self, request: u32, now: SimTime, observer: &mut dyn Observer) {
         if self.requests.get(request).kind() == RequestKind::Produce {
             self.tell(observer, now, |cluster| Happening::RequestDropped(cluster.request_view(request)));
         }
@@ -248,12 +248,12 @@ impl Cluster {
     }
 
     #[inline(never)]
-    pub(crate) fn link_step<O: Observer>(
+    pub(crate) fn link_step(
         &mut self,
         (number, life): (u32, u16),
         step: LinkStep,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let connection = self.connections.get_mut(number);
         if connection.life != life {

@@ -347,12 +347,12 @@ impl Cluster {
     }
 
     #[inline(never)]
-    pub(crate) fn consumer_step<O: Observer>(
+    pub(crate) fn consumer_step(
         &mut self,
         (session, life): (u32, u16),
         step: ConsumerStep,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let (consumer, broker) = self.consumers.ends(session);
         let serves = self.brokers[broker as usize].serves;
@@ -552,7 +552,7 @@ impl Cluster {
     }
 
     /// The answer to a fetch reaches the consumer, which takes the records and goes on.
-    fn consumer_reads<O: Observer>(&mut self, session: u32, now: SimTime, observer: &mut O) {
+    fn consumer_reads(&mut self, session: u32, now: SimTime, observer: &mut dyn Observer) {
         let (number, broker) = self.consumers.ends(session);
         let state = &mut self.consumers.sessions[session as usize];
         (state.state, state.answered_at) = (State::Idle, now);

@@ -255,7 +255,7 @@ impl Cluster {
         Some(done)
     }
 
-    pub(crate) fn controller_receives<O: Observer>(&mut self, letter: u32, now: SimTime, observer: &mut O) {
+    pub(crate) fn controller_receives(&mut self, letter: u32, now: SimTime, observer: &mut dyn Observer) {
         self.with_controller(|cluster, node| {
             if let Some(stale) = &mut node.stale
                 && matches!(node.letters[letter as usize].content, Content::AlterPartition { .. })
@@ -317,7 +317,7 @@ impl Cluster {
         });
     }
 
-    pub(crate) fn controller_tasks<O: Observer>(&mut self, now: SimTime, observer: &mut O) {
+    pub(crate) fn controller_tasks(&mut self, now: SimTime, observer: &mut dyn Observer) {
         if let Some(node) = &mut self.controller
             && node.replaced_at == Some(now)
             && node.absent.is_some()
@@ -340,11 +340,11 @@ impl Cluster {
     }
 
     /// Lets the controller do what is due, and publishes what it has written.
-    pub(crate) fn run_controller_tasks<O: Observer>(
+    pub(crate) fn run_controller_tasks(
         &mut self,
         node: &mut ControllerNode,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         if node.absent.is_some() {
             return;
@@ -414,7 +414,7 @@ impl Cluster {
     }
 
     /// The controller goes on, or another one takes over, which gives every broker a new session.
-    pub(crate) fn start_controller<O: Observer>(&mut self, now: SimTime, observer: &mut O) {
+    pub(crate) fn start_controller(&mut self, now: SimTime, observer: &mut dyn Observer) {
         let waiting = self.with_controller(|cluster, node| {
             node.replaced_at = None;
             cluster.wake_stale_controller(node, now);
@@ -497,7 +497,7 @@ impl Cluster {
 
     /// Enters what the controller has written into the books, and sends it to the brokers that wait
     /// for metadata.
-    fn publish<O: Observer>(&mut self, node: &mut ControllerNode, now: SimTime, observer: &mut O) {
+    fn publish(&mut self, node: &mut ControllerNode, now: SimTime, observer: &mut dyn Observer) {
         let author = node.author;
         let mut changed = Vec::new();
         for record in node.state.take_records() {
@@ -543,13 +543,13 @@ impl Cluster {
     }
 
     /// The controller has changed a partition.
-    fn note_partition<O: Observer>(
+    fn note_partition(
         &mut self,
         partition: usize,
         state: &PartitionState,
         author: IsrAuthor,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let isr = self.slots(partition, &state.isr);
         let leader = state.leader.and_then(|leader| self.slot_on(partition, leader.0.into()));
@@ -588,7 +588,7 @@ impl Cluster {
         self.note_availability(partition, now, observer);
     }
 
-    pub(crate) fn broker_receives<O: Observer>(&mut self, letter: u32, now: SimTime, observer: &mut O) {
+    pub(crate) fn broker_receives(&mut self, letter: u32, now: SimTime, observer: &mut dyn Observer) {
         self.with_controller(|cluster, node| {
             let Letter { broker, life, content } = node.open(letter);
             if node.brokers[broker as usize].life != life {

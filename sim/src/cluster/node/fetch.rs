@@ -17,7 +17,7 @@ use crate::protocol::{FollowerLog, FollowerTruncation, ReplicaSet, ReplicaSlot};
 
 impl Cluster {
     #[inline(never)]
-    pub(crate) fn fetcher_starts<O: Observer>(&mut self, fetcher: u32, now: SimTime, observer: &mut O) {
+    pub(crate) fn fetcher_starts(&mut self, fetcher: u32, now: SimTime, observer: &mut dyn Observer) {
         let state = &mut self.fetchers[fetcher as usize];
         state.take_back_delayed(now);
         if state.state == FetchState::None {
@@ -26,7 +26,7 @@ impl Cluster {
     }
 
     #[inline(always)]
-    fn send_fetch<O: Observer>(&mut self, fetcher: u32, now: SimTime, observer: &mut O) {
+    fn send_fetch(&mut self, fetcher: u32, now: SimTime, observer: &mut dyn Observer) {
         let state = &self.fetchers[fetcher as usize];
         if !state.is_idle && !state.joining.is_empty() && self.ask_leader(fetcher, now) {
             return;
@@ -46,7 +46,7 @@ impl Cluster {
     }
 
     #[inline(always)]
-    pub(crate) fn fetch_arrives<O: Observer>(&mut self, fetcher: u32, now: SimTime, observer: &mut O) {
+    pub(crate) fn fetch_arrives(&mut self, fetcher: u32, now: SimTime, observer: &mut dyn Observer) {
         let state = &self.fetchers[fetcher as usize];
         let (broker, life) = (state.leader_broker as usize, state.life);
         if !self.brokers[broker].serves {
@@ -65,7 +65,7 @@ impl Cluster {
     /// The leader handles a fetch: for each partition it reads, takes the fetch into its state,
     /// and perhaps changes the ISR and the high watermark; then it answers or lets the fetch wait.
     #[inline]
-    pub(crate) fn fetch_served<O: Observer>(&mut self, fetcher: u32, now: SimTime, observer: &mut O) {
+    pub(crate) fn fetch_served(&mut self, fetcher: u32, now: SimTime, observer: &mut dyn Observer) {
         self.stats.fetches += 1;
         let state = &mut self.fetchers[fetcher as usize];
         if state.is_idle {
@@ -113,13 +113,13 @@ impl Cluster {
 
     /// Serves the last `left` partitions of a fetch, whatever their state.
     #[inline(never)]
-    fn serve_rest<O: Observer>(
+    fn serve_rest(
         &mut self,
         fetcher: u32,
         left: usize,
         mut answer: AnswerBuilder,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let count = self.fetchers[fetcher as usize].entries.len();
         for at in count - left..count {
@@ -139,12 +139,12 @@ impl Cluster {
     }
 
     #[inline(always)]
-    fn answer_or_wait<O: Observer>(
+    fn answer_or_wait(
         &mut self,
         fetcher: u32,
         answer: &AnswerBuilder,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let enough = answer.bytes >= self.limits.replica_fetch_min_bytes;
         if enough || answer.is_urgent || self.limits.replica_fetch_wait_max.is_zero() {
@@ -160,13 +160,13 @@ impl Cluster {
     /// A leader reads for `answer`, takes the fetch into its state, and perhaps changes the ISR and the high
     /// watermark.
     #[inline(always)]
-    fn take_into_state<O: Observer>(
+    fn take_into_state(
         &mut self,
         (fetcher, at): (u32, usize),
         index: usize,
         answer: Option<&mut AnswerBuilder>,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let entry = &mut self.fetchers[fetcher as usize].entries[at];
         let leader = &mut self.leaders[index];
@@ -208,7 +208,7 @@ impl Cluster {
 
     /// A leader has added a follower to its ISR: takes that back if it cannot be written.
     #[inline(never)]
-    fn expand_isr<O: Observer>(&mut self, place: usize, old: ReplicaSet, now: SimTime, observer: &mut O) {
+    fn expand_isr(&mut self, place: usize, old: ReplicaSet, now: SimTime, observer: &mut dyn Observer) {
         if self.write_isr(place, self.leaders[place].state.isr(), now, observer) {
             let Leader { ref state, partition, .. } = self.leaders[place];
             let lacks_records = |slot| state.follower(slot).log_end_offset < state.epoch_start_offset();
@@ -226,12 +226,12 @@ impl Cluster {
     /// leader's. Returns the place of the leader that reads for it; none: the answer for this
     /// partition says what is wrong.
     #[inline(never)]
-    fn leader_for_fetch<O: Observer>(
+    fn leader_for_fetch(
         &mut self,
         fetcher: u32,
         at: usize,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) -> Option<usize> {
         let state = &self.fetchers[fetcher as usize];
         let entry = state.entries[at];
@@ -306,7 +306,7 @@ impl Cluster {
     }
 
     #[inline]
-    fn wait_for_data<O: Observer>(&mut self, fetcher: u32, now: SimTime, observer: &mut O) {
+    fn wait_for_data(&mut self, fetcher: u32, now: SimTime, observer: &mut dyn Observer) {
         self.stats.fetches_delayed += 1;
         self.waiting_fetches += 1;
         let deadline = now + self.limits.replica_fetch_wait_max;
@@ -347,7 +347,7 @@ impl Cluster {
         bytes.sum()
     }
 
-    fn answer_if_enough<O: Observer>(&mut self, fetcher: u32, now: SimTime, observer: &mut O) {
+    fn answer_if_enough(&mut self, fetcher: u32, now: SimTime, observer: &mut dyn Observer) {
         let min = self.limits.replica_fetch_min_bytes;
         if self.fetchers[fetcher as usize].gathered >= min && (min <= 1 || self.bytes_for(fetcher) >= min) {
             self.answer_waiting_fetch(fetcher, now, observer);
@@ -355,7 +355,7 @@ impl Cluster {
     }
 
     #[inline(always)]
-    fn send_answer<O: Observer>(&mut self, fetcher: u32, bytes: u64, now: SimTime, observer: &mut O) {
+    fn send_answer(&mut self, fetcher: u32, bytes: u64, now: SimTime, observer: &mut dyn Observer) {
         let state = &mut self.fetchers[fetcher as usize];
         let (arrives, life) = (state.answer(now, bytes), state.life);
         self.scheduler.schedule(arrives, Event::FetchAnswered { fetcher, life });
@@ -367,7 +367,7 @@ impl Cluster {
     }
 
     #[inline(never)]
-    pub(crate) fn fetch_expires<O: Observer>(&mut self, fetcher: u32, now: SimTime, observer: &mut O) {
+    pub(crate) fn fetch_expires(&mut self, fetcher: u32, now: SimTime, observer: &mut dyn Observer) {
         let state = &mut self.fetchers[fetcher as usize];
         state.timer_pending = false;
         let (FetchState::Waiting, deadline) = (state.state, state.deadline) else { return };
@@ -382,12 +382,12 @@ impl Cluster {
 
     /// `bytes` were appended to a partition: fetches that wait for it may have enough now.
     #[inline]
-    pub(crate) fn wake_fetches<O: Observer>(
+    pub(crate) fn wake_fetches(
         &mut self,
         index: usize,
         bytes: u64,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         if self.waiting_fetches > 0 {
             self.wake_waiting_fetches(index, bytes, now, observer);
@@ -395,13 +395,7 @@ impl Cluster {
     }
 
     #[inline(never)]
-    fn wake_waiting_fetches<O: Observer>(
-        &mut self,
-        index: usize,
-        bytes: u64,
-        now: SimTime,
-        observer: &mut O,
-    ) {
+    fn wake_waiting_fetches(&mut self, index: usize, bytes: u64, now: SimTime, observer: &mut dyn Observer) {
         let (broker, partition) = (self.leaders[index].broker, self.leaders[index].partition as usize);
         for slot in self.leaders[index].state.follower_slots() {
             let Replica { fetcher, since_fetch, .. } = *self.replica(partition, slot);
@@ -418,7 +412,7 @@ impl Cluster {
 
     /// Answers a fetch that waits with what is there now. The leader's state does not change:
     /// only the first read of a fetch counts.
-    pub(crate) fn answer_waiting_fetch<O: Observer>(&mut self, fetcher: u32, now: SimTime, observer: &mut O) {
+    pub(crate) fn answer_waiting_fetch(&mut self, fetcher: u32, now: SimTime, observer: &mut dyn Observer) {
         self.waiting_fetches -= 1;
         if self.fetchers[fetcher as usize].is_idle {
             return self.send_answer(fetcher, 0, now, observer);
@@ -432,7 +426,7 @@ impl Cluster {
 
     /// The follower appends what it was answered, and fetches again.
     #[inline]
-    pub(crate) fn fetch_answered<O: Observer>(&mut self, fetcher: u32, now: SimTime, observer: &mut O) {
+    pub(crate) fn fetch_answered(&mut self, fetcher: u32, now: SimTime, observer: &mut dyn Observer) {
         if self.fetchers[fetcher as usize].is_idle {
             return self.send_fetch(fetcher, now, observer);
         }
@@ -472,7 +466,7 @@ impl Cluster {
     /// Parts of an answer are errors, or say that the follower's log is not a part of the leader's.
     #[cold]
     #[inline(never)]
-    fn handle_refusals<O: Observer>(&mut self, fetcher: u32, now: SimTime, observer: &mut O) {
+    fn handle_refusals(&mut self, fetcher: u32, now: SimTime, observer: &mut dyn Observer) {
         let life = self.fetchers[fetcher as usize].life;
         let retry = now + self.limits.replica_fetch_backoff;
         for at in (0..self.fetchers[fetcher as usize].entries.len()).rev() {
@@ -561,12 +555,12 @@ impl Cluster {
 }
 
 /// Tells what an answer did to a follower's own log.
-fn tell_follower<O: Observer>(
+fn tell_follower(
     index: usize,
     before: &FollowerLog,
     replica: &Replica,
     at: SimTime,
-    observer: &mut O,
+    observer: &mut dyn Observer,
 ) {
     let (broker, now) = (replica.broker_id, replica.log);
     let (from, to) = (before.log_end_offset, now.log_end_offset);

@@ -2,7 +2,7 @@
 //!
 //! An *idle* fetcher has the same events at the same times as any other. It only skips the loops over its
 //! partitions, because they would change nothing but the time of the latest fetch. Consumers skip their idle
-//! partitions in the same way. Results are equal with and without the shortcut (`tests/random_clusters.rs`).
+//! partitions in the same way. Results are equal with and without the shortcut (`tests/integration/random_clusters.rs`).
 //!
 //! An append ends the shortcut for its partition. A fault or a metadata change ends it everywhere.
 
@@ -17,7 +17,7 @@ use crate::protocol::follower_state::FetchObservation;
 
 /// Whether the observer allows skipping idle fetches.
 #[inline(always)]
-pub(crate) fn allows_idle(observer: &impl Observer) -> bool {
+pub(crate) fn allows_idle(observer: &dyn Observer) -> bool {
     !observer.wants_idle_steps() && !observer.wants_happenings()
 }
 

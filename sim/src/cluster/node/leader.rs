@@ -146,7 +146,7 @@ impl Leader {
     }
 
     #[inline(always)]
-    pub(crate) fn tell_step(&self, at: SimTime, kind: StepKind, observer: &mut impl Observer) {
+    pub(crate) fn tell_step(&self, at: SimTime, kind: StepKind, observer: &mut dyn Observer) {
         let partition = self.partition as usize;
         observer.stepped(&Step { at, clock_ms: clock_ms(at), partition, kind, leader: &self.state });
     }
@@ -231,7 +231,7 @@ impl Cluster {
     }
 
     /// Compares the log of a new leader with what producers were told.
-    pub(crate) fn find_losses<O: Observer>(&mut self, place: usize, now: SimTime, observer: &mut O) {
+    pub(crate) fn find_losses(&mut self, place: usize, now: SimTime, observer: &mut dyn Observer) {
         let leader = &self.leaders[place];
         let partition = leader.partition as usize;
         // A broker that starts may find itself leader, and be replaced before anybody can reach it. One

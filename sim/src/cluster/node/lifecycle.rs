@@ -138,12 +138,12 @@ impl Cluster {
         self.scheduler.schedule(at, Event::BrokerTimer { broker: broker as u16, life, timer });
     }
 
-    pub(crate) fn broker_timer<O: Observer>(
+    pub(crate) fn broker_timer(
         &mut self,
         (broker, life): (u16, u16),
         timer: BrokerTimer,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let broker = u32::from(broker);
         self.with_controller(|cluster, node| {
@@ -182,12 +182,12 @@ impl Cluster {
         });
     }
 
-    fn start_process<O: Observer>(
+    fn start_process(
         &mut self,
         node: &mut ControllerNode,
         broker: u32,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let process = &mut node.brokers[broker as usize];
         if process.runs {
@@ -298,13 +298,13 @@ impl Cluster {
         self.set_broker_timer(node, broker, BrokerTimer::Heartbeat, at);
     }
 
-    pub(crate) fn heartbeat_answered<O: Observer>(
+    pub(crate) fn heartbeat_answered(
         &mut self,
         node: &mut ControllerNode,
         broker: u32,
         (number, answer): (u32, Result<HeartbeatAnswer, ControllerError>),
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let process = &mut node.brokers[broker as usize];
         if process.heartbeat_answered || process.heartbeat != number {
@@ -340,7 +340,7 @@ impl Cluster {
         self.set_broker_timer(node, broker, BrokerTimer::Heartbeat, now + interval);
     }
 
-    fn open_ports<O: Observer>(&mut self, broker: u32, now: SimTime, observer: &mut O) {
+    fn open_ports(&mut self, broker: u32, now: SimTime, observer: &mut dyn Observer) {
         if std::mem::replace(&mut self.brokers[broker as usize].serves, true) {
             return;
         }
@@ -373,13 +373,13 @@ impl Cluster {
     }
 
     /// The process is killed. Returns whether there was one.
-    pub(crate) fn crash<O: Observer>(
+    pub(crate) fn crash(
         &mut self,
         broker: u32,
         disk: Disk,
         restart_after: Option<SimDuration>,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) -> bool {
         self.with_controller(|cluster, node| {
             let process = &mut node.brokers[broker as usize];
@@ -394,13 +394,13 @@ impl Cluster {
     }
 
     /// The process ends: its memory is gone, its connections close, its logs stay.
-    fn stop_process<O: Observer>(
+    fn stop_process(
         &mut self,
         node: &mut ControllerNode,
         broker: u32,
         (clean, disk): (bool, Disk),
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         self.end_idle();
         if clean {
@@ -451,7 +451,7 @@ impl Cluster {
     }
 
     /// A replica's broker forgets all but the log, and of that the latest high watermark.
-    fn lose_memory<O: Observer>(&mut self, index: usize, disk: Disk, now: SimTime, observer: &mut O) {
+    fn lose_memory(&mut self, index: usize, disk: Disk, now: SimTime, observer: &mut dyn Observer) {
         let (partition, slot) = (index / self.replicas_each, index % self.replicas_each);
         let broker = self.replicas[index].broker;
         self.forget_leadership((partition, broker), ProduceError::NetworkException, now, observer);
@@ -466,12 +466,12 @@ impl Cluster {
     }
 
     /// A broker no longer knows anything of a partition as its leader.
-    fn forget_leadership<O: Observer>(
+    fn forget_leadership(
         &mut self,
         (partition, broker): (usize, u32),
         error: ProduceError,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let Some(place) = self.leader_on(partition, broker) else { return };
         let waiters = self.stop_leading(place, now, observer);
@@ -484,12 +484,12 @@ impl Cluster {
     }
 
     /// A reassignment has removed a replica: its broker stops it and deletes its log.
-    pub(crate) fn delete_replica<O: Observer>(
+    pub(crate) fn delete_replica(
         &mut self,
         partition: usize,
         slot: ReplicaSlot,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let Replica { broker, broker_id, .. } = *self.replica(partition, slot);
         let error = ProduceError::NotLeaderOrFollower;
@@ -510,7 +510,7 @@ impl Cluster {
             .collect();
     }
 
-    fn write_checkpoints<O: Observer>(&mut self, broker: u32, observer: &mut O) {
+    fn write_checkpoints(&mut self, broker: u32, observer: &mut dyn Observer) {
         observer.checkpointed(self.brokers[broker as usize].id);
         for at in 0..self.brokers[broker as usize].replicas.len() {
             let index = self.brokers[broker as usize].replicas[at] as usize;

@@ -24,13 +24,13 @@ const ALTER_RETRY: SimDuration = SimDuration::from_millis(50);
 
 impl Cluster {
     /// A broker applies the metadata log up to an offset. If it `skips`, only the last change of each partition counts.
-    pub(crate) fn apply_metadata<O: Observer>(
+    pub(crate) fn apply_metadata(
         &mut self,
         node: &mut ControllerNode,
         broker: u32,
         (up_to, skips): (Offset, bool),
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let process = &mut node.brokers[broker as usize];
         // A broker that registers again may have been told of more already.
@@ -90,12 +90,12 @@ impl Cluster {
     }
 
     /// A starting broker takes up the roles that the metadata give it.
-    pub(crate) fn take_roles<O: Observer>(
+    pub(crate) fn take_roles(
         &mut self,
         node: &mut ControllerNode,
         broker: u32,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let controller = &node.state;
         let process = &mut node.brokers[broker as usize];
@@ -112,14 +112,14 @@ impl Cluster {
         }
     }
 
-    fn apply_partition<O: Observer>(
+    fn apply_partition(
         &mut self,
         broker: u32,
         partition: usize,
         state: &PartitionState,
         active: &[Option<BrokerEpoch>],
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let Some(slot) = self.slot_on(partition, broker) else { return };
         let index = self.replica_index(partition, slot);
@@ -177,14 +177,14 @@ impl Cluster {
     }
 
     /// A broker leads a partition from now on, in an epoch of its own.
-    fn lead<O: Observer>(
+    fn lead(
         &mut self,
         partition: usize,
         slot: ReplicaSlot,
         (epoch, isr, replicas): (i32, ReplicaSet, ReplicaSet),
         active: &[Option<BrokerEpoch>],
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let broker = self.replica(partition, slot).broker;
         let former = self.brokers[self.leaders[partition].broker as usize].id;
@@ -249,11 +249,11 @@ impl Cluster {
     }
 
     /// A leader steps down; returns the requests that wait for its high watermark.
-    pub(crate) fn stop_leading<O: Observer>(
+    pub(crate) fn stop_leading(
         &mut self,
         place: usize,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) -> RequestQueue {
         let leader = &mut self.leaders[place];
         let (partition, slot, epoch) = (leader.partition as usize, leader.state.slot(), leader.epoch);
@@ -275,7 +275,7 @@ impl Cluster {
     }
 
     /// The controller has written this ISR, as the leader learns.
-    fn commit_isr<O: Observer>(&mut self, place: usize, isr: ReplicaSet, now: SimTime, observer: &mut O) {
+    fn commit_isr(&mut self, place: usize, isr: ReplicaSet, now: SimTime, observer: &mut dyn Observer) {
         let leader = &mut self.leaders[place];
         let settings = &self.settings[leader.settings as usize];
         let high_watermark = leader.state.high_watermark();
@@ -301,12 +301,12 @@ impl Cluster {
         self.leaders[place].state.set_eligible(eligible);
     }
 
-    pub(crate) fn stop_fetching<O: Observer>(
+    pub(crate) fn stop_fetching(
         &mut self,
         partition: usize,
         slot: ReplicaSlot,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let replica = self.replica_mut(partition, slot);
         let fetcher = std::mem::replace(&mut replica.fetcher, NO_FETCHER);
@@ -351,13 +351,13 @@ impl Cluster {
     }
 
     /// Cuts the log of a follower that has found where it leaves its leader's.
-    pub(crate) fn truncate_follower<O: Observer>(
+    pub(crate) fn truncate_follower(
         &mut self,
         partition: usize,
         slot: ReplicaSlot,
         to: Offset,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let FollowerLog { log_end_offset: from, high_watermark } = self.replica(partition, slot).log;
         self.stats.records_truncated_below_hw += (high_watermark - to).max(0) as u64;
@@ -380,12 +380,12 @@ impl Cluster {
     /// newer than the one that it knows, or if its connection is cut. The few milliseconds that it takes
     /// are left out, because the partition stands still meanwhile.
     #[inline(never)]
-    pub(crate) fn write_isr<O: Observer>(
+    pub(crate) fn write_isr(
         &mut self,
         place: usize,
         isr: ReplicaSet,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) -> bool {
         let Leader { partition, broker, registrations, ref state, .. } = self.leaders[place];
         let (partition, slot) = (partition as usize, state.slot());
@@ -435,7 +435,7 @@ impl Cluster {
     }
 
     /// With [`Defect::ShrinkAtOnce`] a leader does not wait for the controller before it uses a smaller ISR.
-    pub(crate) fn shrink_at_once<O: Observer>(&mut self, place: usize, now: SimTime, observer: &mut O) {
+    pub(crate) fn shrink_at_once(&mut self, place: usize, now: SimTime, observer: &mut dyn Observer) {
         let leader = &mut self.leaders[place];
         let (Some(isr), true) =
             (leader.state.proposed_isr(), self.spec.profile.defects.contains(Defect::ShrinkAtOnce))
@@ -478,13 +478,13 @@ impl Cluster {
         Some(Proposal { partition, leader_epoch, partition_epoch, isr, registrations })
     }
 
-    pub(crate) fn partitions_altered<O: Observer>(
+    pub(crate) fn partitions_altered(
         &mut self,
         node: &mut ControllerNode,
         broker: u32,
         answers: Vec<(Proposal, Result<AlteredPartition, ControllerError>)>,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         node.brokers[broker as usize].alter_under_way = false;
         let mut wait = None;

@@ -94,24 +94,19 @@ impl Cluster {
 
     /// A leader that needs nobody's consent has changed its ISR.
     #[inline(never)]
-    pub(crate) fn isr_changed_by_leader<O: Observer>(
-        &mut self,
-        place: usize,
-        now: SimTime,
-        observer: &mut O,
-    ) {
+    pub(crate) fn isr_changed_by_leader(&mut self, place: usize, now: SimTime, observer: &mut dyn Observer) {
         let Leader { partition, ref state, .. } = self.leaders[place];
         let (partition, isr) = (partition as usize, state.isr());
         self.note_isr_change(partition, isr, IsrAuthor::Leader, now, observer);
         self.note_availability(partition, now, observer);
     }
 
-    pub(crate) fn tell_broker<O: Observer>(
+    pub(crate) fn tell_broker(
         &self,
         broker: u32,
         kind: BrokerChangeKind,
         at: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         observer.broker_changed(&BrokerChange { at, broker: self.brokers[broker as usize].id, kind });
     }
@@ -129,13 +124,13 @@ impl Cluster {
     }
 
     /// Records an ISR change: counts it and reports it to the observer.
-    pub(crate) fn note_isr_change<O: Observer>(
+    pub(crate) fn note_isr_change(
         &mut self,
         partition: usize,
         new_isr: ReplicaSet,
         by: IsrAuthor,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         self.end_idle_partition(partition);
         self.note_isr_time(partition, now);
@@ -226,7 +221,7 @@ impl Cluster {
     }
 
     /// The run is over: closes what is still open.
-    pub(crate) fn finish_partition<O: Observer>(&mut self, partition: usize, now: SimTime, observer: &mut O) {
+    pub(crate) fn finish_partition(&mut self, partition: usize, now: SimTime, observer: &mut dyn Observer) {
         self.report_outage(partition, now, observer);
         for place in self.places_of_leaders(partition) {
             self.leaders[place].finish(now, &mut self.stats);

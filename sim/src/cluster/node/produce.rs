@@ -16,7 +16,7 @@ impl Cluster {
     /// A request reaches the broker. This is a faster form of [`Self::take_or_queue`] for a single batch that has
     /// the size of earlier batches and is answered immediately. Other kinds of requests name no partition.
     #[inline(never)]
-    pub(crate) fn produce_arrives<O: Observer>(&mut self, number: u32, now: SimTime, observer: &mut O) {
+    pub(crate) fn produce_arrives(&mut self, number: u32, now: SimTime, observer: &mut dyn Observer) {
         let batch = self.requests.get_mut(number);
         let (partition, records, bytes) =
             (batch.partition as usize, batch.records.into(), batch.bytes.into());
@@ -58,7 +58,7 @@ impl Cluster {
 
     /// Serves a request, or queues it if its connection is busy.
     #[inline(never)]
-    fn take_or_queue<O: Observer>(&mut self, number: u32, now: SimTime, observer: &mut O) {
+    fn take_or_queue(&mut self, number: u32, now: SimTime, observer: &mut dyn Observer) {
         let connection = self.requests.get(number).connection;
         let end = &mut self.connections.get_mut(connection).at_broker;
         if end.in_hand == NONE {
@@ -71,7 +71,7 @@ impl Cluster {
     }
 
     #[inline]
-    fn take_in_hand<O: Observer>(&mut self, number: u32, connection: u32, now: SimTime, observer: &mut O) {
+    fn take_in_hand(&mut self, number: u32, connection: u32, now: SimTime, observer: &mut dyn Observer) {
         let end = &mut self.connections.get_mut(connection).at_broker;
         match end.ended {
             Ended::No => {}
@@ -91,7 +91,7 @@ impl Cluster {
 
     /// Brokers take the next requests of connections that they have answered on.
     #[inline(never)]
-    pub(crate) fn serve_ready_connections<O: Observer>(&mut self, now: SimTime, observer: &mut O) {
+    pub(crate) fn serve_ready_connections(&mut self, now: SimTime, observer: &mut dyn Observer) {
         while let Some(connection) = self.ready.pop() {
             let end = &mut self.connections.get_mut(connection).at_broker;
             if end.in_hand == NONE
@@ -104,7 +104,7 @@ impl Cluster {
 
     /// A request handler has spent its time on a request.
     #[inline(never)]
-    pub(crate) fn produce_served<O: Observer>(&mut self, number: u32, now: SimTime, observer: &mut O) {
+    pub(crate) fn produce_served(&mut self, number: u32, now: SimTime, observer: &mut dyn Observer) {
         let connection = self.requests.get(number).connection;
         if matches!(self.connections.get(connection).at_broker.ended, Ended::ByBroker | Ended::ByBoth) {
             self.drop_request(number, now, observer);
@@ -113,7 +113,7 @@ impl Cluster {
         }
     }
 
-    fn serve_now<O: Observer>(&mut self, number: u32, now: SimTime, observer: &mut O) {
+    fn serve_now(&mut self, number: u32, now: SimTime, observer: &mut dyn Observer) {
         let (connection, kind) = (self.requests.get(number).connection, self.requests.get(number).kind());
         if kind != RequestKind::Produce {
             let end = &mut self.connections.get_mut(connection).at_broker;
@@ -141,7 +141,7 @@ impl Cluster {
 
     /// The leader appends a batch, or refuses it.
     #[inline(always)]
-    fn serve_batch<O: Observer>(&mut self, number: u32, now: SimTime, observer: &mut O) {
+    fn serve_batch(&mut self, number: u32, now: SimTime, observer: &mut dyn Observer) {
         let Request { partition, connection, records, bytes, attempts, .. } = *self.requests.get(number);
         let partition = partition as usize;
         let AtBroker { acks, broker, ended, .. } = self.connections.get(connection).at_broker;
@@ -206,12 +206,12 @@ impl Cluster {
     }
 
     #[inline(never)]
-    fn wait_for_high_watermark<O: Observer>(
+    fn wait_for_high_watermark(
         &mut self,
         number: u32,
         index: usize,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let batch = self.requests.get(number);
         let connection = self.connections.get(batch.connection);
@@ -225,12 +225,12 @@ impl Cluster {
 
     /// A batch was appended that may be in the log already.
     #[cold]
-    fn note_repeated<O: Observer>(
+    fn note_repeated(
         &mut self,
         number: u32,
         at: (TermId, Offset),
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let batch = self.requests.get(number);
         let producer = self.connections.get(batch.connection).at_broker.producer;
@@ -244,12 +244,12 @@ impl Cluster {
     /// Judges a batch of an idempotent producer. One that is in the log already, or that must wait for
     /// an earlier one, is answered here; returns whether that is so.
     #[inline(never)]
-    fn is_out_of_order<O: Observer>(
+    fn is_out_of_order(
         &mut self,
         number: u32,
         index: usize,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) -> bool {
         let batch = self.requests.get(number);
         let producer = self.connections.get(batch.connection).at_broker.producer;
@@ -321,12 +321,12 @@ impl Cluster {
 
     /// A leader has raised its high watermark from `before`.
     #[inline(always)]
-    pub(crate) fn high_watermark_rose<O: Observer>(
+    pub(crate) fn high_watermark_rose(
         &mut self,
         index: usize,
         before: Offset,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let leader = &mut self.leaders[index];
         leader.note_high_watermark(now, &mut self.stats);
@@ -339,7 +339,7 @@ impl Cluster {
 
     /// Answers the requests that the high watermark has passed.
     #[inline(never)]
-    pub(crate) fn complete_waiters<O: Observer>(&mut self, index: usize, now: SimTime, observer: &mut O) {
+    pub(crate) fn complete_waiters(&mut self, index: usize, now: SimTime, observer: &mut dyn Observer) {
         loop {
             let leader = &mut self.leaders[index];
             let high_watermark = leader.state.high_watermark();
@@ -364,12 +364,12 @@ impl Cluster {
     /// The fate of a batch is decided. The broker answers when that is so for all batches of the request,
     /// and may then take the connection's next one.
     #[inline(never)]
-    pub(crate) fn answer_request<O: Observer>(
+    pub(crate) fn answer_request(
         &mut self,
         batch: u32,
         error: Option<ProduceError>,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let request = self.requests.get_mut(batch);
         request.error = error;
@@ -386,12 +386,12 @@ impl Cluster {
 
     /// Answers the request that the broker has in hand on a connection.
     #[inline(always)]
-    fn send_produce_answer<O: Observer>(
+    fn send_produce_answer(
         &mut self,
         number: u32,
         kind: RequestKind,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let end = &mut self.connections.get_mut(number).at_broker;
         let request = std::mem::replace(&mut end.in_hand, NONE);
@@ -414,12 +414,12 @@ impl Cluster {
     }
 
     #[inline(always)]
-    fn tell_answered<O: Observer>(
+    fn tell_answered(
         &self,
         request: u32,
         arrives: Option<SimTime>,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         if !observer.wants_happenings() || self.requests.get(request).kind() != RequestKind::Produce {
             return;

@@ -100,7 +100,7 @@ impl Producer {
 }
 
 /// The cluster as a producer's client sees it.
-pub(crate) struct Surroundings<'a, O> {
+pub(crate) struct Surroundings<'a> {
     producer: u32,
     acks: Acks,
     brokers: &'a [Broker],
@@ -110,10 +110,10 @@ pub(crate) struct Surroundings<'a, O> {
     ledger: &'a mut Ledger,
     stats: &'a mut RunSummary,
     latency: &'a mut LatencyRecorder,
-    observer: &'a mut O,
+    observer: &'a mut dyn Observer,
 }
 
-impl<O: Observer> Surroundings<'_, O> {
+impl Surroundings<'_> {
     #[inline]
     fn connection(&self, broker: u32) -> u32 {
         self.producer * self.brokers.len() as u32 + broker
@@ -162,7 +162,7 @@ pub(crate) fn view(
     }
 }
 
-impl<O: Observer> ProducerWorld for Surroundings<'_, O> {
+impl ProducerWorld for Surroundings<'_> {
     #[inline(always)]
     fn send(&mut self, requests: &mut RequestTable, request: u32, broker: u32, now: SimTime) {
         let connection = self.connection(broker);
@@ -274,11 +274,11 @@ impl<O: Observer> ProducerWorld for Surroundings<'_, O> {
 impl Cluster {
     /// Lets a producer's client act on the cluster around it.
     #[inline(always)]
-    pub(crate) fn producer_acts<O: Observer, T>(
+    pub(crate) fn producer_acts<T>(
         &mut self,
         producer: u32,
-        observer: &mut O,
-        act: impl FnOnce(&mut client::Producer, &mut RequestTable, &mut Surroundings<'_, O>) -> T,
+        observer: &mut dyn Observer,
+        act: impl FnOnce(&mut client::Producer, &mut RequestTable, &mut Surroundings<'_>) -> T,
     ) -> T {
         let client = &mut self.producers[producer as usize].client;
         let mut surroundings = Surroundings {
@@ -298,11 +298,11 @@ impl Cluster {
 
     /// The same, out of line: the usual path then keeps its [`Surroundings`] in registers.
     #[inline(never)]
-    fn producer_acts_apart<O: Observer>(
+    fn producer_acts_apart(
         &mut self,
         producer: u32,
-        observer: &mut O,
-        act: impl FnOnce(&mut client::Producer, &mut RequestTable, &mut Surroundings<'_, O>),
+        observer: &mut dyn Observer,
+        act: impl FnOnce(&mut client::Producer, &mut RequestTable, &mut Surroundings<'_>),
     ) {
         self.producer_acts(producer, observer, act);
     }
@@ -321,7 +321,7 @@ impl Cluster {
     }
 
     #[inline(never)]
-    pub(crate) fn request_arises<O: Observer>(&mut self, producer: u32, now: SimTime, observer: &mut O) {
+    pub(crate) fn request_arises(&mut self, producer: u32, now: SimTime, observer: &mut dyn Observer) {
         let state = &mut self.producers[producer as usize];
         let records = (state.next_records, state.record_bytes);
         let partition = state.choose_partition();
@@ -344,12 +344,12 @@ impl Cluster {
     }
 
     #[inline(never)]
-    pub(crate) fn producer_timer<O: Observer>(
+    pub(crate) fn producer_timer(
         &mut self,
         connection: u32,
         timer: Timer,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let (producer, broker) = self.ends_of(connection);
         self.producer_acts(producer, observer, |client, requests, world| {
@@ -358,7 +358,7 @@ impl Cluster {
     }
 
     #[inline(never)]
-    pub(crate) fn produce_answered<O: Observer>(&mut self, request: u32, now: SimTime, observer: &mut O) {
+    pub(crate) fn produce_answered(&mut self, request: u32, now: SimTime, observer: &mut dyn Observer) {
         let connection = self.requests.get(request).connection;
         if self.connections.is_closed(connection) {
             self.connections.forget(&mut self.requests, request);

@@ -121,13 +121,13 @@ impl Cluster {
     // Out of the way of runs without timestamps.
     #[cold]
     #[inline(never)]
-    pub(crate) fn check_timestamps<O: Observer>(
+    pub(crate) fn check_timestamps(
         &mut self,
         number: u32,
         acks: Acks,
         base: Offset,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) -> Result<(), ProduceError> {
         let Some(timestamps) = &mut self.timestamps else { return Ok(()) };
         timestamps.accepted = None;
@@ -176,7 +176,7 @@ impl Cluster {
     /// hold of it, and tells the observer.
     #[cold]
     #[inline(never)]
-    pub(crate) fn note_stamped<O: Observer>(&mut self, number: u32, now: SimTime, observer: &mut O) {
+    pub(crate) fn note_stamped(&mut self, number: u32, now: SimTime, observer: &mut dyn Observer) {
         let Some(timestamps) = &mut self.timestamps else { return };
         let Some(Stamped { stored, policy, clock }) = &timestamps.accepted.take() else { return };
         let request = self.requests.get(number);

@@ -59,12 +59,12 @@ impl Cluster {
     }
 
     /// A broker follows a leader in a new epoch.
-    pub(crate) fn follow<O: Observer>(
+    pub(crate) fn follow(
         &mut self,
         (partition, slot): (usize, ReplicaSlot),
         leader: (u32, i32),
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         if self.truncation == FollowerTruncation::ToHighWatermark {
             let to = self.replica(partition, slot).log.high_watermark;
@@ -142,7 +142,7 @@ impl Cluster {
         self.scheduler.schedule(arrives, Event::QuestionAnswered { fetcher, life });
     }
 
-    pub(crate) fn question_answered<O: Observer>(&mut self, fetcher: u32, now: SimTime, observer: &mut O) {
+    pub(crate) fn question_answered(&mut self, fetcher: u32, now: SimTime, observer: &mut dyn Observer) {
         let state = &mut self.fetchers[fetcher as usize];
         state.state = FetchState::None;
         let (life, leader) = (state.life, state.leader_broker);

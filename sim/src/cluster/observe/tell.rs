@@ -1,5 +1,4 @@
-//! Tells observers that ask for it what happens. Whoever does not ask pays nothing: the question
-//! is a constant to the compiler, and what would be told is not even put together.
+//! Emits trace events. An event is only built if the observer asks for them.
 
 use crate::cluster::Cluster;
 use crate::cluster::event::Event;
@@ -15,9 +14,9 @@ use crate::protocol::client::RequestKind;
 impl Cluster {
     /// Tells `observer` what `happening` makes, if it asks for that.
     #[inline(always)]
-    pub(crate) fn tell<'a, O: Observer>(
+    pub(crate) fn tell<'a>(
         &'a self,
-        observer: &mut O,
+        observer: &mut dyn Observer,
         at: SimTime,
         happening: impl FnOnce(&'a Self) -> Happening<'a>,
     ) {
@@ -28,12 +27,12 @@ impl Cluster {
 
     /// Tells that an event is next, or is put aside in a broker's pause.
     #[inline(always)]
-    pub(crate) fn tell_event<O: Observer>(
+    pub(crate) fn tell_event(
         &self,
         event: Event,
         paused: Option<u32>,
         at: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         if observer.wants_happenings() && event.kind() < Event::TOLD && !self.is_control(event) {
             let (kind, subject) = (Event::KINDS[event.kind()], self.subject_of(event));
@@ -124,7 +123,7 @@ impl Cluster {
     }
 
     /// Tells of each member of a partition's ISR what the check is about to find.
-    pub(crate) fn tell_judgements<O: Observer>(&self, index: usize, at: SimTime, observer: &mut O) {
+    pub(crate) fn tell_judgements(&self, index: usize, at: SimTime, observer: &mut dyn Observer) {
         if !observer.wants_happenings() {
             return;
         }
@@ -154,12 +153,12 @@ impl Cluster {
 
     /// Tells that a leader's high watermark moved, if it did, and lets consumers that wait for it read.
     #[inline(always)]
-    pub(crate) fn tell_high_watermark<O: Observer>(
+    pub(crate) fn tell_high_watermark(
         &mut self,
         index: usize,
         from: i64,
         at: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         self.wake_consumers(index, at);
         let leader = &self.leaders[index];

@@ -104,7 +104,7 @@ impl Cluster {
     /// A step of one of them. Out of line: most clusters have none.
     #[cold]
     #[inline(never)]
-    pub(crate) fn lag_step<O: Observer>(&mut self, event: Event, now: SimTime, observer: &mut O) {
+    pub(crate) fn lag_step(&mut self, event: Event, now: SimTime, observer: &mut dyn Observer) {
         match event {
             Event::MirrorStep { mirror } => self.mirror_step(mirror, now, observer),
             Event::ShareStep { group } => self.share_step(group, now, observer),
@@ -112,7 +112,7 @@ impl Cluster {
         }
     }
 
-    fn mirror_step<O: Observer>(&mut self, number: u32, now: SimTime, observer: &mut O) {
+    fn mirror_step(&mut self, number: u32, now: SimTime, observer: &mut dyn Observer) {
         if let Some(until) = self.mirror_waits(number as usize, now) {
             self.lag.mirrors[number as usize].agenda.postpone(until);
             return self.schedule_mirror_steps(number);
@@ -184,12 +184,12 @@ impl Cluster {
 
     /// A mirror's records are appended at their leader, with acks=all. Returns the log up to them;
     /// `None` if the leader refuses them.
-    fn append_from_mirror<O: Observer>(
+    fn append_from_mirror(
         &mut self,
         mirror: usize,
         records: i64,
         now: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) -> Option<(TermId, Offset)> {
         let Mirror { target: index, ref spec, .. } = self.lag.mirrors[mirror];
         let record_bytes = u64::from(spec.record_bytes);
@@ -218,7 +218,7 @@ impl Cluster {
         Some((self.leaders[index].term, base + records))
     }
 
-    fn share_step<O: Observer>(&mut self, number: u32, now: SimTime, observer: &mut O) {
+    fn share_step(&mut self, number: u32, now: SimTime, observer: &mut dyn Observer) {
         let partition = self.lag.share_groups[number as usize].partition;
         let leader = self.reachable_leader(partition).ok().map(|place| self.leaders[place].broker);
         let leader = leader.map(|broker| (broker, self.life_of(broker)));
@@ -240,12 +240,12 @@ impl Cluster {
         self.schedule_share_steps(number);
     }
 
-    fn watch_mirror<O: Observer>(
+    fn watch_mirror(
         &mut self,
         number: usize,
         high_watermark: Offset,
         at: SimTime,
-        observer: &mut O,
+        observer: &mut dyn Observer,
     ) {
         let mirror = &self.lag.mirrors[number];
         let millis = at.as_millis() as i64;
@@ -281,7 +281,7 @@ impl Cluster {
         (self.stats.lag.script_steps, self.stats.lag.script_steps_skipped) = (taken, skipped);
     }
 
-    fn watch_share_group<O: Observer>(&mut self, number: usize, end: Offset, at: SimTime, observer: &mut O) {
+    fn watch_share_group(&mut self, number: usize, end: Offset, at: SimTime, observer: &mut dyn Observer) {
         let group = &self.lag.share_groups[number];
         let truth = group.truth(end);
         let answered = &group.answered;

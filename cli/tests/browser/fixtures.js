@@ -1,0 +1,141 @@
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
+import path from "node:path";
+import { createInterface } from "node:readline";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { test as base, expect } from "@playwright/test";
+
+/** The library scenario that most tests use. */
+export const SCENARIO = "kafka-4485";
+
+const desktop = { viewport: { width: 1280, height: 900 } };
+const phone = { viewport: { width: 390, height: 844 }, isMobile: true };
+export const DESKTOP = { name: "desktop-light", ...desktop, colorScheme: "light" };
+export const DESKTOP_DARK = { name: "desktop-dark", ...desktop, colorScheme: "dark" };
+export const PHONE = { name: "phone-light", ...phone, colorScheme: "light" };
+export const PHONE_DARK = { name: "phone-dark", ...phone, colorScheme: "dark" };
+export const VIEWS = [DESKTOP, DESKTOP_DARK, PHONE, PHONE_DARK];
+
+/** Reads a path from the environment. A relative path starts where the user ran npm. */
+const envPath = (name) => process.env[name] && path.resolve(process.env.INIT_CWD ?? "", process.env[name]);
+
+const PROGRAM = envPath("ISRLAB") || fileURLToPath(new URL("../../../target/debug/isrlab", import.meta.url));
+
+export const test = base.extend({
+  /** Runs isrlab in the test's own directory, checks the exit code and returns stdout. */
+  isrlab: async ({}, use, testInfo) => {
+    await use((args, exitCodes = [0]) => {
+      const options = { cwd: testInfo.outputPath(), encoding: "utf8", timeout: testInfo.timeout };
+      const { error, status, stdout, stderr } = spawnSync(PROGRAM, args, options);
+      if (error) throw error;
+      expect(stderr).not.toContain("panicked");
+      expect(exitCodes, `exit code of isrlab ${args.join(" ")}\n${stderr}`).toContain(status);
+      return stdout;
+    });
+  },
+
+  /** Runs a command, writes its report and returns the report's URL. */
+  report: async ({ isrlab }, use, testInfo) => {
+    await use((args, exitCodes = [0, 1]) => {
+      isrlab([...args, "--out", "out", "--quiet"], exitCodes);
+      expect(isrlab(["report", "out", "--quiet"])).toBe("");
+      return pathToFileURL(testInfo.outputPath("out", "report.html")).href;
+    });
+  },
+
+  /** The URL of a running `isrlab play`. */
+  serverUrl: async ({}, use, testInfo) => {
+    const server = spawn(PROGRAM, ["play", "--port", "0"], {
+      cwd: testInfo.outputPath(),
+      stdio: ["ignore", "pipe", "ignore"],
+    });
+    await once(server, "spawn");
+    const { value: line } = await createInterface(server.stdout)[Symbol.asyncIterator]().next();
+    expect(line, "the first line of isrlab play").toContain("http://");
+    await use(line.trim().split(" ").at(-1));
+    server.kill("SIGKILL");
+  },
+
+  /** The URL of an exported playground on a static web server. */
+  moduleUrl: async ({ isrlab }, use, testInfo) => {
+    const module = envPath("ISRLAB_PLAY_MODULE");
+    if (!module)
+      throw new Error("ISRLAB_PLAY_MODULE is not set; docs/play.md explains how to build the module");
+    isrlab(["play", "--export", "site", "--module", module]);
+    const files = {
+      "/": ["index.html", "text/html"],
+      "/worker.js": ["worker.js", "text/javascript"],
+      "/isrlab.wasm": ["isrlab.wasm", "application/wasm"],
+    };
+    const server = createServer(({ url }, response) => {
+      if (!files[url]) return response.writeHead(404).end();
+      const [name, type] = files[url];
+      response.writeHead(200, { "Content-Type": type }).end(readFileSync(testInfo.outputPath("site", name)));
+    });
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    await use(`http://127.0.0.1:${server.address().port}/`);
+    server.close().closeAllConnections();
+  },
+
+  /** Exceptions, console messages, log entries and foreign requests. Any that remain fail the test. */
+  complaints: async ({}, use) => {
+    const complaints = [];
+    await use(complaints);
+    expect(complaints, "exceptions, console messages, log entries and foreign requests").toEqual([]);
+  },
+
+  /** Opens a URL in a new window, closes the previous window and returns the drawn page. */
+  open: async ({ browser, contextOptions, complaints }, use) => {
+    let page;
+    const close = async () => {
+      if (!page) return;
+      await nextPaint(page);
+      await page.context().close();
+    };
+    await use(async (url, { name, ...view } = DESKTOP) => {
+      await close();
+      page = await browser.newPage({ ...contextOptions, ...view });
+      // A report may load only itself. The playground may also load from its own site.
+      const isReport = url.startsWith("file:");
+      const isOwn = (target) => (isReport ? target === url : target.startsWith(new URL(".", url).href));
+      page.on("pageerror", (error) => complaints.push(`exception: ${error.stack || error}`));
+      // This event includes the browser's own log entries, such as policy violations and failed loads.
+      page.on("console", (message) => complaints.push(`console: ${message.text()}`));
+      page.on("request", (request) => {
+        if (!isOwn(request.url())) complaints.push(`request: ${request.url()}`);
+      });
+      await page.goto(url);
+      if (!isReport) await expect(page.locator("body")).toHaveAttribute("data-ready", "true");
+      await nextPaint(page);
+      await saveScreenshot(page, name);
+      return page;
+    });
+    await close();
+  },
+});
+
+/** Waits for two animation frames, so that pending changes are drawn. */
+export const nextPaint = (page) =>
+  page.evaluate(() => new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve))));
+
+/** Saves a screenshot named after the test, if ISRLAB_SCREENSHOTS is set. */
+export async function saveScreenshot(page, suffix) {
+  const directory = envPath("ISRLAB_SCREENSHOTS");
+  const name = `${test.info().title} ${suffix}`.replace(/\W+/g, "-");
+  if (directory) await page.screenshot({ path: path.join(directory, `${name}.png`) });
+}
+
+/** Drags horizontally by `distance` pixels. */
+export async function drag(page, x, y, distance) {
+  await page.mouse.move(x, y);
+  await page.mouse.down();
+  await page.mouse.move(x + distance, y, { steps: 4 });
+  await page.mouse.up();
+}
+
+export async function expectNoHorizontalScroll(page, view) {
+  const width = await page.evaluate(() => document.documentElement.scrollWidth);
+  expect(width, `page width in ${view.name}`).toBeLessThanOrEqual(view.viewport.width);
+}

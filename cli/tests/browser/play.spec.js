@@ -1,0 +1,243 @@
+// The playground, with `isrlab play` as the backend and with the WebAssembly module.
+
+import { expect } from "@playwright/test";
+import { SCENARIO, VIEWS, drag, expectNoHorizontalScroll, saveScreenshot, test } from "./fixtures.js";
+
+const broker = (page, id) => page.locator(`[data-broker="${id}"]`).first();
+const button = (parent, text) => parent.locator(`button:text-is("${text}")`);
+
+/** Waits until the current run is drawn. Drawing replaces buttons and resets fields. */
+const idle = (page) => expect(page.locator("body")).toHaveAttribute("aria-busy", "false");
+
+async function expectEvent(page, text) {
+  await expect(page.locator("#events")).toContainText(text);
+  await idle(page);
+}
+
+const seek = (page, seconds) => page.getByLabel("Time in the run").fill(`${seconds * 1000}`);
+
+/** Replaces parts of the scenario's text and runs it. */
+async function editScenario(page, replacements) {
+  const editor = page.getByLabel("Scenario as TOML");
+  await idle(page);
+  let text = await editor.inputValue();
+  for (const [from, to] of Object.entries(replacements)) text = text.replace(from, to);
+  await editor.fill(text);
+  await button(page, "Run this text").click();
+}
+
+/** Uses the main features in one session. Each step continues from the previous one. */
+async function tour(page) {
+  const events = page.locator("#events");
+
+  await test.step("producers survive the loss of one broker, but not of two", async () => {
+    const producers = page.getByRole("list", { name: "What producers see" });
+    await expect(producers).toHaveText("Producers can write to all partitions");
+    await button(broker(page, 1), "Kill").click();
+    await expectEvent(page, "Broker 1: fenced");
+    await expect(producers).toContainText("the leader is not running");
+    await seek(page, 45);
+    await expect(producers).toHaveText("Producers can write to all partitions");
+    await button(broker(page, 2), "Kill").click();
+    await expectEvent(page, "Broker 2: fenced");
+    await seek(page, 55);
+    await expect(producers).toContainText("the ISR is smaller than min.insync.replicas");
+    await page.locator("#undo").click();
+    await expect(events).not.toContainText("Broker 2: fenced");
+  });
+
+  await test.step("versions run side by side", async () => {
+    for (const version of ["kafka-2.8", "kafka-2.6"]) {
+      await idle(page);
+      await page.locator("#versions select").last().selectOption(version);
+      await expect(page.locator("#difference")).toContainText(`${version}:`);
+    }
+    await expect(page.locator(".film")).toHaveCount(3);
+  });
+
+  await test.step("a cut link loses records with acks=1", async () => {
+    await page.locator("#scenario").selectOption({ label: "My cluster" });
+    await expectEvent(page, "Nothing: every replica");
+    await button(broker(page, 1), "controller").click();
+    await button(page.getByRole("dialog"), "Cut").click();
+    await expectEvent(page, "Broker 1 still believes");
+    await seek(page, 45);
+    await expect(broker(page, 1)).toContainText("believes it leads");
+    await expect(broker(page, 1)).toContainText("controller (cut)");
+    await expect(events).not.toContainText(/ lost/);
+    await page.locator("#key").selectOption("[[producer]] acks");
+    await page.getByLabel("Value of the setting").fill("1");
+    await button(page, "Set").click();
+    await expectEvent(page, / lost/);
+  });
+
+  await test.step("a long run shows progress and can be stopped", async () => {
+    await editScenario(page, { "120s": "20h" });
+    await expect(page.getByRole("progressbar")).not.toHaveJSProperty("value", 0);
+    await button(page, "Stop").click();
+    await expect(page.getByRole("alert")).toContainText("The run was stopped");
+  });
+
+  await test.step("a broker of a large cluster can be killed", async () => {
+    await editScenario(page, {
+      "20h": "60s",
+      "brokers = 3": "brokers = 40",
+      "partitions = 3": "partitions = 400",
+    });
+    await expect(page.locator(".tiles button")).toHaveCount(40);
+    await button(page.locator(".tiles"), "37").click();
+    await button(broker(page, 37), "Kill").click();
+    await expectEvent(page, "Broker 37: fenced");
+    await seek(page, 60);
+    await expect(broker(page, 37)).toContainText("30 replicas: 0 lead, 30 not in the ISR");
+  });
+
+  await test.step("the story explains why a follower leaves the ISR", async () => {
+    await page.locator("#scenario").selectOption(SCENARIO);
+    await expectEvent(page, "KAFKA-4485");
+    await expect(page.locator("#now")).toHaveText("20.000 s");
+    await expect(events.locator("li").first()).toContainText("Broker 2 leaves the ISR");
+    await expect(events.locator("li").first()).toContainText("KAFKA-4485 changed this rule");
+    for (let step = 0; step < 5; step++) await button(page, "Next").click();
+    await expect(page.locator("#told")).toContainText("Broker 2 joins the ISR");
+    await expect(page.locator("#now")).toContainText("20.030 s");
+  });
+}
+
+/** Builds a request to run the scenario in the editor with two versions. */
+async function runRequest(page) {
+  const text = await page.getByLabel("Scenario as TOML").inputValue();
+  return JSON.stringify({ ask: "run", text, name: SCENARIO, profiles: ["kafka-0.10.1", "kafka-4.4"] });
+}
+
+const askServer = (page, request) =>
+  page.evaluate(async (body) => (await fetch("answer", { method: "POST", body })).text(), request);
+
+const askModule = (page, request) =>
+  page.evaluate(
+    (message) =>
+      new Promise((resolve) => {
+        const worker = new Worker("worker.js");
+        // Numbers report progress. The response is a string.
+        worker.onmessage = ({ data }) => typeof data === "string" && resolve(data);
+        worker.postMessage(message);
+      }),
+    request,
+  );
+
+test("the playground works with the server", async ({ serverUrl, open }) => {
+  const page = await open(serverUrl);
+  await tour(page);
+  const response = await askServer(page, await runRequest(page));
+  expect(response.length).toBeGreaterThan(10_000);
+});
+
+test(
+  "the module works and responds like the server",
+  { tag: "@wasm" },
+  async ({ moduleUrl, serverUrl, open }) => {
+    const modulePage = await open(moduleUrl);
+    await tour(modulePage);
+    const fromModule = await askModule(modulePage, await runRequest(modulePage));
+
+    const serverPage = await open(serverUrl);
+    await serverPage.locator("#scenario").selectOption(SCENARIO);
+    await expectEvent(serverPage, "KAFKA-4485");
+    const fromServer = await askServer(serverPage, await runRequest(serverPage));
+    expect(fromServer.length).toBeGreaterThan(10_000);
+    expect(fromModule).toBe(fromServer);
+  },
+);
+
+test("the playground fits all views", async ({ serverUrl, open }) => {
+  for (const view of VIEWS) await expectNoHorizontalScroll(await open(serverUrl, view), view);
+});
+
+test("faults can be edited and shared", async ({ serverUrl, open }) => {
+  const page = await open(serverUrl);
+  const bars = page.locator("#faults > *");
+  await button(broker(page, 1), "Kill").click();
+  await expect(page.locator("#results")).toContainText("was 0");
+  await button(page, "End now").click();
+  await expect(page.getByRole("alert")).toContainText("First move the slider");
+  await seek(page, 50);
+  await button(page, "End now").click();
+  await expectEvent(page, "50.000 s Broker 1: started");
+
+  await seek(page, 40);
+  await button(broker(page, 1), "Kill").click();
+  await expect(page.locator("#faults")).toContainText("no effect: kill-broker-1-2");
+  await button(page, "Delete").click();
+  await expect(bars).toHaveCount(1);
+  await idle(page);
+
+  // A quarter of the bar's width is 5 s.
+  await bars.scrollIntoViewIfNeeded();
+  const { x, y, width } = await bars.boundingBox();
+  await drag(page, x + 9, y + 9, width / 4);
+  await expectEvent(page, "55.000 s Broker 1: started");
+
+  await button(page, "Copy a link").click();
+  const link = await page.evaluate(() => location.href);
+  await expectEvent(await open(link), "55.000 s Broker 1: started");
+  const damaged = await open(link.slice(0, -20));
+  await expect(damaged.getByRole("alert")).toContainText("This link is damaged");
+});
+
+/**
+ * Clicks a button and returns the milliseconds until the cluster and the whole page are painted.
+ * The click happens inside the page, so that Playwright's own delays are not measured.
+ */
+const timeClick = (locator) =>
+  locator.evaluate(async (target) => {
+    const start = performance.now();
+    const painted = async (id) => {
+      await new Promise((resolve) => {
+        new MutationObserver((_, observer) => resolve(observer.disconnect())).observe(
+          document.getElementById(id),
+          { childList: true },
+        );
+      });
+      await new Promise(requestAnimationFrame);
+      return scheduler.postTask(() => performance.now() - start, { priority: "user-blocking" });
+    };
+    target.click();
+    return Promise.all([painted("brokers"), painted("figure")]);
+  });
+
+async function benchmark(open, url, backend) {
+  for (const [brokers, partitions] of [
+    [3, 3],
+    [100, 10_000],
+  ]) {
+    const page = await open(url);
+    await editScenario(page, {
+      "brokers = 3": `brokers = ${brokers}`,
+      "partitions = 3": `partitions = ${partitions}`,
+    });
+    const samples = [];
+    for (let round = 0; round < 9; round++) {
+      await idle(page);
+      await seek(page, 30 + round);
+      // Let the browser finish its background work before the measurement.
+      await page.waitForTimeout(1000);
+      samples.push(await timeClick(button(broker(page, 1), "Kill")));
+      await expectEvent(page, "Broker 1: fenced");
+      await saveScreenshot(page, `${brokers} brokers`);
+      await page.locator("#undo").click();
+    }
+    await idle(page);
+    for (const [index, part] of ["cluster", "whole page"].entries()) {
+      const ms = samples.map((sample) => Math.floor(sample[index])).sort((a, b) => a - b);
+      console.log(
+        `${backend}, ${brokers} brokers, ${part}: median ${ms[ms.length >> 1]} ms of [${ms.join(", ")}]`,
+      );
+    }
+  }
+}
+
+// These measurements need a release build and an idle machine.
+test.describe("time from click to picture", { tag: "@benchmark" }, () => {
+  test("with the server", ({ open, serverUrl }) => benchmark(open, serverUrl, "server"));
+  test("with the module", { tag: "@wasm" }, ({ open, moduleUrl }) => benchmark(open, moduleUrl, "module"));
+});

@@ -1,0 +1,79 @@
+//! Replays scenarios that a model check saved.
+
+use clap::Parser;
+use isrlab_models::check::{Answers, CheckArgs, answer};
+use isrlab_scenarios::{ExpectationObserver, Scenario};
+use isrlab_sim::cluster::{Cluster, Observer, RunOptions, RunSummary};
+use isrlab_sim::protocol::Profile;
+
+#[derive(Parser)]
+struct Line {
+    #[command(subcommand)]
+    check: CheckArgs,
+}
+
+/// What `isrlab check` finds with these arguments.
+pub fn answers(line: &str) -> Answers {
+    let line = Line::parse_from(["check"].into_iter().chain(line.split(' ')));
+    answer(&line.check, None, &mut std::io::sink()).expect("within range")
+}
+
+pub fn parse(text: &str) -> Scenario {
+    Scenario::parse(text, "saved").unwrap_or_else(|problems| panic!("{problems}\n{text}"))
+}
+
+pub fn run<O: Observer>(scenario: &Scenario, profile: &Profile, observer: &mut O) -> RunSummary {
+    let spec = scenario.cluster_spec(profile).expect("it is compared");
+    let mut cluster = Cluster::new(&spec, scenario.seed()).expect("a sound specification");
+    let options = RunOptions { sample_every: Some(scenario.sample_every()) };
+    cluster.run(&options, observer, &mut |_| true).expect("no invariant is broken").1
+}
+
+/// What a scenario expects and did not get.
+pub fn unmet(
+    scenario: &Scenario,
+    profile: &Profile,
+    expectations: &ExpectationObserver,
+    summary: &RunSummary,
+) -> Vec<String> {
+    let verdicts = scenario.evaluate(profile, expectations, summary);
+    let wrong = verdicts.iter().filter(|verdict| !verdict.held || !verdict.premise_held);
+    wrong
+        .map(|verdict| format!("{}: {} instead of {}", verdict.expectation, verdict.got, verdict.wanted))
+        .collect()
+}
+
+/// Runs a scenario under a version. Returns what it expected and did not get.
+pub fn replay(scenario: &Scenario, profile: &Profile) -> Vec<String> {
+    let mut expectations = ExpectationObserver::new(scenario, profile);
+    let summary = run(scenario, profile, &mut expectations);
+    unmet(scenario, profile, &expectations, &summary)
+}
+
+/// Replays every counterexample of a check. One that needs a defect switch must fail without it. Returns how many
+/// were replayed, and why the others cannot be saved.
+pub fn replay_all(line: &str) -> (usize, Vec<String>) {
+    let answers = answers(line);
+    let (mut replayed, mut refused) = (0, Vec::new());
+    for cell in &answers.matrix {
+        match (cell.scenario)(answers.trace(cell)) {
+            Err(reason) => refused.push(format!("{}, {}: {reason}", cell.variant, cell.claim)),
+            Ok(None) => {}
+            Ok(Some(text)) => {
+                let violation = format!("violates = \"{}\"", cell.claim);
+                assert!(text.contains(&violation), "{text}");
+                let scenario = parse(&text);
+                for profile in scenario.variants() {
+                    assert_eq!(replay(&scenario, profile), Vec::<String>::new(), "{text}");
+                }
+                if text.contains("\ndefects = ") {
+                    let text = text.replace("\ndefects = ", "\nfixed = ").replace("kafka-2.0.1", "kafka-2.1");
+                    let fixed = parse(&text.replace("\n\"log.ends", "\n# "));
+                    assert_eq!(replay(&fixed, &fixed.variants()[0]).len(), 1, "{text}");
+                }
+                replayed += 1;
+            }
+        }
+    }
+    (replayed, refused)
+}

@@ -1,0 +1,98 @@
+//! Exit code 1: an expectation or an invariant was violated.
+
+use crate::common::*;
+
+const FAILS: &str = r#"
+[[expect]]
+that = "the follower is removed"
+metric = "isr_shrinks"
+equals = 7
+"#;
+
+#[test]
+fn an_expectation_that_fails_says_what_came_and_how_to_repeat_it() {
+    let lab = Lab::new();
+    lab.write("small.toml", format!("{SMALL}{FAILS}"));
+    let got = lab.run(&["replay", "small.toml", "--seed", "5", "--duration", "3001ms"]);
+    // In a run that is longer than the file says, a number that is too small stays so.
+    let got = got.code(1).err_is("").out_has("✗ the follower is removed");
+    let got = got.out_has("expected isr_shrinks = 7, got isr_shrinks = 0");
+    let got = got.out_has("small.toml:15");
+    let command = "isrlab replay small.toml --profile post-4485 --set duration=3001ms --seed 5";
+    let got = got.out_has(&format!("repeat it: {command}\n"));
+    let again = lab.run_line(command).code(1);
+    assert!(again.out.contains("got isr_shrinks = 0"), "{}\n{}", got.shown(), again.shown());
+}
+
+#[test]
+fn quiet_does_not_hide_what_is_wrong() {
+    let lab = Lab::new();
+    lab.write("small.toml", format!("{SMALL}{FAILS}"));
+    lab.run(&["replay", "small.toml", "--quiet", "--no-files"])
+        .code(1)
+        .err_is("")
+        .out_has("✗ the follower is removed");
+}
+
+#[test]
+fn the_json_tells_of_an_expectation_that_fails() {
+    let lab = Lab::new();
+    lab.write("small.toml", format!("{SMALL}{FAILS}"));
+    let json = lab.run(&["replay", "small.toml", "--format", "json", "--no-files"]).code(1).err_is("").json();
+    assert_eq!(json["exit_code"], 1);
+    let expectation = &json["variants"][0]["expectations"][0];
+    assert_eq!(expectation["verdict"], "violated");
+    assert_eq!(expectation["got"], "isr_shrinks = 0");
+    assert_eq!(expectation["place"], "small.toml:15");
+}
+
+#[test]
+fn a_broken_invariant_shows_event_state_seed_and_the_command_that_repeats_it() {
+    let lab = Lab::new();
+    lab.write("kafka-13141.toml", KAFKA_13141);
+    let got = lab.run(&["replay", "kafka-13141.toml", "--seed", "3"]).code(1);
+    let got = got.out_has("(kafka-3.9-zk, seed 3)").out_has("violated at 4.151 s, after event");
+    let got = got
+        .out_has("a message from the controller to broker 3")
+        .out_has("leader broker 3: LEO 387, HW 387")
+        .out_has("acknowledged with acks=all: all below 387; under this leader, all below 387\n");
+    let line = got.out.lines().find_map(|line| line.trim().strip_prefix("repeat it: "));
+    let line = line.unwrap_or_else(|| panic!("no command that repeats it:\n{}", got.shown())).to_owned();
+    assert_eq!(line, "isrlab replay kafka-13141.toml --profile kafka-3.9-zk --seed 3");
+    let block = |got: &Got| {
+        let start = got.out.find("Violated invariants").unwrap_or_else(|| panic!("{}", got.shown()));
+        let length = got.out[start..].find("repeat it").unwrap_or_else(|| panic!("{}", got.shown()));
+        got.out[start..start + length].to_owned()
+    };
+    let again = lab.run_line(&line).code(1);
+    assert_eq!(block(&again), block(&got), "the command repeats something else");
+    // The variant that keeps its promise is still there.
+    assert!(got.out.contains("kafka-3.9: every replica stayed in the ISR"), "{}", got.shown());
+}
+
+#[test]
+fn the_files_of_a_broken_run_are_whole_and_say_so() {
+    let lab = Lab::new();
+    lab.write("kafka-13141.toml", KAFKA_13141);
+    lab.run(&["replay", "kafka-13141.toml", "--profile", "kafka-3.9-zk", "--out", "out"]).code(1);
+    for name in lab.names("out").iter().filter(|name| name.ends_with(".csv")) {
+        is_whole_csv(name, &lab.bytes(&format!("out/{name}")));
+    }
+    let manifest: serde_json::Value = serde_json::from_str(&lab.read("out/manifest.json")).unwrap();
+    assert_eq!((&manifest["state"], &manifest["runs_finished"]), (&"violated".into(), &0.into()));
+}
+
+#[test]
+fn the_json_has_the_broken_invariant() {
+    let lab = Lab::new();
+    lab.write("kafka-13141.toml", KAFKA_13141);
+    let json = lab.run(&["replay", "kafka-13141.toml", "--format", "json", "--no-files"]).code(1).json();
+    assert_eq!((&json["exit_code"], &json["violations_total"]), (&1.into(), &1.into()));
+    let violation = &json["violations"][0];
+    has_fields(
+        violation,
+        &["criterion", "seed", "invariant", "at_ns", "event_number", "event", "state", "command"],
+    );
+    assert_eq!(violation["at_ns"], 4_151_000_000_u64);
+    assert_eq!(json["runs_finished"], 1);
+}

@@ -1,0 +1,219 @@
+//! `isrlab snapshot` over the network. The test with real brokers runs with `-- --include-ignored`.
+
+use crate::common::*;
+use isrlab_scenarios::Scenario;
+use isrlab_validation::proxy::Message;
+use isrlab_validation::{Action, Clients, Cluster, Kafka, Plan, Version};
+use serde_json::json;
+use std::collections::BTreeSet;
+use std::io::{Read, Write};
+use std::net::TcpListener;
+use std::process::Command;
+use std::sync::{Arc, Mutex};
+
+const SCENARIO: &str = "title = 'live'\nduration = '1m'\nbrokers = 3\n\
+    settings = { 'replica.lag.time.max.ms' = '25s' }\n\
+    topic = [{ name = 'orders', replicas = [[1, 2, 3], [3, 2, 1]], 'min.insync.replicas' = 2 }]\n\
+    producer = [{ name = 'producer', rate = '20/s' }]";
+
+fn snapshot(lab: &Lab, server: &str, config: &str, more: &str) -> Got {
+    lab.write("client.properties", config);
+    let line = format!("snapshot --bootstrap-server {server} --command-config client.properties {more}");
+    let got = lab.run(&line.split_whitespace().collect::<Vec<_>>());
+    assert!(!got.shown().contains("secret"), "{}", got.shown());
+    got
+}
+
+#[test]
+fn bad_settings_are_named() {
+    let lab = Lab::new();
+    lab.write("cut.jks", [&[0xfe, 0xed, 0xfe, 0xed, 0, 0, 0, 2][..], &[0xff; 40]].concat());
+    for (config, wanted) in [
+        ("TLS", "accepted are PLAINTEXT, SSL"),
+        ("SASL_SSL", "sasl.mechanism is GSSAPI by default"),
+        (
+            "SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config=x required password=\"secret",
+            "no username",
+        ),
+        ("SSL\nssl.truststore.location=none", "none cannot be read"),
+        ("SSL\nssl.truststore.location=cut.jks", "not a PEM, PKCS12 or JKS file"),
+        ("SSL\nssl.truststore.certificates=secret", "no valid PEM certificate"),
+    ] {
+        snapshot(&lab, "127.0.0.1:1", &format!("security.protocol={config}"), "").code(2).err_has(wanted);
+    }
+    snapshot(&lab, "localhost", "", "").code(2).err_has("is not HOST:PORT");
+}
+
+#[test]
+fn other_servers_are_noticed() {
+    for (answer, wanted) in [
+        (&b"HTTP/1.1 400 Bad Request\r\n\r\n"[..], "not in Kafka's protocol"),
+        (b"\0\0\0\x05\0\0\0\x01\0", "not in Kafka's protocol"),
+        (b"\0\0\0\x0a\0\0\0\x01\0\0\0\0\0\0", "Kafka 1.1 or later"),
+        (b"", "no answer in time"),
+    ] {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let server = listener.local_addr().unwrap().to_string();
+        std::thread::spawn(move || {
+            let mut socket = listener.accept()?.0;
+            socket.write_all(answer)?;
+            socket.read_to_end(&mut Vec::new())
+        });
+        snapshot(&Lab::new(), &server, "", "--timeout 2").code(3).err_has(wanted);
+    }
+}
+
+#[test]
+#[ignore = "needs Java and Maven: .ci/full brokers"]
+fn real_brokers_are_read_and_not_changed() {
+    let lab = Lab::new();
+    make_certificates(&lab);
+    let version: Version = "4.4.0".parse().unwrap();
+    let plan = Plan::of(&Scenario::parse(SCENARIO, "snapshot").unwrap(), &version).unwrap();
+    let kafka = Kafka::get(&version, env!("CARGO_TARGET_TMPDIR").as_ref()).unwrap();
+    let apis = Arc::new(Mutex::new(BTreeSet::new()));
+    let seen = apis.clone();
+    let watch = move |message: &Message| {
+        seen.lock().unwrap().extend((message.client == "isrlab-snapshot").then_some(message.api))
+    };
+    let mut cluster = Cluster::new(&kafka, &plan, Some(Arc::new(watch))).unwrap();
+    let [tls, sasl] = start(&lab, &mut cluster);
+    let _load = Clients::start(&cluster).unwrap();
+
+    let before = metadata_records(&cluster, plan.controller);
+    check_healthy(&lab, &cluster.address(1), &version);
+    check_tls(&lab, &tls);
+    check_sasl(&lab, &sasl);
+    assert!(before.iter().any(|record| record.contains("orders")));
+    assert_eq!(metadata_records(&cluster, plan.controller), before);
+    // ListOffsets, Metadata, ApiVersions and DescribeConfigs.
+    assert_eq!(*apis.lock().unwrap(), BTreeSet::from([2, 3, 18, 32]));
+    snapshot(&lab, &cluster.address(plan.controller), "", "").code(3).err_has("this is a controller");
+    check_dead_broker(&lab, &mut cluster);
+}
+
+fn run(mut command: Command, arguments: &str) -> String {
+    let output = command.args(arguments.split_whitespace()).output().unwrap();
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert!(output.status.success(), "{arguments}: {text}");
+    text
+}
+
+/// An authority, and a certificate from it for 127.0.0.1. Brokers and clients both use that one.
+fn make_certificates(lab: &Lab) {
+    for arguments in [
+        "-genkeypair -keystore own.p12 -alias ca -keyalg EC -dname CN=ca -ext bc:c",
+        "-genkeypair -keystore own.p12 -alias own -keyalg RSA -dname CN=own -signer ca -ext san=ip:127.0.0.1",
+        "-exportcert -keystore own.p12 -alias ca -rfc -file trust.pem",
+        "-delete -keystore own.p12 -alias ca",
+        "-importcert -keystore trust.p12 -file trust.pem -noprompt",
+        "-importcert -keystore trust.jks -storetype JKS -file trust.pem -noprompt",
+        "-importkeystore -srckeystore own.p12 -srcstorepass secret -destkeystore own.jks -deststoretype JKS",
+        "-genkeypair -keystore other.p12 -keyalg EC -dname CN=ca -ext bc:c",
+    ] {
+        let mut keytool = Command::new("keytool");
+        keytool.current_dir(lab.path(""));
+        run(keytool, &format!("{arguments} -storepass secret -J-XX:TieredStopAtLevel=1"));
+    }
+}
+
+/// Starts the brokers with two more listeners, and returns the addresses of broker 1 for TLS and for SASL.
+fn start(lab: &Lab, cluster: &mut Cluster<'_>) -> [String; 2] {
+    let sockets = [(); 3].map(|()| [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap()));
+    let addresses = sockets.map(|both| both.map(|socket| socket.local_addr().unwrap().to_string()));
+    let of_broker = |(id, [tls, sasl]): (i32, &[String; 2])| {
+        let more = format!("SSL://{tls},SASL_SSL://{sasl}");
+        let (port, address, rack) =
+            (cluster.port(id), cluster.address(id), if id < 3 { "east" } else { "west" });
+        format!(
+            "listeners=PLAINTEXT://127.0.0.1:{port},{more}\nadvertised.listeners=PLAINTEXT://{address},{more}\nbroker.rack={rack}\n"
+        )
+    };
+    let own: Vec<String> = (1..).zip(&addresses).map(of_broker).collect();
+    let common = include_str!("server.properties").replace("FOLDER", &lab.path("").to_string_lossy());
+    cluster.start(|id| common.clone() + own.get(id as usize - 1).map_or("", String::as_str)).unwrap();
+    let server = format!("--bootstrap-server {}", cluster.servers());
+    for bits in [256, 512] {
+        let user = format!(
+            "--entity-type users --entity-name alice --add-config SCRAM-SHA-{bits}=[password=secret]"
+        );
+        run(cluster.tool("org.apache.kafka.tools.ConfigCommand"), &format!("{server} --alter {user}"));
+    }
+    let rule = "--add --allow-principal User:guest --operation Describe --topic orders";
+    run(cluster.tool("org.apache.kafka.tools.AclCommand"), &format!("{server} {rule}"));
+    addresses[0].clone()
+}
+
+/// Every change of a topic, setting, ISR or user is a record in this log.
+fn metadata_records(cluster: &Cluster<'_>, controller: i32) -> Vec<String> {
+    let file = cluster.folder.join(format!("{controller}.data/__cluster_metadata-0/{:020}.log", 0));
+    let mut dump = cluster.tool("org.apache.kafka.tools.DumpLogSegments");
+    dump.arg("--files").arg(file);
+    let is_change = |line: &&str| line.contains("payload") && !line.contains("NO_OP_RECORD");
+    run(dump, "--cluster-metadata-decoder").lines().filter(is_change).map(str::to_owned).collect()
+}
+
+fn check_healthy(lab: &Lab, server: &str, version: &Version) {
+    let found = snapshot(lab, &format!("127.0.0.1:1,{server}"), "", "--format json").code(0).json();
+    assert_eq!(found["profile"], version.profile.name);
+    assert_eq!(found["settings"]["replica.lag.time.max.ms"], "25000");
+    assert_eq!(found["partitions"][1]["replicas"], json!([3, 2, 1]));
+    assert_eq!(found["partitions"][1]["min_insync_replicas"], 2);
+    assert!(found["partitions"][1]["records_per_second"].as_f64().unwrap() > 0.0);
+    assert_eq!([0, 1].map(|rack| &found["racks"][rack]["restart"]["answer"]), ["no", "yes"]);
+    lab.run(&["replay", "isrlab-out/snapshot-1.toml", "--no-files"]).code(0);
+    snapshot(lab, server, "", "--can-restart 1").code(0);
+    snapshot(lab, server, "", "--can-restart 1,3").code(1).out_has("cannot be restarted together");
+    snapshot(lab, server, "", "--can-restart 7").code(2).err_has("no broker 7");
+    // Brokers create a topic that a client asks for.
+    snapshot(lab, server, "", "--topic missing").code(2).err_has("no topic \"missing\"");
+}
+
+fn check_tls(lab: &Lab, server: &str) {
+    const GOOD: &str = "security.protocol=SSL\nssl.truststore.location=trust.p12\nssl.truststore.password=secret\n\
+                        ssl.keystore.location=own.p12\nssl.keystore.password=secret\n";
+    const ANY_NAME: &str = "ssl.endpoint.identification.algorithm=\n";
+    let with = |server: &str, change: &str| snapshot(lab, server, &format!("{GOOD}{change}"), "--no-files");
+    with(server, "").code(0).out_has("Any one broker can be restarted");
+    with(server, "ssl.truststore.location=trust.jks\nssl.keystore.location=own.jks").code(0);
+    let inline = lab.read("trust.pem").lines().collect::<Vec<_>>().join(" \\\n ");
+    with(server, &format!("ssl.truststore.location=\nssl.truststore.certificates={inline}")).code(0);
+    with(server, "ssl.truststore.password=wrong").code(2).err_has("ssl.truststore.password is wrong");
+    with(server, "ssl.keystore.location=own.jks\nssl.key.password=wrong").code(2).err_has("ssl.key.password");
+    with(server, "ssl.keystore.location=").code(3).err_has("keystore");
+    with(server, "security.protocol=PLAINTEXT").code(3).err_has("security.protocol");
+    with(server, &format!("{ANY_NAME}ssl.truststore.location=other.p12"))
+        .code(3)
+        .err_has("invalid peer certificate");
+    let other_name = server.replace("127.0.0.1", "localhost");
+    with(&other_name, "").code(3).err_has("alternative names");
+    with(&other_name, ANY_NAME).code(0);
+}
+
+fn check_sasl(lab: &Lab, server: &str) {
+    let with = |mechanism: &str, user: &str, password: &str| {
+        let config = format!(
+            "security.protocol=SASL_SSL\nssl.truststore.location=trust.pem\nsasl.mechanism={mechanism}\n\
+             sasl.jaas.config=a.LoginModule required \\\n  username=\"{user}\" \\\n  password=\"{password}\";"
+        );
+        snapshot(lab, server, &config, "--can-restart 1")
+    };
+    for mechanism in ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"] {
+        with(mechanism, "alice", "secret").code(0);
+        with(mechanism, "alice", "other-secret").code(3).err_has("the login failed");
+    }
+    with("PLAIN", "guest", "secret").code(3).out_has("needs DescribeConfigs");
+    with("PLAIN", "stranger", "secret").code(4).out_has("may not describe any");
+}
+
+fn check_dead_broker(lab: &Lab, cluster: &mut Cluster<'_>) {
+    let server = cluster.address(2);
+    cluster.act(Action::Kill, 3).unwrap();
+    // It stays in all ISRs until its session ends.
+    snapshot(lab, &server, "", "--can-restart 1").code(3).out_has("Check broker 3.");
+    cluster.wait_for(2, "starts at leader epoch 1").unwrap();
+    snapshot(lab, &server, "", "--can-restart 1").code(1).out_has("Wait for broker 3.");
+    let got = snapshot(lab, &server, "", "").code(0).out_has("No running broker can be restarted");
+    lab.run(&["replay", "isrlab-out/snapshot-2.toml", "--no-files"]).code(0);
+    println!("{}\n{}", got.out, lab.read("isrlab-out/snapshot-2.toml"));
+}

@@ -1,0 +1,28 @@
+//! Tests of the `isrlab` command.
+
+mod ci;
+mod common;
+mod counterexample;
+mod digests;
+mod exit_bad_input;
+mod exit_held;
+mod exit_violated;
+mod folders;
+mod interrupted;
+mod isr_replay;
+mod json_documents;
+mod kip_966_replay;
+mod lag_replay;
+#[cfg(feature = "snapshot")]
+mod live;
+mod logs;
+mod overrides;
+mod play;
+mod progress;
+mod readme;
+mod replication_replay;
+mod report;
+mod same_bytes;
+mod snapshot;
+mod sweep;
+mod trace;

@@ -1,0 +1,90 @@
+//! The pages in `docs` show what the program prints. Above each such block a comment says which:
+//!
+//! - `<!-- check mirror-lag --condition plain: table 1 -->`
+//! - `<!-- check replication --variant kip-101: strong-isr -->`, the counterexample to a claim
+//! - `<!-- check kip-966 --variant kafka-3.5: diagram leader-complete -->`, the same as a sequence diagram
+
+use crate::command::{answers, run};
+use isrlab_models::trace::Trace;
+use snapbox::{Data, assert_data_eq};
+
+/// Compares each block whose command line is `wanted` with the output of that command.
+fn hold_up_to_date(page: &str, wanted: impl Fn(&str) -> bool) {
+    let path = format!("{}/../docs/{page}", env!("CARGO_MANIFEST_DIR"));
+    let text = std::fs::read_to_string(&path).expect("the page is there");
+    let mut parts = text.split("<!-- check ");
+    let mut updated = parts.next().expect("a beginning").to_owned();
+    for part in parts {
+        let (directive, rest) = part.split_once(" -->\n```").expect("a block follows");
+        let (language, rest) = rest.split_once('\n').expect("a block has lines");
+        let (block, rest) = rest.split_once("\n```").expect("the block ends");
+        let (line, what) = directive.rsplit_once(": ").expect("a command and what of it");
+        let printed = if wanted(line) { printed(line, what) } else { block.to_owned() };
+        updated += &format!("<!-- check {directive} -->\n```{language}\n{printed}\n```{rest}");
+    }
+    assert_data_eq!(updated, Data::read_from(path.as_ref(), None).raw());
+}
+
+fn printed(line: &str, what: &str) -> String {
+    if let Some(number) = what.strip_prefix("table ") {
+        let number: usize = number.parse().expect("the number of a table");
+        let (_, out, _) = run(line);
+        return out.split("\n\n").nth(number - 1).expect("a table").to_owned();
+    }
+    let answers = answers(line);
+    let claim = what.trim_start_matches("diagram ");
+    let cell = answers.matrix.iter().find(|cell| cell.claim == claim).expect("a claim");
+    let trace = answers.trace(cell).expect("violated");
+    if claim != what {
+        return diagram(trace);
+    }
+    let title = format!("{}: {what}", cell.model);
+    let steps = trace.steps.iter().skip(1).map(|step| format!("{:>2}. {}", step.number, step.action));
+    let end = trace.conclusion.iter().map(|sentence| format!("    {sentence}"));
+    [title].into_iter().chain(steps).chain(end).collect::<Vec<_>>().join("\n")
+}
+
+/// A counterexample for Mermaid, which ends a statement at a semicolon.
+fn diagram(trace: &Trace) -> String {
+    let number = |name: &str| trace.participants.iter().position(|known| known == name).expect("known");
+    let participants = trace.participants.iter().enumerate();
+    let participants = participants.map(|(number, name)| format!("    participant p{number} as {name}"));
+    let steps = trace.steps.iter().filter_map(|step| {
+        let message = step.message.as_ref()?;
+        let (from, to) = (number(&message.from), number(&message.to));
+        let text = format!("{}. {}", step.number, message.text.replace(';', ","));
+        Some(match from == to {
+            true => format!("    Note over p{from}: {text}"),
+            false => format!("    p{from}->>p{to}: {text}"),
+        })
+    });
+    ["sequenceDiagram".to_owned()].into_iter().chain(participants).chain(steps).collect::<Vec<_>>().join("\n")
+}
+
+#[test]
+fn replication_with_two_replicas() {
+    hold_up_to_date("replication.md", |line| line.contains("--replicas 2"));
+}
+
+#[test]
+#[ignore = "a large search: .ci/full searches"]
+fn replication() {
+    hold_up_to_date("replication.md", |_| true);
+}
+
+#[test]
+fn lag() {
+    hold_up_to_date("lag.md", |_| true);
+}
+
+#[test]
+#[ignore = "a large search: .ci/full searches"]
+fn timestamps() {
+    hold_up_to_date("timestamps.md", |_| true);
+}
+
+#[test]
+#[ignore = "a large search: .ci/full searches"]
+fn kip_966() {
+    hold_up_to_date("kip-966.md", |_| true);
+}

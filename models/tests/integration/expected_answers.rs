@@ -1,0 +1,135 @@
+//! The tables in `models/expected` against the models; and that a changed answer is noticed.
+
+use std::collections::BTreeSet;
+
+use crate::command::answers;
+use isrlab_models::check::{Comparison, Expectation, compare, table};
+use isrlab_models::checker::{Options, Verdict, check};
+use isrlab_models::replication::{Constants, Replication, Variant};
+
+/// Checks that answer in seconds, and the number of rows that the tables have for them.
+const SMALL: [(&str, usize); 10] = [
+    (
+        "kip-966 --min-isr 1 --wipes 0 --shrinks 1 --variant elr --variant no-partition-epoch --variant as-released",
+        24,
+    ),
+    ("replication --replicas 2 --max-leader-epoch 1 --max-offset 2 --max-version 2", 22),
+    ("replication --replicas 2", 22),
+    ("replication --replicas 2 --crashes 1 --max-offset 1", 20),
+    ("replication --replicas 2 --log-size 3 --max-records 3 --max-offset 2", 20),
+    ("replication --max-leader-epoch 1 --max-offset 1 --max-version 2", 20),
+    ("timestamps --max-records 2", TIMESTAMPS),
+    ("mirror-lag --offsets 2", 5 * 5 * 9),
+    ("share-lag --records 1", SHARE),
+    ("timestamps --max-records 2 --engine stateright", 0),
+];
+
+const TIMESTAMPS: usize = 65;
+const SHARE: usize = 6 * 6 * 8;
+
+/// Checks with millions of states.
+const LARGE: [(&str, usize); 8] = [
+    ("kip-966", 70),
+    ("kip-966 --fencings 0 --stops 1 --variant as-released", 8),
+    ("kip-966 --fencings 0 --wipes 2 --variant elr --variant kafka-3.5", 14),
+    ("replication", 22),
+    (
+        "replication --log-size 1 --max-records 1 --max-leader-epoch 3 --variant kip-320-first-try --variant kip-320",
+        8,
+    ),
+    ("timestamps", TIMESTAMPS),
+    ("mirror-lag", 5 * 5 * 9),
+    ("share-lag", SHARE),
+];
+
+fn assert_as_expected(checks: &[(&str, usize)]) {
+    for &(line, rows) in checks {
+        let answers = answers(line);
+        let mut compared = 0;
+        for cell in &answers.matrix {
+            match &cell.comparison {
+                Comparison::AsExpected => compared += 1,
+                Comparison::NotInTable => {}
+                other => panic!("{} {}: {other}", cell.model, cell.claim),
+            }
+        }
+        assert!(compared == rows || rows == 0, "{line}: {compared} rows");
+        // Both are only empty after as many lost logs as min.insync.replicas.
+        let untested = answers.unexercised.iter().filter(|what| !what.ends_with("ISR and ELR are empty"));
+        assert_eq!(untested.collect::<Vec<_>>(), Vec::<&String>::new(), "{line}");
+    }
+}
+
+#[test]
+fn small_models_answer_as_expected() {
+    assert_as_expected(&SMALL);
+}
+
+#[test]
+#[ignore = "a large search: .ci/full searches"]
+fn large_models_answer_as_expected() {
+    assert_as_expected(&LARGE);
+    let model = Replication::<u128>::new(Variant::Kip320, Constants::new(3, 3, 3, 2), false).expect("fits");
+    let report = check(&model, &Options::default(), &mut |_| ());
+    let table = table();
+    assert!(report.claims.iter().all(|claim| compare(&table, &report, claim) == Comparison::AsExpected));
+}
+
+#[test]
+fn the_tables_have_no_row_that_no_test_asks_for() {
+    let table = table();
+    let keys: BTreeSet<_> = table.iter().map(|row| (row.model.clone(), row.claim.clone())).collect();
+    assert_eq!(keys.len(), table.len(), "a row stands twice");
+    let asked: usize = SMALL.iter().chain(&LARGE).map(|(_, rows)| rows).sum();
+    assert_eq!(table.len(), asked + 3);
+}
+
+#[test]
+fn each_later_generation_is_refuted_by_no_more_than_the_one_before() {
+    let violated = |variant: Variant| -> BTreeSet<String> {
+        let model = format!(
+            "replication {}, 3 replicas, log size 2, 2 records, leader epochs 0 to 2",
+            variant.name()
+        );
+        let rows = table().into_iter().filter(|row| row.model.starts_with(&model));
+        rows.filter(|row| row.verdict == Verdict::Violated).map(|row| row.claim).collect()
+    };
+    for pair in Variant::ALL.windows(2) {
+        assert!(violated(pair[1]).is_subset(&violated(pair[0])), "{pair:?}");
+    }
+    assert_eq!(violated(Variant::TruncateToHw).len(), 4);
+    assert_eq!(violated(Variant::Kip320).len(), 0);
+}
+
+#[test]
+fn any_changed_answer_is_a_change() {
+    let answers = answers("replication --replicas 2 --max-leader-epoch 1 --variant truncate-to-hw");
+    let (report, claim) = (&answers.reports[0], &answers.reports[0].claims[0]);
+    let row = table()
+        .into_iter()
+        .find(|row| row.model == report.model && row.claim == claim.name)
+        .expect("in the table");
+    let changes: [fn(&mut Expectation); 4] = [
+        |row| row.verdict = Verdict::Holds,
+        |row| row.distinct_states += 1,
+        |row| row.depth -= 1,
+        |row| row.counterexample_states = Some(10),
+    ];
+    assert_eq!(compare(std::slice::from_ref(&row), report, claim), Comparison::AsExpected);
+    for change in changes {
+        let mut row = row.clone();
+        change(&mut row);
+        assert!(matches!(compare(&[row], report, claim), Comparison::Changed(_)));
+    }
+    let other = Expectation { model: "another".to_owned(), ..row };
+    assert_eq!(compare(&[other], report, claim), Comparison::NotInTable);
+}
+
+#[test]
+fn an_unfinished_search_is_never_as_expected() {
+    for engine in ["fast", "stateright"] {
+        let line = "replication --replicas 2 --variant kip-320 --max-states 100 --engine";
+        let answers = answers(&format!("{line} {engine}"));
+        assert!(answers.matrix.iter().all(|cell| cell.comparison == Comparison::Unfinished));
+    }
+}

@@ -1,0 +1,203 @@
+//! The state spaces of KIP-966 and of the protocol before it, against what TLC gives for the specification
+//! that the model follows: distinct states, depths, verdicts, and the length of every counterexample.
+
+use crate::command::answers;
+use isrlab_models::checker::{Checkable, Verdict};
+use isrlab_models::kip_966::{Action, Kip966, Limits, REQUESTS, Variant};
+use strum::{VariantArray, VariantNames};
+
+/// Larger spaces are left to tests in release mode.
+const SMALL: u64 = 110_000;
+
+/// One line of `counts.txt`.
+struct Row {
+    /// The command that checks the same.
+    line: String,
+    states: Option<u64>,
+    depth: Option<u32>,
+    claim: String,
+    /// States of the shortest counterexample; `None` if the claim holds.
+    length: Option<usize>,
+}
+
+fn variant_name(name: &str) -> &'static str {
+    match name {
+        "ELR" => "elr",
+        "V35" => "kafka-3.5",
+        "NOGUARD" => "no-min-isr-guard",
+        "BLINDREG" => "no-unclean-check",
+        "NOBEP" => "no-broker-epoch",
+        "NOPEP" => "no-partition-epoch",
+        "NOHWM" => "no-high-watermark-check",
+        "NOLESO" => "no-epoch-start-check",
+        other => panic!("{other} is no variant"),
+    }
+}
+
+/// The command for the first columns of a line: the variant, its limits, and what counts as a state.
+fn command(columns: &[&str]) -> String {
+    const OPTIONS: [&str; 10] = [
+        "brokers",
+        "replicas",
+        "records",
+        "min-isr",
+        "isr",
+        "stops",
+        "wipes",
+        "fencings",
+        "shrinks",
+        "reassignments",
+    ];
+    let mut line = format!("kip-966 --variant {}", variant_name(columns[0]));
+    for (option, value) in OPTIONS.iter().zip(&columns[1..]) {
+        line += &format!(" --{option} {value}");
+    }
+    line += if columns[11] == "TRUE" { " --spare-last" } else { "" };
+    line + if columns[12] == "FULL" { " --all-messages" } else { "" }
+}
+
+/// `LeaderComplete` as the command line has it.
+fn claim(name: &str) -> String {
+    let words = name.char_indices().map(|(at, letter)| match letter {
+        'A'..='Z' if at > 0 => format!("-{}", letter.to_ascii_lowercase()),
+        _ => letter.to_ascii_lowercase().to_string(),
+    });
+    words.collect()
+}
+
+fn rows() -> Vec<Row> {
+    let lines = include_str!("../kip_966_tlc/counts.txt").lines().filter(|line| !line.starts_with('#'));
+    let rows = lines.map(|line| {
+        let columns: Vec<&str> = line.split_whitespace().filter(|&column| column != "|").collect();
+        Row {
+            line: command(&columns),
+            states: columns[13].parse().ok(),
+            depth: columns[15].parse().ok(),
+            claim: claim(columns[16]),
+            length: columns[18].parse().ok(),
+        }
+    });
+    rows.collect()
+}
+
+/// Checks each space once, and compares all rows about it.
+fn assert_rows(engine: &str, wanted: impl Fn(&Row) -> bool) {
+    let rows: Vec<Row> = rows().into_iter().filter(wanted).collect();
+    assert!(rows.len() > 3);
+    for of_space in rows.chunk_by(|one, next| one.line == next.line) {
+        let line = &of_space[0].line;
+        let answers = answers(&format!("{line} --engine {engine}"));
+        let report = &answers.reports[0];
+        assert_eq!(Some(report.distinct_states), of_space[0].states, "{line}");
+        assert_eq!(report.depth, of_space[0].depth, "{line}");
+        let named = |name: &str| of_space.iter().find(|row| row.claim == name);
+        for claim in &report.claims {
+            // The last claim is not among those that TLC was asked about.
+            let expected = match named(claim.name).or(named("all")).or(named("others")) {
+                Some(row) if claim.name != "isr-elr-valid" => row.length,
+                _ => continue,
+            };
+            assert_eq!(claim.counterexample_states(), expected, "{line}: {}", claim.name);
+            assert_eq!(claim.verdict == Verdict::Holds, expected.is_none(), "{line}: {}", claim.name);
+        }
+    }
+}
+
+#[test]
+fn small_spaces_are_those_of_the_specification() {
+    assert_rows("fast", |row| row.states.is_some_and(|states| states <= SMALL));
+}
+
+/// The space of this row is too large even for TLC, so there is only the length of a counterexample.
+#[test]
+fn an_unfinished_search_finds_the_counterexample_of_the_specification() {
+    let rows = rows();
+    let row = rows.iter().find(|row| row.states.is_none()).expect("there is one");
+    let answers = answers(&format!("{} --max-states 100000", row.line));
+    let claim = answers.reports[0].claim(&row.claim).expect("a claim");
+    assert_eq!((claim.verdict, claim.counterexample_states()), (Verdict::Violated, row.length));
+}
+
+#[test]
+fn stateright_finds_the_same() {
+    assert_rows("stateright", |row| row.states.is_some_and(|states| states <= SMALL / 10));
+}
+
+#[test]
+#[ignore = "a large search: .ci/full searches"]
+fn large_spaces_are_those_of_the_specification() {
+    assert_rows("fast", |row| row.states.is_some_and(|states| states > SMALL));
+}
+
+/// The metadata of one ISR change arrive after the leader has proposed the next one, and it forgets what it has
+/// proposed. No broker fails.
+#[test]
+fn kafka_can_commit_a_record_that_a_member_of_the_isr_lacks() {
+    let line = "kip-966 --variant as-released --replicas 3 --isr 1 --min-isr 1 --wipes 0 --fencings 0";
+    let answers = answers(line);
+    let report = &answers.reports[0];
+    assert_eq!((report.distinct_states, report.depth), (14_945, Some(31)));
+    let violated =
+        report.claims.iter().filter_map(|claim| Some((claim.name, claim.counterexample_states()?)));
+    assert_eq!(violated.collect::<Vec<_>>(), [("candidates-complete", 20), ("quorum-superset", 12)]);
+}
+
+/// The name that the specification's traces have for a kind of action.
+fn kind(name: &str) -> &str {
+    match name {
+        "Metadata" => "read-metadata",
+        "AlterReply" => "take-alter-reply",
+        "RegistrationReply" => "take-registration",
+        "Keep" => "stop",
+        _ => name,
+    }
+}
+
+/// Every path that TLC found is one of the model, and violates the same claim.
+#[test]
+fn the_counterexamples_of_the_specification_are_possible() {
+    let lines =
+        include_str!("../kip_966_tlc/counterexamples.txt").lines().filter(|line| !line.starts_with('#'));
+    for line in lines {
+        let (space, path) = line.split_once(": ").expect("a space and a path");
+        let (violated, steps) = path.split_once(": ").expect("a claim and its steps");
+        let violated = claim(violated.split(',').next().expect("a name"));
+        let columns: Vec<&str> = space.split_whitespace().collect();
+        let number = |at: usize| columns[at].parse().expect("a number");
+        let limits = Limits {
+            brokers: number(1),
+            replicas: number(2),
+            records: number(3),
+            min_isr: number(4),
+            isr: number(5),
+            stops: number(6),
+            wipes: number(7),
+            fencings: number(8),
+            shrinks: number(9),
+            reassignments: number(10),
+            spare_last: columns[11] == "TRUE",
+        };
+        let variant =
+            Variant::VARIANTS.iter().find(|one| one.name() == variant_name(columns[0])).expect("known");
+        let model = Kip966::<REQUESTS>::new(*variant, limits).expect("valid");
+        let mut states = model.initial_states();
+        for step in steps.split_whitespace() {
+            let (name, broker) = step.trim_end_matches(')').split_once('(').unwrap_or((step, ""));
+            let name = claim(kind(name));
+            let mut next = Vec::new();
+            for state in &states {
+                model.for_each_step(state, |action, state| {
+                    let same = Action::VARIANTS[model.action_kind(&action)] == name
+                        && action.broker().map_or(String::new(), |id| id.to_string()) == broker;
+                    if same && !next.contains(&state) {
+                        next.push(state);
+                    }
+                });
+            }
+            assert!(!next.is_empty(), "{line}: {step} is not possible");
+            states = next;
+        }
+        let number = model.claims().iter().position(|claim| claim.name == violated).expect("a claim");
+        assert!(states.iter().any(|state| model.judge(state).violated >> number & 1 == 1), "{line}");
+    }
+}

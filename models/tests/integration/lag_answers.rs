@@ -1,0 +1,121 @@
+//! The lag models against their table of expected answers, and what the answers say.
+
+use std::collections::BTreeSet;
+
+use crate::command::run;
+use isrlab_models::check::table;
+use isrlab_models::checker::{Engine, Options, Verdict, check};
+use isrlab_models::mirror_lag::{MirrorConstants, MirrorLag, MirrorRule};
+use isrlab_models::share_lag::{ShareConstants, ShareLag, ShareVariant};
+
+/// The claims that a row of the table says are violated.
+fn violated(model: &str) -> BTreeSet<String> {
+    let rows: Vec<_> = table().into_iter().filter(|row| row.model == model).collect();
+    assert!(!rows.is_empty(), "{model}");
+    rows.into_iter().filter(|row| row.verdict == Verdict::Violated).map(|row| row.claim).collect()
+}
+
+fn names(names: &[&str]) -> BTreeSet<String> {
+    names.iter().map(|name| (*name).to_owned()).collect()
+}
+
+/// With callbacks in order and nothing else wrong, the corrected rule is only late.
+#[test]
+fn the_corrected_rule_is_late_and_nothing_else() {
+    let late = names(&["never-below-now", "staleness-below-bound"]);
+    assert_eq!(violated("mirror-lag jira-corrected, 3 source offsets"), late);
+    assert!(violated("mirror-lag jira, 3 source offsets").contains("quiet-ends-true"), "it ends at 1");
+    assert!(violated("mirror-lag last-polled, 3 source offsets").contains("staleness-within-bound"));
+    assert!(violated("mirror-lag end-offsets, 3 source offsets").contains("never-negative"));
+    assert!(violated("mirror-lag jira, 3 source offsets, 1 source recreation").contains("never-negative"));
+    for rule in MirrorRule::ALL {
+        let model = format!("mirror-lag {}, 3 source offsets, callbacks in any order", rule.name());
+        assert!(violated(&model).contains("lro-never-back"), "{model}");
+    }
+}
+
+/// Where the lag of KIP-1226 is never wrong, and exactly where it may rise.
+#[test]
+fn the_share_lag_rises_only_after_a_failed_write() {
+    let of = |bound: &str| violated(&format!("share-lag kip-1226, {bound}"));
+    let rises: Vec<&str> = [
+        "2 records",
+        "2 records, 1 fail-over",
+        "2 records, 1 failed write",
+        "2 records, 1 lost write response",
+        "2 records, 1 log start move",
+        "2 records, 1 offset reset",
+    ]
+    .into_iter()
+    .filter(|bound| of(bound).contains("quiet-does-not-rise"))
+    .collect();
+    assert_eq!(rises, ["2 records, 1 failed write", "2 records, 1 lost write response"]);
+    assert_eq!(of("2 records"), names(&["count-never-falls"]));
+}
+
+/// Each switch and each shortcut is found out.
+#[test]
+fn each_defect_has_a_counterexample() {
+    let extra = |variant: &str, bound: &str| {
+        let with = violated(&format!("share-lag {variant}, {bound}"));
+        let without = violated(&format!("share-lag kip-1226, {bound}"));
+        with.difference(&without).cloned().collect::<BTreeSet<_>>()
+    };
+    assert!(
+        extra("start-offset-moves-back", "2 records, 1 log start move").contains("start-offset-never-back")
+    );
+    assert!(extra("loses-acquired", "2 records, 1 fail-over").contains("no-record-lost"));
+    assert!(extra("no-fencing", "2 records, 1 fail-over").contains("never-understated"));
+    assert!(extra("end-offset-first", "2 records").contains("never-negative"));
+}
+
+/// Both engines visit the same states and say the same.
+#[test]
+fn both_engines_agree() {
+    let stateright = Options { engine: Engine::Stateright, ..Options::default() };
+    let mirror = MirrorConstants { gaps: 1, restarts: 1, ..MirrorConstants::plain(2) };
+    let mirror = MirrorLag::new(MirrorRule::ALL[1], mirror).unwrap();
+    let share = ShareConstants { failovers: 1, log_moves: 1, ..ShareConstants::plain(1) };
+    let share = ShareLag::new(ShareVariant::Kip1226, share).unwrap();
+    let pairs = [
+        (check(&mirror, &Options::default(), &mut |_| ()), check(&mirror, &stateright, &mut |_| ())),
+        (check(&share, &Options::default(), &mut |_| ()), check(&share, &stateright, &mut |_| ())),
+    ];
+    for (fast, reference) in pairs {
+        assert_eq!(fast.distinct_states, reference.distinct_states, "{}", fast.model);
+        for (a, b) in fast.claims.iter().zip(&reference.claims) {
+            assert_eq!((a.verdict, a.premise_states), (b.verdict, b.premise_states), "{}", a.name);
+            assert_eq!(a.counterexample_states(), b.counterexample_states(), "{}", a.name);
+        }
+    }
+}
+
+#[test]
+fn a_counterexample_reads_as_a_story() {
+    let (code, text, _) = run("share-lag --variant start-offset-moves-back --condition log-start-moves");
+    assert_eq!(code, 0, "{text}");
+    assert!(text.contains("the log start moves to 2"), "{text}");
+    let (code, text, _) = run("mirror-lag --offsets 2 --rule jira --condition source-recreated");
+    assert_eq!(code, 0, "{text}");
+    assert!(text.contains("jira reports -"), "{text}");
+}
+
+#[test]
+fn only_the_chosen_claim_is_shown_and_saved() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("saved.toml");
+    let check = |claim: &str| {
+        let line = "mirror-lag --offsets 2 --rule jira --condition plain --claim";
+        run(&format!("{line} {claim} --save {}", file.display()))
+    };
+    let (code, text, _) = check("quiet-ends-true");
+    assert_eq!(code, 0, "{text}");
+    assert!(text.contains("quiet-ends-true violated after 9 steps"), "{text}");
+    assert!(!text.contains("staleness-below-bound violated after 10 steps"), "{text}");
+    let saved = std::fs::read_to_string(&file).unwrap();
+    assert!(saved.contains("quiet-ends-true is violated"), "{saved}");
+    std::fs::remove_file(&file).unwrap();
+    let (code, _, error) = check("never-negative");
+    assert_eq!(code, 3, "{error}");
+    assert!(error.contains("--save: there is no counterexample") && !file.exists(), "{error}");
+}

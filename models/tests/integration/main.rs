@@ -1,0 +1,22 @@
+//! Tests of the models and the checker.
+
+mod check;
+mod command;
+mod common;
+mod documentation;
+mod engines;
+mod expected_answers;
+mod explore;
+mod isr_answers;
+mod isr_bisimulation;
+mod isr_check;
+mod isr_conformance;
+mod isr_documentation;
+mod kip_966;
+mod kip_966_conformance;
+mod lag_answers;
+mod replication_figures;
+mod rules_of_kip_320;
+mod stateright_facts;
+mod timestamps;
+mod traces;

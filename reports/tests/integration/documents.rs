@@ -1,0 +1,40 @@
+//! Results as people and programs read them.
+
+use crate::common::{plan, run};
+use isrlab_reports::{ClusterSimulator, Plan, Report, VERSION, document};
+use isrlab_scenarios::Scenario;
+use snapbox::{assert_data_eq, file};
+
+fn library(name: &str) -> Report {
+    let scenario = Scenario::from_library(name).unwrap();
+    run(&Plan::replay(scenario, name), &ClusterSimulator).unwrap()
+}
+
+#[test]
+fn the_library_scenario_reads_as_recorded() {
+    let found = document::replay(&library("kafka-4485"));
+    assert_data_eq!(found.text(), file!["../golden/kafka-4485.txt"].raw());
+    assert_data_eq!(found.json().replace(VERSION, "VERSION"), file!["../golden/kafka-4485.json"].raw());
+}
+
+#[test]
+fn many_seeds_read_as_recorded() {
+    let report = run(&plan(&["pre-4485", "kafka-2.5"], 3, 1, None), &ClusterSimulator).unwrap();
+    assert_data_eq!(document::replay(&report).text(), file!["../golden/seeds.txt"].raw());
+}
+
+#[test]
+fn a_scenario_about_lags_begins_with_lags() {
+    let text = document::replay(&library("mirror-lag")).text();
+    assert!(text.contains("reported") && !text.contains("Shrinks"), "{text}");
+    assert!(text.lines().nth(2).unwrap().contains("rong lags were reported by"), "{text}");
+}
+
+#[test]
+fn lines_fit_a_hundred_columns() {
+    for name in ["kafka-4485", "mirror-lag", "timestamps"] {
+        for line in document::replay(&library(name)).text().lines() {
+            assert!(line.chars().count() <= 100, "{line}");
+        }
+    }
+}

@@ -1,0 +1,231 @@
+//! Logs of real brokers: every form that a line had, and the causes of what happened to recorded clusters.
+
+use flate2::read::GzDecoder;
+use isrlab_reports::ExitCode;
+use isrlab_reports::document;
+use isrlab_reports::logs::Logs;
+use std::io::Read;
+use std::path::PathBuf;
+
+fn read(text: &str) -> Logs {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("server.log");
+    std::fs::write(&file, text).unwrap();
+    Logs::read(&[file]).unwrap()
+}
+
+fn causes(logs: &Logs) -> Vec<String> {
+    let broker = |id: Option<i32>| id.map_or(String::new(), |id| id.to_string());
+    logs.findings
+        .iter()
+        .map(|finding| format!("{}:{}", finding.cause.name(), broker(finding.broker)))
+        .collect()
+}
+
+/// `topic-0: -3 +3`: replicas that left and joined.
+fn changes(logs: &Logs) -> String {
+    let mut words: Vec<String> = Vec::new();
+    for change in &logs.history.changes {
+        let name = format!("{}:", logs.history.partitions[change.partition]);
+        if !words.contains(&name) {
+            words.push(name);
+        }
+        words.push(format!("{}{}", if change.joined { "+" } else { "-" }, change.replica));
+    }
+    words.join(" ")
+}
+
+#[test]
+fn every_form_of_a_line_is_read() {
+    let lines = include_str!("../logs/lines.log");
+    let expected = [
+        "topic-24: -0 -2",
+        "topic-24: -2 +2",
+        "topic-24: -2 +2",
+        "refused",
+        "topic-2: -2",
+        "topic-2: -2 +2",
+        "topic-3: -3",
+        "refused",
+        "topic-43: -4 +4",
+        "topic-43: -1 -4",
+        "topic-0: -2",
+        "",
+        "refused",
+        "",
+        "",
+        "",
+        "topic-0: -3",
+        "refused",
+        "refused",
+        "",
+        "lost-records:2",
+        "lost-records:2",
+        "",
+        "",
+        "session-timed-out:3",
+        "",
+    ];
+    assert_eq!(lines.lines().count(), expected.len());
+    for (line, expected) in lines.lines().zip(expected) {
+        let logs = read(line);
+        assert_eq!(logs.entries.unreadable, 0, "{line}");
+        let found = match changes(&logs) {
+            none if none.is_empty() && !logs.history.refusals.is_empty() => "refused".to_owned(),
+            none if none.is_empty() => causes(&logs).join(" "),
+            changes => changes,
+        };
+        assert_eq!(found, expected, "{line}");
+    }
+}
+
+/// Each part begins with the run, and with what was done to its brokers.
+#[test]
+fn recorded_clusters_have_the_causes_that_were_injected() {
+    let mut text = String::new();
+    GzDecoder::new(&include_bytes!("../logs/recorded.log.gz")[..]).read_to_string(&mut text).unwrap();
+    let mut runs = 0;
+    for run in text.split("# ").skip(1) {
+        let (head, lines) = run.split_once('\n').unwrap();
+        let (name, expected) = head.split_once(": ").unwrap_or((head.trim_end_matches(':'), ""));
+        let logs = read(lines);
+        assert_eq!(causes(&logs).join(" "), expected, "{name}");
+        assert_eq!(logs.entries.unreadable, 0, "{name}");
+        runs += 1;
+    }
+    assert_eq!(runs, 43);
+}
+
+#[test]
+fn whatever_collectors_put_around_a_line_does_not_matter() {
+    let line =
+        "[2022-03-12 18:10:07,139] INFO [Partition my.topic-a-43 broker=3] Shrinking ISR from 3,1 to 3";
+    let at = read(line).history.changes[0].at;
+    for wrapped in [
+        format!("2022-03-12T17:10:07.139999Z stdout F {line} (kafka.cluster.Partition)"),
+        format!(
+            "{{\"log\":\"{line} (kafka.cluster.Partition)\\n\",\"stream\":\"stdout\",\"time\":\"2022-03-12T17:10:07Z\"}}"
+        ),
+        format!("kafka-0 | {line}"),
+        // A paste that broke the line in two.
+        line.replace(" from 3,1", "\n  from 3,1"),
+        line.replace("3,1 to 3", "`3,1` to `3`"),
+        line.replace("[2022-03-12 18:10:07,139]", "2022-03-12T19:10:07.139+0100"),
+    ] {
+        let logs = read(&wrapped);
+        assert_eq!((changes(&logs).as_str(), logs.entries.unreadable), ("my.topic-a-43: -1", 0), "{wrapped}");
+        assert_eq!(logs.history.changes[0].at, at, "{wrapped}");
+    }
+}
+
+#[test]
+fn what_no_kafka_prints_is_counted_and_not_guessed() {
+    let text = "[2022-03-12 18:10:07,139] WARN [Partition T-# broker=1] Shrinking ISR from 1,2 to 1\n\
+                [2022-03-12 18:10:08,139] INFO Expanding ISR soon\n\
+                [2022-03-12 18:10:09,139] INFO something else\n";
+    let logs = read(text);
+    assert_eq!((logs.entries.unreadable, logs.entries.first_unreadable), (2, Some((0, 1))));
+    let (found, code) = document::logs(&logs, None, &[]);
+    assert_eq!(code, ExitCode::NothingRan);
+    assert!(
+        found.text().contains("2 lines look like one about the ISR but cannot be read"),
+        "{}",
+        found.text()
+    );
+}
+
+#[test]
+fn a_refused_change_did_not_happen() {
+    let line = |second: u32, text: &str| {
+        format!("[2018-07-10 04:38:{second:02},000] INFO [Partition t-3 broker=1] {text}\n")
+    };
+    let shrink = line(10, "Shrinking ISR from 1,2,3 to 1");
+    let logs = read(
+        &(shrink.clone()
+            + &line(10, "Cached zkVersion [139] not equal to that in zookeeper, skip updating ISR")),
+    );
+    assert_eq!(
+        (changes(&logs).as_str(), logs.history.partitions[0].isr.as_deref()),
+        ("", Some(&[1, 2, 3][..]))
+    );
+    // Again and again: the leader does not recover.
+    let again = (0..5).map(|at| {
+        line(15 + 5 * at, "Cached zkVersion [139] not equal to that in zookeeper, skip updating ISR")
+    });
+    assert_eq!(causes(&read(&(shrink + &again.collect::<String>()))), ["stale-leader:1"]);
+}
+
+#[test]
+fn a_follower_that_fails_for_all_leaders_is_one_cause() {
+    let mut text = String::new();
+    for partition in 0..6 {
+        let leader = 1 + 2 * (partition % 2);
+        let second = 10 + partition % 2 * 4;
+        text += &format!(
+            "[2024-03-11 10:23:{second},100] INFO [Partition orders-{partition} broker={leader}] Shrinking ISR from 1,2,3 to \
+             1,3. Leader: (highWatermark: 150, endOffset: 160). Out of sync replicas: (brokerId: 2, endOffset: 132). (x)\n"
+        );
+    }
+    let logs = read(&text);
+    assert_eq!(causes(&logs), ["follower-or-network:2"]);
+    assert!(
+        logs.findings[0].text.contains("from the ISR of 6 partitions by brokers 1 and 3"),
+        "{}",
+        logs.findings[0].text
+    );
+}
+
+#[test]
+fn files_are_put_in_order_of_time_and_compressed_ones_opened() {
+    let folder = tempfile::tempdir().unwrap();
+    let line = |second: u32, what: &str| {
+        format!("[2018-07-10 04:38:{second:02},000] INFO [Partition t-3 broker=1] {what}\n")
+    };
+    let (plain, packed) = (folder.path().join("server.log"), folder.path().join("server.log.1.gz"));
+    std::fs::write(&plain, line(20, "Expanding ISR from 1 to 1,2")).unwrap();
+    let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+    std::io::Write::write_all(&mut encoder, line(10, "Shrinking ISR from 1,2 to 1").as_bytes()).unwrap();
+    std::fs::write(&packed, encoder.finish().unwrap()).unwrap();
+    let logs = Logs::read(&[plain, packed]).unwrap();
+    assert_eq!(changes(&logs), "t-3: -2 +2");
+    let missing = Logs::read(&[PathBuf::from("no/such.log")]).err().unwrap().to_string();
+    assert!(missing.starts_with("failed to read no/such.log: "), "{missing}");
+}
+
+mod any_input {
+    use super::read;
+    use isrlab_reports::document;
+    use proptest::prelude::*;
+
+    /// Pieces of real lines in any order, and anything else.
+    fn piece() -> impl Strategy<Value = String> {
+        let lines: Vec<String> = include_str!("../logs/lines.log").lines().map(str::to_owned).collect();
+        let cut = (prop::sample::select(lines), any::<prop::sample::Index>(), any::<prop::sample::Index>());
+        let cut = cut.prop_map(|(line, a, b)| {
+            let (a, b) = (a.index(line.len() + 1), b.index(line.len() + 1));
+            line[a.min(b)..a.max(b)].to_owned()
+        });
+        prop_oneof![8 => cut, 1 => "\\PC{0,8}", 1 => Just("\n".to_owned()), 1 => "-?[0-9]{1,20}"]
+    }
+
+    proptest! {
+        #[test]
+        fn is_read_without_a_panic(pieces in prop::collection::vec(piece(), 1..40)) {
+            let logs = read(&pieces.concat());
+            let (found, _) = document::logs(&logs, Some(2), &[]);
+            prop_assert!(!found.text().is_empty());
+            prop_assert!(!document::logs_files(&logs, &found).is_empty());
+        }
+    }
+}
+
+#[test]
+fn zstd_needs_its_feature_and_says_so() {
+    let logs = Logs::read(&[PathBuf::from("tests/logs/server.log.zst")]);
+    if cfg!(feature = "zstd") {
+        assert_eq!(changes(&logs.unwrap()), "t-3: -2");
+    } else {
+        let error = logs.err().unwrap().to_string();
+        assert!(error.contains("zstd -dc FILE | isrlab logs -"), "{error}");
+    }
+}

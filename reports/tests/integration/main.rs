@@ -1,0 +1,13 @@
+//! Tests of runs, tables, figures, documents, traces and the log reader.
+
+mod common;
+mod documents;
+mod failures;
+mod figures;
+mod file_formats;
+mod logs;
+mod results;
+mod run_order;
+mod sweep;
+mod trace;
+mod trace_chrome;

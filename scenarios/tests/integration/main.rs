@@ -1,0 +1,19 @@
+//! Tests of the scenario format and the library.
+
+mod cases;
+mod clusters;
+mod documentation;
+mod errors;
+mod expectations;
+mod failover;
+mod files;
+mod lag;
+mod lag_scripts;
+mod library;
+mod mutations;
+mod outcome;
+mod overrides;
+mod replays;
+mod schema;
+mod sweep;
+mod verdicts;

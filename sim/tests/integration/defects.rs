@@ -1,0 +1,95 @@
+//! Each defect of Kafka that scenarios can switch on or off changes a run.
+
+use crate::common::*;
+use isrlab_sim::cluster::spec::*;
+use isrlab_sim::cluster::{Cluster, Happening, Observer, RunOptions};
+use isrlab_sim::engine::{Distribution, SimTime};
+use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::profile::Defect;
+
+fn with(spec: &ClusterSpec, added: &[Defect], fixed: &[Defect]) -> ClusterSpec {
+    ClusterSpec { profile: spec.profile.with_defects(added, fixed), ..spec.clone() }
+}
+
+#[test]
+fn kafka_8733_a_busy_leader_removes_followers_that_fetch_in_time() {
+    for profile in ["kafka-2.8", "kafka-3.9"] {
+        let mut spec = one_partition(profile, 2, 30_000);
+        spec.replication.replica_lag_time_max = ms(2_000);
+        // Longer than the lag time.
+        spec.brokers[0].service_time = Distribution::Constant(ms(3_000));
+        spec.brokers[0].io_threads = 1_000;
+        assert!(!run(&spec, 1, 0).0.shrinks.is_empty(), "{profile}");
+        assert_eq!(run(&with(&spec, &[], &[Defect::Kafka8733]), 1, 0).0.shrinks, [], "{profile}");
+        // One that fetches no more leaves nevertheless.
+        spec.faults = vec![pause(2, 10_000, 15_000)];
+        assert_eq!(run(&with(&spec, &[], &[Defect::Kafka8733]), 1, 0).0.shrinks.len(), 1, "{profile}");
+    }
+}
+
+/// Leadership moves from broker 1, which has more records, to broker 2.
+fn move_leader(profile: &str) -> ClusterSpec {
+    let profile: Profile = profile.parse().unwrap();
+    let mut spec = one_partition(profile.name, 2, 3_000);
+    spec.links.follower = LinkSpec::constant(ms(40));
+    spec.faults = vec![FaultSpec {
+        name: "election".into(),
+        kind: FaultKind::Election { topic: 0, partition: 0, leader: 2 },
+        at: at_ms(1_000),
+        spread: Default::default(),
+        every: None,
+        until: None,
+    }];
+    spec
+}
+
+#[test]
+fn kafka_13141_the_high_watermark_covers_records_that_the_follower_has_to_cut() {
+    let spec = move_leader("kafka-3.9");
+    let uncovered = |spec: &ClusterSpec| {
+        let (log, _) = run(spec, 1, 1);
+        log.samples
+            .iter()
+            .filter(|(_, _, _, high_watermark, held)| held.iter().any(|end| end < high_watermark))
+            .count()
+    };
+    assert_eq!(uncovered(&spec), 0);
+    assert!(uncovered(&with(&spec, &[Defect::Kafka13141], &[])) > 0);
+}
+
+/// The times at which broker 1 cuts its log, and those at which its high watermark falls.
+#[derive(Default)]
+struct Falls {
+    cuts: Vec<SimTime>,
+    falls: Vec<SimTime>,
+}
+
+impl Observer for Falls {
+    fn wants_happenings(&self) -> bool {
+        true
+    }
+
+    fn happened(&mut self, at: SimTime, happening: &Happening<'_>) {
+        match *happening {
+            Happening::Truncated { broker: 1, .. } => self.cuts.push(at),
+            Happening::HighWatermark { broker: 1, leads: false, from, to, .. } if to < from => {
+                self.falls.push(at);
+            }
+            _ => {}
+        }
+    }
+}
+
+#[test]
+fn kafka_14704_a_follower_takes_over_the_high_watermark_before_it_cuts_its_log() {
+    let falls_at_the_cut = |spec: &ClusterSpec| {
+        let mut seen = Falls::default();
+        let mut cluster = Cluster::new(spec, 1).unwrap();
+        cluster.run(&RunOptions::default(), &mut seen, &mut |_| true).unwrap();
+        assert_eq!(seen.cuts.len(), 1);
+        seen.falls.contains(&seen.cuts[0])
+    };
+    let spec = move_leader("kafka-3.3");
+    assert!(falls_at_the_cut(&spec));
+    assert!(!falls_at_the_cut(&with(&spec, &[], &[Defect::Kafka14704])));
+}

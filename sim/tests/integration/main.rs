@@ -1,0 +1,29 @@
+//! Tests of the protocol, the event engine and the simulated cluster.
+
+mod allocation;
+mod clients;
+mod common;
+mod consumers;
+mod controller_scale;
+mod controller_vectors;
+mod defects;
+mod engine_memory;
+mod engine_queue;
+mod engine_random;
+mod failover;
+mod faults;
+mod fetch;
+mod interruption;
+mod isr_vectors;
+mod produce;
+mod protocol_properties;
+mod random_clusters;
+mod reassignment;
+mod share_lag;
+mod share_vectors;
+mod share_wire;
+mod timestamp_boundaries;
+mod timestamp_vectors;
+mod timestamps;
+mod truncation;
+mod worked_figures;

@@ -1,0 +1,125 @@
+//! An operator moves partitions to other brokers.
+
+use crate::common::*;
+use isrlab_sim::cluster::spec::*;
+use isrlab_sim::cluster::{Cluster, ClusterSpec, IsrChange, LeaderChange, Observer, RunOptions, RunSummary};
+use isrlab_sim::engine::SimDuration;
+use isrlab_sim::protocol::profile::Defect;
+use isrlab_sim::protocol::{Acks, Profile, ReplicaSet};
+
+#[derive(Default)]
+struct Story {
+    leaders: Vec<(Option<i32>, i32)>,
+    isrs: Vec<ReplicaSet>,
+    /// When a broker left the ISR or joined it.
+    changes: Vec<(u64, i32)>,
+}
+
+impl Observer for Story {
+    fn leader_changed(&mut self, change: &LeaderChange) {
+        self.leaders.push((change.from, change.to.unwrap_or(-1)));
+    }
+
+    fn isr_changed(&mut self, change: &IsrChange) {
+        self.isrs.push(change.new_isr);
+        let at = change.at.as_millis();
+        self.changes.extend(change.replicas.iter().map(|replica| (at, replica.broker)));
+    }
+}
+
+/// A partition on brokers 1 and 2 of five, to which a producer writes 100 records per second.
+fn cluster(profile: &str) -> ClusterSpec {
+    let mut spec = one_partition(profile, 5, 60_000);
+    spec.topics[0].partitions[0].replicas.truncate(2);
+    spec.links.producer = LinkSpec::constant(ms(1));
+    spec.producers[0].settings.acks = Acks::All;
+    spec.producers[0].settings.retries = 100;
+    spec
+}
+
+fn reassignment(at: u64, replicas: &[i32]) -> FaultSpec {
+    let kind = FaultKind::Reassignment { topic: 0, partition: 0, replicas: replicas.to_vec() };
+    fault(&format!("to {replicas:?}"), at, kind)
+}
+
+fn fault(name: &str, at: u64, kind: FaultKind) -> FaultSpec {
+    let spread = SimDuration::ZERO;
+    FaultSpec { name: name.into(), kind, at: at_ms(at), spread, every: None, until: None }
+}
+
+fn tell(spec: &ClusterSpec, seed: u64) -> (Story, RunSummary) {
+    let mut story = Story::default();
+    let mut cluster = Cluster::new(spec, seed).unwrap();
+    let outcome = cluster.run(&RunOptions::default(), &mut story, &mut |_| true);
+    let (_, summary) = outcome.unwrap_or_else(|broken| panic!("{}: {broken}", spec.profile.name));
+    (story, summary)
+}
+
+#[test]
+fn every_version_moves_a_partition_without_loss() {
+    for profile in Profile::VERSIONS.into_iter().chain(Profile::ZOOKEEPER_VERSIONS) {
+        let mut spec = cluster(profile.name);
+        spec.faults = vec![reassignment(20_000, &[3, 4]), reassignment(40_000, &[2, 3])];
+        let (story, summary) = tell(&spec, 1);
+        assert_eq!(story.leaders, [(Some(1), 3)], "{}: broker 3 may stay", profile.name);
+        // Slots 0 to 3 are brokers 1 to 4.
+        assert!(story.isrs.contains(&ReplicaSet::from_bits(0b1100)), "{}: {:?}", profile.name, story.isrs);
+        assert_eq!(story.isrs.last(), Some(&ReplicaSet::from_bits(0b0110)), "{}", profile.name);
+        assert_eq!((summary.records_lost, summary.flaps), (0, 0), "{}", profile.name);
+        assert!(summary.under_replicated_ns < 1_000_000_000, "{}", profile.name);
+    }
+}
+
+#[test]
+fn a_reassignment_waits_for_its_new_replicas_and_can_be_replaced_from_2_4_on() {
+    for (profile, last) in [("kafka-2.3", 0b101), ("kafka-2.4", 0b1001), ("kafka-3.9", 0b1001)] {
+        let mut spec = cluster(profile);
+        let link = LinkSelector { client: Some(LinkEnd::Broker(3)), broker: None };
+        spec.faults = vec![
+            fault("stalled", 10_000, FaultKind::LinkStall { link, length: ms(30_000) }),
+            reassignment(20_000, &[1, 3]),
+            reassignment(30_000, &[1, 4]),
+        ];
+        let (story, _) = tell(&spec, 1);
+        assert_eq!(story.isrs.last(), Some(&ReplicaSet::from_bits(last)), "{profile}: {:?}", story.isrs);
+        assert!(story.changes.iter().all(|(at, _)| *at > 30_000), "{profile}: {:?}", story.changes);
+    }
+}
+
+#[test]
+fn a_removed_replica_returns_to_the_isr_only_with_kafka_1097() {
+    for (defects, returns) in [(&[][..], false), (&[Defect::Kafka1097][..], true)] {
+        let mut spec = cluster("kafka-0.8.2");
+        spec.profile = spec.profile.with_defects(defects, &[]);
+        let late_news = FaultKind::Partition {
+            from: vec![Node::Controller],
+            to: vec![Node::Broker(2)],
+            both_ways: false,
+            length: ms(2_000),
+        };
+        spec.faults = vec![reassignment(20_000, &[1, 3]), fault("late news", 20_000, late_news)];
+        let (story, _) = tell(&spec, 1);
+        let changes = story.changes.iter().filter(|(_, broker)| *broker == 2).count();
+        assert_eq!(changes, if returns { 3 } else { 1 }, "{:?}", story.changes);
+    }
+}
+
+#[test]
+fn partitions_move_while_brokers_fail() {
+    for profile in ["kafka-0.9.0", "kafka-1.1", "kafka-2.6", "kafka-3.2", "kafka-3.5", "kafka-4.4"] {
+        for seed in 0..20 {
+            let mut spec = cluster(profile);
+            let crash = |broker: i32| {
+                let kind = FaultKind::Crash { broker: broker.into(), restart_after: Some(ms(7_000)) };
+                FaultSpec { spread: ms(20_000), ..fault(&format!("{broker}"), 10_000, kind) }
+            };
+            let moved = [[3, 4], [5, 1], [2, 3]].map(|replicas| FaultSpec {
+                spread: ms(5_000),
+                ..reassignment(10_000 + 5_000 * replicas[0] as u64, &replicas)
+            });
+            spec.faults = moved.into_iter().chain((1..=5).map(crash)).collect();
+            let (_, summary) = tell(&spec, seed);
+            assert!(summary.requests_acked > 0);
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! How followers truncate, by version, and what that loses. The versions' own controller had ZooKeeper;
+//! here their rules run under KRaft, as defects of a later version.
+
+use crate::common::*;
+use isrlab_sim::cluster::spec::*;
+use isrlab_sim::cluster::{
+    BrokerChange, BrokerChangeKind, Cluster, Loss, LossCause, Observer, RunOptions, RunSummary, Truncation,
+};
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::protocol::Acks;
+use isrlab_sim::protocol::profile::Defect::{self, *};
+
+#[derive(Default, Debug)]
+struct Story {
+    cuts: Vec<(u64, i32, i64, i64)>,
+    losses: Vec<(u64, LossCause)>,
+    stopped: Vec<i32>,
+}
+
+impl Observer for Story {
+    fn truncated(&mut self, cut: &Truncation) {
+        self.cuts.push((cut.at.as_millis(), cut.broker, cut.from, cut.to));
+    }
+
+    fn broker_changed(&mut self, change: &BrokerChange) {
+        if change.kind == BrokerChangeKind::Stopped {
+            self.stopped.push(change.broker);
+        }
+    }
+
+    fn lost(&mut self, loss: &Loss) {
+        self.losses.push((loss.records, loss.cause));
+    }
+}
+
+fn tell(spec: &ClusterSpec, defects: &[Defect]) -> (Story, RunSummary) {
+    let spec = ClusterSpec { profile: spec.profile.with_defects(defects, &[]), ..spec.clone() };
+    let mut story = Story::default();
+    let outcome = Cluster::new(&spec, 1).unwrap().run(&RunOptions::default(), &mut story, &mut |_| true);
+    let (_, summary) = outcome.unwrap_or_else(|broken| panic!("{broken}\n{story:?}"));
+    (story, summary)
+}
+
+fn cluster(replicas: i32, seconds: u64) -> ClusterSpec {
+    let mut spec = one_partition("kafka-3.9", replicas, seconds * 1000);
+    spec.links.follower = LinkSpec::constant(ms(10));
+    spec.links.producer = LinkSpec::constant(ms(1));
+    spec.producers[0].settings.acks = Acks::All;
+    spec
+}
+
+fn fault(at: u64, kind: FaultKind) -> FaultSpec {
+    FaultSpec {
+        name: format!("at {at}"),
+        kind,
+        at: at_ms(at),
+        spread: Default::default(),
+        every: None,
+        until: None,
+    }
+}
+
+fn crash(broker: i32, at: u64, back: Option<u64>) -> FaultSpec {
+    fault(at, FaultKind::Crash { broker: broker.into(), restart_after: back.map(|back| ms(back - at)) })
+}
+
+#[test]
+fn kafka_1211_a_follower_cuts_committed_records_and_is_elected() {
+    let mut spec = cluster(3, 60);
+    // Followers learn with the next record that the latest one is committed.
+    spec.producers[0].arrivals = every_ms(5, 100);
+    spec.faults = vec![
+        fault(20_000, FaultKind::Election { topic: 0, partition: 0, leader: 2 }),
+        crash(1, 20_005, None),
+        crash(2, 20_005, None),
+    ];
+    let (story, summary) = tell(&spec, &[Kafka1211]);
+    assert!(summary.records_lost > 0 && summary.records_diverged == 0, "{story:?}");
+    assert!(story.losses.iter().all(|loss| loss.1 == LossCause::Defect(Kafka1211)), "{story:?}");
+    for fixed in [&[Kafka6361] as &[Defect], &[Kafka7395], &[]] {
+        let (story, summary) = tell(&spec, fixed);
+        assert_eq!(summary.records_lost, 0, "{fixed:?} {story:?}");
+    }
+}
+
+#[test]
+fn kafka_1211_two_quick_elections_are_enough() {
+    // At the first, broker 2 cuts its log at its own high watermark. It is elected before it has fetched
+    // the record again.
+    let mut spec = one_partition("kafka-0.10.2", 3, 10_000);
+    spec.producers[0].settings.acks = Acks::All;
+    spec.faults = [(4_012, 3), (4_013, 2)]
+        .map(|(at, leader)| fault(at, FaultKind::Election { topic: 0, partition: 0, leader }))
+        .into();
+    assert_eq!(tell(&spec, &[]).0.losses, [(1, LossCause::Defect(Kafka1211))]);
+    spec.profile = "kafka-0.11.0".parse().unwrap();
+    assert_eq!(tell(&spec, &[]).0.losses, []);
+}
+
+/// Broker 1 has ten records that broker 2 lacks, which leads without them and has `more` of its own by the
+/// time that broker 1 asks for its end.
+fn beyond_the_end(more: u32) -> ClusterSpec {
+    let mut spec = cluster(2, 90);
+    spec.replication.unclean_leader_election = true;
+    spec.links.follower = LinkSpec::constant(ms(500));
+    spec.producers[0].settings.acks = Acks::Leader;
+    let arrivals = [(2, 90), (20, 10), (64, more)].into_iter().filter(|(_, records)| *records > 0);
+    let arrivals =
+        arrivals.map(|(at, records)| RecordedArrival { at: SimTime::from_secs(at), records: Some(records) });
+    spec.producers[0].arrivals = Arrivals::Recorded { arrivals: arrivals.collect() };
+    spec.faults = vec![crash(2, 10_000, Some(40_000)), crash(1, 30_000, Some(60_000))];
+    spec
+}
+
+#[test]
+fn kafka_2143_a_follower_deletes_its_log_because_its_leader_caught_up() {
+    let cuts = |more, defects: &[Defect]| {
+        let (story, summary) = tell(&beyond_the_end(more), defects);
+        let cuts: Vec<_> = story.cuts.iter().map(|&(_, broker, from, to)| (broker, from, to)).collect();
+        (cuts, summary.records_diverged)
+    };
+    assert_eq!(cuts(0, &[Kafka1211]), (vec![(1, 100, 90)], 0));
+    assert_eq!(cuts(15, &[Kafka1211]), (vec![], 10));
+    assert_eq!(cuts(15, &[Kafka1211, Kafka2143]), (vec![(1, 100, 0)], 0));
+    assert_eq!(cuts(15, &[]), (vec![(1, 100, 90)], 0));
+}
+
+#[test]
+fn kafka_3410_a_broker_halts_instead_of_truncating() {
+    let mut spec = cluster(3, 90);
+    // The last record is committed, but broker 3 cuts it, and leads when the others are silent.
+    spec.producers[0].arrivals =
+        Arrivals::Constant { first: at_ms(5), interval: ms(100), until: Some(at_ms(20_000)) };
+    spec.faults = vec![
+        fault(20_000, FaultKind::Election { topic: 0, partition: 0, leader: 2 }),
+        pause(1, 20_005, 15_000),
+        crash(2, 20_005, None),
+    ];
+    let (truncates, _) = tell(&spec, &[Kafka1211]);
+    assert_eq!((truncates.cuts.last(), truncates.stopped), (Some(&(35_047, 1, 200, 199)), vec![2]));
+    let (halts, _) = tell(&spec, &[Kafka1211, Kafka3410]);
+    assert_eq!((halts.cuts.len(), halts.stopped), (1, vec![2, 1]));
+}
+
+#[test]
+fn a_leader_that_wakes_after_its_successor_has_lost_nothing() {
+    let mut spec = cluster(3, 60);
+    spec.faults = vec![
+        fault(20_000, FaultKind::Election { topic: 0, partition: 0, leader: 2 }),
+        pause(1, 20_005, 15_000),
+        crash(2, 20_005, None),
+    ];
+    assert_eq!(tell(&spec, &[]).0.losses, []);
+}
+
+/// Brokers 1 and 2 stop and start in turn, so that each leads alone and writes other records.
+fn in_turn() -> ClusterSpec {
+    let mut spec = cluster(2, 260);
+    spec.replication.unclean_leader_election = true;
+    spec.producers[0].settings.acks = Acks::Leader;
+    let at = [10, 35, 70, 110, 150, 190].map(SimTime::from_secs);
+    let records = [1, 1, 3, 1, 2, 1].map(Some);
+    let arrivals = at.into_iter().zip(records).map(|(at, records)| RecordedArrival { at, records });
+    spec.producers[0].arrivals = Arrivals::Recorded { arrivals: arrivals.collect() };
+    spec.faults = vec![
+        crash(1, 20_000, Some(55_000)),
+        crash(2, 50_000, Some(95_000)),
+        crash(1, 90_000, Some(135_000)),
+        crash(2, 130_000, Some(170_000)),
+    ];
+    spec
+}
+
+#[test]
+fn kafka_6361_logs_diverge_after_quick_elections() {
+    let spec = in_turn();
+    let (story, summary) = tell(&spec, &[Kafka6361]);
+    assert!(summary.records_diverged > 0, "{story:?}");
+    for defects in [&[Kafka7395] as &[Defect], &[]] {
+        let (story, summary) = tell(&spec, defects);
+        assert!(summary.records_diverged == 0 && summary.records_truncated > 0, "{defects:?} {story:?}");
+    }
+}
