@@ -2,7 +2,7 @@
 
 use crate::trace_args::TraceArgs;
 use clap::builder::NonEmptyStringValueParser;
-use clap::{Args, Parser, Subcommand, ValueEnum};
+use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use isrlab_models::check::{CheckArgs, ExploreArgs};
 use isrlab_reports::folder::Shard;
 use isrlab_reports::run::plottable;
@@ -50,6 +50,37 @@ pub struct Cli {
     pub command: Command,
 }
 
+/// The headings of `--help`, with their commands.
+const GROUPS: [(&str, &[&str]); 5] = [
+    ("Replay and plot", &["replay", "sweep", "trace", "play", "report", "merge"]),
+    ("Check with stateright", &["check", "explore"]),
+    ("Write scenarios, for example for CI", &["list", "show", "validate", "schema"]),
+    ("Your own cluster", &["logs", "snapshot"]),
+    ("Other", &["mcp", "completions"]),
+];
+
+impl Cli {
+    /// Parses the command line. clap cannot group subcommands, so a template lists them.
+    pub fn from_args() -> Self {
+        let command = Self::command();
+        let mut template = "{about}\n\n{usage-heading} {usage}\n".to_owned();
+        let header = *command.get_styles().get_header();
+        for (heading, names) in GROUPS {
+            template += &format!("\n{header}{heading}:{header:#}\n");
+            for subcommand in names.iter().filter_map(|name| command.find_subcommand(name)) {
+                template += &format!(
+                    "  {:<13}{}\n",
+                    subcommand.get_name(),
+                    subcommand.get_about().unwrap_or_default()
+                );
+            }
+        }
+        template += &format!("\n{header}Options:{header:#}\n{{options}}{{after-help}}");
+        Self::from_arg_matches(&command.help_template(template).get_matches())
+            .unwrap_or_else(|error| error.exit())
+    }
+}
+
 /// The verbs.
 #[derive(Debug, Subcommand)]
 pub enum Command {
@@ -62,7 +93,7 @@ pub enum Command {
     /// Merge the parts of a sweep that ran on several machines
     #[command(after_help = EXIT_CODES)]
     Merge(MergeArgs),
-    /// Show every event in a time window of one run, as text, JSON Lines or for a trace viewer
+    /// Show every event in a time window of one run, as text, JSON Lines or for a viewer
     #[command(after_help = EXIT_CODES)]
     Trace(Box<TraceArgs>),
     /// Read the logs of real brokers: which ISRs flapped, and why
@@ -408,5 +439,16 @@ mod tests {
         assert_eq!(key_value("a.b=c=d"), Ok(("a.b".into(), "c=d".into())));
         assert_eq!(key_value("a ="), Ok(("a".into(), String::new())));
         assert!(key_value("a").is_err() && key_value("=5").is_err());
+    }
+
+    #[test]
+    fn every_visible_command_is_in_one_group() {
+        let command = Cli::command();
+        let visible = command.get_subcommands().filter(|command| !command.is_hide_set());
+        let mut visible: Vec<&str> = visible.map(|command| command.get_name()).collect();
+        let mut grouped = GROUPS.map(|(_, names)| names).concat();
+        visible.sort_unstable();
+        grouped.sort_unstable();
+        assert_eq!(grouped, visible);
     }
 }

@@ -1,29 +1,114 @@
 //! `isrlab check` and `isrlab explore`.
 
+use crate::args::{Format, Wanted};
 use crate::{interrupt, output};
-use isrlab_models::check::{CheckArgs, run};
-use isrlab_reports::folder::{Folder, FolderKind, Replace, write_results};
+use isrlab_models::check::{self, Answers, CheckArgs, Common, Show};
+use isrlab_models::trace::{Trace, itf};
+use isrlab_reports::document::{CheckResults, CheckView, Counterexample, Detail};
+use isrlab_reports::folder::{Folder, FolderKind, Replace, WholeFile, write_results};
 use isrlab_reports::run::quoted;
-use std::io::{ErrorKind, IsTerminal, Write};
+use isrlab_reports::{ExitCode, ReportError};
+use serde::Deserialize;
+use serde_json::json;
+use std::io::IsTerminal;
 
-/// Runs a check; returns the exit code.
-pub fn check(args: CheckArgs) -> u8 {
-    try_check(args).unwrap_or_else(|error| output::failure(&error) as u8)
+pub fn check(args: CheckArgs) -> ExitCode {
+    try_check(args).unwrap_or_else(|error| output::failure(&error))
 }
 
-fn try_check(mut args: CheckArgs) -> Result<u8, isrlab_reports::ReportError> {
+fn try_check(mut args: CheckArgs) -> Result<ExitCode, ReportError> {
     args.common.terminal = std::io::stderr().is_terminal();
+    let (name, common) = (args.check.name, &args.common);
     // Minutes of work must not end with a folder that cannot be used.
-    let claim = |folder| Folder::claim(folder, FolderKind::Check, args.check.name, Replace::Same);
-    let folder = args.common.out.as_deref().map(claim).transpose()?;
-    let mut out = Answer { out: std::io::stdout().lock() };
-    let outcome = run(&args, Some(interrupt::catch()), &mut out, &mut std::io::stderr().lock());
-    if let (Some(folder), false) = (folder, outcome.files.is_empty()) {
-        write_results(&folder, FolderKind::Check, args.check.name, &asked(), outcome.code, outcome.files)?;
+    let claim = |folder| Folder::claim(folder, FolderKind::Check, name, Replace::Same);
+    let folder = common.out.as_deref().map(claim).transpose()?;
+    let answers = check::answer(&args, Some(interrupt::catch()), &mut std::io::stderr().lock());
+    let mut answers = answers.map_err(ReportError::refused)?;
+    let written = write_counterexamples(common, &answers);
+    answers.drop_similar_counterexamples();
+
+    let data = json!(answers);
+    let results = CheckResults::deserialize(&data).expect("reports read what models write");
+    let mut document = results.document(&view(common));
+    let stored = format!("{data}\n");
+    document.data = data;
+    let code = match answers.exit_code {
+        check::exit::OK => ExitCode::Held,
+        check::exit::VIOLATED => ExitCode::Violated,
+        check::exit::NOTHING => ExitCode::NothingRan,
+        _ => ExitCode::Inconclusive,
+    };
+    let format = if common.format == check::Format::Json { Format::Json } else { Format::Text };
+    let wanted = Wanted { junit: common.junit.clone(), format, quiet: false };
+    let code = wanted.report(&document, Ok(results.cases()), code);
+
+    if let Some(folder) = folder {
+        let tables = [(CheckResults::FILE, stored.into_bytes()), ("results.csv", results.csv())];
+        let files = tables.map(|(name, bytes)| (name.to_owned(), bytes)).into_iter();
+        let files = files.chain(counterexample_files(&answers, &[], false)).collect();
+        write_results(&folder, FolderKind::Check, name, &asked(), answers.exit_code, files)?;
         let path = folder.path().display();
         output::note(&format!("Wrote {path}; `isrlab report {path}` makes a page of it"));
     }
-    Ok(outcome.code)
+    Ok(match written {
+        Ok(()) => code,
+        Err(error) => {
+            output::error(&error);
+            // A violation was still found.
+            if code == ExitCode::Violated { code } else { ExitCode::Inconclusive }
+        }
+    })
+}
+
+fn view(common: &Common) -> CheckView {
+    let (properties, counterexamples) = match common.show {
+        None => (common.claims.clone(), None),
+        Some(Show::None) => (Vec::new(), None),
+        Some(Show::Ends) => (common.claims.clone(), Some(Detail::Conclusion)),
+        Some(Show::Steps) => (common.claims.clone(), Some(Detail::Changes)),
+        Some(Show::Full) => (common.claims.clone(), Some(Detail::States)),
+    };
+    CheckView { full: common.full, properties, counterexamples }
+}
+
+/// Writes the files of `--traces` and `--save`.
+fn write_counterexamples(common: &Common, answers: &Answers) -> Result<(), String> {
+    if let Some(folder) = &common.traces {
+        let failed = |source| ReportError::io("create folder", folder, source).to_string();
+        std::fs::create_dir_all(folder).map_err(failed)?;
+        for (name, content) in counterexample_files(answers, &common.claims, true) {
+            WholeFile::write(&folder.join(name), &content).map_err(|error| error.to_string())?;
+        }
+    }
+    if let Some(file) = &common.save {
+        let scenario = answers.first_scenario(&common.claims).map_err(|error| format!("--save: {error}"))?;
+        WholeFile::write(file, scenario.as_bytes()).map_err(|error| error.to_string())?;
+    }
+    Ok(())
+}
+
+/// Returns each counterexample as text and, if the simulator can replay it, as a scenario. `for_programs` adds JSON
+/// and ITF.
+fn counterexample_files(
+    answers: &Answers,
+    properties: &[String],
+    for_programs: bool,
+) -> Vec<(String, Vec<u8>)> {
+    let text =
+        |trace: &Trace| Counterexample::deserialize(json!(trace)).expect("a trace").text(Detail::States);
+    let mut files = Vec::new();
+    for (name, cell, trace) in answers.counterexamples(properties) {
+        let formats = [
+            ("txt", Some(text(trace))),
+            ("json", for_programs.then(|| format!("{:#}\n", json!(trace)))),
+            ("itf.json", for_programs.then(|| itf::render(trace))),
+            ("toml", (cell.scenario)(Some(trace)).ok().flatten()),
+        ];
+        for (extension, content) in formats {
+            files.extend(content.map(|content| (format!("{name}.{extension}"), content.into_bytes())));
+        }
+    }
+    files
 }
 
 /// The command line without options that no answer depends on.
@@ -49,27 +134,6 @@ fn command_of(args: impl IntoIterator<Item = String>) -> String {
         }
     }
     words.join(" ")
-}
-
-/// Standard output. A reader that closes the pipe early is no error.
-struct Answer<'a> {
-    out: std::io::StdoutLock<'a>,
-}
-
-impl Write for Answer<'_> {
-    fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
-        match self.out.write(bytes) {
-            Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(bytes.len()),
-            result => result,
-        }
-    }
-
-    fn flush(&mut self) -> std::io::Result<()> {
-        match self.out.flush() {
-            Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
-            result => result,
-        }
-    }
 }
 
 #[cfg(test)]

@@ -20,13 +20,13 @@ mod trace;
 mod trace_args;
 
 use args::{Cli, Command};
-use clap::{CommandFactory, Parser};
+use clap::CommandFactory;
 use isrlab_reports::ExitCode;
 
 fn main() -> std::process::ExitCode {
-    let cli = Cli::parse();
+    let cli = Cli::from_args();
     let code = match cli.command {
-        Command::Check(command) => return check::check(command).into(),
+        Command::Check(command) => check::check(command),
         Command::Explore(args) => {
             return isrlab_models::check::explore(&args, &mut std::io::stderr().lock()).into();
         }

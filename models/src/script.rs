@@ -3,8 +3,8 @@
 use isrlab_scenarios::{ExpectationObserver, Scenario};
 use isrlab_sim::cluster::{Cluster, RunOptions};
 
-use crate::checker::Checkable;
-use crate::trace::{Moment, Trace};
+use crate::checker::Compact;
+use crate::trace::{PathStep, Trace};
 
 /// Time between two faults in milliseconds, like all times here.
 pub(crate) const TICK: u64 = 100;
@@ -196,9 +196,9 @@ pub(crate) struct Taken<S, A> {
 
 /// Saves the steps in their order, or else with one step moved if the model still reaches the same state. A model
 /// can put off what Kafka does immediately, such as raising the high watermark.
-pub(crate) fn in_some_order<M: Checkable>(
+pub(crate) fn in_some_order<M: Compact>(
     model: &M,
-    path: &[Moment<M::State, M::Action>],
+    path: &[PathStep<M::State, M::Action>],
     save: impl Fn(&[Taken<M::State, M::Action>]) -> Result<String, String>,
 ) -> Result<String, String>
 where
@@ -209,7 +209,7 @@ where
         let (mut state, mut steps) = (path[0].state, Vec::new());
         for number in order {
             let (action, before) = (path[number].action?, state);
-            state = model.after(&before, &action)?;
+            state = model.next_state(&before, action)?;
             steps.push(Taken { number, action, before, after: state });
         }
         (state == path[path.len() - 1].state).then_some(steps)

@@ -60,6 +60,7 @@ class Server(unittest.IsolatedAsyncioTestCase):
         async with self.serve():
             check = await self.call("check", model="timestamps", options={"variant": "append-2024"})
             self.assertEqual(check["status"], "as-expected")
+            self.assertIn("No guarantee is violated", check["verdict"])
             self.assertIn("verdict: violated", check["findings"][0])
             cut = await self.call("check", model="timestamps", options={"max-states": 10})
             self.assertEqual(cut["status"], "inconclusive")

@@ -116,7 +116,7 @@ pub fn write(ended: &Ended, folder: &Path) -> Result<CallToolResult, String> {
             Some(4) => Status::NothingRan,
             _ => Status::Inconclusive,
         },
-        verdict: text(&json["verdict"]).unwrap_or_else(|| verdict_of_check(json)),
+        verdict: text(&json["verdict"]).unwrap_or_default(),
         findings_omitted: findings.len().saturating_sub(ITEMS_MAX),
         findings: findings.into_iter().take(ITEMS_MAX).collect(),
         notes: notes.chain(items(&json["notes"]).iter().filter_map(text)).take(ITEMS_MAX).collect(),
@@ -129,22 +129,11 @@ pub fn write(ended: &Ended, folder: &Path) -> Result<CallToolResult, String> {
     Ok(result)
 }
 
-fn verdict_of_check(json: &Value) -> String {
-    let claims = items(&json["matrix"]);
-    let count = |verdict: &str| claims.iter().filter(|claim| claim["verdict"] == verdict).count();
-    format!(
-        "Results: {}. Claims that hold: {}. Violated: {}.",
-        claims.len(),
-        count("holds"),
-        count("violated")
-    )
-}
-
 /// The sentences of the result, then its most important rows.
 fn findings(json: &Value) -> Vec<String> {
     let mut claims = items(&json["matrix"]).to_vec();
     claims.sort_by_key(|claim| (claim["as_expected"] != false, claim["verdict"] == "holds"));
-    let sentences = items(&json["findings"]).iter().chain(items(&json["sentences"])).filter_map(text);
+    let sentences = items(&json["findings"]).iter().filter_map(text);
     let rows =
         ["violations", "failures", "what_if", "causes"].into_iter().flat_map(|name| items(&json[name]));
     let expectations = items(&json["variants"]).iter().flat_map(|variant| items(&variant["expectations"]));

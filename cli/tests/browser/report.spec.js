@@ -170,7 +170,7 @@ test("a check links from its table to the counterexample", async ({ report, open
   await expect(trace.first()).toContainText("the initial state");
   await expect(trace.first()).toContainText("Must hold");
   const rows = await trace.locator(".sequence tbody tr").count();
-  await expect(link).toHaveText(`refuted after ${rows - 1} steps`);
+  await expect(link).toHaveText(`violated after ${rows - 1} steps`);
 
   await trace.locator(".scroll").first().press("ArrowDown");
   await page.keyboard.press("ArrowDown");

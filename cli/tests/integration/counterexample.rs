@@ -12,10 +12,13 @@ struct Line {
     check: CheckArgs,
 }
 
-/// What `isrlab check` finds with these arguments.
+pub fn arguments(line: &str) -> CheckArgs {
+    Line::parse_from(["check"].into_iter().chain(line.split(' '))).check
+}
+
+/// Returns the results of `isrlab check` with these arguments.
 pub fn answers(line: &str) -> Answers {
-    let line = Line::parse_from(["check"].into_iter().chain(line.split(' ')));
-    answer(&line.check, None, &mut std::io::sink()).expect("within range")
+    answer(&arguments(line), None, &mut std::io::sink()).expect("within range")
 }
 
 pub fn parse(text: &str) -> Scenario {

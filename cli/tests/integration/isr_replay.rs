@@ -163,7 +163,7 @@ fn a_saved_counterexample_replays_and_a_changed_one_does_not() {
     let lab = Lab::new();
     let asked = ["check", "isr", "--rule", "pre-4485", "--lag", "2", "--gap", "1", "--followers", "1"];
     let more = ["--behaviour", "diligent", "--question", "removal", "--quiet", "--save", "saved.toml"];
-    lab.run(&[&asked[..], &more].concat()).code(0).err_is("");
+    lab.run(&[&asked[..], &more].concat()).code(1).err_is("");
     lab.run(&["replay", "saved.toml", "--no-files"]).code(0).out_has("the check removes follower 1");
 
     let text = lab.read("saved.toml");

@@ -159,7 +159,7 @@ fn a_saved_counterexample_replays_and_a_changed_one_does_not() {
     let lab = Lab::new();
     let asked = ["check", "share-lag", "--variant", "kip-1226", "--condition", "answer-lost"];
     let more = ["--claim", "quiet-does-not-rise", "--quiet", "--save", "saved.toml"];
-    lab.run(&[&asked[..], &more].concat()).code(0).err_is("");
+    lab.run(&[&asked[..], &more].concat()).code(1).err_is("");
     lab.run(&["replay", "saved.toml", "--no-files"]).code(0).out_has("quiet-does-not-rise is");
 
     let text = lab.read("saved.toml");
@@ -188,6 +188,6 @@ fn where_nothing_is_refuted_nothing_is_saved() {
 fn traces_have_a_scenario_each() {
     let lab = Lab::new();
     let asked = ["check", "mirror-lag", "--rule", "end-offsets", "--condition", "restart", "--quiet"];
-    lab.run(&[&asked[..], &["--traces", "."]].concat()).code(0).err_is("");
+    lab.run(&[&asked[..], &["--traces", "."]].concat()).code(1).err_is("");
     lab.run(&["replay", "end-offsets-restart-quiet-does-not-rise.toml", "--no-files"]).code(0);
 }

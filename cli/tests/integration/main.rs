@@ -1,5 +1,7 @@
 //! Tests of the `isrlab` command.
 
+mod check;
+mod check_isr;
 mod ci;
 mod common;
 mod counterexample;

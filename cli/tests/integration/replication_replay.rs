@@ -26,7 +26,7 @@ fn the_simulator_shows_the_violations_of_other_bounds() {
 fn a_saved_counterexample_shows_nothing_under_a_fixed_version() {
     let lab = Lab::new();
     let asked = ["check", "replication", "--variant", "kip-279", "--claim", "committed-is-forever"];
-    lab.run(&[&asked[..], &["--quiet", "--save", "lost.toml"]].concat()).code(0).err_is("");
+    lab.run(&[&asked[..], &["--quiet", "--save", "lost.toml"]].concat()).code(1).err_is("");
     lab.run(&["replay", "lost.toml", "--no-files"]).code(0).out_has("KAFKA-7128");
     // A follower no longer joins the ISR before it has reached the start of the leader's epoch.
     lab.write("lost.toml", lab.read("lost.toml").replace("\"kafka-2.0\"", "\"kafka-2.0.1\""));
@@ -38,6 +38,6 @@ fn a_step_that_kafka_cannot_take_is_named() {
     let line = "check replication --variant kip-101 --replicas 2 --crashes 1 --claim committed-is-forever";
     let args: Vec<&str> = line.split(' ').chain(["--quiet", "--save", "lost.toml"]).collect();
     let lab = Lab::new();
-    lab.run(&args).code(3).err_has("Kafka cannot take step 12: replica 2 asks replica 1 where to truncate");
+    lab.run(&args).code(1).err_has("Kafka cannot take step 12: replica 2 asks replica 1 where to truncate");
     assert!(!lab.path("lost.toml").exists());
 }

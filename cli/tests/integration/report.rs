@@ -116,11 +116,11 @@ fn a_check_leaves_a_folder_and_its_report() {
         &["mirror-lag", "--rule", "jira", "--condition", "plain"],
         &["share-lag", "--variant", "kip-1226", "--condition", "plain"],
     ];
-    for check in checks {
+    for (check, code) in checks.into_iter().zip([1, 0, 0, 1, 0]) {
         let mut args = vec!["check"];
         args.extend(check);
         args.extend(["--out", "out"]);
-        let got = lab.run(&args).code(0).err_has("`isrlab report out`");
+        let got = lab.run(&args).code(code).err_has("`isrlab report out`");
         assert!(!got.out.is_empty(), "the answer is printed all the same");
         let manifest: serde_json::Value = serde_json::from_str(&lab.read("out/manifest.json")).unwrap();
         has_fields(

@@ -7,10 +7,10 @@
 //! offset over the ISR *and* the pending ISR.
 
 mod constants;
+mod describe;
 mod model;
 mod scenario;
 mod state;
-mod words;
 
 pub use constants::AsyncIsrConstants;
 pub use model::{AsyncIsr, AsyncIsrAction, AsyncIsrVariant, VALID_HIGH_WATERMARK};

@@ -1,11 +1,11 @@
 //! The model.
 
+use crate::checker::{Compact, Evaluator, Fields, PropertyDef, PropertyInfo, PropertyResults, properties_of};
+use stateright::{Model, Property};
 use strum::{EnumDiscriminants, IntoStaticStr, VariantArray, VariantNames};
 
 use super::constants::AsyncIsrConstants;
 use super::state::AsyncIsrState;
-use crate::checker::{Checkable, Claim, Fields, Judgement};
-use crate::trace::Trace;
 
 pub const VALID_HIGH_WATERMARK: &str = "valid-high-watermark";
 
@@ -50,10 +50,19 @@ pub enum AsyncIsrAction {
     },
 }
 
-const CLAIM: Claim = Claim {
-    name: VALID_HIGH_WATERMARK,
-    statement: "every member of the controller's ISR has all records below the leader's high watermark",
-    premise: "the leader's high watermark is above 0, and a follower is in the controller's ISR",
+pub(super) const PROPERTY: PropertyDef<AsyncIsr> = PropertyDef {
+    info: PropertyInfo::guarantee(
+        VALID_HIGH_WATERMARK,
+        "every member of the controller's ISR has all records below the leader's high watermark",
+        "the leader's high watermark is above 0, and a follower is in the controller's ISR",
+    ),
+    premise: |_, state| state.high_watermark() > 0 && state.controller_isr != LEADER,
+    holds: |_, state| {
+        let high_watermark = state.high_watermark();
+        (0..)
+            .zip(state.offsets)
+            .all(|(index, offset)| state.controller_isr >> index & 1 == 0 || offset >= high_watermark)
+    },
 };
 
 #[derive(Clone, Debug)]
@@ -96,44 +105,9 @@ impl AsyncIsr {
         }
         next
     }
-}
 
-impl Checkable for AsyncIsr {
-    type Word = u128;
-
-    /// Version 0, everyone in the ISR, nothing written, nothing sent.
-    fn initial_states(&self) -> Vec<AsyncIsrState> {
-        let everyone = (1 << self.constants.replicas) - 1;
-        vec![AsyncIsrState { controller_isr: everyone, leader_isr: everyone, ..Default::default() }]
-    }
-
-    fn action_kind(&self, action: &AsyncIsrAction) -> usize {
-        AsyncIsrActionDiscriminants::from(action) as usize
-    }
-
-    fn scenario(&self, counterexample: &Trace) -> Result<String, String> {
-        super::scenario::scenario(self, counterexample)
-    }
-
-    fn claims(&self) -> Vec<Claim> {
-        vec![CLAIM]
-    }
-
-    fn judge(&self, state: &AsyncIsrState) -> Judgement {
-        let high_watermark = state.high_watermark();
-        let members = state.offsets.iter().enumerate().filter(|(i, _)| state.controller_isr >> i & 1 == 1);
-        let lacks = members.map(|(_, &offset)| offset).any(|offset| offset < high_watermark);
-        let premise = high_watermark > 0 && state.controller_isr != LEADER;
-        Judgement { premises: u32::from(premise), violated: u32::from(lacks) }
-    }
-
-    /// Followers are alike: the least of the words that their renamings give.
-    fn canonical(&self, state: &AsyncIsrState) -> AsyncIsrState {
-        let renamed = self.renamings(state).map(|state| (self.pack(&state), state));
-        renamed.min_by_key(|(word, _)| *word).map_or(*state, |(_, state)| state)
-    }
-
-    fn for_each_step<F: FnMut(AsyncIsrAction, AsyncIsrState)>(&self, state: &AsyncIsrState, mut visit: F) {
+    /// Calls `visit` with each enabled action and its next state.
+    fn for_each_step(&self, state: &AsyncIsrState, visit: &mut dyn FnMut(AsyncIsrAction, AsyncIsrState)) {
         let AsyncIsrConstants { replicas, max_offset, .. } = self.constants;
         let followers = 1..replicas as u8;
         for replica in followers.clone() {
@@ -178,8 +152,49 @@ impl Checkable for AsyncIsr {
             }
         }
     }
+}
 
-    fn list(&self, state: &mut AsyncIsrState, fields: &mut Fields) {
-        state.list(self.constants, fields);
+impl Model for AsyncIsr {
+    type State = AsyncIsrState;
+    type Action = AsyncIsrAction;
+
+    /// Version 0, everyone in the ISR, nothing written, nothing sent.
+    fn init_states(&self) -> Vec<AsyncIsrState> {
+        let everyone = (1 << self.constants.replicas) - 1;
+        vec![AsyncIsrState { controller_isr: everyone, leader_isr: everyone, ..Default::default() }]
+    }
+
+    fn actions(&self, state: &AsyncIsrState, actions: &mut Vec<AsyncIsrAction>) {
+        self.for_each_step(state, &mut |action, _| actions.push(action));
+    }
+
+    fn next_state(&self, state: &AsyncIsrState, action: AsyncIsrAction) -> Option<AsyncIsrState> {
+        let mut found = None;
+        self.for_each_step(state, &mut |enabled, next| {
+            found = if enabled == action { Some(next) } else { found }
+        });
+        found
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        properties_of([PROPERTY])
+    }
+}
+
+impl Compact for AsyncIsr {
+    type Word = u128;
+
+    fn expand(
+        &self,
+        evaluator: &Evaluator<Self>,
+        state: &AsyncIsrState,
+        mut visit: impl FnMut(AsyncIsrAction, AsyncIsrState),
+    ) -> PropertyResults {
+        self.for_each_step(state, &mut visit);
+        evaluator.evaluate(self, state)
+    }
+
+    fn visit_fields(&self, state: &mut AsyncIsrState, fields: &mut Fields) {
+        state.visit_fields(self.constants, fields);
     }
 }

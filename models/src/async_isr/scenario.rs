@@ -1,7 +1,7 @@
 //! A counterexample as a scenario.
 
 use super::model::{AsyncIsr, AsyncIsrAction, AsyncIsrVariant};
-use crate::checker::{Described, retrace};
+use crate::checker::{Describe, retrace};
 use crate::script::{Script, Stage};
 use crate::trace::Trace;
 
@@ -11,7 +11,7 @@ pub(super) fn scenario(model: &AsyncIsr, trace: &Trace) -> Result<String, String
     let path = retrace(model, trace).ok_or_else(|| format!("this is no trace of {}", model.title()))?;
     let mut script = Script::default();
     script.cut_off(LEADER);
-    for action in path.iter().filter_map(|moment| moment.action) {
+    for action in path.iter().filter_map(|step| step.action) {
         script.step += 1;
         match action {
             AsyncIsrAction::Write => script.write(LEADER),

@@ -32,7 +32,7 @@ impl AsyncIsrState {
         offsets.filter(|(i, _)| may_be_in_isr >> i & 1 == 1).map(|(_, &o)| o).min().unwrap_or(0)
     }
 
-    pub(super) fn list(&mut self, constants: AsyncIsrConstants, fields: &mut Fields) {
+    pub(super) fn visit_fields(&mut self, constants: AsyncIsrConstants, fields: &mut Fields) {
         let AsyncIsrConstants { replicas, max_version, .. } = constants;
         let versions = max_version as usize + 1;
         fields.number(&mut self.controller_isr, replicas);

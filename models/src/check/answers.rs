@@ -1,264 +1,196 @@
-//! The answers of a check: one structure for every model, which is also what `--format json` prints.
+//! The results of a check: one structure for every model. `--format json` prints it, and reports are made from it.
 
+use std::collections::BTreeSet;
 use std::io::Write;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::time::{Duration, Instant};
 
 use serde::Serialize;
 
-use super::args::{CheckArgs, Common};
+use super::args::CheckArgs;
 use super::expected::{Comparison, compare, table};
-use super::progress::Ticker;
-use super::text::distinct;
+use super::search::Search;
+use super::summary::{Sentence, distinct, sentences};
 use super::{Model, exit};
-use crate::checker::fast::SavedSearches;
-use crate::checker::{ClaimReport, Engine, Limits, Options, Report, Verdict};
+use crate::checker::{PropertyKind, PropertyReport, Report, Verdict};
 use crate::trace::Trace;
 
-/// Everything that a check found.
-#[derive(Serialize)]
+#[derive(Default, Serialize)]
 pub struct Answers {
     pub check: &'static str,
     pub about: &'static str,
     pub exit_code: u8,
     pub strict: bool,
+    /// Whether no variant, rule or bound was selected. Only a survey expects the documented violations.
+    pub survey: bool,
+    /// The result in a few sentences, the most important first.
+    pub summary: Vec<String>,
+    pub sentences: Vec<Sentence>,
+    /// The engine and the bounds, in sentences.
+    pub searched: Vec<String>,
+    /// The command that shows the most important counterexample.
+    pub counterexample_command: Option<String>,
+    /// Whether the single results were asked for, and not only the sentences.
+    pub detailed: bool,
     pub tables: Tables,
-    /// The answers, in the order to show them.
+    /// The single results, in the order to show them.
     pub matrix: Vec<Cell>,
     /// One for each state space that was searched.
     pub reports: Vec<Report>,
-    pub sentences: Vec<Sentence>,
-    /// What was never exercised, one sentence each.
+    /// Actions that were never taken and premises that were never true, one sentence each.
     pub unexercised: Vec<String>,
+    /// The properties and actions that no search has tested. With `--strict` the exit code is then 3.
+    pub untested: Vec<String>,
 }
 
-/// How the answers are laid out for people.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+/// The layout of the results on a page.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Tables {
-    /// A table for each condition: claims by variants.
+    /// A table for each condition: properties by variants.
+    #[default]
     Condition,
-    /// A table for each claim: variants by conditions.
+    /// A table for each property: variants by conditions.
     Claim,
 }
 
-/// The answer to one claim of one model.
+/// The result for one property of one model.
 #[derive(Serialize)]
 pub struct Cell {
     pub variant: String,
     pub condition: Option<String>,
     /// [`Report::model`] of its search.
     pub model: String,
+    /// The name of the property.
     pub claim: &'static str,
+    pub kind: PropertyKind,
     pub verdict: Verdict,
-    /// The exact bound, for claims that are about one: a number, `unbounded` or `never`.
+    /// Whether the exit code is 1 because of this result.
+    pub fails: bool,
+    /// The exact bound, for properties that are about one: a number, `unbounded` or `never`.
     pub value: Option<String>,
     pub counterexample_states: Option<usize>,
     pub comparison: Comparison,
     pub as_expected: bool,
     pub formula: Option<&'static str>,
     pub why: Option<&'static str>,
-    /// What confirms the answer, beside the search.
+    /// The cross-check of an exact bound.
     pub evidence: Option<String>,
-    /// Where the claim is in [`Answers::reports`].
+    /// The circumstances of the search as a phrase, such as "after a task restart". May be empty.
+    #[serde(skip)]
+    pub when: String,
+    /// Indices into [`Answers::reports`] and [`Report::claims`].
     #[serde(skip)]
     pub place: (usize, usize),
     #[serde(skip)]
     pub scenario: Scenario,
 }
 
-/// Makes a scenario of the counterexample; `None` if there is no counterexample. An error says why the
+/// Converts the counterexample into a scenario; `None` if there is no counterexample. An error says why the
 /// simulator cannot replay it.
 pub type Scenario = Box<dyn Fn(Option<&Trace>) -> Result<Option<String>, String>>;
 
-/// A sentence of an issue, and what the answers make of it under each variant.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Sentence {
-    pub sentence: &'static str,
-    pub reading: &'static str,
-    pub verdicts: Vec<(&'static str, String)>,
-}
-
 impl Cell {
-    /// Whether the exit code is 1 because of this answer.
-    pub fn fails(&self) -> bool {
-        let violated = self.verdict == Verdict::Violated && self.value.is_none();
-        !self.as_expected || self.comparison == Comparison::NotInTable && violated
-    }
-
-    /// The answer in a word or three.
-    pub fn answer(&self) -> String {
-        let mark = if self.as_expected { "" } else { " (!)" };
-        let answer = match (&self.value, self.counterexample_states) {
-            (Some(value), _) => value.clone(),
-            (None, Some(states)) => format!("violated ({})", states - 1),
-            (None, None) => self.verdict.name().to_owned(),
-        };
-        answer + mark
+    fn is_failure(&self, survey: bool) -> bool {
+        let violated = self.kind == PropertyKind::Guarantee && self.verdict == Verdict::Violated;
+        if survey {
+            !self.as_expected || violated && self.comparison == Comparison::NotInTable
+        } else {
+            // An exact bound is a guarantee, too.
+            violated || self.value.is_some() && !self.as_expected
+        }
     }
 }
 
-/// What a search needs from the command line.
-pub struct Search<'a> {
-    pub common: &'a Common,
-    pub ticker: Ticker<'a>,
+/// Runs a check. It stops when `interrupt` is set, and writes its progress and notes to `progress`.
+///
+/// # Errors
+/// If the options are not accepted, or a saved search cannot be used.
+pub fn answer(
+    args: &CheckArgs,
     interrupt: Option<Arc<AtomicBool>>,
-    started: Instant,
+    progress: &mut dyn Write,
+) -> Result<Answers, String> {
+    let (check, values) = (args.check, args.values());
+    let search = &mut Search::new(&args.common, check.engine, interrupt, progress);
+    let mut answers = Answers {
+        check: check.name,
+        about: check.about,
+        strict: args.common.strict,
+        survey: check.settings.iter().all(|setting| !setting.selects || !values.is_given(setting.name)),
+        ..Answers::default()
+    };
+    match check.own {
+        Some(_) if args.common.resume.is_some() => {
+            return Err(format!("--resume: `check {}` cannot be resumed; all other checks can", check.name));
+        }
+        Some(own) => own(&values, search, &mut answers)?,
+        None => {
+            let models = (check.models)(&values)?;
+            for note in values.notes.take() {
+                let _ = writeln!(search.ticker.out, "note: {note}");
+            }
+            search.expect_claims(&distinct(
+                models.iter().flat_map(|model| model.checker.model().property_names()),
+            ))?;
+            let reports = search.run(&models)?;
+            answers.add(models, reports);
+        }
+    }
+    answers.matrix.iter_mut().for_each(|cell| cell.fails = cell.is_failure(answers.survey));
+    answers.untested = answers.untested();
+    answers.exit_code = answers.exit_code();
+    answers.summary = (check.summarize)(&answers);
+    answers.counterexample_command = answers.counterexample_command(args);
+    Ok(answers)
 }
 
-impl<'a> Search<'a> {
-    pub(super) fn new(
-        common: &'a Common,
-        interrupt: Option<Arc<AtomicBool>>,
-        progress: &'a mut dyn Write,
-    ) -> Self {
-        let (quiet, terminal) = (common.quiet, common.terminal);
-        let ticker = Ticker { out: progress, quiet, terminal, last: None, written: Duration::ZERO };
-        Search { common, ticker, interrupt, started: Instant::now() }
-    }
-
-    pub fn threads(&self) -> usize {
-        let all = || std::thread::available_parallelism().map_or(1, usize::from);
-        self.common.threads.map_or_else(all, usize::from)
-    }
-
-    /// The limits of a search that starts now; the time is for all searches together.
-    pub fn limits(&self) -> Limits {
-        let timeout = self.common.timeout.map(|all| all.saturating_sub(self.started.elapsed()));
-        Limits { timeout, interrupt: self.interrupt.clone(), ..self.common.limits() }
-    }
-
-    /// # Errors
-    /// If `--claim` names none of `known`.
-    pub fn expect_claims(&self, known: &[&str]) -> Result<(), String> {
-        match self.common.claims.iter().find(|claim| !known.contains(&claim.as_str())) {
-            Some(claim) => Err(format!("--claim {claim}: accepted are {}", known.join(", "))),
-            None => Ok(()),
-        }
-    }
-
-    fn one(
-        &mut self,
-        name: &str,
-        model: &dyn super::AnyModel,
-        options: &Options,
-        mut saved: Option<&mut SavedSearches>,
-    ) -> Result<Report, String> {
-        let mut tick = |progress: &_| self.ticker.tick(name, progress);
-        let report = match &mut saved {
-            Some(saved) => model.resume(options, saved, &mut tick)?,
-            None => model.search(options, &mut tick),
-        };
-        self.ticker.end(name, report.distinct_states, report.stopped);
-        for note in saved.into_iter().flat_map(|saved| saved.notes.drain(..)) {
-            let _ = writeln!(self.ticker.out, "{note}");
-        }
-        Ok(report)
-    }
-
-    /// Searches each model and compares its answers with the table of expected ones.
-    fn each(&mut self, models: Vec<Model>, answers: &mut Answers) -> Result<(), String> {
-        let known = distinct(models.iter().flat_map(|model| model.model.claim_names()));
-        self.expect_claims(&known)?;
-        let engine = self.common.engine.unwrap_or(Engine::Fast);
-        // stateright reports another depth with several threads, and only counts are exact.
-        let threads = if engine == Engine::Fast { self.threads() } else { 1 };
-        let mut saved = self.common.resume.as_deref().map(SavedSearches::open).transpose()?;
+impl Answers {
+    /// Adds the results of the models, compared with the table of expected ones.
+    fn add(&mut self, models: Vec<Model>, reports: Vec<Report>) {
         let table = table();
-        let total = models.len();
-        for (number, Model { variant, condition, model }) in (1..).zip(models) {
-            let name = model.name();
-            let condition_in_words = condition.map_or(String::new(), |condition| format!(", {condition}"));
-            let search = format!("{variant}{condition_in_words} ({number} of {total})");
-            let options = Options {
-                engine,
-                threads,
-                limits: self.limits(),
-                symmetry: self.common.symmetry,
-                ..Options::default()
-            };
-            let report = self.one(&search, &*model, &options, saved.as_mut())?;
-            let model: std::rc::Rc<dyn super::AnyModel> = model.into();
-            for (number, claim) in report.claims.iter().enumerate() {
-                let answered = |cell: &Cell| {
-                    cell.claim == claim.name
-                        && cell.variant == variant
-                        && cell.condition.as_deref() == condition
-                };
-                // A model may come twice, the second time with states that remember more, for one more claim.
-                if answers.matrix.iter().any(answered) {
+        let mut seen = BTreeSet::new();
+        for (Model { variant, condition, when, checker }, report) in models.into_iter().zip(reports) {
+            let checker = Rc::new(checker);
+            for (index, property) in report.claims.iter().enumerate() {
+                // A model may come twice, the second time with a history in its states, for one more property.
+                if !seen.insert((variant.clone(), report.bound.clone(), property.name)) {
                     continue;
                 }
-                let comparison = compare(&table, &report, claim);
-                let model = std::rc::Rc::clone(&model);
-                answers.matrix.push(Cell {
+                let (comparison, checker) = (compare(&table, &report, property), Rc::clone(&checker));
+                self.matrix.push(Cell {
                     variant: variant.clone(),
                     condition: condition.map(str::to_owned),
-                    model: name.clone(),
-                    claim: claim.name,
-                    verdict: claim.verdict,
+                    model: report.model.clone(),
+                    claim: property.name,
+                    kind: property.kind,
+                    verdict: property.verdict,
+                    fails: false,
                     value: None,
-                    counterexample_states: claim.counterexample_states(),
+                    counterexample_states: property.counterexample_states(),
                     as_expected: !matches!(comparison, Comparison::Changed(_)),
                     comparison,
                     formula: None,
                     why: None,
                     evidence: None,
-                    place: (answers.reports.len(), number),
-                    scenario: Box::new(move |trace| trace.map(|trace| model.as_scenario(trace)).transpose()),
+                    when: when.clone(),
+                    place: (self.reports.len(), index),
+                    scenario: Box::new(move |trace| {
+                        trace.map(|trace| checker.model().to_scenario(trace)).transpose()
+                    }),
                 });
             }
-            let unexercised = report.unexercised().into_iter().map(|what| format!("{name}: {what}"));
-            answers.unexercised.extend(unexercised);
-            answers.reports.push(report);
+            self.unexercised
+                .extend(report.unexercised().into_iter().map(|what| format!("{}: {what}", report.model)));
+            self.reports.push(report);
         }
-        Ok(())
+        self.sentences = sentences(self);
+        self.searched = distinct(self.reports.iter().map(|report| format!("{}.", report.bound)));
     }
-}
 
-/// Runs the check that the command line asks for.
-pub(super) fn answer(args: &CheckArgs, search: &mut Search<'_>) -> Result<Answers, String> {
-    let mut answers = Answers {
-        check: args.check.name,
-        about: args.check.about,
-        exit_code: exit::OK,
-        strict: args.common.strict,
-        tables: Tables::Condition,
-        matrix: Vec::new(),
-        reports: Vec::new(),
-        sentences: Vec::new(),
-        unexercised: Vec::new(),
-    };
-    if args.common.resume.is_some() {
-        if args.check.own.is_some() {
-            return Err(format!(
-                "--resume: `check {}` cannot be resumed; all other checks can",
-                args.check.name
-            ));
-        }
-        if args.common.engine == Some(Engine::Stateright) {
-            return Err("--resume: stateright cannot save a search; accepted is --engine fast".to_owned());
-        }
-    }
-    let values = args.values();
-    match args.check.own {
-        Some(own) => own(&values, search, &mut answers)?,
-        None => {
-            let models = (args.check.models)(&values)?;
-            for note in values.notes.take() {
-                let _ = writeln!(search.ticker.out, "note: {note}");
-            }
-            search.each(models, &mut answers)?;
-        }
-    }
-    answers.exit_code = answers.exit_code();
-    Ok(answers)
-}
-
-impl Answers {
-    /// The claim that an answer is about.
-    pub fn claim(&self, cell: &Cell) -> &ClaimReport {
+    /// Returns the property that a result is about.
+    pub fn claim(&self, cell: &Cell) -> &PropertyReport {
         &self.reports[cell.place.0].claims[cell.place.1]
     }
 
@@ -266,17 +198,94 @@ impl Answers {
         self.claim(cell).counterexample.as_ref()
     }
 
+    /// Returns the results for these properties, or for all if there are none. Violations come first.
+    fn asked(&self, properties: &[String]) -> Vec<&Cell> {
+        let is_asked =
+            |cell: &&Cell| properties.is_empty() || properties.iter().any(|name| name == cell.claim);
+        let mut cells: Vec<&Cell> = self.matrix.iter().filter(is_asked).collect();
+        cells.sort_by_key(|cell| (!cell.fails, cell.verdict != Verdict::Violated));
+        cells
+    }
+
+    /// Returns the counterexamples to these properties, each with a distinct name for its files.
+    pub fn counterexamples(&self, properties: &[String]) -> Vec<(String, &Cell, &Trace)> {
+        let mut names = BTreeSet::new();
+        let named = |cell| {
+            let trace = self.trace(cell)?;
+            let words = [Some(cell.variant.as_str()), cell.condition.as_deref(), Some(cell.claim)];
+            let name = words.into_iter().flatten().collect::<Vec<_>>().join("-").replace([' ', '='], "-");
+            let mut candidates =
+                [name.clone()].into_iter().chain((2..).map(|number| format!("{name}-{number}")));
+            Some((candidates.find(|name| names.insert(name.clone()))?, cell, trace))
+        };
+        self.asked(properties).into_iter().filter_map(named).collect()
+    }
+
+    /// Returns the first counterexample to these properties as a scenario.
+    ///
+    /// # Errors
+    /// If there is none, or the simulator cannot replay it.
+    pub fn first_scenario(&self, properties: &[String]) -> Result<String, String> {
+        let mut scenarios = self
+            .asked(properties)
+            .into_iter()
+            .filter_map(|cell| (cell.scenario)(self.trace(cell)).transpose());
+        scenarios
+            .next()
+            .unwrap_or_else(|| Err("there is no counterexample to the properties asked about".to_owned()))
+    }
+
+    /// Keeps one counterexample for each property, variant and verdict where there are hundreds of conditions.
+    pub fn drop_similar_counterexamples(&mut self) {
+        let mut seen = BTreeSet::new();
+        for cell in self.matrix.iter().filter(|_| self.detailed) {
+            let counterexample = &mut self.reports[cell.place.0].claims[cell.place.1].counterexample;
+            counterexample.take_if(|_| !seen.insert((cell.claim, &cell.variant, cell.verdict)));
+        }
+    }
+
+    fn counterexample_command(&self, args: &CheckArgs) -> Option<String> {
+        let mut sentences: Vec<&Sentence> = self.sentences.iter().collect();
+        sentences.sort_by_key(|sentence| sentence.kind == PropertyKind::Probe);
+        let (property, variant) = sentences.into_iter().find_map(|sentence| {
+            Some((sentence.claim, *sentence.variants_with(Verdict::Violated).first()?))
+        })?;
+        let cell = self.matrix.iter().find(|cell| {
+            (cell.claim, cell.variant.as_str(), cell.verdict) == (property, variant, Verdict::Violated)
+        });
+        let mut options = Vec::new();
+        for (index, setting) in args.check.settings.iter().enumerate() {
+            match cell.and_then(|cell| cell.condition.as_deref()).filter(|_| setting.name == "condition") {
+                _ if index == 0 => options.push(format!("--{} {variant}", setting.name)),
+                Some(condition) => options.push(format!("--condition {condition}")),
+                None => options.extend(args.values().given(setting)),
+            }
+        }
+        Some(format!("isrlab check {} {} --property {property}", self.check, options.join(" ")))
+    }
+
     fn exit_code(&self) -> u8 {
-        if self.matrix.iter().any(Cell::fails) {
+        if self.matrix.iter().any(|cell| cell.fails) {
             exit::VIOLATED
         } else if self.reports.iter().any(|report| !report.is_whole()) {
             exit::INCONCLUSIVE
         } else if self.matrix.is_empty() {
             exit::NOTHING
-        } else if self.strict && !self.unexercised.is_empty() {
+        } else if self.strict && !self.untested.is_empty() {
             exit::INCONCLUSIVE
         } else {
             exit::OK
         }
+    }
+
+    fn untested(&self) -> Vec<String> {
+        let properties = distinct(self.matrix.iter().map(|cell| cell.claim)).into_iter().filter(|name| {
+            self.matrix.iter().all(|cell| cell.claim != *name || cell.verdict == Verdict::NotTested)
+        });
+        let counts = || self.reports.iter().flat_map(|report| &report.actions);
+        let actions = distinct(counts().map(|count| &count.kind)).into_iter();
+        let actions = actions.filter(|kind| counts().all(|count| count.kind != **kind || count.taken == 0));
+        let properties = properties.map(|name| format!("property \"{name}\""));
+        properties.chain(actions.map(|kind| format!("action \"{kind}\""))).collect()
     }
 }

@@ -7,12 +7,12 @@ use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, Subcommand, ValueEnum
 
 use super::settings::Values;
 use super::{CHECKS, Check};
-use crate::checker::{Engine, Limits};
+use crate::checker::Engine;
 
 const EXIT_CODES: &str = "\
 Exit codes:
-  0  all results are as expected
-  1  a result differs from the expected one, or a claim without an expected result is violated
+  0  no guarantee is violated. Without a variant, rule or bound: all results are as documented
+  1  a guarantee is violated. Without a variant, rule or bound: a result is not as documented
   2  invalid options
   3  incomplete: interrupted, a limit was reached, a file could not be written, or, with --strict,
      something was never tested
@@ -43,10 +43,10 @@ pub enum Show {
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Search")]
 pub struct Common {
-    /// Search algorithm: fast, or stateright for a second opinion [default: fast]
+    /// Search engine [default: stateright; fast for replication, kip-966 and --resume]
     #[arg(long, value_enum)]
     pub engine: Option<Engine>,
-    /// Number of threads; it does not affect results. stateright uses one [default: all cores]
+    /// Number of threads; it does not affect results [default: all cores]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256))]
     pub threads: Option<u16>,
     /// Stop each search after this many distinct states
@@ -64,17 +64,16 @@ pub struct Common {
     /// Treat states as equal if only the replica ids differ (faster)
     #[arg(long)]
     pub symmetry: bool,
-    /// Exit with 3 if an action never happened or a claim was never tested
+    /// Exit with 3 if no search takes some action or tests some property
     #[arg(long)]
     pub strict: bool,
-    /// Show, write and save only counterexamples to this claim; repeatable
-    #[arg(long = "claim", value_name = "CLAIM", help_heading = "Output")]
+    /// Show a counterexample to this property, and write or save only those; repeatable
+    #[arg(long = "property", alias = "claim", value_name = "NAME", help_heading = "Output")]
     pub claims: Vec<String>,
-    /// Detail of the counterexamples in the text [default: steps for one model, ends for several,
-    /// none for more than 12 counterexamples]
+    /// Show all counterexamples, in this detail
     #[arg(long, value_enum, help_heading = "Output")]
     pub show: Option<Show>,
-    /// Print one line per result, with details, instead of tables
+    /// Also print each single result, and what each search covered
     #[arg(long, help_heading = "Output")]
     pub full: bool,
     /// Output format
@@ -92,19 +91,12 @@ pub struct Common {
     /// Write the first counterexample as a scenario for `isrlab replay`
     #[arg(long, value_name = "FILE", help_heading = "Output")]
     pub save: Option<PathBuf>,
-    /// Write results and counterexamples to this folder, for `isrlab report`
+    /// Write results.csv, counterexamples and the input of `isrlab report` to this folder
     #[arg(long, value_name = "DIR", help_heading = "Output")]
     pub out: Option<PathBuf>,
     /// Whether progress goes to a terminal.
     #[arg(skip)]
     pub terminal: bool,
-}
-
-impl Common {
-    pub(super) fn limits(&self) -> Limits {
-        let Common { max_states, timeout, max_memory, .. } = *self;
-        Limits { max_states, timeout, max_memory, interrupt: None }
-    }
 }
 
 /// A check, its settings and the common options.

@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use crate::checker::{ClaimReport, Report, Verdict};
+use crate::checker::{PropertyReport, Report, Verdict};
 
 const TABLES: [&str; 4] = [
     include_str!("../../expected/kip-966.csv"),
@@ -71,8 +71,9 @@ fn row(line: &str) -> Expectation {
     };
     let verdict = match verdict {
         "holds" => Verdict::Holds,
+        "not-tested" => Verdict::NotTested,
         "violated" => Verdict::Violated,
-        other => panic!("\"{other}\" in the row {line}; accepted are holds and violated"),
+        other => panic!("\"{other}\" in the row {line}; accepted are holds, not-tested and violated"),
     };
     Expectation {
         model: model.to_owned(),
@@ -85,7 +86,7 @@ fn row(line: &str) -> Expectation {
 }
 
 /// A row of the table for an answer, as it would be written.
-pub fn as_row(report: &Report, claim: &ClaimReport) -> String {
+pub fn as_row(report: &Report, claim: &PropertyReport) -> String {
     format!(
         "{}; {}; {}; {}; {}; {}",
         report.model,
@@ -102,7 +103,7 @@ pub fn as_row(report: &Report, claim: &ClaimReport) -> String {
 /// Compares one claim of a report with the table.
 ///
 /// With symmetry fewer states are visited, so only verdicts, depth and lengths are compared.
-pub fn compare(table: &[Expectation], report: &Report, claim: &ClaimReport) -> Comparison {
+pub fn compare(table: &[Expectation], report: &Report, claim: &PropertyReport) -> Comparison {
     let expected = table.iter().find(|row| row.model == report.model && row.claim == claim.name);
     let Some(expected) = expected else { return Comparison::NotInTable };
     let mut differences = Vec::new();

@@ -1,32 +1,36 @@
 //! `isrlab check` and `isrlab explore`: one pipeline for all models.
 //!
-//! A check is one entry of [`CHECKS`]: its name, its settings, and the models that they describe. Each
-//! model is searched, its answers are compared with `models/expected`, and the result ([`Answers`]) is
-//! written as text, JSON, JUnit XML and files.
+//! A check is one entry of [`CHECKS`]: its name, its settings, and the models that they describe. [`answer`] searches
+//! each model, compares the results with `models/expected`, and returns them as [`Answers`].
 
 mod answers;
 mod args;
 mod expected;
-mod explore;
-mod files;
 mod progress;
+mod search;
+mod serve;
 mod settings;
-mod text;
+pub(crate) mod summary;
 
-use std::io::Write;
-use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
-
-pub use answers::{Answers, Cell, Scenario, Search, Sentence, Tables};
+pub use answers::{Answers, Cell, Scenario, Tables, answer};
 pub use args::{CheckArgs, Common, ExploreArgs, Format, Show};
 pub use expected::{Comparison, Expectation, as_row, compare, table};
-pub use explore::{AnyModel, explore};
+pub use search::Search;
+pub use serve::explore;
 pub use settings::{Kind, Setting, Values};
+pub use summary::{Sentence, VariantResult};
+
+use crate::checker::{Checker, Engine};
 
 pub struct Check {
     pub name: &'static str,
     pub about: &'static str,
+    /// The first one selects the variants.
     pub settings: &'static [Setting],
+    /// The engine without `--engine`.
+    pub engine: Engine,
+    /// Returns the result in a few sentences, the most important first.
+    pub summarize: fn(&Answers) -> Vec<String>,
     /// The models that the settings describe, in the order of the answer.
     pub models: fn(&Values<'_>) -> Result<Vec<Model>, String>,
     /// Answers by a search of its own instead of searching each model.
@@ -46,15 +50,23 @@ impl Check {
 
 pub type OwnSearch = fn(&Values<'_>, &mut Search<'_>, &mut Answers) -> Result<(), String>;
 
+/// One state space of a check.
 pub struct Model {
     pub variant: String,
+    /// The value of `--condition` that selects it.
     pub condition: Option<&'static str>,
-    pub model: Box<dyn AnyModel>,
+    /// Its circumstances as a phrase, such as "after a task restart". May be empty.
+    pub when: String,
+    pub checker: Checker,
 }
 
 impl Model {
-    pub fn new(variant: impl Into<String>, condition: Option<&'static str>, model: impl AnyModel) -> Self {
-        Model { variant: variant.into(), condition, model: Box::new(model) }
+    pub fn new(variant: &str, checker: Checker) -> Self {
+        Model { variant: variant.to_owned(), condition: None, when: String::new(), checker }
+    }
+
+    pub fn under(self, (condition, when): (&'static str, &str)) -> Self {
+        Model { condition: Some(condition), when: when.to_owned(), ..self }
     }
 }
 
@@ -75,42 +87,4 @@ pub mod exit {
     pub const USAGE: u8 = 2;
     pub const INCONCLUSIVE: u8 = 3;
     pub const NOTHING: u8 = 4;
-}
-
-/// The result of [`run`]: the exit code, and the files for the folder of `--out`.
-pub struct Outcome {
-    pub code: u8,
-    pub files: Vec<(String, Vec<u8>)>,
-}
-
-/// Runs the search of a check and compares its answers with the expected ones. The search stops when `interrupt`
-/// is set.
-pub fn answer(
-    args: &CheckArgs,
-    interrupt: Option<Arc<AtomicBool>>,
-    progress: &mut dyn Write,
-) -> Result<Answers, String> {
-    answers::answer(args, &mut Search::new(&args.common, interrupt, progress))
-}
-
-/// Runs a check: the answer goes to `out`, progress and errors to `progress`.
-pub fn run(
-    args: &CheckArgs,
-    interrupt: Option<Arc<AtomicBool>>,
-    out: &mut dyn Write,
-    progress: &mut dyn Write,
-) -> Outcome {
-    let written =
-        answer(args, interrupt, progress).map_err(|error| (exit::USAGE, error)).and_then(|mut answers| {
-            files::write_asked(&args.common, &mut answers)
-                .and_then(|()| text::write(&args.common, &answers, out))
-                .map_err(|error| (exit::INCONCLUSIVE, error))?;
-            let files = if args.common.out.is_some() { files::folder(&answers) } else { Vec::new() };
-            Ok(Outcome { code: answers.exit_code, files })
-        });
-    written.unwrap_or_else(|(code, error)| {
-        // If even this cannot be written, the exit code still says that something is wrong.
-        let _ = writeln!(progress, "error: {error}");
-        Outcome { code, files: Vec::new() }
-    })
 }

@@ -38,6 +38,13 @@ impl Ticker<'_> {
         (self.last, self.written) = (None, Duration::ZERO);
     }
 
+    /// Erases the last line on a terminal.
+    pub fn clear(&mut self) {
+        if self.terminal && !self.quiet && !self.written.is_zero() {
+            let _ = write!(self.out, "\r\u{1b}[K").and_then(|()| self.out.flush());
+        }
+    }
+
     /// A failure to write progress is no reason to stop.
     fn write(&mut self, what: &str, last: bool) {
         if self.quiet {
@@ -45,9 +52,10 @@ impl Ticker<'_> {
         }
         let details = self.last.map_or(String::new(), |progress| {
             let memory = progress.memory.map_or(String::new(), |bytes| format!(", {} MB", bytes / 1_000_000));
+            let depth =
+                if progress.depth > 0 { format!(", depth {}", progress.depth) } else { String::new() };
             format!(
-                ", depth {}, {:.2} s, {:.2} M states/s{memory}",
-                progress.depth,
+                "{depth}, {:.2} s, {:.2} M states/s{memory}",
                 progress.elapsed.as_secs_f64(),
                 progress.states_per_second() / 1e6
             )

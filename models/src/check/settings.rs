@@ -9,6 +9,8 @@ pub struct Setting {
     pub about: &'static str,
     /// Only `explore` takes it.
     pub explore_only: bool,
+    /// Whether it selects a variant, a rule or a bound. A check without such options is a survey.
+    pub selects: bool,
 }
 
 pub enum Kind {
@@ -21,23 +23,27 @@ pub enum Kind {
 
 impl Setting {
     pub const fn number(name: &'static str, default: &'static str, about: &'static str) -> Self {
-        Setting { name, kind: Kind::Number(Some(default)), about, explore_only: false }
+        Setting { name, kind: Kind::Number(Some(default)), about, explore_only: false, selects: true }
     }
 
     pub const fn optional(name: &'static str, about: &'static str) -> Self {
-        Setting { name, kind: Kind::Number(None), about, explore_only: false }
+        Setting { name, kind: Kind::Number(None), about, explore_only: false, selects: true }
     }
 
     pub const fn names(name: &'static str, names: fn() -> Vec<&'static str>, about: &'static str) -> Self {
-        Setting { name, kind: Kind::Names(names), about, explore_only: false }
+        Setting { name, kind: Kind::Names(names), about, explore_only: false, selects: true }
     }
 
     pub const fn flag(name: &'static str, about: &'static str) -> Self {
-        Setting { name, kind: Kind::Flag, about, explore_only: false }
+        Setting { name, kind: Kind::Flag, about, explore_only: false, selects: true }
     }
 
     pub const fn explore_only(self) -> Self {
         Setting { explore_only: true, ..self }
+    }
+
+    pub const fn keeps_survey(self) -> Self {
+        Setting { selects: false, ..self }
     }
 
     pub(super) fn arg(&self) -> Arg {
@@ -82,6 +88,27 @@ impl<'a> Values<'a> {
     pub fn optional<T: TryFrom<u32> + Largest>(&self, name: &str) -> Option<T> {
         let number = *self.matches.try_get_one::<u32>(name).ok()??;
         Some(T::try_from(number).unwrap_or(T::LARGEST))
+    }
+
+    /// Whether the command line has this option.
+    pub fn is_given(&self, name: &str) -> bool {
+        let is_known = self.matches.ids().any(|id| id == name);
+        is_known && self.matches.value_source(name) == Some(clap::parser::ValueSource::CommandLine)
+    }
+
+    /// Returns the option as it was given, once for each value.
+    pub(super) fn given(&self, Setting { name, kind, .. }: &Setting) -> Vec<String> {
+        match kind {
+            _ if !self.is_given(name) => Vec::new(),
+            Kind::Flag => vec![format!("--{name}")],
+            _ => self
+                .matches
+                .get_raw(name)
+                .into_iter()
+                .flatten()
+                .map(|value| format!("--{name} {}", value.display()))
+                .collect(),
+        }
     }
 
     pub fn flag(&self, name: &str) -> bool {

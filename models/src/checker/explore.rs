@@ -2,68 +2,67 @@
 
 use std::collections::HashMap;
 use std::fmt;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use stateright::{Model, Property};
+use stateright::{Expectation, Model, Property};
 
-use super::checkable::{Checkable, Claim, MAX_CLAIMS};
-use super::gate;
+use super::{Describe, Indexed, gate};
 
-/// A model whose states are packed into words. With it stateright's server is compiled only once.
-trait Packed: Send + Sync {
-    fn starts(&self) -> Vec<u128>;
-    /// Each possible action, as a label, and the state it leads to.
-    fn steps(&self, state: u128) -> Vec<(String, u128)>;
-    fn text(&self, state: u128) -> String;
-    fn claims(&self) -> Vec<Claim>;
-    fn violated(&self, state: u128) -> u32;
+/// A model whose states are numbers. With it stateright's server is compiled only once.
+trait Numbered: Send + Sync {
+    fn starts(&self) -> Vec<usize>;
+    /// Returns the label and the next state of each enabled action.
+    fn steps(&self, state: usize) -> Vec<(String, usize)>;
+    fn text(&self, state: usize) -> String;
+    fn properties(&self) -> Vec<(Expectation, &'static str)>;
+    fn condition(&self, index: usize, state: usize) -> bool;
 }
 
-/// A model and the states that were shown, by their words.
-struct Shown<M: Checkable> {
+/// A model, and the states that were shown. Their numbers are their fingerprints in this process.
+struct Shown<M: Describe> {
     model: M,
-    states: Mutex<HashMap<u128, M::State>>,
+    properties: Vec<Property<M>>,
+    states: Mutex<HashMap<usize, M::State>>,
 }
 
-impl<M: Checkable> Shown<M> {
-    fn word(&self, state: &M::State) -> u128 {
-        let word = self.model.pack(state).into();
-        self.states.lock().unwrap_or_else(PoisonError::into_inner).insert(word, *state);
-        word
+impl<M: Describe> Shown<M> {
+    fn number(&self, state: M::State) -> usize {
+        let number = BuildHasherDefault::<DefaultHasher>::default().hash_one(&state) as usize;
+        self.states.lock().unwrap_or_else(PoisonError::into_inner).insert(number, state);
+        number
     }
 
-    fn state(&self, word: u128) -> M::State {
-        self.states.lock().unwrap_or_else(PoisonError::into_inner)[&word]
+    fn state(&self, number: usize) -> M::State {
+        self.states.lock().unwrap_or_else(PoisonError::into_inner)[&number].clone()
     }
 }
 
-impl<M: Checkable> Packed for Shown<M> {
-    fn starts(&self) -> Vec<u128> {
-        self.model.initial_states().iter().map(|state| self.word(state)).collect()
+impl<M: Describe> Numbered for Shown<M> {
+    fn starts(&self) -> Vec<usize> {
+        self.model.init_states().into_iter().map(|state| self.number(state)).collect()
     }
 
-    fn steps(&self, state: u128) -> Vec<(String, u128)> {
+    fn steps(&self, state: usize) -> Vec<(String, usize)> {
         let state = self.state(state);
-        let mut steps = Vec::new();
-        self.model.for_each_step(&state, |action, next| {
-            steps.push((self.model.action_label(&state, &action), self.word(&next)));
-        });
-        steps
+        let steps =
+            self.model.next_steps(&state).into_iter().filter(|(_, next)| self.model.within_boundary(next));
+        steps.map(|(action, next)| (self.model.action_label(&state, &action), self.number(next))).collect()
     }
 
-    fn text(&self, state: u128) -> String {
+    fn text(&self, state: usize) -> String {
         let variables = self.model.variables(&self.state(state));
         let lines = variables.iter().map(|variable| format!("{} = {}", variable.name, variable.value));
         lines.collect::<Vec<_>>().join("\n")
     }
 
-    fn claims(&self) -> Vec<Claim> {
-        self.model.claims()
+    fn properties(&self) -> Vec<(Expectation, &'static str)> {
+        self.properties.iter().map(|property| (property.expectation.clone(), property.name)).collect()
     }
 
-    fn violated(&self, state: u128) -> u32 {
-        self.model.judge(&self.state(state)).violated
+    fn condition(&self, index: usize, state: usize) -> bool {
+        (self.properties[index].condition)(&self.model, &self.state(state))
     }
 }
 
@@ -73,7 +72,7 @@ impl<M: Checkable> Packed for Shown<M> {
 struct Readable {
     text: String,
     /// The state, or the one that the action leads to.
-    state: u128,
+    state: usize,
 }
 
 impl fmt::Debug for Readable {
@@ -82,16 +81,17 @@ impl fmt::Debug for Readable {
     }
 }
 
-struct Explored(Arc<dyn Packed>);
+struct Explored(Arc<dyn Numbered>);
 
 impl Explored {
-    fn describe(&self, state: u128) -> Readable {
+    fn describe(&self, state: usize) -> Readable {
         Readable { text: self.0.text(state), state }
     }
+}
 
-    /// stateright takes plain function pointers: one for each claim number.
-    fn holds<const CLAIM: usize>(&self, state: &Readable) -> bool {
-        self.0.violated(state.state) >> CLAIM & 1 == 0
+impl Indexed for Explored {
+    fn condition(&self, index: usize, state: &Readable) -> bool {
+        self.0.condition(index, state.state)
     }
 }
 
@@ -113,26 +113,12 @@ impl Model for Explored {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        let by_number: [fn(&Explored, &Readable) -> bool; MAX_CLAIMS] = [
-            Self::holds::<0>,
-            Self::holds::<1>,
-            Self::holds::<2>,
-            Self::holds::<3>,
-            Self::holds::<4>,
-            Self::holds::<5>,
-            Self::holds::<6>,
-            Self::holds::<7>,
-            Self::holds::<8>,
-            Self::holds::<9>,
-            Self::holds::<10>,
-            Self::holds::<11>,
-            Self::holds::<12>,
-            Self::holds::<13>,
-            Self::holds::<14>,
-            Self::holds::<15>,
-        ];
-        let claims = self.0.claims().into_iter();
-        claims.zip(by_number).map(|(claim, holds)| Property::always(claim.name, holds)).collect()
+        let property = |(index, (expectation, name))| Property {
+            expectation,
+            name,
+            condition: Self::condition_at(index),
+        };
+        self.0.properties().into_iter().enumerate().map(property).collect()
     }
 }
 
@@ -157,12 +143,16 @@ impl std::error::Error for ExploreError {
 
 /// Serves stateright's Explorer for `model` on the loopback address and `port`, for ever.
 /// `ready` is called with the address just before.
-pub fn explore<M: Checkable>(
+pub fn explore<M: Describe>(
     model: M,
     port: u16,
     ready: &mut dyn FnMut(SocketAddr),
 ) -> Result<(), ExploreError> {
-    serve(Explored(Arc::new(Shown { model, states: Mutex::default() })), port, ready)
+    serve(
+        Explored(Arc::new(Shown { properties: model.properties(), model, states: Mutex::default() })),
+        port,
+        ready,
+    )
 }
 
 fn serve(model: Explored, port: u16, ready: &mut dyn FnMut(SocketAddr)) -> Result<(), ExploreError> {

@@ -1,144 +1,113 @@
-//! A model as stateright sees it: the same transitions, with counters and a way to stop.
+//! Wraps a model for stateright's search: it adds counters and a way to stop.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64};
 
 use stateright::{Model, Property};
 
-use super::checkable::{Checkable, MAX_ACTION_KINDS, MAX_CLAIMS};
+use super::describe::{Describe, MAX_ACTION_KINDS};
+use super::property::{Evaluator, Indexed, MAX_PROPERTIES};
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Goal {
-    /// Visit everything, judge every claim, stop at nothing. It is one always-true property: a
-    /// second property would lengthen paths, and none at all would visit one state.
-    Everything,
-    /// Find a state that violates this claim, by a shortest path.
-    Refute(usize),
-}
-
-/// Counters of a search; the order of updates between threads does not matter to their sums.
+/// Counters of a search. One thread writes them, and another reads them for progress.
+#[derive(Default)]
 pub(super) struct Meter {
     pub stop: AtomicBool,
-    pub max_states: u64,
     pub states: AtomicU64,
     pub taken: [AtomicU64; MAX_ACTION_KINDS],
-    pub premises: [AtomicU64; MAX_CLAIMS],
-    pub violated: [AtomicU64; MAX_CLAIMS],
+    pub premises: [AtomicU64; MAX_PROPERTIES],
+    pub violated: [AtomicU64; MAX_PROPERTIES],
+    /// The properties for which the current state is the first violation, as bits.
+    first_violations: AtomicU32,
 }
 
 impl Meter {
-    pub fn new(max_states: Option<u64>) -> Self {
-        Self {
-            stop: AtomicBool::new(false),
-            max_states: max_states.unwrap_or(u64::MAX),
-            states: AtomicU64::new(0),
-            taken: Default::default(),
-            premises: Default::default(),
-            violated: Default::default(),
-        }
-    }
-
     pub fn transitions(&self) -> u64 {
-        self.taken.iter().map(|count| count.load(Ordering::Relaxed)).sum()
-    }
-
-    /// Counts one more state, or says that the limit is reached.
-    fn admit(&self) -> bool {
-        if self.stop.load(Ordering::Relaxed) {
-            return false;
-        }
-        let before = self.states.fetch_add(1, Ordering::Relaxed);
-        if before >= self.max_states {
-            self.states.fetch_sub(1, Ordering::Relaxed);
-            self.stop.store(true, Ordering::Relaxed);
-            return false;
-        }
-        true
+        self.taken.iter().map(|count| count.load(Relaxed)).sum()
     }
 }
 
-/// An action together with the state it leads to, so that each transition is worked out once.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Taken<A, S> {
-    action: A,
-    next: S,
+/// Adds 1 and returns the old value. With one writer, this needs no locked instruction.
+fn increment(counter: &AtomicU64) -> u64 {
+    let old = counter.load(Relaxed);
+    counter.store(old + 1, Relaxed);
+    old
 }
 
-pub(super) struct Instrumented<M: Checkable> {
+/// Each property of this model is false only in the first state that violates the real one. stateright overwrites the
+/// path of a violation with later ones, and the first path of a breadth-first search on one thread is a shortest one.
+pub(super) struct Instrumented<M: Describe> {
     pub model: M,
-    pub goal: Goal,
+    pub evaluator: Evaluator<M>,
     pub symmetry: bool,
+    pub max_states: u64,
     pub meter: Arc<Meter>,
 }
 
-impl<M: Checkable> Instrumented<M> {
+impl<M: Describe> Instrumented<M> {
     fn representative(&self, state: M::State) -> M::State {
         if self.symmetry { self.model.canonical(&state) } else { state }
     }
 
-    fn survey(&self, state: &M::State) -> bool {
-        if self.meter.admit() {
-            let judgement = self.model.judge(state);
-            count_bits(judgement.premises, &self.meter.premises);
-            count_bits(judgement.violated, &self.meter.violated);
+    /// Counts and evaluates a state. As a property that always holds, it also keeps the search going.
+    fn visit(&self, state: &M::State) -> bool {
+        let meter = &*self.meter;
+        let mut first_violations = 0;
+        if meter.states.load(Relaxed) >= self.max_states {
+            meter.stop.store(true, Relaxed);
         }
-        true
-    }
-
-    fn refute(&self, state: &M::State) -> bool {
-        let Goal::Refute(claim) = self.goal else {
-            return true;
-        };
-        !self.meter.admit() || self.model.judge(state).violated >> claim & 1 == 0
-    }
-}
-
-fn count_bits(mut bits: u32, counters: &[AtomicU64]) {
-    while bits != 0 {
-        counters[bits.trailing_zeros() as usize].fetch_add(1, Ordering::Relaxed);
-        bits &= bits - 1;
-    }
-}
-
-impl<M: Checkable> Model for Instrumented<M> {
-    type State = M::State;
-    type Action = Taken<M::Action, M::State>;
-
-    fn init_states(&self) -> Vec<M::State> {
-        let states = self.model.initial_states();
-        states.into_iter().map(|state| self.representative(state)).collect()
-    }
-
-    fn actions(&self, state: &M::State, actions: &mut Vec<Self::Action>) {
-        // stateright ignores its own time limit on one thread, so a stopped search is drained:
-        // what is still queued has no successors.
-        if self.meter.stop.load(Ordering::Relaxed) {
-            return;
-        }
-        let mut taken = [0u64; MAX_ACTION_KINDS];
-        self.model.for_each_step(state, |action, next| {
-            taken[self.model.action_kind(&action)] += 1;
-            actions.push(Taken { action, next: self.representative(next) });
-        });
-        for (count, counter) in taken.iter().zip(&self.meter.taken) {
-            if *count > 0 {
-                counter.fetch_add(*count, Ordering::Relaxed);
+        if !meter.stop.load(Relaxed) {
+            increment(&meter.states);
+            let results = self.evaluator.evaluate(&self.model, state);
+            for index in 0..(u32::BITS - (results.premises | results.violated).leading_zeros()) as usize {
+                if results.premises >> index & 1 == 1 {
+                    increment(&meter.premises[index]);
+                }
+                if results.violated >> index & 1 == 1 && increment(&meter.violated[index]) == 0 {
+                    first_violations |= 1 << index;
+                }
             }
         }
+        meter.first_violations.store(first_violations, Relaxed);
+        true
+    }
+}
+
+impl<M: Describe> Indexed for Instrumented<M> {
+    fn condition(&self, index: usize, _: &M::State) -> bool {
+        self.meter.first_violations.load(Relaxed) >> index & 1 == 0
+    }
+}
+
+impl<M: Describe> Model for Instrumented<M> {
+    type State = M::State;
+    type Action = M::Action;
+
+    fn init_states(&self) -> Vec<M::State> {
+        // stateright visits an initial state once for each time that it is listed.
+        let mut seen = std::collections::HashSet::new();
+        let states = self.model.init_states().into_iter().map(|state| self.representative(state));
+        states.filter(|state| self.model.within_boundary(state) && seen.insert(state.clone())).collect()
     }
 
-    fn next_state(&self, _: &M::State, taken: Self::Action) -> Option<M::State> {
-        Some(taken.next)
+    fn actions(&self, state: &M::State, actions: &mut Vec<M::Action>) {
+        // stateright ignores its own time limit on one thread. So a stopped search drains its queue instead.
+        if !self.meter.stop.load(Relaxed) {
+            self.model.actions(state, actions);
+        }
+    }
+
+    fn next_state(&self, state: &M::State, action: M::Action) -> Option<M::State> {
+        let next =
+            self.model.next_state(state, action.clone()).filter(|next| self.model.within_boundary(next))?;
+        increment(&self.meter.taken[self.model.action_kind(&action)]);
+        Some(self.representative(next))
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        match self.goal {
-            Goal::Everything => vec![Property::always("survey", Self::survey)],
-            Goal::Refute(_) => vec![Property::always("refute", Self::refute)],
-        }
-    }
-
-    fn within_boundary(&self, _: &M::State) -> bool {
-        !self.meter.stop.load(Ordering::Relaxed)
+        let infos = self.model.property_info().into_iter().enumerate();
+        let first_violations =
+            infos.map(|(index, info)| Property::always(info.name, Self::condition_at(index)));
+        [Property::always("", Self::visit)].into_iter().chain(first_violations).collect()
     }
 }

@@ -9,7 +9,7 @@ use super::limits::Limits;
 pub enum Engine {
     /// The search of the stateright library
     Stateright,
-    /// isrlab's own search: same results, several times faster
+    /// isrlab's compact search: the same results, several times faster
     Fast,
 }
 
@@ -22,11 +22,11 @@ impl Engine {
 #[derive(Clone, Debug)]
 pub struct Options {
     pub engine: Engine,
-    /// Threads, at least 1. No answer of the fast engine depends on it.
+    /// Threads of the fast engine, at least 1. No result depends on it.
     pub threads: usize,
     /// Visit one state of each set that differs by a renaming only.
     pub symmetry: bool,
-    /// Look for counterexamples of what is violated (stateright: one more search for each).
+    /// Whether to report a shortest counterexample for each violated property.
     pub counterexamples: bool,
     pub limits: Limits,
 }
@@ -44,7 +44,7 @@ impl Default for Options {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
     pub states: u64,
     /// The part of `states` that earlier runs have visited.

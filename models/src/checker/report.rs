@@ -1,22 +1,26 @@
 //! The answer of a check.
 
 use serde::Serialize;
-use strum::{IntoStaticStr, VariantNames};
+use strum::IntoStaticStr;
 
-use super::checkable::{Checkable, MAX_ACTION_KINDS, MAX_CLAIMS};
+use super::describe::{Describe, MAX_ACTION_KINDS};
 use super::limits::StopReason;
 use super::options::Options;
+use super::property::{MAX_PROPERTIES, PropertyKind};
 use crate::trace::Trace;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, IntoStaticStr)]
+/// Ordered so that the largest of several verdicts summarises them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, IntoStaticStr)]
 #[serde(rename_all = "kebab-case")]
 #[strum(serialize_all = "kebab-case")]
 pub enum Verdict {
-    /// True in every reachable state: the whole space within the stated bound was visited.
+    /// The whole space was visited, and the premise is true in no state.
+    NotTested,
+    /// True in every reachable state within the stated bound.
     Holds,
-    Violated,
-    /// Not false in any state visited, but the search ended early.
+    /// True in every visited state, but the search ended early.
     Inconclusive,
+    Violated,
 }
 
 impl Verdict {
@@ -31,30 +35,31 @@ pub(super) struct Counts {
     pub depth: Option<u32>,
     pub stopped: Option<StopReason>,
     pub taken: [u64; MAX_ACTION_KINDS],
-    pub premises: [u64; MAX_CLAIMS],
-    pub violated: [u64; MAX_CLAIMS],
+    pub premises: [u64; MAX_PROPERTIES],
+    pub violated: [u64; MAX_PROPERTIES],
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ActionCount {
-    pub kind: &'static str,
+    pub kind: String,
     pub taken: u64,
 }
 
 impl ActionCount {
     /// Names the counts of the kinds that the model has.
-    pub(crate) fn of<M: Checkable>(model: &M, taken: impl IntoIterator<Item = u64>) -> Vec<Self> {
-        let kinds = M::Action::VARIANTS.iter().zip(taken);
+    pub(crate) fn of<M: Describe>(model: &M, taken: impl IntoIterator<Item = u64>) -> Vec<Self> {
+        let kinds = model.action_kinds().into_iter().zip(taken);
         let counts = kinds.map(|(kind, taken)| Self { kind, taken });
-        counts.filter(|count| model.has_kind(count.kind)).collect()
+        counts.filter(|count| model.has_kind(&count.kind)).collect()
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct ClaimReport {
+pub struct PropertyReport {
     pub name: &'static str,
     pub statement: &'static str,
     pub premise: &'static str,
+    pub kind: PropertyKind,
     pub verdict: Verdict,
     /// Distinct states visited in which the premise was true.
     pub premise_states: u64,
@@ -64,14 +69,14 @@ pub struct ClaimReport {
     pub counterexample: Option<Trace>,
 }
 
-impl ClaimReport {
+impl PropertyReport {
     pub fn counterexample_states(&self) -> Option<usize> {
         self.counterexample.as_ref().map(|trace| trace.steps.len())
     }
 }
 
 /// The answer of a check. It holds nothing that depends on the clock.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Report {
     pub model: String,
     pub bound: String,
@@ -81,31 +86,32 @@ pub struct Report {
     /// Distinct states visited (representatives only, with symmetry).
     pub distinct_states: u64,
     pub transitions: u64,
-    /// States on the longest of the shortest paths, the initial one included. `None` where the
-    /// engine cannot tell: stateright on several threads.
+    /// States on the longest of the shortest paths, the initial one included. `None` if unknown.
     pub depth: Option<u32>,
     pub stopped: Option<StopReason>,
     /// Upper bound of the chance that two states were taken as one because their fingerprints of b bits
     /// are equal (n² / 2ᵇ⁺¹); `None` if states themselves were compared.
     pub collision_chance: Option<f64>,
     pub actions: Vec<ActionCount>,
-    pub claims: Vec<ClaimReport>,
+    pub claims: Vec<PropertyReport>,
 }
 
 impl Report {
     /// `refute` finds the counterexample to a violated claim.
-    pub(super) fn new<M: Checkable>(
+    pub(super) fn new<M: Describe>(
         model: &M,
         options: &Options,
         counts: &Counts,
         mut refute: impl FnMut(usize) -> Option<Trace>,
     ) -> Report {
-        let claims = model.claims().into_iter().enumerate().map(|(i, claim)| ClaimReport {
+        let claims = model.property_info().into_iter().enumerate().map(|(i, claim)| PropertyReport {
             name: claim.name,
             statement: claim.statement,
             premise: claim.premise,
+            kind: claim.kind,
             verdict: match (counts.violated[i], counts.stopped) {
                 (1.., _) => Verdict::Violated,
+                (0, None) if counts.premises[i] == 0 => Verdict::NotTested,
                 (0, None) => Verdict::Holds,
                 (0, Some(_)) => Verdict::Inconclusive,
             },
@@ -132,7 +138,7 @@ impl Report {
         self.stopped.is_none()
     }
 
-    pub fn claim(&self, name: &str) -> Option<&ClaimReport> {
+    pub fn claim(&self, name: &str) -> Option<&PropertyReport> {
         self.claims.iter().find(|claim| claim.name == name)
     }
 
@@ -144,7 +150,8 @@ impl Report {
         actions
             .map(|action| format!("action \"{}\" never happened", action.kind))
             .chain(
-                claims.map(|claim| format!("claim \"{}\": no state in which {}", claim.name, claim.premise)),
+                claims
+                    .map(|claim| format!("property \"{}\": no state in which {}", claim.name, claim.premise)),
             )
             .collect()
     }

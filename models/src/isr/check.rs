@@ -1,37 +1,34 @@
-//! `isrlab check isr`: answers every question in every setting, on several threads, and compares the answers
-//! with the table of formulas.
+//! `isrlab check isr`: finds exact bounds by graph analysis, confirms them as properties of a stateright model, and
+//! compares them with the table of formulas.
 
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
-use std::time::{Duration, Instant};
+use std::sync::atomic::Ordering::Relaxed;
 
 use isrlab_sim::protocol::IsrCriterion;
 use strum::VariantNames;
 
-use super::answer::answer;
+use super::answer::{Answer, answer};
 use super::bound::Extent;
-use super::expected::Expectation;
 use super::grid::{default_settings, grid_settings, resets};
 use super::measure::Measure;
 use super::model::Watch;
+use super::promises::{self, Row};
 use super::question::Question;
 use super::refutation::Refutation;
 use super::scenario::scenario;
-use super::sentences::sentences;
 use super::setting::{Behaviour, LimitedReads, Setting as IsrSetting, Start, reset_name};
 use super::step::Action;
-use super::verify::{Opinion, verify};
-use crate::check::{Answers, Cell, Check, Comparison, Model, Scenario, Search, Setting, Tables, Values};
+use super::verify::{CrossCheck, verify};
+use crate::check::summary::{distinct, listed};
+use crate::check::{Answers, Cell, Check, Comparison, Model, Search, Setting, Tables, Values};
 use crate::checker::{
-    ActionCount, ClaimReport, Described, Engine, Limits, Options, Progress, Report, StopReason, Verdict,
-    default_memory_limit,
+    ActionCount, Checker, Describe, Engine, Options, PropertyReport, Report, StopReason, Verdict,
 };
 
-/// Settings of up to this many states are also checked by a second search, unless `--verify` says otherwise.
+/// With `--all` and `--question`, larger state spaces are only confirmed if `--engine` or `--verify` asks for it.
 const VERIFY_UP_TO: u32 = 3_000;
 
 const QUESTIONS: &str = "\
-Answer only this question, given by name or number; repeatable
+As --all, for one question, given by name or number; repeatable
 1, g1: how far can a member of the ISR fall behind?
 2, removal: can a follower be removed although it fetches regularly?
 3, g2: how long must a follower lag before it is removed, and how long can it stay outside?
@@ -41,14 +38,15 @@ Answer only this question, given by name or number; repeatable
 
 pub static CHECK: Check = Check {
     name: "isr",
-    about: "Exact guarantees of each ISR rule, and whether the claims of KAFKA-4485 are true",
+    about: "The guarantees of each ISR rule, and the promises of KAFKA-4485",
     settings: &[
         Setting::names(
             "rule",
             || IsrCriterion::ALL.map(IsrCriterion::name).to_vec(),
-            "Check only this ISR rule; repeatable",
+            "Check only this ISR rule; repeatable [default: pre-4485, proposed-4485 and post-4485]",
         ),
-        Setting::names("question", Question::names, QUESTIONS),
+        Setting::flag("all", "Print every exact bound, for all rules, several fetch gaps, and one and two followers").keeps_survey(),
+        Setting::names("question", Question::names, QUESTIONS).keeps_survey(),
         Setting::names(
             "behaviour",
             || Behaviour::ALL.map(Behaviour::name).to_vec(),
@@ -60,13 +58,13 @@ pub static CHECK: Check = Check {
             || Start::ALL.map(Start::name).to_vec(),
             "Start with an established leader or with an election; repeatable",
         ),
-        Setting::optional("followers", "Number of followers, 1 or 2 [default: check both]"),
+        Setting::optional("followers", "Number of followers, 1 or 2 [default: 1; both with --all]"),
         Setting::optional("lag", "replica.lag.time.max.ms in ticks (D) [default: 4]"),
         Setting::optional(
             "period",
             "Ticks between two ISR checks (P) [default: D or D/2, depending on the ISR rule]",
         ),
-        Setting::optional("gap", "Maximum ticks between two fetches of a diligent follower (F) [default: 2]"),
+        Setting::optional("gap", "Maximum ticks between two fetches of a diligent follower (F) [default: D/2]"),
         Setting::optional("writes", "Maximum records appended per tick (w) [default: 1]"),
         Setting::flag(
             "steady",
@@ -79,11 +77,11 @@ pub static CHECK: Check = Check {
             "With --reads: pause the producer while a follower is N or more records behind (K)",
         ),
         Setting::number("messages", "4", "replica.lag.max.messages for the ISR rule max-messages (M)"),
-        Setting::flag("grid", "Check 12,000 combinations of small values of D, P, F, w, M and b"),
+        Setting::flag("grid", "Check 12,000 combinations of small values of D, P, F, w, M and b").keeps_survey(),
         Setting::optional(
             "verify",
-            "Repeat the search with another method if there are at most N states [default: 3000; 0 with --grid]",
-        ),
+            "Confirm bounds with the engine only up to N states [default: no limit; without --engine 3000 for --all, 0 for --grid]",
+        ).keeps_survey(),
         Setting::names(
             "measure",
             || Measure::ALL.map(Measure::name).to_vec(),
@@ -93,6 +91,8 @@ pub static CHECK: Check = Check {
         Setting::number("bound", "0", "Limit to test for this quantity").explore_only(),
     ],
     models: explored,
+    engine: Engine::Stateright,
+    summarize: promises::summarize,
     own: Some(answer_all),
 };
 
@@ -105,7 +105,7 @@ fn own_settings(values: &Values<'_>) -> Vec<IsrSetting> {
     for criterion in IsrCriterion::ALL {
         // A lag time that is refused later must not be divided here.
         let base = IsrSetting::of(criterion).with_lag(number("lag", 4).max(1));
-        for followers in 1..=values.optional("followers").unwrap_or(2).max(2) {
+        for followers in values.optional("followers").map_or(1..=2, |count| count..=count) {
             for start in Start::ALL {
                 for reset in resets(criterion, start) {
                     settings.extend(Behaviour::ALL.map(|behaviour| IsrSetting {
@@ -116,7 +116,7 @@ fn own_settings(values: &Values<'_>) -> Vec<IsrSetting> {
                         reads,
                         alike: reads.is_some(),
                         lag: number("lag", 4),
-                        gap: number("gap", 2),
+                        gap: number("gap", (base.lag / 2).max(1)),
                         writes: number("writes", 1),
                         steady: values.flag("steady"),
                         messages_max: values.number("messages"),
@@ -130,9 +130,15 @@ fn own_settings(values: &Values<'_>) -> Vec<IsrSetting> {
     settings
 }
 
+/// Whether the single bounds are asked for, and not only the promises.
+fn is_detailed(values: &Values<'_>) -> bool {
+    ["all", "grid", "question"].iter().any(|name| values.is_given(name))
+}
+
 fn settings(values: &Values<'_>) -> Result<Vec<IsrSetting>, String> {
     let numbers = ["lag", "period", "gap", "writes", "reads"];
     let own = values.flag("steady") || numbers.iter().any(|name| values.optional::<u8>(name).is_some());
+    let detailed = is_detailed(values);
     let mut settings = match (values.flag("grid"), own) {
         (true, true) => {
             return Err(
@@ -142,18 +148,23 @@ fn settings(values: &Values<'_>) -> Result<Vec<IsrSetting>, String> {
             );
         }
         (true, false) => grid_settings(),
-        (false, true) => own_settings(values),
-        (false, false) => default_settings(),
+        (false, false) if detailed && !values.is_given("messages") => default_settings(),
+        (false, _) => own_settings(values),
     };
-    let criteria = values.chosen("rule", &IsrCriterion::ALL, IsrCriterion::name);
+    let criteria = if detailed || values.is_given("rule") {
+        values.chosen("rule", &IsrCriterion::ALL, IsrCriterion::name)
+    } else {
+        vec![IsrCriterion::Pre4485, IsrCriterion::Proposed4485, IsrCriterion::Post4485]
+    };
     let behaviours = values.chosen("behaviour", &Behaviour::ALL, Behaviour::name);
     let starts = values.chosen("start", &Start::ALL, Start::name);
-    let followers: Option<u8> = values.optional("followers");
+    let followers: Option<u8> = values.optional("followers").or((!detailed).then_some(1));
     settings.retain(|setting| {
         criteria.contains(&setting.criterion)
             && behaviours.contains(&setting.behaviour)
             && starts.contains(&setting.start)
             && followers.is_none_or(|followers| followers == setting.followers)
+            && (detailed || !promises::is_unreleased(setting))
     });
     settings.iter().try_for_each(IsrSetting::validate)?;
     Ok(settings)
@@ -178,246 +189,230 @@ fn explored(values: &Values<'_>) -> Result<Vec<Model>, String> {
     setting.validate()?;
     let measures = values.chosen("measure", &Measure::ALL, Measure::name);
     let measure = if measures.len() == 1 { measures[0] } else { Measure::DiligentRemoved };
-    Ok(vec![Model::new("isr", None, Watch { setting, measure, bound: values.number("bound") })])
+    Ok(vec![Model::new("isr", Checker::compact(Watch { setting, measure, bound: values.number("bound") }))])
 }
 
-pub(super) struct Row {
-    pub setting: IsrSetting,
-    pub measure: Measure,
-    pub extent: Extent,
-    pub expectation: Option<&'static Expectation>,
-    observations: u64,
-    /// The second search; `None` if the setting has too many states for it.
-    second: Option<Opinion>,
-}
-
-/// The answers in one setting, and the size of its state space.
-struct Found {
-    rows: Vec<Row>,
-    states: u64,
-    steps: u64,
-    depth: u32,
-    taken: [u64; Action::VARIANTS.len()],
+/// The result for one measure. It has no bound if the graph analysis ended early, and no cross-check if the setting has
+/// too many states for one.
+struct Finding {
+    measure: Measure,
+    answer: Option<Answer>,
+    cross_check: Option<CrossCheck>,
 }
 
 fn answer_all(values: &Values<'_>, search: &mut Search<'_>, answers: &mut Answers) -> Result<(), String> {
     search.expect_claims(&Measure::ALL.map(Measure::name))?;
-    let settings = settings(values)?;
-    let questions = values.names("question");
+    let (settings, questions, detailed) = (settings(values)?, values.names("question"), is_detailed(values));
     let measures: Vec<Measure> = Question::ALL
         .into_iter()
         .filter(|question| questions.is_empty() || questions.iter().any(|name| question.is_called(name)))
         .flat_map(|question| question.measures())
         .copied()
         .collect();
-    let default = if values.flag("grid") { 0 } else { VERIFY_UP_TO };
-    let verify_up_to = u64::from(values.optional("verify").unwrap_or(default));
-    let engine = search.common.engine.unwrap_or(Engine::Stateright);
-    let memory = search.common.max_memory.unwrap_or_else(default_memory_limit);
-    let options = Options {
-        engine,
-        limits: Limits { max_memory: Some(memory), ..search.limits() },
-        ..Options::default()
-    };
-
-    let results = on_threads(search, &settings, &options, |setting, options| {
-        find(setting, &measures, verify_up_to, options)
-    });
-    let mut rows: Vec<Row> = Vec::new();
-    answers.tables = Tables::Claim;
-    for (setting, result) in settings.iter().zip(results) {
-        let found = match result {
-            Ok(found) => found,
-            Err(reason) => {
-                answers.reports.push(report(setting, None, Some(reason)));
-                continue;
-            }
+    let common = search.common;
+    let verify_up_to = values.optional("verify").unwrap_or(
+        match (detailed && common.engine.is_none(), values.flag("grid")) {
+            (true, true) => 0,
+            (true, false) => VERIFY_UP_TO,
+            (false, _) => u32::MAX,
+        },
+    );
+    let results = search.in_parallel(&settings, |setting, options, states| {
+        let is_asked = |measure: &Measure| {
+            detailed
+                || promises::is_promised(setting, *measure)
+                || common.claims.iter().any(|name| name == measure.name())
         };
-        let stopped = found.rows.iter().find_map(|row| match row.second {
-            Some(Opinion::Stopped(reason)) => Some(reason),
-            _ => None,
-        });
-        let mut report = report(setting, Some(&found), stopped);
-        for row in found.rows {
-            let claim = claim(&row);
-            let place = (answers.reports.len(), report.claims.len());
-            answers.matrix.push(cell(&row, &claim, place, &options));
-            report.claims.push(claim);
-            rows.push(row);
+        let measures: Vec<Measure> = measures
+            .iter()
+            .copied()
+            .filter(|measure| measure.applies(setting) && is_asked(measure))
+            .collect();
+        let (report, findings) = analyse(setting, &measures, verify_up_to.into(), options);
+        states.store(report.distinct_states, Relaxed);
+        (report, findings)
+    });
+    let options = search.options();
+    let (mut rows, mut confirmed) = (Vec::new(), 0);
+    for (&setting, (mut report, findings)) in settings.iter().zip(results) {
+        for finding in findings {
+            confirmed += usize::from(matches!(finding.cross_check, Some(CrossCheck::Agrees(_))));
+            let property = property(&setting, &finding);
+            answers.matrix.push(cell(
+                setting,
+                &finding,
+                &property,
+                (answers.reports.len(), report.claims.len()),
+                &options,
+            ));
+            let extent = finding.answer.map(|answer| answer.bound.extent);
+            rows.push(Row { setting, measure: finding.measure, extent, verdict: property.verdict });
+            report.claims.push(property);
         }
-        let untaken = report.actions.iter().filter(|action| action.taken == 0);
-        let untaken = untaken.map(|action| format!("{setting}: action \"{}\" never happened", action.kind));
-        answers.unexercised.extend(untaken);
+        answers.unexercised.extend(report.unexercised().into_iter().map(|what| format!("{setting}: {what}")));
         answers.reports.push(report);
     }
-    for measure in measures {
-        let mut of = rows.iter().filter(|row| row.measure == measure).peekable();
-        if of.peek().is_some() && of.all(|row| row.observations == 0) {
-            let premise = measure.claim().premise;
-            answers.unexercised.push(format!("claim \"{measure}\": no state in which {premise}"));
-        }
-    }
-    answers.sentences = sentences(&rows);
+    (answers.tables, answers.detailed) = (Tables::Claim, detailed);
+    answers.sentences = promises::sentences(&rows);
+    answers.searched = searched(&settings, options.engine, confirmed, rows.len());
     Ok(())
 }
 
-/// Answers the settings on several threads; the results are in the order of the settings.
-fn on_threads(
-    search: &mut Search<'_>,
-    settings: &[IsrSetting],
-    options: &Options,
-    find: impl Fn(&IsrSetting, &Options) -> Result<Found, StopReason> + Sync,
-) -> Vec<Result<Found, StopReason>> {
-    let started = Instant::now();
-    let (next, done) = (AtomicUsize::new(0), AtomicUsize::new(0));
-    let (states, depth) = (AtomicU64::new(0), AtomicU64::new(0));
-    let results = Mutex::new(Vec::new());
-    let work = || {
-        while let Some((number, setting)) = {
-            let number = next.fetch_add(1, Relaxed);
-            settings.get(number).map(|setting| (number, setting))
-        } {
-            let timeout = options.limits.timeout.map(|all| all.saturating_sub(started.elapsed()));
-            let limits = Limits { timeout, ..options.limits.clone() };
-            let result = find(setting, &Options { limits, ..options.clone() });
-            if let Ok(found) = &result {
-                states.fetch_add(found.states, Relaxed);
-                depth.fetch_max(found.depth.into(), Relaxed);
-            }
-            done.fetch_add(1, Relaxed);
-            results.lock().expect("no worker panicked").push((number, result));
-        }
+/// Describes the settings and the method.
+fn searched(settings: &[IsrSetting], engine: Engine, confirmed: usize, bounds: usize) -> Vec<String> {
+    let values = |value: fn(&IsrSetting) -> String| {
+        let values = distinct(settings.iter().map(value));
+        listed(&values.iter().map(String::as_str).collect::<Vec<_>>(), "or")
     };
-    let progress = || Progress {
-        states: states.load(Relaxed),
-        resumed: 0,
-        transitions: 0,
-        depth: depth.load(Relaxed) as u32,
-        pending: None,
-        left: None,
-        memory: None,
-        elapsed: started.elapsed(),
+    let followers = values(|setting| setting.followers.to_string());
+    let backlog = if settings.iter().any(|setting| setting.reads.is_some()) {
+        " Limited reads have a limited backlog."
+    } else {
+        ""
     };
-    let name = || format!("isr, {} of {} settings", done.load(Relaxed), settings.len());
-    std::thread::scope(|scope| {
-        let workers: Vec<_> = (0..search.threads()).map(|_| scope.spawn(work)).collect();
-        while workers.iter().any(|worker| !worker.is_finished()) {
-            std::thread::sleep(Duration::from_millis(10));
-            search.ticker.tick(&name(), &progress());
-        }
-    });
-    let mut results = results.into_inner().expect("no worker panicked");
-    results.sort_by_key(|(number, _)| *number);
-    let stopped = results.iter().find_map(|(_, result)| result.as_ref().err().copied());
-    search.ticker.end(&name(), progress().states, stopped);
-    results.into_iter().map(|(_, result)| result).collect()
+    let cluster = format!(
+        "Runs of any length with {followers} follower{}, under {} leader. The lag time is {} ticks, a regular fetch gap up to {}.{backlog}",
+        if followers == "1" { "" } else { "s" },
+        values(|setting| if setting.start == Start::Election { "a new" } else { "an established" }.to_owned()),
+        values(|setting| setting.lag.to_string()),
+        values(|setting| setting.gap.to_string()),
+    );
+    let rest = if confirmed < bounds {
+        " Add --engine stateright to confirm those of large state spaces."
+    } else {
+        ""
+    };
+    let engine = engine.name();
+    vec![
+        cluster,
+        format!(
+            "Graph analysis finds exact bounds. {engine} confirmed {confirmed} of {bounds}, and refuted each tighter one.{rest}"
+        ),
+    ]
 }
 
-/// Explores one setting, and confirms its answers by a second search if it is small enough.
-fn find(
+/// Finds the bounds in one setting, and confirms them if it has up to `verify_up_to` states.
+fn analyse(
     setting: &IsrSetting,
     measures: &[Measure],
     verify_up_to: u64,
     options: &Options,
-) -> Result<Found, StopReason> {
-    let answers = answer(setting, measures, &options.limits)?;
-    let graph = answers.graph;
-    let states = graph.states().len() as u64;
+) -> (Report, Vec<Finding>) {
+    let model = Watch { setting: *setting, measure: Measure::Broken, bound: 0 };
+    let mut report =
+        Report { model: setting.to_string(), bound: model.bound(), engine: "graph", ..Report::default() };
+    let found = match answer(setting, measures, &options.limits) {
+        Ok(found) => found,
+        Err(reason) => {
+            let unknown = |&measure| Finding { measure, answer: None, cross_check: None };
+            return (Report { stopped: Some(reason), ..report }, measures.iter().map(unknown).collect());
+        }
+    };
+    let states = found.graph.states().len();
     let mut taken = [0; Action::VARIANTS.len()];
-    for edge in (0..states as u32).flat_map(|state| graph.edges(state)) {
+    for edge in (0..states as u32).flat_map(|state| found.graph.edges(state)) {
         taken[edge.action.kind()] += 1;
     }
-    let row = |answer: super::answer::Answer| Row {
-        setting: *setting,
+    (report.distinct_states, report.transitions) = (states as u64, found.graph.edge_count() as u64);
+    (report.depth, report.actions) = (Some(found.graph.depth()), ActionCount::of(&model, taken));
+    let confirms = report.distinct_states <= verify_up_to;
+    let finding = |answer: Answer| Finding {
         measure: answer.measure,
-        second: (states <= verify_up_to)
-            .then(|| verify(setting, answer.measure, &answer.bound.extent, options)),
-        extent: answer.bound.extent,
-        observations: answer.bound.observations,
-        expectation: answer.expectation,
+        cross_check: confirms.then(|| verify(setting, answer.measure, &answer.bound.extent, options)),
+        answer: Some(answer),
     };
-    let rows = answers.answers.into_iter().map(row).collect();
-    Ok(Found { rows, states, steps: graph.edge_count() as u64, depth: graph.depth(), taken })
+    let findings: Vec<Finding> = found.answers.into_iter().map(finding).collect();
+    report.stopped = findings.iter().find_map(Finding::stopped);
+    report.engine = if confirms { options.engine.name() } else { report.engine };
+    (report, findings)
 }
 
-fn report(setting: &IsrSetting, found: Option<&Found>, stopped: Option<StopReason>) -> Report {
-    let model = Watch { setting: *setting, measure: Measure::Broken, bound: 0 };
-    let actions = found.map_or(Vec::new(), |found| ActionCount::of(&model, found.taken));
-    Report {
-        model: setting.to_string(),
-        bound: model.bound(),
-        engine: "graph",
-        symmetry: false,
-        distinct_states: found.map_or(0, |found| found.states),
-        transitions: found.map_or(0, |found| found.steps),
-        depth: found.map(|found| found.depth),
-        stopped,
-        collision_chance: None,
-        actions,
-        claims: Vec::new(),
+impl Finding {
+    fn stopped(&self) -> Option<StopReason> {
+        if let Some(CrossCheck::Stopped(reason)) = self.cross_check { Some(reason) } else { None }
     }
 }
 
-fn claim(row: &Row) -> ClaimReport {
-    let crate::checker::Claim { name, statement, premise } = row.measure.claim();
-    let counterexample = match &row.second {
-        Some(Opinion::Agrees(evidence)) => evidence.counterexample.as_ref().map(|found| found.trace.clone()),
-        _ => None,
-    };
-    // Whether the measure has a bound at all.
-    let verdict = if matches!(row.extent, Extent::Unbounded(_)) { Verdict::Violated } else { Verdict::Holds };
-    let premise_states = row.observations;
-    ClaimReport { name, statement, premise, verdict, premise_states, violating_states: 0, counterexample }
+fn property(setting: &IsrSetting, finding: &Finding) -> PropertyReport {
+    let (measure, bound) = (finding.measure, finding.answer.as_ref().map(|answer| &answer.bound));
+    let verdict =
+        bound.map_or(Verdict::Inconclusive, |bound| promises::verdict(setting, measure, &bound.extent));
+    let info = measure.info();
+    PropertyReport {
+        name: info.name,
+        statement: info.statement,
+        premise: info.premise,
+        kind: promises::kind(setting, measure),
+        verdict: if finding.stopped().is_some() { verdict.max(Verdict::Inconclusive) } else { verdict },
+        premise_states: bound.map_or(0, |bound| bound.observations),
+        violating_states: 0,
+        counterexample: match &finding.cross_check {
+            Some(CrossCheck::Agrees(evidence)) => {
+                evidence.counterexample.as_ref().map(|found| found.trace.clone())
+            }
+            _ => None,
+        },
+    }
 }
 
-fn cell(row: &Row, claim: &ClaimReport, place: (usize, usize), options: &Options) -> Cell {
-    let Row { setting, measure, extent, expectation, second, .. } = row;
-    let value = match extent {
+fn cell(
+    setting: IsrSetting,
+    finding: &Finding,
+    property: &PropertyReport,
+    place: (usize, usize),
+    options: &Options,
+) -> Cell {
+    let Finding { measure, ref answer, ref cross_check } = *finding;
+    let extent = answer.as_ref().map(|answer| answer.bound.extent.clone());
+    let expectation = answer.as_ref().and_then(|answer| answer.expectation);
+    let value = extent.as_ref().map(|extent| match extent {
         Extent::Never => "never".to_owned(),
         Extent::Exactly(value) => value.to_string(),
         Extent::Unbounded(_) => "unbounded".to_owned(),
-    };
-    let expected = expectation.map(|line| ((line.value)(setting), line.formula));
-    let (comparison, evidence) = match (second, expected) {
-        (Some(Opinion::Differs(what)), _) => {
-            (Comparison::Changed(format!("the second search disagrees: {what}")), None)
+    });
+    let comparison = match (cross_check, expectation, extent.as_ref().zip(value.as_ref())) {
+        (Some(CrossCheck::Differs(what)), ..) => {
+            Comparison::Changed(format!("the second search disagrees: {what}"))
         }
-        (_, Some((expected, formula))) if !expected.matches(extent) => {
-            (Comparison::Changed(format!("expected {expected} ({formula}), got {value}")), None)
+        (_, Some(line), Some((extent, value))) if !(line.value)(&setting).matches(extent) => {
+            Comparison::Changed(format!(
+                "expected {} ({}), got {value}",
+                (line.value)(&setting),
+                line.formula
+            ))
         }
-        (Some(Opinion::Agrees(evidence)), None) => (Comparison::NotInTable, Some(evidence.to_string())),
-        (Some(Opinion::Agrees(evidence)), Some(_)) => (Comparison::AsExpected, Some(evidence.to_string())),
-        (Some(Opinion::Stopped(_)), _) => (Comparison::Unfinished, None),
-        (None, None) => (Comparison::NotInTable, None),
-        (None, Some(_)) => (Comparison::AsExpected, None),
+        (Some(CrossCheck::Stopped(_)), ..) | (.., None) => Comparison::Unfinished,
+        (_, None, _) => Comparison::NotInTable,
+        _ => Comparison::AsExpected,
     };
+    let options = options.clone();
     Cell {
-        variant: variant(setting),
-        condition: Some(condition(setting)),
+        variant: variant(&setting),
+        condition: Some(condition(&setting)),
         model: setting.to_string(),
-        claim: measure.name(),
-        verdict: claim.verdict,
-        value: Some(value),
-        counterexample_states: claim.counterexample_states(),
+        claim: property.name,
+        kind: property.kind,
+        verdict: property.verdict,
+        fails: false,
+        value,
+        counterexample_states: property.counterexample_states(),
         as_expected: !matches!(comparison, Comparison::Changed(_)),
         comparison,
         formula: expectation.map(|line| line.formula),
         why: expectation.map(|line| line.why),
-        evidence: Some(evidence.unwrap_or_else(|| "no second search".to_owned())),
+        evidence: Some(match cross_check {
+            Some(CrossCheck::Agrees(evidence)) => evidence.to_string(),
+            _ => "not confirmed".to_owned(),
+        }),
+        when: String::new(),
         place,
-        scenario: refutation(row, options.clone()),
+        // A setting that was too large for the cross-check is searched when its counterexample is asked for.
+        scenario: Box::new(move |_| {
+            let Some(extent) = &extent else { return Ok(None) };
+            let found = Refutation::of_answer(&setting, measure, extent, &options);
+            found.map_err(|reason| format!("stopped by {reason}"))?.map(|found| scenario(&found)).transpose()
+        }),
     }
-}
-
-/// Saves what refutes the next tighter bound. A setting that was too large for the second search is searched
-/// when its counterexample is asked for.
-fn refutation(row: &Row, options: Options) -> Scenario {
-    let (setting, measure, extent) = (row.setting, row.measure, row.extent.clone());
-    Box::new(move |_| {
-        let found = Refutation::of_answer(&setting, measure, &extent, &options);
-        let found = found.map_err(|reason| format!("stopped by {reason}"))?;
-        found.map(|refutation| scenario(&refutation)).transpose()
-    })
 }
 
 /// Criterion and start.

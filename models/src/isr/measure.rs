@@ -8,7 +8,7 @@ use self::Measure::*;
 use super::setting::Setting;
 use super::state::{Follower, State, UNKNOWN};
 use super::step::{Action, Effect, Rule};
-use crate::checker::Claim;
+use crate::checker::PropertyInfo;
 
 /// A quantity along a run whose largest (or smallest) observed value answers a question. All are about the
 /// first follower.
@@ -55,12 +55,12 @@ impl Measure {
     pub const ALL: [Measure; Measure::VARIANTS.len()] = *Measure::VARIANTS.first_chunk().unwrap();
 
     pub fn name(self) -> &'static str {
-        self.claim().name
+        self.info().name
     }
 
     /// What is measured, and when the measure says anything at all.
     #[rustfmt::skip]
-    pub fn claim(self) -> Claim {
+    pub fn info(self) -> PropertyInfo {
         const IN_ISR: &str = "the follower is in the ISR";
         const DILIGENT: &str = "the follower is diligent";
         const REMOVED: &str = "the follower is removed";
@@ -85,9 +85,9 @@ impl Measure {
                 "whether, right after a removal, the follower's next fetch would pass the join test"),
             Removals => ("removals", DILIGENT,
                 "removals of the follower while it is diligent"),
-            Broken => ("invariants", "always",
+            Broken => ("invariants", "a step was taken",
                 "whether any step breaks an invariant (1) or none does (0)"),
-            LagRises => ("lag-monotone", "always",
+            LagRises => ("lag-monotone", "a step was taken",
                 "whether any lag in messages rises without an append, or any caught-up age without time (1) or none does (0)"),
             QuietByHeld => ("drain-held", DILIGENT,
                 "while nothing is appended: ticks until a diligent follower holds everything"),
@@ -96,7 +96,7 @@ impl Measure {
             AloneUncommitted => ("alone-uncommitted", "the ISR is the leader alone",
                 "ticks in a row that the high watermark is below the leader's LEO although the ISR is the leader alone"),
         };
-        Claim { name, statement, premise }
+        PropertyInfo::probe(name, statement, premise)
     }
 
     pub fn extreme(self) -> Extreme {

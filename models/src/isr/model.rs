@@ -9,10 +9,23 @@ use super::measure::{Counters, Extreme, Measure, updated};
 use super::schedule::Schedule;
 use super::setting::{Behaviour, Setting};
 use super::state::{State, UNKNOWN};
-use super::step::{Action, Rule, for_each_step, initial_states};
-use crate::checker::{Checkable, Claim, Described, Fields, Judgement};
-use crate::trace::{Moment, Value, Variable};
+use super::step::{Action, Rule, for_each_action, initial_states, step};
+use crate::checker::{Compact, Describe, Fields, PropertyDef, PropertyInfo, properties_of, variant_names};
+use crate::trace::{PathStep, Value, Variable};
+use stateright::{Model, Property};
 
+/// The stateright model of one ISR rule, with a bound on one measure as its property.
+///
+/// ```
+/// use isrlab_models::isr::{measure::Measure, model::Watch, setting::Setting};
+/// use isrlab_sim::protocol::IsrCriterion;
+/// use stateright::{Checker, Model};
+///
+/// let model = |rule| Watch { setting: Setting::of(rule), measure: Measure::DiligentRemoved, bound: 0 };
+/// // The old rule removes a follower that keeps up. The rule of KAFKA-4485 does not.
+/// model(IsrCriterion::Pre4485).checker().spawn_bfs().join().assert_any_discovery("diligent-removed");
+/// model(IsrCriterion::Post4485).checker().spawn_bfs().join().assert_properties();
+/// ```
 #[derive(Clone, Debug)]
 pub struct Watch {
     pub setting: Setting,
@@ -36,8 +49,8 @@ pub struct Watched {
 }
 
 impl Watched {
-    fn list(&mut self, fields: &mut Fields) {
-        self.state.list(fields);
+    fn visit_fields(&mut self, fields: &mut Fields) {
+        self.state.visit_fields(fields);
         self.counters.iter_mut().for_each(|counter| fields.number(counter, 8));
         fields.flag(&mut self.observed);
         fields.flag(&mut self.passed);
@@ -72,9 +85,22 @@ impl Watch {
     }
 }
 
-impl Described for Watch {
-    type State = Watched;
-    type Action = Action;
+impl Describe for Watch {
+    fn property_info(&self) -> Vec<PropertyInfo> {
+        vec![self.measure.info()]
+    }
+
+    fn action_kinds(&self) -> Vec<String> {
+        variant_names::<Action>()
+    }
+
+    fn action_kind(&self, action: &Action) -> usize {
+        action.kind()
+    }
+
+    fn has_kind(&self, kind: &str) -> bool {
+        kind != "return" || self.setting.behaviour == Behaviour::Returning
+    }
 
     fn title(&self) -> String {
         let Watch { setting, measure, bound } = self;
@@ -142,8 +168,8 @@ impl Described for Watch {
         variables
     }
 
-    fn conclusion(&self, _claim: usize, path: &[Moment<Watched, Action>]) -> Vec<String> {
-        let actions: Vec<Action> = path.iter().filter_map(|moment| moment.action).collect();
+    fn conclusion(&self, _claim: usize, path: &[PathStep<Watched, Action>]) -> Vec<String> {
+        let actions: Vec<Action> = path.iter().filter_map(|step| step.action).collect();
         let schedule = Schedule::of(&self.setting, &path[0].state.state, &actions);
         let last = path[path.len() - 1].state;
         let more = match self.measure.extreme() {
@@ -158,41 +184,41 @@ impl Described for Watch {
     }
 }
 
-impl Checkable for Watch {
-    type Word = u128;
+impl Model for Watch {
+    type State = Watched;
+    type Action = Action;
 
-    fn initial_states(&self) -> Vec<Watched> {
+    fn init_states(&self) -> Vec<Watched> {
         let begin = |state| Watched { state, ..Watched::default() };
         initial_states(&self.setting).into_iter().map(begin).collect()
     }
 
-    fn action_kind(&self, action: &Action) -> usize {
-        action.kind()
-    }
-
-    fn has_kind(&self, kind: &str) -> bool {
-        kind != "return" || self.setting.behaviour == Behaviour::Returning
-    }
-
-    fn claims(&self) -> Vec<Claim> {
-        vec![self.measure.claim()]
-    }
-
-    fn judge(&self, state: &Watched) -> Judgement {
-        Judgement { premises: u32::from(state.observed), violated: u32::from(state.passed) }
-    }
-
-    fn for_each_step<F: FnMut(Action, Watched)>(&self, from: &Watched, mut visit: F) {
-        if from.passed {
-            return;
+    fn actions(&self, from: &Watched, actions: &mut Vec<Action>) {
+        if !from.passed {
+            for_each_action(&self.setting, &from.state, |action| actions.push(action));
         }
-        for_each_step(&self.setting, &from.state, |action, effect, next| {
-            visit(action, self.follow(from, action, &effect, next));
-        });
     }
 
-    fn list(&self, state: &mut Watched, fields: &mut Fields) {
-        state.list(fields);
+    fn next_state(&self, from: &Watched, action: Action) -> Option<Watched> {
+        let (effect, next) = step(&self.setting, &from.state, action);
+        Some(self.follow(from, action, &effect, next))
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        let info = self.measure.info();
+        properties_of([PropertyDef::<Self> {
+            info,
+            premise: |_, state| state.observed,
+            holds: |_, state| !state.passed,
+        }])
+    }
+}
+
+impl Compact for Watch {
+    type Word = u128;
+
+    fn visit_fields(&self, state: &mut Watched, fields: &mut Fields) {
+        state.visit_fields(fields);
     }
 }
 

@@ -7,8 +7,8 @@ use super::schedule::Schedule;
 use super::setting::Setting;
 use super::state::State;
 use super::step::Action;
-use super::verify::{Counterexample, Opinion, verify};
-use crate::checker::{Described, Options, StopReason};
+use super::verify::{Counterexample, CrossCheck, verify};
+use crate::checker::{Describe, Options, StopReason};
 
 /// Rounds of a cycle: enough to see that it goes on.
 const CYCLE_ROUNDS: usize = 3;
@@ -37,9 +37,9 @@ impl Refutation {
             return Ok(Some(Refutation::of_cycle(setting, measure, cycle)));
         }
         match verify(setting, measure, extent, options) {
-            Opinion::Stopped(reason) => Err(reason),
-            Opinion::Differs(_) => Ok(None),
-            Opinion::Agrees(evidence) => {
+            CrossCheck::Stopped(reason) => Err(reason),
+            CrossCheck::Differs(_) => Ok(None),
+            CrossCheck::Agrees(evidence) => {
                 Ok(evidence.counterexample.as_ref().map(Refutation::of_counterexample))
             }
         }
@@ -50,7 +50,7 @@ impl Refutation {
         let watch = &counterexample.watch;
         let (start, actions) = counterexample.path();
         let Watch { measure, bound, .. } = watch;
-        let claimed = format!("Claim: {} is {} {bound}.", measure.claim().statement, measure.extreme());
+        let claimed = format!("Claim: {} is {} {bound}.", measure.info().statement, measure.extreme());
         let found = counterexample.trace.conclusion.first().cloned().unwrap_or_default();
         Refutation {
             setting: watch.setting,
@@ -74,7 +74,7 @@ impl Refutation {
             measure,
             claim: format!("isr [{setting}]: {measure} has a bound"),
             story: vec![
-                format!("Claim: there is a bound on this: {}.", measure.claim().statement),
+                format!("Claim: there is a bound on this: {}.", measure.info().statement),
                 format!(
                     "There is none. The run repeats a cycle of {} steps, here {CYCLE_ROUNDS} times, and each round makes \
                      the quantity larger.",

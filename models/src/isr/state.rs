@@ -77,7 +77,7 @@ impl State {
         self.isr & (2 << index) != 0
     }
 
-    pub(super) fn list(&mut self, fields: &mut Fields) {
+    pub(super) fn visit_fields(&mut self, fields: &mut Fields) {
         for follower in &mut self.followers {
             fields.number(&mut follower.known, 8);
             fields.number(&mut follower.held, 8);
@@ -238,7 +238,9 @@ mod tests {
             broken: 8,
         };
         let (mut packed, mut read) = (state, State::default());
-        Fields::unpack(Fields::pack(|fields| packed.list(fields)), |fields| read.list(fields));
+        Fields::unpack(Fields::pack(|fields| packed.visit_fields(fields)), |fields| {
+            read.visit_fields(fields)
+        });
         assert_eq!(read, state);
     }
 }

@@ -228,33 +228,37 @@ fn for_each_follower_choice(
 /// leads to; in a fixed order.
 pub fn for_each_step(setting: &Setting, state: &State, mut visit: impl FnMut(Action, Effect, State)) {
     let expanded = expand(setting, state);
-    let mut go = |action: Action| {
+    for_each_action(setting, state, |action| {
         let (effect, next) = take(setting, state, expanded, action);
         visit(action, effect, next);
-    };
+    });
+}
+
+/// Calls `visit` with each enabled action.
+pub fn for_each_action(setting: &Setting, state: &State, mut visit: impl FnMut(Action)) {
     for records in appends(setting, state) {
-        go(Action::Append(records));
+        visit(Action::Append(records));
     }
     for index in 0..usize::from(setting.followers) {
         let follower = &state.followers[index];
         if follower.fetch_age > 0 {
-            go(Action::Fetch(index as u8 + 1));
+            visit(Action::Fetch(index as u8 + 1));
             if setting.behaviour_of(index) == Behaviour::Returning && !follower.diligent {
-                go(Action::Return(index as u8 + 1));
+                visit(Action::Return(index as u8 + 1));
             }
         }
     }
     if state.check_due {
-        go(Action::Check);
+        visit(Action::Check);
     }
     if may_tick(setting, state) {
-        go(Action::Tick);
+        visit(Action::Tick);
     }
 }
 
 pub fn is_enabled(setting: &Setting, state: &State, action: Action) -> bool {
     let mut found = false;
-    for_each_step(setting, state, |enabled, _, _| found |= enabled == action);
+    for_each_action(setting, state, |enabled| found |= enabled == action);
     found
 }
 

@@ -3,6 +3,8 @@
 
 use std::fmt;
 
+use stateright::Model;
+
 use super::bound::{Cycle, Extent};
 use super::measure::{Extreme, Measure, Update};
 use super::model::Watch;
@@ -10,12 +12,12 @@ use super::refutation::Refutation;
 use super::setting::Setting;
 use super::state::State;
 use super::step::{Action, is_enabled, step};
-use crate::checker::{Checkable, Described, Options, Report, StopReason, Verdict, check, retrace, trace};
-use crate::trace::{Moment, Trace};
+use crate::checker::{Describe, Options, Report, StopReason, Verdict, check, retrace, trace};
+use crate::trace::{PathStep, Trace};
 
 /// What the second opinion came to.
 #[derive(Clone, Debug)]
-pub enum Opinion {
+pub enum CrossCheck {
     Agrees(Evidence),
     Differs(String),
     Stopped(StopReason),
@@ -44,7 +46,7 @@ impl Counterexample {
     /// printed.
     pub fn path(&self) -> (State, Vec<Action>) {
         let path = retrace(&self.watch, &self.trace).expect("a trace follows its own model");
-        (path[0].state.state, path.iter().filter_map(|moment| moment.action).collect())
+        (path[0].state.state, path.iter().filter_map(|step| step.action).collect())
     }
 }
 
@@ -64,7 +66,7 @@ impl fmt::Display for Evidence {
 }
 
 /// Asks the checker about one answer.
-pub fn verify(setting: &Setting, measure: Measure, extent: &Extent, options: &Options) -> Opinion {
+pub fn verify(setting: &Setting, measure: Measure, extent: &Extent, options: &Options) -> CrossCheck {
     match extent {
         Extent::Never => never(setting, measure, options),
         Extent::Exactly(bound) => exactly(setting, measure, *bound, options),
@@ -72,26 +74,26 @@ pub fn verify(setting: &Setting, measure: Measure, extent: &Extent, options: &Op
     }
 }
 
-fn never(setting: &Setting, measure: Measure, options: &Options) -> Opinion {
+fn never(setting: &Setting, measure: Measure, options: &Options) -> CrossCheck {
     let watch = Watch { setting: *setting, measure, bound: 0 };
     let report = check(&watch, options, &mut |_| {});
     if let Some(reason) = report.stopped {
-        return Opinion::Stopped(reason);
+        return CrossCheck::Stopped(reason);
     }
     match report.claims[0].premise_states {
-        0 => Opinion::Agrees(Evidence { states: Some(report.distinct_states), ..Evidence::default() }),
-        premises => Opinion::Differs(format!("the premise is true in {premises} states")),
+        0 => CrossCheck::Agrees(Evidence { states: Some(report.distinct_states), ..Evidence::default() }),
+        premises => CrossCheck::Differs(format!("the premise is true in {premises} states")),
     }
 }
 
-fn exactly(setting: &Setting, measure: Measure, bound: u8, options: &Options) -> Opinion {
+fn exactly(setting: &Setting, measure: Measure, bound: u8, options: &Options) -> CrossCheck {
     let holds = Watch { setting: *setting, measure, bound };
     let report = check(&holds, options, &mut |_| {});
     let mut evidence = Evidence { states: Some(report.distinct_states), ..Evidence::default() };
     match verdict(&report) {
         Ok(Verdict::Holds) => {}
-        Ok(_) => return Opinion::Differs(format!("{} is refuted", holds.title())),
-        Err(reason) => return Opinion::Stopped(reason),
+        Ok(_) => return CrossCheck::Differs(format!("{} is refuted", holds.title())),
+        Err(reason) => return CrossCheck::Stopped(reason),
     }
     let tighter = match measure.extreme() {
         Extreme::Largest => bound.checked_sub(1),
@@ -102,13 +104,13 @@ fn exactly(setting: &Setting, measure: Measure, bound: u8, options: &Options) ->
         let report = check(&refuted, options, &mut |_| {});
         match verdict(&report) {
             Ok(Verdict::Violated) => {}
-            Ok(_) => return Opinion::Differs(format!("{} is not refuted", refuted.title())),
-            Err(reason) => return Opinion::Stopped(reason),
+            Ok(_) => return CrossCheck::Differs(format!("{} is not refuted", refuted.title())),
+            Err(reason) => return CrossCheck::Stopped(reason),
         }
         let trace = report.claims.into_iter().next().and_then(|claim| claim.counterexample);
         evidence.counterexample = trace.map(|trace| Counterexample { watch: refuted, trace });
     }
-    Opinion::Agrees(evidence)
+    CrossCheck::Agrees(evidence)
 }
 
 fn verdict(report: &Report) -> Result<Verdict, StopReason> {
@@ -120,31 +122,31 @@ fn verdict(report: &Report) -> Result<Verdict, StopReason> {
 }
 
 /// Walks a cycle once, twice and thrice, with counters that never stop, and looks at the end.
-fn walk(setting: &Setting, measure: Measure, cycle: &Cycle) -> Opinion {
+fn walk(setting: &Setting, measure: Measure, cycle: &Cycle) -> CrossCheck {
     let mut rounds = [0; 3];
     for (times, value) in (1..).zip(&mut rounds) {
         match walk_rounds(setting, measure, cycle, times) {
             Ok(found) => *value = found,
-            Err(what) => return Opinion::Differs(what),
+            Err(what) => return CrossCheck::Differs(what),
         }
     }
     if rounds[0] < rounds[1] && rounds[1] < rounds[2] {
         let bound = u8::try_from(rounds[2] - 1).unwrap_or(u8::MAX - 1);
         let counterexample = follow(Watch { setting: *setting, measure, bound }, cycle);
-        Opinion::Agrees(Evidence { rounds: Some(rounds), counterexample, ..Evidence::default() })
+        CrossCheck::Agrees(Evidence { rounds: Some(rounds), counterexample, ..Evidence::default() })
     } else {
-        Opinion::Differs(format!("the counter does not grow with the rounds: {rounds:?}"))
+        CrossCheck::Differs(format!("the counter does not grow with the rounds: {rounds:?}"))
     }
 }
 
 /// The run that goes round a cycle until it passes the bound.
 fn follow(watch: Watch, cycle: &Cycle) -> Option<Counterexample> {
-    let mut state = watch.initial_states().into_iter().find(|start| start.state == cycle.start)?;
-    let mut path = vec![Moment { action: None, state }];
+    let mut state = watch.init_states().into_iter().find(|start| start.state == cycle.start)?;
+    let mut path = vec![PathStep { action: None, state }];
     for action in Refutation::of_cycle(&watch.setting, watch.measure, cycle).actions {
         if !state.passed {
-            state = watch.after(&state, &action)?;
-            path.push(Moment { action: Some(action), state });
+            state = watch.next_state(&state, action)?;
+            path.push(PathStep { action: Some(action), state });
         }
     }
     let trace = trace(&watch, 0, &path);

@@ -28,6 +28,17 @@ pub struct Limits {
 }
 
 impl Limits {
+    /// Returns the faults that may happen, such as `1 stop, 1 lost log`.
+    pub(super) fn faults(&self) -> String {
+        counted(&[
+            (self.stops, "stop"),
+            (self.wipes, "lost log"),
+            (self.fencings, "fencing"),
+            (self.shrinks, "ISR shrink"),
+            (self.reassignments, "reassignment"),
+        ])
+    }
+
     /// `changes`: how often a broker that is fenced can change the partition.
     pub fn validate(self, changes: u32) -> Result<(), String> {
         let Self {
@@ -88,13 +99,7 @@ impl std::fmt::Display for Limits {
             "{}, min.insync.replicas {min_isr}, {isr} in the ISR",
             counted(&[(*brokers, "broker"), (*replicas, "replica"), (*records, "record")])
         )?;
-        let faults = counted(&[
-            (self.stops, "stop"),
-            (self.wipes, "lost log"),
-            (self.fencings, "fencing"),
-            (self.shrinks, "ISR shrink"),
-            (self.reassignments, "reassignment"),
-        ]);
+        let faults = self.faults();
         if faults.is_empty() { f.write_str(", no faults") } else { write!(f, ", {faults}") }?;
         f.write_str(if self.spare_last { ", the last ISR member keeps its log" } else { "" })
     }

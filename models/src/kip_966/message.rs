@@ -98,7 +98,7 @@ const OFFSET: u32 = 4;
 const SET: u32 = 5;
 
 impl Alter {
-    fn list(&mut self, fields: &mut Fields<u64>) {
+    fn visit_fields(&mut self, fields: &mut Fields<u64>) {
         fields.number(&mut self.broker, ID);
         fields.number(&mut self.isr.0, SET);
         self.epochs.iter_mut().for_each(|epoch| fields.number(epoch, EPOCH));
@@ -111,7 +111,7 @@ impl Alter {
 impl Message {
     #[inline]
     pub fn word(mut self) -> u64 {
-        Fields::pack(|fields| self.list(fields))
+        Fields::pack(|fields| self.visit_fields(fields))
     }
 
     #[inline]
@@ -125,11 +125,11 @@ impl Message {
             6 => Self::Fetched(Fetched::default()),
             _ => unreachable!("{word} is no message"),
         };
-        Fields::unpack(word, |fields| message.list(fields));
+        Fields::unpack(word, |fields| message.visit_fields(fields));
         message
     }
 
-    fn list(&mut self, fields: &mut Fields<u64>) {
+    fn visit_fields(&mut self, fields: &mut Fields<u64>) {
         let mut kind = match self {
             Self::Register(_) => 1,
             Self::Registered(_) => 2,
@@ -151,9 +151,9 @@ impl Message {
                 fields.number(incarnation, EPOCH);
                 fields.number(metadata_len, EPOCH);
             }
-            Self::Alter(request) => request.list(fields),
+            Self::Alter(request) => request.visit_fields(fields),
             Self::Altered(Altered { request, result }) => {
-                request.list(fields);
+                request.visit_fields(fields);
                 fields.number(result, EPOCH);
             }
             Self::Fetch(Fetch { from, to, broker_epoch, leader_epoch, offset, last_epoch }) => {

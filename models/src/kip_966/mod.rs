@@ -8,22 +8,25 @@
 
 use strum::VariantArray;
 
+use crate::check::Answers;
+use crate::check::summary::{guarantees, listed, violated_when};
 use crate::check::{Check, Model, Setting, Values};
+use crate::checker::{Checker, Engine};
 
 mod action;
 mod broker;
-mod claims;
 mod controller;
+mod describe;
 mod limits;
 mod message;
 mod model;
+mod properties;
 mod released;
 mod scenario;
 mod set;
 mod state;
 mod symmetry;
 mod variant;
-mod words;
 
 pub use action::Action;
 pub use limits::Limits;
@@ -39,7 +42,8 @@ pub static CHECK: Check = Check {
             "variant",
             || Variant::VARIANTS.iter().map(|variant| variant.name()).collect(),
             "elr: the specification of KIP-966. as-released: Kafka 4.4, by the rules of the simulator. kafka-3.5: the \
-             protocol before KIP-966. no-...: KIP-966 without one of its checks. Repeatable",
+             protocol before KIP-966. no-...: KIP-966 without one of its checks. Repeatable. Without any of the bounds \
+             below, each variant is searched at bounds that show its flaws",
         ),
         Setting::number("replicas", "2", "Replicas of the partition at first (1 to 4)"),
         Setting::optional("brokers", "Number of brokers, up to 4 [default: as many as replicas]"),
@@ -55,9 +59,11 @@ pub static CHECK: Check = Check {
         Setting::flag(
             "all-messages",
             "Count states as different if only messages differ that were processed long ago (slower, same answers)",
-        ),
+        ).keeps_survey(),
     ],
     models,
+    engine: Engine::Fast,
+    summarize: summarize,
     own: None,
 };
 
@@ -76,13 +82,50 @@ fn models(values: &Values<'_>) -> Result<Vec<Model>, String> {
         reassignments: values.number("reassignments"),
         spare_last: values.flag("spare-last"),
     };
-    let variants = values.chosen("variant", Variant::VARIANTS, Variant::name).into_iter();
-    let model = |variant: Variant| {
-        Ok(if values.flag("all-messages") {
-            Model::new(variant.name(), None, Kip966::<EVERYTHING>::new(variant, limits)?)
-        } else {
-            Model::new(variant.name(), None, Kip966::<REQUESTS>::new(variant, limits)?)
-        })
-    };
-    variants.map(model).collect()
+    let has_bound =
+        CHECK.settings[1..].iter().any(|setting| setting.selects && values.is_given(setting.name));
+    let mut models = Vec::new();
+    for variant in values.chosen("variant", Variant::VARIANTS, Variant::name) {
+        for limits in if has_bound { vec![limits] } else { default_bounds(variant, limits) } {
+            let checker = if values.flag("all-messages") {
+                Checker::compact(Kip966::<EVERYTHING>::new(variant, limits)?)
+            } else {
+                Checker::compact(Kip966::<REQUESTS>::new(variant, limits)?)
+            };
+            let needs_bound =
+                !has_bound && matches!(variant, Variant::AsReleased | Variant::NoPartitionEpoch);
+            let when = if needs_bound {
+                format!("with min.insync.replicas {} ({})", limits.min_isr, limits.faults())
+            } else {
+                String::new()
+            };
+            models.push(Model { when, ..Model::new(variant.name(), checker) });
+        }
+    }
+    Ok(models)
+}
+
+/// Returns the bounds at which a variant shows its flaws. `common` is enough for most of them.
+fn default_bounds(variant: Variant, common: Limits) -> Vec<Limits> {
+    let shrink = Limits { min_isr: 1, wipes: 0, shrinks: 1, ..common };
+    match variant {
+        Variant::Elr => vec![common, shrink],
+        Variant::AsReleased => vec![shrink, Limits { fencings: 0, stops: 1, ..common }],
+        Variant::NoPartitionEpoch => vec![shrink],
+        _ => vec![common],
+    }
+}
+
+fn summarize(answers: &Answers) -> Vec<String> {
+    let released = Variant::AsReleased.name();
+    let cells =
+        answers.matrix.iter().filter(|cell| cell.variant == released && cell.claim == properties::NOT_LOST);
+    let headline = cells.clone().any(|cell| cell.verdict == crate::checker::Verdict::Violated).then(|| {
+        let sentence = format!(
+            "Kafka 4.4 ({released}) can lose acknowledged records {}",
+            listed(&violated_when(cells), "or")
+        );
+        format!("{}.", sentence.trim_end())
+    });
+    headline.into_iter().chain(guarantees(answers)).collect()
 }

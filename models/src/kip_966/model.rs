@@ -1,17 +1,15 @@
 //! The model: a variant within its limits.
 
-use super::action::{Action, ActionDiscriminants};
-use super::claims::{CLAIMS, WITHOUT_ELR};
+use super::action::Action;
 use super::limits::Limits;
 use super::message::Message;
 use super::released::Released;
-use super::scenario::scenario;
 use super::set::Brokers;
 use super::state::{Log, Metadata, Partition, Registration, Role, State};
 use super::symmetry::{Renaming, renamings};
 use super::variant::{Rules, Variant};
-use crate::checker::{Checkable, Claim, Fields, Judgement};
-use crate::trace::Trace;
+use crate::checker::{Compact, Describe, Evaluator, Fields, Indexed, PropertyResults, indexed_properties};
+use stateright::{Model, Property};
 
 /// Messages taken out of the network that matter: AlterPartition requests, which are not sent twice.
 pub const REQUESTS: usize = 24;
@@ -55,7 +53,8 @@ impl<const DONE: usize> Kip966<DONE> {
         }
     }
 
-    fn steps(&self, state: &State<DONE>, visit: &mut dyn FnMut(Action, State<DONE>)) {
+    /// Calls `visit` with each enabled action and its next state.
+    pub fn for_each_step(&self, state: &State<DONE>, visit: &mut dyn FnMut(Action, State<DONE>)) {
         for id in state.ids() {
             self.broker_steps(state, id, visit);
         }
@@ -96,13 +95,12 @@ impl<const DONE: usize> Kip966<DONE> {
     }
 }
 
-impl<const DONE: usize> Checkable for Kip966<DONE> {
-    type Word = u64;
-
-    const IS_WHOLE: bool = false;
+impl<const DONE: usize> Model for Kip966<DONE> {
+    type State = State<DONE>;
+    type Action = Action;
 
     /// Broker 1 leads. Replicas outside the ISR know of an earlier one that had all of them.
-    fn initial_states(&self) -> Vec<State<DONE>> {
+    fn init_states(&self) -> Vec<State<DONE>> {
         let [brokers, replicas, isr] =
             [self.limits.brokers, self.limits.replicas, self.limits.isr].map(|number| number as u8);
         let (all, members) = (Brokers::first(replicas), Brokers::first(isr));
@@ -144,48 +142,45 @@ impl<const DONE: usize> Checkable for Kip966<DONE> {
         vec![state]
     }
 
-    fn for_each_step<F: FnMut(Action, State<DONE>)>(&self, state: &State<DONE>, mut visit: F) {
-        self.steps(state, &mut visit);
+    fn actions(&self, state: &State<DONE>, actions: &mut Vec<Action>) {
+        self.for_each_step(state, &mut |action, _| actions.push(action));
     }
 
-    fn action_kind(&self, action: &Action) -> usize {
-        ActionDiscriminants::from(action) as usize
+    fn next_state(&self, state: &State<DONE>, action: Action) -> Option<State<DONE>> {
+        let mut found = None;
+        self.for_each_step(state, &mut |enabled, next| {
+            found = if enabled == action { Some(next) } else { found }
+        });
+        found
     }
 
-    fn has_kind(&self, kind: &str) -> bool {
-        let is_released = self.released.is_some();
-        let stops = self.limits.stops + self.limits.wipes > 0;
-        match kind {
-            "stop" => self.limits.stops > 0,
-            "wipe" => self.limits.wipes > 0,
-            "start" | "register" | "take-registration" => stops,
-            "fence" => self.limits.fencings > 0 || is_released && stops,
-            // A replica outside the ISR is fenced at first.
-            "unfence" => {
-                self.limits.fencings > 0 || self.limits.isr < self.limits.replicas || is_released && stops
-            }
-            // Otherwise fetches make leaders propose ISRs.
-            "send-alter" => !is_released || self.limits.shrinks > 0,
-            "stop-waiting" => is_released,
-            "keep-waiting" => is_released && self.limits.replicas > self.limits.min_isr,
-            "reassign" => self.limits.reassignments > 0,
-            _ => true,
-        }
+    fn properties(&self) -> Vec<Property<Self>> {
+        indexed_properties(self)
+    }
+}
+
+impl<const DONE: usize> Indexed for Kip966<DONE> {
+    fn condition(&self, index: usize, state: &State<DONE>) -> bool {
+        self.evaluate(state).condition(index)
+    }
+}
+
+impl<const DONE: usize> Compact for Kip966<DONE> {
+    type Word = u64;
+
+    const LOSSLESS: bool = false;
+
+    fn expand(
+        &self,
+        _: &Evaluator<Self>,
+        state: &State<DONE>,
+        mut visit: impl FnMut(Action, State<DONE>),
+    ) -> PropertyResults {
+        self.for_each_step(state, &mut visit);
+        self.evaluate_all(state)
     }
 
-    fn claims(&self) -> Vec<Claim> {
-        CLAIMS[..if self.rules.elr { CLAIMS.len() } else { WITHOUT_ELR }].to_vec()
-    }
-
-    fn judge(&self, state: &State<DONE>) -> Judgement {
-        self.judged(state)
-    }
-
-    fn canonical(&self, state: &State<DONE>) -> State<DONE> {
-        self.representative(state)
-    }
-
-    fn list(&self, state: &mut State<DONE>, fields: &mut Fields<u64>) {
+    fn visit_fields(&self, state: &mut State<DONE>, fields: &mut Fields<u64>) {
         fields.whole(&mut state.fingerprint());
     }
 
@@ -195,9 +190,5 @@ impl<const DONE: usize> Checkable for Kip966<DONE> {
 
     fn read(&self, written: &[u64]) -> State<DONE> {
         State::read(written)
-    }
-
-    fn scenario(&self, counterexample: &Trace) -> Result<String, String> {
-        scenario(self, counterexample)
     }
 }

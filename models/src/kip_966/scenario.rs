@@ -7,7 +7,7 @@ use super::message::{Fetch, Message};
 use super::set::Id;
 use super::state::State;
 use super::{Kip966, Variant};
-use crate::checker::{Described, retrace};
+use crate::checker::{Describe, retrace};
 use crate::script::{Script, Stage, Taken, in_some_order};
 use crate::trace::Trace;
 

@@ -239,7 +239,7 @@ impl Broker {
         }
     }
 
-    fn list(&mut self, list: &mut impl List) {
+    fn visit_fields(&mut self, list: &mut impl List) {
         const STATUSES: [Status; 4] = [Status::Running, Status::Starting, Status::Stopped, Status::Wiped];
         const ROLES: [Role; 3] = [Role::None, Role::Follower, Role::Leader];
         let mut state = self.status as u8
@@ -337,7 +337,7 @@ impl<const MAX: usize> Words<MAX> {
         mapped
     }
 
-    fn list(&mut self, list: &mut impl List) {
+    fn visit_fields(&mut self, list: &mut impl List) {
         self.words[..usize::from(self.len)].iter_mut().for_each(|word| list.word(word));
     }
 }
@@ -476,7 +476,7 @@ impl<const DONE: usize> State<DONE> {
     }
 
     /// Lists the whole state, to be written or read.
-    fn list(&mut self, list: &mut impl List) {
+    fn visit_fields(&mut self, list: &mut impl List) {
         list.bytes([
             &mut self.brokers_len,
             &mut self.last_broker_epoch,
@@ -502,33 +502,33 @@ impl<const DONE: usize> State<DONE> {
         self.consumed.0 = consumed.to_le_bytes();
         list.pairs(&mut self.registrations, |known| (&mut known.broker_epoch, &mut known.incarnation));
         let brokers = usize::from(self.brokers_len);
-        self.brokers[..brokers].iter_mut().for_each(|broker| broker.list(list));
+        self.brokers[..brokers].iter_mut().for_each(|broker| broker.visit_fields(list));
         let records = usize::from(self.metadata_len).next_multiple_of(2);
         for pair in self.metadata[..records].chunks_exact_mut(2) {
             let mut word = u64::from(pair[0]) | u64::from(pair[1]) << 32;
             list.word(&mut word);
             (pair[0], pair[1]) = (word as u32, (word >> 32) as u32);
         }
-        self.network.list(list);
-        self.done.list(list);
+        self.network.visit_fields(list);
+        self.done.visit_fields(list);
     }
 
     /// A fingerprint of the whole state.
     #[inline]
     pub fn fingerprint(&mut self) -> u64 {
         let mut fingerprint = Fingerprint(0);
-        self.list(&mut fingerprint);
+        self.visit_fields(&mut fingerprint);
         // The highest number stands for no state.
         (fingerprint.0 as u64).min(u64::MAX - 1)
     }
 
     pub fn write(&mut self, out: &mut Vec<u64>) {
-        self.list(&mut Writer(out));
+        self.visit_fields(&mut Writer(out));
     }
 
     pub fn read(words: &[u64]) -> Self {
         let mut state = Self::default();
-        state.list(&mut Reader(words));
+        state.visit_fields(&mut Reader(words));
         state
     }
 }

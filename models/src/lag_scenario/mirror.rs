@@ -1,7 +1,7 @@
 //! A counterexample of the model of MirrorMaker 2's lag.
 
 use super::page::{Clock, Look, Page, ScriptStep, known, list};
-use crate::checker::{Described, retrace};
+use crate::checker::{Describe, retrace};
 use crate::mirror_lag::{MirrorAction, MirrorConstants, MirrorLag, MirrorRule, MirrorState};
 use crate::trace::Trace;
 
@@ -26,8 +26,8 @@ pub fn mirror_scenario(model: &MirrorLag, trace: &Trace) -> Result<String, Strin
     };
     let mut gaps = Vec::new();
     let (mut from, mut made_again) = (path[0].state, false);
-    for moment in &path[1..] {
-        let action = moment.action.ok_or("a step of a trace has an action")?;
+    for step in &path[1..] {
+        let action = step.action.ok_or("a step of a trace has an action")?;
         match action {
             MirrorAction::Tick => clock.tick(),
             _ => {
@@ -44,8 +44,8 @@ pub fn mirror_scenario(model: &MirrorLag, trace: &Trace) -> Result<String, Strin
         }
         made_again |= action == MirrorAction::Recreate;
         let after = model.action_label(&from, &action);
-        page.looks.push(Look { at: clock.look(), after, values: values(model.rule(), &moment.state) });
-        from = moment.state;
+        page.looks.push(Look { at: clock.look(), after, values: values(model.rule(), &step.state) });
+        from = step.state;
     }
     if made_again && !gaps.is_empty() {
         return Err("a scenario cannot have offsets without a record in a source that is made again".into());

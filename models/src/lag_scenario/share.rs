@@ -1,7 +1,7 @@
 //! A counterexample of the model of the share-partition lag.
 
 use super::page::{Clock, Look, Page, ScriptStep, known, list};
-use crate::checker::{Described, retrace};
+use crate::checker::{Describe, retrace};
 use crate::share_lag::{ShareAction, ShareConstants, ShareLag, ShareLagState, ShareVariant};
 use crate::trace::Trace;
 
@@ -25,8 +25,8 @@ pub fn share_scenario(model: &ShareLag, trace: &Trace) -> Result<String, String>
     };
     let mut answered = None;
     let mut from = *first;
-    for moment in &path[1..] {
-        let action = moment.action.ok_or("a step of a trace has an action")?;
+    for step in &path[1..] {
+        let action = step.action.ok_or("a step of a trace has an action")?;
         let at = clock.step()?;
         match action {
             ShareAction::Produce => page.appends.push(at),
@@ -36,8 +36,8 @@ pub fn share_scenario(model: &ShareLag, trace: &Trace) -> Result<String, String>
             answered = model.lag_if_answered(&from);
         }
         let after = model.action_label(&from, &action);
-        page.looks.push(Look { at: clock.look(), after, values: values(model, &moment.state, answered) });
-        from = moment.state;
+        page.looks.push(Look { at: clock.look(), after, values: values(model, &step.state, answered) });
+        from = step.state;
     }
     let claims = ["exact-when-current", "never-negative", "never-understated"];
     if claims.contains(&trace.violated.name) {

@@ -5,21 +5,40 @@
 //! for `end-offsets`, in the answer to a sample on a timer. Answers take time, which is counted in
 //! ticks, so that the age of what a rule goes by has a bound. The task and the rule are those of
 //! [`isrlab_sim::protocol::mirror`].
+//!
+//! ```
+//! use isrlab_models::mirror_lag::{MirrorConstants, MirrorLag, MirrorRule};
+//! use stateright::{Checker, Model};
+//!
+//! let model = MirrorLag::new(MirrorRule::ALL[0], MirrorConstants::plain(2))?;
+//! let checker = model.checker().spawn_bfs().join();
+//! checker.assert_no_discovery("quiet-does-not-rise");
+//! checker.assert_any_discovery("the rule reports a number");
+//! # Ok::<(), String>(())
+//! ```
 
+use crate::check::summary::{NO_FAULTS, monotonicity};
 use crate::check::{Check, Model, Setting};
+use crate::checker::{Checker, Engine};
 
-mod claims;
 mod constants;
+mod describe;
 mod model;
+mod properties;
 mod state;
-mod words;
 
-pub use claims::claims;
 pub use constants::{MirrorConstants, MirrorRule};
 pub use model::{MirrorAction, MirrorLag};
 pub use state::MirrorState;
 
-const CONDITIONS: [&str; 5] = ["plain", "gaps", "restart", "source-recreated", "any-order"];
+/// The name of each condition, and its phrase in the summary.
+const CONDITIONS: [(&str, &str); 5] = [
+    ("plain", NO_FAULTS),
+    ("gaps", "with offset gaps"),
+    ("restart", "after a restart"),
+    ("source-recreated", "in a recreated topic"),
+    ("any-order", "with reordered callbacks"),
+];
 
 pub static CHECK: Check = Check {
     name: "mirror-lag",
@@ -30,14 +49,18 @@ pub static CHECK: Check = Check {
             || MirrorRule::ALL.map(MirrorRule::name).to_vec(),
             "Check only this rule; repeatable",
         ),
-        Setting::names("condition", || CONDITIONS.to_vec(), "Check only this condition; repeatable"),
+        Setting::names(
+            "condition",
+            || CONDITIONS.map(|(name, _)| name).to_vec(),
+            "Check only this condition; repeatable",
+        ),
         Setting::number("offsets", "3", "Number of offsets in the source log (1 to 4)"),
     ],
     models: |values| {
         let plain = MirrorConstants::plain(values.number("offsets"));
         let mut models = Vec::new();
-        for condition in values.chosen("condition", &CONDITIONS, |condition| condition) {
-            let constants = match condition {
+        for condition in values.chosen("condition", &CONDITIONS, |(name, _)| name) {
+            let constants = match condition.0 {
                 "gaps" => MirrorConstants { gaps: 1, ..plain },
                 "restart" => MirrorConstants { restarts: 1, ..plain },
                 "source-recreated" => MirrorConstants { recreations: 1, ..plain },
@@ -45,10 +68,15 @@ pub static CHECK: Check = Check {
                 _ => plain,
             };
             for rule in values.chosen("rule", &MirrorRule::ALL, MirrorRule::name) {
-                models.push(Model::new(rule.name(), Some(condition), MirrorLag::new(rule, constants)?));
+                models.push(
+                    Model::new(rule.name(), Checker::compact(MirrorLag::new(rule, constants)?))
+                        .under(condition),
+                );
             }
         }
         Ok(models)
     },
+    engine: Engine::Stateright,
+    summarize: |answers| monotonicity(answers, None),
     own: None,
 };

@@ -1,15 +1,14 @@
 //! The model: what can happen, and what it does.
 
+use super::properties::PROPERTIES;
+use crate::checker::{Compact, Fields, properties_of};
 use isrlab_sim::protocol::Offset;
 use isrlab_sim::protocol::mirror::{LagMeter, LagRule, Reading, SourceTask};
+use stateright::{Model, Property};
 use strum::{EnumDiscriminants, VariantNames};
 
-use super::claims;
 use super::constants::{MirrorConstants, MirrorRule};
 use super::state::{MirrorState, below, offsets, older};
-use crate::checker::{Checkable, Claim, Fields, Judgement};
-use crate::lag_scenario::mirror_scenario;
-use crate::trace::Trace;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EnumDiscriminants, VariantNames)]
 #[strum(serialize_all = "kebab-case")]
@@ -188,94 +187,81 @@ impl MirrorLag {
     }
 }
 
-impl Checkable for MirrorLag {
-    type Word = u128;
+impl Model for MirrorLag {
+    type State = MirrorState;
+    type Action = MirrorAction;
 
     /// An empty source, and a task that starts for the first time.
-    fn initial_states(&self) -> Vec<MirrorState> {
+    fn init_states(&self) -> Vec<MirrorState> {
         vec![MirrorState::default()]
     }
 
-    fn action_kind(&self, action: &MirrorAction) -> usize {
-        MirrorActionDiscriminants::from(action) as usize
-    }
-
-    fn has_kind(&self, kind: &str) -> bool {
-        match kind {
-            "answer-sample" | "sample-returns" => self.rule.samples(),
-            "gap" => self.constants.gaps > 0,
-            "restart" | "flush" => self.constants.restarts > 0,
-            "recreate" => self.constants.recreations > 0,
-            _ => true,
-        }
-    }
-
-    fn claims(&self) -> Vec<Claim> {
-        claims::claims()
-    }
-
-    fn judge(&self, state: &MirrorState) -> Judgement {
-        claims::judge(state, self.rule)
-    }
-
-    fn for_each_step<F: FnMut(MirrorAction, MirrorState)>(&self, state: &MirrorState, mut visit: F) {
+    fn actions(&self, state: &MirrorState, actions: &mut Vec<MirrorAction>) {
         let constants = self.constants;
         if !state.quiet {
             if u32::from(state.end) < constants.offsets {
-                let longer = MirrorState { end: state.end + 1, ..*state };
-                visit(
-                    MirrorAction::Produce,
-                    MirrorState { records: state.records | 1 << state.end, ..longer },
-                );
-                if Self::gaps(state) < constants.gaps {
-                    visit(MirrorAction::Gap, longer);
-                }
+                actions.push(MirrorAction::Produce);
+                actions.extend((Self::gaps(state) < constants.gaps).then_some(MirrorAction::Gap));
             }
-            visit(MirrorAction::Stop, MirrorState { quiet: true, ..*state });
+            actions.push(MirrorAction::Stop);
             if u32::from(state.recreated) < constants.recreations && state.in_flight == 0 && state.end > 0 {
-                visit(MirrorAction::Recreate, Self::recreate(state));
+                actions.push(MirrorAction::Recreate);
             }
         }
-        match state.poll {
-            None => visit(MirrorAction::AnswerPoll, MirrorState { poll: Some((state.end, 0)), ..*state }),
-            Some((end, age)) => visit(MirrorAction::PollReturns, self.poll_returns(state, end, age)),
-        }
-        let mut waiting = offsets(state.in_flight & !state.acknowledged);
-        let first = waiting.next();
-        for offset in first.into_iter().chain(waiting.filter(|_| constants.any_order)) {
-            visit(MirrorAction::Acknowledge { offset }, self.acknowledge(state, offset));
-        }
+        actions.push(if state.poll.is_none() { MirrorAction::AnswerPoll } else { MirrorAction::PollReturns });
+        let waiting = offsets(state.in_flight & !state.acknowledged);
+        let callbacks = waiting.take(if constants.any_order { usize::MAX } else { 1 });
+        actions.extend(callbacks.map(|offset| MirrorAction::Acknowledge { offset }));
         if u32::from(state.restarts) < constants.restarts {
-            if state.stored != state.committable {
-                visit(MirrorAction::Flush, MirrorState { stored: state.committable, ..*state });
-            }
-            for written in [false, true].into_iter().take(if state.in_flight == 0 { 1 } else { 2 }) {
-                visit(MirrorAction::Restart { written }, self.restart(state, written));
-            }
+            actions.extend((state.stored != state.committable).then_some(MirrorAction::Flush));
+            actions.push(MirrorAction::Restart { written: false });
+            actions.extend((state.in_flight != 0).then_some(MirrorAction::Restart { written: true }));
         }
         if self.rule.samples() {
-            match state.sample {
-                None => {
-                    let sampled = MirrorState { sample: Some((state.end, 0)), since_sample: 0, ..*state };
-                    visit(MirrorAction::AnswerSample, sampled);
-                }
-                Some((end, age)) => {
-                    let mut next = MirrorState { sample: None, ..*state };
-                    self.take_end(&mut next, end, age, None, true);
-                    visit(MirrorAction::SampleReturns, next);
-                }
+            actions.push(if state.sample.is_none() {
+                MirrorAction::AnswerSample
+            } else {
+                MirrorAction::SampleReturns
+            });
+        }
+        actions.extend(self.may_tick(state).then_some(MirrorAction::Tick));
+    }
+
+    fn next_state(&self, state: &MirrorState, action: MirrorAction) -> Option<MirrorState> {
+        Some(match action {
+            MirrorAction::Produce => {
+                MirrorState { end: state.end + 1, records: state.records | 1 << state.end, ..*state }
             }
-        }
-        if self.may_tick(state) {
-            visit(MirrorAction::Tick, self.tick(state));
-        }
+            MirrorAction::Gap => MirrorState { end: state.end + 1, ..*state },
+            MirrorAction::Stop => MirrorState { quiet: true, ..*state },
+            MirrorAction::Recreate => Self::recreate(state),
+            MirrorAction::AnswerPoll => MirrorState { poll: Some((state.end, 0)), ..*state },
+            MirrorAction::PollReturns => state.poll.map(|(end, age)| self.poll_returns(state, end, age))?,
+            MirrorAction::Acknowledge { offset } => self.acknowledge(state, offset),
+            MirrorAction::Flush => MirrorState { stored: state.committable, ..*state },
+            MirrorAction::Restart { written } => self.restart(state, written),
+            MirrorAction::AnswerSample => {
+                MirrorState { sample: Some((state.end, 0)), since_sample: 0, ..*state }
+            }
+            MirrorAction::SampleReturns => {
+                let (end, age) = state.sample?;
+                let mut next = MirrorState { sample: None, ..*state };
+                self.take_end(&mut next, end, age, None, true);
+                next
+            }
+            MirrorAction::Tick => self.tick(state),
+        })
     }
 
-    fn list(&self, state: &mut MirrorState, fields: &mut Fields) {
-        state.list(fields);
+    fn properties(&self) -> Vec<Property<Self>> {
+        properties_of(PROPERTIES)
     }
+}
 
-    fn scenario(&self, counterexample: &Trace) -> Result<String, String> {
-        mirror_scenario(self, counterexample)
+impl Compact for MirrorLag {
+    type Word = u128;
+
+    fn visit_fields(&self, state: &mut MirrorState, fields: &mut Fields) {
+        state.visit_fields(fields);
     }
 }

@@ -122,7 +122,7 @@ impl MirrorState {
         self.reported_code = state.reported.map_or(0, |lag| (lag + REPORT_ZERO) as u8);
     }
 
-    pub(super) fn list(&mut self, fields: &mut Fields) {
+    pub(super) fn visit_fields(&mut self, fields: &mut Fields) {
         fields.number(&mut self.end, 3);
         fields.number(&mut self.records, 4);
         fields.number(&mut self.in_target, 4);

@@ -13,13 +13,16 @@
 use strum::VariantArray;
 
 use crate::async_isr::{AsyncIsr, AsyncIsrConstants, AsyncIsrVariant};
+use crate::check::summary;
 use crate::check::{Check, Model, Setting, Values};
+use crate::checker::{Checker, Engine};
 
 mod action;
-mod claims;
 mod constants;
+mod describe;
 mod layout;
 mod model;
+mod properties;
 mod scenario;
 #[cfg(test)]
 mod simulated;
@@ -27,14 +30,13 @@ mod steps;
 mod symmetry;
 mod variant;
 mod view;
-mod words;
 
 pub(crate) use symmetry::orders;
 
 pub use action::Action;
-pub use claims::{COMMITTED_IS_FOREVER, NO_DIVERGENCE, STRONG_ISR, WEAK_ISR};
 pub use constants::Constants;
 pub use model::{Replication, State};
+pub use properties::{COMMITTED_IS_FOREVER, NO_DIVERGENCE, STRONG_ISR, WEAK_ISR};
 pub use variant::{Fencing, Rules, TruncateWhen, Variant};
 
 pub static CHECK: Check = Check {
@@ -63,6 +65,8 @@ pub static CHECK: Check = Check {
         Setting::flag("history", "Remember in each state which records were ever committed").explore_only(),
     ],
     models,
+    engine: Engine::Fast,
+    summarize: summary::guarantees,
     own: None,
 };
 
@@ -79,18 +83,17 @@ fn models(values: &Values<'_>) -> Result<Vec<Model>, String> {
         // The first three claims are judged, and their states counted, without history.
         for history in [false, true].into_iter().filter(|&history| history || !values.flag("history")) {
             constants.validate()?;
-            models.push(match Replication::<u64>::new(variant, constants, history) {
-                Ok(narrow) => Model::new(variant.name(), None, narrow),
-                Err(_) => {
-                    Model::new(variant.name(), None, Replication::<u128>::new(variant, constants, history)?)
-                }
-            });
+            let checker = match Replication::<u64>::new(variant, constants, history) {
+                Ok(narrow) => Checker::compact(narrow),
+                Err(_) => Checker::compact(Replication::<u128>::new(variant, constants, history)?),
+            };
+            models.push(Model::new(variant.name(), checker));
         }
     }
     let constants = AsyncIsrConstants::new(replicas, max_offset, max_version);
     for variant in values.chosen("variant", AsyncIsrVariant::VARIANTS, Into::into) {
         match AsyncIsr::new(variant, constants) {
-            Ok(model) => models.push(Model::new(<&str>::from(variant), None, model)),
+            Ok(model) => models.push(Model::new(variant.into(), Checker::compact(model))),
             // These models do not go as far as the others.
             Err(error) if values.names("variant").is_empty() => {
                 values.note(format!("{} is left out: {error}", <&str>::from(variant)));

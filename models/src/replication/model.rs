@@ -1,18 +1,19 @@
 //! The model: a variant, its bound, and the packed states.
 
+use crate::checker::{
+    Compact, Describe, Evaluator, Fields, Indexed, PropertyResults, Word, indexed_properties,
+};
+use stateright::{Model, Property};
 use std::fmt;
 use std::marker::PhantomData;
 
-use super::action::{Action, ActionDiscriminants};
-use super::claims::{self, CLAIMS};
+use super::action::Action;
 use super::constants::Constants;
 use super::layout::Layout;
-use super::scenario;
+use super::properties;
 use super::symmetry::orders;
-use super::variant::{Rules, TruncateWhen, Variant};
+use super::variant::{Rules, Variant};
 use super::view::View;
-use crate::checker::{Checkable, Claim, Fields, Judgement, Word};
-use crate::trace::Trace;
 
 /// A state of the model, packed. Only the model that made it can read it.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -71,68 +72,68 @@ impl<W: Word> Replication<W> {
         self.layout.committed.mask != 0
     }
 
+    /// Calls `visit` with each enabled action and its next state.
+    fn for_each_step(&self, state: &State<W>, visit: &mut dyn FnMut(Action, State<W>)) {
+        self.steps(*state, visit);
+    }
+
     #[inline]
     pub(super) fn view(&self, state: State<W>) -> View<'_> {
         View::new(&self.layout, self.constants, state.0)
     }
 }
 
-impl<W: Word> Checkable for Replication<W> {
-    type Word = W;
+impl<W: Word> Model for Replication<W> {
+    type State = State<W>;
+    type Action = Action;
 
     /// No epoch yet, no leader, everyone in the quorum's ISR, nothing anywhere else.
-    fn initial_states(&self) -> Vec<State<W>> {
+    fn init_states(&self) -> Vec<State<W>> {
         let everyone = (1 << self.constants.replicas) - 1;
         vec![State(self.layout.quorum_isr.set(W::default(), everyone))]
     }
 
-    #[inline]
-    fn action_kind(&self, action: &Action) -> usize {
-        ActionDiscriminants::from(action) as usize
+    fn actions(&self, state: &State<W>, actions: &mut Vec<Action>) {
+        self.for_each_step(state, &mut |action, _| actions.push(action));
     }
 
-    fn has_kind(&self, kind: &str) -> bool {
-        match kind {
-            "truncate" => {
-                self.rules.truncate_when == TruncateWhen::Fetching || self.truncates_to_leader_end()
-            }
-            "checkpoint" | "crash" => self.constants.crashes > 0,
-            _ => true,
-        }
+    fn next_state(&self, state: &State<W>, action: Action) -> Option<State<W>> {
+        let mut found = None;
+        self.for_each_step(state, &mut |enabled, next| {
+            found = if enabled == action { Some(next) } else { found }
+        });
+        found
     }
 
-    fn claims(&self) -> Vec<Claim> {
-        CLAIMS[..if self.has_history() { 4 } else { 3 }].to_vec()
+    fn properties(&self) -> Vec<Property<Self>> {
+        indexed_properties(self)
     }
+}
 
-    #[inline]
-    fn judge(&self, state: &State<W>) -> Judgement {
-        claims::judge(&self.view(*state))
+impl<W: Word> Indexed for Replication<W> {
+    fn condition(&self, index: usize, state: &State<W>) -> bool {
+        self.evaluate(state).condition(index)
     }
+}
 
-    fn canonical(&self, state: &State<W>) -> State<W> {
-        self.least_renaming(*state)
-    }
+impl<W: Word> Compact for Replication<W> {
+    type Word = W;
 
     #[inline]
-    fn for_each_step<F: FnMut(Action, State<W>)>(&self, state: &State<W>, visit: F) {
-        self.steps(*state, visit);
-    }
-
-    #[inline]
-    fn judge_and_step<F: FnMut(Action, State<W>)>(&self, state: &State<W>, visit: F) -> Judgement {
+    fn expand(
+        &self,
+        _: &Evaluator<Self>,
+        state: &State<W>,
+        mut visit: impl FnMut(Action, State<W>),
+    ) -> PropertyResults {
         let view = self.view(*state);
-        self.steps_from(*state, &view, visit);
-        claims::judge(&view)
+        self.steps_from(*state, &view, &mut visit);
+        properties::evaluate(&view)
     }
 
     #[inline]
-    fn list(&self, state: &mut State<W>, fields: &mut Fields<W>) {
+    fn visit_fields(&self, state: &mut State<W>, fields: &mut Fields<W>) {
         fields.whole(&mut state.0);
-    }
-
-    fn scenario(&self, counterexample: &Trace) -> Result<String, String> {
-        scenario::scenario(self, counterexample)
     }
 }
 
@@ -143,12 +144,12 @@ mod tests {
     use super::*;
 
     fn reachable(model: &Replication<u64>) -> Vec<State<u64>> {
-        let mut states = model.initial_states();
+        let mut states = model.init_states();
         let mut seen: HashSet<_> = states.iter().copied().collect();
         let mut next = 0;
         while next < states.len() {
             let state = states[next];
-            model.for_each_step(&state, |_, state| {
+            model.for_each_step(&state, &mut |_, state| {
                 if seen.insert(state) {
                     states.push(state);
                 }
@@ -190,7 +191,7 @@ mod tests {
             assert_eq!(model.canonical(&canonical), canonical);
             for renamed in model.renamings(state) {
                 assert_eq!(model.canonical(&renamed), canonical);
-                assert_eq!(model.judge(&renamed), model.judge(&state));
+                assert_eq!(model.evaluate(&renamed), model.evaluate(&state));
             }
         }
     }

@@ -7,7 +7,7 @@ use super::model::Replication;
 use super::steps::members;
 use super::variant::Variant;
 use super::view::View;
-use crate::checker::{Described, Word, retrace};
+use crate::checker::{Describe, Word, retrace};
 use crate::script::{Script, Stage, in_some_order};
 use crate::trace::Trace;
 

@@ -15,7 +15,7 @@ use isrlab_sim::protocol::{FollowerTruncation, Offset, Profile};
 
 use super::view::ReplicaView;
 use super::{Action, Constants, Fencing, Replication, Rules, State, Variant};
-use crate::checker::Checkable;
+use stateright::Model;
 
 const HOUR: SimDuration = SimDuration::from_secs(3_600);
 /// Microseconds in which the elections happen. Each crash adds twice as many.
@@ -47,7 +47,7 @@ impl Shadow {
         let constants = Constants { crashes, ..Constants::new(2, records, records, elections + 2 * crashes) };
         let rules = Rules { handles_out_of_range: true, ..variant.rules() };
         let model = Replication::with_rules(variant.name(), rules, constants, false).expect("fits");
-        let state = model.initial_states()[0];
+        let state = model.init_states()[0];
         let mut shadow = Shadow {
             model,
             state,
@@ -65,9 +65,9 @@ impl Shadow {
     fn take(&mut self, action: Action) {
         let mut specified = self.model.clone();
         specified.rules.handles_out_of_range = false;
-        self.unspecified += u32::from(specified.after(&self.state, &action).is_none());
+        self.unspecified += u32::from(specified.next_state(&self.state, action).is_none());
         self.path.push(action);
-        self.state = (self.model.after(&self.state, &action))
+        self.state = (self.model.next_state(&self.state, action))
             .unwrap_or_else(|| panic!("{} does not allow the last step of {:?}", self.model.name, self.path));
     }
 
@@ -139,7 +139,7 @@ impl Observer for Shadow {
     fn checkpointed(&mut self, broker: i32) {
         // The model leaves out checkpoints that change nothing or follow the last crash.
         let action = Action::Checkpoint { replica: broker as u8 - 1 };
-        if self.model.after(&self.state, &action).is_some() {
+        if self.model.next_state(&self.state, action).is_some() {
             self.take(action);
         }
     }

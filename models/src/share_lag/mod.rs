@@ -6,22 +6,30 @@
 //! log start moves; the group's offset is altered. All steps are those of
 //! [`isrlab_sim::protocol::share`].
 
+use crate::check::summary::{NO_FAULTS, monotonicity};
 use crate::check::{Check, Model, Setting};
+use crate::checker::{Checker, Engine};
 
-mod claims;
 mod constants;
+mod describe;
 mod model;
+mod properties;
 mod state;
 mod steps;
-mod words;
 
-pub use claims::claims;
 pub use constants::{ShareConstants, ShareVariant};
 pub use model::{ShareAction, ShareLag};
 pub use state::{PersistedState, RecordSlot, ShareLagState, WriteUnderWay};
 
-const CONDITIONS: [&str; 6] =
-    ["plain", "fail-over", "write-lost", "answer-lost", "log-start-moves", "altered"];
+/// The name of each condition, and its phrase in the summary.
+const CONDITIONS: [(&str, &str); 6] = [
+    ("plain", NO_FAULTS),
+    ("fail-over", "after a fail-over"),
+    ("write-lost", "after a lost write"),
+    ("answer-lost", "after a lost response"),
+    ("log-start-moves", "after a deletion"),
+    ("altered", "after an offset reset"),
+];
 
 pub static CHECK: Check = Check {
     name: "share-lag",
@@ -32,14 +40,18 @@ pub static CHECK: Check = Check {
             || ShareVariant::ALL.map(ShareVariant::name).to_vec(),
             "Check only this variant; repeatable",
         ),
-        Setting::names("condition", || CONDITIONS.to_vec(), "Check only this condition; repeatable"),
+        Setting::names(
+            "condition",
+            || CONDITIONS.map(|(name, _)| name).to_vec(),
+            "Check only this condition; repeatable",
+        ),
         Setting::number("records", "2", "Number of records produced (1 to 3)"),
     ],
     models: |values| {
         let plain = ShareConstants::plain(values.number("records"));
         let mut models = Vec::new();
-        for condition in values.chosen("condition", &CONDITIONS, |condition| condition) {
-            let constants = match condition {
+        for condition in values.chosen("condition", &CONDITIONS, |(name, _)| name) {
+            let constants = match condition.0 {
                 "fail-over" => ShareConstants { failovers: 1, ..plain },
                 "write-lost" => ShareConstants { failures: 1, ..plain },
                 "answer-lost" => ShareConstants { failures: 1, lost_answers: true, ..plain },
@@ -48,10 +60,15 @@ pub static CHECK: Check = Check {
                 _ => plain,
             };
             for variant in values.chosen("variant", &ShareVariant::ALL, ShareVariant::name) {
-                models.push(Model::new(variant.name(), Some(condition), ShareLag::new(variant, constants)?));
+                models.push(
+                    Model::new(variant.name(), Checker::compact(ShareLag::new(variant, constants)?))
+                        .under(condition),
+                );
             }
         }
         Ok(models)
     },
+    engine: Engine::Stateright,
+    summarize: |answers| monotonicity(answers, Some(ShareVariant::Kip1226.name())),
     own: None,
 };

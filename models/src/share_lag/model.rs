@@ -1,16 +1,15 @@
 //! The model: what can happen.
 
+use super::properties::{self, PROPERTIES};
+use crate::checker::{Compact, Fields, properties_of};
 use isrlab_sim::protocol::Offset;
 use isrlab_sim::protocol::share::{AcknowledgeBatch, OffsetRange, RecordState};
+use stateright::{Model, Property};
 use strum::{EnumDiscriminants, VariantNames};
 
-use super::claims;
 use super::constants::{ShareConstants, ShareVariant};
 use super::state::{PersistedState, ShareLagState};
 use super::steps::{MEMBER, below, code_of};
-use crate::checker::{Checkable, Claim, Fields, Judgement};
-use crate::lag_scenario::share_scenario;
-use crate::trace::Trace;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EnumDiscriminants, VariantNames)]
 #[strum(serialize_all = "kebab-case")]
@@ -67,123 +66,74 @@ impl ShareLag {
     /// The lag that the group coordinator would answer if it made the second of its two readings
     /// now; none: it has not made the first, or the count is not known.
     pub fn lag_if_answered(&self, state: &ShareLagState) -> Option<i64> {
-        claims::answer(state, self.variant)
+        properties::answer(state, self.variant)
     }
 
     pub fn undelivered(&self, state: &ShareLagState) -> i64 {
-        claims::truth(state, self.variant)
+        properties::truth(state, self.variant)
     }
 
-    fn member_steps<F: FnMut(ShareAction, ShareLagState)>(&self, state: &ShareLagState, visit: &mut F) {
+    /// Returns the first of the group coordinator's two readings.
+    fn first_reading(&self, state: &ShareLagState) -> (u8, u8) {
+        match self.variant {
+            ShareVariant::EndFirst => (state.log_end, 0),
+            _ => (state.persisted.start_offset, state.persisted.count),
+        }
+    }
+
+    fn member_actions(&self, state: &ShareLagState, actions: &mut Vec<ShareAction>) {
         let next = state.partition(self.variant).next_fetch_offset();
         if next < Offset::from(state.log_end) && next >= Offset::from(state.log_start) {
-            let acquired = state.lead(self.variant, false, |partition| {
-                partition.acquire(MEMBER, 1, &[OffsetRange::new(next, next)], -1);
-                None
-            });
-            visit(ShareAction::Acquire { offset: next as u8 }, acquired.expect("nothing is written"));
+            actions.push(ShareAction::Acquire { offset: next as u8 });
         }
-        for offset in 0..state.records.len() as u8 {
-            let (at, record) = (Offset::from(offset), state.records[usize::from(offset)]);
+        for (offset, record) in (0..).zip(&state.records) {
             if record.state == code_of(RecordState::Acquired) && offset >= state.start_offset {
-                let kinds = [(ShareAction::Accept { offset }, 1), (ShareAction::Release { offset }, 2)];
-                for (action, id) in kinds {
-                    let done = state.lead(self.variant, true, |partition| {
-                        let batch = AcknowledgeBatch::all(at, at, id);
-                        partition.acknowledge(MEMBER, &[batch]).expect("the member holds the record")
-                    });
-                    if let Some(done) = done {
-                        visit(action, done);
-                    }
-                }
+                actions.extend([ShareAction::Accept { offset }, ShareAction::Release { offset }]);
             }
-            if record.locked
-                && let Some(done) = state.lead(self.variant, false, |partition| partition.expire_at(at))
-            {
-                visit(ShareAction::Expire { offset }, done);
-            }
+            actions.extend(record.locked.then_some(ShareAction::Expire { offset }));
         }
     }
 
-    fn write_steps<F: FnMut(ShareAction, ShareLagState)>(&self, state: &ShareLagState, visit: &mut F) {
-        if !state.writes[0].there {
-            return;
+    fn fault_actions(&self, state: &ShareLagState, actions: &mut Vec<ShareAction>) {
+        let constants = self.constants;
+        if state.writes[0].there && u32::from(state.failures) < constants.failures {
+            actions.push(ShareAction::WriteLost);
+            actions.extend(constants.lost_answers.then_some(ShareAction::AnswerLost));
         }
-        visit(ShareAction::WriteArrives, state.end_write(self.variant, true, true));
-        if u32::from(state.failures) < self.constants.failures {
-            let failed = ShareLagState { failures: state.failures + 1, ..*state };
-            visit(ShareAction::WriteLost, failed.end_write(self.variant, false, false));
-            if self.constants.lost_answers {
-                visit(ShareAction::AnswerLost, failed.end_write(self.variant, true, false));
-            }
-        }
-    }
-
-    fn fault_steps<F: FnMut(ShareAction, ShareLagState)>(&self, state: &ShareLagState, visit: &mut F) {
-        if u32::from(state.leader_epoch) < self.constants.failovers {
-            let mut next = ShareLagState { leader_epoch: state.leader_epoch + 1, ..*state };
-            next.read_state(self.variant);
-            visit(ShareAction::FailOver, next);
+        if u32::from(state.leader_epoch) < constants.failovers {
+            actions.push(ShareAction::FailOver);
         } else if state.state_epoch != state.persisted.state_epoch {
-            let mut next = *state;
-            next.read_state(self.variant);
-            visit(ShareAction::ReadAgain, next);
+            actions.push(ShareAction::ReadAgain);
         }
-        if u32::from(state.log_moves) < self.constants.log_moves {
-            for offset in state.log_start + 1..=state.log_end {
-                let mut next = ShareLagState { log_start: offset, log_moves: state.log_moves + 1, ..*state };
-                next.done |= below(offset);
-                let moved = next.lead(self.variant, false, |partition| {
-                    partition.log_start_moved(Offset::from(offset));
-                    None
-                });
-                visit(ShareAction::MoveLogStart { offset }, moved.expect("nothing is written"));
-            }
+        if u32::from(state.log_moves) < constants.log_moves {
+            actions.extend(
+                (state.log_start + 1..=state.log_end).map(|offset| ShareAction::MoveLogStart { offset }),
+            );
         }
         let held = state
             .records
             .iter()
             .any(|record| record.pending || record.state == code_of(RecordState::Acquired));
-        if !state.quiet && !held && u32::from(state.persisted.state_epoch) < self.constants.alterations {
-            for offset in state.log_start..=state.log_end {
-                let mut next = *state;
-                let mut kept = state.share_state();
-                kept.alter(Offset::from(offset));
-                next.set_share_state(&kept);
-                next.count_fell = state.count_fell;
-                visit(ShareAction::Alter { offset }, next);
-            }
+        if !state.quiet && !held && u32::from(state.persisted.state_epoch) < constants.alterations {
+            actions.extend((state.log_start..=state.log_end).map(|offset| ShareAction::Alter { offset }));
         }
     }
 
-    fn coordinator_steps<F: FnMut(ShareAction, ShareLagState)>(&self, state: &ShareLagState, visit: &mut F) {
-        let first = match self.variant {
-            ShareVariant::EndFirst => (state.log_end, 0),
-            _ => (state.persisted.start_offset, state.persisted.count),
-        };
-        if state.read != Some(first) || !state.read_is_current {
-            visit(
-                ShareAction::FirstReading,
-                ShareLagState { read: Some(first), read_is_current: true, ..*state },
-            );
-        }
-        if let Some(lag) = claims::answer(state, self.variant) {
-            let mut next = ShareLagState { read: None, read_is_current: false, ..*state };
-            if state.quiet {
-                let code = (lag.max(0) + 1) as u8;
-                next.rose_in_quiet |= state.answered != 0 && code > state.answered;
-                next.answered = code;
-            }
-            visit(ShareAction::Answer, next);
-        }
+    /// `kind` is Kafka's acknowledge type: 1 accepts, 2 releases.
+    fn acknowledge(&self, state: &ShareLagState, offset: u8, kind: i8) -> Option<ShareLagState> {
+        state.lead(self.variant, true, |partition| {
+            let batch = AcknowledgeBatch::all(offset.into(), offset.into(), kind);
+            partition.acknowledge(MEMBER, &[batch]).expect("the member holds the record")
+        })
     }
 }
 
-impl Checkable for ShareLag {
-    type Word = u128;
+impl Model for ShareLag {
+    type State = ShareLagState;
+    type Action = ShareAction;
 
     /// Nothing produced; the group starts at 0, initialised before or after the upgrade.
-    fn initial_states(&self) -> Vec<ShareLagState> {
+    fn init_states(&self) -> Vec<ShareLagState> {
         let start = |count| ShareLagState {
             persisted: PersistedState { count, ..Default::default() },
             ..Default::default()
@@ -191,48 +141,88 @@ impl Checkable for ShareLag {
         vec![start(1), start(0)]
     }
 
-    fn action_kind(&self, action: &ShareAction) -> usize {
-        ShareActionDiscriminants::from(action) as usize
-    }
-
-    fn has_kind(&self, kind: &str) -> bool {
-        match kind {
-            "write-lost" => self.constants.failures > 0,
-            "answer-lost" => self.constants.failures > 0 && self.constants.lost_answers,
-            "fail-over" => self.constants.failovers > 0,
-            "move-log-start" => self.constants.log_moves > 0,
-            "alter" | "read-again" => self.constants.alterations > 0,
-            _ => true,
-        }
-    }
-
-    fn claims(&self) -> Vec<Claim> {
-        claims::claims()
-    }
-
-    fn judge(&self, state: &ShareLagState) -> Judgement {
-        claims::judge(state, self.variant)
-    }
-
-    fn for_each_step<F: FnMut(ShareAction, ShareLagState)>(&self, state: &ShareLagState, mut visit: F) {
+    fn actions(&self, state: &ShareLagState, actions: &mut Vec<ShareAction>) {
         if !state.quiet {
-            if u32::from(state.log_end) < self.constants.records {
-                visit(ShareAction::Produce, ShareLagState { log_end: state.log_end + 1, ..*state });
-            }
-            let stopped = ShareLagState { quiet: true, read: None, read_is_current: false, ..*state };
-            visit(ShareAction::Stop, stopped);
+            actions
+                .extend((u32::from(state.log_end) < self.constants.records).then_some(ShareAction::Produce));
+            actions.push(ShareAction::Stop);
         }
-        self.member_steps(state, &mut visit);
-        self.write_steps(state, &mut visit);
-        self.fault_steps(state, &mut visit);
-        self.coordinator_steps(state, &mut visit);
+        self.member_actions(state, actions);
+        actions.extend(state.writes[0].there.then_some(ShareAction::WriteArrives));
+        self.fault_actions(state, actions);
+        if state.read != Some(self.first_reading(state)) || !state.read_is_current {
+            actions.push(ShareAction::FirstReading);
+        }
+        actions.extend(self.lag_if_answered(state).map(|_| ShareAction::Answer));
     }
 
-    fn list(&self, state: &mut ShareLagState, fields: &mut Fields) {
-        state.list(fields);
+    fn next_state(&self, state: &ShareLagState, action: ShareAction) -> Option<ShareLagState> {
+        let (variant, mut next) = (self.variant, *state);
+        match action {
+            ShareAction::Produce => next.log_end += 1,
+            ShareAction::Stop => {
+                next = ShareLagState { quiet: true, read: None, read_is_current: false, ..next }
+            }
+            ShareAction::Acquire { offset } => {
+                next = state.lead(variant, false, |partition| {
+                    partition.acquire(MEMBER, 1, &[OffsetRange::new(offset.into(), offset.into())], -1);
+                    None
+                })?;
+            }
+            ShareAction::Accept { offset } => next = self.acknowledge(state, offset, 1)?,
+            ShareAction::Release { offset } => next = self.acknowledge(state, offset, 2)?,
+            ShareAction::Expire { offset } => {
+                next = state.lead(variant, false, |partition| partition.expire_at(offset.into()))?
+            }
+            ShareAction::WriteArrives => next = state.end_write(variant, true, true),
+            ShareAction::WriteLost | ShareAction::AnswerLost => {
+                next.failures += 1;
+                next = next.end_write(variant, action == ShareAction::AnswerLost, false);
+            }
+            ShareAction::FailOver => {
+                next.leader_epoch += 1;
+                next.read_state(variant);
+            }
+            ShareAction::ReadAgain => next.read_state(variant),
+            ShareAction::MoveLogStart { offset } => {
+                next.log_start = offset;
+                next.log_moves += 1;
+                next.done |= below(offset);
+                next = next.lead(variant, false, |partition| {
+                    partition.log_start_moved(offset.into());
+                    None
+                })?;
+            }
+            ShareAction::Alter { offset } => {
+                let mut persisted = state.share_state();
+                persisted.alter(offset.into());
+                next.set_share_state(&persisted);
+                next.count_fell = state.count_fell;
+            }
+            ShareAction::FirstReading => {
+                (next.read, next.read_is_current) = (Some(self.first_reading(state)), true)
+            }
+            ShareAction::Answer => {
+                (next.read, next.read_is_current) = (None, false);
+                if state.quiet {
+                    let code = (self.lag_if_answered(state)?.max(0) + 1) as u8;
+                    next.rose_in_quiet |= state.answered != 0 && code > state.answered;
+                    next.answered = code;
+                }
+            }
+        }
+        Some(next)
     }
 
-    fn scenario(&self, counterexample: &Trace) -> Result<String, String> {
-        share_scenario(self, counterexample)
+    fn properties(&self) -> Vec<Property<Self>> {
+        properties_of(PROPERTIES)
+    }
+}
+
+impl Compact for ShareLag {
+    type Word = u128;
+
+    fn visit_fields(&self, state: &mut ShareLagState, fields: &mut Fields) {
+        state.visit_fields(fields);
     }
 }

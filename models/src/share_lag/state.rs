@@ -86,7 +86,7 @@ pub struct ShareLagState {
 }
 
 impl ShareLagState {
-    pub(super) fn list(&mut self, fields: &mut Fields) {
+    pub(super) fn visit_fields(&mut self, fields: &mut Fields) {
         fields.number(&mut self.log_start, 2);
         fields.number(&mut self.log_end, 2);
         fields.flag(&mut self.quiet);

@@ -7,13 +7,15 @@
 //!
 //! [`validate`]: isrlab_sim::protocol::timestamp::validate
 
+use crate::check::summary;
 use crate::check::{Check, Model, Setting};
+use crate::checker::{Checker, Engine};
 
-mod claims;
+mod describe;
 mod model;
+mod properties;
 mod state;
 mod variant;
-mod words;
 
 pub use model::{TimestampAction, TimestampConstants, Timestamps};
 pub use state::{Entry, TimestampState};
@@ -38,9 +40,11 @@ pub static CHECK: Check = Check {
         let constants = TimestampConstants::new(clock, records, epoch);
         let variants = values.chosen("variant", &TimestampVariant::ALL, |variant| variant.name);
         let model = |variant: TimestampVariant| {
-            Ok(Model::new(variant.name, None, Timestamps::new(variant, constants)?))
+            Ok(Model::new(variant.name, Checker::compact(Timestamps::new(variant, constants)?)))
         };
         variants.into_iter().map(model).collect()
     },
+    engine: Engine::Stateright,
+    summarize: summary::guarantees,
     own: None,
 };

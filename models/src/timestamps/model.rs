@@ -1,12 +1,13 @@
 //! The model.
 
+use crate::checker::{Compact, Fields, properties_of};
 use isrlab_sim::protocol::timestamp::{Compression, NO_TIMESTAMP, SentBatch, SentRecord, validate};
+use stateright::{Model, Property};
 use strum::{EnumDiscriminants, VariantNames};
 
-use super::claims::{self, Judged};
+use super::properties;
 use super::state::{Entry, RECORDS_MAX, TimestampState};
 use super::variant::TimestampVariant;
-use crate::checker::{Checkable, Claim, Fields, Judgement};
 use crate::range::in_range;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -53,7 +54,6 @@ pub(super) const WRAPPING: i64 = i64::MIN + 1;
 pub struct Timestamps {
     pub(super) variant: TimestampVariant,
     pub(super) constants: TimestampConstants,
-    pub(super) judged: Vec<Judged>,
 }
 
 impl Timestamps {
@@ -63,7 +63,7 @@ impl Timestamps {
             ("max-records", constants.max_records.into(), 1, RECORDS_MAX as u32),
             ("max-epoch", constants.max_epoch.into(), 0, 3),
         ])?;
-        Ok(Self { variant, constants, judged: claims::of(&variant) })
+        Ok(Self { variant, constants })
     }
 
     /// The times that producers write. With LogAppendTime nobody looks at them: two will do.
@@ -127,72 +127,68 @@ impl TimestampState {
     }
 }
 
-impl Checkable for Timestamps {
-    type Word = u128;
+impl Model for Timestamps {
+    type State = TimestampState;
+    type Action = TimestampAction;
 
     /// Both clocks at 0, the first broker leads, nothing is written.
-    fn initial_states(&self) -> Vec<TimestampState> {
+    fn init_states(&self) -> Vec<TimestampState> {
         vec![TimestampState::default()]
     }
 
-    fn action_kind(&self, action: &TimestampAction) -> usize {
-        TimestampActionDiscriminants::from(action) as usize
-    }
-
-    fn has_kind(&self, kind: &str) -> bool {
-        kind != "step-back" || self.variant.clock_steps_back
-    }
-
-    fn claims(&self) -> Vec<Claim> {
-        self.judged.iter().map(|judged| judged.claim).collect()
-    }
-
-    fn judge(&self, state: &TimestampState) -> Judgement {
-        claims::judge(&self.judged, &self.variant, state)
-    }
-
-    fn for_each_step<F: FnMut(TimestampAction, TimestampState)>(&self, state: &TimestampState, mut visit: F) {
-        let after = |change: &dyn Fn(&mut TimestampState)| {
-            let mut next = TimestampState { rejected: None, ..*state };
-            change(&mut next);
-            next
-        };
-        for broker in 0..state.clocks.len() {
-            let action = TimestampAction::Tick { broker: broker as u8 };
-            if state.clocks[broker] < i64::from(self.constants.max_clock) {
-                visit(action, after(&|next| next.clocks[broker] += 1));
+    fn actions(&self, state: &TimestampState, actions: &mut Vec<TimestampAction>) {
+        for (broker, &clock) in (0..).zip(&state.clocks) {
+            if clock < i64::from(self.constants.max_clock) {
+                actions.push(TimestampAction::Tick { broker });
             }
-            let may_step_back = self.variant.clock_steps_back && state.steps_back < STEPS_BACK_MAX;
-            if may_step_back && state.clocks[broker] > 0 {
-                let next = after(&|next| {
-                    next.clocks[broker] -= 1;
-                    next.steps_back += 1;
-                });
-                visit(TimestampAction::StepBack { broker: broker as u8 }, next);
+            if self.variant.clock_steps_back && state.steps_back < STEPS_BACK_MAX && clock > 0 {
+                actions.push(TimestampAction::StepBack { broker });
             }
         }
         if state.epoch < self.constants.max_epoch {
-            let next = after(&|next| {
-                next.leader = 1 - next.leader;
-                next.epoch += 1;
-            });
-            visit(TimestampAction::Elect, next);
+            actions.push(TimestampAction::Elect);
         }
-        let room = self.constants.max_records.saturating_sub(state.length);
+        let free = self.constants.max_records.saturating_sub(state.length);
         let times = self.times();
         for compressed in [false, true] {
-            for &first in times.iter().filter(|_| room >= 1) {
-                let action = TimestampAction::Produce { first, second: None, compressed };
-                visit(action, self.produce(state, &[first], compressed));
-                for &second in times.iter().filter(|_| room >= 2) {
-                    let action = TimestampAction::Produce { first, second: Some(second), compressed };
-                    visit(action, self.produce(state, &[first, second], compressed));
-                }
+            for &first in times.iter().filter(|_| free >= 1) {
+                let seconds = [None].into_iter().chain(times.iter().copied().filter(|_| free >= 2).map(Some));
+                actions.extend(seconds.map(|second| TimestampAction::Produce { first, second, compressed }));
             }
         }
     }
 
-    fn list(&self, state: &mut TimestampState, fields: &mut Fields) {
-        state.list(fields);
+    fn next_state(&self, state: &TimestampState, action: TimestampAction) -> Option<TimestampState> {
+        let mut next = TimestampState { rejected: None, ..*state };
+        match action {
+            TimestampAction::Tick { broker } => next.clocks[usize::from(broker)] += 1,
+            TimestampAction::StepBack { broker } => {
+                next.clocks[usize::from(broker)] -= 1;
+                next.steps_back += 1;
+            }
+            TimestampAction::Elect => {
+                next.leader = 1 - next.leader;
+                next.epoch += 1;
+            }
+            TimestampAction::Produce { first, second: None, compressed } => {
+                next = self.produce(state, &[first], compressed)
+            }
+            TimestampAction::Produce { first, second: Some(second), compressed } => {
+                next = self.produce(state, &[first, second], compressed);
+            }
+        }
+        Some(next)
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        properties_of(properties::of(&self.variant))
+    }
+}
+
+impl Compact for Timestamps {
+    type Word = u128;
+
+    fn visit_fields(&self, state: &mut TimestampState, fields: &mut Fields) {
+        state.visit_fields(fields);
     }
 }

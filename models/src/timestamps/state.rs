@@ -50,7 +50,7 @@ impl TimestampState {
         self.clocks[usize::from(self.leader)]
     }
 
-    pub(super) fn list(&mut self, fields: &mut Fields) {
+    pub(super) fn visit_fields(&mut self, fields: &mut Fields) {
         self.clocks.iter_mut().for_each(|clock| time(clock, fields));
         fields.number(&mut self.steps_back, 1);
         fields.number(&mut self.leader, 1);

@@ -1,10 +1,8 @@
 //! Counterexamples: numbered steps, each an action and what it changed, and an end in words.
 //!
-//! A [`Trace`] is data; [`text`], [`json`] and [`itf`] write it.
+//! A [`Trace`] is data. It serialises to JSON, and [`itf`] converts it to the Informal Trace Format.
 
 pub mod itf;
-pub mod json;
-pub mod text;
 mod value;
 
 use serde::Serialize;
@@ -13,7 +11,7 @@ pub use value::Value;
 
 /// One state on a path, and the action that led to it (`None` for the initial state).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Moment<S, A> {
+pub struct PathStep<S, A> {
     pub action: Option<A>,
     pub state: S,
 }
@@ -82,7 +80,7 @@ pub struct Step {
     pub number: usize,
     pub action: String,
     /// The kind of action; `None` for the initial state.
-    pub kind: Option<&'static str>,
+    pub kind: Option<String>,
     /// The message that the action stands for, if it is one.
     pub message: Option<Message>,
     pub changed: Vec<Change>,

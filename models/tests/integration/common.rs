@@ -1,8 +1,8 @@
 //! A model small enough to know everything about: walks on a square grid.
 
-use isrlab_models::checker::{Checkable, Claim, Described, Fields, Judgement};
-use isrlab_models::trace::{Moment, Variable};
-use stateright::Model;
+use isrlab_models::checker::{Compact, Describe, Fields, PropertyInfo};
+use isrlab_models::trace::{PathStep, Variable};
+use stateright::{Model, Property};
 use strum::VariantNames;
 
 /// Walks right or up from the origin, within `side` by `side` points.
@@ -29,6 +29,9 @@ pub enum Walk {
     Jump,
 }
 
+const BEGUN: &str = "the walk has begun";
+const OUTSIDE: &str = "the walk is outside";
+
 impl Model for Grid {
     type State = (u32, u32);
     type Action = Walk;
@@ -50,11 +53,36 @@ impl Model for Grid {
         };
         (x < self.side && y < self.side).then_some((x, y))
     }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        vec![
+            Property::always("near", |grid: &Grid, (x, y)| x + y < grid.near),
+            Property::always("true", |_, _| true),
+            Property::always("never-asked", |_, _| true),
+            Property::sometimes(BEGUN, |_, (x, y)| x + y > 0),
+            Property::sometimes(OUTSIDE, |_, _| false),
+        ]
+    }
 }
 
-impl Described for Grid {
-    type State = (u32, u32);
-    type Action = Walk;
+impl Describe for Grid {
+    fn property_info(&self) -> Vec<PropertyInfo> {
+        let info = |(name, premise)| PropertyInfo::guarantee(name, "the walk stays near", premise);
+        [("near", BEGUN), ("true", BEGUN), ("never-asked", OUTSIDE)].map(info).to_vec()
+    }
+
+    fn action_kinds(&self) -> Vec<String> {
+        Walk::VARIANTS.iter().map(|name| name.to_string()).collect()
+    }
+
+    fn action_kind(&self, action: &Walk) -> usize {
+        *action as usize
+    }
+
+    /// The grid and its mirror image are alike.
+    fn canonical(&self, &(x, y): &(u32, u32)) -> (u32, u32) {
+        (x.max(y), x.min(y))
+    }
 
     fn title(&self) -> String {
         format!("grid of side {}", self.side)
@@ -80,46 +108,15 @@ impl Described for Grid {
         vec![Variable::new("point: x", x), Variable::new("point: y", y)]
     }
 
-    fn conclusion(&self, _: usize, path: &[Moment<(u32, u32), Walk>]) -> Vec<String> {
+    fn conclusion(&self, _: usize, path: &[PathStep<(u32, u32), Walk>]) -> Vec<String> {
         vec![format!("{} steps away; too far.", path.len() - 1)]
     }
 }
 
-impl Checkable for Grid {
+impl Compact for Grid {
     type Word = u64;
 
-    fn initial_states(&self) -> Vec<(u32, u32)> {
-        self.init_states()
-    }
-
-    fn for_each_step<F: FnMut(Walk, (u32, u32))>(&self, from: &(u32, u32), mut visit: F) {
-        for walk in [Walk::Right, Walk::Up, Walk::Jump] {
-            if let Some(next) = self.next_state(from, walk) {
-                visit(walk, next);
-            }
-        }
-    }
-
-    fn action_kind(&self, action: &Walk) -> usize {
-        *action as usize
-    }
-
-    fn claims(&self) -> Vec<Claim> {
-        let claim = |name| Claim { name, statement: "the walk stays near", premise: "the walk has begun" };
-        vec![claim("near"), claim("true"), Claim { premise: "the walk is outside", ..claim("never-asked") }]
-    }
-
-    fn judge(&self, &(x, y): &(u32, u32)) -> Judgement {
-        let begun = x + y > 0;
-        Judgement { premises: if begun { 0b011 } else { 0 }, violated: u32::from(x + y >= self.near) }
-    }
-
-    /// The grid and its mirror image are alike.
-    fn canonical(&self, &(x, y): &(u32, u32)) -> (u32, u32) {
-        (x.max(y), x.min(y))
-    }
-
-    fn list(&self, (x, y): &mut (u32, u32), fields: &mut Fields<u64>) {
+    fn visit_fields(&self, (x, y): &mut (u32, u32), fields: &mut Fields<u64>) {
         let mut word = u64::from(*x) << 32 | u64::from(*y);
         fields.whole(&mut word);
         (*x, *y) = ((word >> 32) as u32, word as u32);

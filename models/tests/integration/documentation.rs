@@ -1,10 +1,11 @@
-//! The pages in `docs` show what the program prints. Above each such block a comment says which:
+//! The pages in `docs` show the results of checks. Above each such block a comment says which:
 //!
 //! - `<!-- check mirror-lag --condition plain: table 1 -->`
 //! - `<!-- check replication --variant kip-101: strong-isr -->`, the counterexample to a claim
 //! - `<!-- check kip-966 --variant kafka-3.5: diagram leader-complete -->`, the same as a sequence diagram
 
-use crate::command::{answers, run};
+use crate::command::answers;
+use isrlab_models::check::Answers;
 use isrlab_models::trace::Trace;
 use snapbox::{Data, assert_data_eq};
 
@@ -26,12 +27,10 @@ fn hold_up_to_date(page: &str, wanted: impl Fn(&str) -> bool) {
 }
 
 fn printed(line: &str, what: &str) -> String {
-    if let Some(number) = what.strip_prefix("table ") {
-        let number: usize = number.parse().expect("the number of a table");
-        let (_, out, _) = run(line);
-        return out.split("\n\n").nth(number - 1).expect("a table").to_owned();
-    }
     let answers = answers(line);
+    if let Some(number) = what.strip_prefix("table ") {
+        return table(&answers, number.parse().expect("the number of a table"));
+    }
     let claim = what.trim_start_matches("diagram ");
     let cell = answers.matrix.iter().find(|cell| cell.claim == claim).expect("a claim");
     let trace = answers.trace(cell).expect("violated");
@@ -42,6 +41,45 @@ fn printed(line: &str, what: &str) -> String {
     let steps = trace.steps.iter().skip(1).map(|step| format!("{:>2}. {}", step.number, step.action));
     let end = trace.conclusion.iter().map(|sentence| format!("    {sentence}"));
     [title].into_iter().chain(steps).chain(end).collect::<Vec<_>>().join("\n")
+}
+
+/// Returns the results at one bound, counted from 1, with a row for each property and a column for each variant.
+fn table(answers: &Answers, number: usize) -> String {
+    fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
+        items.fold(Vec::new(), |mut found, item| {
+            found.extend((!found.contains(&item)).then_some(item));
+            found
+        })
+    }
+    let bound = distinct(answers.reports.iter().map(|report| &report.bound))[number - 1];
+    let cells = || answers.matrix.iter().filter(|cell| answers.reports[cell.place.0].bound == *bound);
+    let properties = distinct(cells().map(|cell| cell.claim));
+    let mut columns =
+        vec![[&[""], &properties[..], &["states"]].concat().into_iter().map(str::to_owned).collect()];
+    for variant in distinct(cells().map(|cell| &cell.variant)) {
+        let cells = || cells().filter(|cell| cell.variant == *variant);
+        let mut column = vec![variant.clone()];
+        column.extend(properties.iter().map(|name| {
+            cells().find(|cell| cell.claim == *name).map_or(String::new(), |cell| {
+                match cell.counterexample_states {
+                    Some(states) => format!("violated ({})", states - 1),
+                    None => cell.verdict.name().to_owned(),
+                }
+            })
+        }));
+        column.extend(cells().take(1).map(|cell| answers.reports[cell.place.0].distinct_states.to_string()));
+        columns.push(column);
+    }
+    let mut lines = vec![bound.clone()];
+    for variants in columns[1..].chunks(5) {
+        lines.extend((0..properties.len() + 2).map(|row| {
+            let cell = |column: &Vec<String>| {
+                format!("  {:1$}", column[row], column.iter().map(String::len).max().unwrap())
+            };
+            columns[..1].iter().chain(variants).map(cell).collect::<String>().trim_end().to_owned()
+        }));
+    }
+    lines.join("\n") + "\n  violated (N): the shortest counterexample has N steps"
 }
 
 /// A counterexample for Mermaid, which ends a statement at a semicolon.

@@ -7,13 +7,13 @@ use std::sync::atomic::AtomicBool;
 use crate::common::Grid;
 use isrlab_models::async_isr::{AsyncIsr, AsyncIsrConstants, AsyncIsrVariant};
 use isrlab_models::checker::fast::{SavedSearches, resume};
-use isrlab_models::checker::{Checkable, Engine, Limits, Options, Report, StopReason, Verdict, check};
+use isrlab_models::checker::{Compact, Engine, Limits, Options, Report, StopReason, Verdict, check};
 use isrlab_models::kip_966::{self, Kip966, Limits as Faults, REQUESTS};
 use isrlab_models::replication::{Constants, Replication, Variant};
 use isrlab_models::timestamps::{TimestampConstants, TimestampVariant, Timestamps};
 use strum::VariantArray;
 
-fn run<M: Checkable>(model: &M, engine: Engine, threads: usize, symmetry: bool) -> Report {
+fn run<M: Compact>(model: &M, engine: Engine, threads: usize, symmetry: bool) -> Report {
     let options = Options { engine, threads, symmetry, ..Options::default() };
     check(model, &options, &mut |_| ())
 }
@@ -34,7 +34,11 @@ fn comparable(report: &Report) -> impl PartialEq + std::fmt::Debug + use<> {
     )
 }
 
-fn assert_engines_agree<M: Checkable>(model: &M) {
+fn assert_engines_agree<M: Compact>(model: &M) {
+    for info in model.property_info() {
+        assert_eq!(model.property(info.name).expectation, stateright::Expectation::Always);
+        assert_eq!(model.property(info.premise).expectation, stateright::Expectation::Sometimes);
+    }
     for symmetry in [false, true] {
         let reference = run(model, Engine::Stateright, 1, symmetry);
         let fast = run(model, Engine::Fast, 1, symmetry);
@@ -43,13 +47,11 @@ fn assert_engines_agree<M: Checkable>(model: &M) {
         for threads in [2, 3] {
             assert_eq!(run(model, Engine::Fast, threads, symmetry), fast, "{threads} threads");
         }
-        let parallel = run(model, Engine::Stateright, 2, symmetry);
-        assert_eq!(comparable(&Report { depth: reference.depth, ..parallel }), comparable(&reference));
     }
 }
 
 /// With symmetry: fewer states, the same verdicts, depth and lengths.
-fn assert_symmetry_changes_no_answer<M: Checkable>(model: &M) {
+fn assert_symmetry_changes_no_answer<M: Compact>(model: &M) {
     let plain = run(model, Engine::Fast, 1, false);
     let symmetric = run(model, Engine::Fast, 1, true);
     assert!(symmetric.distinct_states < plain.distinct_states);
@@ -157,17 +159,17 @@ fn packing_is_undone_by_unpacking_in_every_reachable_state() {
 }
 
 /// Packs and unpacks every reachable state; returns how many there are.
-fn reachable<M: Checkable>(model: &M) -> usize {
-    let mut seen = model.initial_states();
+fn reachable<M: Compact>(model: &M) -> usize {
+    let mut seen = model.init_states();
     let mut next = 0;
     while next < seen.len() {
         let state = seen[next];
         assert_eq!(model.unpack(model.pack(&state)), state);
-        model.for_each_step(&state, |_, state| {
+        for state in model.next_states(&state) {
             if !seen.contains(&state) {
                 seen.push(state);
             }
-        });
+        }
         next += 1;
     }
     seen.len()

@@ -21,7 +21,7 @@ const SMALL: [(&str, usize); 10] = [
     ("timestamps --max-records 2", TIMESTAMPS),
     ("mirror-lag --offsets 2", 5 * 5 * 9),
     ("share-lag --records 1", SHARE),
-    ("timestamps --max-records 2 --engine stateright", 0),
+    ("timestamps --max-records 2 --engine fast", 0),
 ];
 
 const TIMESTAMPS: usize = 65;
@@ -29,8 +29,8 @@ const SHARE: usize = 6 * 6 * 8;
 
 /// Checks with millions of states.
 const LARGE: [(&str, usize); 8] = [
-    ("kip-966", 70),
-    ("kip-966 --fencings 0 --stops 1 --variant as-released", 8),
+    ("kip-966", 86),
+    ("kip-966 --wipes 1 --variant as-released --variant no-partition-epoch", 16),
     ("kip-966 --fencings 0 --wipes 2 --variant elr --variant kafka-3.5", 14),
     ("replication", 22),
     (
@@ -53,6 +53,10 @@ fn assert_as_expected(checks: &[(&str, usize)]) {
                 other => panic!("{} {}: {other}", cell.model, cell.claim),
             }
         }
+        assert!(
+            answers.survey == !line.contains("--") && (!answers.survey || answers.exit_code == 0),
+            "{line}"
+        );
         assert!(compared == rows || rows == 0, "{line}: {compared} rows");
         // Both are only empty after as many lost logs as min.insync.replicas.
         let untested = answers.unexercised.iter().filter(|what| !what.ends_with("ISR and ELR are empty"));
@@ -81,7 +85,8 @@ fn the_tables_have_no_row_that_no_test_asks_for() {
     let keys: BTreeSet<_> = table.iter().map(|row| (row.model.clone(), row.claim.clone())).collect();
     assert_eq!(keys.len(), table.len(), "a row stands twice");
     let asked: usize = SMALL.iter().chain(&LARGE).map(|(_, rows)| rows).sum();
-    assert_eq!(table.len(), asked + 3);
+    // The survey of kip-966 repeats the first small check.
+    assert_eq!(table.len(), asked + 3 - SMALL[0].1);
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use isrlab_models::check::{self, ExploreArgs, exit};
-use isrlab_models::checker::{self, Checkable, Options};
+use isrlab_models::checker::{self, Compact, Options};
 use isrlab_models::isr::measure::Measure;
 use isrlab_models::isr::model::Watch;
 use isrlab_models::isr::setting::Setting;
@@ -53,10 +53,10 @@ fn serve(line: &str) -> SocketAddr {
 }
 
 /// Follows the counterexample to the model's first claim, page by page.
-fn follow<M: Checkable>(model: &M, address: SocketAddr) {
+fn follow<M: Compact>(model: &M, address: SocketAddr) {
     let report = checker::check(model, &Options::default(), &mut |_| ());
     let trace = report.claims[0].counterexample.as_ref().expect("violated");
-    let starts = model.initial_states();
+    let starts = model.init_states();
     let start = starts.iter().position(|state| model.variables(state) == trace.steps[0].state);
     let mut path = format!("/.states/{}", start.expect("an initial state"));
     for step in &trace.steps[1..] {
@@ -74,7 +74,7 @@ fn follow<M: Checkable>(model: &M, address: SocketAddr) {
 }
 
 fn get(address: SocketAddr, path: &str) -> (String, String) {
-    // The address is known a moment before the server listens on it.
+    // The address is known a step before the server listens on it.
     let mut tries = 0;
     let mut stream = loop {
         match TcpStream::connect(address) {

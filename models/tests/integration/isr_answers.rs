@@ -9,7 +9,7 @@ use isrlab_models::isr::grid::{default_settings, grid_settings};
 use isrlab_models::isr::measure::Measure;
 use isrlab_models::isr::refutation::Refutation;
 use isrlab_models::isr::setting::{Behaviour, Setting, Start};
-use isrlab_models::isr::verify::{Opinion, verify};
+use isrlab_models::isr::verify::{CrossCheck, verify};
 use isrlab_sim::protocol::{IsrCriterion, NewLeaderReset};
 
 /// Answers all settings on two threads and returns what differs from the table.
@@ -108,7 +108,7 @@ fn both_engines_confirm_bounds_and_refute_the_next_tighter_ones() {
                 let lengths = [Engine::Stateright, Engine::Fast].map(|engine| {
                     let options = Options { engine, ..Options::default() };
                     match verify(&setting, one.measure, &one.bound.extent, &options) {
-                        Opinion::Agrees(evidence) => evidence.counterexample.map(|found| {
+                        CrossCheck::Agrees(evidence) => evidence.counterexample.map(|found| {
                             let refutation = Refutation::of_counterexample(&found);
                             assert_eq!(refutation.actions.len() + 1, found.trace.steps.len());
                             assert_eq!(refutation.schedule().ticks, ticks(&refutation.actions));
@@ -132,13 +132,13 @@ fn a_wrong_bound_is_contradicted() {
     let setting = base(IsrCriterion::Pre4485);
     let wrong =
         |value| match verify(&setting, Measure::BehindByHeld, &Extent::Exactly(value), &Options::default()) {
-            Opinion::Differs(what) => what,
+            CrossCheck::Differs(what) => what,
             other => panic!("{other:?}"),
         };
     assert!(wrong(1).contains("is refuted"));
     assert!(wrong(3).contains("is not refuted"));
     let never = verify(&setting, Measure::DiligentRemoved, &Extent::Never, &Options::default());
-    assert!(matches!(never, Opinion::Differs(_)));
+    assert!(matches!(never, CrossCheck::Differs(_)));
 }
 
 #[test]
@@ -150,7 +150,7 @@ fn a_cycle_that_does_not_grow_is_contradicted() {
     };
     let agreed = verify(&setting, Measure::Removals, &Extent::Unbounded(cycle.clone()), &Options::default());
     match agreed {
-        Opinion::Agrees(evidence) => {
+        CrossCheck::Agrees(evidence) => {
             let rounds = evidence.rounds.expect("walked");
             assert!(rounds[0] < rounds[1] && rounds[1] < rounds[2], "{rounds:?}");
         }
@@ -159,7 +159,7 @@ fn a_cycle_that_does_not_grow_is_contradicted() {
     let mut idle = cycle;
     idle.round.clear();
     let refuted = verify(&setting, Measure::Removals, &Extent::Unbounded(idle), &Options::default());
-    assert!(matches!(refuted, Opinion::Differs(_)), "{refuted:?}");
+    assert!(matches!(refuted, CrossCheck::Differs(_)), "{refuted:?}");
 }
 
 fn removals(setting: Setting) -> Extent {

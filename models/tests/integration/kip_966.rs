@@ -2,8 +2,9 @@
 //! that the model follows: distinct states, depths, verdicts, and the length of every counterexample.
 
 use crate::command::answers;
-use isrlab_models::checker::{Checkable, Verdict};
+use isrlab_models::checker::{Describe, Verdict};
 use isrlab_models::kip_966::{Action, Kip966, Limits, REQUESTS, Variant};
+use stateright::Model;
 use strum::{VariantArray, VariantNames};
 
 /// Larger spaces are left to tests in release mode.
@@ -180,13 +181,13 @@ fn the_counterexamples_of_the_specification_are_possible() {
         let variant =
             Variant::VARIANTS.iter().find(|one| one.name() == variant_name(columns[0])).expect("known");
         let model = Kip966::<REQUESTS>::new(*variant, limits).expect("valid");
-        let mut states = model.initial_states();
+        let mut states = model.init_states();
         for step in steps.split_whitespace() {
             let (name, broker) = step.trim_end_matches(')').split_once('(').unwrap_or((step, ""));
             let name = claim(kind(name));
             let mut next = Vec::new();
             for state in &states {
-                model.for_each_step(state, |action, state| {
+                model.for_each_step(state, &mut |action, state| {
                     let same = Action::VARIANTS[model.action_kind(&action)] == name
                         && action.broker().map_or(String::new(), |id| id.to_string()) == broker;
                     if same && !next.contains(&state) {
@@ -197,7 +198,7 @@ fn the_counterexamples_of_the_specification_are_possible() {
             assert!(!next.is_empty(), "{line}: {step} is not possible");
             states = next;
         }
-        let number = model.claims().iter().position(|claim| claim.name == violated).expect("a claim");
-        assert!(states.iter().any(|state| model.judge(state).violated >> number & 1 == 1), "{line}");
+        let number = model.property_info().iter().position(|claim| claim.name == violated).expect("a claim");
+        assert!(states.iter().any(|state| model.evaluate(state).violated >> number & 1 == 1), "{line}");
     }
 }

@@ -6,7 +6,7 @@
 
 use std::collections::{HashSet, VecDeque};
 
-use isrlab_models::checker::Checkable;
+use isrlab_models::checker::{Compact, Describe};
 use isrlab_models::kip_966::{Action, Kip966, Limits, REQUESTS, State, Variant};
 use isrlab_sim::cluster::spec::{
     Arrivals, BrokerRef, BrokerSpec, ClusterSpec, FaultKind, FaultSpec, LinkEnd, LinkSelector, LinkSpec,
@@ -21,6 +21,7 @@ use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::protocol::{Acks, Profile};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
+use stateright::Model as _;
 
 type Model = Kip966<REQUESTS>;
 
@@ -134,7 +135,7 @@ impl Observation {
 /// observation only if there is no way on. All states that fit would be too many with three brokers.
 fn find_path(model: &Model, observations: &[(SimTime, Observation)]) -> Result<u32, String> {
     let mut queues = vec![VecDeque::new(); observations.len() + 1];
-    queues[0].extend(model.initial_states().into_iter().map(|state| (state, 0u32)));
+    queues[0].extend(model.init_states().into_iter().map(|state| (state, 0u32)));
     let mut reached = HashSet::new();
     let (mut passed, mut furthest) = (0, 0);
     while reached.len() < STATES_MAX {
@@ -144,7 +145,7 @@ fn find_path(model: &Model, observations: &[(SimTime, Observation)]) -> Result<u
             continue;
         };
         let Some((_, next)) = observations.get(passed) else { return Ok(kinds) };
-        model.for_each_step(&state, |action, to| {
+        model.for_each_step(&state, &mut |action, to| {
             if next.may_take(&state, &action, &to) && reached.insert((passed, model.pack(&to))) {
                 queues[passed].push_back((to, kinds | 1 << model.action_kind(&action)));
             }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use crate::command::run;
 use isrlab_models::check::table;
 use isrlab_models::checker::{Engine, Options, Verdict, check};
 use isrlab_models::mirror_lag::{MirrorConstants, MirrorLag, MirrorRule};
@@ -88,34 +87,4 @@ fn both_engines_agree() {
             assert_eq!(a.counterexample_states(), b.counterexample_states(), "{}", a.name);
         }
     }
-}
-
-#[test]
-fn a_counterexample_reads_as_a_story() {
-    let (code, text, _) = run("share-lag --variant start-offset-moves-back --condition log-start-moves");
-    assert_eq!(code, 0, "{text}");
-    assert!(text.contains("the log start moves to 2"), "{text}");
-    let (code, text, _) = run("mirror-lag --offsets 2 --rule jira --condition source-recreated");
-    assert_eq!(code, 0, "{text}");
-    assert!(text.contains("jira reports -"), "{text}");
-}
-
-#[test]
-fn only_the_chosen_claim_is_shown_and_saved() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("saved.toml");
-    let check = |claim: &str| {
-        let line = "mirror-lag --offsets 2 --rule jira --condition plain --claim";
-        run(&format!("{line} {claim} --save {}", file.display()))
-    };
-    let (code, text, _) = check("quiet-ends-true");
-    assert_eq!(code, 0, "{text}");
-    assert!(text.contains("quiet-ends-true violated after 9 steps"), "{text}");
-    assert!(!text.contains("staleness-below-bound violated after 10 steps"), "{text}");
-    let saved = std::fs::read_to_string(&file).unwrap();
-    assert!(saved.contains("quiet-ends-true is violated"), "{saved}");
-    std::fs::remove_file(&file).unwrap();
-    let (code, _, error) = check("never-negative");
-    assert_eq!(code, 3, "{error}");
-    assert!(error.contains("--save: there is no counterexample") && !file.exists(), "{error}");
 }

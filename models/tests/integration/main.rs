@@ -1,6 +1,5 @@
 //! Tests of the models and the checker.
 
-mod check;
 mod command;
 mod common;
 mod documentation;
@@ -9,7 +8,6 @@ mod expected_answers;
 mod explore;
 mod isr_answers;
 mod isr_bisimulation;
-mod isr_check;
 mod isr_conformance;
 mod isr_documentation;
 mod kip_966;

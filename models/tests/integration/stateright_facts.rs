@@ -145,6 +145,9 @@ fn symmetry_is_ignored_by_breadth_first_search_in_stateright_and_used_here() {
 fn eventually_does_not_see_cycles_in_stateright_and_is_not_used_here() {
     let never: fn(&Walks, &(u32, u32)) -> bool = |_, &(x, _)| x == 77;
     let walks = Walks { eventually: true, ..Walks::new(3, &[("reaches 77", never)]) };
+    assert!(
+        isrlab_models::checker::Checker::new(walks.clone()).is_err_and(|error| error.contains("eventually"))
+    );
     let checker = walks.checker().spawn_bfs().join();
     assert!(checker.discovery("reaches 77").is_none(), "a walk that goes round for ever is a violation");
 }
@@ -157,7 +160,8 @@ fn without_properties_one_state_is_visited_in_stateright_and_all_are_here() {
     for engine in [Engine::Stateright, Engine::Fast] {
         let report = check(&Grid::new(30), &options(engine), &mut |_| ());
         assert_eq!((report.distinct_states, report.depth), (900, Some(59)), "{engine:?}");
-        assert!(report.claims.iter().all(|claim| claim.verdict == Verdict::Holds));
+        let verdicts: Vec<_> = report.claims.iter().map(|claim| claim.verdict).collect();
+        assert_eq!(verdicts, [Verdict::Holds, Verdict::Holds, Verdict::NotTested]);
     }
 }
 
@@ -166,7 +170,8 @@ fn actions_and_premises_are_counted_and_what_was_not_exercised_is_named() {
     for engine in [Engine::Stateright, Engine::Fast] {
         for threads in [1, 2] {
             let report = check(&Grid::new(10), &Options { threads, ..options(engine) }, &mut |_| ());
-            let taken: Vec<_> = report.actions.iter().map(|action| (action.kind, action.taken)).collect();
+            let taken: Vec<_> =
+                report.actions.iter().map(|action| (action.kind.as_str(), action.taken)).collect();
             assert_eq!(taken, [("right", 90), ("up", 90), ("jump", 0)]);
             let premises: Vec<_> = report.claims.iter().map(|claim| claim.premise_states).collect();
             assert_eq!(premises, [99, 99, 0]);
@@ -175,7 +180,7 @@ fn actions_and_premises_are_counted_and_what_was_not_exercised_is_named() {
                 report.unexercised(),
                 [
                     "action \"jump\" never happened",
-                    "claim \"never-asked\": no state in which the walk is outside"
+                    "property \"never-asked\": no state in which the walk is outside"
                 ]
             );
         }
@@ -183,11 +188,31 @@ fn actions_and_premises_are_counted_and_what_was_not_exercised_is_named() {
 }
 
 #[test]
-fn depth_is_told_only_where_it_is_right() {
+fn the_depth_does_not_depend_on_threads() {
     let depth =
         |engine, threads| check(&Grid::new(10), &Options { threads, ..options(engine) }, &mut |_| ()).depth;
     assert_eq!(depth(Engine::Stateright, 1), Some(19));
-    assert_eq!(depth(Engine::Stateright, 2), None);
+    assert_eq!(depth(Engine::Stateright, 2), Some(19));
     assert_eq!(depth(Engine::Fast, 1), Some(19));
     assert_eq!(depth(Engine::Fast, 2), Some(19));
+}
+
+#[test]
+fn a_model_needs_no_other_trait_for_limits_shortest_paths_and_coverage() {
+    let checker = isrlab_models::checker::Checker::new(Grid { near: 4, ..Grid::new(10) }).unwrap();
+    let run = |options: Options| checker.run(&options, None, &mut |_| ());
+    let report = run(options(Engine::Stateright)).unwrap();
+    assert_eq!((report.distinct_states, report.depth), (100, Some(19)));
+    let trace = report.claims[0].counterexample.as_ref().expect("violated");
+    assert_eq!((trace.steps.len(), trace.steps[4].action.as_str()), (5, "Right"));
+    let taken: Vec<_> = report.actions.iter().map(|action| (action.kind.as_str(), action.taken)).collect();
+    assert_eq!(taken, [("Right", 90), ("Up", 90)]);
+    let verdict = |name| report.claim(name).map(|property| (property.verdict, property.premise_states));
+    assert_eq!(verdict("the walk has begun"), Some((Verdict::Holds, 99)));
+    assert_eq!(verdict("the walk is outside"), Some((Verdict::NotTested, 0)));
+
+    let limits = Limits { max_states: Some(5), ..Limits::default() };
+    let cut = run(Options { limits, ..options(Engine::Stateright) }).unwrap();
+    assert_eq!(cut.claims[0].verdict, Verdict::Inconclusive);
+    assert!(run(options(Engine::Fast)).unwrap_err().contains("accepted is stateright"));
 }

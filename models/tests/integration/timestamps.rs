@@ -2,7 +2,6 @@
 
 use isrlab_models::checker::{Options, Report, Verdict, check};
 use isrlab_models::timestamps::{TimestampConstants, TimestampVariant, Timestamps};
-use isrlab_models::trace::text::{TextOptions, render};
 
 fn report(variant: &str, constants: TimestampConstants) -> Report {
     let variant = TimestampVariant::ALL.into_iter().find(|known| known.name == variant).expect("a variant");
@@ -14,7 +13,7 @@ fn a_counterexample_can_be_read() {
     let report = report("append-2024", TimestampConstants::new(2, 2, 1));
     let claim = report.claims.iter().find(|claim| claim.name == "append-time-rises").unwrap();
     assert_eq!(claim.verdict, Verdict::Violated);
-    let text = render(claim.counterexample.as_ref().unwrap(), TextOptions { full_state: false });
+    let text = serde_json::to_string(claim.counterexample.as_ref().unwrap()).unwrap();
     for part in [
         "leadership moves from broker 1 to broker 2",
         "broker 1, whose clock reads 1, appends a batch",

@@ -3,36 +3,33 @@
 
 use crate::common::Grid;
 use isrlab_models::async_isr::{AsyncIsr, AsyncIsrConstants, AsyncIsrVariant};
-use isrlab_models::checker::{Checkable, Engine, Options, check};
+use isrlab_models::checker::{Compact, Engine, Options, check};
 use isrlab_models::replication::{Constants, Replication, STRONG_ISR, Variant};
-use isrlab_models::trace::text::TextOptions;
-use isrlab_models::trace::{Change, Trace, itf, json, text};
+use isrlab_models::trace::{Change, Trace, itf};
 
-fn counterexamples<M: Checkable>(model: &M, options: &Options) -> Vec<Trace> {
+fn counterexamples<M: Compact>(model: &M, options: &Options) -> Vec<Trace> {
     let report = check(model, options, &mut |_| ());
     report.claims.into_iter().filter_map(|claim| claim.counterexample).collect()
 }
 
 /// Follows a trace from the initial state by its labels and variables alone.
-fn assert_is_a_path<M: Checkable>(model: &M, trace: &Trace) {
-    let first = model.initial_states().into_iter().find(|s| model.variables(s) == trace.steps[0].state);
+fn assert_is_a_path<M: Compact>(model: &M, trace: &Trace) {
+    let first = model.init_states().into_iter().find(|s| model.variables(s) == trace.steps[0].state);
     let mut state = first.expect("the first step is an initial state");
     for step in &trace.steps[1..] {
         let before = state;
-        let mut next = None;
-        model.for_each_step(&before, |action, outcome| {
-            if model.action_label(&before, &action) == step.action && model.variables(&outcome) == step.state
-            {
-                next = Some(outcome);
-            }
+        let mut steps = model.next_steps(&before).into_iter();
+        let next = steps.find(|(action, next)| {
+            model.action_label(&before, action) == step.action && model.variables(next) == step.state
         });
-        state = next.unwrap_or_else(|| panic!("no such step: {}", step.action));
+        state = next.unwrap_or_else(|| panic!("no such step: {}", step.action)).1;
         assert_eq!(step.changed, Change::between(&model.variables(&before), &step.state));
         assert!(!step.changed.is_empty(), "a shortest path has no idle steps");
     }
-    let judgement = model.judge(&state);
-    let claim = model.claims().iter().position(|claim| claim.name == trace.violated.name).expect("a claim");
-    assert_eq!(judgement.violated >> claim & 1, 1, "the last state violates the claim");
+    let results = model.evaluate(&state);
+    let claim =
+        model.property_info().iter().position(|claim| claim.name == trace.violated.name).expect("a claim");
+    assert_eq!(results.violated >> claim & 1, 1, "the last state violates the claim");
     let violated_at = |step: usize| trace.steps[step].claims[claim].holds;
     assert!((0..trace.steps.len() - 1).all(violated_at), "only the last state violates the claim");
     assert!(trace.conclusion.len() >= 2, "{:?}", trace.conclusion);
@@ -99,29 +96,8 @@ fn grid_trace() -> Trace {
 }
 
 #[test]
-fn text_has_actions_first_then_changes_then_claims() {
-    assert_eq!(
-        text::render(&grid_trace(), TextOptions::default()),
-        "\
-near violated after 2 steps (grid of side 3)
-   0. the initial state
-   1. walks Right
-        point: x: 0 → 1
-        [near true, true true]
-   2. walks Right
-        point: x: 1 → 2
-        [near VIOLATED, true true]
-  violated: the walk stays near
-  2 steps away; too far.
-"
-    );
-    let full = text::render(&grid_trace(), TextOptions { full_state: true });
-    assert!(full.contains("point: x = 2   (was 1)\n        point: y = 0\n"), "{full}");
-}
-
-#[test]
 fn json_holds_every_step_with_the_whole_state() {
-    let value: serde_json::Value = serde_json::from_str(&json::render(&grid_trace())).expect("JSON");
+    let value: serde_json::Value = serde_json::to_value(grid_trace()).expect("JSON");
     assert_eq!(value["violated"]["name"], "near");
     assert_eq!(value["steps"][2]["action"], "walks Right");
     assert_eq!(value["steps"][2]["changed"][0]["after"], 2);
@@ -158,7 +134,7 @@ fn a_message_has_a_sender_and_a_receiver_among_the_participants() {
     for step in &trace.steps[1..] {
         let message = step.message.as_ref().expect("every action of this model is a message");
         assert!(trace.participants.contains(&message.from) && trace.participants.contains(&message.to));
-        let by_producer = step.kind == Some("write");
+        let by_producer = step.kind.as_deref() == Some("write");
         assert_eq!(message.from == "producer", by_producer, "{}", step.action);
     }
 }

@@ -1,32 +1,59 @@
-//! What a model check found: `answers.json`, the same for every model.
+//! The results of a model check, in the same form for every model.
 
 use super::sequence::{Counterexample, shown};
 use super::{Block, Cell, Document, Head, Item, Mark, Place, Section, Table, Verdict, human, sections};
+use crate::ci::{Case, Outcome};
 use crate::error::ReportError;
 use crate::folder::{CheckManifest, Source};
 use serde::Deserialize;
 use serde_json::Value;
 
-const ANSWERS: &str = "answers.json";
-/// Variants named in the verdict.
-const FINDINGS_MAX: usize = 8;
+/// Most failures and bounds that a terminal lists.
+const LIST_MAX: usize = 6;
 
+/// The results of `isrlab check`, read from their JSON form.
 #[derive(Deserialize)]
-struct Answers {
-    #[serde(default)]
+pub struct CheckResults {
+    check: String,
     about: String,
     exit_code: u8,
-    /// `claim`: a table for each claim; otherwise one for each condition.
-    #[serde(default)]
+    strict: bool,
+    survey: bool,
+    summary: Vec<String>,
+    sentences: Vec<Sentence>,
+    searched: Vec<String>,
+    counterexample_command: Option<String>,
+    detailed: bool,
+    /// `claim`: a table for each property; otherwise one for each bound.
     tables: String,
     matrix: Vec<Answer>,
     reports: Vec<ModelReport>,
-    #[serde(default)]
-    sentences: Vec<Sentence>,
     unexercised: Vec<String>,
+    untested: Vec<String>,
 }
 
-/// A claim about a variant under a condition.
+/// Selects what a terminal shows beside the summary.
+#[derive(Default)]
+pub struct CheckView {
+    /// Each single result and each search.
+    pub full: bool,
+    /// The first counterexample to each of these properties.
+    pub properties: Vec<String>,
+    /// All counterexamples in this detail, or all to `properties` if there are any.
+    pub counterexamples: Option<Detail>,
+}
+
+/// The detail of a counterexample as text.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Detail {
+    Conclusion,
+    /// Each step with the variables that it changed.
+    Changes,
+    /// Each step with all variables.
+    States,
+}
+
+/// The result for one property of one model.
 #[derive(Deserialize)]
 struct Answer {
     variant: String,
@@ -34,17 +61,17 @@ struct Answer {
     /// Names one of the reports.
     model: String,
     claim: String,
+    kind: String,
     verdict: String,
-    /// An exact bound, to be shown in place of the verdict.
-    #[serde(default)]
+    fails: bool,
+    /// An exact bound.
     value: Option<String>,
     counterexample_states: Option<u64>,
     comparison: String,
     as_expected: bool,
-    #[serde(default)]
     formula: Option<String>,
-    #[serde(default)]
     why: Option<String>,
+    evidence: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -56,6 +83,7 @@ struct ModelReport {
     transitions: u64,
     depth: Option<u64>,
     stopped: Option<Value>,
+    collision_chance: Option<f64>,
     actions: Vec<Action>,
     claims: Vec<Claim>,
 }
@@ -76,39 +104,131 @@ struct Claim {
     counterexample: Option<Counterexample>,
 }
 
-/// What an issue claims, and what became of it.
+/// A property as a sentence, with its result under each variant.
 #[derive(Deserialize)]
 struct Sentence {
     sentence: String,
-    reading: String,
-    verdicts: Vec<(String, String)>,
+    claim: String,
+    kind: String,
+    results: Vec<VariantResult>,
 }
 
-pub fn document(source: &Source) -> Result<Document, ReportError> {
+#[derive(Deserialize)]
+struct VariantResult {
+    variant: String,
+    verdict: String,
+    detail: String,
+}
+
+pub fn page(source: &Source) -> Result<String, ReportError> {
     let manifest: CheckManifest = source.manifest()?;
     let missing = || {
         let problem = "is missing, and has all results: run the command in manifest.json again";
-        ReportError::input(&source.file(ANSWERS), None, problem)
+        ReportError::input(&source.file(CheckResults::FILE), None, problem)
     };
-    let answers: Answers = source.json(ANSWERS)?.ok_or_else(missing)?;
-    let all = [
-        sentences(&answers),
-        claims(&answers),
-        counterexamples(&answers),
-        meaning(&answers),
-        searched(&answers),
-    ];
-    let mut sections: Vec<Section> = all.into_iter().flatten().collect();
-    sections.extend(reproduce(&manifest));
-    Ok(Document {
-        kind: "check",
-        name: format!("check {}", manifest.check),
-        title: String::new(),
-        extent: answers.about.clone(),
-        verdict: verdict(&answers),
-        sections,
-        data: Value::Null,
-    })
+    let results: CheckResults = source.json(CheckResults::FILE)?.ok_or_else(missing)?;
+    let mut document = results.document(&CheckView::default());
+    document.sections.extend(reproduce(&manifest));
+    Ok(document.page())
+}
+
+impl CheckResults {
+    /// The file that holds them in a folder.
+    pub const FILE: &str = "answers.json";
+
+    pub fn document(&self, view: &CheckView) -> Document {
+        let sections = [
+            single_results(self, view),
+            sentences(self, "guarantee", "Guarantees"),
+            sentences(self, "probe", "Probes: they do not affect the exit code"),
+            claims(self),
+            counterexamples(self),
+            meaning(self),
+            extent(self),
+            searched(self, view),
+            counterexamples_as_text(self, view),
+        ];
+        Document {
+            kind: "check",
+            name: format!("check {}", self.check),
+            title: String::new(),
+            extent: self.about.clone(),
+            verdict: verdict(self),
+            sections: sections.into_iter().flatten().collect(),
+            data: Value::Null,
+        }
+    }
+
+    /// Returns a test case for each result. With `--strict`, what was never tested is a skipped case.
+    pub fn cases(&self) -> Vec<Case> {
+        let case = |suite: &str, name: String, outcome| Case {
+            suite: suite.to_owned(),
+            name,
+            place: String::new(),
+            outcome,
+        };
+        let results = self.matrix.iter().map(|answer| {
+            let outcome = if answer.fails {
+                let details =
+                    self.counterexample(answer).map(|found| found.text(Detail::Changes)).unwrap_or_default();
+                let violated = format!("violated: {}", self.statement(&answer.claim));
+                Outcome::Failed {
+                    message: if answer.as_expected { violated } else { answer.comparison.clone() },
+                    details,
+                }
+            } else if mark(&answer.verdict) == Mark::Unsure {
+                Outcome::Skipped(answer.verdict.clone())
+            } else if answer.verdict == "violated" && !self.survey {
+                Outcome::Skipped("violated, but a probe".to_owned())
+            } else {
+                Outcome::Passed
+            };
+            let expected = if answer.verdict == "violated" && outcome == Outcome::Passed {
+                " is violated as documented"
+            } else {
+                ""
+            };
+            case(&answer.variant, format!("{}{expected} [{}]", answer.claim, answer.model), outcome)
+        });
+        let untested = self.untested.iter().filter(|_| self.strict);
+        results
+            .chain(
+                untested.map(|what| case("strict", what.clone(), Outcome::Skipped("not-tested".to_owned()))),
+            )
+            .collect()
+    }
+
+    /// Returns `results.csv`, with one row for each property of each model.
+    pub fn csv(&self) -> Vec<u8> {
+        type Column = (&'static str, fn(&CheckResults, &Answer) -> Option<String>);
+        const COLUMNS: [Column; 14] = [
+            ("check", |results, _| Some(results.check.clone())),
+            ("variant", |_, answer| Some(answer.variant.clone())),
+            ("condition", |_, answer| answer.condition.clone()),
+            ("model", |_, answer| Some(answer.model.clone())),
+            ("property", |_, answer| Some(answer.claim.clone())),
+            ("kind", |_, answer| Some(answer.kind.clone())),
+            ("verdict", |_, answer| Some(answer.verdict.clone())),
+            ("fails", |_, answer| Some(answer.fails.to_string())),
+            ("exact_bound", |_, answer| answer.value.clone()),
+            ("formula", |_, answer| answer.formula.clone()),
+            ("counterexample_steps", |_, answer| {
+                Some(answer.counterexample_states?.saturating_sub(1).to_string())
+            }),
+            ("premise_states", |results, answer| Some(results.claim(answer)?.premise_states.to_string())),
+            ("distinct_states", |results, answer| Some(results.report(answer)?.distinct_states.to_string())),
+            ("engine", |results, answer| Some(results.report(answer)?.engine.clone())),
+        ];
+        let mut writer = csv::WriterBuilder::new().terminator(csv::Terminator::CRLF).from_writer(Vec::new());
+        let rows = self
+            .matrix
+            .iter()
+            .map(|answer| COLUMNS.map(|(_, value)| value(self, answer).unwrap_or_default()));
+        for row in [COLUMNS.map(|(name, _)| name.to_owned())].into_iter().chain(rows) {
+            writer.write_record(row).expect("a Vec takes everything");
+        }
+        writer.into_inner().expect("a Vec takes everything")
+    }
 }
 
 /// The distinct values, in their order.
@@ -122,71 +242,158 @@ fn distinct<'a, T: PartialEq + 'a>(all: impl Iterator<Item = T>) -> Vec<T> {
     found
 }
 
-fn verdict(answers: &Answers) -> Verdict {
-    let count = |wanted: &str| answers.matrix.iter().filter(|answer| answer.verdict == wanted).count();
-    let (holds, violated) = (count("holds"), count("violated"));
-    let changed = answers.matrix.iter().filter(|answer| !answer.as_expected).count();
-    let all = human::plural(answers.matrix.len() as f64, "result", "results");
-    let found = format!("{} hold, {} are refuted", human::count(holds as f64), human::count(violated as f64));
-    let (mark, headline) = match answers.exit_code {
-        0 if answers.matrix.iter().all(|answer| answer.comparison == "as expected") => {
-            (Mark::Good, format!("All {all} are as expected: {found}"))
-        }
-        0 => (Mark::Good, format!("{all}: {found}")),
-        1 if changed > 0 => (Mark::Bad, format!("{changed} of {all} differ from the expected ones")),
-        1 => (Mark::Bad, format!("{violated} of {all} are refuted")),
-        4 => (Mark::Unsure, "Nothing was checked".to_owned()),
-        _ => (
-            Mark::Unsure,
-            format!("Incomplete: the search was stopped early, or something was never tested ({found})"),
-        ),
+fn mark(verdict: &str) -> Mark {
+    match verdict {
+        "holds" => Mark::Good,
+        "violated" => Mark::Bad,
+        _ => Mark::Unsure,
+    }
+}
+
+/// Keeps the first lines of a long list.
+fn shortened(mut lines: Vec<String>) -> Vec<String> {
+    if lines.len() > LIST_MAX {
+        let more = lines.split_off(LIST_MAX - 1).len();
+        lines.push(format!("--full shows {more} more."));
+    }
+    lines
+}
+
+fn verdict(answers: &CheckResults) -> Verdict {
+    let mut lines = Vec::new();
+    let changed = answers.matrix.iter().filter(|answer| answer.fails && !answer.as_expected);
+    let changed: Vec<String> =
+        changed.map(|answer| format!("{}, {}: {}", answer.model, answer.claim, answer.comparison)).collect();
+    if !changed.is_empty() {
+        lines.push(format!("{} of {} results are not as documented.", changed.len(), answers.matrix.len()));
+        lines.extend(shortened(changed));
+    }
+    let stopped = answers.reports.iter().find_map(|report| report.stopped.as_ref());
+    let stopped = stopped.map(|reason| format!("Incomplete: a search was stopped ({}).", shown(reason)));
+    let untested = (!answers.untested.is_empty() && stopped.is_none())
+        .then(|| format!("Never tested: {}.", answers.untested.join(", ")));
+    let caveat = stopped.or(untested);
+    let is_unsure = caveat.is_some();
+    lines.extend(answers.summary.iter().cloned());
+    if let Some(caveat) = caveat {
+        lines.insert(if answers.exit_code == 3 { 0 } else { lines.len() }, caveat);
+    }
+    let violates =
+        answers.matrix.iter().any(|answer| answer.kind == "guarantee" && answer.verdict == "violated");
+    let mark = match answers.exit_code {
+        1 => Mark::Bad,
+        0 if violates => Mark::Alert,
+        0 if !is_unsure => Mark::Good,
+        _ => Mark::Unsure,
     };
-    let mut findings: Vec<String> =
-        answers.matrix.iter().filter(|answer| !answer.as_expected).map(changed_in_words).collect();
-    if findings.is_empty() && answers.sentences.is_empty() {
-        findings = distinct(answers.matrix.iter().map(|answer| &answer.variant))
-            .into_iter()
-            .map(|name| variant(answers, name))
-            .collect();
+    let fallback =
+        if answers.matrix.is_empty() { "Nothing was checked." } else { "No guarantee was asked about." };
+    let headline = if lines.is_empty() { fallback.to_owned() } else { lines.remove(0) };
+    Verdict { mark, headline, findings: lines }
+}
+
+/// Lists the properties of one kind. Variants with the same result share an entry.
+fn sentences(answers: &CheckResults, kind: &'static str, title: &str) -> Option<Section> {
+    let property = |sentence: &Sentence| {
+        let mut groups =
+            distinct(sentence.results.iter().map(|result| (result.verdict.as_str(), result.detail.as_str())));
+        groups.sort_by_key(|(verdict, _)| *verdict != "holds");
+        let entry = |(verdict, detail): (&str, &str)| {
+            let group =
+                sentence.results.iter().filter(|result| result.verdict == verdict && result.detail == detail);
+            let variants = group.map(|result| result.variant.as_str()).collect::<Vec<_>>().join(", ");
+            let detail = if mark(verdict) == Mark::Unsure { &verdict.replace('-', " ") } else { detail };
+            (mark(verdict), if detail.is_empty() { variants } else { format!("{variants}: {detail}") })
+        };
+        // The ISR check has several sentences about one measure, so its names would only confuse.
+        let name = if answers.tables == "claim" { String::new() } else { format!(" [{}]", sentence.claim) };
+        Block::Property(format!("{}{name}", sentence.sentence), groups.into_iter().map(entry).collect())
+    };
+    let blocks = answers.sentences.iter().filter(|sentence| sentence.kind == kind).map(property).collect();
+    Section::of(kind, title, Place::Everywhere, blocks)
+}
+
+/// Says how much was searched, and by which engine.
+fn extent(answers: &CheckResults) -> Option<Section> {
+    let engines = distinct(
+        answers.reports.iter().map(|report| report.engine.as_str()).filter(|engine| *engine != "graph"),
+    );
+    let states: u64 = answers.reports.iter().map(|report| report.distinct_states).sum();
+    let title = format!(
+        "Searched {} in {}, engine: {}",
+        human::plural(states as f64, "state", "states"),
+        human::plural(answers.reports.len() as f64, "model", "models"),
+        engines.first().unwrap_or(&"graph analysis"),
+    );
+    let mut lines = shortened(answers.searched.clone());
+    if answers.survey && answers.exit_code == 0 {
+        lines.push(
+            "This survey expects the violations above. Select a variant or rule to fail on them.".to_owned(),
+        );
     }
-    let more = findings.len().saturating_sub(FINDINGS_MAX);
-    findings.truncate(FINDINGS_MAX);
-    findings.extend((more > 0).then(|| format!("{more} more are in the tables.")));
-    Verdict { mark, headline, findings }
+    Section::of("extent", &title, Place::Everywhere, lines.into_iter().map(Block::Text).collect())
 }
 
-fn changed_in_words(answer: &Answer) -> String {
-    let condition = answer.condition.as_ref().map_or(String::new(), |condition| format!(", {condition}"));
-    format!("{}{condition}, {}: {}", answer.variant, answer.claim, answer.comparison)
+/// Lists every result, for a terminal.
+fn single_results(answers: &CheckResults, view: &CheckView) -> Option<Section> {
+    let mut blocks = Vec::new();
+    for results in
+        answers.matrix.chunk_by(|a, b| a.model == b.model).filter(|_| view.full || answers.detailed)
+    {
+        let item = |answer: &Answer| {
+            let formula = answer.formula.as_ref().map(|formula| format!("formula {formula}"));
+            let changed = (!answer.as_expected).then(|| answer.comparison.clone());
+            let parts = [
+                Some(format!("{}: {}", answer.claim, result_text(answer))),
+                changed,
+                formula,
+                answer.evidence.clone().filter(|_| view.full),
+            ];
+            (mark(&answer.verdict), parts.into_iter().flatten().collect::<Vec<_>>().join("; "))
+        };
+        blocks.push(Block::Property(results[0].model.clone(), results.iter().map(item).collect()));
+    }
+    Section::of("results", "Single results", Place::Terminal, blocks)
 }
 
-/// Which claims about a variant are refuted.
-fn variant(answers: &Answers, name: &str) -> String {
-    let of = || answers.matrix.iter().filter(|answer| answer.variant == name);
-    let refuted =
-        distinct(of().filter(|answer| answer.verdict == "violated").map(|answer| answer.claim.as_str()));
-    match refuted.as_slice() {
-        [] if of().all(|answer| answer.verdict == "holds") => format!("{name}: every claim holds."),
-        [] => format!("{name}: nothing refuted, but the search was stopped early."),
-        few if few.len() <= 4 => format!("{name}: {} refuted.", human::listed(few)),
-        many => format!("{name}: {} claims refuted, among them {}.", many.len(), human::listed(&many[..2])),
+fn result_text(answer: &Answer) -> String {
+    match (&answer.value, answer.counterexample_states) {
+        (Some(value), _) => value.clone(),
+        (None, Some(states)) => format!("violated after {} steps", states.saturating_sub(1)),
+        (None, None) => answer.verdict.replace('-', " "),
     }
 }
 
-fn sentences(answers: &Answers) -> Option<Section> {
-    let first = answers.sentences.first()?;
-    let mut heads = vec![Head::text("claim")];
-    heads.extend(first.verdicts.iter().map(|(variant, _)| Head::text(variant)));
-    let rows = answers.sentences.iter().map(|found| {
-        let mut row = vec![Cell { small: found.reading.clone(), ..Cell::text(&found.sentence) }];
-        row.extend(found.verdicts.iter().map(|(_, verdict)| Cell::text(verdict)));
-        row
-    });
-    let table = Table { caption: "What the issue claims".to_owned(), heads, rows: rows.collect() };
-    Section::of("sentences", "What the issue claims", Place::Everywhere, vec![Block::Table(table)])
+/// Shows the counterexamples that were asked for, or else the command that shows one.
+fn counterexamples_as_text(answers: &CheckResults, view: &CheckView) -> Option<Section> {
+    let is_asked = |answer: &&Answer| {
+        view.properties.contains(&answer.claim)
+            || view.properties.is_empty() && view.counterexamples.is_some()
+    };
+    let mut found: Vec<(&Answer, &Counterexample)> = answers
+        .matrix
+        .iter()
+        .filter(is_asked)
+        .filter_map(|answer| Some((answer, answers.counterexample(answer)?)))
+        .collect();
+    found.sort_by_key(|(answer, _)| (!answer.fails, answer.verdict != "violated"));
+    let mut seen = std::collections::BTreeSet::new();
+    found.retain(|(answer, _)| view.counterexamples.is_some() || seen.insert(&answer.claim));
+    let detail = view.counterexamples.unwrap_or(Detail::Changes);
+    let blocks: Vec<Block> = found.iter().map(|(_, found)| Block::Source(found.text(detail))).collect();
+    if blocks.is_empty() {
+        let command = answers.counterexample_command.as_ref()?;
+        return Section::of(
+            "command",
+            "",
+            Place::Terminal,
+            vec![Block::Source(format!("Show a counterexample: {command}"))],
+        );
+    }
+    Section::of("traces", "Counterexamples", Place::Terminal, blocks)
 }
 
-impl Answers {
+impl CheckResults {
     fn report(&self, answer: &Answer) -> Option<&ModelReport> {
         self.reports.iter().find(|report| report.model == answer.model)
     }
@@ -195,17 +402,22 @@ impl Answers {
         self.report(answer)?.claims.iter().find(|claim| claim.name == answer.claim)
     }
 
+    fn counterexample(&self, answer: &Answer) -> Option<&Counterexample> {
+        self.claim(answer)?.counterexample.as_ref()
+    }
+
     fn statement(&self, name: &str) -> &str {
         let claim = self.reports.iter().flat_map(|report| &report.claims).find(|claim| claim.name == name);
         claim.map_or("", |claim| claim.statement.as_str())
     }
 }
 
-/// Variants down; claims across for each condition, or conditions across for each claim.
-fn claims(answers: &Answers) -> Option<Section> {
+/// Variants down; properties across for each bound, or conditions across for each property.
+fn claims(answers: &CheckResults) -> Option<Section> {
     let by_claim = answers.tables == "claim";
     let condition = |answer: &Answer| answer.condition.clone().unwrap_or_default();
-    let table_of = |answer: &Answer| if by_claim { answer.claim.clone() } else { condition(answer) };
+    let bound = |answer: &Answer| answers.report(answer).map_or(String::new(), |report| report.bound.clone());
+    let table_of = |answer: &Answer| if by_claim { answer.claim.clone() } else { bound(answer) };
     let column_of = |answer: &Answer| if by_claim { condition(answer) } else { answer.claim.clone() };
     let mut blocks = Vec::new();
     for name in distinct(answers.matrix.iter().map(table_of)) {
@@ -237,51 +449,36 @@ fn claims(answers: &Answers) -> Option<Section> {
                 }));
                 row
             });
-            let caption = if name.is_empty() { "Claims by variant".to_owned() } else { name.clone() };
-            let table = Block::Table(Table { caption, heads, rows: rows.collect() });
+            let table = Block::Table(Table { caption: name.clone(), heads, rows: rows.collect() });
             if by_claim {
                 blocks.push(Block::Fold(format!("{name}: {}", answers.statement(&name)), vec![table]));
             } else {
-                blocks.extend((!name.is_empty()).then(|| Block::Text(format!("Condition: {name}"))));
+                blocks.push(Block::Text(format!("Bound: {name}")));
                 blocks.push(table);
             }
         }
     }
-    Section::of("claims", "Answers", Place::Everywhere, blocks)
+    Section::of("claims", "Single results", Place::Page, blocks)
 }
 
-/// A refuted claim leads to its counterexample.
-fn cell(answers: &Answers, number: usize, answer: &Answer) -> Cell {
-    let claim = answers.claim(answer);
-    let is_vacuous = claim.is_some_and(|claim| claim.premise_states == 0);
-    let (mark, text) = match (&answer.value, answer.verdict.as_str()) {
-        (Some(value), _) => (None, if value == "unbounded" { "∞".to_owned() } else { value.clone() }),
-        (None, "violated") => {
-            let steps = answer
-                .counterexample_states
-                .map_or(String::new(), |states| format!(" after {} steps", states.saturating_sub(1)));
-            (Some(Mark::Bad), format!("refuted{steps}"))
-        }
-        (None, "holds") if is_vacuous => (Some(Mark::Unsure), "never tested".to_owned()),
-        (None, "holds") => (Some(Mark::Good), "holds".to_owned()),
-        (None, other) => (Some(Mark::Unsure), other.to_owned()),
-    };
-    let has_trace = claim.is_some_and(|claim| claim.counterexample.is_some());
+/// A violated property links to its counterexample.
+fn cell(answers: &CheckResults, number: usize, answer: &Answer) -> Cell {
+    let has_trace = answers.counterexample(answer).is_some();
     let expected = if answer.as_expected { String::new() } else { answer.comparison.clone() };
     let formula = answer.formula.iter().zip(&answer.why).map(|(formula, why)| format!("{formula}: {why}"));
     Cell {
-        mark: if answer.as_expected { mark } else { Some(Mark::Bad) },
+        mark: Some(if answer.as_expected { mark(&answer.verdict) } else { Mark::Bad }),
         small: formula.filter(|_| !answer.as_expected).chain([expected]).collect::<Vec<_>>().join(" "),
         link: if has_trace { format!("#trace-{number}") } else { String::new() },
-        ..Cell::text(text)
+        ..Cell::text(result_text(answer))
     }
 }
 
-fn counterexamples(answers: &Answers) -> Option<Section> {
+fn counterexamples(answers: &CheckResults) -> Option<Section> {
     let found = answers.matrix.iter().enumerate().filter_map(|(number, answer)| {
-        let counterexample = answers.claim(answer)?.counterexample.as_ref()?;
+        let counterexample = answers.counterexample(answer)?;
         let condition = answer.condition.as_ref().map_or(String::new(), |condition| format!(", {condition}"));
-        let value = answer.value.as_ref().map_or("refuted", String::as_str);
+        let value = answer.value.as_ref().map_or("violated", String::as_str);
         Some(Block::Counterexample(Box::new(Counterexample {
             id: format!("trace-{number}"),
             title: format!("{}{condition}: {} {value}", answer.variant, answer.claim),
@@ -290,23 +487,24 @@ fn counterexamples(answers: &Answers) -> Option<Section> {
     });
     let mut blocks: Vec<Block> = found.collect();
     if !blocks.is_empty() {
-        let hint = "Each is the shortest way from the initial state to a state in which the claim is false.";
+        let hint =
+            "Each is the shortest way from the initial state to a state in which the property is false.";
         blocks.insert(0, Block::Note(hint.to_owned()));
     }
     Section::of("counterexamples", "Counterexamples", Place::Page, blocks)
 }
 
-fn meaning(answers: &Answers) -> Option<Section> {
+fn meaning(answers: &CheckResults) -> Option<Section> {
     let all = answers.reports.iter().flat_map(|report| &report.claims);
     let claims =
         distinct(all.map(|claim| {
             (claim.name.clone(), format!("{} (tested when {})", claim.statement, claim.premise))
         }));
     let blocks = if claims.is_empty() { Vec::new() } else { vec![Block::Facts(claims)] };
-    Section::of("meaning", "What the claims mean", Place::Page, blocks)
+    Section::of("meaning", "Properties", Place::Page, blocks)
 }
 
-fn searched(answers: &Answers) -> Option<Section> {
+fn searched(answers: &CheckResults, view: &CheckView) -> Option<Section> {
     let never = answers.unexercised.iter().map(|what| Item {
         mark: Mark::Unsure,
         text: format!("Never tested: {what}"),
@@ -315,9 +513,6 @@ fn searched(answers: &Answers) -> Option<Section> {
     });
     let never: Vec<Item> = never.collect();
     let mut blocks: Vec<Block> = (!never.is_empty()).then_some(Block::Items(never)).into_iter().collect();
-    let bounds =
-        distinct(answers.reports.iter().map(|report| format!("{} (engine {})", report.bound, report.engine)));
-    blocks.extend(bounds.into_iter().map(Block::Text));
     let number = |value: u64| Cell::number(Some(value as f64), human::count);
     let rows = answers.reports.iter().map(|report| {
         vec![
@@ -346,13 +541,17 @@ fn searched(answers: &Answers) -> Option<Section> {
                 (human::count(claim.premise_states as f64), human::count(claim.violating_states as f64));
             format!("{} tested in {premise} states, false in {violating}", claim.name)
         });
-        (report.model.clone(), actions.chain(claims).collect::<Vec<_>>().join("; "))
+        let collision =
+            report.collision_chance.map(|chance| format!("chance of a hash collision below {chance:.1e}"));
+        (report.model.clone(), actions.chain(claims).chain(collision).collect::<Vec<_>>().join("; "))
     });
-    blocks.push(Block::Fold(
-        "Actions taken and states tested".to_owned(),
-        vec![Block::Facts(counts.collect())],
-    ));
-    Section::of("searched", "What was searched", Place::Page, blocks)
+    let counts = Block::Facts(counts.collect());
+    blocks.push(if view.full {
+        counts
+    } else {
+        Block::Fold("Actions taken and states tested".to_owned(), vec![counts])
+    });
+    Section::of("searched", "Searches", if view.full { Place::Everywhere } else { Place::Page }, blocks)
 }
 
 fn reproduce(manifest: &CheckManifest) -> Option<Section> {

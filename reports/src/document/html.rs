@@ -164,6 +164,10 @@ fn block(block: &Block) -> Markup {
         Block::Note(text) => p.hint { (text) },
         Block::Table(found) => (table(found)),
         Block::Items(items) => ul.items { @for one in items { (item(one)) } },
+        Block::Property(statement, results) => {
+            p { (statement) }
+            ul.items { @for (mark, text) in results { li { p.item { (sign(*mark)) " " (text) } } } }
+        },
         Block::Command { label, command: line } => (command(label, line)),
         Block::Facts(facts) => dl.facts { @for (name, value) in facts { dt { (name) } dd { (value) } } },
         Block::Source(text) => div.command { div.line {

@@ -16,9 +16,11 @@ mod sweep;
 mod sweep_report;
 pub(crate) mod text;
 
+pub use check::{CheckResults, CheckView, Detail};
 pub use logs::{logs, logs_files};
 pub(crate) use replay::grouped;
 pub use replay::{replay, replay_page};
+pub use sequence::Counterexample;
 pub use snapshot::snapshot;
 pub use sweep::{seeds_in_words, sweep, sweep_page};
 pub use sweep_report::{Failure, MetricColumns, SweepReport};
@@ -27,7 +29,6 @@ use crate::error::ReportError;
 use crate::figure::Figure;
 use crate::folder::{FolderKind, Source};
 use crate::run;
-use sequence::Counterexample;
 use serde_json::Value;
 use std::path::Path;
 
@@ -108,6 +109,8 @@ pub enum Block {
     Note(String),
     Table(Table),
     Items(Vec<Item>),
+    /// A statement, and where it holds or is violated.
+    Property(String, Vec<(Mark, String)>),
     Command {
         label: String,
         command: String,
@@ -215,7 +218,7 @@ pub fn folder_page(folder: &Path, control: run::Control<'_>) -> Result<(FolderKi
             replay_page(&repeated.report, &repeated.recording, repeated.notes)
         }
         FolderKind::Sweep => sweep_page(&source)?,
-        FolderKind::Check => check::document(&source)?.page(),
+        FolderKind::Check => check::page(&source)?,
         FolderKind::Logs => {
             let problem = "holds results of isrlab logs, and their page; run isrlab logs again for a new one";
             return Err(ReportError::input(folder, None, problem));

@@ -1,6 +1,6 @@
 //! A counterexample, step by step: who sends what to whom, and what it changes.
 
-use super::{Block, html};
+use super::{Block, Detail, html, human};
 use maud::{Markup, html};
 use serde::Deserialize;
 use serde_json::Value;
@@ -12,6 +12,8 @@ pub struct Counterexample {
     pub id: String,
     #[serde(default)]
     pub title: String,
+    #[serde(default)]
+    pub(super) model: String,
     pub(super) violated: Violated,
     pub(super) participants: Vec<String>,
     /// The first is the initial state.
@@ -21,6 +23,8 @@ pub struct Counterexample {
 
 #[derive(Clone, Debug, Deserialize)]
 pub(super) struct Violated {
+    #[serde(default)]
+    name: String,
     statement: String,
 }
 
@@ -54,6 +58,35 @@ struct Variable {
 }
 
 impl Counterexample {
+    /// Returns a heading, the steps in that detail, and the conclusion.
+    pub fn text(&self, detail: Detail) -> String {
+        let length = human::plural(self.steps.len().saturating_sub(1) as f64, "step", "steps");
+        let mut lines = vec![format!("{} violated after {length} ({})", self.violated.name, self.model)];
+        for step in self.steps.iter().filter(|_| detail != Detail::Conclusion) {
+            lines.push(format!("  {:>2}. {}", step.number, step.action));
+            let changes =
+                step.changed.iter().filter(|_| detail == Detail::Changes).map(|change| match added(change) {
+                    Some(added) => format!("        {}: + {added}", change.name),
+                    None => format!(
+                        "        {}: {} → {}",
+                        change.name,
+                        shown(&change.before),
+                        shown(&change.after)
+                    ),
+                });
+            let state = step.state.iter().filter(|_| detail == Detail::States).map(|variable| {
+                let change = step.changed.iter().find(|change| change.name == variable.name);
+                let was =
+                    change.map_or(String::new(), |change| format!("   (was {})", shown(&change.before)));
+                format!("        {} = {}{was}", variable.name, shown(&variable.value))
+            });
+            lines.extend(changes.chain(state));
+        }
+        lines.push(format!("  violated: {}", self.violated.statement));
+        lines.extend(self.conclusion.iter().map(|sentence| format!("  {sentence}")));
+        lines.join("\n") + "\n"
+    }
+
     pub fn markup(&self) -> Markup {
         let columns = self.participants.len().max(1);
         let state = |step: &Step| {
@@ -116,14 +149,17 @@ impl Counterexample {
     }
 }
 
-/// What changed; of a list that only grew, what was added.
+/// Returns the new elements of a list that only grew.
+fn added(change: &Change) -> Option<String> {
+    let added = change.after.as_array()?.strip_prefix(change.before.as_array()?.as_slice())?;
+    Some(added.iter().map(shown).collect::<Vec<_>>().join(", "))
+}
+
 fn difference(change: &Change) -> Markup {
-    if let (Value::Array(before), Value::Array(after)) = (&change.before, &change.after)
-        && let Some(added) = after.strip_prefix(before.as_slice())
-    {
-        return html! { ins { "+ " (added.iter().map(shown).collect::<Vec<_>>().join(", ")) } };
+    match added(change) {
+        Some(added) => html! { ins { "+ " (added) } },
+        None => html! { del { (shown(&change.before)) } " → " ins { (shown(&change.after)) } },
     }
-    html! { del { (shown(&change.before)) } " → " ins { (shown(&change.after)) } }
 }
 
 /// A value without quotes.

@@ -1,6 +1,6 @@
 //! A document in a terminal.
 
-use super::{Block, Document, Item, Place, Section, Table};
+use super::{Block, Document, Item, Mark, Place, Section, Table};
 
 /// Lines are no wider, except for commands, names and paths.
 const WIDTH: usize = 100;
@@ -32,6 +32,7 @@ fn write_section(section: &Section, out: &mut String) {
             Block::Note(text) => *out += &wrap(text, ""),
             Block::Table(table) => *out += &columns(table),
             Block::Items(items) => items.iter().for_each(|item| write_item(item, out)),
+            Block::Property(statement, results) => write_property(statement, results, out),
             Block::Command { label, command } => {
                 *out += &if label.is_empty() {
                     format!("  {command}\n")
@@ -46,6 +47,20 @@ fn write_section(section: &Section, out: &mut String) {
             Block::Figure(_) | Block::Map(_) | Block::Counterexample(_) | Block::Fold(..) => {}
         }
     }
+}
+
+/// Writes as many results on a line as fit.
+fn write_property(statement: &str, results: &[(Mark, String)], out: &mut String) {
+    *out += &wrap(&format!("  {statement}"), "  ");
+    let mut lines: Vec<String> = Vec::new();
+    for (mark, text) in results {
+        let result = format!("    {} {text}", mark.parts().0);
+        match lines.last_mut() {
+            Some(line) if width(line) + width(&result) <= WIDTH => *line += &result,
+            _ => lines.push(result),
+        }
+    }
+    lines.iter().for_each(|line| *out += &wrap(line, "      "));
 }
 
 fn write_item(item: &Item, out: &mut String) {

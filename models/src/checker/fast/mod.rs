@@ -7,6 +7,7 @@
 //! order of the chunks. That order does not depend on which thread did what, so neither does any
 //! count, verdict or counterexample.
 
+mod compact;
 mod estimate;
 mod saved;
 mod search;
@@ -14,6 +15,7 @@ mod shard;
 mod word;
 mod written;
 
+pub use compact::Compact;
 pub use saved::SavedSearches;
 pub use search::{check, resume};
 pub use word::{Fields, Word};

@@ -16,11 +16,11 @@ use super::saved::SavedSearches;
 use super::shard::{self, Candidate, Id, NO_PARENT, SHARDS, Shard};
 use super::word::Word;
 use super::written::Written;
-use crate::checker::checkable::{Checkable, MAX_ACTION_KINDS, MAX_CLAIMS};
+use crate::checker::counterexample;
 use crate::checker::limits::{StopReason, default_memory_limit};
 use crate::checker::options::{Options, Progress};
 use crate::checker::report::{Counts, Report};
-use crate::checker::witness;
+use crate::checker::{Compact, Evaluator, MAX_ACTION_KINDS, MAX_PROPERTIES};
 
 const CHUNK: usize = 2048;
 
@@ -33,7 +33,7 @@ const RECENT: usize = 4096;
 
 const TICK: Duration = Duration::from_millis(50);
 
-pub fn check<M: Checkable>(model: &M, options: &Options, progress: &mut dyn FnMut(&Progress)) -> Report {
+pub fn check<M: Compact>(model: &M, options: &Options, progress: &mut dyn FnMut(&Progress)) -> Report {
     check_with(model, options, None, progress, ORDER_MAX).expect("only reading a saved search can fail")
 }
 
@@ -41,7 +41,7 @@ pub fn check<M: Checkable>(model: &M, options: &Options, progress: &mut dyn FnMu
 ///
 /// # Errors
 /// If the saved search cannot be used. Its file stays as it is.
-pub fn resume<M: Checkable>(
+pub fn resume<M: Compact>(
     model: &M,
     options: &Options,
     saved: &mut SavedSearches,
@@ -50,7 +50,7 @@ pub fn resume<M: Checkable>(
     check_with(model, options, Some(saved), progress, ORDER_MAX)
 }
 
-fn check_with<M: Checkable>(
+fn check_with<M: Compact>(
     model: &M,
     options: &Options,
     mut saved: Option<&mut SavedSearches>,
@@ -58,7 +58,7 @@ fn check_with<M: Checkable>(
     order_max: usize,
 ) -> Result<Report, String> {
     let out_of_time = |reason: &StopReason| matches!(reason, StopReason::Interrupt | StopReason::Timeout);
-    let search = Search::new(model, options, if M::IS_WHOLE { usize::MAX } else { order_max });
+    let search = Search::new(model, options, if M::LOSSLESS { usize::MAX } else { order_max });
     let mut found = search.run(saved.as_deref_mut(), progress)?;
     let violations = found.tally.first_violation.iter().flatten();
     let late: Vec<Id> = violations.copied().filter(|&id| search.path_to(id).is_none()).collect();
@@ -91,9 +91,9 @@ struct Expansion<W> {
 struct Tally {
     states: u64,
     taken: [u64; MAX_ACTION_KINDS],
-    premises: [u64; MAX_CLAIMS],
-    violated: [u64; MAX_CLAIMS],
-    first_violation: [Option<Id>; MAX_CLAIMS],
+    premises: [u64; MAX_PROPERTIES],
+    violated: [u64; MAX_PROPERTIES],
+    first_violation: [Option<Id>; MAX_PROPERTIES],
 }
 
 impl Tally {
@@ -149,8 +149,9 @@ impl Found {
     }
 }
 
-struct Search<'a, M: Checkable> {
+struct Search<'a, M: Compact> {
     model: &'a M,
+    evaluator: Evaluator<M>,
     symmetry: bool,
     threads: usize,
     options: &'a Options,
@@ -168,7 +169,7 @@ struct Search<'a, M: Checkable> {
     wanted: Vec<Id>,
 }
 
-impl<'a, M: Checkable> Search<'a, M> {
+impl<'a, M: Compact> Search<'a, M> {
     fn new(model: &'a M, options: &'a Options, order_max: usize) -> Self {
         let threads = options.threads.max(1);
         let expansion = || Expansion {
@@ -180,6 +181,7 @@ impl<'a, M: Checkable> Search<'a, M> {
         let memory = shards.iter().map(Shard::memory).sum::<usize>() as u64;
         Self {
             model,
+            evaluator: Evaluator::new(model),
             symmetry: options.symmetry,
             threads,
             options,
@@ -240,7 +242,7 @@ impl<'a, M: Checkable> Search<'a, M> {
     }
 
     fn seed(&self) {
-        for state in self.model.initial_states() {
+        for state in self.model.init_states() {
             let mut state = self.representative(state);
             let word = self.model.pack(&state);
             let mut written = Written::default();
@@ -253,7 +255,7 @@ impl<'a, M: Checkable> Search<'a, M> {
     /// Writes a state that does not fit into its word, and returns its number.
     #[inline]
     fn write(&self, written: &mut Written, state: &mut M::State) -> u32 {
-        if !M::IS_WHOLE {
+        if !M::LOSSLESS {
             written.push(|out| self.model.write(state, out));
         }
         written.len().saturating_sub(1) as u32
@@ -328,7 +330,7 @@ impl<'a, M: Checkable> Search<'a, M> {
         let mut read = Vec::new();
         for place in places {
             let id = shard::id(number, place).expect("every state of a shard has an id");
-            let state = if M::IS_WHOLE {
+            let state = if M::LOSSLESS {
                 self.model.unpack(shard.state(place))
             } else {
                 reader.next(&mut read);
@@ -336,7 +338,7 @@ impl<'a, M: Checkable> Search<'a, M> {
             };
             tally.states += 1;
             let taken = &mut tally.taken;
-            let judgement = self.model.judge_and_step(&state, |action, mut next| {
+            let results = self.model.expand(&self.evaluator, &state, |action, mut next| {
                 taken[self.model.action_kind(&action)] += 1;
                 if self.symmetry {
                     next = self.model.canonical(&next);
@@ -349,7 +351,7 @@ impl<'a, M: Checkable> Search<'a, M> {
                 }
                 *seen = word;
                 let candidate = Candidate { word, parent: id, written: 0 };
-                if M::IS_WHOLE {
+                if M::LOSSLESS {
                     buckets[shard::shard_of(hash)].push(candidate);
                     return;
                 }
@@ -358,8 +360,8 @@ impl<'a, M: Checkable> Search<'a, M> {
                     self.sift(shards, &mut waiting, buckets, written);
                 }
             });
-            count_bits(judgement.premises, |claim| tally.premises[claim] += 1);
-            count_bits(judgement.violated, |claim| {
+            count_bits(results.premises, |claim| tally.premises[claim] += 1);
+            count_bits(results.violated, |claim| {
                 tally.violated[claim] += 1;
                 tally.first_violation[claim].get_or_insert(id);
             });
@@ -521,10 +523,10 @@ impl<'a, M: Checkable> Search<'a, M> {
             let path = self.path_to(first_violation[claim]?)?;
             let is_at =
                 |state: &M::State, word: &M::Word| self.model.pack(&self.representative(*state)) == *word;
-            Some(witness::trace(self.model, claim, &witness::walk(self.model, &path, is_at)))
+            Some(counterexample::trace(self.model, claim, &counterexample::walk(self.model, &path, is_at)))
         });
         let chance = (states as f64).powi(2) / 2f64.powi(M::Word::BITS as i32 + 1);
-        Report { collision_chance: (!M::IS_WHOLE).then_some(chance), ..report }
+        Report { collision_chance: (!M::LOSSLESS).then_some(chance), ..report }
     }
 
     /// The states on the way to one; `None` if they are not kept.

@@ -1,11 +1,11 @@
 //! Saves a search between two rounds, and loads it again.
 
 use super::{Found, Search, read, write};
-use crate::checker::Checkable;
+use crate::checker::Compact;
 use crate::checker::fast::SavedSearches;
 use crate::checker::fast::shard::{SHARDS, Shard};
 
-impl<M: Checkable> Search<'_, M> {
+impl<M: Compact> Search<'_, M> {
     /// Everything that the saved states depend on. Threads and limits may change between runs.
     fn name(&self) -> String {
         let symmetry = if self.symmetry { ", with symmetry" } else { "" };

@@ -1,5 +1,12 @@
 //! The model in words. Offsets count from 0 here, as in Kafka; in the model they count from 1.
 
+use super::action::ActionDiscriminants;
+use super::properties::{PROPERTIES, WITHOUT_ELR};
+use super::scenario::scenario;
+use crate::checker::PropertyResults;
+use crate::checker::{Describe, PropertyInfo, variant_names};
+use crate::trace::Trace;
+use stateright::Model;
 use std::cmp::Ordering;
 
 use super::action::Action;
@@ -7,8 +14,7 @@ use super::message::{Alter, Altered, Fetch, Fetched, Message, Register, Register
 use super::model::{EVERYTHING, Kip966};
 use super::set::{Brokers, Id, NOBODY};
 use super::state::{Broker, Log, Partition, Record, Role, State, Status};
-use crate::checker::{Checkable, Described};
-use crate::trace::{Moment, Value, Variable};
+use crate::trace::{PathStep, Value, Variable};
 
 const PRODUCER: usize = 0;
 const CONTROLLER: usize = 1;
@@ -84,9 +90,51 @@ fn outcome(partition: &Partition) -> String {
     format!("{leader} (epoch {leader_epoch}), ISR {}{elr}", ids(*isr))
 }
 
-impl<const DONE: usize> Described for Kip966<DONE> {
-    type State = State<DONE>;
-    type Action = Action;
+impl<const DONE: usize> Describe for Kip966<DONE> {
+    fn property_info(&self) -> Vec<PropertyInfo> {
+        PROPERTIES[..if self.rules.elr { PROPERTIES.len() } else { WITHOUT_ELR }].to_vec()
+    }
+
+    fn evaluate(&self, state: &State<DONE>) -> PropertyResults {
+        self.evaluate_all(state)
+    }
+
+    fn action_kinds(&self) -> Vec<String> {
+        variant_names::<Action>()
+    }
+
+    fn action_kind(&self, action: &Action) -> usize {
+        ActionDiscriminants::from(action) as usize
+    }
+
+    fn has_kind(&self, kind: &str) -> bool {
+        let is_released = self.released.is_some();
+        let stops = self.limits.stops + self.limits.wipes > 0;
+        match kind {
+            "stop" => self.limits.stops > 0,
+            "wipe" => self.limits.wipes > 0,
+            "start" | "register" | "take-registration" => stops,
+            "fence" => self.limits.fencings > 0 || is_released && stops,
+            // A replica outside the ISR is fenced at first.
+            "unfence" => {
+                self.limits.fencings > 0 || self.limits.isr < self.limits.replicas || is_released && stops
+            }
+            // Otherwise fetches make leaders propose ISRs.
+            "send-alter" => !is_released || self.limits.shrinks > 0,
+            "stop-waiting" => is_released,
+            "keep-waiting" => is_released && self.limits.replicas > self.limits.min_isr,
+            "reassign" => self.limits.reassignments > 0,
+            _ => true,
+        }
+    }
+
+    fn canonical(&self, state: &State<DONE>) -> State<DONE> {
+        self.representative(state)
+    }
+
+    fn scenario(&self, counterexample: &Trace) -> Result<String, String> {
+        scenario(self, counterexample)
+    }
 
     fn title(&self) -> String {
         let all = if DONE == EVERYTHING { ", with all messages" } else { "" };
@@ -136,7 +184,7 @@ impl<const DONE: usize> Described for Kip966<DONE> {
     }
 
     fn action_label(&self, from: &State<DONE>, action: &Action) -> String {
-        let next = self.after(from, action).expect("the action is enabled");
+        let next = self.next_state(from, *action).expect("the action is enabled");
         let decided = |what: String| {
             if next.metadata_len() > from.metadata_len() {
                 format!("{what}: {}", outcome(&next.partition()))
@@ -292,10 +340,10 @@ impl<const DONE: usize> Described for Kip966<DONE> {
         variables
     }
 
-    fn conclusion(&self, claim: usize, path: &[Moment<State<DONE>, Action>]) -> Vec<String> {
-        let Some(last) = path.last().map(|moment| &moment.state) else { return Vec::new() };
+    fn conclusion(&self, claim: usize, path: &[PathStep<State<DONE>, Action>]) -> Vec<String> {
+        let Some(last) = path.last().map(|step| &step.state) else { return Vec::new() };
         let since = |is: &dyn Fn(&State<DONE>) -> bool| {
-            path.iter().position(|moment| is(&moment.state)).unwrap_or_default()
+            path.iter().position(|step| is(&step.state)).unwrap_or_default()
         };
         let partition = last.partition();
         let readable = || {

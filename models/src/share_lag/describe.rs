@@ -1,14 +1,17 @@
 //! The model in words.
 
+use super::model::ShareActionDiscriminants;
+use super::properties::{self, PROPERTIES};
+use crate::checker::{Describe, PropertyInfo, variant_names};
+use crate::lag_scenario::share_scenario;
+use crate::trace::Trace;
 use isrlab_sim::protocol::share::RecordState;
 
-use super::claims;
 use super::constants::ShareConstants;
 use super::model::{ShareAction, ShareLag};
 use super::state::{ShareLagState, WriteUnderWay};
 use super::steps::state_of;
-use crate::checker::Described;
-use crate::trace::{Moment, Value, Variable};
+use crate::trace::{PathStep, Value, Variable};
 
 fn write_words(write: &WriteUnderWay) -> String {
     format!(
@@ -25,9 +28,33 @@ fn number(value: Option<i64>) -> Value {
     value.map_or(Value::from("unknown"), Value::from)
 }
 
-impl Described for ShareLag {
-    type State = ShareLagState;
-    type Action = ShareAction;
+impl Describe for ShareLag {
+    fn property_info(&self) -> Vec<PropertyInfo> {
+        PROPERTIES.map(|property| property.info).to_vec()
+    }
+
+    fn action_kinds(&self) -> Vec<String> {
+        variant_names::<ShareAction>()
+    }
+
+    fn action_kind(&self, action: &ShareAction) -> usize {
+        ShareActionDiscriminants::from(action) as usize
+    }
+
+    fn has_kind(&self, kind: &str) -> bool {
+        match kind {
+            "write-lost" => self.constants.failures > 0,
+            "answer-lost" => self.constants.failures > 0 && self.constants.lost_answers,
+            "fail-over" => self.constants.failovers > 0,
+            "move-log-start" => self.constants.log_moves > 0,
+            "alter" | "read-again" => self.constants.alterations > 0,
+            _ => true,
+        }
+    }
+
+    fn scenario(&self, counterexample: &Trace) -> Result<String, String> {
+        share_scenario(self, counterexample)
+    }
 
     fn title(&self) -> String {
         format!("share-lag {}, {}", self.variant.name(), self.constants)
@@ -87,7 +114,7 @@ impl Described for ShareLag {
             }
             ShareAction::Answer => format!(
                 "the group coordinator makes the second and answers lag {}",
-                number(claims::answer(from, self.variant))
+                number(properties::answer(from, self.variant))
             ),
         }
     }
@@ -119,8 +146,8 @@ impl Described for ShareLag {
             Variable::new("persisted: start offset", u32::from(kept.start_offset)),
             Variable::new("persisted: count", number((count >= 0).then_some(count))),
             Variable::new("persisted: records", Value::Set(persisted.collect())),
-            Variable::new("lag, if answered now", number(claims::answer(state, self.variant))),
-            Variable::new("true lag", claims::truth(state, self.variant)),
+            Variable::new("lag, if answered now", number(properties::answer(state, self.variant))),
+            Variable::new("true lag", properties::truth(state, self.variant)),
             Variable::new(
                 "last lag since producers stopped",
                 number(state.answered.checked_sub(1).map(i64::from)),
@@ -128,10 +155,10 @@ impl Described for ShareLag {
         ]
     }
 
-    fn conclusion(&self, claim: usize, path: &[Moment<ShareLagState, ShareAction>]) -> Vec<String> {
+    fn conclusion(&self, claim: usize, path: &[PathStep<ShareLagState, ShareAction>]) -> Vec<String> {
         let state = &path[path.len() - 1].state;
-        let lag = number(claims::answer(state, self.variant));
-        let truth = claims::truth(state, self.variant);
+        let lag = number(properties::answer(state, self.variant));
+        let truth = properties::truth(state, self.variant);
         match claim {
             3 => vec![format!(
                 "the start offset is {}, and was {}",

@@ -1,62 +1,62 @@
-//! What must be true in every state.
+//! The properties.
 
 use super::model::Kip966;
 use super::set::NOBODY;
 use super::state::{Broker, Role, State, Status};
-use crate::checker::{Claim, Judgement};
+use crate::checker::{PropertyInfo, PropertyResults};
 
 pub const NOT_LOST: &str = "not-lost-globally";
 
-/// The claims in the order of their bits. Those from [`WITHOUT_ELR`] on are about eligible leader replicas.
-pub(super) const CLAIMS: [Claim; 8] = [
-    Claim {
-        name: NOT_LOST,
-        statement: "every acknowledged record is in the log of some broker",
-        premise: "a record is acknowledged",
-    },
-    Claim {
-        name: "leader-complete",
-        statement: "the leader has every acknowledged record, and all that consumers have been able to read",
-        premise: "consumers can read a record, and the leader is running",
-    },
-    Claim {
-        name: "candidates-complete",
-        statement: "each running broker in the ISR or the ELR has all that consumers have been able to read",
-        premise: "consumers can read a record, and a broker in the ISR or the ELR is running",
-    },
-    Claim {
-        name: "read-consistent",
-        statement: "what consumers have been able to read is the beginning of the leader's log",
-        premise: "consumers can read a record, and a broker knows that it leads the latest epoch",
-    },
-    Claim {
-        name: "log-match",
-        statement: "no two brokers hold different records at an offset below both their high watermarks",
-        premise: "two brokers have a record below their high watermarks",
-    },
-    Claim {
-        name: "quorum-superset",
-        statement: "the leader waits for every member of the ISR and the ELR before it commits a record",
-        premise: "a broker knows that it leads the latest epoch",
-    },
-    Claim {
-        name: "recovery-quorum",
-        statement: "when ISR and ELR are empty, the controller remembers the last min.insync.replicas members",
-        premise: "ISR and ELR are empty",
-    },
-    Claim {
-        name: "isr-elr-valid",
-        statement: "ISR and ELR are replicas and have no common member, and the ELR is empty unless the ISR is \
+/// The properties in the order of their bits. Those from [`WITHOUT_ELR`] on are about eligible leader replicas.
+pub(super) const PROPERTIES: [PropertyInfo; 8] = [
+    PropertyInfo::guarantee(
+        NOT_LOST,
+        "every acknowledged record is in the log of some broker",
+        "a record is acknowledged",
+    ),
+    PropertyInfo::guarantee(
+        "leader-complete",
+        "the leader has every acknowledged record, and all that consumers have been able to read",
+        "consumers can read a record, and the leader is running",
+    ),
+    PropertyInfo::guarantee(
+        "candidates-complete",
+        "each running broker in the ISR or the ELR has all that consumers have been able to read",
+        "consumers can read a record, and a broker in the ISR or the ELR is running",
+    ),
+    PropertyInfo::guarantee(
+        "read-consistent",
+        "what consumers have been able to read is the beginning of the leader's log",
+        "consumers can read a record, and a broker knows that it leads the latest epoch",
+    ),
+    PropertyInfo::guarantee(
+        "log-match",
+        "no two brokers hold different records at an offset below both their high watermarks",
+        "two brokers have a record below their high watermarks",
+    ),
+    PropertyInfo::guarantee(
+        "quorum-superset",
+        "the leader waits for every member of the ISR and the ELR before it commits a record",
+        "a broker knows that it leads the latest epoch",
+    ),
+    PropertyInfo::guarantee(
+        "recovery-quorum",
+        "when ISR and ELR are empty, the controller remembers the last min.insync.replicas members",
+        "ISR and ELR are empty",
+    ),
+    PropertyInfo::guarantee(
+        "isr-elr-valid",
+        "ISR and ELR are replicas and have no common member, and the ELR is empty unless the ISR is \
                     smaller than min.insync.replicas",
-        premise: "the ELR has a member",
-    },
+        "the ELR has a member",
+    ),
 ];
 
 pub(super) const WITHOUT_ELR: usize = 6;
 
 impl<const DONE: usize> Kip966<DONE> {
     #[inline]
-    pub(super) fn judged(&self, state: &State<DONE>) -> Judgement {
+    pub(super) fn evaluate_all(&self, state: &State<DONE>) -> PropertyResults {
         let partition = state.partition();
         let read = state.consumed.end();
         let runs = |id| state.broker(id).status == Status::Running;
@@ -97,7 +97,7 @@ impl<const DONE: usize> Kip966<DONE> {
         let is_valid = (partition.isr | partition.elr).is_within(partition.replicas)
             && (partition.isr & partition.elr).is_empty()
             && (partition.elr.is_empty() || self.is_below_min(partition.isr));
-        Judgement::of([
+        PropertyResults::of([
             (state.acknowledged != 0, state.acknowledged & !everywhere != 0),
             (
                 read > 1 && leader.is_some(),

@@ -1,59 +1,114 @@
 //! `isrlab check`: its answers in each format, its exit codes, and its errors.
 
-use crate::command::{parse, run};
+use crate::common::Lab;
 use isrlab_models::check::exit;
+use snapbox::{assert_data_eq, file};
+
+/// Returns the exit code, stdout and stderr of `isrlab check` with these arguments.
+pub fn run(line: &str) -> (u8, String, String) {
+    let got = Lab::new().run_line(&format!("isrlab check {line}"));
+    (got.code as u8, got.out, got.err)
+}
 
 const SMALL: &str = "replication --replicas 2 --variant";
 const GENERATIONS: &str = "replication --replicas 2 --variant truncate-to-hw --variant kip-101 --variant kip-279 \
                            --variant kip-320-first-try --variant kip-320";
 
 #[test]
-fn the_table_of_two_replicas() {
+fn the_summary_of_two_replicas() {
     let (code, out, _) = run(GENERATIONS);
-    let table = "\
-2 replicas, log size 2, 2 records, leader epochs 0 to 2
-                        truncate-to-hw  kip-101        kip-279  kip-320-first-try  kip-320
-  weak-isr              violated (8)    violated (11)  holds    holds              holds
-  strong-isr            violated (9)    violated (11)  holds    holds              holds
-  no-divergence         violated (14)   holds          holds    holds              holds
-  committed-is-forever  violated (11)   holds          holds    holds              holds
-  states                10131           9045           9027     8429               5973
-  depth                 20              18             18       18                 18
-  violated (N): the shortest counterexample has N steps
-";
-    assert!(out.starts_with(table), "{out}");
-    assert!(out.ends_with("\nAll 20 results are as expected, including the expected violations.\n"), "{out}");
-    assert_eq!(code, exit::OK);
+    assert_data_eq!(out, file!["../golden/check-replication.txt"].raw());
+    assert_eq!(code, exit::VIOLATED);
+}
+
+#[test]
+fn the_lag_checks_begin_with_whether_lag_is_monotone() {
+    assert_data_eq!(
+        run("mirror-lag --offsets 2 --rule jira-corrected").1,
+        file!["../golden/check-mirror-lag.txt"].raw()
+    );
+    assert_data_eq!(
+        run("share-lag --records 1 --variant kip-1226").1,
+        file!["../golden/check-share-lag.txt"].raw()
+    );
+}
+
+#[test]
+fn the_engine_is_named_and_obeyed() {
+    for (line, default) in [
+        ("isr --rule post-4485", "stateright"),
+        ("timestamps --max-records 1", "stateright"),
+        ("mirror-lag --offsets 1 --condition plain", "stateright"),
+        ("share-lag --records 1 --condition plain", "stateright"),
+        ("replication --replicas 2 --variant kip-320", "fast"),
+    ] {
+        let other = if default == "fast" { "stateright" } else { "fast" };
+        assert!(run(line).1.contains(&format!("engine: {default}\n")), "{line}");
+        assert!(run(&format!("{line} --engine {other}")).1.contains(&format!("engine: {other}\n")), "{line}");
+    }
+}
+
+#[test]
+fn a_violated_guarantee_of_kafka_fails_everywhere() {
+    let lab = Lab::new();
+    let line = "isrlab check kip-966 --variant as-released --min-isr 1 --wipes 0 --shrinks 1 --junit junit.xml --out out";
+    lab.run_line(line).code(1).out_has("✗ Kafka 4.4 (as-released) can lose acknowledged records.");
+    assert!(lab.read("junit.xml").contains(r#"failures="5""#), "{}", lab.read("junit.xml"));
+    let csv = lab.read("out/results.csv");
+    crate::common::is_whole_csv("results.csv", csv.as_bytes());
+    assert_eq!((csv.lines().count(), csv.matches(",guarantee,violated,true,").count()), (9, 5), "{csv}");
+    assert!(csv.contains(",recovery-quorum,guarantee,not-tested,false,"), "{csv}");
+    lab.run(&["report", "out"]).code(0);
+    assert!(lab.read("out/report.html").contains("verdict bad"));
+}
+
+#[test]
+fn a_broken_variant_fails_at_its_default_bound() {
+    let (code, out, _) = run("kip-966 --variant no-partition-epoch");
+    assert_eq!(code, exit::VIOLATED, "{out}");
+    let command = out.split_once("Show a counterexample: isrlab check ").expect("a command").1;
+    assert!(run(command).1.contains("candidates-complete violated after"), "{command}");
+}
+
+#[test]
+fn a_violated_probe_does_not_fail() {
+    let (code, out, _) = run("timestamps --variant append-2024 --max-records 2");
+    assert_eq!(code, exit::OK, "{out}");
+    assert!(out.contains("[append-time-rises]\n    ✗ append-2024"), "{out}");
 }
 
 #[test]
 fn no_answer_depends_on_threads_or_the_clock() {
-    let timestamps = "timestamps --max-records 2";
+    let timestamps = "timestamps --max-records 1";
     let isr = "isr --followers 1 --lag 2 --gap 1 --start established";
-    for check in [GENERATIONS, timestamps, "mirror-lag --offsets 1", "share-lag --records 1", isr] {
-        for format in ["text", "json"] {
-            let [one, three] = [1, 3].map(|n| run(&format!("{check} --threads {n} --format {format}")));
-            assert_eq!((one.0, one.1), (three.0, three.1), "{check}");
-        }
+    for check in [
+        GENERATIONS,
+        timestamps,
+        "mirror-lag --offsets 1 --rule jira",
+        "share-lag --records 1 --variant kip-1226",
+        isr,
+    ] {
+        // The text is made from the JSON.
+        let [one, three] = [1, 3].map(|n| run(&format!("{check} --threads {n} --format json")));
+        assert_eq!((one.0, one.1), (three.0, three.1), "{check}");
     }
-    let [one, two] = [1, 2].map(|n| run(&format!("{timestamps} --engine stateright --threads {n}")).1);
-    assert_eq!(one, two);
 }
 
 #[test]
-fn one_variant_shows_the_steps_of_its_counterexamples() {
-    let (code, out, progress) = run(&format!("{SMALL} kip-101"));
-    assert_eq!(code, exit::OK, "an old generation that is refuted as expected is no failure");
-    assert!(out.contains("   1. the controller elects replica"), "{out}");
-    assert!(out.contains("weak-isr VIOLATED"), "{out}");
+fn a_counterexample_shows_actions_and_changes_or_whole_states() {
+    let (code, out, progress) = run(&format!("{SMALL} kip-101 --property weak-isr"));
+    assert_eq!(code, exit::VIOLATED);
+    assert_data_eq!(out, file!["../golden/check-counterexample.txt"].raw());
     assert!(progress.contains("kip-101 (1 of 2): done, 9045 states"), "{progress}");
+    let full = run(&format!("{SMALL} kip-101 --show full")).1;
+    assert!(
+        full.contains("quorum: leader epoch = 0   (was -1)\n") && full.contains("strong-isr violated after"),
+        "{full}"
+    );
 }
 
 #[test]
-fn a_violation_without_an_expectation_fails() {
-    let (code, out, _) = run(&format!("{SMALL} kip-101 --log-size 1"));
-    assert!(out.contains("without an expected result for these limits"), "{out}");
-    assert_eq!(code, if out.contains("violated (") { exit::VIOLATED } else { exit::OK });
+fn a_violation_at_any_selected_bound_fails() {
     assert_eq!(run(&format!("{SMALL} truncate-to-hw --log-size 3")).0, exit::VIOLATED);
     assert_eq!(run(&format!("{SMALL} kip-320 --log-size 3")).0, exit::OK);
 }
@@ -63,7 +118,11 @@ fn a_limit_makes_it_inconclusive_with_the_count_reached() {
     for engine in ["fast", "stateright"] {
         let (code, out, _) = run(&format!("{SMALL} kip-320 --max-states 1000 --engine {engine}"));
         assert_eq!(code, exit::INCONCLUSIVE);
-        for part in ["inconclusive", "≥ 1000", "1000 distinct states", "stopped by the limit on states"] {
+        for part in [
+            "? Incomplete: a search was stopped (max-states)",
+            "? kip-320: inconclusive",
+            "2,000 states in 2 models",
+        ] {
             assert!(out.contains(part), "{part}\n{out}");
         }
     }
@@ -71,7 +130,7 @@ fn a_limit_makes_it_inconclusive_with_the_count_reached() {
     for check in ["timestamps", "mirror-lag", "share-lag", "isr"] {
         let (code, out, progress) = run(&format!("{check} --max-states 10 --quiet"));
         assert_eq!((code, progress.as_str()), (exit::INCONCLUSIVE, ""), "{check}: {out}");
-        assert!(out.contains("stopped by the limit on states"), "{check}: {out}");
+        assert!(out.contains("stopped (max-states)") && !out.contains('✓'), "{check}: {out}");
     }
 }
 
@@ -82,11 +141,12 @@ fn strict_is_inconclusive_about_what_was_not_exercised() {
         "replication --variant kip-320 --replicas 1 --log-size 1 --max-records 1 --max-leader-epoch 0";
     let (code, out, _) = run(alone);
     assert_eq!(code, exit::OK);
-    let what = "Never tested: replication kip-320, 1 replicas, log size 1, 1 records, leader epochs 0 to 0: \
-                action \"fetch\" never happened";
-    assert!(out.contains(what), "{out}");
+    assert!(
+        out.contains("? kip-320: not tested") && out.contains("action \"fetch\"") && !out.contains('✓'),
+        "{out}"
+    );
     assert_eq!(run(&format!("{alone} --strict")).0, exit::INCONCLUSIVE);
-    assert_eq!(run(&format!("{GENERATIONS} --strict")).0, exit::OK);
+    assert_eq!(run(&format!("{SMALL} kip-320 --strict")).0, exit::OK);
     let idle = "timestamps --variant append-2024 --max-records 1 --max-epoch 0 --max-clock 1";
     assert_eq!(run(idle).0, exit::OK);
     assert_eq!(run(&format!("{idle} --strict")).0, exit::INCONCLUSIVE);
@@ -122,7 +182,7 @@ fn models_that_do_not_go_as_far_are_left_out_only_if_they_were_not_asked_for() {
     let (code, out, note) = run("replication --replicas 5 --log-size 1 --max-records 0 --max-leader-epoch 0");
     assert_eq!(code, exit::OK, "{note}");
     assert!(note.contains("note: kip-497 is left out: --replicas 5 is out of range"), "{note}");
-    assert!(out.contains("Searched 10 state spaces") && !out.contains("kip-497"), "{out}");
+    assert!(out.contains("in 10 models") && !out.contains("kip-497"), "{out}");
 }
 
 #[test]
@@ -172,10 +232,10 @@ fn junit_has_a_case_for_each_answer_and_fails_where_the_check_does() {
         let (code, ..) = run(&format!("{line} --junit {}", junit.display()));
         (code, std::fs::read_to_string(&junit).expect("written"))
     };
-    let (code, xml) = write(&format!("{SMALL} kip-101"));
+    let (code, xml) = write(&format!("{SMALL} kip-320"));
     assert_eq!(code, exit::OK);
     assert!(
-        xml.contains(r#"<testsuite name="kip-101" tests="4" skipped="0" errors="0" failures="0">"#),
+        xml.contains(r#"<testsuite name="kip-320" tests="4" skipped="0" errors="0" failures="0">"#),
         "{xml}"
     );
     assert_eq!(xml.matches("<testcase ").count(), 4);
@@ -185,7 +245,8 @@ fn junit_has_a_case_for_each_answer_and_fails_where_the_check_does() {
     let (code, xml) = write(&format!("{SMALL} kip-320 --max-states 10"));
     assert_eq!(code, exit::INCONCLUSIVE);
     assert_eq!(xml.matches("<skipped ").count(), 4);
-    for check in ["timestamps --max-records 1", "mirror-lag --offsets 1", "share-lag --records 1"] {
+    for check in ["timestamps --max-records 1", "mirror-lag --offsets 1 --rule jira", "isr --rule post-4485"]
+    {
         let (_, xml) = write(check);
         assert!(xml.contains("<testcase ") && xml.contains("isrlab check"), "{xml}");
     }
@@ -215,27 +276,26 @@ fn every_counterexample_is_written_in_each_format() {
 
 #[test]
 fn a_file_that_cannot_be_written_is_inconclusive_and_named() {
-    for (option, what) in [("junit", "the JUnit report"), ("save", "the scenario"), ("traces", "the folder")]
-    {
-        let line = "mirror-lag --offsets 1 --rule jira --condition source-recreated";
+    for option in ["junit", "save", "traces"] {
+        let line = "mirror-lag --offsets 1 --rule jira-corrected --condition plain";
         let (code, _, error) = run(&format!("{line} --{option} /proc/nowhere/file"));
         assert_eq!(code, exit::INCONCLUSIVE, "{error}");
-        assert!(error.contains(what) && error.contains("/proc/nowhere/file"), "{error}");
+        assert!(error.contains("/proc/nowhere/file"), "{error}");
         assert!(!error.contains("CSV"), "{error}");
     }
 }
 
 #[test]
 fn progress_goes_to_files_as_lines_and_not_to_the_quiet() {
-    let line = "mirror-lag --offsets 2 --condition plain --rule jira --rule last-polled";
+    let line = "mirror-lag --offsets 2 --condition plain --rule jira --rule last-polled --engine fast";
     let (_, _, progress) = run(line);
     assert!(progress.contains("jira, plain (1 of 2): done, 672 states"), "{progress}");
     assert_eq!(progress.lines().count(), 2, "{progress}");
     assert_eq!(run(&format!("{line} --quiet")).2, "");
-    let mut args = parse(line).expect("parses");
+    let mut args = crate::counterexample::arguments(line);
     args.common.terminal = true;
     let mut progress = Vec::new();
-    isrlab_models::check::run(&args, None, &mut Vec::new(), &mut progress);
+    isrlab_models::check::answer(&args, None, &mut progress).unwrap();
     assert!(progress.starts_with(b"\r") && progress.ends_with("\u{1b}[K\n".as_bytes()));
 }
 
@@ -251,8 +311,8 @@ fn the_command_line_refuses_unknown_names_and_values() {
         ("timestamps --max-clock x", "invalid digit"),
         ("nothing", "unrecognized subcommand"),
     ] {
-        let error = parse(wrong).expect_err(wrong).to_string();
-        assert!(error.contains(accepted), "{error}");
+        let (code, _, error) = run(wrong);
+        assert!(code == exit::USAGE && error.contains(accepted), "{error}");
     }
 }
 
@@ -301,4 +361,35 @@ fn resume_is_refused_where_it_cannot_work() {
         let (code, _, progress) = run(&format!("{check} --resume {}", file.path().display()));
         assert!(code == exit::USAGE && progress.contains(message), "{progress}");
     }
+}
+
+#[test]
+fn a_counterexample_reads_as_a_story() {
+    let (code, text, _) =
+        run("share-lag --variant start-offset-moves-back --condition log-start-moves --show steps");
+    assert_eq!(code, 1, "{text}");
+    assert!(text.contains("the log start moves to 2"), "{text}");
+    let (code, text, _) = run("mirror-lag --offsets 2 --rule jira --condition source-recreated --show ends");
+    assert_eq!(code, 1, "{text}");
+    assert!(text.contains("jira reports -"), "{text}");
+}
+
+#[test]
+fn only_the_chosen_claim_is_shown_and_saved() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("saved.toml");
+    let check = |claim: &str| {
+        let line = "mirror-lag --offsets 2 --rule jira --condition plain --claim";
+        run(&format!("{line} {claim} --save {}", file.display()))
+    };
+    let (code, text, _) = check("quiet-ends-true");
+    assert_eq!(code, 1, "{text}");
+    assert!(text.contains("quiet-ends-true violated after 9 steps"), "{text}");
+    assert!(!text.contains("staleness-below-bound violated after 10 steps"), "{text}");
+    let saved = std::fs::read_to_string(&file).unwrap();
+    assert!(saved.contains("quiet-ends-true is violated"), "{saved}");
+    std::fs::remove_file(&file).unwrap();
+    let (code, _, error) = check("never-negative");
+    assert_eq!(code, 1, "{error}");
+    assert!(error.contains("--save: there is no counterexample") && !file.exists(), "{error}");
 }

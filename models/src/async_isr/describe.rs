@@ -2,10 +2,13 @@
 
 use super::constants::AsyncIsrConstants;
 use super::model::{AsyncIsr, AsyncIsrAction};
+use super::model::{AsyncIsrActionDiscriminants, PROPERTY};
 use super::state::AsyncIsrState;
-use crate::checker::Described;
+use crate::checker::Compact;
+use crate::checker::{Describe, PropertyInfo, variant_names};
 use crate::replication::orders;
-use crate::trace::{Moment, Value, Variable};
+use crate::trace::Trace;
+use crate::trace::{PathStep, Value, Variable};
 
 const CONTROLLER: &str = "controller";
 const LEADER: &str = "leader 1";
@@ -22,9 +25,28 @@ fn follower_name(replica: u8) -> String {
     format!("follower {}", replica + 1)
 }
 
-impl Described for AsyncIsr {
-    type State = AsyncIsrState;
-    type Action = AsyncIsrAction;
+impl Describe for AsyncIsr {
+    fn property_info(&self) -> Vec<PropertyInfo> {
+        vec![PROPERTY.info]
+    }
+
+    fn action_kinds(&self) -> Vec<String> {
+        variant_names::<AsyncIsrAction>()
+    }
+
+    fn action_kind(&self, action: &AsyncIsrAction) -> usize {
+        AsyncIsrActionDiscriminants::from(action) as usize
+    }
+
+    /// Followers are alike: the least of the words that their renamings give.
+    fn canonical(&self, state: &AsyncIsrState) -> AsyncIsrState {
+        let renamed = self.renamings(state).map(|state| (self.pack(&state), state));
+        renamed.min_by_key(|(word, _)| *word).map_or(*state, |(_, state)| state)
+    }
+
+    fn scenario(&self, counterexample: &Trace) -> Result<String, String> {
+        super::scenario::scenario(self, counterexample)
+    }
 
     fn title(&self) -> String {
         format!("async-isr {}, {}", <&str>::from(self.variant), self.bound())
@@ -124,8 +146,8 @@ impl Described for AsyncIsr {
         variables
     }
 
-    fn conclusion(&self, _: usize, path: &[Moment<AsyncIsrState, AsyncIsrAction>]) -> Vec<String> {
-        let Some(last) = path.last().map(|moment| &moment.state) else { return Vec::new() };
+    fn conclusion(&self, _: usize, path: &[PathStep<AsyncIsrState, AsyncIsrAction>]) -> Vec<String> {
+        let Some(last) = path.last().map(|step| &step.state) else { return Vec::new() };
         let high_watermark = last.high_watermark();
         let lacking = members(last.controller_isr)
             .map(|replica| (replica, last.offsets[usize::from(replica)]))

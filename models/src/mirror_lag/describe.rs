@@ -1,11 +1,15 @@
 //! The model in words.
 
 use super::constants::MirrorConstants;
+use super::model::MirrorActionDiscriminants;
 use super::model::{MirrorAction, MirrorLag};
+use super::properties::PROPERTIES;
 use super::state::{MirrorState, offsets};
-use crate::checker::Described;
+use crate::checker::{Describe, PropertyInfo, variant_names};
+use crate::lag_scenario::mirror_scenario;
 use crate::range::counted;
-use crate::trace::{Moment, Value, Variable};
+use crate::trace::Trace;
+use crate::trace::{PathStep, Value, Variable};
 
 fn known(value: Option<u8>) -> Value {
     value.map_or(Value::from("unknown"), |value| Value::from(u32::from(value)))
@@ -19,9 +23,32 @@ fn lag(value: Option<i64>) -> String {
     value.map_or("unknown".to_owned(), |lag| lag.to_string())
 }
 
-impl Described for MirrorLag {
-    type State = MirrorState;
-    type Action = MirrorAction;
+impl Describe for MirrorLag {
+    fn property_info(&self) -> Vec<PropertyInfo> {
+        PROPERTIES.map(|property| property.info).to_vec()
+    }
+
+    fn action_kinds(&self) -> Vec<String> {
+        variant_names::<MirrorAction>()
+    }
+
+    fn action_kind(&self, action: &MirrorAction) -> usize {
+        MirrorActionDiscriminants::from(action) as usize
+    }
+
+    fn has_kind(&self, kind: &str) -> bool {
+        match kind {
+            "answer-sample" | "sample-returns" => self.rule.samples(),
+            "gap" => self.constants.gaps > 0,
+            "restart" | "flush" => self.constants.restarts > 0,
+            "recreate" => self.constants.recreations > 0,
+            _ => true,
+        }
+    }
+
+    fn scenario(&self, counterexample: &Trace) -> Result<String, String> {
+        mirror_scenario(self, counterexample)
+    }
 
     fn title(&self) -> String {
         format!("mirror-lag {}, {}", self.rule.name(), self.bound())
@@ -111,7 +138,7 @@ impl Described for MirrorLag {
         variables
     }
 
-    fn conclusion(&self, claim: usize, path: &[Moment<MirrorState, MirrorAction>]) -> Vec<String> {
+    fn conclusion(&self, claim: usize, path: &[PathStep<MirrorState, MirrorAction>]) -> Vec<String> {
         let state = &path[path.len() - 1].state;
         let numbers = format!(
             "{} reports {}; {} records are still to be replicated",

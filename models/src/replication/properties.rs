@@ -1,52 +1,52 @@
-//! The properties, judged in one state.
+//! The properties.
 
 use super::steps::members;
 use super::view::{ReplicaView, View};
-use crate::checker::{Claim, Judgement};
+use crate::checker::{PropertyInfo, PropertyResults};
 
 pub const WEAK_ISR: &str = "weak-isr";
 pub const STRONG_ISR: &str = "strong-isr";
 pub const NO_DIVERGENCE: &str = "no-divergence";
 pub const COMMITTED_IS_FOREVER: &str = "committed-is-forever";
 
-/// The claims in the order of their bits; the last only with history.
-pub(super) const CLAIMS: [Claim; 4] = [
-    Claim {
-        name: WEAK_ISR,
-        statement: "for any replica that believes itself leader, every record below its high \
+/// The properties in the order of their bits; the last only with history.
+pub(super) const PROPERTIES: [PropertyInfo; 4] = [
+    PropertyInfo::guarantee(
+        WEAK_ISR,
+        "for any replica that believes itself leader, every record below its high \
                     watermark is on every member of its own ISR, the same",
-        premise: "a replica believes itself leader, has a high watermark above 0, and another \
+        "a replica believes itself leader, has a high watermark above 0, and another \
                   replica in its own ISR",
-    },
-    Claim {
-        name: STRONG_ISR,
-        statement: "for any replica that believes itself leader, every record below its high \
+    ),
+    PropertyInfo::guarantee(
+        STRONG_ISR,
+        "for any replica that believes itself leader, every record below its high \
                     watermark is on every member of the quorum's ISR, the same",
-        premise: "a replica believes itself leader, has a high watermark above 0, and another \
+        "a replica believes itself leader, has a high watermark above 0, and another \
                   replica is in the quorum's ISR",
-    },
-    Claim {
-        name: NO_DIVERGENCE,
-        statement: "no two replicas hold different records at the same offset below both their \
+    ),
+    PropertyInfo::guarantee(
+        NO_DIVERGENCE,
+        "no two replicas hold different records at the same offset below both their \
                     high watermarks",
-        premise: "two replicas have high watermarks above 0",
-    },
-    Claim {
-        name: COMMITTED_IS_FOREVER,
-        statement: "a record that was once below the high watermark of a true leader is in the \
+        "two replicas have high watermarks above 0",
+    ),
+    PropertyInfo::guarantee(
+        COMMITTED_IS_FOREVER,
+        "a record that was once below the high watermark of a true leader is in the \
                     log of every later true leader",
-        premise: "there is a true leader, and a record at or above its high watermark was \
+        "there is a true leader, and a record at or above its high watermark was \
                   committed by an earlier one",
-    },
+    ),
 ];
 
-/// Judges a state; the fourth claim only if there is history.
+/// Evaluates the properties, the fourth only if there is history.
 #[inline]
-pub(super) fn judge(view: &View<'_>) -> Judgement {
-    let mut judgement = Judgement::default();
+pub(super) fn evaluate(view: &View<'_>) -> PropertyResults {
+    let mut results = PropertyResults::default();
     let mut mark = |claim: u32, premise: bool, violated: bool| {
-        judgement.premises |= u32::from(premise) << claim;
-        judgement.violated |= u32::from(violated) << claim;
+        results.premises |= u32::from(premise) << claim;
+        results.violated |= u32::from(violated) << claim;
     };
     for (replica, leader) in view.replicas().iter().enumerate() {
         if leader.high_watermark == 0 {
@@ -71,7 +71,7 @@ pub(super) fn judge(view: &View<'_>) -> Judgement {
         let lost = view.committed & !records_below(view, leader, leader.end_offset);
         mark(3, earlier != 0, lost != 0);
     }
-    judgement
+    results
 }
 
 /// Whether the records below `leader`'s high watermark are there, and the same, on all of `isr`.

@@ -1,4 +1,4 @@
-//! The reference engine: stateright's search, our verdict.
+//! Runs stateright's breadth-first search on one thread. With more, its paths and its depth depend on a race.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Condvar, Mutex};
@@ -6,92 +6,56 @@ use std::time::{Duration, Instant};
 
 use stateright::{Checker, Model};
 
-use super::checkable::Checkable;
-use super::instrumented::{Goal, Instrumented, Meter};
+use super::instrumented::{Instrumented, Meter};
 use super::limits::{Limits, StopReason, default_memory_limit, resident_memory};
 use super::options::{Options, Progress};
 use super::report::{Counts, Report};
-use super::witness;
-use crate::trace::Trace;
+use super::{Describe, Evaluator, OnProgress, counterexample};
 
-/// How often limits are looked at and progress is told.
+/// Interval between checks of the limits, and between progress reports.
 const TICK: Duration = Duration::from_millis(25);
 
-pub(super) fn check<M: Checkable>(
-    model: &M,
-    options: &Options,
-    progress: &mut dyn FnMut(&Progress),
-) -> Report {
+pub(super) fn check<M: Describe>(model: &M, options: &Options, progress: OnProgress<'_>) -> Report {
     let deadline = Deadline::new(&options.limits);
-    let threads = options.threads.max(1);
-    let search = run(model, Goal::Everything, options, threads, &deadline, progress);
-    let meter = &search.meter;
+    let meter = Arc::new(Meter::default());
+    let instrumented = Instrumented {
+        model: model.clone(),
+        evaluator: Evaluator::new(model),
+        symmetry: options.symmetry,
+        max_states: options.limits.max_states.unwrap_or(u64::MAX),
+        meter: Arc::clone(&meter),
+    };
+    let stopped_early = deadline.limits.reached(deadline.started, resident_memory);
+    meter.stop.store(stopped_early.is_some(), Relaxed);
+    let mut checker = instrumented.checker().spawn_bfs();
+    let stopped = watch(checker.handles(), &meter, &deadline, &|| checker.max_depth(), progress);
     let counts = Counts {
         states: meter.states.load(Relaxed),
-        depth: (threads == 1).then_some(search.depth),
-        stopped: search.stopped,
+        depth: u32::try_from(checker.max_depth()).ok(),
+        stopped: stopped_early.or(stopped),
         taken: meter.taken.each_ref().map(|taken| taken.load(Relaxed)),
         premises: meter.premises.each_ref().map(|states| states.load(Relaxed)),
         violated: meter.violated.each_ref().map(|states| states.load(Relaxed)),
     };
-    let collision_chance = Some((counts.states as f64).powi(2) / 2f64.powi(65));
-    let refute = |claim| refute(model, claim, options, &deadline, progress);
-    Report { collision_chance, ..Report::new(model, options, &counts, refute) }
-}
-
-/// A shortest counterexample: one property, one thread, breadth first. With more properties or
-/// threads stateright's path can be any length.
-fn refute<M: Checkable>(
-    model: &M,
-    claim: usize,
-    options: &Options,
-    deadline: &Deadline,
-    progress: &mut dyn FnMut(&Progress),
-) -> Option<Trace> {
-    let search = run(model, Goal::Refute(claim), options, 1, deadline, progress);
-    let path = witness::walk(model, &search.discovery?, |state, wanted| {
-        if options.symmetry { model.canonical(state) == *wanted } else { state == wanted }
-    });
-    Some(witness::trace(model, claim, &path))
-}
-
-struct Search<S> {
-    meter: Arc<Meter>,
-    depth: u32,
-    stopped: Option<StopReason>,
-    /// The states of the path that the search found, if it was after one.
-    discovery: Option<Vec<S>>,
-}
-
-fn run<M: Checkable>(
-    model: &M,
-    goal: Goal,
-    options: &Options,
-    threads: usize,
-    deadline: &Deadline,
-    progress: &mut dyn FnMut(&Progress),
-) -> Search<M::State> {
-    let meter = Arc::new(Meter::new(options.limits.max_states));
-    let (model, symmetry) = (model.clone(), options.symmetry);
-    let instrumented = Instrumented { model, goal, symmetry, meter: Arc::clone(&meter) };
-    let mut checker = instrumented.checker().threads(threads).spawn_bfs();
-    let stopped = watch(checker.handles(), &meter, deadline, || checker.max_depth(), progress);
-    let depth = u32::try_from(checker.max_depth()).expect("a search is not 2³² deep");
-    // A path is rebuilt by stepping through the model again, which a stopped model refuses.
+    // stateright rebuilds a path by stepping through the model, which a stopped model refuses.
     meter.stop.store(false, Relaxed);
-    let discovery = match goal {
-        Goal::Everything => None,
-        Goal::Refute(_) => checker.discoveries().remove("refute").map(|path| path.into_states()),
-    };
-    Search { meter, depth, stopped, discovery }
+    let (mut paths, properties) = (checker.discoveries(), model.property_info());
+    let report = Report::new(model, options, &counts, |index| {
+        let states = paths.remove(properties[index].name)?.into_states();
+        let path = counterexample::walk(model, &states, |state, wanted| {
+            if options.symmetry { model.canonical(state) == *wanted } else { state == wanted }
+        });
+        Some(counterexample::trace(model, index, &path))
+    });
+    Report { collision_chance: Some((counts.states as f64).powi(2) / 2f64.powi(65)), ..report }
 }
 
-/// Waits for the search's threads, telling progress and stopping them at a limit.
+/// Waits for the search's thread. Reports progress, and stops it at a limit.
 fn watch(
     handles: Vec<std::thread::JoinHandle<()>>,
     meter: &Meter,
     deadline: &Deadline,
-    depth: impl Fn() -> usize,
+    depth: &dyn Fn() -> usize,
     progress: &mut dyn FnMut(&Progress),
 ) -> Option<StopReason> {
     let finished = (Mutex::new(false), Condvar::new());
@@ -106,7 +70,7 @@ fn watch(
         let mut done = finished.0.lock().expect("no one panics with this lock");
         while !*done {
             done = finished.1.wait_timeout(done, TICK).expect("no one panics with this lock").0;
-            if stopped.is_none() {
+            if stopped.is_none() && !*done {
                 stopped = deadline.limits.reached(deadline.started, resident_memory);
                 if stopped.is_some() {
                     meter.stop.store(true, Relaxed);

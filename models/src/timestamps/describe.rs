@@ -1,9 +1,12 @@
 //! The model in words.
 
+use super::model::TimestampActionDiscriminants;
 use super::model::{TimestampAction, TimestampConstants, Timestamps, WRAPPING};
+use super::properties;
 use super::state::{Entry, TimestampState};
-use crate::checker::{Checkable, Described};
-use crate::trace::{Moment, Value, Variable};
+use crate::checker::{Describe, PropertyInfo, variant_names};
+use crate::trace::{PathStep, Value, Variable};
+use stateright::Model;
 
 fn broker(number: u8) -> String {
     format!("broker {}", number + 1)
@@ -27,9 +30,22 @@ fn entry(entry: &Entry) -> String {
     )
 }
 
-impl Described for Timestamps {
-    type State = TimestampState;
-    type Action = TimestampAction;
+impl Describe for Timestamps {
+    fn property_info(&self) -> Vec<PropertyInfo> {
+        properties::of(&self.variant).iter().map(|property| property.info).collect()
+    }
+
+    fn action_kinds(&self) -> Vec<String> {
+        variant_names::<TimestampAction>()
+    }
+
+    fn action_kind(&self, action: &TimestampAction) -> usize {
+        TimestampActionDiscriminants::from(action) as usize
+    }
+
+    fn has_kind(&self, kind: &str) -> bool {
+        kind != "step-back" || self.variant.clock_steps_back
+    }
 
     fn title(&self) -> String {
         format!("timestamps {}, {}", self.variant.name, self.bound())
@@ -56,7 +72,7 @@ impl Described for Timestamps {
             ),
             TimestampAction::Produce { first, second, compressed } => {
                 let times: Vec<i64> = std::iter::once(first).chain(second).collect();
-                let rejected = self.after(from, action).is_some_and(|next| next.rejected.is_some());
+                let rejected = self.next_state(from, *action).is_some_and(|next| next.rejected.is_some());
                 let outcome = if rejected { "rejects" } else { "appends" };
                 let form = if compressed { "a compressed batch" } else { "a batch" };
                 let times: Vec<String> = times.into_iter().map(time).collect();
@@ -82,8 +98,8 @@ impl Described for Timestamps {
         ]
     }
 
-    fn conclusion(&self, claim: usize, path: &[Moment<TimestampState, TimestampAction>]) -> Vec<String> {
-        let Some(state) = path.last().map(|moment| moment.state) else { return Vec::new() };
+    fn conclusion(&self, claim: usize, path: &[PathStep<TimestampState, TimestampAction>]) -> Vec<String> {
+        let Some(state) = path.last().map(|step| step.state) else { return Vec::new() };
         let records = state.records();
         let fallen = records.windows(2).position(|pair| pair[1].stored < pair[0].stored);
         let fall = fallen.map(|place| {
@@ -95,7 +111,7 @@ impl Described for Timestamps {
                 time(after.stored)
             )
         });
-        match self.judged[claim].claim.name {
+        match self.property_info()[claim].name {
             "append-time-rises" | "append-time-rises-in-epoch" => fall.into_iter().collect(),
             "lookup-by-own-times" => fall
                 .into_iter()

@@ -1,12 +1,19 @@
 //! The model in words: labels of actions, variables of a state, and what a counterexample means.
 
 use super::action::Action;
+use super::action::ActionDiscriminants;
 use super::constants::Constants;
 use super::model::{Replication, State};
+use super::properties::{self, PROPERTIES};
+use super::scenario;
 use super::steps::members;
+use super::variant::TruncateWhen;
 use super::view::View;
-use crate::checker::{Checkable, Described, Word};
-use crate::trace::{Moment, Value, Variable};
+use crate::checker::{Describe, PropertyInfo, variant_names};
+use crate::checker::{PropertyResults, Word};
+use crate::trace::Trace;
+use crate::trace::{PathStep, Value, Variable};
+use stateright::Model;
 
 fn replica_name(replica: usize) -> String {
     format!("replica {}", replica + 1)
@@ -47,9 +54,41 @@ fn leader_name(view: &View<'_>, leader: usize) -> String {
     }
 }
 
-impl<W: Word> Described for Replication<W> {
-    type State = State<W>;
-    type Action = Action;
+impl<W: Word> Describe for Replication<W> {
+    fn property_info(&self) -> Vec<PropertyInfo> {
+        PROPERTIES[..if self.has_history() { 4 } else { 3 }].to_vec()
+    }
+
+    fn evaluate(&self, state: &State<W>) -> PropertyResults {
+        properties::evaluate(&self.view(*state))
+    }
+
+    fn action_kinds(&self) -> Vec<String> {
+        variant_names::<Action>()
+    }
+
+    #[inline]
+    fn action_kind(&self, action: &Action) -> usize {
+        ActionDiscriminants::from(action) as usize
+    }
+
+    fn has_kind(&self, kind: &str) -> bool {
+        match kind {
+            "truncate" => {
+                self.rules.truncate_when == TruncateWhen::Fetching || self.truncates_to_leader_end()
+            }
+            "checkpoint" | "crash" => self.constants.crashes > 0,
+            _ => true,
+        }
+    }
+
+    fn canonical(&self, state: &State<W>) -> State<W> {
+        self.least_renaming(*state)
+    }
+
+    fn scenario(&self, counterexample: &Trace) -> Result<String, String> {
+        scenario::scenario(self, counterexample)
+    }
 
     fn title(&self) -> String {
         let history = if self.has_history() { ", with history" } else { "" };
@@ -95,7 +134,7 @@ impl<W: Word> Described for Replication<W> {
     }
 
     fn action_label(&self, &from: &State<W>, &action: &Action) -> String {
-        let outcome = self.after(&from, &action).expect("the action is enabled");
+        let outcome = self.next_state(&from, action).expect("the action is enabled");
         let (before, after) = (self.view(from), self.view(outcome));
         let latest = || request_text(&after, after.requests().len() - 1);
         let new_isr = || isr_value(after.quorum_isr);
@@ -203,8 +242,8 @@ impl<W: Word> Described for Replication<W> {
         variables
     }
 
-    fn conclusion(&self, claim: usize, path: &[Moment<State<W>, Action>]) -> Vec<String> {
-        let views: Vec<_> = path.iter().map(|moment| self.view(moment.state)).collect();
+    fn conclusion(&self, claim: usize, path: &[PathStep<State<W>, Action>]) -> Vec<String> {
+        let views: Vec<_> = path.iter().map(|step| self.view(step.state)).collect();
         let conclusion = match claim {
             0 | 1 => missing_from_isr(&views, claim == 0),
             2 => divergence(&views),

@@ -1,0 +1,94 @@
+//! What is special about `check isr`.
+
+use crate::check::run;
+use crate::counterexample::answers;
+
+const SMALL: &str = "isr --followers 1 --lag 2 --gap 1 --start established";
+
+#[test]
+fn the_default_fits_on_a_screen() {
+    let (code, out, _) = run("isr");
+    assert!(
+        code == 0 && out.lines().count() <= 40 && out.lines().all(|line| line.chars().count() <= 100),
+        "{out}"
+    );
+    let command = out.split_once("Show a counterexample: isrlab check ").expect("a command").1;
+    assert!(run(command).1.contains("diligent-removed violated after"), "{command}");
+}
+
+#[test]
+fn only_a_selected_rule_that_violates_a_guarantee_fails() {
+    for (rule, code) in
+        [("pre-4485", 1), ("max-messages", 1), ("proposed-4485", 0), ("post-4485", 0), ("equal-leo", 0)]
+    {
+        assert_eq!(run(&format!("isr --rule {rule}")).0, code, "{rule}");
+    }
+    // With longer fetch gaps the removal is a probe.
+    let (code, out, _) = run("isr --rule post-4485 --gap 3");
+    assert!(code == 0 && out.contains("is never removed.\n    ✗ post-4485"), "{out}");
+}
+
+#[test]
+fn a_question_shows_exact_bounds_and_their_confirmation() {
+    let (code, out, _) = run(&format!("{SMALL} --rule pre-4485 --question removal --full"));
+    assert_eq!(code, 1, "{out}");
+    assert!(out.contains("diligent-removed: 1; formula") && out.contains("tighter bound"), "{out}");
+}
+
+#[test]
+fn a_named_engine_also_confirms_large_state_spaces() {
+    let line =
+        "isr --rule post-4485 --question removal --followers 2 --behaviour diligent --start established";
+    let evidence = |line: &str| answers(line).matrix[0].evidence.clone().unwrap();
+    assert_eq!(evidence(line), "not confirmed");
+    assert!(evidence(&format!("{line} --engine stateright")).starts_with("confirmed"));
+}
+
+#[test]
+#[ignore = "a large search: .ci/full searches"]
+fn all_exact_bounds_are_as_documented() {
+    let answers = answers("isr --all");
+    assert_eq!((answers.exit_code, answers.matrix.len()), (0, 2_036));
+    assert!(
+        answers.matrix.iter().all(|cell| cell.comparison == isrlab_models::check::Comparison::AsExpected)
+    );
+}
+
+#[test]
+fn an_answer_without_a_bound_comes_with_a_run_that_goes_round_its_cycle() {
+    let answers = answers(&format!("{SMALL} --rule proposed-4485 --behaviour returning --question g2"));
+    let outside = answers.matrix.iter().find(|cell| cell.claim == "g2-outside").expect("asked");
+    assert_eq!(outside.value.as_deref(), Some("unbounded"));
+    let trace = answers.trace(outside).expect("a counterexample");
+    assert!(trace.steps.len() > 6 && trace.steps[trace.steps.len() - 1].claims[0].premise);
+    let scenario = (outside.scenario)(Some(trace)).expect("expressible").expect("refuted");
+    assert!(scenario.contains("There is none"), "{scenario}");
+    assert!(answers.sentences.iter().any(|sentence| sentence.results[0].detail == "perhaps never"));
+}
+
+#[test]
+fn a_premise_that_is_never_true_makes_a_strict_run_inconclusive() {
+    let never = format!("{SMALL} --rule proposed-4485 --behaviour diligent --question g2");
+    assert_eq!(run(&never).0, 0);
+    let (code, out, _) = run(&format!("{never} --strict"));
+    assert_eq!(code, 3);
+    assert!(out.contains("Never tested: property \"g2-at-removal\""), "{out}");
+}
+
+#[test]
+fn an_action_that_is_never_taken_makes_a_strict_run_inconclusive() {
+    // There are no formulas for a steady producer, so only what is not exercised can matter.
+    let common = format!("{SMALL} --rule equal-leo --behaviour any --question invariants");
+    let (code, out, _) = run(&format!("{common} --writes 0 --steady"));
+    assert_eq!(code, 0, "{out}");
+    assert!(out.contains("action \"append\""), "{out}");
+    assert_eq!(run(&format!("{common} --writes 0 --steady --strict")).0, 3);
+    assert_eq!(run(&format!("{common} --strict")).0, 0);
+}
+
+#[test]
+fn a_limit_of_memory_makes_it_inconclusive() {
+    let (code, out, _) = run(&format!("{SMALL} --max-memory 1MB"));
+    assert_eq!(code, 3, "{out}");
+    assert!(out.contains("stopped (memory)"), "{out}");
+}

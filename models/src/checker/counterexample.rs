@@ -1,0 +1,93 @@
+//! From the states on a violating path to a trace that can be read.
+
+use super::Describe;
+use crate::trace::{Change, ClaimInfo, ClaimValue, Message, PathStep, Step, Trace};
+
+/// A path of the model through `states`, with the actions between them.
+///
+/// `same` says whether a state is the wanted one. With symmetry the wanted ones are representatives, whose
+/// replicas change names from one to the next; what comes back is a path of the model itself that runs
+/// through the same classes.
+///
+/// # Panics
+/// If there is no such path: the model's steps are not the same at every call.
+pub(super) fn walk<M: Describe, S>(
+    model: &M,
+    states: &[S],
+    same: impl Fn(&M::State, &S) -> bool,
+) -> Vec<PathStep<M::State, M::Action>> {
+    let first = model
+        .init_states()
+        .into_iter()
+        .find(|state| same(state, &states[0]))
+        .expect("a path starts in an initial state");
+    let mut path = vec![PathStep { action: None, state: first }];
+    for wanted in &states[1..] {
+        let mut steps = model.next_steps(&path[path.len() - 1].state).into_iter();
+        let found = steps.find(|(_, next)| same(next, wanted));
+        let (action, state) = found.expect("each state of a path is a step away from the one before");
+        path.push(PathStep { action: Some(action), state });
+    }
+    path
+}
+
+/// The path that a trace of this model shows, with its states and actions as they are; none: it
+/// is no trace of this model.
+pub fn retrace<M: Describe>(model: &M, trace: &Trace) -> Option<Vec<PathStep<M::State, M::Action>>> {
+    let (first, steps) = trace.steps.split_first()?;
+    model.init_states().into_iter().filter(|state| model.variables(state) == first.state).find_map(|state| {
+        let mut path = vec![PathStep { action: None, state }];
+        for step in steps {
+            let from = &path[path.len() - 1].state;
+            let (action, state) = model.next_steps(from).into_iter().find(|(action, next)| {
+                model.action_label(from, action) == step.action && model.variables(next) == step.state
+            })?;
+            path.push(PathStep { action: Some(action), state });
+        }
+        let claim = model.property_info().iter().position(|claim| claim.name == trace.violated.name)?;
+        let violated = model.evaluate(&path[path.len() - 1].state).violated >> claim & 1 == 1;
+        violated.then_some(path)
+    })
+}
+
+/// The trace of a path that violates claim number `claim` in its last state.
+pub fn trace<M: Describe>(model: &M, claim: usize, path: &[PathStep<M::State, M::Action>]) -> Trace {
+    let claims = model.property_info();
+    let (participants, kinds) = (model.participants(), model.action_kinds());
+    let mut steps: Vec<Step> = Vec::with_capacity(path.len());
+    for (number, step) in path.iter().enumerate() {
+        let state = model.variables(&step.state);
+        let changed = match steps.last() {
+            None => Vec::new(),
+            Some(before) => Change::between(&before.state, &state),
+        };
+        let (action, kind, message) = match (&step.action, number.checked_sub(1)) {
+            (Some(action), Some(before)) => {
+                let from = &path[before].state;
+                let label = model.action_label(from, action);
+                let message = model.message(action).map(|(from, to)| Message {
+                    from: participants[from].clone(),
+                    to: participants[to].clone(),
+                    text: label.clone(),
+                });
+                (label, Some(kinds[model.action_kind(action)].clone()), message)
+            }
+            _ => ("the initial state".to_owned(), None, None),
+        };
+        let results = model.evaluate(&step.state);
+        let values = claims.iter().enumerate().map(|(i, claim)| ClaimValue {
+            name: claim.name,
+            premise: results.premises >> i & 1 == 1,
+            holds: results.violated >> i & 1 == 0,
+        });
+        steps.push(Step { number, action, kind, message, changed, claims: values.collect(), state });
+    }
+    let violated = &claims[claim];
+    Trace {
+        model: model.title(),
+        violated: ClaimInfo { name: violated.name, statement: violated.statement },
+        participants,
+        steps,
+        conclusion: model.conclusion(claim, path),
+    }
+}

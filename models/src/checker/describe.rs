@@ -1,0 +1,108 @@
+//! Optional additions to [`Model`]: texts for people, symmetry, and scenarios for the simulator.
+
+use std::fmt::Debug;
+use std::hash::Hash;
+
+use stateright::{Expectation, Model};
+
+use super::property::{Evaluator, PropertyInfo, PropertyResults};
+use crate::trace::{PathStep, Trace, Variable};
+
+/// Most kinds of action of one model.
+pub const MAX_ACTION_KINDS: usize = 32;
+
+/// A [`Model`] whose states and actions stateright's search accepts.
+pub trait Searchable:
+    Model<State: Clone + Eq + Hash + Debug + Send + Sync, Action: Clone + PartialEq + Debug + Send + Sync>
+    + Send
+    + Sync
+    + 'static
+{
+}
+
+impl<M> Searchable for M where
+    M: Model<State: Clone + Eq + Hash + Debug + Send + Sync, Action: Clone + PartialEq + Debug + Send + Sync>
+        + Send
+        + Sync
+        + 'static
+{
+}
+
+/// Describes a model in reports. The defaults use [`Debug`] and the names of the properties.
+pub trait Describe: Searchable + Clone {
+    /// Returns the model and its constants in one line. It is the key of expected results and of saved searches.
+    fn title(&self) -> String;
+
+    /// Returns the bound within which the results are valid.
+    fn bound(&self) -> String {
+        "all reachable states".to_owned()
+    }
+
+    /// Returns the properties to report. A `sometimes` property is reported as not tested if it is never true.
+    fn property_info(&self) -> Vec<PropertyInfo> {
+        let info = |property: stateright::Property<Self>| {
+            let premise = if property.expectation == Expectation::Sometimes { property.name } else { "" };
+            PropertyInfo::guarantee(property.name, property.name, premise)
+        };
+        self.properties().into_iter().map(info).collect()
+    }
+
+    /// Evaluates all properties. In a loop, use an [`Evaluator`].
+    fn evaluate(&self, state: &Self::State) -> PropertyResults {
+        Evaluator::new(self).evaluate(self, state)
+    }
+
+    /// Returns the names of the kinds of action, up to [`MAX_ACTION_KINDS`].
+    fn action_kinds(&self) -> Vec<String>;
+
+    /// Returns the index of an action's kind in [`Describe::action_kinds`].
+    fn action_kind(&self, action: &Self::Action) -> usize;
+
+    /// Whether this variant has actions of that kind. A kind that it has and never takes is reported.
+    fn has_kind(&self, _kind: &str) -> bool {
+        true
+    }
+
+    fn action_label(&self, _from: &Self::State, action: &Self::Action) -> String {
+        self.format_action(action)
+    }
+
+    /// Returns the columns of a sequence diagram.
+    fn participants(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Returns sender and receiver of the action's message, as indices into [`Describe::participants`].
+    fn message(&self, _action: &Self::Action) -> Option<(usize, usize)> {
+        None
+    }
+
+    /// Returns the state as named values, with the same names in the same order for every state.
+    fn variables(&self, state: &Self::State) -> Vec<Variable> {
+        vec![Variable::new("state", format!("{state:?}"))]
+    }
+
+    /// Explains a path whose last state violates the property at that index, in sentences.
+    fn conclusion(&self, _property: usize, _path: &[PathStep<Self::State, Self::Action>]) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Returns the representative of all states that differ from `state` only by a renaming. No property may
+    /// distinguish them.
+    fn canonical(&self, state: &Self::State) -> Self::State {
+        state.clone()
+    }
+
+    /// Converts a counterexample into a scenario for `isrlab replay`.
+    ///
+    /// # Errors
+    /// The reason why the simulator cannot replay it.
+    fn scenario(&self, _counterexample: &Trace) -> Result<String, String> {
+        Err("the simulator cannot replay this model".to_owned())
+    }
+}
+
+/// Returns the names of an enum's variants, for [`Describe::action_kinds`].
+pub(crate) fn variant_names<A: strum::VariantNames>() -> Vec<String> {
+    A::VARIANTS.iter().map(|&name| name.to_owned()).collect()
+}

@@ -1,0 +1,132 @@
+//! Properties with a premise, as pairs of stateright properties.
+
+use serde::Serialize;
+use stateright::{Expectation, Model, Property};
+
+use super::Describe;
+
+/// Most properties of one model, `always` and `sometimes` together.
+pub const MAX_PROPERTIES: usize = 32;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum PropertyKind {
+    /// It should hold. A violation sets the exit code.
+    Guarantee,
+    /// A question, such as a bound that is one too tight. A violation is only reported.
+    Probe,
+}
+
+/// The description of an `always` property.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PropertyInfo {
+    /// The name of the `always` property, as used on the command line (`strong-isr`).
+    pub name: &'static str,
+    pub statement: &'static str,
+    /// The name of the `sometimes` property that is true in the states that test it. Empty if every state does.
+    pub premise: &'static str,
+    pub kind: PropertyKind,
+}
+
+impl PropertyInfo {
+    pub const fn guarantee(name: &'static str, statement: &'static str, premise: &'static str) -> Self {
+        Self { name, statement, premise, kind: PropertyKind::Guarantee }
+    }
+
+    pub const fn probe(name: &'static str, statement: &'static str, premise: &'static str) -> Self {
+        Self { name, statement, premise, kind: PropertyKind::Probe }
+    }
+}
+
+type Condition<M> = fn(&M, &<M as Model>::State) -> bool;
+
+/// One row of a model's table of properties. Rows with the same [`PropertyInfo::premise`] need the same `premise`.
+pub(crate) struct PropertyDef<M: Model> {
+    pub info: PropertyInfo,
+    pub premise: Condition<M>,
+    pub holds: Condition<M>,
+}
+
+/// Returns an `always` property for each row, and a `sometimes` property for each distinct premise.
+pub(crate) fn properties_of<M: Model>(rows: impl IntoIterator<Item = PropertyDef<M>>) -> Vec<Property<M>> {
+    let mut properties: Vec<Property<M>> = Vec::new();
+    for PropertyDef { info, premise, holds } in rows {
+        properties.push(Property::always(info.name, holds));
+        if properties.iter().all(|property| property.name != info.premise) {
+            properties.push(Property::sometimes(info.premise, premise));
+        }
+    }
+    properties
+}
+
+/// A model whose conditions are selected by an index. stateright only takes function pointers.
+pub(crate) trait Indexed: Model {
+    fn condition(&self, index: usize, state: &Self::State) -> bool;
+
+    /// Returns a function that calls [`Indexed::condition`] with `index`, which is below [`MAX_PROPERTIES`].
+    fn condition_at(index: usize) -> Condition<Self> {
+        macro_rules! functions {
+            ($($index:literal)*) => { [$(|model, state| model.condition($index, state)),*] };
+        }
+        let functions: [Condition<Self>; MAX_PROPERTIES] =
+            functions!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30 31);
+        functions[index]
+    }
+}
+
+/// Returns the properties of a model that evaluates all of them in one pass: see [`PropertyResults::condition`].
+pub(crate) fn indexed_properties<M: Indexed + Describe>(model: &M) -> Vec<Property<M>> {
+    properties_of(model.property_info().into_iter().enumerate().map(|(index, info)| PropertyDef {
+        info,
+        holds: M::condition_at(2 * index),
+        premise: M::condition_at(2 * index + 1),
+    }))
+}
+
+/// The properties in one state. Bit *i* stands for entry *i* of [`Describe::property_info`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PropertyResults {
+    pub premises: u32,
+    pub violated: u32,
+}
+
+impl PropertyResults {
+    /// Packs `(premise, violated)` of each property.
+    pub fn of(properties: impl IntoIterator<Item = (bool, bool)>) -> Self {
+        let mut results = Self::default();
+        for (bit, (premise, violated)) in properties.into_iter().enumerate() {
+            results.premises |= u32::from(premise) << bit;
+            results.violated |= u32::from(violated) << bit;
+        }
+        results
+    }
+
+    /// Index 2*i* is whether property *i* holds, and 2*i* + 1 is its premise.
+    pub(crate) fn condition(self, index: usize) -> bool {
+        let bits = if index.is_multiple_of(2) { !self.violated } else { self.premises };
+        bits >> (index / 2) & 1 == 1
+    }
+}
+
+/// The conditions of [`Model::properties`], in the order of [`Describe::property_info`].
+pub struct Evaluator<M: Model>(Vec<[Condition<M>; 2]>);
+
+impl<M: Describe> Evaluator<M> {
+    /// # Panics
+    /// If the description names a property that the model does not have.
+    pub fn new(model: &M) -> Self {
+        let always_true: Condition<M> = |_, _| true;
+        let pair = |info: PropertyInfo| match model.property(info.name) {
+            Property { expectation: Expectation::Sometimes, condition, .. } => [condition, always_true],
+            always if info.premise.is_empty() => [always_true, always.condition],
+            always => [model.property(info.premise).condition, always.condition],
+        };
+        Self(model.property_info().into_iter().map(pair).collect())
+    }
+
+    pub fn evaluate(&self, model: &M, state: &M::State) -> PropertyResults {
+        PropertyResults::of(
+            self.0.iter().map(|[premise, holds]| (premise(model, state), !holds(model, state))),
+        )
+    }
+}

@@ -1,0 +1,234 @@
+//! The guarantees of an ISR rule and the promises of KAFKA-4485, as sentences about exact bounds.
+
+use isrlab_sim::protocol::{IsrCriterion, NewLeaderReset};
+
+use super::bound::Extent;
+use super::measure::Measure;
+use super::setting::{Behaviour, Setting, Start};
+use crate::check::summary::{distinct, guarantees, listed};
+use crate::check::{Answers, Sentence, VariantResult};
+use crate::checker::PropertyKind::{self, Guarantee, Probe};
+use crate::checker::Verdict;
+
+struct Promise {
+    sentence: &'static str,
+    kind: PropertyKind,
+    measure: Measure,
+    applies: fn(&Setting) -> bool,
+}
+
+/// Whether the follower reads everything at each fetch, at least once in every half lag time.
+fn keeps_up(setting: &Setting) -> bool {
+    setting.behaviour == Behaviour::Diligent && setting.reads.is_none() && 2 * setting.gap <= setting.lag
+}
+
+fn is_established(setting: &Setting, behaviour: Behaviour) -> bool {
+    (setting.start, setting.behaviour) == (Start::Established, behaviour)
+}
+
+const PROMISES: [Promise; 10] = [
+    Promise {
+        sentence: "An established leader never removes a follower that reads everything every half lag time.",
+        kind: Guarantee,
+        measure: Measure::DiligentRemoved,
+        applies: |setting| keeps_up(setting) && setting.start == Start::Established,
+    },
+    Promise {
+        sentence: "Every member of the ISR has all committed records, and the high watermark never falls.",
+        kind: Guarantee,
+        measure: Measure::Broken,
+        applies: |_| true,
+    },
+    Promise {
+        sentence: "Lag is monotone: lag in records only grows by appends, and lag in time only by the clock.",
+        kind: Guarantee,
+        measure: Measure::LagRises,
+        applies: |_| true,
+    },
+    Promise {
+        sentence: "G1: the LEO of a follower in the ISR has reached the high watermark within the lag time.",
+        kind: Probe,
+        measure: Measure::KnownBelowHighWatermark,
+        applies: |setting| setting.behaviour == Behaviour::Any,
+    },
+    Promise {
+        sentence: "G1, read more strictly: a follower in the ISR lacks no record older than the lag time.",
+        kind: Probe,
+        measure: Measure::BehindByHeld,
+        applies: |setting| is_established(setting, Behaviour::Any),
+    },
+    Promise {
+        sentence: "G2: a follower is only removed if no fetch has reached the leader's LEO within the lag time.",
+        kind: Probe,
+        measure: Measure::ReadBeforeRemoval,
+        applies: |setting| is_established(setting, Behaviour::Any),
+    },
+    Promise {
+        sentence: "G2, afterwards: a removed follower that fetches regularly again gets back into the ISR.",
+        kind: Probe,
+        measure: Measure::Outside,
+        applies: |setting| is_established(setting, Behaviour::Returning),
+    },
+    Promise {
+        sentence: "No flapping: a follower that fetches regularly again is not removed again and again.",
+        kind: Probe,
+        measure: Measure::Removals,
+        applies: |setting| is_established(setting, Behaviour::Returning),
+    },
+    Promise {
+        sentence: "A new leader never removes a follower that reads everything every half lag time.",
+        kind: Probe,
+        measure: Measure::DiligentRemoved,
+        applies: |setting| keeps_up(setting) && setting.start == Start::Election,
+    },
+    Promise {
+        sentence: "A follower that fetches regularly, but less often or with limited reads, is never removed.",
+        kind: Probe,
+        measure: Measure::DiligentRemoved,
+        applies: |setting| !keeps_up(setting) && setting.behaviour == Behaviour::Diligent,
+    },
+];
+
+/// KAFKA-4485 was merged with a reset of new leaders that KAFKA-4441 replaced before any release.
+pub(super) fn is_unreleased(setting: &Setting) -> bool {
+    setting.start == Start::Election && setting.reset == NewLeaderReset::ForgetAll
+}
+
+fn promise_about(setting: &Setting, measure: Measure) -> Option<usize> {
+    PROMISES.iter().position(|promise| promise.measure == measure && (promise.applies)(setting))
+}
+
+pub(super) fn is_promised(setting: &Setting, measure: Measure) -> bool {
+    promise_about(setting, measure).is_some()
+}
+
+pub(super) fn kind(setting: &Setting, measure: Measure) -> PropertyKind {
+    promise_about(setting, measure).map_or(Probe, |index| PROMISES[index].kind)
+}
+
+/// Decides whether an exact bound keeps what the measure asks for: a limit of the lag time, any limit, or 0.
+pub(super) fn verdict(setting: &Setting, measure: Measure, extent: &Extent) -> Verdict {
+    use Measure::*;
+    let holds = match (extent, measure) {
+        (Extent::Never, _) => return Verdict::NotTested,
+        (Extent::Unbounded(_), _) => false,
+        (Extent::Exactly(ticks), KnownBelowHighWatermark | BehindByHeld | BehindByKnown) => {
+            *ticks <= setting.lag
+        }
+        (Extent::Exactly(ticks), ReadBeforeRemoval) => *ticks > setting.lag,
+        (Extent::Exactly(_), Outside | Removals | QuietByHeld | QuietByKnown | AloneUncommitted) => true,
+        (Extent::Exactly(count), _) => *count == 0,
+    };
+    if holds { Verdict::Holds } else { Verdict::Violated }
+}
+
+/// The result for one measure in one setting. `extent` is `None` if the search ended early.
+pub(super) struct Row {
+    pub setting: Setting,
+    pub measure: Measure,
+    pub extent: Option<Extent>,
+    pub verdict: Verdict,
+}
+
+/// Returns the bound of a row in Kafka's terms, or nothing if the sentence says it all.
+fn detail(row: &Row) -> String {
+    let time = |ticks: u8| {
+        let lag_times = (100.0 * f64::from(ticks) / f64::from(row.setting.lag)).round() / 100.0;
+        format!("{lag_times} × replica.lag.time.max.ms")
+    };
+    match (row.measure, &row.extent, row.verdict) {
+        (
+            Measure::KnownBelowHighWatermark | Measure::BehindByHeld,
+            Some(Extent::Exactly(ticks)),
+            Verdict::Violated,
+        ) => {
+            let start = if row.setting.start == Start::Election { " after an election" } else { "" };
+            format!("up to {}{start}", time(*ticks))
+        }
+        (Measure::ReadBeforeRemoval, Some(Extent::Exactly(0)), _) => {
+            "even right after such a fetch".to_owned()
+        }
+        (Measure::ReadBeforeRemoval, Some(Extent::Exactly(ticks)), Verdict::Violated) => {
+            format!("after {}", time(*ticks))
+        }
+        (Measure::Outside, Some(Extent::Exactly(ticks)), Verdict::Holds) => {
+            format!("within {}", time(*ticks))
+        }
+        (Measure::Removals, Some(Extent::Exactly(1)), Verdict::Holds) => "at most once more".to_owned(),
+        (Measure::Removals, Some(Extent::Exactly(count @ 2..)), Verdict::Holds) => {
+            format!("at most {count} more times")
+        }
+        (Measure::Outside, Some(Extent::Unbounded(_)), _) => "perhaps never".to_owned(),
+        (_, Some(Extent::Unbounded(_)), _) => "without limit".to_owned(),
+        _ => String::new(),
+    }
+}
+
+/// Returns each promise that the rows are about, with the worst row of each ISR rule.
+pub(super) fn sentences(rows: &[Row]) -> Vec<Sentence> {
+    let severity = |row: &&Row| match row.extent {
+        Some(Extent::Exactly(ticks)) if row.measure == Measure::ReadBeforeRemoval => {
+            (row.verdict, u8::MAX - ticks)
+        }
+        Some(Extent::Exactly(ticks)) => (row.verdict, ticks),
+        _ => (row.verdict, u8::MAX),
+    };
+    let sentence = |(index, promise): (usize, &Promise)| {
+        let is_about = |row: &&Row| {
+            promise_about(&row.setting, row.measure) == Some(index)
+                && (promise.kind == Guarantee || !is_unreleased(&row.setting))
+        };
+        let rows = || rows.iter().filter(is_about);
+        let result = |rule: IsrCriterion| {
+            // Of equally bad rows, the one without an election comes first.
+            let worst = rows().filter(|row| row.setting.criterion == rule).rev().max_by_key(severity)?;
+            Some(VariantResult {
+                variant: rule.name().to_owned(),
+                verdict: worst.verdict,
+                detail: detail(worst),
+            })
+        };
+        let results: Vec<VariantResult> = IsrCriterion::ALL.into_iter().filter_map(result).collect();
+        let Promise { sentence, kind, measure, .. } = *promise;
+        (!results.is_empty()).then(|| Sentence {
+            sentence: sentence.to_owned(),
+            claim: measure.name(),
+            kind,
+            results,
+        })
+    };
+    PROMISES.iter().enumerate().filter_map(sentence).collect()
+}
+
+pub(super) fn summarize(answers: &Answers) -> Vec<String> {
+    let [old, proposed, merged] =
+        [IsrCriterion::Pre4485, IsrCriterion::Proposed4485, IsrCriterion::Post4485].map(IsrCriterion::name);
+    let keeping_up = answers.sentences.iter().find(|sentence| sentence.sentence == PROMISES[0].sentence);
+    let with = |verdict| keeping_up.map_or(Vec::new(), |sentence| sentence.variants_with(verdict));
+    let removing = with(Verdict::Violated);
+    let mut summary = if answers.survey && removing.contains(&old) && with(Verdict::Holds).contains(&merged) {
+        vec![
+            "The fix works: the old rule removes a follower that keeps up, and the merged rule does not."
+                .to_owned(),
+        ]
+    } else {
+        let headline = format!("{} can remove a follower that keeps up.", listed(&removing, "and"));
+        (!removing.is_empty()).then_some(headline).into_iter().chain(guarantees(answers)).collect()
+    };
+    let is_broken = |sentence: &&Sentence| sentence.variants_with(Verdict::Violated).contains(&merged);
+    let labels = answers.sentences.iter().filter(is_broken).map(|sentence| &sentence.sentence[..2]);
+    let broken = distinct(labels.filter(|label| label.starts_with('G')));
+    if !broken.is_empty() {
+        summary.push(format!(
+            "The merged rule does not keep the ticket's {} in every case.",
+            listed(&broken, "and")
+        ));
+    }
+    if removing.contains(&old) {
+        summary.push(format!("Under {old} (Kafka 0.9 to 0.10.1) a follower is only caught up if no record arrived since its last fetch."));
+    }
+    if answers.survey {
+        summary.push(format!("{proposed} is the rule in the ticket. {merged} was merged (Kafka 0.10.2)."));
+    }
+    summary
+}

@@ -1,0 +1,148 @@
+//! The properties.
+
+use isrlab_sim::protocol::Offset;
+use isrlab_sim::protocol::share::{RecordState, StateSummary, UNKNOWN_COUNT, UNKNOWN_LAG, lag_of};
+
+use super::constants::ShareVariant;
+use super::model::ShareLag;
+use super::state::{RecordSlot, ShareLagState};
+use super::steps::{below, code_of};
+use crate::checker::{PropertyDef, PropertyInfo};
+
+pub(super) const PROPERTIES: [PropertyDef<ShareLag>; 8] = [
+    PropertyDef {
+        info: PropertyInfo::guarantee(
+            "exact-when-current",
+            "when the summary is current, the lag is the number of records still to be delivered",
+            "the summary equals the persisted state, no write is in flight, the leader's last write succeeded, and \
+             the log start is not above the persisted start offset",
+        ),
+        premise: is_current,
+        holds: |model, state| {
+            !is_current(model, state) || model.lag_if_answered(state) == Some(model.undelivered(state))
+        },
+    },
+    PropertyDef {
+        info: PropertyInfo::guarantee(
+            "never-negative",
+            "the lag is never negative",
+            "the group coordinator can report a lag",
+        ),
+        premise: |model, state| model.lag_if_answered(state).is_some(),
+        holds: |model, state| model.lag_if_answered(state).is_none_or(|lag| lag >= 0),
+    },
+    PropertyDef {
+        info: PropertyInfo::guarantee(
+            "never-understated",
+            "the lag is never below the number of records still to be delivered",
+            "the group coordinator can report a lag, and the group's offset is not being altered",
+        ),
+        premise: |model, state| is_settled(state) && model.lag_if_answered(state).is_some(),
+        holds: |model, state| {
+            !is_settled(state)
+                || model.lag_if_answered(state).is_none_or(|lag| lag >= model.undelivered(state))
+        },
+    },
+    PropertyDef {
+        info: PropertyInfo::guarantee(
+            "start-offset-never-back",
+            "the start offset never moves back, unless it is altered",
+            "the start offset is above 0",
+        ),
+        premise: |_, state| is_settled(state) && state.start_offset > 0,
+        holds: |_, state| !is_settled(state) || state.start_offset >= state.start_offset_max,
+    },
+    PropertyDef {
+        info: PropertyInfo::guarantee(
+            "quiet-does-not-rise",
+            "lag is monotone: while nothing is produced or altered, the reported lag never rises",
+            "a lag was reported after the producers stopped",
+        ),
+        premise: |_, state| state.answered != 0,
+        holds: |_, state| !state.rose_in_quiet,
+    },
+    PropertyDef {
+        info: PropertyInfo::guarantee(
+            "no-record-lost",
+            "records below the start offset are finished, and those up to the end offset are in flight",
+            "the start offset or the end offset is above 0, and the leader has the current state",
+        ),
+        premise: |_, state| is_settled(state) && state.end_offset > 0,
+        holds: |_, state| !is_settled(state) || lost_records(state) == 0,
+    },
+    PropertyDef {
+        info: PropertyInfo::probe(
+            "count-never-falls",
+            "the persisted delivery complete count alone never falls",
+            "the persisted count is above 0",
+        ),
+        premise: |_, state| state.persisted.count > 1,
+        holds: |_, state| !state.count_fell,
+    },
+    PropertyDef {
+        info: PropertyInfo::guarantee(
+            "acquired-until-expiry",
+            "every acquired record has a lock that will expire, so that it can be delivered again",
+            "a record is acquired",
+        ),
+        premise: |_, state| acquired(state).next().is_some(),
+        holds: |_, state| acquired(state).all(|record| record.locked),
+    },
+];
+
+/// What the group coordinator would answer if the second of its two readings were made now.
+pub(super) fn answer(state: &ShareLagState, variant: ShareVariant) -> Option<i64> {
+    let first = state.read?;
+    let persisted = (state.persisted.start_offset, state.persisted.count);
+    let ((start, count), end) = match variant {
+        ShareVariant::EndFirst => (persisted, first.0),
+        _ => (first, state.log_end),
+    };
+    let summary = StateSummary {
+        state_epoch: 0,
+        leader_epoch: 0,
+        start_offset: Offset::from(start),
+        delivery_complete_count: if count == 0 { UNKNOWN_COUNT } else { Offset::from(count - 1) },
+    };
+    if count == 0 {
+        debug_assert_eq!(lag_of(&summary, Offset::from(end)), UNKNOWN_LAG);
+        return None;
+    }
+    Some(lag_of(&summary, Offset::from(end)))
+}
+
+pub(super) fn truth(state: &ShareLagState, variant: ShareVariant) -> i64 {
+    state.partition(variant).undelivered(Offset::from(state.log_end))
+}
+
+/// Whether the leader has the state epoch of the share coordinator.
+fn is_settled(state: &ShareLagState) -> bool {
+    state.state_epoch == state.persisted.state_epoch
+}
+
+/// Whether a lag can be reported, and nothing that it rests on is out of date.
+fn is_current(model: &ShareLag, state: &ShareLagState) -> bool {
+    let reading_is_current = match model.variant {
+        ShareVariant::EndFirst => state.read.is_some_and(|read| read.0 == state.log_end),
+        _ => state.read_is_current,
+    };
+    model.lag_if_answered(state).is_some()
+        && is_settled(state)
+        && reading_is_current
+        && !state.writes[0].there
+        && !state.write_failed
+        && state.persisted.start_offset >= state.log_start
+}
+
+/// Returns the offsets that are neither finished nor tracked, as bits.
+fn lost_records(state: &ShareLagState) -> u8 {
+    let in_flight = below(state.end_offset) & !below(state.start_offset);
+    let tracked = (0..state.records.len())
+        .filter(|&at| state.records[at].state != 0)
+        .fold(0, |set, at| set | 1u8 << at);
+    below(state.start_offset) & !state.done | in_flight & !tracked
+}
+
+fn acquired(state: &ShareLagState) -> impl Iterator<Item = &RecordSlot> {
+    state.records.iter().filter(|record| record.state == code_of(RecordState::Acquired))
+}

@@ -1,0 +1,180 @@
+//! The properties. They read the history that each record carries.
+
+use isrlab_sim::invariants::timestamps::{create_time_within_limits, log_append_time_not_back};
+use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, TimeIndex, TimestampRules};
+
+use super::model::Timestamps;
+use super::state::{Entry, TimestampState};
+use super::variant::TimestampVariant;
+use crate::checker::{PropertyDef, PropertyInfo};
+
+const OUT_OF_ORDER: &str = "a stored time is below the one before it";
+
+const CREATE_TIME: [PropertyDef<Timestamps>; 2] = [
+    PropertyDef {
+        info: PropertyInfo::guarantee(
+            "create-time-within-limits",
+            "every stored CreateTime was within the limits of the leader's clock at its append",
+            "a record is stored whose time is not the leader's clock itself",
+        ),
+        premise: |_, state| state.records().iter().any(|entry| entry.stored != entry.clock),
+        holds: |model, state| {
+            let policy = &model.variant.policy;
+            state.records().iter().all(|entry| create_time_within_limits(policy, entry.stored, entry.clock))
+        },
+    },
+    PropertyDef {
+        info: PropertyInfo::guarantee(
+            "rejected-leaves-log",
+            "a rejected batch leaves the log as it was",
+            "a batch was rejected while the log held a record",
+        ),
+        premise: |_, state| state.rejected.is_some() && state.length > 0,
+        holds: |_, state| state.rejected != Some(true),
+    },
+];
+
+const LOG_APPEND_TIME: [PropertyDef<Timestamps>; 2] = [
+    PropertyDef {
+        info: PropertyInfo::guarantee(
+            "append-time-rises-in-epoch",
+            "within a leader epoch LogAppendTime never falls",
+            "two records of one epoch are stored",
+        ),
+        premise: |_, state| neighbours(state, true).next().is_some(),
+        holds: |_, state| neighbours(state, true).all(rises),
+    },
+    PropertyDef {
+        info: PropertyInfo::probe(
+            "append-time-rises",
+            "LogAppendTime never falls when the leader changes",
+            "records of two epochs are stored",
+        ),
+        premise: |_, state| neighbours(state, false).next().is_some(),
+        holds: |_, state| neighbours(state, false).all(rises),
+    },
+];
+
+const WHOLE_BATCH: PropertyDef<Timestamps> = PropertyDef {
+    info: PropertyInfo::guarantee(
+        "whole-batch-or-nothing",
+        "a batch is in the log with all its records, in their order, or not at all",
+        "a record of a batch of two is stored",
+    ),
+    premise: |_, state| state.records().iter().any(|entry| entry.batch_size == 2),
+    holds: |_, state| are_whole_batches(state.records()),
+};
+
+const WRAPPER: PropertyDef<Timestamps> = PropertyDef {
+    info: PropertyInfo::guarantee(
+        "wrapper-as-rules-say",
+        "a compressed batch carries in its wrapper or header: the leader's clock (LogAppendTime), −1 (kafka-3026), \
+         or the largest time of its records",
+        "a compressed batch is stored",
+    ),
+    premise: |_, state| state.records().iter().any(|entry| entry.header.is_some()),
+    holds: |model, state| {
+        let records = state.records();
+        records
+            .iter()
+            .all(|entry| entry.header.is_none_or(|time| time == due(&model.variant, records, entry)))
+    },
+};
+
+const LOOKUPS: [PropertyDef<Timestamps>; 2] = [
+    PropertyDef {
+        info: PropertyInfo::guarantee(
+            "lookup-by-running-maximum",
+            "Kafka's time index finds the first offset at or after a given time",
+            OUT_OF_ORDER,
+        ),
+        premise: |_, state| is_out_of_order(state),
+        holds: |_, state| finds_the_first(state, by_running_maximum),
+    },
+    PropertyDef {
+        info: PropertyInfo::probe(
+            "lookup-by-own-times",
+            "a binary search, which assumes sorted times, finds the same offset",
+            OUT_OF_ORDER,
+        ),
+        premise: |_, state| is_out_of_order(state),
+        holds: |_, state| finds_the_first(state, by_own_times),
+    },
+];
+
+pub(super) fn of(variant: &TimestampVariant) -> Vec<PropertyDef<Timestamps>> {
+    let of_type = if variant.is_create_time() { CREATE_TIME } else { LOG_APPEND_TIME };
+    let wrapper = (!variant.keeps_good_records).then_some(WRAPPER);
+    of_type.into_iter().chain([WHOLE_BATCH]).chain(wrapper).chain(LOOKUPS).collect()
+}
+
+/// Returns the pairs of neighbouring records that have the same leader epoch, or different ones.
+fn neighbours(state: &TimestampState, same_epoch: bool) -> impl Iterator<Item = &[Entry]> {
+    state.records().windows(2).filter(move |pair| (pair[0].epoch == pair[1].epoch) == same_epoch)
+}
+
+fn rises(pair: &[Entry]) -> bool {
+    log_append_time_not_back(pair[0].stored, pair[1].stored)
+}
+
+/// Batches follow one another, each from its first record to its last.
+fn are_whole_batches(records: &[Entry]) -> bool {
+    let mut rest = records;
+    while let Some(first) = rest.first() {
+        let size = usize::from(first.batch_size);
+        let Some(batch) = rest.get(..size) else { return false };
+        let in_order = batch.iter().enumerate().all(|(index, entry)| usize::from(entry.batch_index) == index);
+        if !in_order {
+            return false;
+        }
+        rest = &rest[size..];
+    }
+    true
+}
+
+/// What the wrapper or header of the batch of `entry` has to carry.
+fn due(variant: &TimestampVariant, records: &[Entry], entry: &Entry) -> i64 {
+    if !variant.is_create_time() {
+        return entry.clock;
+    }
+    if variant.policy.rules == TimestampRules::Kafka3026 {
+        return NO_TIMESTAMP;
+    }
+    let place = records.iter().position(|other| std::ptr::eq(other, entry)).unwrap_or(0);
+    let first = place - usize::from(entry.batch_index);
+    let batch = &records[first..first + usize::from(entry.batch_size)];
+    batch.iter().fold(NO_TIMESTAMP, |max, entry| max.max(entry.sent))
+}
+
+fn is_out_of_order(state: &TimestampState) -> bool {
+    state.records().windows(2).any(|pair| pair[1].stored < pair[0].stored)
+}
+
+/// Whether a search finds, for each time that is stored and each beside one, what reading the
+/// whole log finds.
+fn finds_the_first(state: &TimestampState, search: fn(&[Entry], i64) -> Option<usize>) -> bool {
+    let records = state.records();
+    let asked = records.iter().flat_map(|entry| [entry.stored, entry.stored.saturating_add(1)]);
+    // Nobody asks for a time before 1970.
+    asked.filter(|time| *time >= 0).all(|time| {
+        let scanned = records.iter().position(|entry| entry.stored >= time);
+        search(records, time) == scanned
+    })
+}
+
+/// As Kafka does: the largest time so far of whole batches tells where to begin.
+fn by_running_maximum(records: &[Entry], time: i64) -> Option<usize> {
+    let mut index = TimeIndex::default();
+    for (place, entry) in records.iter().enumerate() {
+        let is_last = entry.batch_index + 1 == entry.batch_size;
+        index.observe(entry.batch_max, place as i64 + 1, is_last);
+    }
+    let times = (0i64..).zip(records.iter().map(|entry| entry.stored));
+    index.lookup(time, times).map(|offset| offset as usize)
+}
+
+/// A binary search, as if times rose.
+fn by_own_times(records: &[Entry], time: i64) -> Option<usize> {
+    let place = records.partition_point(|entry| entry.stored < time);
+    (place < records.len()).then_some(place)
+}
