@@ -1,6 +1,6 @@
 //! `isrlab replay`.
 
-use crate::args::{Changes, ReplayArgs};
+use crate::args::{Changes, Format, ReplayArgs};
 use crate::library::refuse;
 use crate::progress::Bar;
 use crate::{interrupt, output};
@@ -36,7 +36,13 @@ pub fn replay(args: &ReplayArgs) -> ExitCode {
     let report = run::replay(&plan, &ClusterSimulator, control);
     bar.finish();
     match report {
-        Ok(report) => args.wanted.report(&document::replay(&report), Ok(report.cases()), report.exit_code()),
+        Ok(report) => {
+            let document = match args.wanted.format {
+                Format::Text => document::replay_brief(&report, plan.scenario.summary()),
+                Format::Json => document::replay(&report),
+            };
+            args.wanted.report(&document, Ok(report.cases()), report.exit_code())
+        }
         Err(error) => output::failure(&error),
     }
 }

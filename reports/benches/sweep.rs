@@ -56,7 +56,7 @@ fn main() {
     }
     let medians: Vec<(f64, f64)> = times.into_iter().map(|(wall, cpu)| (median(wall), median(cpu))).collect();
     println!(
-        "flapping-map, {runs} runs of 70 s of virtual time, medians of {rounds}; efficiency 1.0 is linear"
+        "flapping-map, {runs} runs of 120 s of virtual time, medians of {rounds}; efficiency 1.0 is linear"
     );
     println!("{:>7}  {:>8}  {:>8}  {:>9}  {:>10}", "threads", "wall s", "CPU s", "runs/s", "efficiency");
     for (index, (wall, cpu)) in medians.iter().enumerate() {

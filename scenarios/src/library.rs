@@ -19,6 +19,7 @@ macro_rules! entries {
 const LIBRARY: &[LibraryEntry] = entries![
     "healthy",
     "kafka-4485",
+    "kafka-4485-stall",
     "kafka-4485-two-replicas",
     "kafka-4485-bursts",
     "kafka-4485-pauses",

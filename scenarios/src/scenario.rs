@@ -273,6 +273,11 @@ impl Scenario {
         &self.model.about
     }
 
+    /// The lines that explain the results in a short report; empty if the scenario has none.
+    pub fn summary(&self) -> &str {
+        &self.model.summary
+    }
+
     pub fn duration(&self) -> SimDuration {
         self.model.cluster.duration
     }

@@ -13,7 +13,7 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.*;
 
 /**
- * Writes to the partitions of a topic in turn at a steady rate, and reads them. Works with clients from Kafka 0.10 on.
+ * Writes to the partitions of a topic in turn, and reads them. Works with clients from Kafka 0.10 on.
  * Prints `ready` when each partition has acknowledged a record. The scenario starts with the first byte on standard
  * input, and ends with the input. Prints each record as `ack`, `failed` or `read`, followed by `PARTITION NUMBER MS`.
  *
@@ -63,11 +63,13 @@ public class Clients {
         Set<Integer> answered = Collections.synchronizedSet(new HashSet<>());
         try (var producer = new KafkaProducer<>(settings("producer"), new LongSerializer(), new ByteArraySerializer())) {
             long next = System.nanoTime(), start = 0;
-            for (long number = 0; !stops; number++, next += number("interval.ns")) {
+            Random random = new Random();
+            for (long number = 0; !stops; number++, next += gapNs(random)) {
                 if (starts && number < firstNumber) {
                     firstNumber = number;
                     print("first", 0, number, "");
                     start = next;
+                    random.setSeed(Long.parseUnsignedLong(load.getProperty("seed")));
                     next += number("first.ns");
                     started.countDown();
                 }
@@ -92,6 +94,12 @@ public class Clients {
             }
         }
         return null;
+    }
+
+    /** The time until the next record: constant, or exponentially distributed for Poisson arrivals. */
+    static long gapNs(Random random) {
+        double factor = Boolean.parseBoolean(load.getProperty("poisson")) ? random.nextExponential() : 1;
+        return Math.round(factor * number("interval.ns"));
     }
 
     static Void read(String event) throws Exception {

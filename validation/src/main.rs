@@ -59,7 +59,9 @@ fn run(args: &Args) -> Result<bool, String> {
             |repetition: u32| args.out.join(format!("{}-{}-{repetition}.json", plan.name, args.kafka.name));
         for repetition in (1..).filter(|&number| !path(number).exists()).take(args.repeat as usize) {
             eprintln!("Running {} on Kafka {}", plan.name, args.kafka.name);
-            let recording = record(&kafka, plan, repetition)?;
+            let seed = ("seed".to_owned(), (scenario.seed() + u64::from(repetition - 1)).to_string());
+            let seeded = scenario.with_overrides(&[seed]).map_err(|problems| problems.to_string())?;
+            let recording = record(&kafka, &Plan::of(&seeded, &args.kafka)?, repetition)?;
             write(&path(repetition), &format!("{recording:#}\n"))?;
             let comparison = Comparison::of(Recording::parse(&recording, false), scenario)?;
             println!("{}\n\n{comparison}", path(repetition).display());

@@ -63,6 +63,8 @@ impl Plan {
         let client = |table, name: &str| format!("client.id={name}\n{}", scenario.properties_of(table, name));
         let consumer =
             client("consumer", spec.consumers.first().map_or("consumer", |consumer| &consumer.name));
+        // A request has one batch per partition, and a batch of size 0 takes one record.
+        let batching = if spec.producers[0].settings.arrival_is_request { "batch.size=0\n" } else { "" };
         let controller =
             (1..).find(|id| spec.brokers.iter().all(|broker| broker.id != *id)).expect("a free id");
         Ok(Plan {
@@ -72,8 +74,8 @@ impl Plan {
             server_properties,
             topic_properties: scenario.properties_of("topic", &spec.topics[0].name),
             client_properties: [
-                ("load", load(&spec)? + &share_load),
-                ("producer", client("producer", &spec.producers[0].name)),
+                ("load", load(&spec, scenario.seed())? + &share_load),
+                ("producer", client("producer", &spec.producers[0].name) + batching),
                 ("consumer", format!("enable.auto.commit=false\n{consumer}")),
             ],
             spec,
@@ -164,23 +166,33 @@ fn check_links(spec: &ClusterSpec) -> Result<(), String> {
     })
 }
 
-fn load(spec: &ClusterSpec) -> Result<String, String> {
+fn load(spec: &ClusterSpec, seed: u64) -> Result<String, String> {
     let (topic, producer) = (&spec.topics[0], &spec.producers[0]);
-    let Arrivals::Constant { first, interval, until } = producer.arrivals else {
-        return Err(format!("producer.{}.arrivals: only a constant rate can be applied", producer.name));
+    let (first, interval, until, is_poisson) = match producer.arrivals {
+        Arrivals::Constant { first, interval, until } => (first, interval, until, false),
+        Arrivals::Poisson { start, mean, until } => (start, mean, until, true),
+        _ => {
+            return Err(format!(
+                "producer.{}.arrivals: only constant and poisson can be applied",
+                producer.name
+            ));
+        }
     };
     refuse(
         &format!("producer.{}.", producer.name),
         &[
             ("partition", producer.partitioner != Partitioner::RoundRobin),
-            ("records.per.request", producer.settings.arrival_is_request),
+            (
+                "records.per.request with several partitions",
+                producer.settings.arrival_is_request && topic.partitions.len() > 1,
+            ),
             ("records", producer.records_per_arrival != 1),
             ("timestamp.unit", producer.timestamps.unit != TimestampUnit::Milliseconds),
         ],
     )?;
     Ok(format!(
         "topic={}\npartitions={}\nrecord.bytes={}\nfirst.ns={}\ninterval.ns={}\nuntil.ns={}\n\
-         clock.offset.ns={}\nclock.drift.ppm={}\n",
+         clock.offset.ns={}\nclock.drift.ppm={}\npoisson={is_poisson}\nseed={seed}\n",
         topic.name,
         topic.partitions.len(),
         producer.record_bytes,

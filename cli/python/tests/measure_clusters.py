@@ -16,11 +16,11 @@ from distributed import get_task_stream
 
 PROGRAM = isrlab._program()
 CLIENT = Path(__file__).resolve().parents[2] / "src/remote/dask_client.py"
-CELLS = 72
+CELLS = 256
 WORK_S = 6
 LARGE_SEEDS = 10_000
 SHORT = "--duration=50ms"
-TINY_SHARDS = 72
+TINY_SHARDS = CELLS
 
 
 def sweep(seeds, *options):

@@ -17,9 +17,9 @@ import psutil
 from clusters import output, wait_for, workers_in
 
 PROGRAM = isrlab._program()
-SWEEP = ["flapping-map", "--seeds=8"]
+SWEEP = ["flapping-map", "--seeds=3"]
 if os.environ.get("ISRLAB_MILLION"):
-    SWEEP = ["flapping-map", "--seeds=13889", "--duration=50ms"]
+    SWEEP = ["flapping-map", "--seeds=3907", "--duration=50ms"]
 ENDLESS = ["flapping-map", "--duration=100h"]
 
 

@@ -52,7 +52,7 @@ class Package(unittest.TestCase):
     def test_a_long_sweep_shows_a_bar_and_can_be_interrupted(self):
         class Screen(io.StringIO):
             def write(self, text):
-                if "of 72000 runs" in text:
+                if "of 256000 runs" in text:
                     raise KeyboardInterrupt
 
         with contextlib.redirect_stderr(Screen()), self.assertRaises(KeyboardInterrupt):

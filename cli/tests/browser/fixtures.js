@@ -8,7 +8,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { test as base, expect } from "@playwright/test";
 
 /** The library scenario that most tests use. */
-export const SCENARIO = "kafka-4485";
+export const SCENARIO = "kafka-4485-stall";
 
 const desktop = { viewport: { width: 1280, height: 900 } };
 const phone = { viewport: { width: 390, height: 844 }, isMobile: true };

@@ -114,7 +114,7 @@ fn validate_tells_of_every_file() {
 fn overrides_that_are_wrong() {
     let lab = Lab::new();
     let set = |value: &str, wanted: &str| {
-        refused(&lab, &["replay", "kafka-4485", "--no-files", "--set", value], wanted);
+        refused(&lab, &["replay", "kafka-4485-stall", "--no-files", "--set", value], wanted);
     };
     set("replica.lag.time.max.ms", "expected KEY=VALUE");
     set("=1", "expected KEY=VALUE");
@@ -204,6 +204,6 @@ fn what_a_scenario_would_sweep_is_checked_with_it() {
     let map = lab.run(&["show", "flapping-map"]).code(0).out;
     lab.write("map.toml", &map);
     lab.run(&["validate", "map.toml", "flapping-map"]).code(0);
-    lab.write("map.toml", map.replace("median=5ms,", "median=fast,"));
-    refused(&lab, &["validate", "map.toml"], "link.far.latency.median: is \"fast\"");
+    lab.write("map.toml", map.replace("median=25ms,", "median=fast,"));
+    refused(&lab, &["validate", "map.toml"], "link.follower.latency.median: is \"fast\"");
 }

@@ -5,9 +5,9 @@ use crate::common::*;
 #[test]
 fn a_library_scenario_holds_and_writes_its_folder() {
     let lab = Lab::new();
-    let got = lab.run(&["replay", "kafka-4485"]).code(0).err_is("");
+    let got = lab.run(&["replay", "kafka-4485-stall"]).code(0).err_is("");
     let got = got.out_has("Replicas left the ISR and came back under pre-4485");
-    got.out_has("Files in isrlab-out/kafka-4485");
+    got.out_has("Files in isrlab-out/kafka-4485-stall");
     let wanted = [
         "brokers.csv",
         "incidents.csv",
@@ -21,7 +21,7 @@ fn a_library_scenario_holds_and_writes_its_folder() {
         "timeline.svg",
         "truncations.csv",
     ];
-    let mut names = lab.names("isrlab-out/kafka-4485");
+    let mut names = lab.names("isrlab-out/kafka-4485-stall");
     names.retain(|name| !name.ends_with(".png"));
     assert_eq!(names, wanted);
 }
@@ -29,14 +29,14 @@ fn a_library_scenario_holds_and_writes_its_folder() {
 #[test]
 fn quiet_says_nothing_when_all_held() {
     let lab = Lab::new();
-    lab.run(&["replay", "kafka-4485", "--quiet", "--no-files"]).code(0).out_is("").err_is("");
+    lab.run(&["replay", "kafka-4485-stall", "--quiet", "--no-files"]).code(0).out_is("").err_is("");
     assert!(lab.names(".").is_empty(), "--no-files wrote {:?}", lab.names("."));
 }
 
 #[test]
 fn a_variant_that_nothing_is_expected_of_is_noted_on_stderr() {
     let lab = Lab::new();
-    let args = ["replay", "kafka-4485", "--profile", "kafka-2.0", "--no-files"];
+    let args = ["replay", "kafka-4485-stall", "--profile", "kafka-2.0", "--no-files"];
     let note = "note: the scenario has no expectations for kafka-2.0; only invariants are checked\n";
     lab.run(&args).code(0).err_is(note);
 }
@@ -74,7 +74,7 @@ fn completions_know_every_verb() {
 #[test]
 fn what_show_prints_is_a_scenario_file() {
     let lab = Lab::new();
-    let text = lab.run(&["show", "kafka-4485"]).code(0).err_is("").out;
+    let text = lab.run(&["show", "kafka-4485-stall"]).code(0).err_is("").out;
     lab.write("mine.toml", text);
     lab.run(&["validate", "mine.toml"]).code(0).out_has("mine.toml: valid scenario: KAFKA-4485");
     lab.run(&["replay", "mine.toml", "--quiet", "--no-files"]).code(0).out_is("");
@@ -84,7 +84,7 @@ fn what_show_prints_is_a_scenario_file() {
 fn list_names_what_replay_takes() {
     let lab = Lab::new();
     let got = lab.run(&["list"]).code(0).err_is("");
-    for name in ["kafka-4485", "follower-pause", "kip-16-batch", "idle-partition", "healthy"] {
+    for name in ["kafka-4485-stall", "follower-pause", "kip-16-batch", "idle-partition", "healthy"] {
         assert!(got.out.lines().any(|line| line.starts_with(&format!("{name}  "))), "{}", got.shown());
         lab.run(&["show", name]).code(0);
     }

@@ -6,15 +6,16 @@ use crate::common::*;
 fn results_of_another_scenario_are_replaced_by_force() {
     let lab = Lab::new();
     lab.write("small.toml", SMALL);
-    lab.run(&["replay", "kafka-4485", "--out", "out"]).code(0);
+    lab.run(&["replay", "kafka-4485-stall", "--out", "out"]).code(0);
     lab.write("out/notes.txt", "mine");
     let refused = lab.run(&["replay", "small.toml", "--out", "out"]).code(2);
-    refused.err_has("out holds a replay of kafka-4485; nothing was changed").err_has("--force");
-    assert!(lab.read("out/summary.csv").contains("kafka-4485"));
+    refused.err_has("out holds a replay of kafka-4485-stall; nothing was changed").err_has("--force");
+    assert!(lab.read("out/summary.csv").contains("kafka-4485-stall"));
     lab.run(&["replay", "small.toml", "--out", "out", "--force"]).code(0);
     assert_eq!(lab.read("out/notes.txt"), "mine");
     assert!(
-        lab.read("out/summary.csv").contains("small") && !lab.read("out/summary.csv").contains("kafka-4485")
+        lab.read("out/summary.csv").contains("small")
+            && !lab.read("out/summary.csv").contains("kafka-4485-stall")
     );
 }
 

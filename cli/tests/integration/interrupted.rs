@@ -75,8 +75,8 @@ mod unix {
         let lab = Lab::new();
         for args in [
             &["schema"][..],
-            &["show", "kafka-4485"],
-            &["replay", "kafka-4485", "--no-files", "--seeds", "20"],
+            &["show", "kafka-4485-stall"],
+            &["replay", "kafka-4485-stall", "--no-files", "--seeds", "20"],
         ] {
             let child = lab.command(args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
             let mut child = child;
@@ -160,7 +160,7 @@ for = "1s"
 #[test]
 fn a_run_in_which_nothing_happens_is_no_success() {
     let lab = Lab::new();
-    let args = ["replay", "kafka-4485", "--duration", "1ns", "--no-files"];
+    let args = ["replay", "kafka-4485-stall", "--duration", "1ns", "--no-files"];
     let got = lab.run(&args).code(4).err_is("");
     let got = got.out_has("Nothing ran");
     assert!(!got.out.contains("VIOLATED"), "{}", got.shown());

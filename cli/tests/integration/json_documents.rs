@@ -52,7 +52,7 @@ fn schema() {
 #[test]
 fn replay() {
     let lab = Lab::new();
-    let json = lab.run(&["replay", "kafka-4485", "--format", "json"]).code(0).err_is("").json();
+    let json = lab.run(&["replay", "kafka-4485-stall", "--format", "json"]).code(0).err_is("").json();
     has_fields(
         &json,
         &[
@@ -118,8 +118,8 @@ fn replay() {
     has_fields(&json["folder"]["files"][0], &["file", "rows", "sha256"]);
     assert_eq!(
         json["command"],
-        serde_json::from_str::<serde_json::Value>(&lab.read("isrlab-out/kafka-4485/manifest.json")).unwrap()
-            ["command"]
+        serde_json::from_str::<serde_json::Value>(&lab.read("isrlab-out/kafka-4485-stall/manifest.json"))
+            .unwrap()["command"]
     );
 }
 

@@ -21,7 +21,7 @@ fn a_setting_can_be_replaced() {
 #[test]
 fn profiles_replace_those_that_are_compared() {
     let lab = Lab::new();
-    let args = ["replay", "kafka-4485", "--no-files", "--format", "json"];
+    let args = ["replay", "kafka-4485-stall", "--no-files", "--format", "json"];
     let more = ["--profile", "kafka-0.10.1", "--profile", "pre-4485", "--criterion", "pre-4485"];
     let json = lab.run(&[&args[..], &more[..]].concat()).code(0).json();
     let names: Vec<&str> = json["variants"]
@@ -58,7 +58,7 @@ fn the_manifest_makes_the_folder_again() {
 #[test]
 fn a_run_that_is_cut_short_says_so_and_fails_nothing() {
     let lab = Lab::new();
-    let args = ["replay", "kafka-4485", "--no-files", "--duration", "30s"];
+    let args = ["replay", "kafka-4485-stall", "--no-files", "--duration", "30s"];
     let got = lab.run(&args).code(0).out_has("? the old rule removes follower 2 at every check");
     let flat = got.out.split_whitespace().collect::<Vec<_>>().join(" ");
     let wanted = "it never happened that the run reached 40.000 s; it ended at 30.000 s";
@@ -112,7 +112,7 @@ fn a_value_that_does_something_else_than_expected_is_noted() {
     let lab = Lab::new();
     let set = ["--no-files", "--quiet", "--profile", "post-4485", "--set", "link.follower.latency=50ms"];
     let wanted = "note: link.follower.latency does not apply to link.far, which has its own response.latency";
-    lab.run(&[&["replay", "kafka-4485", "--duration", "1s"], &set[..]].concat()).err_has(wanted);
+    lab.run(&[&["replay", "kafka-4485-stall", "--duration", "1s"], &set[..]].concat()).err_has(wanted);
     let vary = ["--vary", "broker.session.timeout.ms=5s,9s", "--profile", "pre-4485", "--duration", "1s"];
     lab.run(&[&["sweep", "healthy", "--quiet"], &vary[..]].concat())
         .err_has("note: broker.session.timeout.ms has no effect under pre-4485");

@@ -1,6 +1,9 @@
 //! The README and the pages in `docs` show the program's real output.
 
 use crate::common::Lab;
+use isrlab_reports::document::SweepReport;
+use isrlab_reports::figure::{self, Course, Look, Mark, Shape, Sign};
+use isrlab_reports::folder::Source;
 use snapbox::{Data, assert_data_eq, file};
 use std::path::Path;
 
@@ -19,12 +22,23 @@ fn assert_shows(page: &str, output: &str) {
 fn the_readme_shows_what_the_main_command_prints() {
     let lab = Lab::new();
     let output = lab.run(&["replay", "kafka-4485"]).code(0).out;
-    let table = &output[output.find("rule or ").expect("a table of the ISR rules")..];
-    assert_shows("README.md", table.split("\nAlways 0").next().unwrap());
+    assert!(
+        output.lines().count() <= 20 && output.lines().all(|line| line.chars().count() <= 100),
+        "{output}"
+    );
+    assert!(!output.contains("(0"), "an empty file is listed: {output}");
+    assert_shows("README.md", output.trim_end());
     assert_data_eq!(
         lab.read("isrlab-out/kafka-4485/timeline.svg"),
         file!["../../../docs/kafka-4485.svg"].raw()
     );
+}
+
+#[test]
+fn a_changed_setting_gives_the_full_report() {
+    let output =
+        Lab::new().run(&["replay", "kafka-4485", "--no-files", "--set", "replica.lag.time.max.ms=9s"]).out;
+    assert!(output.contains("Expectations") && !output.contains("Three healthy brokers"), "{output}");
 }
 
 #[test]
@@ -39,10 +53,45 @@ fn the_page_about_lags_shows_what_its_command_draws() {
     );
 }
 
+/// The request rate at which the old rule begins to remove followers: ln(T / r) / r, with a lag time T of 10 s.
+fn first_removal_rate(round_trip_ms: f64) -> f64 {
+    (10_000.0 / round_trip_ms).ln() / round_trip_ms * 1_000.0
+}
+
 #[test]
-fn the_page_on_sweeps_shows_what_the_command_prints() {
+fn the_flapping_map_follows_the_formula_and_is_in_the_page_on_sweeps() {
     let lab = Lab::new();
     assert_shows("docs/sweep.md", lab.run(&["sweep", "flapping-map"]).code(0).out.trim_end());
-    let map = lab.read("isrlab-out/flapping-map-sweep/heat-map-isr_flaps.svg");
-    assert_data_eq!(map, file!["../../../docs/flapping-map.svg"].raw());
+    let folder = lab.path("isrlab-out/flapping-map-sweep");
+    let manifest = Source::open(&folder).unwrap().manifest().unwrap();
+    let report = SweepReport::read(&folder, &manifest, Vec::new()).unwrap();
+    let mut map = figure::regions(&report).unwrap();
+    assert_eq!(figure::svg::draw(&map), lab.read("isrlab-out/flapping-map-sweep/heat-map-regions.svg"));
+
+    // The scenario lists the rates from the top row down, and the round trips from the left.
+    let [rates, round_trips] = [0, 1].map(|key| report.keys[key].numbers.clone().unwrap());
+    let marks = &mut map.panels[0].areas[0].marks;
+    let figure::Data::Cells { values, .. } = &marks[0].data else { panic!("a map has cells") };
+    let (mut x, mut y) = (Vec::new(), Vec::new());
+    for (column, &round_trip) in round_trips.iter().enumerate() {
+        let regions: Vec<u8> = values.iter().map(|row| row[column].unwrap() as u8).collect();
+        assert!(regions.iter().rev().is_sorted(), "{round_trip} ms: {regions:?}");
+        assert!((0..3).all(|region| regions.contains(&region)), "{round_trip} ms: {regions:?}");
+        let predicted = first_removal_rate(round_trip);
+        let observed = rates[regions.iter().rposition(|region| *region > 0).unwrap()];
+        println!("{round_trip} ms: removals from {observed} requests/s, formula {predicted:.1}");
+        // The formula is about one ISR check. A run has twelve, so its first removal comes at a lower rate.
+        assert!((0.5..=1.0).contains(&(observed / predicted)), "{round_trip} ms: {observed}, {predicted}");
+        let row = rates.iter().rposition(|rate| *rate > predicted).unwrap();
+        x.push(column as f64);
+        y.push(Some(row as f64 + (rates[row] / predicted).ln() / (rates[row] / rates[row + 1]).ln()));
+    }
+    let look = Look::of("c1", Shape::Wide);
+    marks.push(Mark {
+        name: String::new(),
+        look,
+        data: figure::Data::Line { x, y, course: Course::Straight },
+    });
+    map.key.push(Sign { text: "formula for the first removals: ln(T / r) / r".to_owned(), look });
+    assert_data_eq!(figure::svg::draw(&map), file!["../../../docs/flapping-map.svg"].raw());
 }

@@ -10,7 +10,7 @@ const SWEEP: [&str; 8] = [
     "--duration",
     "20s",
     "--vary",
-    "link.far.latency.median=1ms..400ms/4/log",
+    "link.follower.latency.median=25ms..400ms/4/log",
     "--seeds",
     "30",
 ];
@@ -134,9 +134,9 @@ fn the_result_is_one_json_document() {
     );
     let cells = got["cells"].as_array().unwrap();
     assert_eq!(cells.len(), 8);
-    assert_eq!(cells[6]["settings"]["link.far.latency.median"], "400ms");
+    assert_eq!(cells[6]["settings"]["link.follower.latency.median"], "400ms");
     assert_eq!(cells[6]["criterion"], "pre-4485");
     assert!(cells[6]["shrunk"] == 30 && cells[7]["shrunk"] == 0, "{got}");
-    let expectation = &got["expectations"][0];
+    let expectation = &got["expectations"][1];
     assert_eq!((&expectation["verdict"], &expectation["cells"]), (&"held".into(), &4.into()));
 }

@@ -18,7 +18,7 @@ pub(crate) mod text;
 
 pub use logs::{logs, logs_files};
 pub(crate) use replay::grouped;
-pub use replay::{replay, replay_page};
+pub use replay::{replay, replay_brief, replay_page};
 pub use snapshot::snapshot;
 pub use sweep::{seeds_in_words, sweep, sweep_page};
 pub use sweep_report::{Failure, MetricColumns, SweepReport};

@@ -72,6 +72,33 @@ pub fn replay(report: &Report) -> Document {
     document(&Replay { report, recording: None, figures: Vec::new(), notes: Vec::new() })
 }
 
+/// A replay in one screen, with the scenario's `summary` in place of the findings that repeat the table.
+///
+/// Returns the full report if there is no summary or no expectation, if a check did not pass, or if a changed setting may
+/// have made the summary false.
+pub fn replay_brief(report: &Report, summary: &str) -> Document {
+    let replay = Replay { report, recording: None, figures: Vec::new(), notes: Vec::new() };
+    let mut document = document(&replay);
+    let passed =
+        matches!(document.verdict.mark, Mark::Good | Mark::Alert) && report.not_exercised().is_empty();
+    let held = judged(report).len();
+    if summary.is_empty() || !passed || held == 0 || !report.manifest.overrides.is_empty() {
+        return document;
+    }
+    document.verdict.findings = summary.lines().map(str::to_owned).collect();
+    document.sections.retain(|section| !["results", "expectations", "checks"].contains(&section.id));
+    let results = results_with(&replay, &[("lag_messages_max", "MaxLag (records)", human::count)]);
+    let results = results.map(|mut section| {
+        let held = human::plural(held as f64, "expectation", "expectations");
+        section.blocks.push(Block::Note(format!(
+            "{held} held. For other rules and versions, add --profile, as in --profile kafka-4.4."
+        )));
+        section
+    });
+    document.sections.splice(..0, results);
+    document
+}
+
 /// A replay as a page with its figures, and `notes` about the folder.
 pub fn replay_page(report: &Report, recording: &Recording, notes: Vec<String>) -> String {
     let figures = figure::figures(report, recording);
@@ -393,7 +420,13 @@ fn variant_head(report: &Report) -> Head {
 }
 
 fn results(replay: &Replay<'_>) -> Option<Section> {
+    results_with(replay, &[])
+}
+
+/// The main table, with `more` columns at its end.
+fn results_with(replay: &Replay<'_>, more: &[(&str, &str, Show)]) -> Option<Section> {
     let report = replay.report;
+    let columns = || MAIN.iter().chain(more).copied();
     if report.manifest.runs_finished == 0 {
         return None;
     }
@@ -403,7 +436,7 @@ fn results(replay: &Replay<'_>) -> Option<Section> {
         heads.push(Head::number("flapped", "Runs in which a replica left the ISR and came back"));
     }
     let doc = |name: &str| Metric::find(name).map_or("", |metric| metric.doc);
-    heads.extend(MAIN.map(|(name, title, _)| Head::number(title, doc(name))));
+    heads.extend(columns().map(|(name, title, _)| Head::number(title, doc(name))));
     let rows = report.cells.iter().map(|variant| {
         let mut row = vec![Cell::text(&variant.name)];
         if many {
@@ -412,7 +445,7 @@ fn results(replay: &Replay<'_>) -> Option<Section> {
                 format!("{flapped} of {runs}")
             }));
         }
-        row.extend(MAIN.map(|(name, _, show)| Cell::number(variant.metric(name).mean(), show)));
+        row.extend(columns().map(|(name, _, show)| Cell::number(variant.metric(name).mean(), show)));
         row
     });
     let mut table = Table { caption: "Results".to_owned(), rows: rows.collect(), heads };

@@ -23,7 +23,7 @@ pub use observed::observed;
 pub use png::svg_to_png;
 pub use quantity::Quantity;
 pub use scale::{Scale, Spread, Unit};
-pub use sweep::{meaning, show, sweep, sweep_files};
+pub use sweep::{meaning, regions, show, sweep, sweep_files};
 
 use crate::recording::{FaultRecording, Recording, RunRecording};
 use crate::run::Report;

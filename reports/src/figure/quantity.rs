@@ -34,6 +34,12 @@ impl Quantity {
                 let title = format!("request rate of {name} (requests/s)");
                 return Quantity { title, values: shown(&rates, human::count), numbers: rates };
             }
+            // The latency is given for each way; the ISR rules depend on both together.
+            ["link", "follower", "latency", "median"] if key.unit.as_deref() == Some("ms") => {
+                let trips = numbers.map(|all| all.iter().map(|ms| 2.0 * ms).collect());
+                let title = "round trip of a fetch".to_owned();
+                return Quantity { title, values: shown(&trips, human::duration), numbers: trips };
+            }
             ["link", name, "latency", rest @ ..] => {
                 let kind = rest.first().map_or(String::new(), |kind| format!("{kind} "));
                 format!("{kind}latency of link {name}")

@@ -18,6 +18,10 @@ type Interval = [Option<f64>; 3];
 const PANELS_MAX: usize = 12;
 const LINES_MAX: usize = 8;
 
+/// What became of the followers in a cell, and its colour in a map.
+const REGIONS: [(&str, &str); 3] = [("in the ISR", "m0"), ("flapping", "m2"), ("out for good", "m4")];
+const REGIONS_FILE: &str = "heat-map-regions.svg";
+
 /// The figures for this many varied keys.
 fn figures(keys: usize) -> &'static [&'static str] {
     match keys {
@@ -31,7 +35,7 @@ fn figures(keys: usize) -> &'static [&'static str] {
 pub fn sweep_files(plots: &[String], keys: usize) -> Vec<String> {
     let names =
         plots.iter().flat_map(|metric| figures(keys).iter().map(move |name| format!("{name}-{metric}.svg")));
-    names.collect()
+    names.chain((keys > 1).then(|| REGIONS_FILE.to_owned())).collect()
 }
 
 pub fn sweep(report: &SweepReport) -> Vec<(String, String)> {
@@ -44,7 +48,33 @@ pub fn sweep(report: &SweepReport) -> Vec<(String, String)> {
             files.push((format!("{name}-{metric}.svg"), super::svg::draw(&figure)));
         }
     }
+    files.extend(regions(report).map(|figure| (REGIONS_FILE.to_owned(), super::svg::draw(&figure))));
     files
+}
+
+/// A map of where replicas stay in the ISR, flap, or leave it for good; `None` with fewer than two varied keys.
+pub fn regions(report: &SweepReport) -> Option<Figure> {
+    let (shrunk, flapped) =
+        (report.metric("shrunk").filter(|_| report.keys.len() > 1)?, report.metric("flapped")?);
+    let region = |(&shrunk, &flapped): (&f64, &f64)| match (shrunk > 0.5, flapped > shrunk / 2.0) {
+        (false, _) => 0.0,
+        (true, true) => 1.0,
+        (true, false) => 2.0,
+    };
+    let mean: Vec<f64> = shrunk.mean.iter().zip(&flapped.mean).map(region).collect();
+    let (name, unit) = ("regions".to_owned(), "region".to_owned());
+    let metric =
+        MetricColumns { name, unit, low: mean.clone(), high: mean.clone(), mean, ..Default::default() };
+    let mut drawing = Drawing { high: 2.0, ..Drawing::of(report, &metric) };
+    drawing.notes.push(
+        "In the ISR: at most half of the runs had a removal. Flapping: in most runs with a removal, a replica came back."
+            .to_owned(),
+    );
+    let about = "where replicas stay in the ISR, flap, or leave it for good";
+    let key =
+        REGIONS.map(|(text, colour)| Sign { text: text.to_owned(), look: Look::of(colour, Shape::Band) });
+    let title = format!("{}: {about}", report.manifest.scenario);
+    Some(Figure { title, about: format!("A map of {about}."), key: key.into(), ..drawing.map() })
 }
 
 /// What a metric or a share of runs is, with its unit.
@@ -151,7 +181,7 @@ impl<'a> Drawing<'a> {
         let (mut rows, columns) = (down.rising(), across.rising());
         // The highest value is at the top, as on any axis.
         rows.reverse();
-        let height = (120.0 / rows.len() as f64).clamp(4.0, 20.0) * rows.len() as f64;
+        let height = (160.0 / rows.len() as f64).clamp(4.0, 20.0) * rows.len() as f64;
         let mut panels = Vec::new();
         for group in &self.groups {
             for fixed in combinations(before) {
@@ -313,6 +343,7 @@ pub fn show(metric: &MetricColumns, value: f64) -> String {
     match metric.unit.as_str() {
         "ms" => human::duration(value),
         "share" => human::share(value),
+        "region" => REGIONS[value as usize].0.to_owned(),
         _ => human::count((value * 10.0).round() / 10.0),
     }
 }

@@ -9,6 +9,7 @@ use crate::recording::{self, LagLimit, PartitionRecording, Recording, RunRecordi
 
 const LANE: f64 = 10.6;
 const STALE_LEADER: &str = "believes it leads";
+const UNCOMMITTED: &str = "not committed (LEO − HW)";
 /// The scale ends at this many times the limit, so that the limit stays visible.
 const LIMITS_MAX: f64 = 8.0;
 
@@ -30,6 +31,15 @@ pub fn figure(source: &Source<'_>) -> Option<Figure> {
     }
     if panels.is_empty() || !is_about_the_isr(source) {
         return None;
+    }
+    share_scales(&mut panels);
+    // Without a fault, only the lag in records shows whether the followers kept up.
+    if panels.iter().all(|panel| panel.bands.is_empty()) && recording.partitions_changed > 0 {
+        let areas = panels.iter_mut().flat_map(|panel| &mut panel.areas[2..]);
+        for area in areas.filter(|area| area.detail == Detail::More) {
+            area.detail = Detail::Far;
+            area.marks.retain(|mark| mark.name != UNCOMMITTED);
+        }
     }
     let shown = source.groups.iter().filter(|(_, seed, _)| source.is_on_paper(*seed, 0)).count().max(1);
     let shown = panels.iter().filter(|panel| panel.is_on_paper).count().div_ceil(shown);
@@ -73,6 +83,16 @@ pub fn figure(source: &Source<'_>) -> Option<Figure> {
         panels,
         caption: source.caption(&left_out),
     })
+}
+
+/// Gives the lags of all panels the same scales, so that the panels can be compared.
+fn share_scales(panels: &mut [Panel]) {
+    for (index, unit) in [(1, Unit::Time), (1, Unit::Count), (2, Unit::Count)] {
+        let scales = panels.iter_mut().map(|panel| &mut panel.areas[index].y);
+        let scales: Vec<&mut Scale> = scales.filter(|scale| scale.unit == unit).collect();
+        let high = scales.iter().map(|scale| scale.high).fold(0.0, f64::max);
+        scales.into_iter().for_each(|scale| scale.high = high);
+    }
 }
 
 /// Where mirrors and share groups are the subject, a timeline in which nothing happens is left out.
@@ -245,7 +265,7 @@ fn records_area(samples: &Samples) -> Area {
     let x = all_ms(&samples.at);
     let uncommitted = samples.leo.iter().zip(&samples.hw).map(|(leo, hw)| Some((leo - hw) as f64)).collect();
     let mut marks = vec![Mark {
-        name: "not committed (LEO − HW)".to_owned(),
+        name: UNCOMMITTED.to_owned(),
         look: Look { colour: "soft", shape: Shape::Line, dash: &[1.0, 2.0] },
         data: Data::Line { x: x.clone(), y: uncommitted, course: Course::Step },
     }];

@@ -403,7 +403,7 @@ mod tests {
     use super::*;
 
     fn plan(shard: &str) -> Plan {
-        let scenario = Scenario::from_library("kafka-4485").unwrap();
+        let scenario = Scenario::from_library("kafka-4485-stall").unwrap();
         Plan {
             kind: FolderKind::Sweep,
             profiles: scenario.variants()[..2].to_vec(),
@@ -413,7 +413,7 @@ mod tests {
             ],
             seeds: Seeds { first: 7, count: 3 },
             shard: shard.parse().unwrap(),
-            ..Plan::replay(scenario, "kafka-4485")
+            ..Plan::replay(scenario, "kafka-4485-stall")
         }
     }
 
@@ -428,7 +428,7 @@ mod tests {
         assert_eq!(plan.settings(47), ["replica.lag.time.max.ms=30s", "link.far.latency=50ms"]);
         assert_eq!(
             plan.repeat_command(2, 8),
-            "isrlab replay kafka-4485 --profile pre-4485 --set replica.lag.time.max.ms=5s --set \
+            "isrlab replay kafka-4485-stall --profile pre-4485 --set replica.lag.time.max.ms=5s --set \
              link.far.latency=8ms --seed 8"
         );
     }

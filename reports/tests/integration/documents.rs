@@ -12,9 +12,9 @@ fn library(name: &str) -> Report {
 
 #[test]
 fn the_library_scenario_reads_as_recorded() {
-    let found = document::replay(&library("kafka-4485"));
-    assert_data_eq!(found.text(), file!["../golden/kafka-4485.txt"].raw());
-    assert_data_eq!(found.json().replace(VERSION, "VERSION"), file!["../golden/kafka-4485.json"].raw());
+    let found = document::replay(&library("kafka-4485-stall"));
+    assert_data_eq!(found.text(), file!["../golden/kafka-4485-stall.txt"].raw());
+    assert_data_eq!(found.json().replace(VERSION, "VERSION"), file!["../golden/kafka-4485-stall.json"].raw());
 }
 
 #[test]
@@ -32,7 +32,7 @@ fn a_scenario_about_lags_begins_with_lags() {
 
 #[test]
 fn lines_fit_a_hundred_columns() {
-    for name in ["kafka-4485", "mirror-lag", "timestamps"] {
+    for name in ["kafka-4485-stall", "mirror-lag", "timestamps"] {
         for line in document::replay(&library(name)).text().lines() {
             assert!(line.chars().count() <= 100, "{line}");
         }

@@ -25,7 +25,7 @@ fn assert_well_formed(svg: &str) {
 
 #[test]
 fn the_timeline_is_drawn_as_recorded() {
-    let svg = drawn(library("kafka-4485"), "timeline.svg");
+    let svg = drawn(library("kafka-4485-stall"), "timeline.svg");
     assert_well_formed(&svg);
     assert_data_eq!(svg.replace(VERSION, "VERSION"), file!["../golden/timeline.svg"].raw());
 }

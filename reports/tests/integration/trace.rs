@@ -53,7 +53,7 @@ fn untraced(request: &TraceRequest) -> RunSummary {
 
 /// Scenarios that together have every part of the simulator in them.
 const SCENARIOS: [&str; 7] = [
-    "kafka-4485",
+    "kafka-4485-stall",
     "follower-pause",
     "timestamps-failover",
     "timestamps-retries",
@@ -189,7 +189,7 @@ at = "3s"
 
 #[test]
 fn a_window_is_what_the_whole_run_has_there() {
-    for name in ["kafka-4485", "timestamps-retries", "share-lag"] {
+    for name in ["kafka-4485-stall", "timestamps-retries", "share-lag"] {
         let mut whole = request(&scenario(name), TraceFormat::JsonLines);
         whole.window.until = SimTime::from_secs(25);
         let (_, all) = traced(&whole);
@@ -244,7 +244,7 @@ fn traces_are_the_same_bytes_every_time() {
 
 #[test]
 fn the_limit_counts_what_it_leaves_out() {
-    let all = request(&scenario("kafka-4485"), TraceFormat::JsonLines);
+    let all = request(&scenario("kafka-4485-stall"), TraceFormat::JsonLines);
     let (whole, _) = traced(&all);
     let cut = TraceRequest { limit: Some(7), ..all };
     let (some, text) = traced(&cut);

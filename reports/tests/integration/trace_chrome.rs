@@ -49,7 +49,7 @@ fn ns(value: &Value) -> u64 {
 
 /// The name and the events of some scenarios. Each is traced once for all tests.
 static TRACES: LazyLock<[(&str, Vec<Value>); 5]> = LazyLock::new(|| {
-    ["kafka-4485", "timestamps-failover", "timestamps-retries", "mirror-lag", "share-lag"]
+    ["kafka-4485-stall", "timestamps-failover", "timestamps-retries", "mirror-lag", "share-lag"]
         .map(|name| (name, events(&request(name))))
 });
 
@@ -143,7 +143,7 @@ fn spans_of_a_thread_are_one_after_the_other_or_one_within_the_other() {
 
 #[test]
 fn what_the_viewer_shows_is_what_the_run_counted() {
-    let request = request("kafka-4485");
+    let request = request("kafka-4485-stall");
     let events = events(&request);
     let mut cluster = Cluster::new(&request.spec, request.seed).unwrap();
     let (_, summary) = cluster.run(&RunOptions::default(), &mut NoObserver, &mut |_| true).unwrap();
@@ -166,7 +166,7 @@ fn what_the_viewer_shows_is_what_the_run_counted() {
 
 #[test]
 fn what_a_limit_or_a_filter_leaves_out_is_no_span() {
-    let whole = request("kafka-4485");
+    let whole = request("kafka-4485-stall");
     let sound = |request: &TraceRequest, fetches: usize| {
         let events = events(request);
         let spans = of_phase(&events, "X").filter(|event| text(event, "name").starts_with("fetch "));
@@ -184,7 +184,7 @@ fn what_a_limit_or_a_filter_leaves_out_is_no_span() {
 #[test]
 fn spans_are_cut_to_the_window_and_say_when_they_began() {
     let (from, until) = (SimTime::from_millis(19_990), SimTime::from_millis(20_010));
-    let request = TraceRequest { window: Window { from, until }, ..request("kafka-4485") };
+    let request = TraceRequest { window: Window { from, until }, ..request("kafka-4485-stall") };
     let events = events(&request);
     for event in events.iter().filter(|event| text(event, "ph") != "M") {
         let end = ns(&event["ts"]) + event.get("dur").map_or(0, ns);

@@ -28,7 +28,7 @@ fn peak(scenario: &Scenario, format: TraceFormat, from_s: u64) -> (u64, usize) {
 #[test]
 fn a_window_ten_times_as_long_takes_no_more() {
     let _lock = EXCLUSIVE.lock();
-    let scenario = Scenario::from_library("kafka-4485").unwrap();
+    let scenario = Scenario::from_library("kafka-4485-stall").unwrap();
     for format in [TraceFormat::Text, TraceFormat::JsonLines, TraceFormat::Chrome] {
         let (few_lines, short) = peak(&scenario, format, 63);
         let (many_lines, long) = peak(&scenario, format, 0);

@@ -84,6 +84,7 @@ const SAMPLES_MAX: u64 = 10_000_000;
 #[derive(Clone, Debug)]
 pub(crate) struct Model {
     pub title: String,
+    pub summary: String,
     pub about: String,
     pub seed: u64,
     pub sample_every: SimDuration,
@@ -271,6 +272,7 @@ pub(crate) fn model(top: &Fields, context: &mut Context<'_>) -> Option<Model> {
     let profile = *compare.first()?;
     Some(Model {
         title: top.get("title")?,
+        summary: top.get::<Option<String>>("summary")?.unwrap_or_default().trim().to_owned(),
         about: top.get::<Option<String>>("about")?.unwrap_or_default().trim().to_owned(),
         seed: top.get("seed")?,
         sample_every,

@@ -9,6 +9,9 @@ use isrlab_sim::protocol::profile::Defect;
 
 table! { TOP, "the top level", "What the scenario shows, how long it runs, and which versions it compares.";
     "title": Kind::Text, required, "One line that says what the scenario shows.";
+    "summary": Kind::Text, ("nothing"),
+        "A few lines that explain the results. With it, `isrlab replay` prints a short report: these lines, the table of \
+         results and the files. It prints the full report if a check does not pass or a setting is changed.";
     "about": Kind::Text, ("nothing"), "The background, in several lines, for a reader who does not know Kafka's code.";
     "duration": DURATION, required, "Length of the run in virtual time. Events at exactly this time still count.";
     "seed": count(0, i64::MAX), 1, "Seed of all random draws.";

@@ -199,7 +199,7 @@ proptest! {
         ],
         value in prop_oneof![any::<String>(), prop::sample::select(PIECES.to_vec()).prop_map(str::to_owned)],
     ) {
-        let scenario = Scenario::from_library("kafka-4485").map_err(|error| TestCaseError::fail(error.to_string()))?;
+        let scenario = Scenario::from_library("kafka-4485-stall").map_err(|error| TestCaseError::fail(error.to_string()))?;
         judge(scenario.with_overrides(&[(key, value)]))?;
     }
 }

@@ -16,7 +16,7 @@ fn spec(scenario: &Scenario) -> ClusterSpec {
 }
 
 fn flapping() -> Scenario {
-    Scenario::from_library("kafka-4485").unwrap_or_else(|error| panic!("{error}"))
+    Scenario::from_library("kafka-4485-stall").unwrap_or_else(|error| panic!("{error}"))
 }
 
 #[test]
@@ -133,7 +133,7 @@ fn more_partitions_leave_the_expectations_to_the_first_one() {
 #[test]
 fn the_latency_of_a_link_replaces_that_of_each_way() {
     let text = |way: &str| {
-        let base = Scenario::from_library("kafka-4485").unwrap();
+        let base = Scenario::from_library("kafka-4485-stall").unwrap();
         let changed = set(&base, &[(&format!("link.{way}"), "7ms")]).unwrap();
         let links = spec(&changed).links;
         (links.follower, links.overrides[0].link)

@@ -66,6 +66,19 @@ fn line(f: &mut fmt::Formatter<'_>, what: &str, cells: [impl fmt::Display; 3], r
 
 impl fmt::Display for Comparison {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.spread {
+            Some(spread) => spread.rows.iter().try_for_each(|row| writeln!(f, "{row}"))?,
+            None => self.write_events(f)?,
+        }
+        if self.differences.is_empty() {
+            return writeln!(f, "\nThe run agrees with its simulation.");
+        }
+        writeln!(f, "\nThe run differs from its simulation:\n- {}", self.differences.join("\n- "))
+    }
+}
+
+impl Comparison {
+    fn write_events(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (predicted, observed) = (&self.simulated, &self.recording.story);
         let mut unmatched = events(predicted);
         let mut rows = Vec::new();
@@ -93,9 +106,6 @@ impl fmt::Display for Comparison {
             let accepted = [predicted.accepted, observed.accepted, observed.accepted - predicted.accepted];
             line(f, "records with accepted timestamps", accepted, "")?;
         }
-        if self.differences.is_empty() {
-            return writeln!(f, "\nThe run agrees with its simulation.");
-        }
-        writeln!(f, "\nThe run differs from its simulation:\n- {}", self.differences.join("\n- "))
+        Ok(())
     }
 }

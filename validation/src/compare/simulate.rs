@@ -18,7 +18,7 @@ struct Watcher {
     last_read_ms: Vec<i64>,
 }
 
-pub fn simulate(scenario: &Scenario) -> Result<Story, String> {
+pub fn simulate(scenario: &Scenario, seed: u64) -> Result<Story, String> {
     let name = scenario.name();
     let profile = scenario.variants()[0];
     let spec = scenario.cluster_spec(&profile).map_err(|problem| format!("{name}: {problem}"))?;
@@ -35,7 +35,7 @@ pub fn simulate(scenario: &Scenario) -> Result<Story, String> {
         last_read_ms: vec![0; replicas.len()],
         replicas,
     };
-    let mut cluster = Cluster::new(&spec, scenario.seed()).map_err(|problem| format!("{name}: {problem}"))?;
+    let mut cluster = Cluster::new(&spec, seed).map_err(|problem| format!("{name}: {problem}"))?;
     // Lags are only reported with samples.
     let options = RunOptions { sample_every: spec.lag.share_groups.first().map(|_| spec.lag.watch_interval) };
     let ended = cluster.run(&options, &mut watcher, &mut |_| true);

@@ -20,12 +20,18 @@ fn in_repository(path: &str) -> PathBuf {
 }
 
 /// The runs that differ from their simulation, and why.
-const DISAGREEMENTS: &[(&[&str], &str)] = &[(
-    &["controller-paused-10s-4.4.0-1", "controller-paused-10s-4.4.0-3"],
-    "The controller woke from a pause longer than the session timeout, and fenced nobody. In Kafka 4, one thread notes the \
+const DISAGREEMENTS: &[(&[&str], &str)] = &[
+    (
+        &["controller-paused-10s-4.4.0-1", "controller-paused-10s-4.4.0-3"],
+        "The controller woke from a pause longer than the session timeout, and fenced nobody. In Kafka 4, one thread notes the \
      waiting heartbeats while another one looks for ended sessions. The simulator always lets the second one win, and \
      fences one broker. The real controller did that in the other run.",
-)];
+    ),
+    (
+        &["small-requests-0.10.1.1-2", "small-requests-0.10.1.1-3", "small-requests-0.10.1.1-4"],
+        "The real ISR flapped more often than in any simulated seed. See [KAFKA-4485 without a fault](#kafka-4485-without-a-fault).",
+    ),
+];
 
 fn bench_scenario(name: &str) -> Scenario {
     Scenario::from_path(in_repository(&format!("validation/scenarios/{name}.toml"))).unwrap()
@@ -62,6 +68,17 @@ fn the_report_shows_an_event_that_came_late() {
 }
 
 #[test]
+fn with_jitter_the_simulated_isr_flaps_as_often_as_the_real_one() {
+    let recording =
+        files::of_bench().into_iter().find(|run| run.name == "small-requests-0.10.1.1-2").unwrap();
+    let jitter = "{ kind = \"log-normal\", median = \"100ms\", sigma = 0.01 }";
+    let scenario =
+        bench_scenario("small-requests").with_overrides(&[("link.follower.latency".into(), jitter.into())]);
+    let run = Comparison::of(recording, &scenario.unwrap()).unwrap();
+    assert!(run.differences.is_empty(), "{run}");
+}
+
+#[test]
 fn each_recording_is_repeated() {
     let zookeeper = zookeeper::runs();
     let [rows, bench] =
@@ -78,7 +95,7 @@ fn each_recording_is_repeated() {
     }
     assert!(all.is_empty(), "{} differences:\n{}", all.len(), all.join("\n"));
     if std::env::var_os("RECORDED_CLUSTERS").is_none() {
-        let page = page::bench(&bench) + &page::by_hand(&rows) + &zookeeper::table(&zookeeper);
+        let page = page::bench(bench) + &page::by_hand(&rows) + &zookeeper::table(&zookeeper);
         assert_data_eq!(page, file!["../../../docs/validation.md"].raw());
     }
 }

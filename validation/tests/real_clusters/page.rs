@@ -3,6 +3,7 @@
 use crate::{DISAGREEMENTS, bench_of, bench_scenario, causes};
 use isrlab_validation::compare::Comparison;
 use isrlab_validation::compare::recording::{BrokerStep, PartitionStory, Story, errors};
+use isrlab_validation::compare::spread::SEEDS;
 use isrlab_validation::compare::tolerance::falling_lags;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -21,20 +22,33 @@ const TIMES: [(&str, Time); 4] = [
 ];
 
 /// The beginning of the page, and the runs of the bench.
-pub fn bench(runs: &[Comparison]) -> String {
+pub fn bench(all: Vec<Comparison>) -> String {
+    let agreeing = all.iter().filter(|run| run.differences.is_empty()).count();
+    let count = format!("{agreeing} of {} runs agree. These do not:\n\n", all.len());
+    let causes = named_causes(&all);
+    let (random, runs): (Vec<_>, Vec<_>) = all.into_iter().partition(|run| run.spread.is_some());
+    let runs = &runs;
     let repeats = runs.chunk_by(|one, next| {
         let (one, next) = (bench_of(&one.recording), bench_of(&next.recording));
         (&one.scenario, &one.version) == (&next.scenario, &next.version)
     });
     let disagreements = DISAGREEMENTS.iter().map(|(names, why)| format!("- {}: {why}\n", names.join(", ")));
-    let agreeing = runs.iter().filter(|run| run.differences.is_empty()).count();
-    let count = format!("{agreeing} of {} runs agree. These do not:\n\n", runs.len());
     include_str!("page.md")
         .replace("{runs}", &String::from_iter(repeats.map(row)))
         .replace("{differences}", &TIMES.map(|time| differences(runs, time)).concat())
         .replace("{disagreements}", &(count + &String::from_iter(disagreements)))
         .replace("{others}", &String::from_iter(runs.iter().map(lags_and_timestamps)))
-        .replace("{causes}\n", &named_causes(runs))
+        .replace("{causes}\n", &causes)
+        .replace("{seeds}", &SEEDS.to_string())
+        .replace("{spreads}", &String::from_iter(random.iter().map(spread_row)))
+}
+
+fn spread_row(run: &Comparison) -> String {
+    let cells = run.spread.iter().flat_map(|spread| &spread.rows).map(|row| match row.simulated {
+        [lowest, _, highest] if lowest == highest => format!(" {} · {lowest} |", row.recorded),
+        [lowest, median, highest] => format!(" {} · {lowest}–{highest} (median {median}) |", row.recorded),
+    });
+    format!("| {} |{}\n", bench_of(&run.recording).version, String::from_iter(cells))
 }
 
 fn row(runs: &[Comparison]) -> String {

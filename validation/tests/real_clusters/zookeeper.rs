@@ -60,7 +60,8 @@ impl Run {
         let phases =
             if json["answer_delay_ms"].as_object().is_some_and(|delays| delays.is_empty()) { 1 } else { 4 };
         let runs = (0..phases).map(|phase| {
-            let mut story = simulate(&scenario(json, phase, &name)).unwrap().partitions.remove(0);
+            let scenario = scenario(json, phase, &name);
+            let mut story = simulate(&scenario, scenario.seed()).unwrap().partitions.remove(0);
             story.isr.iter_mut().for_each(|step| step.at_ms -= START_MS);
             (differences(json, &recorded, &story), story)
         });

@@ -7,7 +7,7 @@ use crate::common::Lab;
 fn names_that_are_unknown_come_with_those_that_are_known() {
     let lab = Lab::new();
     let wrong = |options: &[&str], wanted: &str| {
-        let args: Vec<&str> = ["kafka-4485"].iter().chain(options).copied().collect();
+        let args: Vec<&str> = ["kafka-4485-stall"].iter().chain(options).copied().collect();
         refused(&lab, 2, &args, wanted);
     };
     wrong(
@@ -31,17 +31,17 @@ fn json_is_refused_with_a_hint() {
     refused(
         &lab,
         2,
-        &["kafka-4485", "--format", "json"],
+        &["kafka-4485-stall", "--format", "json"],
         "a trace is not a single JSON document: use --format jsonl",
     );
-    refused(&lab, 2, &["kafka-4485", "--format", "yaml"], "[possible values: text, jsonl, chrome]");
+    refused(&lab, 2, &["kafka-4485-stall", "--format", "yaml"], "[possible values: text, jsonl, chrome]");
 }
 
 #[test]
 fn every_line_that_a_broker_filter_keeps_is_in_the_whole_trace() {
     let lab = Lab::new();
     let run = |options: &[&str]| {
-        let window = ["trace", "kafka-4485", "--from", "19.9s", "--to", "20.1s", "--format", "jsonl"];
+        let window = ["trace", "kafka-4485-stall", "--from", "19.9s", "--to", "20.1s", "--format", "jsonl"];
         let args: Vec<&str> = window.iter().chain(options).copied().collect();
         let out = lab.run(&args).code(0).out;
         let lines = out.lines().map(str::to_owned).collect::<Vec<_>>();

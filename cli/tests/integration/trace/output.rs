@@ -5,7 +5,7 @@ use crate::common::{Got, Lab};
 use std::io::Read;
 use std::process::Stdio;
 
-const WINDOW: [&str; 6] = ["trace", "kafka-4485", "--around", "isr-shrink", "--profile", "pre-4485"];
+const WINDOW: [&str; 6] = ["trace", "kafka-4485-stall", "--around", "isr-shrink", "--profile", "pre-4485"];
 
 fn with<'a>(options: &[&'a str]) -> Vec<&'a str> {
     WINDOW.iter().chain(options).copied().collect()
@@ -41,14 +41,14 @@ fn a_file_that_was_there_stays_until_a_new_one_is_whole() {
     refused(&lab, 4, &["healthy", "--kind", "elected", "--out", "trace.txt"], "error: nothing that");
     assert_eq!(lab.read("trace.txt"), "before");
     lab.run(&with(&["--out", "trace.txt"])).code(0);
-    assert!(lab.read("trace.txt").starts_with("kafka-4485 under pre-4485"));
+    assert!(lab.read("trace.txt").starts_with("kafka-4485-stall under pre-4485"));
 }
 
 #[test]
 fn a_reader_that_leaves_early_is_no_error() {
     let lab = Lab::new();
     let mut child = lab
-        .command(&["trace", "kafka-4485", "--limit", "none", "--profile", "pre-4485"])
+        .command(&["trace", "kafka-4485-stall", "--limit", "none", "--profile", "pre-4485"])
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()

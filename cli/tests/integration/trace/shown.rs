@@ -3,14 +3,14 @@
 use crate::common::Lab;
 use snapbox::{assert_data_eq, file};
 
-/// The first removal of the library's `kafka-4485` under the old rule, and the return.
+/// The first removal of the library's `kafka-4485-stall` under the old rule, and the return.
 const REMOVAL: [&str; 8] =
-    ["trace", "kafka-4485", "--profile", "pre-4485", "--from", "19.99s", "--to", "20.031s"];
+    ["trace", "kafka-4485-stall", "--profile", "pre-4485", "--from", "19.99s", "--to", "20.031s"];
 
 #[test]
 fn the_removal_of_kafka_4485_as_text() {
     let got = Lab::new().run(&REMOVAL).code(0).err_is("");
-    assert_data_eq!(&got.out, file!["golden/kafka-4485.txt"].raw());
+    assert_data_eq!(&got.out, file!["golden/kafka-4485-stall.txt"].raw());
     let shrink = got.out.lines().find(|line| line.contains(" isr-shrink ")).expect("the removal");
     assert!(shrink.trim_start().starts_with("20.000000000 "), "{shrink}");
     assert!(shrink.ends_with("broker 2 (lag-time, lag 19,999 ms) leaves: ISR [1,2,3] → [1,3]"), "{shrink}");
@@ -32,7 +32,7 @@ fn json_lines_begin_and_end_with_the_run() {
     let lines: Vec<serde_json::Value> =
         got.out.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     let (first, last) = (&lines[0], &lines[lines.len() - 1]);
-    assert_eq!((&first["scenario"], &first["criterion"]), (&"kafka-4485".into(), &"pre-4485".into()));
+    assert_eq!((&first["scenario"], &first["criterion"]), (&"kafka-4485-stall".into(), &"pre-4485".into()));
     assert_eq!(
         (&first["seed"], &first["from_ms"], &first["until_ms"]),
         (&1.into(), &19990.into(), &20031.into())
@@ -46,13 +46,13 @@ fn json_lines_begin_and_end_with_the_run() {
 #[test]
 fn a_note_names_the_profile_if_none_was_given() {
     let lab = Lab::new();
-    let window = ["trace", "kafka-4485", "--from", "20s", "--to", "20s"];
+    let window = ["trace", "kafka-4485-stall", "--from", "20s", "--to", "20s"];
     lab.run(&window).code(0).err_has("note: this is the run under pre-4485; use --profile for another: ");
     let with = |option: &'static str, name: &'static str| {
         let args: Vec<&str> = window.iter().copied().chain([option, name]).collect();
         lab.run(&args).code(0).err_is("")
     };
-    let old = with("--profile", "kafka-0.10.1").out_has("kafka-4485 under kafka-0.10.1, seed 1");
+    let old = with("--profile", "kafka-0.10.1").out_has("kafka-4485-stall under kafka-0.10.1, seed 1");
     assert!(old.out.contains(" isr-shrink "));
     assert!(!with("--profile", "post-4485").out.contains(" isr-shrink "));
 }
@@ -60,8 +60,16 @@ fn a_note_names_the_profile_if_none_was_given() {
 #[test]
 fn settings_seed_and_duration_are_taken() {
     let lab = Lab::new();
-    let args =
-        ["trace", "kafka-4485", "--set", "replica.lag.time.max.ms=5s", "--seed", "9", "--duration", "12s"];
+    let args = [
+        "trace",
+        "kafka-4485-stall",
+        "--set",
+        "replica.lag.time.max.ms=5s",
+        "--seed",
+        "9",
+        "--duration",
+        "12s",
+    ];
     let args: Vec<&str> = args.into_iter().chain(["--around", "isr-shrink"]).collect();
     lab.run(&args).code(0).err_has("isr-shrink 1 is at 10.000 s").out_has("seed 9: from 9.950 s to 10.050 s");
 }

@@ -7,7 +7,7 @@ use crate::common::{Lab, SMALL};
 fn windows_that_are_wrong() {
     let lab = Lab::new();
     let wrong = |options: &[&str], wanted: &str| {
-        let args: Vec<&str> = ["kafka-4485"].iter().chain(options).copied().collect();
+        let args: Vec<&str> = ["kafka-4485-stall"].iter().chain(options).copied().collect();
         refused(&lab, 2, &args, wanted);
     };
     wrong(
@@ -24,9 +24,9 @@ fn windows_that_are_wrong() {
 #[test]
 fn the_ends_of_a_window_are_in_it() {
     let lab = Lab::new();
-    let got = lab.run(&["trace", "kafka-4485", "--from", "20s", "--to", "20s", "--kind", "isr-shrink"]);
+    let got = lab.run(&["trace", "kafka-4485-stall", "--from", "20s", "--to", "20s", "--kind", "isr-shrink"]);
     got.code(0).out_has("1 line of 7 events");
-    lab.run(&["trace", "kafka-4485", "--from", "70s"]).code(0).out_has(" isr-check ");
+    lab.run(&["trace", "kafka-4485-stall", "--from", "70s"]).code(0).out_has(" isr-check ");
 }
 
 #[test]

@@ -1,0 +1,78 @@
+//! Compares a run with random arrivals: its totals must lie within the range of the simulated seeds.
+
+use super::recording::Story;
+use super::simulate::simulate;
+use isrlab_scenarios::Scenario;
+use isrlab_sim::cluster::spec::{Arrivals, ClusterSpec};
+use std::fmt;
+
+/// If the simulator is right, a recorded total is outside the range of N seeds in at most 2 of N + 1 runs.
+pub const SEEDS: u64 = 50;
+
+const TOTALS: [&str; 4] =
+    ["ISR shrinks", "ISR expands", "seconds under-replicated", "records lost or read twice"];
+
+pub struct Spread {
+    pub rows: Vec<Row>,
+}
+
+pub struct Row {
+    pub total: &'static str,
+    pub recorded: i64,
+    /// The lowest, the median and the highest value of the seeds.
+    pub simulated: [i64; 3],
+}
+
+impl Spread {
+    /// Returns `None` unless a producer has Poisson arrivals.
+    pub(super) fn of(recorded: &Story, scenario: &Scenario) -> Result<Option<Spread>, String> {
+        let spec = scenario.cluster_spec(&scenario.variants()[0]).map_err(|problems| problems.to_string())?;
+        if !spec.producers.iter().any(|producer| matches!(producer.arrivals, Arrivals::Poisson { .. })) {
+            return Ok(None);
+        }
+        let runs = (1..=SEEDS).map(|seed| Ok(totals(&simulate(scenario, seed)?, &spec)));
+        let runs = runs.collect::<Result<Vec<_>, String>>()?;
+        let rows =
+            TOTALS.into_iter().zip(totals(recorded, &spec)).enumerate().map(|(index, (total, recorded))| {
+                let mut values: Vec<i64> = runs.iter().map(|run| run[index]).collect();
+                values.sort_unstable();
+                Row {
+                    total,
+                    recorded,
+                    simulated: [0, values.len() / 2, values.len() - 1].map(|at| values[at]),
+                }
+            });
+        Ok(Some(Spread { rows: rows.collect() }))
+    }
+
+    pub(super) fn differences(&self) -> Vec<String> {
+        let is_outside = |row: &&Row| !(row.simulated[0]..=row.simulated[2]).contains(&row.recorded);
+        self.rows.iter().filter(is_outside).map(Row::to_string).collect()
+    }
+}
+
+impl fmt::Display for Row {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Row { total, recorded, simulated: [lowest, median, highest] } = self;
+        write!(f, "{total}: recorded {recorded}, simulated {lowest} to {highest} (median {median})")
+    }
+}
+
+/// The values of [`TOTALS`], summed over partitions. Removing two replicas together counts as two shrinks.
+fn totals(story: &Story, spec: &ClusterSpec) -> [i64; 4] {
+    let (mut shrinks, mut expands, mut under_replicated_ms) = (0, 0, 0);
+    for (partition, assigned) in story.partitions.iter().zip(&spec.topics[0].partitions) {
+        let mut before = assigned.replicas.len();
+        let ends =
+            partition.isr.iter().skip(1).map(|step| step.at_ms).chain([spec.duration.as_millis() as i64]);
+        for (step, end_ms) in partition.isr.iter().zip(ends) {
+            shrinks += before.saturating_sub(step.isr.len()) as i64;
+            expands += step.isr.len().saturating_sub(before) as i64;
+            before = step.isr.len();
+            if before < assigned.replicas.len() {
+                under_replicated_ms += end_ms - step.at_ms;
+            }
+        }
+    }
+    [shrinks, expands, under_replicated_ms / 1_000, (story.lost + story.duplicated) as i64]
+}
