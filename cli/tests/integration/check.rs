@@ -241,7 +241,7 @@ fn junit_has_a_case_for_each_answer_and_fails_where_the_check_does() {
     assert_eq!(xml.matches("<testcase ").count(), 4);
     let (code, xml) = write(&format!("{SMALL} truncate-to-hw --log-size 3"));
     assert_eq!(code, exit::VIOLATED);
-    assert!(xml.contains(r#"<failure message="violated: for any replica"#), "{xml}");
+    assert!(xml.contains(r#"<failure message="violated: every member of"#), "{xml}");
     let (code, xml) = write(&format!("{SMALL} kip-320 --max-states 10"));
     assert_eq!(code, exit::INCONCLUSIVE);
     assert_eq!(xml.matches("<skipped ").count(), 4);

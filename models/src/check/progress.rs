@@ -38,13 +38,6 @@ impl Ticker<'_> {
         (self.last, self.written) = (None, Duration::ZERO);
     }
 
-    /// Erases the last line on a terminal.
-    pub fn clear(&mut self) {
-        if self.terminal && !self.quiet && !self.written.is_zero() {
-            let _ = write!(self.out, "\r\u{1b}[K").and_then(|()| self.out.flush());
-        }
-    }
-
     /// A failure to write progress is no reason to stop.
     fn write(&mut self, what: &str, last: bool) {
         if self.quiet {

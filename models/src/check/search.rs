@@ -10,7 +10,7 @@ use super::Model;
 use super::args::Common;
 use super::progress::Ticker;
 use crate::checker::fast::SavedSearches;
-use crate::checker::{Engine, Limits, Options, Progress, Report, default_memory_limit};
+use crate::checker::{Engine, Limits, NO_RESUME, Options, Progress, Report, default_memory_limit};
 
 pub struct Search<'a> {
     pub common: &'a Common,
@@ -57,7 +57,10 @@ impl<'a> Search<'a> {
 
     /// Searches each model. The fast engine uses all threads for one model, and stateright one for each.
     pub(super) fn run(&mut self, models: &[Model]) -> Result<Vec<Report>, String> {
-        if self.options.engine == Engine::Stateright && self.common.resume.is_none() {
+        if self.options.engine == Engine::Stateright {
+            if self.common.resume.is_some() {
+                return Err(NO_RESUME.to_owned());
+            }
             let search = |model: &Model, options: &Options, states: &AtomicU64| {
                 let report =
                     model.checker.run(options, None, &mut |progress| states.store(progress.states, Relaxed));
@@ -110,7 +113,8 @@ impl<'a> Search<'a> {
                 self.ticker.tick(&format!("{done} of {} searches", items.len()), &progress);
             }
         });
-        self.ticker.clear();
+        let states = slots.iter().map(|(states, _)| states.load(Relaxed)).sum();
+        self.ticker.end(&format!("{0} of {0} searches", items.len()), states, None);
         slots.into_iter().filter_map(|(_, result)| result.into_inner()).collect()
     }
 }

@@ -59,6 +59,8 @@ pub use report::{ActionCount, PropertyReport, Report, Verdict};
 
 use crate::trace::Trace;
 
+pub(crate) const NO_RESUME: &str = "--resume: stateright cannot save a search; accepted is --engine fast";
+
 /// Receives everything about a search that depends on the clock. It is called from the calling thread.
 pub type OnProgress<'a> = &'a mut dyn FnMut(&Progress);
 
@@ -133,9 +135,7 @@ impl Checker {
                 "--engine fast: {} cannot pack its state; accepted is stateright",
                 self.model.name()
             )),
-            (Engine::Stateright, _) if saved.is_some() => {
-                Err("--resume: stateright cannot save a search; accepted is --engine fast".to_owned())
-            }
+            (Engine::Stateright, _) if saved.is_some() => Err(NO_RESUME.to_owned()),
             (Engine::Stateright, _) => Ok(self.model.search(options, progress)),
         }
     }

@@ -63,7 +63,7 @@ pub static CHECK: Check = Check {
     ],
     models,
     engine: Engine::Fast,
-    summarize: summarize,
+    summarize,
     own: None,
 };
 

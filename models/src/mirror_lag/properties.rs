@@ -83,7 +83,7 @@ pub(super) const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
     PropertyDef {
         info: PropertyInfo::probe(
             "staleness-below-bound",
-            "the end offset is always younger than that bound, so the bound is not exact",
+            "the end offset is always younger than the rule's bound (false if that bound is exact)",
             KNOWN_OF_TOPIC,
         ),
         premise: |_, state| lag_of_this_topic(state).is_some(),

@@ -13,15 +13,13 @@ pub const COMMITTED_IS_FOREVER: &str = "committed-is-forever";
 pub(super) const PROPERTIES: [PropertyInfo; 4] = [
     PropertyInfo::guarantee(
         WEAK_ISR,
-        "for any replica that believes itself leader, every record below its high \
-                    watermark is on every member of its own ISR, the same",
+        "every member of a leader's own ISR has all records below its high watermark",
         "a replica believes itself leader, has a high watermark above 0, and another \
                   replica in its own ISR",
     ),
     PropertyInfo::guarantee(
         STRONG_ISR,
-        "for any replica that believes itself leader, every record below its high \
-                    watermark is on every member of the quorum's ISR, the same",
+        "every member of the controller's ISR has all records below any leader's high watermark",
         "a replica believes itself leader, has a high watermark above 0, and another \
                   replica is in the quorum's ISR",
     ),

@@ -54,7 +54,7 @@ fn assert_as_expected(checks: &[(&str, usize)]) {
             }
         }
         assert!(
-            answers.survey == !line.contains("--") && (!answers.survey || answers.exit_code == 0),
+            answers.survey != line.contains("--") && (!answers.survey || answers.exit_code == 0),
             "{line}"
         );
         assert!(compared == rows || rows == 0, "{line}: {compared} rows");

@@ -100,8 +100,11 @@ fn a_counterexample_can_be_followed_page_by_page() {
     let (_, status) = get(address, "/.status");
     let status: Value = serde_json::from_str(&status).expect("JSON");
     let properties = status["properties"].as_array().expect("properties");
-    let names: Vec<_> = properties.iter().map(|property| property[1].as_str().expect("a name")).collect();
-    assert_eq!(names, ["weak-isr", "strong-isr", "no-divergence"]);
+    let named = |kind: &str| -> Vec<_> {
+        properties.iter().filter(|property| property[0] == kind).map(|property| &property[1]).collect()
+    };
+    assert_eq!(named("Always"), ["weak-isr", "strong-isr", "no-divergence"]);
+    assert_eq!(named("Sometimes")[2], "two replicas have high watermarks above 0");
 
     let constants = Constants::new(2, 2, 2, 2);
     follow(&Replication::<u64>::new(Variant::Kip101, constants, false).expect("fits"), address);

@@ -19,7 +19,7 @@ pub(crate) mod text;
 pub use check::{CheckResults, CheckView, Detail};
 pub use logs::{logs, logs_files};
 pub(crate) use replay::grouped;
-pub use replay::{replay, replay_page};
+pub use replay::{replay, replay_brief, replay_page};
 pub use sequence::Counterexample;
 pub use snapshot::snapshot;
 pub use sweep::{seeds_in_words, sweep, sweep_page};

@@ -49,7 +49,7 @@ fn ns(value: &Value) -> u64 {
 
 /// The name and the events of some scenarios. Each is traced once for all tests.
 static TRACES: LazyLock<[(&str, Vec<Value>); 5]> = LazyLock::new(|| {
-    ["kafka-4485", "timestamps-failover", "timestamps-retries", "mirror-lag", "share-lag"]
+    ["kafka-4485-stall", "timestamps-failover", "timestamps-retries", "mirror-lag", "share-lag"]
         .map(|name| (name, events(&request(name))))
 });
 
@@ -62,7 +62,7 @@ fn every_process_and_thread_is_named_once_and_numbers_are_unique() {
     for (name, events) in &*TRACES {
         let mut processes = BTreeSet::new();
         let mut threads = BTreeSet::new();
-        for event in of_phase(&events, "M") {
+        for event in of_phase(events, "M") {
             assert!(event["args"].is_object());
             match text(event, "name") {
                 "process_name" => assert!(processes.insert(place(event).0), "{event}"),
@@ -121,7 +121,7 @@ fn time_never_goes_back_on_a_track() {
 fn spans_of_a_thread_are_one_after_the_other_or_one_within_the_other() {
     for (name, events) in &*TRACES {
         let mut spans: BTreeMap<(u64, u64), Vec<(u64, u64)>> = BTreeMap::new();
-        for event in of_phase(&events, "X") {
+        for event in of_phase(events, "X") {
             let (from, length) = (ns(&event["ts"]), ns(&event["dur"]));
             spans.entry(place(event)).or_default().push((from, from + length));
         }
@@ -143,7 +143,7 @@ fn spans_of_a_thread_are_one_after_the_other_or_one_within_the_other() {
 
 #[test]
 fn what_the_viewer_shows_is_what_the_run_counted() {
-    let request = request("kafka-4485");
+    let request = request("kafka-4485-stall");
     let events = events(&request);
     let mut cluster = Cluster::new(&request.spec, request.seed).unwrap();
     let (_, summary) = cluster.run(&RunOptions::default(), &mut NoObserver, &mut |_| true).unwrap();
@@ -166,7 +166,7 @@ fn what_the_viewer_shows_is_what_the_run_counted() {
 
 #[test]
 fn what_a_limit_or_a_filter_leaves_out_is_no_span() {
-    let whole = request("kafka-4485");
+    let whole = request("kafka-4485-stall");
     let sound = |request: &TraceRequest, fetches: usize| {
         let events = events(request);
         let spans = of_phase(&events, "X").filter(|event| text(event, "name").starts_with("fetch "));
@@ -184,7 +184,7 @@ fn what_a_limit_or_a_filter_leaves_out_is_no_span() {
 #[test]
 fn spans_are_cut_to_the_window_and_say_when_they_began() {
     let (from, until) = (SimTime::from_millis(19_990), SimTime::from_millis(20_010));
-    let request = TraceRequest { window: Window { from, until }, ..request("kafka-4485") };
+    let request = TraceRequest { window: Window { from, until }, ..request("kafka-4485-stall") };
     let events = events(&request);
     for event in events.iter().filter(|event| text(event, "ph") != "M") {
         let end = ns(&event["ts"]) + event.get("dur").map_or(0, ns);
