@@ -67,6 +67,7 @@ fn a_broken_variant_fails_at_its_default_bound() {
     let (code, out, _) = run("kip-966 --variant no-partition-epoch");
     assert_eq!(code, exit::VIOLATED, "{out}");
     let command = out.split_once("Show a counterexample: isrlab check ").expect("a command").1;
+    let command = command.lines().next().unwrap();
     assert!(run(command).1.contains("candidates-complete violated after"), "{command}");
 }
 

@@ -13,6 +13,7 @@ fn the_default_fits_on_a_screen() {
         "{out}"
     );
     let command = out.split_once("Show a counterexample: isrlab check ").expect("a command").1;
+    let command = command.lines().next().unwrap();
     assert!(run(command).1.contains("diligent-removed violated after"), "{command}");
 }
 
@@ -23,9 +24,39 @@ fn only_a_selected_rule_that_violates_a_guarantee_fails() {
     {
         assert_eq!(run(&format!("isr --rule {rule}")).0, code, "{rule}");
     }
+    for options in ["--gap 3", "--reads 1"] {
+        assert_eq!(run(&format!("isr --rule pre-4485 {options}")).0, 1, "{options}");
+    }
+    // A shorter gap does not hide the violation either, and an idle partition has none.
+    assert_eq!(run("isr --rule max-messages --gap 1").0, 1);
+    assert_eq!(run("isr --rule post-4485 --writes 0").0, 0);
     // With longer fetch gaps the removal is a probe.
     let (code, out, _) = run("isr --rule post-4485 --gap 3");
     assert!(code == 0 && out.contains("is never removed.\n    ✗ post-4485"), "{out}");
+}
+
+#[test]
+fn a_guarantee_that_no_setting_tests_is_not_green() {
+    for options in ["--start election", "--behaviour any", "--lag 1"] {
+        let (code, out, _) = run(&format!("isr --rule pre-4485 {options} --strict"));
+        assert!(code == 3 && out.contains("? pre-4485: not tested"), "{out}");
+    }
+}
+
+#[test]
+fn a_property_that_holds_has_no_counterexample() {
+    for property in ["diligent-removed", "g2-outside"] {
+        let out = run(&format!("isr --rule post-4485 --property {property}")).1;
+        assert!(out.contains("no counterexample") && !out.contains("violated after"), "{out}");
+    }
+}
+
+#[test]
+fn the_junit_report_of_a_survey_names_the_documented_violations() {
+    let lab = crate::common::Lab::new();
+    lab.run_line("isrlab check isr --junit out.xml").code(0);
+    let xml = lab.read("out.xml");
+    assert!(xml.contains("diligent-removed is violated as documented") && !xml.contains("<failure"), "{xml}");
 }
 
 #[test]
@@ -63,7 +94,7 @@ fn an_answer_without_a_bound_comes_with_a_run_that_goes_round_its_cycle() {
     assert!(trace.steps.len() > 6 && trace.steps[trace.steps.len() - 1].claims[0].premise);
     let scenario = (outside.scenario)(Some(trace)).expect("expressible").expect("refuted");
     assert!(scenario.contains("There is none"), "{scenario}");
-    assert!(answers.sentences.iter().any(|sentence| sentence.results[0].detail == "perhaps never"));
+    assert!(answers.sentences.iter().any(|sentence| sentence.results[0].detail == "may stay out for good"));
 }
 
 #[test]

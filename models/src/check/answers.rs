@@ -282,6 +282,11 @@ impl Answers {
         let properties = distinct(self.matrix.iter().map(|cell| cell.claim)).into_iter().filter(|name| {
             self.matrix.iter().all(|cell| cell.claim != *name || cell.verdict == Verdict::NotTested)
         });
+        let guarantees = self.sentences.iter().filter(|sentence| {
+            sentence.kind == PropertyKind::Guarantee
+                && sentence.results.iter().all(|result| result.verdict == Verdict::NotTested)
+        });
+        let properties = distinct(properties.chain(guarantees.map(|sentence| sentence.claim))).into_iter();
         let counts = || self.reports.iter().flat_map(|report| &report.actions);
         let actions = distinct(counts().map(|count| &count.kind)).into_iter();
         let actions = actions.filter(|kind| counts().all(|count| count.kind != **kind || count.taken == 0));

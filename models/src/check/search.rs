@@ -47,7 +47,7 @@ impl<'a> Search<'a> {
     }
 
     /// # Errors
-    /// If `--claim` names none of `known`.
+    /// If `--property` names none of `known`.
     pub fn expect_claims(&self, known: &[&str]) -> Result<(), String> {
         match self.common.claims.iter().find(|claim| !known.contains(&claim.as_str())) {
             Some(claim) => Err(format!("--property {claim}: accepted are {}", known.join(", "))),

@@ -112,7 +112,7 @@ pub(crate) fn guarantees(answers: &Answers) -> Vec<String> {
     if !keeping.is_empty() {
         let sentence =
             format!("No guarantee is violated under {}, within the bounds searched.", listed(&keeping, "or"));
-        summary.insert(if answers.survey { 0 } else { summary.len() }, sentence);
+        summary.push(sentence);
     }
     summary
 }
@@ -135,6 +135,13 @@ pub(crate) fn monotonicity(answers: &Answers, main: Option<&str>) -> Vec<String>
         (!rises.is_empty()).then(|| format!("can rise without new records {}", listed(&rises, "or"))),
     ];
     let parts: Vec<String> = parts.into_iter().flatten().collect();
-    let headline = (!parts.is_empty()).then(|| format!("{subject} {}.", parts.join(". It ")));
-    headline.into_iter().chain(guarantees(answers).into_iter().filter(|_| !answers.survey)).collect()
+    let mut summary = if answers.survey { Vec::new() } else { guarantees(answers) };
+    if !parts.is_empty() {
+        let mut headline = format!("{subject} {}.", parts.join(". It "));
+        if rises.is_empty() && answers.matrix.iter().any(|cell| cell.fails) && !summary.is_empty() {
+            headline += &format!(" But {}", summary.remove(0));
+        }
+        summary.insert(0, headline);
+    }
+    summary
 }

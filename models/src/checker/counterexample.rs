@@ -31,8 +31,8 @@ pub(super) fn walk<M: Describe, S>(
     path
 }
 
-/// The path that a trace of this model shows, with its states and actions as they are; none: it
-/// is no trace of this model.
+/// The path that a trace of this model shows, with its states and actions as they are. `None` if it
+/// is not a trace of this model.
 pub fn retrace<M: Describe>(model: &M, trace: &Trace) -> Option<Vec<PathStep<M::State, M::Action>>> {
     let (first, steps) = trace.steps.split_first()?;
     model.init_states().into_iter().filter(|state| model.variables(state) == first.state).find_map(|state| {

@@ -1,4 +1,4 @@
-//! How to run a check, and what is told while it runs.
+//! The options and the progress of a search.
 
 use std::time::Duration;
 

@@ -143,7 +143,7 @@ impl Report {
     }
 
     /// What was never exercised, one sentence each: actions never taken and premises never true.
-    /// A report with any of these says less than it seems to; strict runs fail on it.
+    /// A report with any of these says less than it seems to.
     pub fn unexercised(&self) -> Vec<String> {
         let actions = self.actions.iter().filter(|action| action.taken == 0);
         let claims = self.claims.iter().filter(|claim| claim.premise_states == 0);

@@ -151,6 +151,18 @@ fn settings(values: &Values<'_>) -> Result<Vec<IsrSetting>, String> {
         (false, false) if detailed && !values.is_given("messages") => default_settings(),
         (false, _) => own_settings(values),
     };
+    if !detailed {
+        // The promises about a follower that keeps up need the longest gap at which it does, and unlimited reads.
+        let keeping_up =
+            settings.iter().filter(|setting| setting.behaviour == Behaviour::Diligent && setting.lag > 1);
+        let keeping_up = keeping_up.map(|setting| IsrSetting {
+            gap: setting.lag / 2,
+            reads: None,
+            alike: false,
+            ..*setting
+        });
+        settings = distinct(settings.iter().copied().chain(keeping_up));
+    }
     let criteria = if detailed || values.is_given("rule") {
         values.chosen("rule", &IsrCriterion::ALL, IsrCriterion::name)
     } else {
@@ -221,7 +233,7 @@ fn answer_all(values: &Values<'_>, search: &mut Search<'_>, answers: &mut Answer
         let is_asked = |measure: &Measure| {
             detailed
                 || promises::is_promised(setting, *measure)
-                || common.claims.iter().any(|name| name == measure.name())
+                || !promises::has_promise(*measure) && common.claims.iter().any(|name| name == measure.name())
         };
         let measures: Vec<Measure> = measures
             .iter()
@@ -233,10 +245,14 @@ fn answer_all(values: &Values<'_>, search: &mut Search<'_>, answers: &mut Answer
         (report, findings)
     });
     let options = search.options();
-    let (mut rows, mut confirmed) = (Vec::new(), 0);
+    let (mut rows, mut confirmed, mut cycles) = (Vec::new(), 0, 0);
     for (&setting, (mut report, findings)) in settings.iter().zip(results) {
         for finding in findings {
-            confirmed += usize::from(matches!(finding.cross_check, Some(CrossCheck::Agrees(_))));
+            match &finding.cross_check {
+                Some(CrossCheck::Agrees(evidence)) if evidence.rounds.is_some() => cycles += 1,
+                Some(CrossCheck::Agrees(_)) => confirmed += 1,
+                _ => {}
+            }
             let property = property(&setting, &finding);
             answers.matrix.push(cell(
                 setting,
@@ -253,13 +269,25 @@ fn answer_all(values: &Values<'_>, search: &mut Search<'_>, answers: &mut Answer
         answers.reports.push(report);
     }
     (answers.tables, answers.detailed) = (Tables::Claim, detailed);
-    answers.sentences = promises::sentences(&rows);
-    answers.searched = searched(&settings, options.engine, confirmed, rows.len());
+    answers.sentences = promises::sentences(&rows, &measures);
+    let (engine, others) = (options.engine.name(), rows.len() - confirmed - cycles);
+    let mut method = format!(
+        "Graph analysis found the exact bounds: {engine} confirmed {confirmed}, and {cycles} are infinite (a cycle)."
+    );
+    if others > 0 {
+        let advice = if values.is_given("verify") || verify_up_to == u32::MAX {
+            ""
+        } else {
+            "; add --engine stateright"
+        };
+        method += &format!(" {others} are not confirmed{advice}.");
+    }
+    answers.searched = vec![describe(&settings), method];
     Ok(())
 }
 
-/// Describes the settings and the method.
-fn searched(settings: &[IsrSetting], engine: Engine, confirmed: usize, bounds: usize) -> Vec<String> {
+/// Describes the settings in two sentences.
+fn describe(settings: &[IsrSetting]) -> String {
     let values = |value: fn(&IsrSetting) -> String| {
         let values = distinct(settings.iter().map(value));
         listed(&values.iter().map(String::as_str).collect::<Vec<_>>(), "or")
@@ -270,25 +298,13 @@ fn searched(settings: &[IsrSetting], engine: Engine, confirmed: usize, bounds: u
     } else {
         ""
     };
-    let cluster = format!(
-        "Runs of any length with {followers} follower{}, under {} leader. The lag time is {} ticks, a regular fetch gap up to {}.{backlog}",
+    format!(
+        "Runs of any length with {followers} follower{}, under {} leader. The lag time is {} time steps, and regular fetches are up to {} apart.{backlog}",
         if followers == "1" { "" } else { "s" },
         values(|setting| if setting.start == Start::Election { "a new" } else { "an established" }.to_owned()),
         values(|setting| setting.lag.to_string()),
         values(|setting| setting.gap.to_string()),
-    );
-    let rest = if confirmed < bounds {
-        " Add --engine stateright to confirm those of large state spaces."
-    } else {
-        ""
-    };
-    let engine = engine.name();
-    vec![
-        cluster,
-        format!(
-            "Graph analysis finds exact bounds. {engine} confirmed {confirmed} of {bounds}, and refuted each tighter one.{rest}"
-        ),
-    ]
+    )
 }
 
 /// Finds the bounds in one setting, and confirms them if it has up to `verify_up_to` states.

@@ -177,7 +177,7 @@ impl Describe for Watch {
             Extreme::Smallest => "which is below",
         };
         let found = format!(
-            "at tick {} it is {}, {more} the claimed bound of {}",
+            "at tick {} it is {}, {more} the tested bound of {}",
             schedule.ticks, last.counters[0], self.bound
         );
         vec![found, format!("as a schedule: {schedule}")]

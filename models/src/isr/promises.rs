@@ -46,7 +46,7 @@ const PROMISES: [Promise; 10] = [
         applies: |_| true,
     },
     Promise {
-        sentence: "G1: the LEO of a follower in the ISR has reached the high watermark within the lag time.",
+        sentence: "G1: the log end of a follower in the ISR has reached the high watermark within the lag time.",
         kind: Probe,
         measure: Measure::KnownBelowHighWatermark,
         applies: |setting| setting.behaviour == Behaviour::Any,
@@ -58,7 +58,7 @@ const PROMISES: [Promise; 10] = [
         applies: |setting| is_established(setting, Behaviour::Any),
     },
     Promise {
-        sentence: "G2: a follower is only removed if no fetch has reached the leader's LEO within the lag time.",
+        sentence: "G2: a follower is only removed if no fetch has reached the log end within the lag time.",
         kind: Probe,
         measure: Measure::ReadBeforeRemoval,
         applies: |setting| is_established(setting, Behaviour::Any),
@@ -98,6 +98,11 @@ fn promise_about(setting: &Setting, measure: Measure) -> Option<usize> {
     PROMISES.iter().position(|promise| promise.measure == measure && (promise.applies)(setting))
 }
 
+/// Whether the summary has a sentence about this measure in some setting.
+pub(super) fn has_promise(measure: Measure) -> bool {
+    PROMISES.iter().any(|promise| promise.measure == measure)
+}
+
 pub(super) fn is_promised(setting: &Setting, measure: Measure) -> bool {
     promise_about(setting, measure).is_some()
 }
@@ -133,6 +138,9 @@ pub(super) struct Row {
 /// Returns the bound of a row in Kafka's terms, or nothing if the sentence says it all.
 fn detail(row: &Row) -> String {
     let time = |ticks: u8| {
+        if ticks == row.setting.lag {
+            return "replica.lag.time.max.ms".to_owned();
+        }
         let lag_times = (100.0 * f64::from(ticks) / f64::from(row.setting.lag)).round() / 100.0;
         format!("{lag_times} × replica.lag.time.max.ms")
     };
@@ -158,14 +166,15 @@ fn detail(row: &Row) -> String {
         (Measure::Removals, Some(Extent::Exactly(count @ 2..)), Verdict::Holds) => {
             format!("at most {count} more times")
         }
-        (Measure::Outside, Some(Extent::Unbounded(_)), _) => "perhaps never".to_owned(),
+        (Measure::Outside, Some(Extent::Unbounded(_)), _) => "may stay out for good".to_owned(),
         (_, Some(Extent::Unbounded(_)), _) => "without limit".to_owned(),
         _ => String::new(),
     }
 }
 
-/// Returns each promise that the rows are about, with the worst row of each ISR rule.
-pub(super) fn sentences(rows: &[Row]) -> Vec<Sentence> {
+/// Returns each promise that the rows are about, with the worst row of each ISR rule. A guarantee about one of the
+/// `asked` measures is not tested if it has no row.
+pub(super) fn sentences(rows: &[Row], asked: &[Measure]) -> Vec<Sentence> {
     let severity = |row: &&Row| match row.extent {
         Some(Extent::Exactly(ticks)) if row.measure == Measure::ReadBeforeRemoval => {
             (row.verdict, u8::MAX - ticks)
@@ -178,15 +187,16 @@ pub(super) fn sentences(rows: &[Row]) -> Vec<Sentence> {
             promise_about(&row.setting, row.measure) == Some(index)
                 && (promise.kind == Guarantee || !is_unreleased(&row.setting))
         };
-        let rows = || rows.iter().filter(is_about);
+        let is_required = promise.kind == Guarantee && asked.contains(&promise.measure);
         let result = |rule: IsrCriterion| {
+            let mut rows = rows.iter().filter(|row| row.setting.criterion == rule).peekable();
+            rows.peek()?;
             // Of equally bad rows, the one without an election comes first.
-            let worst = rows().filter(|row| row.setting.criterion == rule).rev().max_by_key(severity)?;
-            Some(VariantResult {
-                variant: rule.name().to_owned(),
-                verdict: worst.verdict,
-                detail: detail(worst),
-            })
+            let (verdict, detail) = match rows.filter(is_about).rev().max_by_key(severity) {
+                Some(worst) => (worst.verdict, detail(worst)),
+                None => is_required.then(|| (Verdict::NotTested, String::new()))?,
+            };
+            Some(VariantResult { variant: rule.name().to_owned(), verdict, detail })
         };
         let results: Vec<VariantResult> = IsrCriterion::ALL.into_iter().filter_map(result).collect();
         let Promise { sentence, kind, measure, .. } = *promise;
@@ -212,20 +222,31 @@ pub(super) fn summarize(answers: &Answers) -> Vec<String> {
                 .to_owned(),
         ]
     } else {
-        let headline = format!("{} can remove a follower that keeps up.", listed(&removing, "and"));
-        (!removing.is_empty()).then_some(headline).into_iter().chain(guarantees(answers)).collect()
+        let slow = answers.sentences.iter().find(|sentence| sentence.sentence == PROMISES[9].sentence);
+        let slow = slow.map_or(Vec::new(), |sentence| sentence.variants_with(Verdict::Violated));
+        let headline = match (&removing[..], &slow[..]) {
+            ([], []) => None,
+            ([], _) => Some(format!(
+                "{} can remove a follower with such long fetch gaps or small reads.",
+                listed(&slow, "and")
+            )),
+            _ => Some(format!("{} can remove a follower that keeps up.", listed(&removing, "and"))),
+        };
+        headline.into_iter().chain(guarantees(answers)).collect()
     };
     let is_broken = |sentence: &&Sentence| sentence.variants_with(Verdict::Violated).contains(&merged);
     let labels = answers.sentences.iter().filter(is_broken).map(|sentence| &sentence.sentence[..2]);
     let broken = distinct(labels.filter(|label| label.starts_with('G')));
     if !broken.is_empty() {
         summary.push(format!(
-            "The merged rule does not keep the ticket's {} in every case.",
+            "The merged rule does not keep every promise of the ticket: see {} below.",
             listed(&broken, "and")
         ));
     }
     if removing.contains(&old) {
-        summary.push(format!("Under {old} (Kafka 0.9 to 0.10.1) a follower is only caught up if no record arrived since its last fetch."));
+        summary.push(format!(
+            "In {old} (Kafka 0.9 to 0.10.1) any record between two fetches makes a follower seem behind."
+        ));
     }
     if answers.survey {
         summary.push(format!("{proposed} is the rule in the ticket. {merged} was merged (Kafka 0.10.2)."));

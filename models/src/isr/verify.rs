@@ -1,5 +1,5 @@
-//! The second opinion: each bound is claimed to the checker, which must find that it holds and
-//! that the next tighter one does not; each cycle is walked.
+//! Cross-checks the graph analysis. The checker must confirm each bound as a property, and refute the next tighter
+//! one. Each cycle is walked.
 
 use std::fmt;
 
@@ -15,7 +15,7 @@ use super::step::{Action, is_enabled, step};
 use crate::checker::{Describe, Options, Report, StopReason, Verdict, check, retrace, trace};
 use crate::trace::{PathStep, Trace};
 
-/// What the second opinion came to.
+/// The result of a cross-check.
 #[derive(Clone, Debug)]
 pub enum CrossCheck {
     Agrees(Evidence),
@@ -23,7 +23,7 @@ pub enum CrossCheck {
     Stopped(StopReason),
 }
 
-/// What an agreement rests on.
+/// The evidence for a confirmed result.
 #[derive(Clone, Debug, Default)]
 pub struct Evidence {
     /// The claim at the bound: distinct states of the model with its counters.
@@ -121,7 +121,7 @@ fn verdict(report: &Report) -> Result<Verdict, StopReason> {
     }
 }
 
-/// Walks a cycle once, twice and thrice, with counters that never stop, and looks at the end.
+/// Walks a cycle one, two and three times with unlimited counters, which must grow.
 fn walk(setting: &Setting, measure: Measure, cycle: &Cycle) -> CrossCheck {
     let mut rounds = [0; 3];
     for (times, value) in (1..).zip(&mut rounds) {

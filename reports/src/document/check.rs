@@ -140,7 +140,7 @@ impl CheckResults {
         let sections = [
             single_results(self, view),
             sentences(self, "guarantee", "Guarantees"),
-            sentences(self, "probe", "Probes: they do not affect the exit code"),
+            sentences(self, "probe", "Probes: questions that do not affect the exit code"),
             claims(self),
             counterexamples(self),
             meaning(self),
@@ -278,22 +278,26 @@ fn verdict(answers: &CheckResults) -> Verdict {
     if let Some(caveat) = caveat {
         lines.insert(if answers.exit_code == 3 { 0 } else { lines.len() }, caveat);
     }
-    let violates =
-        answers.matrix.iter().any(|answer| answer.kind == "guarantee" && answer.verdict == "violated");
+    let violates = answers.matrix.iter().any(|answer| answer.verdict == "violated");
+    let is_documented = answers.matrix.iter().all(|answer| answer.comparison == "as expected");
     let mark = match answers.exit_code {
         1 => Mark::Bad,
-        0 if violates => Mark::Alert,
-        0 if !is_unsure => Mark::Good,
+        0 if violates && (answers.survey || !is_unsure) => Mark::Alert,
+        0 if !is_unsure && (!lines.is_empty() || is_documented) => Mark::Good,
         _ => Mark::Unsure,
     };
-    let fallback =
-        if answers.matrix.is_empty() { "Nothing was checked." } else { "No guarantee was asked about." };
-    let headline = if lines.is_empty() { fallback.to_owned() } else { lines.remove(0) };
+    let fallback = match answers.matrix.len() {
+        0 => "Nothing was checked.".to_owned(),
+        count if is_documented => format!("Each exact bound matches its formula ({count} in all)."),
+        _ => "Some of these exact bounds have no formula to compare them with.".to_owned(),
+    };
+    let headline = if lines.is_empty() { fallback } else { lines.remove(0) };
     Verdict { mark, headline, findings: lines }
 }
 
 /// Lists the properties of one kind. Variants with the same result share an entry.
 fn sentences(answers: &CheckResults, kind: &'static str, title: &str) -> Option<Section> {
+    let all = distinct(answers.matrix.iter().map(|answer| &answer.variant)).len();
     let property = |sentence: &Sentence| {
         let mut groups =
             distinct(sentence.results.iter().map(|result| (result.verdict.as_str(), result.detail.as_str())));
@@ -301,7 +305,12 @@ fn sentences(answers: &CheckResults, kind: &'static str, title: &str) -> Option<
         let entry = |(verdict, detail): (&str, &str)| {
             let group =
                 sentence.results.iter().filter(|result| result.verdict == verdict && result.detail == detail);
-            let variants = group.map(|result| result.variant.as_str()).collect::<Vec<_>>().join(", ");
+            let variants: Vec<&str> = group.map(|result| result.variant.as_str()).collect();
+            let variants = if variants.len() == all && all > 3 && answers.tables != "claim" {
+                format!("all {all}")
+            } else {
+                variants.join(", ")
+            };
             let detail = if mark(verdict) == Mark::Unsure { &verdict.replace('-', " ") } else { detail };
             (mark(verdict), if detail.is_empty() { variants } else { format!("{variants}: {detail}") })
         };
@@ -328,7 +337,8 @@ fn extent(answers: &CheckResults) -> Option<Section> {
     let mut lines = shortened(answers.searched.clone());
     if answers.survey && answers.exit_code == 0 {
         lines.push(
-            "This survey expects the violations above. Select a variant or rule to fail on them.".to_owned(),
+            "These violations are known. With a rule or variant selected, a violated guarantee exits with 1."
+                .to_owned(),
         );
     }
     Section::of("extent", &title, Place::Everywhere, lines.into_iter().map(Block::Text).collect())
@@ -378,17 +388,37 @@ fn counterexamples_as_text(answers: &CheckResults, view: &CheckView) -> Option<S
         .collect();
     found.sort_by_key(|(answer, _)| (!answer.fails, answer.verdict != "violated"));
     let mut seen = std::collections::BTreeSet::new();
-    found.retain(|(answer, _)| view.counterexamples.is_some() || seen.insert(&answer.claim));
+    found.retain(|(answer, _)| {
+        view.counterexamples.is_some() || answer.verdict == "violated" && seen.insert(&answer.claim)
+    });
     let detail = view.counterexamples.unwrap_or(Detail::Changes);
-    let blocks: Vec<Block> = found.iter().map(|(_, found)| Block::Source(found.text(detail))).collect();
+    let text = |(answer, found): &(&Answer, &Counterexample)| {
+        let note = if answer.verdict == "violated" {
+            ""
+        } else {
+            "This property holds. Only a tighter bound does not:\n"
+        };
+        Block::Source(format!("{note}{}", found.text(detail)))
+    };
+    let mut blocks: Vec<Block> = found.iter().map(text).collect();
+    let missing =
+        view.properties.iter().filter(|name| found.iter().all(|(answer, _)| answer.claim != **name));
+    blocks.extend(missing.map(|name| Block::Text(format!("The search gave no counterexample to {name}."))));
     if blocks.is_empty() {
         let command = answers.counterexample_command.as_ref()?;
-        return Section::of(
-            "command",
-            "",
-            Place::Terminal,
-            vec![Block::Source(format!("Show a counterexample: {command}"))],
+        blocks.push(Block::Source(format!("Show a counterexample: {command}")));
+        // Only the sentences of the ISR check lack their names.
+        let violated = answers.sentences.iter().filter(|sentence| {
+            answers.tables == "claim"
+                && !command.ends_with(&sentence.claim)
+                && sentence.results.iter().any(|result| result.verdict == "violated")
+        });
+        let others = distinct(violated.map(|sentence| sentence.claim.as_str()));
+        blocks.extend(
+            (!others.is_empty())
+                .then(|| Block::Text(format!("Other violated properties, in order: {}", others.join(", ")))),
         );
+        return Section::of("command", "", Place::Terminal, blocks);
     }
     Section::of("traces", "Counterexamples", Place::Terminal, blocks)
 }

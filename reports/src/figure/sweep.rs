@@ -18,7 +18,7 @@ type Interval = [Option<f64>; 3];
 const PANELS_MAX: usize = 12;
 const LINES_MAX: usize = 8;
 
-/// What became of the followers in a cell, and its colour in a map.
+/// The label and the colour of each region of the map.
 const REGIONS: [(&str, &str); 3] = [("in the ISR", "m0"), ("flapping", "m2"), ("out for good", "m4")];
 const REGIONS_FILE: &str = "heat-map-regions.svg";
 

@@ -4,7 +4,7 @@ use crate::outcome::shortcomings;
 use isrlab_scenarios::Scenario;
 
 #[test]
-fn the_one_scenario_with_chance_in_it_does_not_depend_on_its_seed() {
+fn a_healthy_cluster_does_not_depend_on_its_seed() {
     let scenario = Scenario::from_library("healthy").unwrap_or_else(|error| panic!("{error}"));
     let profile = scenario.variants().last().unwrap();
     let wrong: String = (1..=20).map(|seed| shortcomings(&scenario, profile, seed)).collect();

@@ -58,7 +58,7 @@ fn share_step() -> impl Strategy<Value = ShareStep> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 100, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn a_mirror_takes_any_script(

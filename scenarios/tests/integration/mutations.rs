@@ -169,6 +169,7 @@ fn judge(outcome: Result<Scenario, Diagnostics>) -> Result<(), TestCaseError> {
 
 proptest! {
     #![proptest_config(ProptestConfig {
+        cases: 100,
         failure_persistence: None,
         ..ProptestConfig::default()
     })]

@@ -66,7 +66,6 @@ fn op() -> impl Strategy<Value = Op> {
 }
 
 proptest! {
-
     #[test]
     fn the_queue_pops_by_time_and_then_in_order_of_pushing(
         ops in prop::collection::vec(op(), 1..120),

@@ -66,12 +66,12 @@ impl fmt::Debug for Expectation {
 
 /// The line of the table for a measure in a setting: the first that applies.
 ///
-/// `None` for settings that the table says nothing about: a steady producer; second followers
+/// `None` for settings that the table says nothing about: a steady or idle producer; second followers
 /// that behave as the first does, with unlimited reads; and, with limited reads, elections,
 /// how often one of two returning followers is removed (that grows with the backlog),
 /// and the last read of a `max-messages` follower slower than the producer.
 pub fn expected(setting: &Setting, measure: Measure) -> Option<&'static Expectation> {
-    if setting.steady || is_silent_about_reads(setting, measure) {
+    if setting.steady || setting.writes == 0 || is_silent_about_reads(setting, measure) {
         return None;
     }
     table::TABLE.iter().find(|line| {
