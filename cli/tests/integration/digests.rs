@@ -8,6 +8,7 @@ use sha2::{Digest, Sha256};
 use snapbox::{assert_data_eq, file};
 
 #[test]
+#[cfg_attr(feature = "full", ignore = "the snapshot lists the files of the default build")]
 fn the_library_meets_its_expectations_and_gives_the_same_bytes() {
     let lab = Lab::new();
     let list = lab.run(&["list", "--format", "json"]).code(0).json();
