@@ -318,6 +318,7 @@ fn the_command_line_refuses_unknown_names_and_values() {
 }
 
 #[test]
+#[ignore = "a large search: .ci/full searches"]
 fn a_resumed_check_gives_the_same_bytes() {
     // Whole states, and fingerprints. The memory limits end both in the middle of a round.
     let checks = [

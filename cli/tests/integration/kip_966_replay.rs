@@ -9,6 +9,7 @@ fn one_lost_log_loses_records_before_kip_966_and_not_since() {
 }
 
 #[test]
+#[ignore = "a large search: .ci/full searches"]
 fn as_many_lost_logs_as_min_isr_lose_records() {
     for options in ["--fencings 0 --wipes 2", "--min-isr 1 --fencings 0 --stops 1"] {
         assert_eq!(replay_all(&format!("kip-966 --variant elr {options}")), (1, vec![]), "{options}");

@@ -63,6 +63,7 @@ const SCENARIOS: [&str; 7] = [
 ];
 
 #[test]
+#[ignore = "traces whole runs: .ci/full searches"]
 fn a_trace_has_every_event_of_the_run_and_changes_none() {
     for name in SCENARIOS {
         let request = request(&scenario(name), TraceFormat::JsonLines);
@@ -188,6 +189,7 @@ at = "3s"
 "#;
 
 #[test]
+#[ignore = "traces whole runs: .ci/full searches"]
 fn a_window_is_what_the_whole_run_has_there() {
     for name in ["kafka-4485-stall", "timestamps-retries", "share-lag"] {
         let mut whole = request(&scenario(name), TraceFormat::JsonLines);
@@ -209,6 +211,7 @@ fn a_window_is_what_the_whole_run_has_there() {
 }
 
 #[test]
+#[ignore = "traces whole runs: .ci/full searches"]
 fn filters_keep_what_they_name_and_drop_the_rest() {
     let all = request(&scenario("kafka-4485-pauses"), TraceFormat::JsonLines);
     let names = Names::of(&all.spec);

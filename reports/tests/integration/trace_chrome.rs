@@ -58,6 +58,7 @@ fn of_phase<'a>(events: &'a [Value], phase: &'a str) -> impl Iterator<Item = &'a
 }
 
 #[test]
+#[ignore = "traces whole runs: .ci/full searches"]
 fn every_process_and_thread_is_named_once_and_numbers_are_unique() {
     for (name, events) in &*TRACES {
         let mut processes = BTreeSet::new();
@@ -82,6 +83,7 @@ fn every_process_and_thread_is_named_once_and_numbers_are_unique() {
 }
 
 #[test]
+#[ignore = "traces whole runs: .ci/full searches"]
 fn every_begin_has_its_end() {
     for (name, events) in &*TRACES {
         let mut open: BTreeMap<&str, u64> = BTreeMap::new();
@@ -103,6 +105,7 @@ fn every_begin_has_its_end() {
 }
 
 #[test]
+#[ignore = "traces whole runs: .ci/full searches"]
 fn time_never_goes_back_on_a_track() {
     for (name, events) in &*TRACES {
         let mut last: BTreeMap<(u64, u64, &str, &str), u64> = BTreeMap::new();
@@ -118,6 +121,7 @@ fn time_never_goes_back_on_a_track() {
 }
 
 #[test]
+#[ignore = "traces whole runs: .ci/full searches"]
 fn spans_of_a_thread_are_one_after_the_other_or_one_within_the_other() {
     for (name, events) in &*TRACES {
         let mut spans: BTreeMap<(u64, u64), Vec<(u64, u64)>> = BTreeMap::new();
