@@ -215,7 +215,7 @@ pub struct ReplayArgs {
     /// Number of parallel runs; it does not affect results [default: all cores]
     #[arg(long, value_name = "N")]
     pub threads: Option<NonZeroUsize>,
-    /// Exit with 3 if a fault never happened or an expectation was never tested
+    /// Exit with 3 if a fault never happened or an expectation was skipped or never tested
     #[arg(long)]
     pub strict: bool,
     #[command(flatten)]
@@ -272,8 +272,8 @@ pub struct SweepArgs {
     /// Resume the interrupted sweep in this folder; finished runs are skipped
     #[arg(long, value_name = "DIR", conflicts_with_all = ["scenario", "vary", "seeds", "seed", "profile", "set", "properties", "duration", "out", "shard", "plot", "force", "restart", "strict"])]
     pub resume: Option<PathBuf>,
-    /// Plot this metric as a heat map (last two --vary keys) and a line chart (last key);
-    /// repeatable [default: isr_flaps and isr_shrinks]
+    /// Print this metric, and plot it as a heat map (last two --vary keys) and a line chart (last key);
+    /// repeatable [default: print the main metrics that differ, plot isr_flaps and isr_shrinks]
     #[arg(long, value_name = "METRIC", value_parser = plottable)]
     pub plot: Vec<String>,
     /// Replace results of another scenario or command in the output folder
@@ -285,7 +285,7 @@ pub struct SweepArgs {
     /// Number of parallel runs; it does not affect results [default: all cores]
     #[arg(long, value_name = "N")]
     pub threads: Option<NonZeroUsize>,
-    /// Exit with 3 if an expectation was never tested
+    /// Exit with 3 if an expectation was skipped or never tested
     #[arg(long)]
     pub strict: bool,
     #[command(flatten)]

@@ -29,7 +29,6 @@ pub fn replay(args: &ReplayArgs) -> ExitCode {
         plan.out = Some(args.out.clone().unwrap_or_else(|| default_folder(&plan.scenario)));
     }
     print_notes(&plan);
-    note_unjudged(&plan);
     let bar = Bar::new(!args.wanted.quiet);
     let stop = interrupt::catch();
     let control = Control { stop: &stop, progress: &|progress| bar.update(progress) };
@@ -121,17 +120,5 @@ pub fn default_folder(scenario: &Scenario) -> PathBuf {
 pub fn print_notes(plan: &Plan) {
     for note in plan.scenario.notes(&plan.axes, &plan.profiles) {
         output::note(&format!("note: {note}"));
-    }
-}
-
-/// Without expectations, a green result says little.
-fn note_unjudged(plan: &Plan) {
-    for profile in &plan.profiles {
-        if !plan.scenario.expectations().iter().any(|expectation| expectation.applies_to(profile)) {
-            output::note(&format!(
-                "note: the scenario has no expectations for {}; only invariants are checked",
-                profile.name
-            ));
-        }
     }
 }

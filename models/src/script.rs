@@ -157,6 +157,7 @@ impl Script {
         let profiles: Vec<_> = [profile].into_iter().chain(fixed_in).collect();
         let mut text =
             format!("duration = \"{end}ms\"\n\"sample.every\" = \"{TICK}ms\"\ncompare = {profiles:?}\n");
+        text += "expectations.scope = \"as-written\"\n";
         text.extend(defect.map(|defect| format!("defects = \"{defect}\"\n")));
         text += &format!("\n{SETTINGS}");
         for id in 1..=*brokers {

@@ -19,11 +19,14 @@ use crate::read;
 use crate::section::{self, Context, Model, Scope, TOP};
 use crate::source::{Sources, position};
 use crate::suggest::nearest;
-use crate::sweep::{Axis, SweepSpec};
+use crate::sweep::{Axis, Cells, SweepSpec};
 use crate::tree;
 
 /// The most bytes of a scenario file. Long recordings belong in a CSV file of their own.
 pub const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
+
+/// Keys that can be set without changing the cluster that the expectations were written for.
+const RUN_KEYS: [&str; 5] = ["seed", "sample.every", "duration", "compare", "expectations.scope"];
 
 /// A recorded file that a scenario reads.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,6 +46,8 @@ pub struct Scenario {
     model: Model,
     /// The duration in the file, for which the expectations were written.
     written_duration: SimDuration,
+    /// The profiles that the file compares.
+    written_compare: Vec<Profile>,
 }
 
 /// Where a scenario comes from.
@@ -73,7 +78,7 @@ impl Scenario {
             outside_files: false,
             inputs: vec![],
         }
-        .read(&[], Scope::Replay)
+        .read(&[], Scope::FILE)
     }
 
     /// Reads a scenario file. Recorded files must be in its folder.
@@ -97,7 +102,7 @@ impl Scenario {
         let text = read_file(path, &origin)?;
         let folder = Some(path.parent().unwrap_or(Path::new("")).to_owned());
         let name = stem(&origin);
-        Document { name, origin, text, folder, outside_files, inputs: vec![] }.read(&[], Scope::Replay)
+        Document { name, origin, text, folder, outside_files, inputs: vec![] }.read(&[], Scope::FILE)
     }
 
     /// Reads a scenario from a text. Messages call it `origin`, and recorded files are in the folder
@@ -123,7 +128,7 @@ impl Scenario {
             outside_files: false,
             inputs,
         }
-        .read(&[], Scope::Replay)
+        .read(&[], Scope::FILE)
     }
 
     /// Takes the settings of real brokers from their `server.properties`. Also gives what is not simulated.
@@ -140,7 +145,7 @@ impl Scenario {
         }
         let mut all = self.overrides.clone();
         all.extend(properties.used.iter().map(|(name, value)| (format!("settings.{name}"), value.clone())));
-        let scenario = self.reread(&all, Scope::Replay).map_err(|wrong| wrong.given_with("--properties"))?;
+        let scenario = self.reread(&all, None).map_err(|wrong| wrong.given_with("--properties"))?;
         Ok((scenario, properties))
     }
 
@@ -150,11 +155,11 @@ impl Scenario {
     /// If a key cannot be set, or if the scenario has mistakes with the new value.
     pub fn with_overrides(&self, overrides: &[(String, String)]) -> Result<Scenario, Diagnostics> {
         let all: Vec<(String, String)> = self.overrides.iter().chain(overrides).cloned().collect();
-        let mut scenario = self.reread(&all, Scope::Replay)?;
+        let mut scenario = self.reread(&all, None)?;
         for left_out in self.overrides.len()..all.len() {
             let mut others = all.clone();
             let (key, value) = others.remove(left_out);
-            if self.reread(&others, Scope::Replay).is_ok_and(|without| without.runs_like(&scenario)) {
+            if self.reread(&others, None).is_ok_and(|without| without.runs_like(&scenario)) {
                 scenario
                     .notes
                     .push(format!("{key}={value} changes nothing: the scenario already has this value"));
@@ -166,15 +171,16 @@ impl Scenario {
     /// Whether both have the same runs.
     fn runs_like(&self, other: &Scenario) -> bool {
         let (one, two) = (&self.model, &other.model);
+        let scope = |model: &Model| model.fields.get::<String>("expectations.scope");
         (one.seed, one.sample_every, &one.compare) == (two.seed, two.sample_every, &two.compare)
+            && scope(one) == scope(two)
             && one.compare.iter().all(|profile| {
                 matches!((self.cluster_spec(profile), other.cluster_spec(profile)), (Ok(a), Ok(b)) if a == b)
             })
     }
 
     /// The scenario in one cell of a sweep: each varied key has the value of the given number, and
-    /// only expectations about this cell are left. Earlier overrides stay, and count as written in
-    /// the file.
+    /// only expectations about this cell apply. Earlier overrides stay.
     ///
     /// # Errors
     /// If a key cannot be set, or if the scenario has mistakes with the values.
@@ -186,12 +192,7 @@ impl Scenario {
             .iter()
             .map(|(axis, value)| (axis.key().to_owned(), axis.values()[*value].text().to_owned()));
         let all: Vec<(String, String)> = self.overrides.iter().cloned().chain(values).collect();
-        let scenario = self.reread(&all, Scope::Cell { point, as_written: false })?;
-        if self.runs_like(&scenario) {
-            self.reread(&all, Scope::Cell { point, as_written: true })
-        } else {
-            Ok(scenario)
-        }
+        self.reread(&all, Some(point))
     }
 
     /// What its own `[sweep]` table varies, if it has one.
@@ -213,10 +214,29 @@ impl Scenario {
         Ok(())
     }
 
-    /// The same text under other overrides, its expectations read for `scope`.
-    fn reread(&self, overrides: &[(String, String)], scope: Scope<'_>) -> Result<Scenario, Diagnostics> {
-        let scenario = self.document.clone().read(overrides, scope)?;
-        Ok(Scenario { written_duration: self.written_duration, ..scenario })
+    /// Reads the same text under other overrides, for a cell of a sweep or (`None`) for a replay.
+    fn reread(
+        &self,
+        overrides: &[(String, String)],
+        point: Option<&[(&Axis, usize)]>,
+    ) -> Result<Scenario, Diagnostics> {
+        let read = |overrides: &[(String, String)], as_written| {
+            let scope = Scope { point, as_written, compare: Some(&self.written_compare) };
+            let scenario = self.document.clone().read(overrides, scope)?;
+            let written_compare = self.written_compare.clone();
+            Ok(Scenario { written_duration: self.written_duration, written_compare, ..scenario })
+        };
+        let mut of_run = overrides.to_vec();
+        of_run.retain(|(key, _)| RUN_KEYS.contains(&key.trim()));
+        if of_run.len() == overrides.len() {
+            return read(overrides, true);
+        }
+        let changed = read(overrides, false)?;
+        let matters = changed.expectations().iter().any(|known| known.cells == Cells::AsWritten);
+        if matters && read(&of_run, false).is_ok_and(|written| written.runs_like(&changed)) {
+            return read(overrides, true);
+        }
+        Ok(changed)
     }
 
     /// Name in the library, or name of the file without its extension.
@@ -390,6 +410,7 @@ impl Document {
             notes,
             sources,
             written_duration: model.cluster.duration,
+            written_compare: model.compare.clone(),
             model,
         })
     }

@@ -34,11 +34,10 @@ fn quiet_says_nothing_when_all_held() {
 }
 
 #[test]
-fn a_variant_that_nothing_is_expected_of_is_noted_on_stderr() {
+fn another_profile_skips_the_expectations_of_the_library() {
     let lab = Lab::new();
     let args = ["replay", "kafka-4485-stall", "--profile", "kafka-2.0", "--no-files"];
-    let note = "note: the scenario has no expectations for kafka-2.0; only invariants are checked\n";
-    lab.run(&args).code(0).err_is(note);
+    lab.run(&args).code(0).err_is("").out_has("expectations were skipped.");
 }
 
 #[test]

@@ -70,6 +70,7 @@ fn replay() {
             "violations_total",
             "violations",
             "not_exercised",
+            "skipped",
             "missing_total",
             "missing",
             "folder",

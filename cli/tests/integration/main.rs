@@ -3,6 +3,7 @@
 mod check;
 mod check_isr;
 mod ci;
+mod clients;
 mod common;
 mod counterexample;
 mod digests;
@@ -25,6 +26,8 @@ mod readme;
 mod replication_replay;
 mod report;
 mod same_bytes;
+mod scope;
 mod snapshot;
 mod sweep;
+mod sweep_output;
 mod trace;

@@ -67,7 +67,11 @@ fn a_run_that_is_cut_short_says_so_and_fails_nothing() {
     assert!(flat.contains(wanted), "{}", got.shown());
     lab.run(&[&args[..], &["--strict"]].concat()).code(3);
     // What goes wrong within the time that is left is still wrong.
-    lab.run(&[&args[..], &["--set", "replica.lag.time.max.ms=5s"]].concat()).code(1);
+    lab.run(
+        &[&args[..], &["--set", "replica.lag.time.max.ms=5s", "--set", "expectations.scope=every-run"]]
+            .concat(),
+    )
+    .code(1);
 }
 
 #[test]

@@ -45,7 +45,7 @@ fn the_readme_shows_what_the_main_command_prints() {
 fn a_changed_setting_gives_the_full_report() {
     let output =
         Lab::new().run(&["replay", "kafka-4485", "--no-files", "--set", "replica.lag.time.max.ms=9s"]).out;
-    assert!(output.contains("Expectations") && !output.contains("Three healthy brokers"), "{output}");
+    assert!(output.contains("Skipped expectations") && !output.contains("Three healthy brokers"), "{output}");
 }
 
 #[test]

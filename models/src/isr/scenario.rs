@@ -71,7 +71,7 @@ fn write_head(
     let end = schedule.events.last().map_or(u64::from(APART), seen_micros);
     writeln!(out, "duration = \"{end}us\"")?;
     writeln!(out, "sample.every = \"{APART}us\"")?;
-    writeln!(out, "compare = [\"{profile}\"]\n")
+    writeln!(out, "compare = [\"{profile}\"]\nexpectations.scope = \"as-written\"\n")
 }
 
 fn write_settings(out: &mut String, setting: &Setting) -> std::fmt::Result {

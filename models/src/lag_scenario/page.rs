@@ -103,7 +103,8 @@ impl Page<'_> {
         writeln!(out, "\"\"\"\n")?;
         let end = self.looks.last().map_or(LOOKED_AT, |look| look.at);
         writeln!(out, "duration = \"{}us\"\n\"sample.every\" = \"{LOOKED_AT}us\"", end + LOOKED_AT)?;
-        writeln!(out, "compare = [\"{}\"]\n\n[[broker]]\nid = 1\n", self.profile)?;
+        writeln!(out, "compare = [\"{}\"]", self.profile)?;
+        writeln!(out, "expectations.scope = \"as-written\"\n\n[[broker]]\nid = 1\n")?;
         for topic in self.topics {
             writeln!(out, "[[topic]]\nname = \"{topic}\"\nreplicas = [1]\n")?;
         }

@@ -2,6 +2,7 @@
 
 use crate::document::SweepReport;
 use crate::error::ReportError;
+use crate::folder::Skipped;
 use crate::judge::VerdictKind;
 use crate::run::Report;
 use std::collections::BTreeMap;
@@ -35,6 +36,11 @@ const INVARIANTS: &str = "the invariants hold after every event";
 impl Case {
     fn invariants(suite: &str, outcome: Outcome) -> Self {
         Case { suite: suite.to_owned(), name: INVARIANTS.to_owned(), place: String::new(), outcome }
+    }
+
+    fn skipped(skipped: &Skipped) -> Self {
+        let Skipped { expectation: name, place, reason } = skipped.clone();
+        Case { suite: "no run".to_owned(), name, place, outcome: Outcome::Skipped(reason) }
     }
 
     fn expectation(
@@ -89,6 +95,7 @@ impl Report {
                 Case::expectation(&cell.name, known.expectation.clone(), &known.place, known.kind(), words)
             }));
         }
+        cases.extend(self.manifest.skipped.iter().map(Case::skipped));
         cases
     }
 }
@@ -128,12 +135,7 @@ impl SweepReport {
                 [&known.got, &known.wanted, &known.premise, &known.command],
             ));
         })?;
-        cases.extend(self.manifest.unjudged.iter().map(|unjudged| Case {
-            suite: "no cell".to_owned(),
-            name: unjudged.clone(),
-            place: String::new(),
-            outcome: Outcome::Skipped("the sweep does not include its values".to_owned()),
-        }));
+        cases.extend(self.manifest.skipped.iter().map(Case::skipped));
         Ok(cases)
     }
 }

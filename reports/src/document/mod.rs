@@ -4,6 +4,7 @@
 //! To add a section, write a function that gives one and add it to the document's list.
 
 mod check;
+pub(crate) mod clients;
 pub mod html;
 pub mod human;
 mod incidents;
@@ -11,6 +12,7 @@ mod logs;
 mod replay;
 mod sections;
 mod sequence;
+mod skipped;
 mod snapshot;
 mod sweep;
 mod sweep_report;

@@ -50,15 +50,17 @@ pub struct Replay<'a> {
 }
 
 /// The sections, the answer first.
-const SECTIONS: [fn(&Replay<'_>) -> Option<Section>; 14] = [
+const SECTIONS: [fn(&Replay<'_>) -> Option<Section>; 16] = [
     violations,
     incidents::section,
     lags,
     timestamps,
     results,
+    |replay| super::clients::section(&replay.report.manifest),
     timeline,
     spread,
     expectations,
+    |replay| super::skipped::section(&replay.report.manifest),
     changes,
     metrics,
     checks,
@@ -82,7 +84,8 @@ pub fn replay_brief(report: &Report, summary: &str) -> Document {
     let passed =
         matches!(document.verdict.mark, Mark::Good | Mark::Alert) && report.not_exercised().is_empty();
     let held = judged(report).len();
-    if summary.is_empty() || !passed || held == 0 || !report.manifest.overrides.is_empty() {
+    let is_changed = !report.manifest.overrides.is_empty() || !report.manifest.skipped.is_empty();
+    if summary.is_empty() || !passed || held == 0 || is_changed {
         return document;
     }
     document.verdict.findings = summary.lines().map(str::to_owned).collect();
@@ -117,7 +120,7 @@ fn document(replay: &Replay<'_>) -> Document {
         name: manifest.scenario.clone(),
         title: replay.report.title.trim_end_matches('.').to_owned(),
         extent: format!("{duration} of virtual time, {seeds} {}", sections::seeds(manifest)),
-        verdict: verdict(replay.report),
+        verdict: super::skipped::counted_in(verdict(replay.report), manifest),
         sections: found,
         data: data(replay.report),
     }
@@ -895,6 +898,7 @@ fn data(report: &Report) -> Value {
         "violations_total": report.violations_total,
         "violations": report.violations,
         "not_exercised": report.not_exercised(),
+        "skipped": manifest.skipped,
         "missing_total": report.missing_total,
         "missing": report.missing,
         "folder": report.folder.as_ref().map(|folder| json!({

@@ -58,8 +58,9 @@ pub fn finished(manifest: &Manifest) -> String {
     )
 }
 
+/// Lists the files, except tables without rows.
 pub fn files(files: &[FileEntry]) -> String {
-    let names = files.iter().map(|entry| match entry.rows {
+    let names = files.iter().filter(|entry| entry.rows != Some(0)).map(|entry| match entry.rows {
         Some(rows) => format!("{} ({})", entry.file, human::plural(rows as f64, "row", "rows")),
         None => entry.file.clone(),
     });

@@ -2,12 +2,12 @@
 
 use super::replay::mark;
 use super::{Block, Cell, Document, Head, Item, Mark, Place, Section, Table, Verdict, human, sections};
-use super::{MetricColumns, SweepReport};
+use super::{MetricColumns, SweepReport, grouped, skipped, sweep_report::MAIN};
 use crate::error::ReportError;
 use crate::figure::{self, Quantity};
 use crate::folder::{Manifest, RunState, Source};
 use crate::judge::VerdictKind;
-use crate::run::quoted;
+use crate::run::{default_plots, quoted};
 use serde_json::{Value, json};
 
 /// Rows of the table of cells, and rows and characters of a table in a terminal.
@@ -17,8 +17,25 @@ const WIDTH_MAX: usize = 96;
 /// Failing runs that a terminal lists.
 const FAILURES_MAX: usize = 10;
 
+/// Metrics that a terminal shows if none was asked for.
+const METRICS_MAX: usize = 4;
+/// Prefixes of the metrics that come after [`MAIN`] in importance.
+const SUBJECTS: [&str; 5] = ["consumer_lag", "mirror_lag", "share_lag", "timestamp", "log_append_time"];
+
+/// Harm to clients, the worst first: the metric, the mean above which a cell counts, and a clause.
+/// Every election and every request takes a moment, so times have a threshold, in milliseconds.
+const HARMS: [(&str, f64, &str); 4] = [
+    ("records_lost", 0.0, "acknowledged records were lost"),
+    ("requests_failed", 0.0, "produce requests failed"),
+    ("produce_wait_ms_max", 1_000.0, "records waited for more than 1 s"),
+    ("unavailable_ms_max", 100.0, "partitions were not writable"),
+];
+
 /// What the table of cells shows, where it is not 0 everywhere.
-const COLUMNS: [&str; 8] = [
+const COLUMNS: [&str; 11] = [
+    "records_lost",
+    "produce_wait_ms_max",
+    "unavailable_ms_max",
     "flapped",
     "isr_flaps",
     "isr_shrinks",
@@ -30,8 +47,19 @@ const COLUMNS: [&str; 8] = [
 ];
 
 /// The sections, the answer first.
-const SECTIONS: [fn(&SweepReport) -> Option<Section>; 10] =
-    [matrices, map, expectations, failures, cells, seeds, unfinished, settings, reproduce, files];
+const SECTIONS: [fn(&SweepReport) -> Option<Section>; 11] = [
+    matrices,
+    map,
+    expectations,
+    |report| skipped::section(&report.manifest),
+    failures,
+    cells,
+    seeds,
+    unfinished,
+    settings,
+    reproduce,
+    files,
+];
 
 /// A sweep for terminals and programs, and as a page.
 pub fn sweep(report: &SweepReport) -> Document {
@@ -47,7 +75,7 @@ pub fn sweep(report: &SweepReport) -> Document {
         name: manifest.scenario.clone(),
         title: String::new(),
         extent: format!("{} = {} runs{shard}", factors.join(" × "), human::count(manifest.runs as f64)),
-        verdict: verdict(report),
+        verdict: skipped::counted_in(verdict(report), manifest),
         sections: SECTIONS.iter().filter_map(|section| section(report)).chain(notes(report)).collect(),
         data: data(report),
     }
@@ -69,8 +97,12 @@ fn verdict(report: &SweepReport) -> Verdict {
         |wanted: VerdictKind| report.expectations.iter().filter(|known| known.kind() == wanted).count();
     let (all, failed) = (report.expectations.len(), count(VerdictKind::Violated));
     let expectations = human::plural(all as f64, "expectation", "expectations");
-    let (is_healthy, headline) = cluster(report);
-    let mut findings = findings(report);
+    let (is_stable, isr) = cluster(report);
+    let (mut clauses, mut findings) = harms(report);
+    let is_healthy = is_stable && clauses.is_empty();
+    clauses.extend((is_healthy || !is_stable).then_some(isr));
+    let headline = capitalized(&clauses[..clauses.len().min(3)].join("; "));
+    findings.extend(isr_findings(report));
     let (mark, headline) = match () {
         () if report.runs_violated > 0 => {
             (Mark::Bad, "An internal check of isrlab failed: do not trust these results".to_owned())
@@ -89,7 +121,41 @@ fn verdict(report: &SweepReport) -> Verdict {
             (if is_healthy { Mark::Good } else { Mark::Alert }, headline)
         }
     };
-    Verdict { mark, headline, findings }
+    Verdict { mark: if has_loss(report) { Mark::Bad } else { mark }, headline, findings }
+}
+
+fn capitalized(text: &str) -> String {
+    let mut letters = text.chars();
+    letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
+}
+
+fn has_loss(report: &SweepReport) -> bool {
+    report.metric("records_lost").is_some_and(|lost| lost.mean.iter().any(|mean| *mean > 0.0))
+}
+
+/// For each of [`HARMS`] that happened: a clause for the headline, and findings that say where.
+fn harms(report: &SweepReport) -> (Vec<String>, Vec<String>) {
+    let (mut clauses, mut findings) = (Vec::new(), Vec::new());
+    let cells = |some: usize, all: usize| {
+        format!("{} of {}", human::count(some as f64), human::plural(all as f64, "cell", "cells"))
+    };
+    for (name, threshold, what) in HARMS {
+        let Some(metric) = report.metric(name) else { continue };
+        let harmed = metric.mean.iter().filter(|mean| **mean > threshold).count();
+        clauses.extend((harmed > 0).then(|| format!("{what} in {}", cells(harmed, report.cells.len()))));
+        let by_profile = report.manifest.profiles.iter().enumerate().filter_map(|(criterion, profile)| {
+            let with: Vec<usize> =
+                report.of_criterion(criterion).filter(|&at| metric.mean[at] > threshold).collect();
+            let worst = with.iter().map(|&at| metric.max[at]).reduce(f64::max)?;
+            let (cells, worst) =
+                (cells(with.len(), report.of_criterion(criterion).count()), figure::show(metric, worst));
+            Some((format!("{what} in {cells} (up to {worst}){}", bounds(report, &with)), profile.as_str()))
+        });
+        findings.extend(
+            grouped(by_profile).iter().map(|(words, names)| format!("{}: {words}.", human::listed(names))),
+        );
+    }
+    (clauses, findings)
 }
 
 /// The number of cells of some criterion in which a share is above 0.
@@ -98,28 +164,29 @@ fn hits(report: &SweepReport, name: &str, criterion: usize) -> Vec<usize> {
     report.of_criterion(criterion).filter(|&at| metric.mean[at] > 0.0).collect()
 }
 
+/// Whether every replica stayed in the ISR, and a clause that says what happened.
 fn cluster(report: &SweepReport) -> (bool, String) {
     if report.cells.is_empty() {
-        return (false, "No cell is finished yet".to_owned());
+        return (false, "no cell is finished yet".to_owned());
     }
     let count = |name: &str| {
         (0..report.manifest.profiles.len()).map(|at| hits(report, name, at).len()).sum::<usize>()
     };
     let (flapped, shrunk, all) = (count("flapped"), count("shrunk"), human::count(report.cells.len() as f64));
     match (flapped, shrunk) {
-        (0, 0) => (true, format!("Every replica stayed in the ISR, in all {all} cells")),
+        (0, 0) => (true, format!("every replica stayed in the ISR, in all {all} cells")),
         (0, shrunk) => (
             false,
-            format!("Replicas left the ISR and stayed out in {} of {all} cells", human::count(shrunk as f64)),
+            format!("replicas left the ISR and stayed out in {} of {all} cells", human::count(shrunk as f64)),
         ),
         (flapped, _) => {
-            (false, format!("The ISR flapped in {} of {all} cells", human::count(flapped as f64)))
+            (false, format!("the ISR flapped in {} of {all} cells", human::count(flapped as f64)))
         }
     }
 }
 
 /// Where each criterion flapped; criteria of which the same can be said together.
-fn findings(report: &SweepReport) -> Vec<String> {
+fn isr_findings(report: &SweepReport) -> Vec<String> {
     let mut found: Vec<(String, Vec<&str>)> = Vec::new();
     for (criterion, name) in report.manifest.profiles.iter().enumerate() {
         let all = report.of_criterion(criterion).count();
@@ -180,14 +247,69 @@ fn values_in_words(inside: &[usize], values: &[&str], key: &Quantity) -> Option<
     }
 }
 
+/// The metrics that a terminal shows: those of `--plot`, or else the most important ones that differ
+/// between cells. A loss is always among them.
+fn shown_metrics(report: &SweepReport) -> Vec<&MetricColumns> {
+    let plots = &report.manifest.plots;
+    let is_asked = *plots != default_plots();
+    let mut shown: Vec<&MetricColumns> = if is_asked {
+        plots.iter().filter_map(|name| report.metric(name)).collect()
+    } else {
+        // Several seeds are shown as shares of runs, one seed as counts.
+        let (mut flaps, mut shrinks) = (["flapped", "isr_flaps"], ["shrunk", "isr_shrinks"]);
+        if report.manifest.seeds.count == 1 {
+            flaps.reverse();
+            shrinks.reverse();
+        }
+        let differs = |name: &str| report.metric(name).is_some_and(MetricColumns::differs);
+        let repeats = |name: &str| {
+            [flaps, shrinks].iter().any(|[first, second]| name == *second && differs(first))
+                || (shrinks.contains(&name) && hits_differ(report) == 0 && flaps.into_iter().any(differs))
+        };
+        let main = MAIN.into_iter().filter(|name| !repeats(name)).filter_map(|name| report.metric(name));
+        let is_subject =
+            |metric: &&MetricColumns| SUBJECTS.iter().any(|start| metric.name.starts_with(start));
+        let important = main.chain(report.metrics.iter().filter(is_subject));
+        let mut differing: Vec<&MetricColumns> = important.filter(|metric| metric.differs()).collect();
+        if differing.is_empty() {
+            differing.extend(report.metrics.iter().filter(|metric| metric.differs()));
+        }
+        differing
+    };
+    if let Some(lost) = report.metric("records_lost").filter(|_| has_loss(report)) {
+        shown.retain(|metric| metric.name != lost.name);
+        shown.insert(0, lost);
+    }
+    if !is_asked {
+        shown.truncate(METRICS_MAX);
+    }
+    shown
+}
+
+/// The metrics of a sweep that varies only the seed: a row for each criterion.
+fn by_criterion(report: &SweepReport, metrics: &[&MetricColumns]) -> Option<Section> {
+    metrics.first()?;
+    let mut heads = vec![Head::text(sections::variants(&report.manifest).0)];
+    heads.extend(metrics.iter().map(|metric| Head::number(&metric.name, "")));
+    let rows = report.cells.iter().enumerate().map(|(at, &cell)| {
+        let means = metrics.iter().map(|metric| mean_cell(metric, at));
+        std::iter::once(Cell::text(report.criterion_of(cell))).chain(means).collect()
+    });
+    let table = Table { caption: "Means over the seeds".to_owned(), heads, rows: rows.collect() };
+    Section::of("matrix", "", Place::Terminal, vec![Block::Table(table)])
+}
+
+fn mean_cell(metric: &MetricColumns, at: usize) -> Cell {
+    Cell::number(Some(metric.mean[at]).filter(|mean| !mean.is_nan()), |mean| figure::show(metric, mean))
+}
+
 /// The grid in a terminal: for each criterion that differs the last key across, the others down.
 fn matrices(report: &SweepReport) -> Option<Section> {
-    let (across, down) = report.keys.split_last()?;
-    let name = if report.manifest.seeds.count > 1 { "flapped" } else { "isr_flaps" };
-    let shrinks = if report.manifest.seeds.count > 1 { "shrunk" } else { "isr_shrinks" };
+    let metrics = shown_metrics(report);
+    let Some((across, down)) = report.keys.split_last() else { return by_criterion(report, &metrics) };
     let mut blocks = Vec::new();
-    for name in [name, shrinks] {
-        let Some(metric) = report.metric(name) else { continue };
+    for metric in metrics {
+        let what = figure::meaning(&metric.name);
         let mut tables: Vec<(Vec<Vec<String>>, Vec<&str>)> = Vec::new();
         for (criterion, profile) in report.manifest.profiles.iter().enumerate() {
             let rows = rows(report, metric, criterion);
@@ -196,23 +318,19 @@ fn matrices(report: &SweepReport) -> Option<Section> {
                 None => tables.push((rows, vec![profile])),
             }
         }
-        // The second table is for replicas that stayed out.
-        if name == shrinks && hits_differ(report) == 0 {
-            continue;
-        }
         let (same, differing): (Vec<_>, Vec<_>) = tables
             .into_iter()
             .partition(|(rows, _)| rows.iter().all(|row| row[1..].iter().all(|text| text == "·")));
         if differing.is_empty() {
+            blocks.push(Block::Text(format!("{} ({}): 0 in every cell.", capitalized(&what), metric.name)));
             continue;
         }
-        let what = figure::meaning(name);
         let down: Vec<&str> = down.iter().map(|key| key.title.as_str()).collect();
         let down = if down.is_empty() { String::new() } else { format!("; down: {}", down.join(", ")) };
         blocks.push(Block::Text(format!(
-            "{}{} (·: none). Across: {}{down}.",
-            what[..1].to_uppercase(),
-            &what[1..],
+            "{} ({}; ·: none). Across: {}{down}.",
+            capitalized(&what),
+            metric.name,
             across.title
         )));
         for (mut rows, names) in differing {
@@ -252,7 +370,7 @@ fn matrices(report: &SweepReport) -> Option<Section> {
         }
         let same: Vec<&str> = same.into_iter().flat_map(|(_, names)| names).collect();
         blocks.extend(
-            (!same.is_empty()).then(|| Block::Text(format!("Never under {}.", human::listed(&same)))),
+            (!same.is_empty()).then(|| Block::Text(format!("Always 0 under {}.", human::listed(&same)))),
         );
     }
     Section::of("matrix", "", Place::Terminal, blocks)
@@ -284,8 +402,7 @@ fn rows(report: &SweepReport, metric: &MetricColumns, criterion: usize) -> Vec<V
             std::iter::once(label.join(", ")).chain(order.iter().map(|_| "?".to_owned())).collect()
         });
         let place = order.iter().position(|value| value == column).unwrap_or(0);
-        let mean = metric.mean[at];
-        texts[place + 1] = if mean == 0.0 { "·".to_owned() } else { figure::show(metric, mean) };
+        texts[place + 1] = if metric.mean[at] == 0.0 { "·".to_owned() } else { mean_cell(metric, at).text };
     }
     rows.into_values().collect()
 }
@@ -354,13 +471,7 @@ fn expectations(report: &SweepReport) -> Option<Section> {
             commands: first.map(|one| one.command.clone()).into_iter().collect(),
         }
     });
-    let unjudged = report.manifest.unjudged.iter().map(|text| Item {
-        mark: Mark::Unsure,
-        text: text.clone(),
-        details: vec!["not tested: the sweep does not include these values".to_owned()],
-        commands: Vec::new(),
-    });
-    let items: Vec<Item> = items.chain(unjudged).collect();
+    let items: Vec<Item> = items.collect();
     if items.is_empty() {
         return None;
     }
@@ -424,11 +535,7 @@ fn cells(report: &SweepReport) -> Option<Section> {
             sort: key.numbers.as_ref().map(|numbers| numbers[value]),
             ..Cell::text(&key.values[value])
         }));
-        let shown = |metric: &&MetricColumns| {
-            let value = Some(metric.mean[at]).filter(|mean| !mean.is_nan());
-            Cell::number(value, |value| figure::show(metric, value))
-        };
-        row.extend(columns.iter().map(shown));
+        row.extend(columns.iter().map(|metric| mean_cell(metric, at)));
         row
     });
     let mut table = Table { caption: "Cells".to_owned(), rows: rows.collect(), heads };
@@ -515,7 +622,8 @@ fn notes(report: &SweepReport) -> Option<Section> {
 
 fn data(report: &SweepReport) -> Value {
     let manifest = &report.manifest;
-    let value = |name: &str, at: usize| report.metric(name).map(|metric| metric.mean[at]);
+    let mut means = shown_metrics(report);
+    means.extend(MAIN.into_iter().filter_map(|name| report.metric(name)));
     let hits = |name: &str, at: usize| {
         report.metric(name).map(|metric| (metric.mean[at] * f64::from(metric.runs[at])).round() as u64)
     };
@@ -525,13 +633,14 @@ fn data(report: &SweepReport) -> Value {
             .iter()
             .zip(report.point(cell))
             .map(|(key, value)| (key.key.clone(), json!(key.values[value])));
-        json!({
+        let mut data = json!({
             "cell": cell, "criterion": report.criterion_of(cell),
             "settings": settings.collect::<serde_json::Map<String, Value>>(),
             "runs": report.metric("flapped").map(|metric| metric.runs[at]),
             "flapped": hits("flapped", at), "shrunk": hits("shrunk", at),
-            "isr_flaps_mean": value("isr_flaps", at), "isr_shrinks_mean": value("isr_shrinks", at),
-        })
+        });
+        means.iter().for_each(|metric| data[format!("{}_mean", metric.name)] = json!(metric.mean[at]));
+        data
     });
     let expectations = report.expectations.iter().map(|known| {
         let first = known.failures.first().map(|one| {
@@ -557,7 +666,7 @@ fn data(report: &SweepReport) -> Value {
         "vary": manifest.vary,
         "cells": cells.collect::<Vec<_>>(),
         "expectations": expectations.collect::<Vec<_>>(),
-        "unjudged": manifest.unjudged,
+        "skipped": manifest.skipped,
         "failures_total": report.failures_total,
         "failures": report.failures.iter().take(FAILURES_MAX).collect::<Vec<_>>(),
         "notes": report.notes,

@@ -13,8 +13,19 @@ use std::path::{Path, PathBuf};
 const CELLS_MAX: usize = 20_000;
 /// Failing cells of one expectation, and failing runs, that are kept.
 const FAILURES_MAX: usize = 300;
-/// The metrics that the text is about.
-const ALWAYS: [&str; 4] = ["flapped", "shrunk", "isr_flaps", "isr_shrinks"];
+/// The metrics that the text is about, the most important first.
+pub(super) const MAIN: [&str; 10] = [
+    "records_lost",
+    "requests_failed",
+    "produce_wait_ms_max",
+    "unavailable_ms_max",
+    "flapped",
+    "isr_flaps",
+    "shrunk",
+    "isr_shrinks",
+    "produce_latency_p99_ms",
+    "under_replicated_ms",
+];
 
 pub struct SweepReport {
     pub manifest: Manifest,
@@ -157,7 +168,7 @@ impl SweepReport {
 
     fn read_cells(&mut self) -> Result<(), ReportError> {
         let (cells, metrics, plots) = (&mut self.cells, &mut self.metrics, &self.manifest.plots);
-        let is_asked = |name: &str| ALWAYS.contains(&name) || plots.iter().any(|plot| plot == name);
+        let is_asked = |name: &str| MAIN.contains(&name) || plots.iter().any(|plot| plot == name);
         read_rows(&self.folder.join("cells.csv"), |row: CellRow| {
             if cells.last() != Some(&row.cell) {
                 cells.push(row.cell);
@@ -247,7 +258,7 @@ impl SweepReport {
 
     pub fn exit_code(&self) -> ExitCode {
         let any = |kind| self.expectations.iter().any(|known| known.kind() == kind);
-        let is_vacuous = any(VerdictKind::PremiseNeverMet) || !self.manifest.unjudged.is_empty();
+        let is_vacuous = any(VerdictKind::PremiseNeverMet) || !self.manifest.skipped.is_empty();
         if self.failures_total > 0 || any(VerdictKind::Violated) {
             ExitCode::Violated
         } else if !self.is_finished()
@@ -302,6 +313,11 @@ impl SweepReport {
 impl MetricColumns {
     fn columns(&mut self) -> [&mut Vec<f64>; 5] {
         [&mut self.mean, &mut self.low, &mut self.high, &mut self.min, &mut self.max]
+    }
+
+    /// Whether the mean differs between cells.
+    pub fn differs(&self) -> bool {
+        self.mean.windows(2).any(|pair| pair[0] != pair[1] && !(pair[0].is_nan() && pair[1].is_nan()))
     }
 
     /// The value, if it is the same in every run of every cell.

@@ -4,6 +4,8 @@ use super::{Block, Document, Item, Mark, Place, Section, Table};
 
 /// Lines are no wider, except for commands, names and paths.
 const WIDTH: usize = 100;
+/// A table that is too wide is split rather than wrapped into columns narrower than this.
+const WRAPPED_WIDTH_MIN: usize = 30;
 
 impl Document {
     pub fn text(&self) -> String {
@@ -73,42 +75,74 @@ fn write_item(item: &Item, out: &mut String) {
     }
 }
 
-/// The columns of a table two blanks apart, texts to the left, numbers to the right. A long head
-/// is broken into lines.
+/// Lays out a table within [`WIDTH`]: columns two blanks apart, texts to the left, numbers to the right.
+///
+/// Long heads and cells are wrapped. If that is not enough, the columns are split into several
+/// tables that repeat the first column.
 fn columns(table: &Table) -> String {
-    let cell = |row: usize, column: usize| table.rows[row][column].text.as_str();
-    let widest = |column: usize| (0..table.rows.len()).map(|row| width(cell(row, column))).max().unwrap_or(0);
-    let heads: Vec<Vec<String>> = table
-        .heads
-        .iter()
-        .enumerate()
-        .map(|(column, head)| lines_of_head(&head.title, widest(column)))
-        .collect();
-    let height = heads.iter().map(Vec::len).max().unwrap_or(0);
-    let widths: Vec<usize> = heads
-        .iter()
-        .enumerate()
-        .map(|(column, lines)| lines.iter().map(|line| width(line)).max().unwrap_or(0).max(widest(column)))
-        .collect();
-    let line = |texts: &dyn Fn(usize) -> String| {
-        let padded = table.heads.iter().enumerate().map(|(column, head)| {
-            let text = texts(column);
-            let space = " ".repeat(widths[column] - width(&text));
-            if head.is_number { space + &text } else { text + &space }
-        });
-        format!("{}\n", padded.collect::<Vec<_>>().join("  ").trim_end())
-    };
-    let mut out = String::new();
-    for at in 0..height {
-        // Short heads stand at the bottom.
-        let head = |column: usize| {
-            let lines: &Vec<String> = &heads[column];
-            (at + lines.len()).checked_sub(height).map_or_else(String::new, |line| lines[line].clone())
-        };
-        out += &line(&head);
+    let layout =
+        |width_max| (0..table.heads.len()).map(|at| Column::of(table, at, width_max)).collect::<Vec<_>>();
+    let fits =
+        |widths: &mut dyn Iterator<Item = usize>| widths.map(|width| width + 2).sum::<usize>() <= WIDTH + 2;
+    let natural = layout(WIDTH);
+    let width_max = (WRAPPED_WIDTH_MIN..=WIDTH)
+        .rfind(|&most| fits(&mut natural.iter().map(|column| column.width.min(most))))
+        .unwrap_or(WRAPPED_WIDTH_MIN);
+    let columns = layout(width_max);
+    let Some((first, others)) = columns.split_first() else { return String::new() };
+    let mut parts = vec![vec![first]];
+    for column in others {
+        match parts.last_mut() {
+            Some(part) if fits(&mut part.iter().chain([&column]).map(|column| column.width)) => {
+                part.push(column)
+            }
+            _ => parts.push(vec![first, column]),
+        }
     }
-    out += &line(&|column| "─".repeat(widths[column]));
-    (0..table.rows.len()).for_each(|row| out += &line(&|column| cell(row, column).to_owned()));
+    parts.iter().map(|part| side_by_side(part)).collect::<Vec<_>>().join("\n")
+}
+
+/// A column of a table, broken into lines.
+struct Column {
+    /// The lines of the head, of the rule below it, and of each cell.
+    rows: Vec<Vec<String>>,
+    width: usize,
+    is_number: bool,
+}
+
+impl Column {
+    /// Wraps at `width_max` characters, within a word only if the word is longer.
+    fn of(table: &Table, at: usize, width_max: usize) -> Self {
+        let lines = |text: &str| -> Vec<String> {
+            let wrapped = wrap_at(text, "", width_max);
+            let lines = wrapped.lines().map(|line| line.chars().collect::<Vec<char>>());
+            lines.flat_map(|line| line.chunks(width_max).map(String::from_iter).collect::<Vec<_>>()).collect()
+        };
+        let widest = |rows: &[Vec<String>]| rows.iter().flatten().map(|line| width(line)).max().unwrap_or(0);
+        let mut rows: Vec<Vec<String>> = table.rows.iter().map(|row| lines(&row[at].text)).collect();
+        let head = lines_of_head(&table.heads[at].title, widest(&rows));
+        rows.insert(0, head.iter().flat_map(|line| lines(line)).collect());
+        let width = widest(&rows);
+        rows.insert(1, vec!["─".repeat(width)]);
+        Column { rows, width, is_number: table.heads[at].is_number }
+    }
+}
+
+fn side_by_side(columns: &[&Column]) -> String {
+    let mut out = String::new();
+    for row in 0..columns[0].rows.len() {
+        let height = columns.iter().map(|column| column.rows[row].len()).fold(1, usize::max);
+        for line in 0..height {
+            let padded = columns.iter().map(|Column { rows, width, is_number }| {
+                // Short heads stand at the bottom.
+                let above = if row == 0 { height - rows[row].len() } else { 0 };
+                let text =
+                    line.checked_sub(above).and_then(|line| rows[row].get(line)).map_or("", String::as_str);
+                if *is_number { format!("{text:>width$}") } else { format!("{text:<width$}") }
+            });
+            out += &format!("{}\n", padded.collect::<Vec<_>>().join("  ").trim_end());
+        }
+    }
     out
 }
 
@@ -143,6 +177,10 @@ fn width(text: &str) -> usize {
 /// Breaks a text into lines: the first keeps its indent, the others get `indent`. A number stays
 /// with its unit.
 pub fn wrap(text: &str, indent: &str) -> String {
+    wrap_at(text, indent, WIDTH)
+}
+
+fn wrap_at(text: &str, indent: &str, width_max: usize) -> String {
     let words = text.trim_start();
     let mut out = String::new();
     let mut line = text[..text.len() - words.len()].to_owned();
@@ -156,7 +194,7 @@ pub fn wrap(text: &str, indent: &str) -> String {
         while let Some(unit) = words.next_if(is_unit) {
             word = format!("{word} {unit}");
         }
-        if has_word && width(&line) + 1 + width(&word) > WIDTH {
+        if has_word && width(&line) + 1 + width(&word) > width_max {
             out += &format!("{line}\n");
             line = indent.to_owned();
         } else if has_word {
@@ -182,6 +220,23 @@ mod tests {
         let wanted = "                Under\ncriterion  Replicated\n─────────  ──────────\npre-4485            6\n\
                       é                  12\n";
         assert_eq!(columns(&table), wanted);
+    }
+
+    #[test]
+    fn wide_tables_are_wrapped_and_then_split() {
+        let table = |numbers: usize| {
+            let mut heads = vec![Head::text("version"), Head::text("cause")];
+            heads.extend((0..numbers).map(|at| Head::number(format!("n{at}"), "")));
+            let mut row = vec![Cell::text("kafka-4.4"), Cell::text("word ".repeat(40) + &"#".repeat(120))];
+            row.extend((0..numbers).map(|_| Cell::text("1,000,000")));
+            columns(&Table { heads, rows: vec![row], ..Table::default() })
+        };
+        for (numbers, parts) in [(2, 1), (20, 3)] {
+            let text = table(numbers);
+            assert!(text.lines().all(|line| width(line) <= WIDTH), "{text}");
+            let counts = ["kafka-4.4", "word", "#", "1,000,000"].map(|part| text.matches(part).count());
+            assert_eq!(counts, [parts, 40, 120, numbers], "{text}");
+        }
     }
 
     #[test]

@@ -32,13 +32,13 @@ fn figures(keys: usize) -> &'static [&'static str] {
 }
 
 /// The names of the files that a complete sweep draws, as SVG.
-pub fn sweep_files(plots: &[String], keys: usize) -> Vec<String> {
+pub fn sweep_files(plots: &[String], keys: usize, has_regions: bool) -> Vec<String> {
     let names =
         plots.iter().flat_map(|metric| figures(keys).iter().map(move |name| format!("{name}-{metric}.svg")));
-    names.chain((keys > 1).then(|| REGIONS_FILE.to_owned())).collect()
+    names.chain(has_regions.then(|| REGIONS_FILE.to_owned())).collect()
 }
 
-pub fn sweep(report: &SweepReport) -> Vec<(String, String)> {
+pub fn sweep(report: &SweepReport, has_regions: bool) -> Vec<(String, String)> {
     let mut files = Vec::new();
     for metric in &report.manifest.plots {
         let Some(columns) = report.metric(metric) else { continue };
@@ -48,7 +48,8 @@ pub fn sweep(report: &SweepReport) -> Vec<(String, String)> {
             files.push((format!("{name}-{metric}.svg"), super::svg::draw(&figure)));
         }
     }
-    files.extend(regions(report).map(|figure| (REGIONS_FILE.to_owned(), super::svg::draw(&figure))));
+    let regions = regions(report).filter(|_| has_regions);
+    files.extend(regions.map(|figure| (REGIONS_FILE.to_owned(), super::svg::draw(&figure))));
     files
 }
 
@@ -83,7 +84,8 @@ pub fn meaning(name: &str) -> String {
         return format!("share of runs in which {}", share.doc.trim_end_matches('.').replace('`', ""));
     }
     let Some(metric) = Metric::find(name) else { return name.to_owned() };
-    let doc = metric.doc.split([';', '(', '.']).next().unwrap_or_default().trim().replace('`', "");
+    let doc = metric.doc.split(". ").next().and_then(|sentence| sentence.split([';', '(', ':']).next());
+    let doc = doc.unwrap_or_default().trim_end_matches([' ', '.']).replace('`', "");
     let unit = if metric.unit.name() == "1/s" { " (1/s)" } else { "" };
     format!("{doc}{unit}")
 }

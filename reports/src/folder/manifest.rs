@@ -126,6 +126,16 @@ pub struct Input {
     pub text: String,
 }
 
+/// An expectation that applies to no run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Skipped {
+    pub expectation: String,
+    /// `file:line`.
+    pub place: String,
+    /// A clause, such as `no run uses kafka-3.9`.
+    pub reason: String,
+}
+
 /// The manifest of a replay or sweep.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -152,8 +162,10 @@ pub struct Manifest {
     pub shard: Shard,
     /// The metrics, or shares of runs, that a sweep draws.
     pub plots: Vec<String>,
-    /// Expectations for cells that the sweep does not have, `file:line: sentence`.
-    pub unjudged: Vec<String>,
+    pub skipped: Vec<Skipped>,
+    /// The client settings that differ between the profiles of a replay, such as `acks 1 or all`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub client_differences: Vec<String>,
     pub strict: bool,
     /// Virtual length of a run.
     pub duration_ns: u64,
@@ -196,7 +208,11 @@ impl Manifest {
             seeds: plan.seeds,
             shard: plan.shard,
             plots: plan.plots.clone(),
-            unjudged: plan.unjudged(),
+            skipped: plan.skipped(),
+            client_differences: match plan.kind {
+                FolderKind::Replay => crate::document::clients::differences(&plan.specs()),
+                _ => Vec::new(),
+            },
             strict: plan.strict,
             duration_ns: scenario.duration().as_nanos(),
             sample_every_ns: Some(scenario.sample_every().as_nanos()),

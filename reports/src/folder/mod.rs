@@ -8,7 +8,7 @@ mod whole_file;
 pub(crate) use manifest::digest;
 pub use manifest::{
     CheckManifest, FileEntry, FolderKind, Input, MADE_BY, MANIFEST, Manifest, RunState, Seeds, Shard,
-    VariedKey, write_results,
+    Skipped, VariedKey, write_results,
 };
 pub(crate) use read::open_member;
 pub use read::{Source, check_files};

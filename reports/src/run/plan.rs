@@ -3,10 +3,10 @@
 use super::SHARES;
 use crate::VERSION;
 use crate::error::ReportError;
-use crate::folder::{FolderKind, Input, Manifest, Replace, Seeds, Shard, digest};
+use crate::folder::{FolderKind, Input, Manifest, Replace, Seeds, Shard, Skipped, digest};
 use crate::layout::Layout;
 use crate::table::is_unused;
-use isrlab_scenarios::{Axis, InputFile, Scenario, library, similar_metrics};
+use isrlab_scenarios::{Axis, Expectation, InputFile, Scenario, library, similar_metrics};
 use isrlab_sim::cluster::{ClusterSpec, METRICS, Metric};
 use isrlab_sim::protocol::Profile;
 use std::fmt;
@@ -42,7 +42,7 @@ pub struct Plan {
 /// One combination of values under one profile, ready to run.
 pub struct Cell {
     pub number: usize,
-    /// With the cell's values, and only the expectations about this cell.
+    /// With the cell's values, and only the expectations about this cell apply.
     pub scenario: Scenario,
     pub spec: ClusterSpec,
     pub layout: Arc<Layout>,
@@ -130,8 +130,7 @@ impl Plan {
 
     /// The metrics of the parts that the cluster has.
     pub fn metrics(&self) -> impl Iterator<Item = (usize, &'static Metric)> {
-        let specs: Vec<ClusterSpec> =
-            self.profiles.iter().filter_map(|profile| self.scenario.cluster_spec(profile).ok()).collect();
+        let specs = self.specs();
         METRICS
             .iter()
             .enumerate()
@@ -193,16 +192,41 @@ impl Plan {
         header.to_string()
     }
 
-    /// Expectations for cells that the whole sweep does not have, `file:line: sentence`.
-    pub fn unjudged(&self) -> Vec<String> {
-        if self.kind != FolderKind::Sweep {
-            return Vec::new();
+    /// The expectations that apply to no run of the replay, or of the whole sweep with all its shards.
+    pub fn skipped(&self) -> Vec<Skipped> {
+        let is_sweep = self.kind == FolderKind::Sweep;
+        let mut left: Vec<&Expectation> = self.scenario.expectations().iter().collect();
+        left.retain(|known| is_sweep || !known.is_only_for_sweeps());
+        let is_run = |known: &&Expectation| self.profiles.iter().any(|profile| known.is_under(profile));
+        for point in 0..self.points() {
+            if !left.iter().any(is_run) {
+                break;
+            }
+            let Ok(cell) = self.prepare(point * self.profiles.len()) else { continue };
+            let in_cell = cell.scenario.expectations();
+            left.retain(|known| {
+                !self.profiles.iter().any(|profile| in_cell[known.index()].applies_to(profile))
+            });
         }
-        let expectations = self.scenario.expectations().iter();
-        expectations
-            .filter(|known| known.names_no_cell_of(&self.axes, &self.profiles))
-            .map(|known| format!("{}: {}", self.scenario.place(known), known.that()))
-            .collect()
+        let skipped = left.into_iter().map(|known| Skipped {
+            expectation: known.that().to_owned(),
+            place: self.scenario.place(known),
+            reason: known.skip_reason(&self.profiles),
+        });
+        skipped.collect()
+    }
+
+    /// Whether a sweep draws the map of regions. With a fault, a replica that leaves the ISR and
+    /// comes back is not flapping, so the map needs `--plot flapped`.
+    pub fn draws_regions(&self) -> bool {
+        self.axes.len() > 1
+            && (self.plots.iter().any(|metric| metric == "flapped")
+                || self.specs().iter().all(|spec| spec.faults.is_empty()))
+    }
+
+    /// The cluster under each profile, without the varied values.
+    pub(crate) fn specs(&self) -> Vec<ClusterSpec> {
+        self.profiles.iter().filter_map(|profile| self.scenario.cluster_spec(profile).ok()).collect()
     }
 
     pub fn prepare(&self, number: usize) -> Result<Cell, ReportError> {

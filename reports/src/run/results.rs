@@ -190,7 +190,7 @@ impl CellResult {
         for verdict in verdicts {
             let at = self.expectations.iter().position(|known| known.index == verdict.index);
             let at = at.unwrap_or_else(|| {
-                self.expectations.push(unjudged(plan, verdict.index));
+                self.expectations.push(before_runs(plan, verdict.index));
                 self.expectations.len() - 1
             });
             let case = || FirstCase {
@@ -214,7 +214,7 @@ impl CellResult {
 }
 
 /// An expectation of the scenario before any run.
-fn unjudged(plan: &Plan, index: usize) -> ExpectationResult {
+fn before_runs(plan: &Plan, index: usize) -> ExpectationResult {
     let known = plan.scenario.expectations().iter().find(|known| known.index() == index);
     let [got, wanted, premise, command] = Default::default();
     ExpectationResult {
@@ -311,7 +311,8 @@ impl Report {
             ExitCode::NothingRan
         } else if self.missing_total > 0
             || any(VerdictKind::Inconclusive)
-            || (self.manifest.strict && !self.not_exercised().is_empty())
+            || (self.manifest.strict
+                && !(self.not_exercised().is_empty() && self.manifest.skipped.is_empty()))
         {
             ExitCode::Inconclusive
         } else {

@@ -171,7 +171,7 @@ pub fn begin(plan: &Plan, folder: &Folder) -> Result<(), ReportError> {
     let mut files: Vec<String> = names.clone().map(|name| format!("{name}.csv")).collect();
     files.push(JOURNAL.to_owned());
     files.extend(names.filter(|_| cfg!(feature = "parquet")).map(|name| format!("{name}.parquet")));
-    for svg in figure::sweep_files(&plan.plots, plan.axes.len()) {
+    for svg in figure::sweep_files(&plan.plots, plan.axes.len(), plan.draws_regions()) {
         files.extend(cfg!(feature = "png").then(|| svg.replace(".svg", ".png")));
         files.push(svg);
     }
@@ -197,7 +197,7 @@ pub fn finish(
             let copies = copies.map(|(name, columns)| crate::table::write_parquet(folder, name, &columns));
             manifest.files.extend(copies.collect::<Result<Vec<_>, _>>()?);
         }
-        for (name, svg) in figure::sweep(&report) {
+        for (name, svg) in figure::sweep(&report, plan.draws_regions()) {
             manifest.files.push(folder.write(&name, svg.as_bytes())?);
             #[cfg(feature = "png")]
             manifest.files.push(super::replay::write_png(folder, &name, &svg)?);

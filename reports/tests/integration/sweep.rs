@@ -468,9 +468,9 @@ fn an_expectation_that_is_judged_nowhere_is_told_of() {
     let text = TEXT.replacen("cells = \"every\"", "cells = \"link.far.latency <= 5ms\"", 1);
     let mut plan = of_text(&text, lab.path().join("s"), &VARY, 2);
     let report = run(&plan);
-    assert_eq!(report.manifest.unjudged, ["t.toml:19: something is appended"]);
+    assert_eq!(report.manifest.skipped.iter().map(|one| &one.place).collect::<Vec<_>>(), ["t.toml:19"]);
     assert!(
-        text_of(&report).contains("not tested: the sweep does not include these values"),
+        text_of(&report).contains("1 skipped, because no cell meets the conditions"),
         "{}",
         text_of(&report)
     );

@@ -97,6 +97,7 @@ pub(crate) fn evaluate(
         };
         let summary = narrowed.as_ref().unwrap_or(summary);
         let Comparison { outcome, got, wanted } = match &expectation.check {
+            Check::Unread => unreachable!("the check of an expectation that applies has been read"),
             Check::Metric { metric, topic, bounds } => {
                 let of = topic.as_ref().map_or(String::new(), |(name, _)| format!(" of {name}"));
                 of_metric(metric, &of, *bounds, summary, length)
@@ -142,6 +143,7 @@ fn premise(expectation: &Expectation, summary: &RunSummary) -> (bool, String) {
     let mut parts: Vec<(bool, String)> = Vec::new();
     let mut ask = |premise: Premise| parts.push(((premise.holds)(summary), premise.sentence.to_owned()));
     match &expectation.check {
+        Check::Unread => {}
         Check::Metric { metric, .. } => ask(metric.premise),
         Check::State { subject: Subject::Partition { .. }, .. } | Check::Leaders { .. } => ask(Premise::RAN),
         Check::State { subject: Subject::Lag { .. }, .. } => ask(Premise::LAG),

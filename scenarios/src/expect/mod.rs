@@ -15,7 +15,7 @@ use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::protocol::Profile;
 
 use crate::source::Span;
-use crate::sweep::{Axis, Cells};
+use crate::sweep::Cells;
 
 /// The share of a cell's runs in which an expectation must hold.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -35,7 +35,8 @@ pub struct Expectation {
     pub(crate) cells: Cells,
     pub(crate) share: Option<ShareRule>,
     pub(crate) that: String,
-    pub(crate) under: Vec<Profile>,
+    /// `None`: every profile.
+    pub(crate) under: Option<Vec<Profile>>,
     pub(crate) given_faults: Vec<String>,
     pub(crate) check: Check,
     pub(crate) span: Span,
@@ -52,29 +53,26 @@ impl Expectation {
         self.index
     }
 
-    /// The profiles and ISR rules under which it must hold.
-    pub fn under(&self) -> &[Profile] {
-        &self.under
+    /// Whether it names cells of a sweep by conditions, so that it never applies to a replay.
+    pub fn is_only_for_sweeps(&self) -> bool {
+        matches!(self.cells, Cells::Where(_))
     }
 
-    /// Whether it is about cells that a sweep over these axes and profiles does not have, so that
-    /// nothing would check it.
-    pub fn names_no_cell_of(&self, axes: &[Axis], profiles: &[Profile]) -> bool {
-        let under = profiles.iter().any(|profile| self.under.iter().any(|own| own.name == profile.name));
-        match &self.cells {
-            Cells::AsWritten => false,
-            Cells::Every => !under,
-            Cells::Where(conditions) => {
-                let known =
-                    conditions.iter().all(|condition| axes.iter().any(|axis| axis.key() == condition.key()));
-                let met = axes.iter().all(|axis| {
-                    let of_axis = || conditions.iter().filter(|condition| condition.key() == axis.key());
-                    (0..axis.values().len())
-                        .any(|value| of_axis().all(|condition| condition.is_met([(axis, value)].into_iter())))
-                });
-                !(under && known && met)
+    /// Explains why it applies to none of the runs under `profiles`, as a clause.
+    pub fn skip_reason(&self, profiles: &[Profile]) -> String {
+        match &self.under {
+            Some(under) if !profiles.iter().any(|profile| self.is_under(profile)) => {
+                let names: Vec<&str> = under.iter().map(|profile| profile.name).collect();
+                format!("no run uses {}", names.join(" or "))
             }
+            _ if self.is_only_for_sweeps() => "no cell meets the conditions in `cells`".to_owned(),
+            _ => "no run has the cluster as written in the scenario file".to_owned(),
         }
+    }
+
+    /// Whether it is about a profile, in the cells that it applies to.
+    pub fn is_under(&self, profile: &Profile) -> bool {
+        self.under.as_ref().is_none_or(|under| under.iter().any(|own| own.name == profile.name))
     }
 
     /// The share of runs in which it must hold; all if `None`.
@@ -89,12 +87,14 @@ impl Expectation {
 
     /// Whether it must hold under a profile.
     pub fn applies_to(&self, profile: &Profile) -> bool {
-        self.judged && self.under.iter().any(|own| own.name == profile.name)
+        self.judged && self.is_under(profile)
     }
 }
 
 #[derive(Clone, Debug)]
 pub(crate) enum Check {
+    /// The expectation does not apply to this cluster, so its check was not read.
+    Unread,
     /// A metric of the run, or of one topic: its name and number.
     Metric { metric: &'static Metric, topic: Option<(String, usize)>, bounds: Bounds },
     /// The times at which a replica, or any replica, left or joined an ISR.

@@ -28,11 +28,12 @@ table! { EXPECT, "[[expect]]",
      `--set duration=` changes it, a difference that the new length alone can explain counts as a premise that did not \
      hold, not as a failure.";
     "that": Kind::Text, required, "The expectation as one sentence.";
-    "under": Kind::OneOrList(&Kind::Profile), ("everything in `compare`"),
+    "under": Kind::OneOrList(&Kind::Profile), ("set by `expectations.scope`: every profile that is run"),
         "The profiles and ISR rules under which it must hold. All of them must be in `compare`.";
     "given.fault": Kind::OneOrList(&FAULT), ("none"), "Faults that must have happened for the check to mean anything.";
-    "cells": Kind::OneOrList(&Kind::Text), ("combinations that leave the cluster settings unchanged"),
-        "The cells (combinations of values) of a sweep to check: `every`, or those that meet all of these conditions, such as \
+    "cells": Kind::OneOrList(&Kind::Text), ("set by `expectations.scope`: every cell"),
+        "The cells (combinations of values) of a sweep to check: `every`; `as-written`, where the cluster is the same as in \
+         the file (this also limits a replay with `--set`); or those that meet all of these conditions, such as \
          `link.follower.latency <= 20ms` (operators `<`, `<=`, `=`, `!=`, `>=`, `>`, surrounded by spaces; the sweep must \
          vary the key). An expectation with conditions is not checked in a replay.";
     "share": Kind::Number { min: 0.0, max: SHARE_MAX }, ("it must hold under every seed"),
@@ -79,15 +80,16 @@ const CHECKS: &str = "a `metric` with equals, at.least, at.most or between; or t
 /// Reads the `[[expect]]` tables.
 pub(super) fn expectations(top: &Fields, world: &World<'_>, context: &mut Context<'_>) -> Vec<Expectation> {
     let mut expectations = Vec::new();
+    let as_written = top.get::<String>("expectations.scope").as_deref() == Some("as-written");
+    let compared = as_written.then(|| context.scope.compare.unwrap_or(world.compare).to_vec());
     for (index, fields) in top.tables("expect").enumerate() {
-        let cells = cells(fields, top, context);
-        if !context.scope.reads(&cells) {
-            continue;
-        }
+        let cells =
+            cells(fields, top, context).unwrap_or(if as_written { Cells::AsWritten } else { Cells::Every });
         let judged = context.scope.judges(&cells);
         let share = share(fields, context);
-        let under = under(fields, world, context);
-        let check = check(fields, world, context);
+        let under = under(fields, world, context).or_else(|| compared.clone());
+        let check =
+            if context.scope.reads(&cells) { check(fields, world, context) } else { Some(Check::Unread) };
         let (Some(that), Some(check)) = (fields.get::<String>("that"), check) else { continue };
         if that.trim().contains(['\n', '\r']) {
             context.refuse::<()>(fields, "that", "has a line break", "a sentence on one line");
@@ -109,14 +111,15 @@ pub(super) fn expectations(top: &Fields, world: &World<'_>, context: &mut Contex
     expectations
 }
 
-/// The cells of a sweep that the expectation is about.
-fn cells(fields: &Fields, top: &Fields, context: &mut Context<'_>) -> Cells {
-    const ACCEPTED: &str = "\"every\", or conditions such as \"link.follower.latency <= 20ms\", with an operator of <, <=, \
-                            =, !=, >=, > surrounded by spaces";
+/// The cells of a sweep that the expectation is about, if it names them.
+fn cells(fields: &Fields, top: &Fields, context: &mut Context<'_>) -> Option<Cells> {
+    const ACCEPTED: &str = "\"every\", \"as-written\", or conditions such as \"link.follower.latency <= 20ms\", with an \
+                            operator of <, <=, =, !=, >=, > surrounded by spaces";
     let texts: Vec<String> = fields.get("cells").unwrap_or_default();
     match texts.as_slice() {
-        [] => return Cells::AsWritten,
-        [every] if every == "every" => return Cells::Every,
+        [] => return None,
+        [word] if word == "every" => return Some(Cells::Every),
+        [word] if word == "as-written" => return Some(Cells::AsWritten),
         _ => {}
     }
     let mut conditions = Vec::new();
@@ -131,7 +134,7 @@ fn cells(fields: &Fields, top: &Fields, context: &mut Context<'_>) -> Cells {
             }
         }
     }
-    Cells::Where(conditions)
+    Some(Cells::Where(conditions))
 }
 
 /// Checks that a condition is about a key that the scenario's own sweep varies, if it has one, and
@@ -176,10 +179,10 @@ fn share(fields: &Fields, context: &mut Context<'_>) -> Option<ShareRule> {
     Some(ShareRule { share, confidence: fields.get("confidence").unwrap_or(0.95) })
 }
 
-/// The profiles under which it must hold.
-fn under(fields: &Fields, world: &World<'_>, context: &mut Context<'_>) -> Vec<Profile> {
+/// The profiles under which it must hold, if it names them.
+fn under(fields: &Fields, world: &World<'_>, context: &mut Context<'_>) -> Option<Vec<Profile>> {
     if !fields.has("under") {
-        return world.compare.to_vec();
+        return None;
     }
     let under: Vec<Profile> = fields.get("under").unwrap_or_default();
     let stray = under.iter().find(|profile| !world.compare.contains(profile));
@@ -188,7 +191,7 @@ fn under(fields: &Fields, world: &World<'_>, context: &mut Context<'_>) -> Vec<P
         let accepted = format!("a name in `compare`: {}", names.join(", "));
         context.refuse::<()>(fields, "under", format!("\"{}\" is not compared", profile.name), accepted);
     }
-    under
+    Some(under)
 }
 
 fn check(fields: &Fields, world: &World<'_>, context: &mut Context<'_>) -> Option<Check> {

@@ -173,35 +173,34 @@ pub(crate) fn elements(count: usize) -> String {
     format!("{count} element{}", if count == 1 { "" } else { "s" })
 }
 
-/// What the expectations of a scenario are to judge.
+/// The run that the expectations of a scenario are read for.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Scope<'a> {
-    /// The scenario by itself.
-    Replay,
-    /// A cell of a sweep.
-    Cell {
-        /// The varied keys and the numbers of their values.
-        point: &'a [(&'a Axis, usize)],
-        /// Whether the cluster is the same as in the file.
-        as_written: bool,
-    },
+pub(crate) struct Scope<'a> {
+    /// The varied keys and the numbers of their values; `None` in a replay.
+    pub point: Option<&'a [(&'a Axis, usize)]>,
+    /// Whether the cluster is the same as in the file.
+    pub as_written: bool,
+    /// The profiles that the file compares; `None` if the file is read without overrides.
+    pub compare: Option<&'a [Profile]>,
 }
 
 impl Scope<'_> {
-    /// Whether to read an expectation about these cells. One about other cells may make no sense
-    /// in this one.
+    /// A replay of the file without overrides.
+    pub const FILE: Self = Scope { point: None, as_written: true, compare: None };
+
+    /// Whether to read the check of an expectation about these cells. It may make no sense in
+    /// another cluster. The file itself is read completely, so that its mistakes are found.
     pub fn reads(self, cells: &Cells) -> bool {
-        matches!(self, Scope::Replay) || self.judges(cells)
+        self.compare.is_none() || self.judges(cells)
     }
 
     pub fn judges(self, cells: &Cells) -> bool {
-        match (self, cells) {
-            (_, Cells::Every) | (Scope::Replay, Cells::AsWritten) => true,
-            (Scope::Replay, Cells::Where(_)) => false,
-            (Scope::Cell { as_written, .. }, Cells::AsWritten) => as_written,
-            (Scope::Cell { point, .. }, Cells::Where(conditions)) => {
+        match cells {
+            Cells::Every => true,
+            Cells::AsWritten => self.as_written,
+            Cells::Where(conditions) => self.point.is_some_and(|point| {
                 conditions.iter().all(|condition| condition.is_met(point.iter().copied()))
-            }
+            }),
         }
     }
 }

@@ -19,6 +19,11 @@ table! { TOP, "the top level", "What the scenario shows, how long it runs, and w
         "The profiles and ISR rules to run the scenario under, in this order. A profile such as `kafka-2.5` has the \
          rules and the defaults of a Kafka version. An ISR rule such as `post-4485` runs with the defaults of Kafka \
          0.11.";
+    "expectations.scope": Kind::Choice(&["every-run", "as-written"]), "every-run",
+        "The runs that an `[[expect]]` table applies to if it has no `under` or no `cells`. `every-run`: every profile \
+         and every cell of a sweep, also with `--profile` and `--set`. `as-written`: only the profiles in this file's \
+         `compare`, and only while the cluster is the same as in this file; another `seed`, `sample.every` or `duration` \
+         is not a change. An expectation that applies to no run is listed as skipped.";
     "defects": Kind::OneOrList(&Kind::Choice(&Defect::NAMES)), ("those of each compared version"),
         "Known defects of Kafka to add to every compared profile; [versions.md](versions.md) describes them.";
     "fixed": Kind::OneOrList(&Kind::Choice(&Defect::NAMES)), ("none"),

@@ -7,10 +7,9 @@ use super::axis::Axis;
 use super::quantity::Quantity;
 use crate::scalar::shown;
 
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Cells {
     /// The cells in which the cluster is the same as in the file.
-    #[default]
     AsWritten,
     Every,
     /// The cells that meet all of these conditions.

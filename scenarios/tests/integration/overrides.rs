@@ -112,8 +112,8 @@ fn what_an_override_leaves_out_is_no_mistake() {
     assert_eq!(short.variants(), ["kafka-2.5".parse().unwrap()]);
     let applying =
         short.expectations().iter().filter(|expectation| expectation.applies_to(&short.variants()[0]));
-    // The one that names no profiles is for all that are compared.
-    assert_eq!(applying.count(), 1);
+    // The library's expectations are for the profiles in the file.
+    assert_eq!(applying.count(), 0);
 }
 
 #[test]

@@ -21,12 +21,12 @@ seeds = 3
 
 [[expect]]
 that = "as written"
+cells = "as-written"
 metric = "isr_shrinks"
 equals = 0
 
 [[expect]]
 that = "everywhere"
-cells = "every"
 metric = "isr_shrinks"
 equals = 0
 
@@ -69,7 +69,7 @@ fn expectations_speak_of_their_cells() {
     assert_eq!(judged(&at(0, 1)), ["everywhere", "where it is near"]);
     assert_eq!(judged(&at(1, 1)), ["as written", "everywhere", "where it is near"], "10 s is the default");
     assert_eq!(judged(&at(2, 1)), ["everywhere"]);
-    let rule = at(0, 1).expectations()[1].share().unwrap();
+    let rule = at(0, 1).expectations()[2].share().unwrap();
     assert_eq!((rule.share, rule.confidence), (0.9, 0.99));
 }
 
@@ -77,8 +77,8 @@ fn expectations_speak_of_their_cells() {
 fn a_cell_does_not_trip_over_expectations_about_another() {
     // Broker 3 has no replica in the second cell, and an expectation about it would be wrong there.
     let text = TEXT.replace("brokers = 2", "brokers = 3").replace("[1, 2]", "[1, 2, 3]").replace(
-        "that = \"as written\"\nmetric = \"isr_shrinks\"\nequals = 0",
-        "that = \"as written\"\nbroker = 3\nshrinks = []",
+        "\"as-written\"\nmetric = \"isr_shrinks\"\nequals = 0",
+        "\"as-written\"\nbroker = 3\nshrinks = []",
     );
     let scenario = Scenario::parse(&text, "t.toml").unwrap();
     let axis: Axis = "topic.t.replicas=[1,2,3],[1,2]".parse().unwrap();
@@ -98,7 +98,7 @@ fn what_is_wrong_with_a_sweep_is_said() {
         ),
         ("seeds = 3", "seeds = 0", "sweep.seeds: is 0"),
         ("seeds = 3", "seed = 3", "sweep.seed: unknown key"),
-        ("\"every\"", "\"all\"", "expect.2.cells: is \"all\""),
+        ("\"as-written\"", "\"all\"", "expect.1.cells: is \"all\""),
         ("latency <= 5ms", "latency<=5ms", "surrounded by spaces"),
         (
             "\"link.follower.latency <= 5ms\"",
@@ -119,21 +119,19 @@ fn what_is_wrong_with_a_sweep_is_said() {
 }
 
 #[test]
-fn an_expectation_without_a_cell_is_found() {
-    let scenario = Scenario::parse(TEXT, "t.toml").unwrap();
-    let profile = scenario.variants();
-    let none = |axes: &[Axis], profiles: &[isrlab_sim::protocol::Profile]| -> Vec<&str> {
-        let known = scenario.expectations().iter();
-        known.filter(|known| known.names_no_cell_of(axes, profiles)).map(|known| known.that()).collect()
+fn only_a_change_of_the_cluster_leaves_the_scope_as_written() {
+    let text = format!("expectations.scope = 'as-written'{TEXT}");
+    let set = |key: &str, value: &str| {
+        Scenario::parse(&text, "t.toml").unwrap().with_overrides(&[(key.into(), value.into())]).unwrap()
     };
-    let axis = |given: &str| given.parse::<Axis>().unwrap();
-    assert_eq!(none(&axes(&scenario), profile), Vec::<&str>::new());
-    assert_eq!(none(&[], profile), ["where it is near"], "its keys are not varied");
-    let far = [axis("link.follower.latency=6ms,7ms"), axis("replica.lag.time.max.ms=10s")];
-    assert_eq!(none(&far, profile), ["where it is near"]);
-    let near = [axis("link.follower.latency=5ms,7ms"), axis("replica.lag.time.max.ms=10s")];
-    assert_eq!(none(&near, profile), Vec::<&str>::new());
-    assert_eq!(none(&near, &["kafka-2.5".parse().unwrap()]), ["everywhere", "where it is near"]);
+    for (key, value) in
+        [("seed", "9"), ("duration", "9s"), ("sample.every", "5ms"), ("link.follower.latency", "5ms")]
+    {
+        assert_eq!(judged(&set(key, value)), ["as written", "everywhere"], "{key}");
+    }
+    assert!(judged(&set("link.follower.latency", "6ms")).is_empty());
+    assert!(judged(&set("compare", "kafka-2.5")).is_empty());
+    assert_eq!(judged(&set("expectations.scope", "every-run")).len(), 2);
 }
 
 #[test]
