@@ -1,5 +1,5 @@
 name: isrlab
-description: Replay scenarios of Kafka's replication. The job fails if an expectation or an invariant does not hold.
+description: Replay scenarios of Kafka's replication. The job fails if a guarantee or an expectation is violated.
 inputs:
   scenarios:
     description: Scenario files, separated by blanks

@@ -21,11 +21,7 @@ impl Wanted {
         let code = output::result(&text, code);
         match cases.and_then(|cases| self.annotate(&document.name, &cases)) {
             Ok(()) => code,
-            Err(error) => {
-                let failed = output::failure(&error);
-                // A violation was still found.
-                if code == ExitCode::Violated { code } else { failed }
-            }
+            Err(error) => ExitCode::worst([code, output::failure(&error)]),
         }
     }
 

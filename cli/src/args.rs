@@ -14,10 +14,11 @@ use std::path::PathBuf;
 const EXIT_CODES: &str = "\
 Exit codes:
   0  success: all checks passed
-  1  failure: an invariant or an expectation was violated
+  1  failure: a guarantee or an expectation was violated; with --strict also any unexpected loss
   2  invalid options or input
   3  incomplete: interrupted, a limit was reached, or a file could not be read or written
-  4  nothing ran";
+  4  nothing ran
+  5  a self-check failed: this is a bug in isrlab";
 
 /// Shown below the help of `report`, which checks nothing itself.
 const REPORT_EXIT_CODES: &str = "\

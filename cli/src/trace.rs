@@ -42,7 +42,8 @@ pub fn trace(args: &TraceArgs) -> ExitCode {
         ));
     }
     match write(args, &request, &stop) {
-        Ok(traced) => {
+        Ok(mut traced) => {
+            traced.judge(&scenario, &profile);
             for note in traced.notes(&request) {
                 output::note(&note);
             }

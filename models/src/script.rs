@@ -1,7 +1,8 @@
 //! Writes the steps of a counterexample as a scenario, and confirms that the simulator shows the violation.
 
 use isrlab_scenarios::{ExpectationObserver, Scenario};
-use isrlab_sim::cluster::{Cluster, RunOptions};
+use isrlab_sim::Simulation;
+use isrlab_sim::cluster::RunOptions;
 
 use crate::checker::Compact;
 use crate::trace::{PathStep, Trace};
@@ -147,9 +148,9 @@ impl Script {
         if let Some(profile) = stage.fixed_in {
             text += &(expect("holds", profile) + "violates = \"nothing\"\n");
         }
-        replay(&text)
+        let expected = replay(&text)
             .map_err(|error| format!("a simulated cluster does not follow this counterexample: {error}"))?;
-        Ok(text)
+        Ok(text + &expected)
     }
 
     fn cluster(&self, stage: &Stage, end: u64) -> String {
@@ -228,12 +229,15 @@ where
 }
 
 /// Runs a scenario under each of its profiles. The error is the first expectation that fails.
-fn replay(text: &str) -> Result<(), String> {
+///
+/// Returns `[[expect]]` tables for the properties that the history of the runs violates.
+fn replay(text: &str) -> Result<String, String> {
+    let mut expected = String::new();
     let scenario = Scenario::parse(text, "counterexample").map_err(|error| error.to_string())?;
     let options = RunOptions { sample_every: Some(scenario.sample_every()) };
     for profile in scenario.variants() {
         let spec = scenario.cluster_spec(profile).map_err(|error| error.to_string())?;
-        let mut cluster = Cluster::new(&spec, scenario.seed()).map_err(|error| error.to_string())?;
+        let mut cluster = Simulation::new(&spec, scenario.seed()).map_err(|error| error.to_string())?;
         let mut observer = ExpectationObserver::new(&scenario, profile);
         let (_, summary) =
             cluster.run(&options, &mut observer, &mut |_| true).map_err(|error| error.to_string())?;
@@ -242,6 +246,14 @@ fn replay(text: &str) -> Result<(), String> {
         {
             return Err(format!("expected {}; got {}", failed.wanted, failed.got));
         }
+        let names: std::collections::BTreeSet<_> =
+            summary.history.violations.iter().map(|found| found.property.name()).collect();
+        for name in names {
+            let profile = profile.name;
+            expected += &format!(
+                "\n[[expect]]\nthat = \"the run violates {name}\"\nunder = \"{profile}\"\nviolates = \"{name}\"\n"
+            );
+        }
     }
-    Ok(())
+    Ok(expected)
 }

@@ -1,6 +1,6 @@
 //! What can go wrong when results are written or read back.
 
-use crate::run::ExitCode;
+use crate::ExitCode;
 use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};

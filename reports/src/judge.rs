@@ -1,8 +1,11 @@
-//! Checks the expectations of a scenario in one run.
+//! Judges one run: its violations, its expectations, and the exit code that follows from them.
 
+use crate::document::human;
 use crate::run::Cell;
 use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::cluster::RunSummary;
+use isrlab_sim::history::{Cause, Findings};
+use isrlab_sim::properties::Property;
 use serde::{Deserialize, Serialize};
 
 /// The verdict on an expectation.
@@ -29,6 +32,15 @@ impl VerdictKind {
             VerdictKind::PremiseNeverMet
         } else {
             VerdictKind::Held
+        }
+    }
+
+    pub fn exit_code(self, strict: bool) -> ExitCode {
+        match self {
+            VerdictKind::Violated => ExitCode::Violated,
+            VerdictKind::Inconclusive => ExitCode::Inconclusive,
+            VerdictKind::PremiseNeverMet if strict => ExitCode::Inconclusive,
+            _ => ExitCode::Held,
         }
     }
 
@@ -69,4 +81,150 @@ pub fn verdicts(cell: &Cell, observer: &ExpectationObserver, summary: &RunSummar
         premise: verdict.premise,
     });
     verdicts.collect()
+}
+
+/// The exit codes of `isrlab`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u8)]
+pub enum ExitCode {
+    /// Everything held or was expected, and the run was complete.
+    Held = 0,
+    /// A guarantee or an expectation was violated.
+    Violated = 1,
+    BadInput = 2,
+    /// A limit, an interrupt or an I/O failure; with `--strict`, also something that was not tested.
+    Inconclusive = 3,
+    NothingRan = 4,
+    /// A self-check failed: this is a bug in isrlab.
+    Bug = 5,
+}
+
+impl ExitCode {
+    /// The most serious of several codes. A violation counts even if other runs are missing.
+    pub fn worst(codes: impl IntoIterator<Item = ExitCode>) -> ExitCode {
+        use ExitCode::*;
+        let rank = |code: &ExitCode| {
+            [Held, Inconclusive, NothingRan, BadInput, Violated, Bug].iter().position(|own| own == code)
+        };
+        codes.into_iter().max_by_key(rank).unwrap_or(Held)
+    }
+}
+
+/// The rows of the table of verdicts in docs/verdicts.md, the most serious first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ViolationKind {
+    /// isrlab contradicted itself.
+    SelfCheck,
+    /// Kafka did not keep a guarantee.
+    Guarantee,
+    /// Records were lost, and the settings allow that.
+    AllowedLoss,
+}
+
+impl ViolationKind {
+    pub fn name(self) -> &'static str {
+        match self {
+            ViolationKind::SelfCheck => "self-check",
+            ViolationKind::Guarantee => "guarantee",
+            ViolationKind::AllowedLoss => "allowed-loss",
+        }
+    }
+}
+
+/// The violations of one property in one run that have the same cause, over all partitions.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RunViolation {
+    pub kind: ViolationKind,
+    /// The name of a [`Property`].
+    pub property: String,
+    /// The name of a [`Cause`].
+    pub cause: String,
+    /// The setting that allows it, such as `acks=1`.
+    pub allowed_by: Option<String>,
+    /// Whether an `[[expect]]` table of the scenario expects it.
+    pub expected: bool,
+    /// When and where it first happened.
+    pub at_ns: u64,
+    pub partition: String,
+    pub partitions: u64,
+    /// 0 if the property is not about records.
+    pub records: u64,
+}
+
+impl RunViolation {
+    pub fn exit_code(&self, strict: bool) -> ExitCode {
+        match self.kind {
+            ViolationKind::SelfCheck => ExitCode::Bug,
+            _ if self.expected => ExitCode::Held,
+            ViolationKind::AllowedLoss if !strict => ExitCode::Held,
+            _ => ExitCode::Violated,
+        }
+    }
+
+    /// Whether both are of the same property, for the same reason, and count the same.
+    pub fn is_like(&self, other: &RunViolation) -> bool {
+        (&self.property, &self.cause, &self.allowed_by, self.expected)
+            == (&other.property, &other.cause, &other.allowed_by, other.expected)
+    }
+
+    /// The statement of the property.
+    pub fn sentence(&self) -> &'static str {
+        Property::ALL
+            .iter()
+            .find(|property| property.name() == self.property)
+            .map_or("", |found| found.sentence())
+    }
+
+    /// The explanation of the cause, in whole sentences.
+    pub fn explanation(&self) -> &'static str {
+        Cause::all().find(|cause| cause.name() == self.cause).map_or("", |found| found.describe().1)
+    }
+
+    /// `3 records in orders-0, first at 20.000 s; cause: KAFKA-1211`.
+    pub fn facts(&self) -> String {
+        let records = match self.records {
+            0 => String::new(),
+            records => human::plural(records as f64, "record", "records") + " ",
+        };
+        let others = match self.partitions - 1 {
+            0 => String::new(),
+            others => format!(" and {}", human::plural(others as f64, "other partition", "other partitions")),
+        };
+        let at = human::time(self.at_ns as f64 / 1e6);
+        let cause = if self.cause == Cause::Unknown.name() { "cause" } else { "cause:" };
+        let allowed =
+            self.allowed_by.as_ref().map_or_else(String::new, |setting| format!("; allowed by {setting}"));
+        format!("{records}in {}{others}, first at {at}; {cause} {}{allowed}", self.partition, self.cause)
+    }
+}
+
+/// The violations of a run that reached its end, the most serious first.
+pub fn violations(cell: &Cell, findings: &Findings) -> Vec<RunViolation> {
+    let mut merged: Vec<RunViolation> = Vec::new();
+    for violation in &findings.violations {
+        let found = RunViolation {
+            kind: match violation.allowed_by {
+                _ if violation.property.is_self_check() => ViolationKind::SelfCheck,
+                None => ViolationKind::Guarantee,
+                Some(_) => ViolationKind::AllowedLoss,
+            },
+            property: violation.property.name().to_owned(),
+            cause: violation.cause.name().to_owned(),
+            allowed_by: violation.allowed_by.map(|setting| setting.to_string()),
+            expected: cell.scenario.expects(&cell.spec.profile, violation, findings),
+            at_ns: violation.at.as_nanos(),
+            partition: cell.layout.partitions[violation.partition].to_string(),
+            partitions: 1,
+            records: violation.records,
+        };
+        match merged.iter_mut().find(|known| known.is_like(&found)) {
+            Some(known) => {
+                (known.partitions, known.records) = (known.partitions + 1, known.records + found.records)
+            }
+            None => merged.push(found),
+        }
+    }
+    merged.sort_by_key(|found| (found.expected, found.kind, found.records == 0));
+    merged
 }

@@ -35,7 +35,7 @@ pub mod table;
 pub mod trace;
 
 pub use error::ReportError;
-pub use judge::VerdictKind;
-pub use run::{ClusterSimulator, ExitCode, Plan, Report, RunStop, Simulator};
+pub use judge::{ExitCode, VerdictKind};
+pub use run::{ClusterSimulator, Plan, Report, RunStop, Simulator};
 
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");

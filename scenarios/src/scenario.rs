@@ -8,6 +8,7 @@ use std::sync::Arc;
 use isrlab_sim::cluster::RunSummary;
 use isrlab_sim::cluster::spec::ClusterSpec;
 use isrlab_sim::engine::SimDuration;
+use isrlab_sim::history::{Cause, Findings, Violation};
 use isrlab_sim::protocol::Profile;
 
 use crate::diagnostic::{Diagnostics, Problems};
@@ -355,6 +356,22 @@ impl Scenario {
         let spec = self.model.cluster(profile, &mut problems);
         problems.into_result(&self.sources)?;
         Ok(spec)
+    }
+
+    /// Whether an expectation that applies to `profile` expects a violation among `findings`.
+    ///
+    /// One defect often violates several properties. So a violation also counts as expected if one with the same
+    /// known cause is, unless only that one is allowed by the settings.
+    pub fn expects(&self, profile: &Profile, violation: &Violation, findings: &Findings) -> bool {
+        let is_named = |violation: &Violation| {
+            self.expectations().iter().any(|own| own.applies_to(profile) && own.expects(violation))
+        };
+        let implies = |other: &Violation| {
+            other.cause == violation.cause && (other.allowed_by.is_none() || violation.allowed_by.is_some())
+        };
+        is_named(violation)
+            || violation.cause != Cause::Unknown
+                && findings.violations.iter().any(|other| implies(other) && is_named(other))
     }
 
     /// Checks the expectations that apply to `profile` after a run that `observer` watched.

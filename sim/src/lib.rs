@@ -5,10 +5,16 @@
 //!   sequence can all drive the same code.
 //! - [`engine`] is a discrete-event engine that knows nothing of Kafka.
 //! - [`cluster`] is the cluster that the engine drives: producers, brokers, links and faults.
-//! - [`invariants`] holds what must be true after every step, as functions that the simulator
-//!   and the models both call.
+//! - [`history`] judges a run from its events: which records survive, and how long clients waited.
+//! - [`properties`] names what must hold, and has the checks that the simulator and the models both call.
+//!
+//! [`Simulation`] is the entry point: it runs a cluster and checks its history.
 
 pub mod cluster;
 pub mod engine;
-pub mod invariants;
+pub mod history;
+pub mod properties;
 pub mod protocol;
+mod simulation;
+
+pub use simulation::{SelfCheckFailure, Simulation};

@@ -79,7 +79,7 @@ class Result:
 
     @property
     def held(self) -> bool:
-        """Whether all expectations and invariants held."""
+        """Whether no guarantee and no expectation was violated."""
         return self.data.get("exit_code", 0) == 0
 
     @property

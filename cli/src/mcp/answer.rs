@@ -95,11 +95,13 @@ pub struct Answer {
 enum Status {
     /// Everything was as the scenario or model expects. That can include a known defect of Kafka.
     AsExpected,
-    /// An invariant or an expectation was violated.
+    /// A guarantee or an expectation was violated.
     Violated,
     /// A limit was reached, or more seeds are needed.
     Inconclusive,
     NothingRan,
+    /// A self-check of isrlab failed, so the results cannot be trusted.
+    Bug,
 }
 
 /// Saves the whole result in the folder, and returns its summary.
@@ -113,6 +115,7 @@ pub fn write(ended: &Ended, folder: &Path) -> Result<CallToolResult, String> {
         status: match ended.code {
             Some(0) => Status::AsExpected,
             Some(1) => Status::Violated,
+            Some(5) => Status::Bug,
             Some(4) => Status::NothingRan,
             _ => Status::Inconclusive,
         },

@@ -3,7 +3,8 @@
 use clap::Parser;
 use isrlab_models::check::{Answers, CheckArgs, answer};
 use isrlab_scenarios::{ExpectationObserver, Scenario};
-use isrlab_sim::cluster::{Cluster, Observer, RunOptions, RunSummary};
+use isrlab_sim::Simulation;
+use isrlab_sim::cluster::{Observer, RunOptions, RunSummary};
 use isrlab_sim::protocol::Profile;
 
 #[derive(Parser)]
@@ -27,7 +28,7 @@ pub fn parse(text: &str) -> Scenario {
 
 pub fn run<O: Observer>(scenario: &Scenario, profile: &Profile, observer: &mut O) -> RunSummary {
     let spec = scenario.cluster_spec(profile).expect("it is compared");
-    let mut cluster = Cluster::new(&spec, scenario.seed()).expect("a sound specification");
+    let mut cluster = Simulation::new(&spec, scenario.seed()).expect("a sound specification");
     let options = RunOptions { sample_every: Some(scenario.sample_every()) };
     cluster.run(&options, observer, &mut |_| true).expect("no invariant is broken").1
 }

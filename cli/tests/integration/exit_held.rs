@@ -14,12 +14,15 @@ fn a_library_scenario_holds_and_writes_its_folder() {
         "isr_changes.csv",
         "leadership.csv",
         "manifest.json",
+        "overview.csv",
+        "overview.svg",
         "produce_latency.csv",
         "report.html",
         "summary.csv",
         "timeline.csv",
         "timeline.svg",
         "truncations.csv",
+        "violations.csv",
     ];
     let mut names = lab.names("isrlab-out/kafka-4485-stall");
     names.retain(|name| !name.ends_with(".png"));

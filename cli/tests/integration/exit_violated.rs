@@ -1,4 +1,4 @@
-//! Exit code 1: an expectation or an invariant was violated.
+//! Exit code 1: an expectation or a property was violated.
 
 use crate::common::*;
 
@@ -47,27 +47,22 @@ fn the_json_tells_of_an_expectation_that_fails() {
 }
 
 #[test]
-fn a_broken_invariant_shows_event_state_seed_and_the_command_that_repeats_it() {
+fn a_violation_shows_its_time_its_cause_and_the_command_that_repeats_it() {
     let lab = Lab::new();
     lab.write("kafka-13141.toml", KAFKA_13141);
     let got = lab.run(&["replay", "kafka-13141.toml", "--seed", "3"]).code(1);
-    let got = got.out_has("(kafka-3.9-zk, seed 3)").out_has("violated at 4.151 s, after event");
-    let got = got
-        .out_has("a message from the controller to broker 3")
-        .out_has("leader broker 3: LEO 387, HW 387")
-        .out_has("acknowledged with acks=all: all below 387; under this leader, all below 387\n");
+    let got = got.out_has("kafka-3.9-zk: in orders-0, first at 4.211 s; cause: KAFKA-13141");
     let line = got.out.lines().find_map(|line| line.trim().strip_prefix("repeat it: "));
     let line = line.unwrap_or_else(|| panic!("no command that repeats it:\n{}", got.shown())).to_owned();
     assert_eq!(line, "isrlab replay kafka-13141.toml --profile kafka-3.9-zk --seed 3");
     let block = |got: &Got| {
-        let start = got.out.find("Violated invariants").unwrap_or_else(|| panic!("{}", got.shown()));
+        let start = got.out.find("Violated properties").unwrap_or_else(|| panic!("{}", got.shown()));
         let length = got.out[start..].find("repeat it").unwrap_or_else(|| panic!("{}", got.shown()));
         got.out[start..start + length].to_owned()
     };
     let again = lab.run_line(&line).code(1);
     assert_eq!(block(&again), block(&got), "the command repeats something else");
-    // The variant that keeps its promise is still there.
-    assert!(got.out.contains("kafka-3.9: every replica stayed in the ISR"), "{}", got.shown());
+    assert!(got.out.contains("No-divergence is violated under kafka-3.9-zk;"), "{}", got.shown());
 }
 
 #[test]
@@ -79,20 +74,20 @@ fn the_files_of_a_broken_run_are_whole_and_say_so() {
         is_whole_csv(name, &lab.bytes(&format!("out/{name}")));
     }
     let manifest: serde_json::Value = serde_json::from_str(&lab.read("out/manifest.json")).unwrap();
-    assert_eq!((&manifest["state"], &manifest["runs_finished"]), (&"violated".into(), &0.into()));
+    assert_eq!((&manifest["state"], &manifest["runs_finished"]), (&"violated".into(), &1.into()));
 }
 
 #[test]
-fn the_json_has_the_broken_invariant() {
+fn the_json_has_the_violation() {
     let lab = Lab::new();
     lab.write("kafka-13141.toml", KAFKA_13141);
     let json = lab.run(&["replay", "kafka-13141.toml", "--format", "json", "--no-files"]).code(1).json();
     assert_eq!((&json["exit_code"], &json["violations_total"]), (&1.into(), &1.into()));
     let violation = &json["violations"][0];
-    has_fields(
-        violation,
-        &["criterion", "seed", "invariant", "at_ns", "event_number", "event", "state", "command"],
+    assert_eq!(
+        (&violation["property"], &violation["cause"]),
+        (&"no-divergence".into(), &"KAFKA-13141".into())
     );
-    assert_eq!(violation["at_ns"], 4_151_000_000_u64);
-    assert_eq!(json["runs_finished"], 1);
+    assert_eq!(violation["at_ns"], 4_211_000_000_u64);
+    assert_eq!(json["runs_finished"], 2);
 }

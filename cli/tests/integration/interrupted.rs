@@ -54,7 +54,8 @@ mod unix {
         let manifest: serde_json::Value = serde_json::from_str(&lab.read("out/manifest.json")).unwrap();
         assert_eq!(manifest["state"], "interrupted");
         let rows = lab.read("out/timeline.csv").lines().count() as u64 - 1;
-        assert_eq!(manifest["files"][1]["rows"], rows, "{manifest:#}");
+        let listed = manifest["files"].as_array().unwrap().iter().find(|file| file["file"] == "timeline.csv");
+        assert_eq!(listed.unwrap()["rows"], rows, "{manifest:#}");
         assert!(lab.names("out").iter().all(|name| !name.starts_with('.')), "{:?}", lab.names("out"));
     }
 

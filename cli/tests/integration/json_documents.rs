@@ -78,7 +78,19 @@ fn replay() {
     );
     assert_eq!((&json["version"], &json["exit_code"]), (&env!("CARGO_PKG_VERSION").into(), &0.into()));
     let variant = &json["variants"][0];
-    has_fields(variant, &["criterion", "runs_finished", "flapped", "metrics", "expectations", "exercised"]);
+    has_fields(
+        variant,
+        &[
+            "criterion",
+            "runs_finished",
+            "flapped",
+            "metrics",
+            "expectations",
+            "exercised",
+            "not_tested",
+            "violations",
+        ],
+    );
     has_fields(&variant["flapped"], &["runs", "share", "interval_95_wilson"]);
     let metric = ["unit", "runs", "mean", "standard_deviation", "interval_95_t", "min", "max"];
     for (name, value) in variant["metrics"].as_object().unwrap() {

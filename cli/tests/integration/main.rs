@@ -31,3 +31,4 @@ mod snapshot;
 mod sweep;
 mod sweep_output;
 mod trace;
+mod verdicts;

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use isrlab_sim::invariants::{Invariant, StepMemory, check_step};
+use isrlab_sim::properties::{Property, StepMemory, check_step};
 use isrlab_sim::protocol::{Acks, FollowerLog, IsrCriterion, Offset, PartitionLeader, ReplicaSet};
 use strum::{EnumDiscriminants, VariantNames};
 
@@ -61,11 +61,11 @@ pub struct Effect {
     pub next_fetch_joins_after: bool,
 }
 
-/// What the models hold true at every step, beside the simulator's [`Invariant`]s.
+/// What the models hold true at every step, beside the simulator's [`Property`]s.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Rule {
     /// An invariant that the simulator checks too.
-    Shared(Invariant),
+    Shared(Property),
     /// Every acknowledged record is on every member of the ISR, not only known to be.
     AcknowledgedOnEveryMember,
     /// No follower's lag in messages rises, unless something is appended.
@@ -78,7 +78,7 @@ impl Rule {
     /// All of them, in the order of [`State::broken`].
     pub fn all() -> impl Iterator<Item = Rule> {
         let own = [Rule::AcknowledgedOnEveryMember, Rule::LagRisesByAppendsOnly, Rule::AgeRisesByTimeOnly];
-        Invariant::OF_A_LEADER.into_iter().map(Rule::Shared).chain(own)
+        Property::OF_A_LEADER.into_iter().map(Rule::Shared).chain(own)
     }
 
     pub fn sentence(self) -> &'static str {
@@ -378,6 +378,7 @@ fn broken_rule(setting: &Setting, before: &Expanded, after: &Expanded, action: A
         high_watermark: before.leader.high_watermark(),
         acknowledged_end: before.leader.high_watermark(),
         lost_below: before.leader.high_watermark(),
+        ..StepMemory::default()
     };
     let holds = |rule: Rule| match rule {
         Rule::Shared(_) => true,
@@ -401,7 +402,7 @@ fn broken_rule(setting: &Setting, before: &Expanded, after: &Expanded, action: A
         }),
     };
     if let Err(invariant) = check_step(&after.leader, &mut memory) {
-        return Invariant::OF_A_LEADER.iter().position(|&one| one == invariant).map(|at| at as u8);
+        return Property::OF_A_LEADER.iter().position(|&one| one == invariant).map(|at| at as u8);
     }
     Rule::all().position(|rule| !holds(rule)).map(|at| at as u8)
 }
@@ -436,6 +437,7 @@ mod tests {
                         high_watermark: 5,
                         acknowledged_end: 5,
                         lost_below: 5,
+                        ..StepMemory::default()
                     };
                     let simulators = check_step(&after.leader, &mut memory).err();
                     let number = broken_rule(&setting, &before, &after, Action::Append(1));
@@ -449,11 +451,11 @@ mod tests {
             }
         }
         for invariant in [
-            Invariant::HighWatermarkNeverBack,
-            Invariant::HighWatermarkWithinIsr,
-            Invariant::LogEndNeverBack,
-            Invariant::IsrContainsLeader,
-            Invariant::IsrWithinReplicas,
+            Property::HighWatermarkNeverBack,
+            Property::HighWatermarkWithinIsr,
+            Property::LogEndNeverBack,
+            Property::IsrContainsLeader,
+            Property::IsrWithinReplicas,
         ] {
             assert!(seen.contains(&invariant), "{invariant} was never broken");
         }

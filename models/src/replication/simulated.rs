@@ -1,13 +1,14 @@
 //! Random runs of the simulator, followed step by step in the model of their version.
 
+use isrlab_sim::Simulation;
 use isrlab_sim::cluster::happening::{AppendSource, Happening};
 use isrlab_sim::cluster::spec::{
     Arrivals, BrokerSpec, FaultKind, FaultSpec, LinkSpec, LinksSpec, Node, PartitionSpec, PartitionStart,
     ProducerSpec, RecordedArrival, ReplicationSettings, TopicSpec,
 };
 use isrlab_sim::cluster::{
-    Belief, BrokerChange, BrokerChangeKind, Cluster, ClusterSpec, IsrChange, IsrChangeKind, LeaderChange,
-    Observer, RunOptions,
+    Belief, BrokerChange, BrokerChangeKind, ClusterSpec, IsrChange, IsrChangeKind, LeaderChange, Observer,
+    RunOptions,
 };
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use isrlab_sim::protocol::profile::Defect;
@@ -287,7 +288,7 @@ fn follow_runs(profile: &str, variant: Variant, size: Size) -> Vec<Shadow> {
             (drawn >> 33) % below
         });
         let mut shadow = Shadow::new(variant, size);
-        let mut cluster = Cluster::new(&spec, seed).expect("a sound cluster");
+        let mut cluster = Simulation::new(&spec, seed).expect("a sound cluster");
         let run = cluster.run(&RunOptions::default(), &mut shadow, &mut |_| true);
         run.unwrap_or_else(|broken| panic!("{profile}, seed {seed}: {broken}"));
         shadow

@@ -1,6 +1,6 @@
 //! The properties. They read the history that each record carries.
 
-use isrlab_sim::invariants::timestamps::{create_time_within_limits, log_append_time_not_back};
+use isrlab_sim::properties::timestamps::{create_time_within_limits, log_append_time_not_back};
 use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, TimeIndex, TimestampRules};
 
 use super::model::Timestamps;

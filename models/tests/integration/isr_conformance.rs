@@ -4,11 +4,12 @@ use isrlab_models::isr::scenario::profile_of;
 use isrlab_models::isr::setting::{Behaviour, Setting, Start};
 use isrlab_models::isr::state::{Expanded, Leader, State, compress};
 use isrlab_models::isr::step::{Action, Rule, initial_states, is_enabled, step};
+use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::{
     Arrivals, BrokerSpec, ClusterSpec, FaultKind, FaultSpec, LagSpec, LinkSpec, LinksSpec, PartitionSpec,
     PartitionStart, ProducerSpec, ReplicationSettings, TopicSpec,
 };
-use isrlab_sim::cluster::{Cluster, Observer, RunOptions, Step, StepKind};
+use isrlab_sim::cluster::{Observer, RunOptions, Step, StepKind};
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use isrlab_sim::protocol::IsrCriterion;
 use proptest::prelude::*;
@@ -231,7 +232,7 @@ fn shapes() -> impl Strategy<Value = Shape> {
 /// Runs a cluster and follows it: steps and removals.
 fn follow(shape: &Shape) -> Result<(usize, usize), String> {
     let mut conformance = Conformance::new(shape.setting);
-    let mut cluster = Cluster::new(&shape.spec(), 1).map_err(|error| error.to_string())?;
+    let mut cluster = Simulation::new(&shape.spec(), 1).map_err(|error| error.to_string())?;
     cluster
         .run(&RunOptions::default(), &mut conformance, &mut |_| true)
         .map_err(|violation| violation.to_string())?;
@@ -281,7 +282,7 @@ fn a_run_under_another_criterion_does_not_conform() {
     };
     let other = Setting { criterion: IsrCriterion::Post4485, period: setting.period, ..setting };
     let mut conformance = Conformance::new(other);
-    let mut cluster = Cluster::new(&shape.spec(), 1).expect("sound");
+    let mut cluster = Simulation::new(&shape.spec(), 1).expect("sound");
     cluster.run(&RunOptions::default(), &mut conformance, &mut |_| true).expect("no invariant is broken");
     assert!(conformance.problem.is_some());
 }

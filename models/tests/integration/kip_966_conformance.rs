@@ -8,14 +8,15 @@ use std::collections::{HashSet, VecDeque};
 
 use isrlab_models::checker::{Compact, Describe};
 use isrlab_models::kip_966::{Action, Kip966, Limits, REQUESTS, State, Variant};
+use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::{
     Arrivals, BrokerRef, BrokerSpec, ClusterSpec, FaultKind, FaultSpec, LinkEnd, LinkSelector, LinkSpec,
     LinksSpec, Node, PartitionSpec, PartitionStart, ProducerSpec, RecordedArrival, ReplicationSettings,
     TopicSpec,
 };
 use isrlab_sim::cluster::{
-    BrokerChange, BrokerChangeKind, Cluster, Happening, IsrChange, LeaderChange, Observer, RunOptions, Step,
-    StepKind, Truncation,
+    BrokerChange, BrokerChangeKind, Happening, IsrChange, LeaderChange, Observer, RunOptions, Step, StepKind,
+    Truncation,
 };
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::protocol::{Acks, Profile};
@@ -339,7 +340,8 @@ impl Shape {
         };
         let model = Model::new(Variant::AsReleased, limits)?;
         let mut recorder = Recorder::new(self.brokers);
-        let mut cluster = Cluster::new(&self.spec(profile), self.seed).map_err(|error| error.to_string())?;
+        let mut cluster =
+            Simulation::new(&self.spec(profile), self.seed).map_err(|error| error.to_string())?;
         let ran = cluster.run(&RunOptions::default(), &mut recorder, &mut |_| true);
         ran.map_err(|violation| violation.to_string())?;
         recorder.end_event();

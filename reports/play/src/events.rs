@@ -70,7 +70,7 @@ pub fn events(
         what: format!("Broker {broker}: {}", what.replace('-', " ")),
         why: reasons.of_broker(at, broker, what),
         mark: match what {
-            "stopped" | "paused" | "fenced" => "bad",
+            "stopped" | "halted" | "paused" | "fenced" => "bad",
             "unfenced" | "resumed" => "good",
             _ => "",
         },
@@ -78,14 +78,16 @@ pub fn events(
     let losses = run.losses.iter().map(|loss| {
         let records = plural(loss.records as f64, "acknowledged record", "acknowledged records");
         let partition = &layout.partitions[loss.partition];
+        let leader =
+            loss.leader.map_or_else(String::new, |leader| format!(": broker {leader} leads without them"));
         Event {
             at: ms(loss.at.as_nanos()),
-            what: format!("{records} of {partition} lost: broker {} leads without them", loss.leader),
+            what: format!("{records} of {partition} lost{leader}"),
             why: reasons.of_loss(loss),
             mark: "bad",
         }
     });
-    let errors = run.clients.bursts.iter().map(|burst| Event {
+    let errors = run.bursts.iter().map(|burst| Event {
         at: ms(burst.from_ns),
         what: burst_in_words(burst),
         why: reasons.of_burst(burst),
@@ -222,6 +224,7 @@ pub fn reason_in_words(reason: Unavailability) -> String {
         Unavailability::LeaderPaused => "the leader is paused".to_owned(),
         Unavailability::LeaderCutOff => "producers cannot reach the leader".to_owned(),
         Unavailability::LeaderNotReady => "the new leader is not ready yet".to_owned(),
+        Unavailability::LeaderSlow => "the leader is slow".to_owned(),
         Unavailability::UnderMinIsr => "the ISR is smaller than min.insync.replicas".to_owned(),
         Unavailability::WaitsForFollower(broker) => format!("the leader waits for broker {broker}"),
     }

@@ -2,7 +2,7 @@
 
 use crate::events::{Event, broker_events, events, reason_in_words};
 use isrlab_reports::layout::Layout;
-use isrlab_reports::recording::{PartitionRecording, Recording, RunRecording, Traffic};
+use isrlab_reports::recording::{PartitionRecording, Recording, RunRecording};
 use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::cluster::spec::{FaultKind, LinkEnd, LinkSelector, Node};
 use serde::Serialize;
@@ -25,6 +25,15 @@ pub struct Film {
     no_controller: Vec<(f64, f64)>,
     link_faults: Vec<LinkFault>,
     events: Vec<Event>,
+}
+
+/// The records and failed attempts of all clients in one interval.
+#[derive(Serialize)]
+struct Traffic {
+    acknowledged: u64,
+    errors: u64,
+    wait_max: f64,
+    read: u64,
 }
 
 #[derive(Serialize)]
@@ -104,8 +113,17 @@ impl Film {
             partitions: partitions.collect(),
             producers: spec.producers.iter().map(|producer| producer.name.clone()).collect(),
             consumers: spec.consumers.iter().map(|consumer| consumer.name.clone()).collect(),
-            interval: ms(run.clients.interval_ns),
-            traffic: run.clients.traffic.clone(),
+            interval: ms(run.overview.interval.as_nanos()),
+            traffic: run
+                .overview
+                .iter()
+                .map(|(_, own)| Traffic {
+                    acknowledged: own.acknowledged,
+                    errors: own.errors,
+                    wait_max: ms(own.wait_max.as_nanos()),
+                    read: own.read,
+                })
+                .collect(),
             link_faults: faults.filter_map(|(kind, windows)| LinkFault::of(kind, windows)).collect(),
             no_controller: failovers.flat_map(|(_, windows)| windows).collect(),
             events: events(spec, run, &layout, &recorded),

@@ -238,7 +238,7 @@ mod tests {
             ("zombie-leader", "kafka-2.6", "is refused", "fenced broker 1"),
             ("unclean-election", "kafka-4.4", " lost", "No member of the ISR was available"),
             ("rolling-restart", "kafka-4.4", "fenced", "controlled shutdown"),
-            ("acks-one-loses", "kafka-4.4", " lost", "acks=1"),
+            ("acks-one-loses", "kafka-4.4", " lost", "waited only for the leader"),
         ] {
             let why = why(name, profile, what);
             assert!(why.contains(reason) && why.contains("The scenario has a fault"), "{what}: {why}");

@@ -7,26 +7,10 @@ use isrlab_reports::document::human::{count, duration, plural, time};
 use isrlab_reports::layout::Layout;
 use isrlab_reports::recording::{BrokerEvent, Burst, Change, PartitionRecording, RunRecording};
 use isrlab_sim::cluster::spec::{BrokerRef, FaultKind, LinkEnd, Node};
-use isrlab_sim::cluster::{ClusterSpec, Loss, LossCause, Unavailability};
+use isrlab_sim::cluster::{ClusterSpec, Unavailability};
+use isrlab_sim::history::Loss;
 use isrlab_sim::protocol::controller::ControllerRules;
 use isrlab_sim::protocol::{IsrCriterion, ProduceError};
-
-fn loss_in_words(cause: LossCause) -> String {
-    match cause {
-        LossCause::AcksOne => {
-            "Their producer waited only for the former leader (acks=1), and the new one had not \
-                               fetched them yet."
-                .to_owned()
-        }
-        LossCause::UncleanElection => {
-            "The new leader was not in the ISR. unclean.leader.election.enable=true allows that.".to_owned()
-        }
-        LossCause::DiskLoss => {
-            "A broker started again without records that had not reached its disk.".to_owned()
-        }
-        known => format!("This version has a known defect: {}.", known.name()),
-    }
-}
 
 pub struct Reasons<'a> {
     pub spec: &'a ClusterSpec,
@@ -42,7 +26,8 @@ fn because(nearest: impl Into<String>, further: impl IntoIterator<Item = String>
 
 impl Reasons<'_> {
     pub fn of_loss(&self, loss: &Loss) -> Vec<String> {
-        because(loss_in_words(loss.cause), self.of_last_election(loss.at.as_nanos(), loss.partition))
+        let election = loss.leader.map(|_| self.of_last_election(loss.at.as_nanos(), loss.partition));
+        because(loss.cause.describe().1, election.into_iter().flatten())
     }
 
     /// Why the first batch of a burst failed.

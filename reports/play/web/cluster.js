@@ -65,9 +65,9 @@ isrlab.cluster = (() => {
     const rate = (number) => `${rounded(number * 1000 / interval)}/s`;
     const when = () => el("p", { class: "hint", text: `From ${seconds(index * interval)} to ${seconds((index + 1) * interval)}` });
     return [
-      producers.length === 0 ? null : card("Producers", some(producers), now.errors > 0 ? "bad" : now.batches_acked > 0 ? "" : "unsure",
-        facts(["acknowledged batches", rate(now.batches_acked)], ["errors", rate(now.errors)], ["slowest acknowledgement", now.batches_acked > 0 ? duration(now.latency_ns_max / 1e6) : "–"]), when()),
-      consumers.length === 0 ? null : card("Consumers", some(consumers), now.records_consumed > 0 ? "" : "unsure", facts(["records-consumed-rate", rate(now.records_consumed)]), when()),
+      producers.length === 0 ? null : card("Producers", some(producers), now.errors > 0 ? "bad" : now.acknowledged > 0 ? "" : "unsure",
+        facts(["acknowledged records", rate(now.acknowledged)], ["errors", rate(now.errors)], ["longest wait", now.wait_max > 0 ? duration(now.wait_max) : "–"]), when()),
+      consumers.length === 0 ? null : card("Consumers", some(consumers), now.read > 0 ? "" : "unsure", facts(["records-consumed-rate", rate(now.read)]), when()),
     ];
   }
 

@@ -1,10 +1,10 @@
-//! Results as test cases: one for each expectation, and one for the invariants.
+//! Results as test cases: one for each expectation, and one for the properties.
 
 use crate::document::SweepReport;
 use crate::error::ReportError;
 use crate::folder::Skipped;
-use crate::judge::VerdictKind;
-use crate::run::Report;
+use crate::judge::{ExitCode, VerdictKind};
+use crate::run::{CellViolation, Report};
 use std::collections::BTreeMap;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,6 +21,8 @@ pub struct Case {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
     Passed,
+    /// It passed, but there is something to know: a loss that is allowed or expected.
+    PassedWith(String),
     /// There was nothing to test, or the result is inconclusive: why.
     Skipped(String),
     Failed {
@@ -31,11 +33,11 @@ pub enum Outcome {
     },
 }
 
-const INVARIANTS: &str = "the invariants hold after every event";
+const PROPERTIES: &str = "no property is violated unexpectedly";
 
 impl Case {
-    fn invariants(suite: &str, outcome: Outcome) -> Self {
-        Case { suite: suite.to_owned(), name: INVARIANTS.to_owned(), place: String::new(), outcome }
+    fn properties(suite: &str, outcome: Outcome) -> Self {
+        Case { suite: suite.to_owned(), name: PROPERTIES.to_owned(), place: String::new(), outcome }
     }
 
     fn skipped(skipped: &Skipped) -> Self {
@@ -71,23 +73,27 @@ impl Report {
     pub fn cases(&self) -> Vec<Case> {
         let mut cases = Vec::new();
         for cell in &self.cells {
-            let broken = self.violations.iter().find(|violation| violation.criterion == cell.name);
-            let outcome = match broken {
-                Some(violation) => Outcome::Failed {
-                    message: format!("seed {}: {}", violation.seed, violation.invariant),
-                    details: format!(
-                        "violated  {}\nevent     {}: {}\n{}\nrepeat    {}",
-                        violation.invariant,
-                        violation.event_number,
-                        violation.event,
-                        violation.state,
-                        violation.command
-                    ),
+            let line = |found: &CellViolation| {
+                format!(
+                    "{} is violated with seed {}: {}",
+                    found.first.property,
+                    found.seed,
+                    found.first.facts()
+                )
+            };
+            let all = cell.violations.iter().map(line).collect::<Vec<_>>().join("\n");
+            let fails =
+                |found: &&CellViolation| found.first.exit_code(self.manifest.strict) != ExitCode::Held;
+            let outcome = match cell.violations.iter().find(fails) {
+                Some(found) => Outcome::Failed {
+                    message: line(found),
+                    details: format!("{all}\nrepeat  {}", found.command),
                 },
+                None if !all.is_empty() => Outcome::PassedWith(all),
                 None if cell.runs_finished == 0 => Outcome::Skipped("no run has finished".to_owned()),
                 None => Outcome::Passed,
             };
-            cases.push(Case::invariants(&cell.name, outcome));
+            cases.push(Case::properties(&cell.name, outcome));
             cases.extend(cell.expectations.iter().map(|known| {
                 let first = &known.first;
                 let got = format!("{} (seed {})", first.got, first.seed);
@@ -105,10 +111,10 @@ impl SweepReport {
     pub fn cases(&self) -> Result<Vec<Case>, ReportError> {
         let mut broken: BTreeMap<String, Outcome> = BTreeMap::new();
         self.each_failure(|failure| {
-            if failure.kind == "invariant" {
+            if failure.kind != "expectation" {
                 let cell = self.cell_in_words(failure.cell);
                 broken.entry(failure.criterion.clone()).or_insert_with(|| Outcome::Failed {
-                    message: format!("{cell}, seed {}: {}", failure.seed, failure.what),
+                    message: format!("{cell}, seed {}: {} is violated", failure.seed, failure.what),
                     details: format!("{}\nrepeat  {}", failure.got, failure.command),
                 });
             }
@@ -121,7 +127,7 @@ impl SweepReport {
                     true => Outcome::Passed,
                     false => Outcome::Skipped("no run for it has finished".to_owned()),
                 };
-                Case::invariants(criterion, broken.remove(criterion).unwrap_or_else(otherwise))
+                Case::properties(criterion, broken.remove(criterion).unwrap_or_else(otherwise))
             })
             .collect();
         self.each_expectation(|known| {

@@ -17,6 +17,9 @@ pub fn write_junit(path: &Path, name: &str, cases: &[Case]) -> Result<(), Report
     for case in cases {
         let mut test = TestCase::new(case.name.as_str(), status(&case.outcome));
         test.set_classname(format!("{name}.{}", case.suite));
+        if let Outcome::PassedWith(output) = &case.outcome {
+            test.set_system_out(output.as_str());
+        }
         if let Some((file, line)) = case.place.rsplit_once(':') {
             test.extra.insert("file".into(), file.into());
             test.extra.insert("line".into(), line.into());
@@ -36,7 +39,7 @@ pub fn write_junit(path: &Path, name: &str, cases: &[Case]) -> Result<(), Report
 
 fn status(outcome: &Outcome) -> TestCaseStatus {
     match outcome {
-        Outcome::Passed => TestCaseStatus::success(),
+        Outcome::Passed | Outcome::PassedWith(_) => TestCaseStatus::success(),
         Outcome::Skipped(why) => {
             let mut status = TestCaseStatus::skipped();
             status.set_message(why.as_str());

@@ -1,31 +1,36 @@
-//! A table for each incident: who led when, and when partitions could not be written.
+//! The table of incidents: when clients were harmed, in which partitions, and why.
 
 use super::replay::{Replay, grouped};
 use super::{Block, Cell, Head, Place, Section, Table, human};
-use crate::recording::{Affected, Incident, Story};
-use crate::run::Report;
+use crate::recording::{Episode, Impact, Incident};
+use std::collections::BTreeSet;
 
 /// Partitions that are named in a row.
-const NAMES_MAX: usize = 3;
+const NAMES_MAX: usize = 2;
+/// Episodes are grouped until the table has no more rows than this, or cannot be grouped further.
+const ROWS_MAX: usize = 8;
+/// Brokers whose events a terminal lists, over all incidents.
+const BROKERS_MAX: usize = 4;
 
 pub fn section(replay: &Replay<'_>) -> Option<Section> {
     let mut blocks = Vec::new();
     let cells = replay.report.cells.iter().filter(|cell| !cell.incidents.is_empty());
     for (incidents, criteria) in grouped(cells.map(|cell| (&cell.incidents, cell.name.as_str()))) {
-        for incident in incidents {
-            blocks.push(Block::Text(format!("{}: {}", criteria.join(", "), in_words(incident))));
-            blocks.push(Block::Table(table(incident)));
-            let harm = incident.harm();
-            for (what, counts) in [("Errors", harm.errors), ("Causes of lost records", harm.lost)] {
-                let counts: Vec<String> = counts
-                    .iter()
-                    .map(|(name, count)| format!("{} {name}", human::count(*count as f64)))
-                    .collect();
-                if !counts.is_empty() {
-                    blocks.push(Block::Note(format!("{what}: {}.", counts.join(", "))));
-                }
-            }
+        let (names, events) = (criteria.join(", "), broker_events(incidents));
+        if (1..=BROKERS_MAX).contains(&events.len()) {
+            blocks.push(Block::Text(format!("{names}: {}.", events.join("; "))));
+        } else {
+            let count = human::plural(incidents.len() as f64, "incident", "incidents");
+            blocks.push(Block::Text(format!("{names}: {count}.")));
+            let lines = events.into_iter().map(Block::Text).collect::<Vec<_>>();
+            blocks
+                .extend((!lines.is_empty()).then(|| Block::Fold("Events of the brokers".to_owned(), lines)));
         }
+        blocks.push(Block::Table(table(incidents)));
+        let errors = Impact::of(incidents.iter().flat_map(|incident| &incident.episodes)).errors;
+        let errors: Vec<_> =
+            errors.iter().map(|(name, count)| format!("{} {name}", human::count(*count as f64))).collect();
+        blocks.extend((!errors.is_empty()).then(|| Block::Note(format!("Errors: {}.", errors.join(", ")))));
     }
     let seeds = replay.report.manifest.seeds;
     if seeds.count > 1 && !blocks.is_empty() {
@@ -38,73 +43,96 @@ fn time(ns: u64) -> String {
     human::time(ns as f64 / 1e6)
 }
 
-/// `broker 1 stopped at 20.000 s, was fenced at 29.512 s`.
-fn in_words(incident: &Incident) -> String {
-    let events = grouped(incident.events.iter().map(|(at, broker, what)| (*broker, (*at, *what))));
-    let events = events.into_iter().map(|(broker, events)| {
-        let events: Vec<String> =
-            events.iter().map(|(at, what)| format!("{} at {}", what.replace('-', " "), time(*at))).collect();
-        format!("broker {broker} {}", events.join(", "))
+/// For each broker in each incident: `broker 1 stopped at 20.000 s, fenced at 29.512 s`.
+fn broker_events(incidents: &[Incident]) -> Vec<String> {
+    let by_broker = incidents.iter().flat_map(|incident| {
+        let events = incident.events.iter();
+        grouped(
+            events
+                .map(|(at, broker, what)| (*broker, format!("{} at {}", what.replace('-', " "), time(*at)))),
+        )
     });
-    let events: Vec<String> = events.collect();
-    if events.is_empty() {
-        format!("from {} to {}", time(incident.from_ns), time(incident.until_ns))
-    } else {
-        events.join("; ") + "."
-    }
+    by_broker.map(|(broker, events)| format!("broker {broker} {}", events.join(", "))).collect()
 }
 
-fn table(incident: &Incident) -> Table {
+/// Groups episodes as finely as fits: by incident, reasons and leaders; then without the leaders, and so on.
+fn groups(incidents: &[Incident]) -> Vec<Vec<&Episode>> {
+    let episodes =
+        || incidents.iter().enumerate().flat_map(|(at, own)| own.episodes.iter().map(move |one| (at, one)));
+    let by_level = (0..4).map(|level| {
+        let keyed = episodes().map(|(incident, episode)| {
+            let has_delay = episode.impact.wait_ns > 0;
+            let key = (
+                (level < 1).then_some(&episode.leaders),
+                (level < 2).then_some(incident),
+                (level < 3).then_some(&episode.impact.reasons),
+                has_delay,
+            );
+            (key, episode)
+        });
+        grouped(keyed).into_iter().map(|(_, episodes)| episodes).collect::<Vec<_>>()
+    });
+    by_level.into_iter().find(|groups| groups.len() <= ROWS_MAX).expect("the last level has two groups")
+}
+
+fn table(incidents: &[Incident]) -> Table {
     let count = |count: u64| Cell::number(Some(count as f64), human::count);
-    let rows = incident.affected.iter().map(|Affected { story, partitions: names, harm }| {
-        let more = names.len().saturating_sub(NAMES_MAX);
-        let mut partitions = names.iter().take(NAMES_MAX).cloned().collect::<Vec<_>>().join(", ");
-        if more > 0 {
-            partitions += &format!(" and {more} more");
-        }
-        let long: u64 = story.unwritable.iter().map(|(from, to, _)| to - from).sum();
-        // Not the milliseconds in which the new leader learns that it leads.
-        let reasons = story.unwritable.iter().filter(|(from, to, _)| (to - from) * 100 >= long);
-        let mut reasons: Vec<String> = reasons.map(|(.., reason)| reason.to_string()).collect();
-        reasons.dedup();
+    let duration = |ns: u64| Cell::number((ns > 0).then(|| ns as f64 / 1e6), human::duration);
+    let rows = groups(incidents).into_iter().map(|episodes| {
+        let impact = Impact::of(episodes.iter().copied());
+        let seconds = |ns: u64| human::trimmed(ns as f64 / 1e9, 1);
+        let (from, until) = (seconds(impact.time.start), seconds(impact.time.end));
+        let time = if from == until { format!("{from} s") } else { format!("{from}–{until} s") };
         vec![
-            Cell::text(partitions),
-            Cell::text(leaders(story)),
-            Cell::number(Some(long as f64 / 1e6), human::duration),
-            Cell::text(reasons.join(", ")),
-            Cell::number(Some(harm.wait_ns as f64 / 1e6), human::duration),
-            count(harm.errors.values().sum()),
-            count(harm.lost.values().sum()),
-            count(harm.duplicated),
+            Cell { sort: Some(impact.time.start as f64), ..Cell::text(time) },
+            Cell::text(partitions(&episodes)),
+            Cell::text(leaders(&episodes)),
+            count(impact.lost.values().sum()),
+            count(impact.duplicated),
+            duration(impact.wait_ns),
+            duration(impact.unavailable_ns),
+            Cell::text(if impact.reasons.is_empty() && !impact.errors.is_empty() {
+                "produce errors".to_owned()
+            } else {
+                impact.reasons.join(", ")
+            }),
         ]
     });
-    Table {
-        caption: "Leaders, and times without writes".to_owned(),
-        rows: rows.collect(),
-        heads: vec![
-            Head::text("partition"),
-            Head::text("leader"),
-            Head::number("not writable", "Time in which producers with acks=all could not write"),
-            Head::text("reason"),
-            Head::number("longest produce request", "From the creation of the request to its answer"),
-            Head::number("errors", "Attempts to send a batch that failed"),
-            Head::number("lost records", "Acknowledged records that the new leader did not have"),
-            Head::number("duplicates", "Records that a producer sent again although they were in the log"),
-        ],
+    let heads = vec![
+        Head::text("time"),
+        Head::text("partitions"),
+        Head::text("leader"),
+        Head::number("lost records", "Acknowledged records that are not in the final log"),
+        Head::number("duplicates", "Records that a producer sent again although they were in the log"),
+        Head::number("longest wait", "From send to the outcome, if that took more than a second"),
+        Head::number("not writable", "The longest time in which one partition could not commit"),
+        Head::text("reason"),
+    ];
+    let mut table = Table { caption: "Incidents".to_owned(), rows: rows.collect(), heads };
+    table.take_zeros();
+    table
+}
+
+/// `orders-0, orders-3`, or `orders-0 and 166 more`.
+fn partitions(episodes: &[&Episode]) -> String {
+    let names: BTreeSet<_> =
+        episodes.iter().map(|episode| (episode.partition.len(), episode.partition.as_str())).collect();
+    let names: Vec<&str> = names.into_iter().map(|(_, name)| name).collect();
+    match names.len() {
+        0..=NAMES_MAX => names.join(", "),
+        count => format!("{} and {} more", names[0], human::count((count - 1) as f64)),
     }
 }
 
-/// `1, 2 from 29.512 s`.
-fn leaders(story: &Story) -> String {
+/// `1 → none → 2`, if all episodes have the same leaders.
+fn leaders(episodes: &[&Episode]) -> String {
+    let leaders = &episodes[0].leaders;
+    if episodes.iter().any(|episode| episode.leaders != *leaders) {
+        return "various".to_owned();
+    }
     let name = |leader: &Option<i32>| leader.map_or_else(|| "none".to_owned(), |broker| broker.to_string());
-    let parts = story.leaders.iter().enumerate().map(|(index, (at, leader))| {
-        if index == 0 { name(leader) } else { format!("{} from {}", name(leader), time(*at)) }
-    });
-    parts.collect::<Vec<_>>().join(", ")
-}
-
-/// The longest time for which a partition could not be written, milliseconds.
-pub fn unwritable_ms_max(report: &Report) -> f64 {
-    let incidents = report.cells.iter().flat_map(|cell| &cell.incidents);
-    incidents.map(Incident::unwritable_ns_max).max().unwrap_or(0) as f64 / 1e6
+    match leaders.as_slice() {
+        [first, _, _, .., last] => format!("{} → … → {}", name(first), name(last)),
+        leaders => leaders.iter().map(name).collect::<Vec<_>>().join(" → "),
+    }
 }

@@ -3,9 +3,9 @@
 use super::human::{count, duration, plural};
 use super::replay::Show;
 use super::{Block, Cell, Document, Head, Item, Mark, Place, Section, Table, Verdict};
+use crate::ExitCode;
 use crate::figure::observed;
 use crate::logs::{Cause, Finding, Logs, Trial, clock};
-use crate::run::ExitCode;
 use crate::table;
 use serde_json::{Value, json};
 

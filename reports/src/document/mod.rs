@@ -17,6 +17,7 @@ mod snapshot;
 mod sweep;
 mod sweep_report;
 pub(crate) mod text;
+mod verdict;
 
 pub use check::{CheckResults, CheckView, Detail};
 pub use logs::{logs, logs_files};

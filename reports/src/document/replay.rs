@@ -1,26 +1,28 @@
 //! What a replay found.
 
 use super::{
-    Block, Cell, Document, Head, Item, Mark, Place, Section, Table, Verdict, human, incidents, sections,
+    Block, Cell, Document, Head, Item, Mark, Place, Section, Table, human, incidents, sections, verdict,
 };
 use crate::VERSION;
 use crate::figure::{self, Figure};
-use crate::judge::VerdictKind;
+use crate::judge::{ExitCode, VerdictKind};
 use crate::recording::Recording;
 use crate::run::{CellResult, ExpectationResult, Report};
 use crate::stats::{Interval, Moments, wilson_interval};
 use isrlab_sim::cluster::{METRICS, Metric};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::properties::Property;
 use serde_json::{Map, Value, json};
 
 /// Writes a number for people.
 pub(super) type Show = fn(f64) -> String;
 
 /// The columns of the main table; those that are always 0 are left out.
-const MAIN: [(&str, &str, Show); 9] = [
-    ("requests_failed", "requests given up", human::count),
-    ("under_min_isr_ms", "UnderMinIsr", human::duration),
-    ("under_replicated_ms", "UnderReplicated", human::duration),
+const MAIN: [(&str, &str, Show); 10] = [
+    ("records_lost", "records lost", human::count),
+    ("records_failed", "records failed", human::count),
+    ("under_min_isr_clock_ms", "UnderMinIsr", human::duration),
+    ("under_replicated_clock_ms", "UnderReplicated", human::duration),
     ("isr_shrinks", "IsrShrinks", human::count),
     ("isr_expands", "IsrExpands", human::count),
     ("isr_shrink_first_ms", "first shrink", human::time),
@@ -50,14 +52,16 @@ pub struct Replay<'a> {
 }
 
 /// The sections, the answer first.
-const SECTIONS: [fn(&Replay<'_>) -> Option<Section>; 16] = [
-    violations,
+const SECTIONS: [fn(&Replay<'_>) -> Option<Section>; 18] = [
+    |replay| overview(replay).filter(|_| !has_own_figure(replay)),
+    |replay| verdict::violations(replay.report),
     incidents::section,
     lags,
     timestamps,
     results,
     |replay| super::clients::section(&replay.report.manifest),
     timeline,
+    |replay| overview(replay).filter(|_| has_own_figure(replay)),
     spread,
     expectations,
     |replay| super::skipped::section(&replay.report.manifest),
@@ -120,17 +124,17 @@ fn document(replay: &Replay<'_>) -> Document {
         name: manifest.scenario.clone(),
         title: replay.report.title.trim_end_matches('.').to_owned(),
         extent: format!("{duration} of virtual time, {seeds} {}", sections::seeds(manifest)),
-        verdict: super::skipped::counted_in(verdict(replay.report), manifest),
+        verdict: super::skipped::counted_in(verdict::verdict(replay.report), manifest),
         sections: found,
         data: data(replay.report),
     }
 }
 
-fn mean(variant: &CellResult, metric: &str) -> f64 {
+pub(super) fn mean(variant: &CellResult, metric: &str) -> f64 {
     variant.metric(metric).mean().unwrap_or(0.0)
 }
 
-fn finished(report: &Report) -> impl Iterator<Item = &CellResult> {
+pub(super) fn finished(report: &Report) -> impl Iterator<Item = &CellResult> {
     report.cells.iter().filter(|variant| variant.runs_finished > 0)
 }
 
@@ -146,114 +150,12 @@ pub fn grouped<'a, K: PartialEq, V: 'a>(all: impl Iterator<Item = (K, V)>) -> Ve
     groups
 }
 
-fn names(variants: &[&CellResult]) -> String {
+pub(super) fn names(variants: &[&CellResult]) -> String {
     human::listed(&variants.iter().map(|variant| variant.name.as_str()).collect::<Vec<_>>())
 }
 
-/// What happened to the cluster first; then whether that was expected.
-fn verdict(report: &Report) -> Verdict {
-    let kinds: Vec<VerdictKind> = judged(report).iter().map(|judged| judged.kind()).collect();
-    let count = |wanted: VerdictKind| kinds.iter().filter(|kind| **kind == wanted).count();
-    let (failed, all) = (count(VerdictKind::Violated), kinds.len());
-    let (is_healthy, mut headline) = cluster(report);
-    let mut findings: Vec<String> = reported_lags(report).into_iter().collect();
-    // Where lags are the subject, an ISR in which nothing happened is none.
-    if findings.is_empty() || !is_calm(report) {
-        let words = finished(report).map(|variant| (in_words(variant, report), variant));
-        findings.extend(grouped(words).into_iter().map(|(words, of)| format!("{}: {words}", names(&of))));
-    }
-    let expectations = human::plural(all as f64, "expectation", "expectations");
-    let mark = match () {
-        () if report.violations_total > 0 => {
-            headline = "An internal check of isrlab failed: do not trust these results".to_owned();
-            Mark::Bad
-        }
-        () if failed > 0 => {
-            headline = format!("{headline}; {failed} of {expectations} failed");
-            Mark::Bad
-        }
-        () if report.nothing_ran() || report.missing_total > 0 => Mark::Unsure,
-        () if count(VerdictKind::Held) < all => {
-            findings.push(format!(
-                "{} of {expectations} held; the others were not tested.",
-                count(VerdictKind::Held)
-            ));
-            Mark::Unsure
-        }
-        () => {
-            let all = match all {
-                1 => "The expectation held.".to_owned(),
-                2 => "Both expectations held.".to_owned(),
-                _ => format!("All {expectations} held."),
-            };
-            findings.extend((!kinds.is_empty()).then_some(all));
-            if is_healthy { Mark::Good } else { Mark::Alert }
-        }
-    };
-    Verdict { mark, headline, findings }
-}
-
-/// Whether no replica left an ISR and no request failed.
-fn is_calm(report: &Report) -> bool {
-    finished(report).all(|variant| mean(variant, "isr_shrinks") + mean(variant, "requests_failed") == 0.0)
-}
-
-/// Whether all was well in the cluster, and what was not.
-fn cluster(report: &Report) -> (bool, String) {
-    let variants: Vec<&CellResult> = finished(report).collect();
-    if variants.is_empty() || report.nothing_ran() {
-        return (false, "Nothing ran".to_owned());
-    }
-    let kinds = sections::variants(&report.manifest).1;
-    let under = |is_one: &dyn Fn(&CellResult) -> bool| {
-        let of: Vec<&CellResult> = variants.iter().copied().filter(|variant| is_one(variant)).collect();
-        match of.len() {
-            0 => None,
-            _ if variants.len() == 1 => Some(String::new()),
-            count if count == variants.len() => Some(format!(" under all {kinds}")),
-            1 | 2 => Some(format!(" under {}", names(&of))),
-            count => Some(format!(" under {count} of {} {kinds}", variants.len())),
-        }
-    };
-    let above = |metric: &'static str| move |variant: &CellResult| mean(variant, metric) > 0.0;
-    let gone = |variant: &CellResult| variant.hits("shrunk") > variant.hits("flapped");
-    let problems = [
-        (under(&above("requests_failed")), "produce requests failed"),
-        (under(&above("under_min_isr_ms")), "partitions were below min.insync.replicas"),
-        (under(&above("isr_flaps")), "replicas left the ISR and came back"),
-        (under(&gone), "replicas left the ISR and stayed out"),
-        (under(&above("timestamp_batches_rejected")), "batches were rejected for their timestamps"),
-    ];
-    let unwritable = incidents::unwritable_ms_max(report);
-    let mut found: Vec<String> =
-        problems.into_iter().filter_map(|(under, what)| Some(format!("{what}{}", under?))).take(2).collect();
-    // Every election takes a moment.
-    if unwritable >= 100.0 {
-        found.insert(0, format!("partitions were not writable for up to {}", human::duration(unwritable)));
-    }
-    let wrong: Vec<&str> =
-        rules(report).filter(|(_, _, is_right)| !is_right).map(|(_, rule, _)| rule).collect();
-    if !wrong.is_empty() {
-        found.insert(0, format!("wrong lags were reported by {}", human::listed(&wrong)));
-    }
-    if let Some(under) = under(&above("records_lost")) {
-        found.insert(0, format!("acknowledged records were lost{under}"));
-    }
-    let mut letters = found.join("; ");
-    if let Some(first) = letters.get(..1) {
-        letters.replace_range(..1, &first.to_uppercase());
-        return (false, letters);
-    }
-    let right = if rules(report).next().is_some() {
-        "Every reported lag was right"
-    } else {
-        "Every replica stayed in the ISR"
-    };
-    (true, format!("{right}; no produce request failed"))
-}
-
 /// The rules that reported a lag, and whether it was always right.
-fn rules(report: &Report) -> impl Iterator<Item = (&'static str, &'static str, bool)> {
+pub(super) fn rules(report: &Report) -> impl Iterator<Item = (&'static str, &'static str, bool)> {
     LAGS.into_iter().filter_map(|(lag, rule)| {
         let has = |what: &str| {
             let off = format!("{lag}_{what}");
@@ -264,120 +166,12 @@ fn rules(report: &Report) -> impl Iterator<Item = (&'static str, &'static str, b
     })
 }
 
-fn in_words(variant: &CellResult, report: &Report) -> String {
-    let plural = |metric: &str, one: &str, many: &str| human::plural(mean(variant, metric), one, many);
-    let mut words = match (variant.runs_finished, variant.hits("shrunk")) {
-        (1, 0) => "every replica stayed in the ISR".to_owned(),
-        (runs, 0) => format!("every replica stayed in the ISR in all {} runs", human::count(runs as f64)),
-        (runs, _) => {
-            let shrinks = plural("isr_shrinks", "ISR shrink", "ISR shrinks");
-            let expands = plural("isr_expands", "expand", "expands");
-            let first = human::time(mean(variant, "isr_shrink_first_ms"));
-            if runs == 1 {
-                format!("{shrinks} and {expands}, the first shrink at {first}")
-            } else {
-                let interval =
-                    wilson_interval(variant.hits("flapped"), runs).map_or_else(String::new, |interval| {
-                        format!(
-                            " (95 % interval {} to {})",
-                            human::share(interval.low),
-                            human::share(interval.high)
-                        )
-                    });
-                let flapped = variant.hits("flapped");
-                format!(
-                    "the ISR flapped in {flapped} of {runs} runs{interval}; on average {shrinks} and {expands}"
-                )
-            }
-        }
-    };
-    // Every election takes a moment.
-    let unwritable = mean(variant, "unavailable_ms_max");
-    if unwritable >= 100.0 {
-        let wait = human::duration(mean(variant, "produce_latency_max_ms"));
-        let average = if variant.runs_finished > 1 { "on average " } else { "" };
-        let unwritable = human::duration(unwritable);
-        words =
-            format!("{average}not writable for up to {unwritable}, longest produce request {wait}; {words}");
-    }
-    let time = report.manifest.duration_ns as f64 / 1e6 * variant.partitions.max(1) as f64;
-    let sum = match variant.partitions {
-        0 | 1 => String::new(),
-        partitions => format!(", summed over {partitions} partitions"),
-    };
-    for (metric, what) in
-        [("under_replicated_ms", "under-replicated"), ("under_min_isr_ms", "below min.insync.replicas")]
-    {
-        let long = mean(variant, metric);
-        if long > 0.0 && time > 0.0 {
-            words += &format!(
-                "; {what} for {}{sum} ({} of the time)",
-                human::duration(long),
-                human::share(long / time)
-            );
-        }
-    }
-    let failed = mean(variant, "requests_failed");
-    if failed > 0.0 {
-        let of = mean(variant, "requests");
-        let (failed, share) = (human::count(failed), human::share(failed / of));
-        words += &format!("; {failed} of {} produce requests failed ({share})", human::count(of));
-    }
-    let (accepted, rejected) =
-        (mean(variant, "timestamp_batches_accepted"), mean(variant, "timestamp_batches_rejected"));
-    if accepted + rejected > 0.0 {
-        let (rejected, all) = (human::count(rejected), human::count(accepted + rejected));
-        words += &format!("; {rejected} of {all} batches rejected for their timestamps");
-        for (metric, what) in [("timestamp_ahead_ms_max", "late"), ("timestamp_behind_ms_max", "early")] {
-            let off = mean(variant, metric);
-            if off > 0.0 {
-                words += &format!(", stored times up to {} too {what}", human::duration(off));
-            }
-        }
-    }
-    words + "."
-}
-
-fn reported_lags(report: &Report) -> Option<String> {
-    let rights: Vec<&str> =
-        rules(report).filter(|(_, _, is_right)| *is_right).map(|(_, rule, _)| rule).collect();
-    let has_rules = rules(report).next().is_some();
-    has_rules.then(|| match rights.as_slice() {
-        [] => "No rule reported the true lag all the time.".to_owned(),
-        rights => format!("Always right: {}.", human::listed(rights)),
-    })
-}
-
 fn chart(replay: &Replay<'_>, name: &str) -> Option<Block> {
     replay
         .figures
         .iter()
         .find(|figure| figure.name == name)
         .map(|figure| Block::Figure(Box::new(figure.clone())))
-}
-
-fn violations(replay: &Replay<'_>) -> Option<Section> {
-    let report = replay.report;
-    let mut blocks = Vec::new();
-    for violation in &report.violations {
-        let at = SimTime::from_nanos(violation.at_ns);
-        let (criterion, seed, invariant) = (&violation.criterion, violation.seed, &violation.invariant);
-        blocks.push(Block::Items(vec![Item {
-            mark: Mark::Bad,
-            text: format!("{invariant} ({criterion}, seed {seed})"),
-            details: vec![format!(
-                "violated at {at}, after event {}: {}",
-                violation.event_number, violation.event
-            )],
-            commands: vec![violation.command.clone()],
-        }]));
-        blocks.push(Block::Source(violation.state.clone()));
-    }
-    let more = report.violations_total.saturating_sub(report.violations.len() as u64);
-    if more > 0 {
-        blocks.push(Block::Text(format!("{more} more runs violated an invariant.")));
-    }
-    Section::of("violations", "Violated invariants", Place::Everywhere, blocks)
 }
 
 /// How far each rule was off, and the figure.
@@ -408,6 +202,21 @@ fn lags(replay: &Replay<'_>) -> Option<Section> {
         (!table.rows.is_empty()).then_some(Block::Table(table)).into_iter().collect();
     blocks.extend(chart(replay, "lag"));
     Section::of("lag", "Reported lag", Place::Everywhere, blocks)
+}
+
+fn overview(replay: &Replay<'_>) -> Option<Section> {
+    Section::of("overview", "Overview", Place::Page, chart(replay, "overview").into_iter().collect())
+}
+
+/// Whether the scenario is about lags, timestamps, or the ISR of one partition under one leader.
+fn has_own_figure(replay: &Replay<'_>) -> bool {
+    let is_about_isr = |variant: &CellResult| {
+        variant.partitions == 1
+            && mean(variant, "isr_shrinks") > 0.0
+            && mean(variant, "leader_changes") == 0.0
+    };
+    replay.figures.iter().any(|figure| ["lag", "timestamps"].contains(&figure.name.as_str()))
+        || finished(replay.report).any(is_about_isr)
 }
 
 fn timestamps(replay: &Replay<'_>) -> Option<Section> {
@@ -463,17 +272,8 @@ fn results_with(replay: &Replay<'_>, more: &[(&str, &str, Show)]) -> Option<Sect
     if !zeros.is_empty() {
         notes.push(format!("Always 0: {}.", zeros.join(", ")));
     }
-    let is_summed = |metric: &str| {
-        report.cells.iter().any(|variant| variant.partitions > 1 && mean(variant, metric) > 0.0)
-    };
-    let summed = [("under_min_isr_ms", "UnderMinIsr"), ("under_replicated_ms", "UnderReplicated")];
-    let summed: Vec<&str> =
-        summed.into_iter().filter(|(metric, _)| is_summed(metric)).map(|(_, title)| title).collect();
-    if !summed.is_empty() {
-        notes.push(format!("{} times are added up over all partitions.", human::listed(&summed)));
-    }
     blocks.extend((!notes.is_empty()).then(|| Block::Note(notes.join(" "))));
-    let is_aside = rules(report).next().is_some() && is_calm(report);
+    let is_aside = rules(report).next().is_some() && verdict::is_calm(report);
     Section::of("results", "Results", if is_aside { Place::Page } else { Place::Everywhere }, blocks)
 }
 
@@ -556,6 +356,11 @@ fn judged(report: &Report) -> Vec<Judged<'_>> {
         .into_iter()
         .map(|((expectation, place), found)| Judged { expectation, place, found })
         .collect()
+}
+
+/// The worst outcome of each expectation.
+pub(super) fn expectation_kinds(report: &Report) -> Vec<VerdictKind> {
+    judged(report).iter().map(Judged::kind).collect()
 }
 
 pub fn mark(kind: VerdictKind) -> Mark {
@@ -716,7 +521,7 @@ fn with_spread(values: &Moments) -> Cell {
     }
 }
 
-/// That the simulator checked itself, and what the scenario has but no run did.
+/// The number of violated properties, and everything that no run tested.
 fn checks(replay: &Replay<'_>) -> Option<Section> {
     let report = replay.report;
     let sum = |of: fn(&CellResult) -> u64| finished(report).map(of).sum::<u64>() as f64;
@@ -724,16 +529,26 @@ fn checks(replay: &Replay<'_>) -> Option<Section> {
     if events == 0.0 {
         return None;
     }
-    let outcome = match report.violations_total {
-        0 => "All internal checks passed".to_owned(),
-        1 => "Internal checks failed in 1 run".to_owned(),
-        runs => format!("Internal checks failed in {runs} runs"),
+    let is_violated =
+        |property: &&Property| report.violations().any(|found| found.first.property == property.name());
+    let outcome = match Property::ALL.iter().filter(is_violated).count() {
+        0 => "No property was violated".to_owned(),
+        count => human::plural(count as f64, "property was violated", "properties were violated"),
     };
-    let mut blocks = vec![Block::Text(format!(
-        "{outcome} ({} checks, {} events).",
-        human::count(sum(|variant| variant.exercised.invariant_checks)),
-        human::count(events),
-    ))];
+    let mut blocks = vec![Block::Text(format!("{outcome} in {} events.", human::count(events)))];
+    let untested = finished(report).filter(|variant| !variant.untested.is_empty()).map(|variant| {
+        let reasons = grouped(variant.untested.iter().map(|(property, reason)| (reason, property.name())));
+        let parts = reasons.iter().map(|(reason, names)| format!("{} ({reason})", human::listed(names)));
+        (parts.collect::<Vec<_>>().join(", "), variant)
+    });
+    blocks.extend(grouped(untested).iter().map(|(text, of)| {
+        let under = if of.len() == finished(report).count() {
+            String::new()
+        } else {
+            format!(" under {}", names(of))
+        };
+        Block::Text(format!("Not tested{under}: {text}."))
+    }));
     let missing = report.not_exercised().into_iter().map(|missing| Item {
         mark: if report.manifest.strict { Mark::Bad } else { Mark::Unsure },
         text: format!("{}: {}", missing.criterion, missing.what),
@@ -874,6 +689,8 @@ fn data(report: &Report) -> Value {
                 "share": (runs > 0).then(|| variant.hits("flapped") as f64 / runs as f64),
                 "interval_95_wilson": wilson_interval(variant.hits("flapped"), runs),
             },
+            "violations": variant.violations,
+            "not_tested": variant.untested.iter().map(|(property, reason)| json!({ "property": property.name(), "reason": reason })).collect::<Vec<_>>(),
             "metrics": metrics.collect::<Map<String, Value>>(),
             "expectations": expectations.collect::<Vec<_>>(),
             "exercised": {
@@ -885,6 +702,16 @@ fn data(report: &Report) -> Value {
         })
     });
     let manifest = &report.manifest;
+    let failures = report.cells.iter().flat_map(|cell| {
+        let failing =
+            cell.violations.iter().filter(|found| found.first.exit_code(manifest.strict) != ExitCode::Held);
+        failing.map(|found| {
+            let mut data = json!(found);
+            data["criterion"] = cell.name.as_str().into();
+            data
+        })
+    });
+    let failures: Vec<Value> = failures.collect();
     json!({
         "version": VERSION,
         "scenario": manifest.scenario,
@@ -895,8 +722,8 @@ fn data(report: &Report) -> Value {
         "runs": manifest.runs,
         "runs_finished": manifest.runs_finished,
         "variants": variants.collect::<Vec<_>>(),
-        "violations_total": report.violations_total,
-        "violations": report.violations,
+        "violations_total": failures.len(),
+        "violations": failures,
         "not_exercised": report.not_exercised(),
         "skipped": manifest.skipped,
         "missing_total": report.missing_total,

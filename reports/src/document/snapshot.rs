@@ -2,7 +2,7 @@
 
 use super::human::{count, listed, plural};
 use super::{Block, Cell, Document, Head, Item, Mark, Place, Section, Table, Verdict, grouped};
-use crate::run::ExitCode;
+use crate::ExitCode;
 use crate::snapshot::{Answer, Partition, Restart, Snapshot, State};
 use serde_json::{Value, json};
 

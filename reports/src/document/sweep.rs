@@ -2,11 +2,11 @@
 
 use super::replay::mark;
 use super::{Block, Cell, Document, Head, Item, Mark, Place, Section, Table, Verdict, human, sections};
-use super::{MetricColumns, SweepReport, grouped, skipped, sweep_report::MAIN};
+use super::{MetricColumns, SweepReport, grouped, skipped, sweep_report::MAIN, verdict};
 use crate::error::ReportError;
 use crate::figure::{self, Quantity};
 use crate::folder::{Manifest, RunState, Source};
-use crate::judge::VerdictKind;
+use crate::judge::{ExitCode, VerdictKind};
 use crate::run::{default_plots, quoted};
 use serde_json::{Value, json};
 
@@ -99,14 +99,18 @@ fn verdict(report: &SweepReport) -> Verdict {
     let expectations = human::plural(all as f64, "expectation", "expectations");
     let (is_stable, isr) = cluster(report);
     let (mut clauses, mut findings) = harms(report);
+    let violated = report
+        .failed_guarantees
+        .iter()
+        .map(|(name, runs)| format!("{name} is violated in {}", human::plural(*runs as f64, "run", "runs")));
+    let after_loss = usize::from(has_loss(report));
+    clauses.splice(after_loss..after_loss, violated);
     let is_healthy = is_stable && clauses.is_empty();
     clauses.extend((is_healthy || !is_stable).then_some(isr));
-    let headline = capitalized(&clauses[..clauses.len().min(3)].join("; "));
+    let headline = human::capitalized(&clauses[..clauses.len().min(3)].join("; "));
     findings.extend(isr_findings(report));
     let (mark, headline) = match () {
-        () if report.runs_violated > 0 => {
-            (Mark::Bad, "An internal check of isrlab failed: do not trust these results".to_owned())
-        }
+        () if report.exit_code() == ExitCode::Bug => (Mark::Bad, verdict::BUG.to_owned()),
         () if failed > 0 => (Mark::Bad, format!("{headline}; {failed} of {expectations} failed")),
         () if !report.is_finished() => (Mark::Unsure, format!("Not finished. So far: {headline}")),
         () if count(VerdictKind::Held) < all => {
@@ -121,12 +125,11 @@ fn verdict(report: &SweepReport) -> Verdict {
             (if is_healthy { Mark::Good } else { Mark::Alert }, headline)
         }
     };
-    Verdict { mark: if has_loss(report) { Mark::Bad } else { mark }, headline, findings }
-}
-
-fn capitalized(text: &str) -> String {
-    let mut letters = text.chars();
-    letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
+    Verdict {
+        mark: if has_loss(report) || report.runs_violated > 0 { Mark::Bad } else { mark },
+        headline,
+        findings,
+    }
 }
 
 fn has_loss(report: &SweepReport) -> bool {
@@ -322,14 +325,18 @@ fn matrices(report: &SweepReport) -> Option<Section> {
             .into_iter()
             .partition(|(rows, _)| rows.iter().all(|row| row[1..].iter().all(|text| text == "·")));
         if differing.is_empty() {
-            blocks.push(Block::Text(format!("{} ({}): 0 in every cell.", capitalized(&what), metric.name)));
+            blocks.push(Block::Text(format!(
+                "{} ({}): 0 in every cell.",
+                human::capitalized(&what),
+                metric.name
+            )));
             continue;
         }
         let down: Vec<&str> = down.iter().map(|key| key.title.as_str()).collect();
         let down = if down.is_empty() { String::new() } else { format!("; down: {}", down.join(", ")) };
         blocks.push(Block::Text(format!(
             "{} ({}; ·: none). Across: {}{down}.",
-            capitalized(&what),
+            human::capitalized(&what),
             metric.name,
             across.title
         )));

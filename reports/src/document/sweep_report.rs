@@ -3,10 +3,11 @@
 use crate::error::ReportError;
 use crate::figure::Quantity;
 use crate::folder::{Manifest, RunState};
-use crate::judge::VerdictKind;
-use crate::run::{ExitCode, point_of};
+use crate::judge::{ExitCode, VerdictKind, ViolationKind};
+use crate::run::point_of;
 use crate::table::read_rows;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// Cells up to which every metric is kept; of larger sweeps only those that are asked for.
@@ -32,8 +33,11 @@ pub struct SweepReport {
     pub notes: Vec<String>,
     pub replaced: bool,
     pub folder: PathBuf,
-    /// Runs that violated an invariant.
+    /// Runs that failed because they violated a property.
     pub runs_violated: u64,
+    /// The names of the guarantees among those properties, with the number of runs.
+    pub failed_guarantees: BTreeMap<String, u64>,
+    pub has_failed_self_check: bool,
     pub keys: Vec<Quantity>,
     /// The numbers of the finished cells, rising.
     pub cells: Vec<usize>,
@@ -105,7 +109,7 @@ pub struct SweptExpectation {
 /// A run that failed.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct Failure {
-    /// `invariant` or `expectation`.
+    /// `expectation`, or the name of a [`ViolationKind`].
     pub kind: String,
     pub cell: usize,
     pub criterion: String,
@@ -146,6 +150,8 @@ impl SweepReport {
             replaced: false,
             folder: folder.to_owned(),
             runs_violated: 0,
+            failed_guarantees: BTreeMap::new(),
+            has_failed_self_check: false,
             cells: Vec::new(),
             metrics: Vec::new(),
             expectations: Vec::new(),
@@ -155,14 +161,26 @@ impl SweepReport {
         report.read_cells()?;
         report.read_expectations()?;
         let (mut failures, mut total, mut violated) = (Vec::new(), 0, 0);
+        let (mut guarantees, mut is_bug) = (BTreeMap::<String, (u64, Option<_>)>::new(), false);
+        let mut last_run = None;
         report.each_failure(|failure| {
             total += 1;
-            violated += u64::from(failure.kind == "invariant");
+            // The rows of one run follow each other.
+            let run = Some((failure.cell, failure.seed));
+            violated +=
+                u64::from(failure.kind != "expectation" && std::mem::replace(&mut last_run, run) != run);
+            is_bug |= failure.kind == ViolationKind::SelfCheck.name();
+            if failure.kind == ViolationKind::Guarantee.name() {
+                let (runs, last) = guarantees.entry(failure.what.clone()).or_default();
+                *runs += u64::from(std::mem::replace(last, run) != run);
+            }
             if failures.len() < FAILURES_MAX {
                 failures.push(failure);
             }
         })?;
         (report.failures, report.failures_total, report.runs_violated) = (failures, total, violated);
+        report.failed_guarantees = guarantees.into_iter().map(|(name, (runs, _))| (name, runs)).collect();
+        report.has_failed_self_check = is_bug;
         Ok(report)
     }
 
@@ -257,18 +275,13 @@ impl SweepReport {
     }
 
     pub fn exit_code(&self) -> ExitCode {
-        let any = |kind| self.expectations.iter().any(|known| known.kind() == kind);
-        let is_vacuous = any(VerdictKind::PremiseNeverMet) || !self.manifest.skipped.is_empty();
-        if self.failures_total > 0 || any(VerdictKind::Violated) {
-            ExitCode::Violated
-        } else if !self.is_finished()
-            || any(VerdictKind::Inconclusive)
-            || (self.manifest.strict && is_vacuous)
-        {
-            ExitCode::Inconclusive
-        } else {
-            ExitCode::Held
-        }
+        let strict = self.manifest.strict;
+        let is_incomplete = !self.is_finished() || strict && !self.manifest.skipped.is_empty();
+        let codes = (self.expectations.iter().map(|known| known.kind().exit_code(strict)))
+            .chain(self.has_failed_self_check.then_some(ExitCode::Bug))
+            .chain((self.failures_total > 0).then_some(ExitCode::Violated))
+            .chain(is_incomplete.then_some(ExitCode::Inconclusive));
+        ExitCode::worst(codes)
     }
 
     pub fn is_finished(&self) -> bool {

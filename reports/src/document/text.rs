@@ -5,7 +5,7 @@ use super::{Block, Document, Item, Mark, Place, Section, Table};
 /// Lines are no wider, except for commands, names and paths.
 const WIDTH: usize = 100;
 /// A table that is too wide is split rather than wrapped into columns narrower than this.
-const WRAPPED_WIDTH_MIN: usize = 30;
+const WRAPPED_WIDTH_MIN: usize = 20;
 
 impl Document {
     pub fn text(&self) -> String {

@@ -6,6 +6,7 @@
 mod lag;
 mod line;
 mod observed;
+mod overview;
 pub mod palette;
 #[cfg(feature = "png")]
 mod png;
@@ -232,7 +233,8 @@ pub const WIDTH: f64 = 510.24;
 const PANELS_MAX: usize = 6;
 
 /// The figures of a replay; each gives none if the scenario has nothing for it.
-const FIGURES: [fn(&Source<'_>) -> Option<Figure>; 3] = [timeline::figure, lag::figure, timestamps::figure];
+const FIGURES: [fn(&Source<'_>) -> Option<Figure>; 4] =
+    [overview::figure, timeline::figure, lag::figure, timestamps::figure];
 
 /// What the figures of a replay are drawn from.
 pub struct Source<'a> {

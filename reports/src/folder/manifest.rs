@@ -3,9 +3,10 @@
 
 use super::read::read_member;
 use super::{Folder, Replace};
+use crate::ExitCode;
 use crate::VERSION;
 use crate::error::ReportError;
-use crate::run::{ExitCode, Plan};
+use crate::run::Plan;
 use isrlab_scenarios::InputFile;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::path::Path;

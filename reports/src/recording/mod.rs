@@ -8,13 +8,14 @@ mod series;
 mod steps;
 mod thin;
 
-pub use clients::{Burst, Clients, Traffic};
-pub use incidents::{Affected, BrokerEvent, Harm, Incident, IncidentRecorder, Story};
+pub use clients::Burst;
+pub use incidents::{BrokerEvent, Episode, Impact, Incident, IncidentRecorder, Incidents, Story};
 pub use recorder::RunRecorder;
 pub use steps::Steps;
 
 use crate::layout::PartitionName;
-use isrlab_sim::cluster::{Loss, Truncation};
+use isrlab_sim::cluster::Truncation;
+use isrlab_sim::history::{Loss, Overview};
 use isrlab_sim::protocol::controller::kraft::ControllerError;
 use serde::Serialize;
 
@@ -54,15 +55,15 @@ pub struct RunRecording {
     pub partitions: Vec<PartitionRecording>,
     /// All other partitions by number, without steps.
     pub others: Vec<PartitionRecording>,
-    pub clients: Clients,
+    pub overview: Overview,
+    /// The first bursts of produce errors.
+    pub bursts: Vec<Burst>,
     /// The first 5,000 ISR changes of all partitions.
     pub changes: Vec<Change>,
     pub changes_total: u64,
-    /// The first incidents.
     pub incidents: Vec<Incident>,
     /// From the first failure of each broker on.
     pub broker_events: Vec<BrokerEvent>,
-    /// The first losses of acknowledged records.
     pub losses: Vec<Loss>,
     /// The first truncations.
     pub truncations: Vec<Truncation>,

@@ -1,22 +1,22 @@
 //! Records one run.
 
-use super::incidents::IncidentRecorder;
+use super::clients::add_error;
 use super::series::{LagRecorder, PartitionRecorder, StampRecorder};
 use super::steps::{StepRecorder, Steps};
-use super::{Change, Clients, FaultRecording, LagLimit, PartitionRecording, RunRecording};
+use super::{Change, FaultRecording, Incidents, LagLimit, PartitionRecording, RunRecording};
 use crate::layout::Layout;
 use isrlab_sim::cluster::spec::{FaultKind, MirrorStep, ShareStep};
 use isrlab_sim::cluster::{
-    Belief, BrokerChange, ClusterSpec, IsrChange, IsrChangeKind, LagSample, LeaderChange, Loss, Observer,
-    Sample, StampedBatch, Step, Truncation, Unavailable,
+    Belief, ClusterSpec, IsrChange, IsrChangeKind, LagSample, LeaderChange, Observer, RunSummary, Sample,
+    StampedBatch, Step, Truncation,
 };
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::protocol::IsrCriterion;
 use isrlab_sim::protocol::controller::kraft::ControllerError;
-use isrlab_sim::protocol::{Acks, IsrCriterion};
 use std::sync::Arc;
 
 const CHANGES_MAX: usize = 5_000;
-/// Losses, truncations and refused ISR changes, each.
+/// Truncations and refused ISR changes, each.
 const FIRST_MAX: usize = 500;
 const FAULT_WINDOWS_MAX: usize = 2_000;
 const LAGS_MAX: usize = 16;
@@ -30,7 +30,6 @@ const PARTITIONS_WITH_STEPS: usize = 256;
 pub struct RunRecorder {
     layout: Arc<Layout>,
     partitions: Vec<PartitionRecorder>,
-    incidents: IncidentRecorder,
     /// By partition; empty in large clusters.
     steps: Vec<StepRecorder>,
     lags: Vec<LagRecorder>,
@@ -75,7 +74,6 @@ impl RunRecorder {
         };
         RunRecorder {
             partitions: partitions.collect(),
-            incidents: IncidentRecorder::new(layout),
             steps: (0..if has_steps { count } else { 0 }).map(|_| StepRecorder::new(steps_max)).collect(),
             lags: mirrors.chain(groups).take(LAGS_MAX).collect(),
             stamps: stamped()
@@ -85,7 +83,6 @@ impl RunRecorder {
             open_faults: vec![None; spec.faults.len()],
             recording: RunRecording {
                 limit,
-                clients: Clients::new(spec.duration),
                 faults: faults.chain(scripted(spec)).collect(),
                 lags_total: spec.lag.mirrors.len() + spec.lag.share_groups.len(),
                 stamps_total: stamped().count(),
@@ -95,8 +92,9 @@ impl RunRecorder {
         }
     }
 
-    /// The recording of a run that ended, or was cut short, at `end_ns`.
-    pub fn finish(mut self, end_ns: u64) -> RunRecording {
+    /// The recording of a run that ended, or was cut short.
+    pub fn finish(mut self, summary: RunSummary, incidents: Incidents) -> RunRecording {
+        let end_ns = summary.duration_ns;
         for (fault, open) in self.recording.faults.iter_mut().zip(&self.open_faults) {
             if let Some(from) = open
                 && fault.windows.len() < FAULT_WINDOWS_MAX
@@ -113,7 +111,7 @@ impl RunRecorder {
         let mut is_kept = vec![false; order.len()];
         order.iter().take(PARTITIONS_KEPT).for_each(|&partition| is_kept[partition] = true);
         let mut steps = self.steps.into_iter();
-        let (stories, incidents, broker_events) = self.incidents.finish(&self.layout);
+        let Incidents { stories, incidents, broker_events } = incidents;
         let partitions = self.partitions.into_iter().zip(is_kept).zip(stories);
         let partitions = partitions.map(|((partition, is_kept), story)| {
             let steps = steps.next().map_or_else(Steps::default, |steps| steps.finish(end_ns));
@@ -127,6 +125,8 @@ impl RunRecorder {
             partitions: partitions.collect(),
             incidents,
             broker_events,
+            overview: summary.history.overview,
+            losses: summary.history.losses,
             lags: self.lags.into_iter().map(LagRecorder::finish).collect(),
             stamps: self.stamps.into_iter().map(StampRecorder::finish).collect(),
             ..self.recording
@@ -163,7 +163,6 @@ impl Observer for RunRecorder {
 
     fn leader_changed(&mut self, change: &LeaderChange) {
         self.partitions[change.partition].leader_changed(change);
-        self.incidents.leader_changed(change);
     }
 
     fn believes(&mut self, belief: &Belief) {
@@ -178,42 +177,12 @@ impl Observer for RunRecorder {
         keep_first(&mut self.recording.truncations, *truncation);
     }
 
-    fn consumed(&mut self, at: SimTime, _: usize, records: u64) {
-        self.recording.clients.traffic_at(at).records_consumed += records;
-    }
-
-    fn unavailable(&mut self, time: &Unavailable) {
-        self.incidents.unavailable(time);
-    }
-
-    fn broker_changed(&mut self, change: &BrokerChange) {
-        self.incidents.broker_changed(change);
-    }
-
-    fn produced(&mut self, at: SimTime, partition: usize, acks: Acks, latency_ns: u64) {
-        let traffic = self.recording.clients.traffic_at(at);
-        traffic.batches_acked += 1;
-        traffic.latency_ns_max = traffic.latency_ns_max.max(latency_ns);
-        self.incidents.produced(at, partition, acks, latency_ns);
-    }
-
     fn produce_failed(&mut self, at: SimTime, partition: usize, latency_ns: u64) {
-        self.recording.clients.failed(at, partition, None, latency_ns);
-        self.incidents.produce_failed(at, partition, latency_ns);
+        add_error(&mut self.recording.bursts, at, partition, None, latency_ns);
     }
 
     fn produce_error(&mut self, at: SimTime, partition: usize, kind: &'static str, age_ns: u64) {
-        self.recording.clients.failed(at, partition, Some(kind), age_ns);
-        self.incidents.produce_error(at, partition, kind, age_ns);
-    }
-
-    fn lost(&mut self, loss: &Loss) {
-        keep_first(&mut self.recording.losses, *loss);
-        self.incidents.lost(loss);
-    }
-
-    fn duplicated(&mut self, at: SimTime, partition: usize, records: u32) {
-        self.incidents.duplicated(at, partition, records);
+        add_error(&mut self.recording.bursts, at, partition, Some(kind), age_ns);
     }
 
     fn wants_idle_steps(&self) -> bool {

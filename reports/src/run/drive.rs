@@ -12,9 +12,9 @@ use super::spool::Spool;
 use super::watch::Watch;
 use crate::error::ReportError;
 use crate::folder::FolderKind;
-use crate::judge::verdicts;
-use crate::recording::{RunRecorder, RunRecording, SEEDS_MAX};
-use crate::table::{CsvFile, EventTable};
+use crate::judge::{verdicts, violations};
+use crate::recording::{IncidentRecorder, RunRecorder, RunRecording, SEEDS_MAX};
+use crate::table::{CsvFile, EventTable, RunResults};
 use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::engine::SimTime;
 use std::cell::Cell;
@@ -290,6 +290,7 @@ impl<'a, O: Output> Driver<'a, O> {
             judge: ExpectationObserver::new(&cell.scenario, profile),
             spools: tables.iter().map(|_| Spool::default()).collect(),
             tables,
+            incidents: is_replay.then(|| IncidentRecorder::new(&cell.spec, &cell.layout)),
             recorder: is_recorded
                 .then(|| RunRecorder::new(&cell.spec, &cell.layout, recorded * self.plan.profiles.len())),
             folder: &self.watched.folder,
@@ -313,16 +314,23 @@ impl<'a, O: Output> Driver<'a, O> {
             is_replay || expectations.clone().any(|known| known.applies_to(profile) && known.needs_samples());
         let sample_every = is_sampled.then(|| cell.scenario.sample_every());
         let stop = self.simulator.run(&cell.spec, seed, sample_every, &mut watch, &mut keep_going);
-        let outcome = match stop {
-            RunStop::Finished(summary) => {
-                watch.tables.iter_mut().for_each(|table| table.at_end());
-                let verdicts = verdicts(cell, &watch.judge, &summary);
-                RunOutcome::finished(summary, verdicts)
-            }
-            RunStop::Violated(violation) => RunOutcome::violated(*violation),
-            RunStop::Interrupted(summary) if is_replay => RunOutcome::Cut { reached_ns: summary.duration_ns },
+        let (summary, is_finished) = match stop {
+            RunStop::Finished(summary) => (summary, true),
+            RunStop::Interrupted(summary) if is_replay => (summary, false),
             RunStop::Interrupted(_) => return Ok(None),
             RunStop::Refused(reason) => return Err(self.plan.cannot_run(cell.number, &reason)),
+        };
+        let incidents =
+            watch.incidents.take().map(|recorder| recorder.finish(&cell.layout, &summary.history));
+        let incidents = incidents.unwrap_or_default();
+        let outcome = if is_finished {
+            let violations = violations(cell, &summary.history);
+            let results =
+                RunResults { summary: &summary, violations: &violations, incidents: &incidents.incidents };
+            watch.tables.iter_mut().for_each(|table| table.at_end(&results));
+            RunOutcome::finished(&summary, verdicts(cell, &watch.judge, &summary), violations)
+        } else {
+            RunOutcome::Cut { reached_ns: summary.duration_ns }
         };
         watch.spool();
         if let Some(error) = watch.error {
@@ -332,7 +340,7 @@ impl<'a, O: Output> Driver<'a, O> {
         self.journal.map_or(Ok(()), |journal| journal.append(&record))?;
         self.runs_done.fetch_add(1, Ordering::Relaxed);
         self.tell(cell.spec.duration.as_nanos(), &mut told_ns);
-        let recording = watch.recorder.map(|recorder| recorder.finish(record.outcome.end_ns()));
+        let recording = watch.recorder.map(|recorder| recorder.finish(summary, incidents));
         Ok(Some(Ended { record, rows: watch.spools, recording }))
     }
 

@@ -21,11 +21,11 @@ pub use drive::{Control, Progress};
 pub use merge::merge;
 pub(crate) use plan::point_of;
 pub use plan::{Cell, Plan, default_plots, plottable, quoted};
-pub use record::{RunOutcome, RunRecord, ViolatedRun};
+pub use record::{RunOutcome, RunRecord};
 pub use replay::{Repeated, record, repeat, replay};
 pub use results::{
-    CellResult, ExitCode, ExpectationResult, FirstCase, MetricStats, MissingRun, NotExercised, Report,
-    SHARES, Share, ViolationReport,
+    CellResult, CellViolation, ExpectationResult, FirstCase, MetricStats, MissingRun, NotExercised, Report,
+    SHARES, Share,
 };
 pub(crate) use simulate::simulate;
 pub use simulate::{ClusterSimulator, RunStop, Simulator};

@@ -1,7 +1,8 @@
 //! What remains of a run when it has ended.
 
-use crate::judge::RunVerdict;
-use isrlab_sim::cluster::{Exercised, METRICS, MetricValue, RunSummary, Violation};
+use crate::judge::{RunVerdict, RunViolation};
+use isrlab_sim::cluster::{Exercised, METRICS, MetricValue, RunSummary};
+use isrlab_sim::properties::Property;
 use serde::{Deserialize, Serialize};
 
 /// One line of a sweep's journal.
@@ -17,7 +18,6 @@ impl RunRecord {
     pub(super) fn belongs_to(&self, plan: &super::Plan) -> bool {
         let is_whole = match &self.outcome {
             RunOutcome::Finished { metrics, .. } => metrics.len() == METRICS.len(),
-            RunOutcome::Violated(_) => true,
             RunOutcome::Cut { .. } => false,
         };
         is_whole && self.run < plan.runs()
@@ -31,28 +31,20 @@ pub enum RunOutcome {
         /// In the order of [`METRICS`].
         metrics: Vec<Option<Number>>,
         verdicts: Vec<RunVerdict>,
+        violations: Vec<RunViolation>,
         /// Only a replay reports it, and a replay has no journal.
         #[serde(skip)]
-        exercised: Exercised,
+        details: RunDetails,
     },
-    Violated(ViolatedRun),
     /// It was interrupted; a journal has no such runs.
-    Cut {
-        reached_ns: u64,
-    },
+    Cut { reached_ns: u64 },
 }
 
-/// The step that violated an invariant.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct ViolatedRun {
-    pub at_ns: u64,
-    /// The invariant as a sentence.
-    pub invariant: String,
-    /// The number of the event in the run.
-    pub event_number: u64,
-    pub event: String,
-    /// After the step, one fact per line.
-    pub state: String,
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct RunDetails {
+    pub exercised: Exercised,
+    pub untested: Vec<(Property, String)>,
+    pub unhealthy_at_end: u32,
 }
 
 /// A [`MetricValue`] that comes back from JSON exactly.
@@ -92,27 +84,27 @@ impl From<Number> for MetricValue {
 }
 
 impl RunOutcome {
-    pub fn finished(summary: RunSummary, verdicts: Vec<RunVerdict>) -> Self {
-        let metrics = METRICS.iter().map(|metric| (metric.value)(&summary).map(Number::from)).collect();
-        let (duration_ns, exercised) = (summary.duration_ns, summary.exercised);
-        RunOutcome::Finished { duration_ns, metrics, verdicts, exercised }
+    pub fn finished(summary: &RunSummary, verdicts: Vec<RunVerdict>, violations: Vec<RunViolation>) -> Self {
+        let metrics = METRICS.iter().map(|metric| (metric.value)(summary).map(Number::from)).collect();
+        let details = RunDetails {
+            exercised: summary.exercised.clone(),
+            untested: summary.history.untested(),
+            unhealthy_at_end: summary.history.health.unhealthy_at_end,
+        };
+        RunOutcome::Finished { duration_ns: summary.duration_ns, metrics, verdicts, violations, details }
     }
 
-    pub fn violated(violation: Violation) -> Self {
-        RunOutcome::Violated(ViolatedRun {
-            at_ns: violation.at.as_nanos(),
-            invariant: violation.invariant.to_string(),
-            event_number: violation.event_number,
-            event: violation.event,
-            state: violation.state,
-        })
+    pub fn violations(&self) -> &[RunViolation] {
+        match self {
+            RunOutcome::Finished { violations, .. } => violations,
+            RunOutcome::Cut { .. } => &[],
+        }
     }
 
     /// Virtual time at which the run ended.
     pub fn end_ns(&self) -> u64 {
         match self {
             RunOutcome::Finished { duration_ns, .. } => *duration_ns,
-            RunOutcome::Violated(violated) => violated.at_ns,
             RunOutcome::Cut { reached_ns } => *reached_ns,
         }
     }
@@ -151,9 +143,13 @@ mod tests {
             wanted: "日".into(),
             premise: String::new(),
         };
-        let exercised = Exercised::default();
-        let outcome =
-            RunOutcome::Finished { duration_ns: u64::MAX, metrics, verdicts: vec![verdict], exercised };
+        let outcome = RunOutcome::Finished {
+            duration_ns: u64::MAX,
+            metrics,
+            verdicts: vec![verdict],
+            violations: vec![],
+            details: RunDetails::default(),
+        };
         let record = RunRecord { run: 17, outcome };
         let text = serde_json::to_string(&record).unwrap();
         assert!(!text.contains('\n'));

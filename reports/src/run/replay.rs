@@ -3,16 +3,16 @@
 use super::drive::{Control, Ended, Output, State, Watched, drive};
 use super::plan::{Cell, Plan};
 use super::record::RunOutcome;
-use super::results::{CellResult, MissingRun, Report, ViolationReport};
+use super::results::{CellResult, MissingRun, Report};
 use super::simulate::{ClusterSimulator, Simulator};
 use crate::error::ReportError;
 use crate::folder::{FileEntry, Folder, FolderKind, Manifest, REPORT_FILE, RunState};
 use crate::recording::{Recording, RunRecording, SEEDS_MAX};
 use crate::table::{CsvFile, EVENT_TABLES, EventTable, Summary, TableFile};
-use crate::{VERSION, document, figure};
+use crate::{ExitCode, VERSION, document, figure};
 use std::path::Path;
 
-/// How many violations and missing runs are reported in full.
+/// How many missing runs are reported in full.
 const REPORTED_MAX: usize = 10;
 
 /// Runs a replay and writes its folder, if it has one.
@@ -134,8 +134,6 @@ fn run(
         summary: TableFile::create(folder, plan, true)?,
         cells: cells.iter().map(CellResult::from).collect(),
         recordings: Vec::new(),
-        violations: Vec::new(),
-        violations_total: 0,
         cut: Vec::new(),
         has_ended: vec![false; plan.runs()],
     };
@@ -150,8 +148,6 @@ struct ReplayOutput<'a> {
     summary: TableFile<Summary>,
     cells: Vec<CellResult>,
     recordings: Vec<RunRecording>,
-    violations: Vec<ViolationReport>,
-    violations_total: u64,
     cut: Vec<MissingRun>,
     has_ended: Vec<bool>,
 }
@@ -177,22 +173,6 @@ impl Output for ReplayOutput<'_> {
                 let reached_ns = Some(*reached_ns);
                 self.cut.push(MissingRun { criterion: criterion(), seed, reached_ns });
             }
-            RunOutcome::Violated(violated) => {
-                self.violations_total += 1;
-                if self.violations.len() < REPORTED_MAX {
-                    let violated = violated.clone();
-                    self.violations.push(ViolationReport {
-                        criterion: criterion(),
-                        seed,
-                        invariant: violated.invariant,
-                        at_ns: violated.at_ns,
-                        event_number: violated.event_number,
-                        event: violated.event,
-                        state: violated.state,
-                        command: self.plan.repeat_command(cell, seed),
-                    });
-                }
-            }
         }
         Ok(())
     }
@@ -213,8 +193,11 @@ impl ReplayOutput<'_> {
         let files = self.events.iter().map(CsvFile::entry).chain([self.summary.entry()]);
         let mut manifest = Manifest::begun(plan, files.collect());
         manifest.runs_finished = self.cells.iter().map(|cell| cell.runs_finished as usize).sum();
+        let mut violations = self.cells.iter().flat_map(|cell| &cell.violations);
         manifest.state = match () {
-            () if self.violations_total > 0 => RunState::Violated,
+            () if violations.any(|found| found.first.exit_code(plan.strict) != ExitCode::Held) => {
+                RunState::Violated
+            }
             () if missing_total > 0 => RunState::Interrupted,
             () => RunState::Complete,
         };
@@ -234,14 +217,13 @@ impl ReplayOutput<'_> {
             self.cells.iter_mut().zip(recording.runs.iter().step_by(recording.seeds.len().max(1)))
         {
             cell.incidents.clone_from(&run.incidents);
+            cell.broker_events.clone_from(&run.broker_events);
         }
         let report = Report {
             manifest,
             title: plan.scenario.title().to_owned(),
             about: plan.scenario.about().to_owned(),
             cells: self.cells,
-            violations: self.violations,
-            violations_total: self.violations_total,
             missing,
             missing_total,
             folder: None,

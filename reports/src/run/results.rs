@@ -1,28 +1,15 @@
 //! What a replay found, and the statistics of a cell of a sweep.
 
 use super::plan::{Cell, Plan};
-use super::record::{RunOutcome, RunRecord};
+use super::record::{RunDetails, RunOutcome, RunRecord};
 use crate::folder::Manifest;
-use crate::judge::VerdictKind;
-use crate::recording::Incident;
+use crate::judge::{ExitCode, RunViolation, VerdictKind};
+use crate::recording::{BrokerEvent, Incident};
 use crate::stats::{Moments, Quantiles, share_bounds};
 use isrlab_scenarios::ShareRule;
 use isrlab_sim::cluster::{Exercised, METRICS};
+use isrlab_sim::properties::Property;
 use serde::Serialize;
-
-/// The exit codes of `isrlab`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[repr(u8)]
-pub enum ExitCode {
-    /// Everything held, and the run was complete.
-    Held = 0,
-    /// An invariant or an expectation was violated.
-    Violated = 1,
-    BadInput = 2,
-    /// A limit, an interrupt or an I/O failure.
-    Inconclusive = 3,
-    NothingRan = 4,
-}
 
 /// The share of runs in which something happened, that is, in which a metric is above 0.
 pub struct Share {
@@ -61,6 +48,12 @@ pub struct CellResult {
     /// The profile or criterion.
     pub name: String,
     pub partitions: usize,
+    /// In the order of their first runs.
+    pub violations: Vec<CellViolation>,
+    /// The properties that no run tested, with the reason in the first run.
+    pub untested: Vec<(Property, String)>,
+    /// The most partitions that were unhealthy at the end of a run.
+    pub unhealthy_at_end: u32,
     /// Runs that reached their end.
     pub runs_finished: u64,
     /// In the order of [`METRICS`].
@@ -71,8 +64,9 @@ pub struct CellResult {
     pub expectations: Vec<ExpectationResult>,
     /// Sums over all runs.
     pub exercised: Exercised,
-    /// Times in which partitions could not be written, in the first run of a replay.
+    /// Of the first run of a replay, as is the next field.
     pub incidents: Vec<Incident>,
+    pub broker_events: Vec<BrokerEvent>,
 }
 
 /// One expectation over the runs of a cell.
@@ -152,6 +146,10 @@ impl CellResult {
         CellResult {
             name: name.to_owned(),
             partitions,
+            violations: Vec::new(),
+            untested: Vec::new(),
+            unhealthy_at_end: 0,
+            broker_events: Vec::new(),
             runs_finished: 0,
             metrics: METRICS.iter().map(|_| MetricStats::default()).collect(),
             hits: [0; SHARES.len()],
@@ -174,8 +172,23 @@ impl CellResult {
     }
 
     pub(super) fn add(&mut self, plan: &Plan, record: &RunRecord) {
-        let RunOutcome::Finished { verdicts, exercised, .. } = &record.outcome else { return };
+        let RunOutcome::Finished { verdicts, violations, details, .. } = &record.outcome else { return };
         let (cell, seed) = plan.run(record.run);
+        let RunDetails { exercised, untested, unhealthy_at_end } = details;
+        if self.runs_finished == 0 {
+            self.untested.clone_from(untested);
+        }
+        self.untested.retain(|(property, _)| untested.iter().any(|(own, _)| own == property));
+        self.unhealthy_at_end = self.unhealthy_at_end.max(*unhealthy_at_end);
+        for found in violations {
+            match self.violations.iter_mut().find(|known| known.first.is_like(found)) {
+                Some(known) => known.runs += 1,
+                None => {
+                    let command = plan.repeat_command(cell, seed);
+                    self.violations.push(CellViolation { first: found.clone(), seed, runs: 1, command });
+                }
+            }
+        }
         self.runs_finished += 1;
         for (index, stats) in self.metrics.iter_mut().enumerate() {
             if let Some(value) = record.outcome.metric(index) {
@@ -240,20 +253,15 @@ fn add_counts<N: PartialEq + Clone>(sums: &mut Vec<(N, u64)>, counts: &[(N, u64)
     }
 }
 
-/// A run that violated an invariant.
+/// A violation that happened in some runs of a cell.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct ViolationReport {
-    pub criterion: String,
+pub struct CellViolation {
+    /// As it was in the first of them.
+    #[serde(flatten)]
+    pub first: RunViolation,
     pub seed: u64,
-    /// As a sentence.
-    pub invariant: String,
-    pub at_ns: u64,
-    /// The number of the event in the run.
-    pub event_number: u64,
-    pub event: String,
-    /// After the event, one fact per line.
-    pub state: String,
-    /// Repeats the run.
+    pub runs: u64,
+    /// Repeats that run.
     pub command: String,
 }
 
@@ -276,9 +284,6 @@ pub struct Report {
     pub about: String,
     /// By profile.
     pub cells: Vec<CellResult>,
-    /// The first violations.
-    pub violations: Vec<ViolationReport>,
-    pub violations_total: u64,
     /// The first missing runs.
     pub missing: Vec<MissingRun>,
     pub missing_total: usize,
@@ -297,33 +302,26 @@ pub struct NotExercised {
 }
 
 impl Report {
-    /// A violation counts even if the rest is missing.
+    pub fn violations(&self) -> impl Iterator<Item = &CellViolation> {
+        self.cells.iter().flat_map(|cell| &cell.violations)
+    }
+
     pub fn exit_code(&self) -> ExitCode {
-        let any = |kind| {
-            self.cells
-                .iter()
-                .flat_map(|cell| &cell.expectations)
-                .any(|expectation| expectation.kind() == kind)
-        };
-        if self.violations_total > 0 || any(VerdictKind::Violated) {
-            ExitCode::Violated
-        } else if self.nothing_ran() {
-            ExitCode::NothingRan
-        } else if self.missing_total > 0
-            || any(VerdictKind::Inconclusive)
-            || (self.manifest.strict
-                && !(self.not_exercised().is_empty() && self.manifest.skipped.is_empty()))
-        {
-            ExitCode::Inconclusive
-        } else {
-            ExitCode::Held
-        }
+        let strict = self.manifest.strict;
+        let is_untested = !self.not_exercised().is_empty() || !self.manifest.skipped.is_empty();
+        let is_incomplete = self.missing_total > 0 || strict && is_untested;
+        let expectations = self.cells.iter().flat_map(|cell| &cell.expectations);
+        let codes = (self.violations().map(|found| found.first.exit_code(strict)))
+            .chain(expectations.map(|found| found.kind().exit_code(strict)))
+            .chain(is_incomplete.then_some(ExitCode::Inconclusive))
+            .chain(self.nothing_ran().then_some(ExitCode::NothingRan));
+        ExitCode::worst(codes)
     }
 
     /// Whether no run handled a single event.
     pub fn nothing_ran(&self) -> bool {
         let mut counts = self.cells.iter().flat_map(|cell| &cell.exercised.events);
-        self.missing_total == 0 && self.violations_total == 0 && counts.all(|(_, count)| *count == 0)
+        self.missing_total == 0 && counts.all(|(_, count)| *count == 0)
     }
 
     pub fn not_exercised(&self) -> Vec<NotExercised> {

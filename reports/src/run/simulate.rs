@@ -1,7 +1,8 @@
 //! The seam between runs and the simulator; tests put a script in its place.
 
 use super::watch::Watch;
-use isrlab_sim::cluster::{Cluster, ClusterSpec, Observer, RunEnd, RunOptions, RunSummary, Violation};
+use isrlab_sim::Simulation;
+use isrlab_sim::cluster::{ClusterSpec, Observer, RunEnd, RunOptions, RunSummary};
 use isrlab_sim::engine::{SimDuration, SimTime};
 
 /// How a run ended. An interrupted run has a summary up to there.
@@ -9,7 +10,6 @@ use isrlab_sim::engine::{SimDuration, SimTime};
 pub enum RunStop {
     Finished(RunSummary),
     Interrupted(RunSummary),
-    Violated(Box<Violation>),
     /// The simulator does not accept the cluster.
     Refused(String),
 }
@@ -26,7 +26,7 @@ pub trait Simulator: Sync {
     ) -> RunStop;
 }
 
-/// Runs a [`Cluster`].
+/// Runs a [`Simulation`].
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ClusterSimulator;
 
@@ -50,7 +50,7 @@ pub(crate) fn simulate(
     observer: &mut dyn Observer,
     keep_going: &mut dyn FnMut(SimTime) -> bool,
 ) -> RunStop {
-    let mut cluster = match Cluster::new(spec, seed) {
+    let mut cluster = match Simulation::new(spec, seed) {
         Ok(cluster) => cluster,
         Err(error) => return RunStop::Refused(error.to_string()),
     };
@@ -58,6 +58,7 @@ pub(crate) fn simulate(
         Ok((RunEnd::Finished, summary)) => RunStop::Finished(summary),
         Ok((RunEnd::Interrupted, summary)) => RunStop::Interrupted(summary),
         Ok((RunEnd::Overloaded(reason), _)) => RunStop::Refused(reason),
-        Err(violation) => RunStop::Violated(violation),
+        // The summary lists the failed self-check among its violations.
+        Err(failure) => RunStop::Finished(failure.summary),
     }
 }

@@ -6,7 +6,7 @@
 use super::drive::{Control, Ended, Output, State, Watched, drive, pool};
 use super::journal::{JOURNAL, Journal};
 use super::plan::Plan;
-use super::record::{RunOutcome, RunRecord};
+use super::record::RunRecord;
 use super::results::{CellResult, SHARES};
 use super::shards::Sharded;
 use super::simulate::Simulator;
@@ -14,12 +14,12 @@ use crate::document::SweepReport;
 use crate::error::ReportError;
 use crate::figure;
 use crate::folder::{FileEntry, Folder, FolderKind, Manifest, REPORT_FILE, RunState, SHARDS, check_files};
-use crate::judge::VerdictKind;
+use crate::judge::{ExitCode, RunViolation, VerdictKind};
 use crate::table::{
     CellRow, Cells, Column, Expectations, FailureRow, Failures, Runs, Table, TableFile, columns_of,
     identity_columns,
 };
-use isrlab_sim::cluster::Cluster;
+use isrlab_sim::Simulation;
 use rayon::prelude::*;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -125,7 +125,7 @@ pub fn check(plan: &Plan, stop: &AtomicBool) -> Result<Vec<String>, ReportError>
             return Err(ReportError::Interrupted);
         }
         let cell = plan.prepare(number)?;
-        match Cluster::new(&cell.spec, plan.seeds.first) {
+        match Simulation::new(&cell.spec, plan.seeds.first) {
             Ok(_) => Ok(()),
             Err(error) => Err(plan.cannot_run(number, &error.to_string())),
         }
@@ -258,12 +258,18 @@ impl<'a> SweepOutput<'a> {
         record: &RunRecord,
         command: impl Fn() -> String,
     ) -> Result<(), ReportError> {
-        if let RunOutcome::Violated(violated) = &record.outcome {
-            let got = format!("event {}: {}", violated.event_number, violated.event);
-            let (what, at_ns) = (&violated.invariant, Some(violated.at_ns));
-            let row =
-                FailureRow { kind: "invariant", what, at_ns, got: &got, wanted: "", command: &command() };
-            return self.failures.push(identity, &row);
+        let fails = |found: &&_| RunViolation::exit_code(found, self.plan.strict) != ExitCode::Held;
+        for found in record.outcome.violations().iter().filter(fails) {
+            let (kind, what, at_ns) = (found.kind.name(), &found.property, Some(found.at_ns));
+            let row = FailureRow {
+                kind,
+                what,
+                at_ns,
+                got: &found.facts(),
+                wanted: found.sentence(),
+                command: &command(),
+            };
+            self.failures.push(identity, &row)?;
         }
         let verdicts = record.outcome.verdicts().iter();
         for verdict in verdicts.filter(|verdict| verdict.kind == VerdictKind::Violated) {

@@ -2,15 +2,14 @@
 
 use super::spool::Spool;
 use crate::error::ReportError;
-use crate::recording::RunRecorder;
+use crate::recording::{IncidentRecorder, RunRecorder};
 use crate::table::RunTable;
 use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::cluster::{
-    Belief, BrokerChange, IsrChange, LagSample, LeaderChange, Loss, Observer, Sample, StampedBatch, Step,
+    Belief, BrokerChange, IsrChange, LagSample, LeaderChange, Observer, Sample, StampedBatch, Step,
     Truncation, Unavailable,
 };
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::controller::kraft::ControllerError;
 use std::cell::Cell;
 use std::path::Path;
@@ -24,6 +23,7 @@ pub type Offer<'a> = dyn Fn(&mut [Spool]) -> bool + 'a;
 pub struct Watch<'a> {
     pub judge: ExpectationObserver,
     pub tables: Vec<Box<dyn RunTable>>,
+    pub incidents: Option<IncidentRecorder>,
     pub recorder: Option<RunRecorder>,
     pub spools: Vec<Spool>,
     /// Where spools are made.
@@ -62,6 +62,9 @@ impl Watch<'_> {
 macro_rules! tell {
     ($watch:ident.$method:ident($($argument:expr),*)) => {{
         $watch.judge.$method($($argument),*);
+        if let Some(incidents) = &mut $watch.incidents {
+            incidents.$method($($argument),*);
+        }
         if let Some(recorder) = &mut $watch.recorder {
             recorder.$method($($argument),*);
         }
@@ -85,12 +88,6 @@ impl Observer for Watch<'_> {
 
     fn isr_refused(&mut self, at: SimTime, partition: usize, leader: i32, error: ControllerError) {
         tell!(self.isr_refused(at, partition, leader, error));
-    }
-
-    fn consumed(&mut self, at: SimTime, partition: usize, records: u64) {
-        if let Some(recorder) = &mut self.recorder {
-            recorder.consumed(at, partition, records);
-        }
     }
 
     fn unavailable(&mut self, time: &Unavailable) {
@@ -121,27 +118,12 @@ impl Observer for Watch<'_> {
         tell!(self.fault(at, fault, started));
     }
 
-    fn lost(&mut self, loss: &Loss) {
-        tell!(self.lost(loss));
-    }
-
-    fn duplicated(&mut self, at: SimTime, partition: usize, records: u32) {
-        tell!(self.duplicated(at, partition, records));
-    }
-
     fn produce_error(&mut self, at: SimTime, partition: usize, kind: &'static str, age_ns: u64) {
         tell!(self.produce_error(at, partition, kind, age_ns));
     }
 
     fn produce_failed(&mut self, at: SimTime, partition: usize, latency_ns: u64) {
         tell!(self.produce_failed(at, partition, latency_ns));
-    }
-
-    fn produced(&mut self, at: SimTime, partition: usize, acks: Acks, latency_ns: u64) {
-        if let Some(recorder) = &mut self.recorder {
-            recorder.produced(at, partition, acks, latency_ns);
-        }
-        self.tables.iter_mut().for_each(|table| table.produced(at, partition, acks, latency_ns));
     }
 
     fn wants_idle_steps(&self) -> bool {

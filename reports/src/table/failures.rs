@@ -17,18 +17,30 @@ pub struct FailureRow<'a> {
 impl Table for Failures {
     type Row<'a> = FailureRow<'a>;
     const NAME: &'static str = "failures";
-    const ROW: &'static str = "one run that violated an invariant, or an expectation for all runs";
+    const ROW: &'static str = "one violation in one run that sets the exit code";
     const NOTE: &'static str = "";
 
     fn columns() -> Columns<Self> {
         Columns::<Self>::new()
-            .text("kind", "invariant, expectation", "What was violated.", |row| row.kind)
-            .text("what", "text", "The invariant or expectation as a sentence.", |row| row.what)
+            .text(
+                "kind",
+                "guarantee, allowed-loss, self-check, expectation",
+                "The kind of violation. An allowed loss fails only with `--strict`.",
+                |row| row.kind,
+            )
+            .text("what", "text", "The name of the property, or the expectation.", |row| row.what)
             .value("time_ms", "ms", "Virtual time of the violation. Empty for an expectation.", |row| {
                 row.at_ns.map(Millis)
             })
-            .text("got", "text", "The result, or the event that violated the invariant.", |row| row.got)
-            .text("wanted", "text", "The expected result. Empty for an invariant.", |row| row.wanted)
+            .text(
+                "got",
+                "text",
+                "The result, or the records, partitions and cause of the violation.",
+                |row| row.got,
+            )
+            .text("wanted", "text", "The expected result, or the statement of the property.", |row| {
+                row.wanted
+            })
             .text("command", "text", "Repeats the run.", |row| row.command)
     }
 }

@@ -14,6 +14,7 @@ mod isr_changes;
 mod lag;
 mod leadership;
 mod observed;
+mod overview;
 #[cfg(feature = "parquet")]
 mod parquet;
 mod produce_latency;
@@ -24,6 +25,7 @@ mod runs;
 mod timeline;
 pub(crate) mod timestamps;
 mod truncations;
+mod violations;
 
 pub use cells::{CellRow, Cells};
 pub use csv_file::{CsvFile, TableFile};
@@ -37,9 +39,11 @@ pub use reference::{csv_reference, sweep_reference};
 pub use rows::{Chunk, Millis, Rows};
 pub use runs::{Runs, Summary, is_unused};
 
+use crate::judge::RunViolation;
 use crate::layout::Layout;
+use crate::recording::Incident;
 use isrlab_scenarios::Axis;
-use isrlab_sim::cluster::{ClusterSpec, IsrAuthor, Observer};
+use isrlab_sim::cluster::{ClusterSpec, IsrAuthor, Observer, RunSummary};
 use std::sync::Arc;
 
 /// A table with one row after another of the same kind.
@@ -59,7 +63,14 @@ pub trait Table: Default + Send + 'static {
     fn columns() -> Columns<Self>;
 
     /// Called when a run reached its end, not when it was cut short.
-    fn at_end(_: &mut Writer<Self>) {}
+    fn at_end(_: &mut Writer<Self>, _: &RunResults<'_>) {}
+}
+
+/// The results of a run that reached its end.
+pub struct RunResults<'a> {
+    pub summary: &'a RunSummary,
+    pub violations: &'a [RunViolation],
+    pub incidents: &'a [Incident],
 }
 
 /// What a column holds.
@@ -213,21 +224,13 @@ pub struct Writer<T: Table> {
     identity: Vec<String>,
     layout: Arc<Layout>,
     rows: Rows,
-    /// Whatever the table gathers during a run.
-    state: T,
 }
 
 impl<T: Table> Writer<T> {
     pub fn new(omit: &[String]) -> Self {
         let mut columns = T::columns();
         columns.0.retain(|(column, _)| !omit.contains(&column.name));
-        Writer {
-            columns,
-            identity: Vec::new(),
-            layout: Arc::default(),
-            rows: Rows::default(),
-            state: T::default(),
-        }
+        Writer { columns, identity: Vec::new(), layout: Arc::default(), rows: Rows::default() }
     }
 
     /// Adds a row that begins with the fields of [`identity_columns`].
@@ -253,7 +256,7 @@ impl<T: Table> Writer<T> {
 
 /// A table that watches a run.
 pub trait RunTable: Observer + Send {
-    fn at_end(&mut self);
+    fn at_end(&mut self, results: &RunResults<'_>);
     fn rows(&mut self) -> &mut Rows;
 }
 
@@ -261,8 +264,8 @@ impl<T: Table> RunTable for Writer<T>
 where
     Writer<T>: Observer,
 {
-    fn at_end(&mut self) {
-        T::at_end(self);
+    fn at_end(&mut self, results: &RunResults<'_>) {
+        T::at_end(self, results);
     }
 
     fn rows(&mut self) -> &mut Rows {
@@ -301,7 +304,9 @@ impl EventTable {
 }
 
 /// The tables about what happens in a run, in the order of the manifest.
-pub static EVENT_TABLES: [EventTable; 9] = [
+pub static EVENT_TABLES: [EventTable; 11] = [
+    EventTable::of::<violations::Violations>(),
+    EventTable::of::<overview::Overview>(),
     EventTable::of::<incidents::Incidents>(),
     EventTable::of::<leadership::Leadership>(),
     EventTable::of::<brokers::Brokers>(),

@@ -1,8 +1,8 @@
 //! `summary.csv` of a replay and `runs.csv` of a sweep: the metrics of each run.
 
 use super::{Column, Columns, Kind, Millis, Rows, Table};
-use crate::judge::VerdictKind;
-use crate::run::{RunOutcome, RunRecord};
+use crate::judge::{ExitCode, VerdictKind};
+use crate::run::RunRecord;
 use isrlab_sim::cluster::metric::Unit;
 use isrlab_sim::cluster::{ClusterSpec, METRICS, Metric, MetricValue};
 
@@ -35,11 +35,13 @@ impl Table for Runs {
     const NOTE: &'static str = "";
 
     fn columns() -> Columns<Self> {
-        let outcome = "`violated`: the run violated an invariant, and its metrics are empty.";
+        let outcome =
+            "`violated`: the run violated a guarantee or a self-check that the scenario does not expect.";
         let columns = Columns::<Self>::new()
-            .text("outcome", "finished, violated", outcome, |run| match run.outcome {
-                RunOutcome::Violated(_) => "violated",
-                _ => "finished",
+            .text("outcome", "finished, violated", outcome, |run| {
+                let fails =
+                    run.outcome.violations().iter().any(|found| found.exit_code(false) != ExitCode::Held);
+                if fails { "violated" } else { "finished" }
             })
             .value("duration_ms", "ms", "Virtual length of the run.", |run| duration(run))
             .value("expectations_held", "expectations", "Expectations that held.", |run| {

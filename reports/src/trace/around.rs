@@ -4,6 +4,7 @@ use super::names::Names;
 use crate::run::{RunStop, simulate};
 use isrlab_sim::cluster::{ClusterSpec, Happening, IsrChange, IsrChangeKind, Observer};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::history::Violation;
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -18,7 +19,7 @@ pub enum Around {
     Election,
     /// A fault begins.
     Fault,
-    /// An invariant does not hold.
+    /// A property is violated.
     Violation,
 }
 
@@ -44,8 +45,8 @@ pub struct Sought {
     pub nth: u64,
     /// Only of these partitions, through all topics; none: of any.
     pub partitions: Vec<usize>,
-    /// Only where one of these brokers leaves, joins, is elected, or has the fault; none: any. An
-    /// invariant is of a partition, not of a broker.
+    /// Only where one of these brokers leaves, joins, is elected, or has the fault; none: any. A
+    /// property is about a partition, not of a broker.
     pub brokers: Vec<i32>,
 }
 
@@ -70,17 +71,13 @@ impl Sought {
         let mut keep_going = |_| found.get().is_none() && !stop.load(Ordering::Relaxed);
         let run = simulate(spec, seed, None, &mut search, &mut keep_going);
         let mut count = search.count;
-        if let RunStop::Violated(violation) = &run
-            && self.around == Around::Violation
-        {
-            let partition = violation.state.lines().next().and_then(|line| line.strip_prefix("partition "));
-            let partition = partition.and_then(|name| names.find_partition(name));
-            if self.partitions.is_empty() || partition.is_some_and(|one| self.partitions.contains(&one)) {
-                count += 1;
-                if count == self.nth {
-                    found.set(Some(violation.at));
-                }
-            }
+        if let (RunStop::Finished(summary), Around::Violation) = (&run, self.around) {
+            let is_wanted =
+                |found: &&Violation| self.partitions.is_empty() || self.partitions.contains(&found.partition);
+            let times: Vec<SimTime> =
+                summary.history.violations.iter().filter(is_wanted).map(|found| found.at).collect();
+            found.set(times.get(self.nth as usize - 1).copied());
+            count = times.len() as u64;
         }
         match (found.get(), run) {
             (Some(at), _) => Found::At(at),

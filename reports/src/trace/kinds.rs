@@ -125,8 +125,8 @@ pub const KINDS: [Kind; 45] = [
         &["partition", "broker", "from_offset", "leo"]),
     kind("lag", "A sample of the lag of a mirror or share group, by one lag rule.",
         &["mirror", "group", "partition", "rule", "reported_messages", "true_messages"]),
-    kind("violation", "An invariant is violated, and the run stops.",
-        &["partition", "broker", "invariant", "state"]),
+    kind("violation", "A property is violated by the history up to the end of the window. These lines come last.",
+        &["partition", "broker", "property", "cause"]),
     kind("begin", "First line, in JSON Lines only: the run and the window.",
         &["scenario", "criterion", "seed", "version", "from_ms", "until_ms"]),
     kind("end", "Last line, in JSON Lines only.",
@@ -135,7 +135,7 @@ pub const KINDS: [Kind; 45] = [
 
 /// All fields beside [`COMMON`].
 #[rustfmt::skip]
-pub const FIELDS: [Field; 67] = [
+pub const FIELDS: [Field; 66] = [
     field("acks", "0, 1, all", "`acks` of the producer."),
     field("allowed_from_ms", "ms", "The earliest accepted timestamp, on the broker's clock."),
     field("allowed_to_ms", "ms", "The latest accepted timestamp, on the broker's clock."),
@@ -146,7 +146,7 @@ pub const FIELDS: [Field; 67] = [
     field("broker_clock_ms", "ms", "The time on the leader's clock."),
     field("by", "leader, fence, unfence, register, shutdown, reassign", "Operation with which the controller changed the leader."),
     field("bytes", "bytes", "Size of the records."),
-    field("cause", "lag-time, lag-messages, fetch", "Why the replicas left or joined, one value for each of `replicas`."),
+    field("cause", "name", "Why the replicas left or joined, one value for each of `replicas`: `lag-time`, `lag-messages` or `fetch`. Of a violation: its cause."),
     field("change", "name", "What happened to the broker, such as `stopped` or `fenced`."),
     field("criterion", "name", "The Kafka version or ISR rule."),
     field("deadline_ms", "ms", "Latest virtual time at which the wait ends."),
@@ -163,7 +163,6 @@ pub const FIELDS: [Field; 67] = [
     field("from_offset", "offset", "The previous log end offset, or for `hw-moved` the previous high watermark."),
     field("group", "name", "The share group."),
     field("hw", "offset", "The high watermark; for `fetch-read` the leader's."),
-    field("invariant", "sentence", "The violated invariant."),
     field("known_leo", "offset", "The follower's log end offset as the leader knows it; −1 if unknown."),
     field("lag_ms", "ms",
         "Time since the leader last considered the follower caught up (`max-messages`: since its last fetch); null if never."),
@@ -185,6 +184,7 @@ pub const FIELDS: [Field; 67] = [
     field("partition", "name", "The partition, as `topic-number`."),
     field("partitions", "names", "The partitions in the fetch."),
     field("producer", "name", "The producer."),
+    field("property", "name", "The violated property."),
     field("reason", "sentence", "Which records were rejected, and why."),
     field("records", "number", "Number of records."),
     field("replicas", "broker ids", "The replicas that left or joined."),
@@ -196,7 +196,6 @@ pub const FIELDS: [Field; 67] = [
     field("scenario", "name", "The scenario."),
     field("seed", "number", "The seed."),
     field("source", "producer, mirror, fetch", "Who sent the records."),
-    field("state", "text", "The state of the partition, one fact per line."),
     field("step", "name", "The action of the mirror or share group."),
     field("timestamp_ms", "ms", "The timestamp of the first rejected record."),
     field("to_ms", "ms", "The new caught-up time; null if never."),

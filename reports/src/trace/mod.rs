@@ -27,11 +27,14 @@ pub use names::{Actor, Names};
 pub use reference::trace_reference;
 pub use state::State;
 
+use crate::ExitCode;
 use crate::document::human;
-use crate::run::ExitCode;
 use crate::run::{RunStop, simulate};
-use isrlab_sim::cluster::{ClusterSpec, Violation};
+use isrlab_scenarios::Scenario;
+use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::history::{Findings, Violation};
+use isrlab_sim::protocol::Profile;
 use std::cell::Cell;
 use std::io::{self, ErrorKind, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -101,8 +104,10 @@ pub struct Traced {
     pub until: SimTime,
     /// The run was told to stop before the window's end.
     pub interrupted: bool,
-    /// The invariant that ended the run.
-    pub violation: Option<Box<Violation>>,
+    /// The history up to the end of the window.
+    history: Findings,
+    /// The first violation that sets the exit code; see [`Traced::judge`].
+    pub violation: Option<Violation>,
     /// The simulator does not take the specification.
     pub refused: Option<String>,
     /// The reader went away; nobody waits for the rest.
@@ -110,10 +115,17 @@ pub struct Traced {
 }
 
 impl Traced {
+    /// Looks for a failed self-check, or else for a violated guarantee that the scenario does not expect.
+    pub fn judge(&mut self, scenario: &Scenario, profile: &Profile) {
+        let unexpected =
+            self.history.forbidden().find(|found| !scenario.expects(profile, found, &self.history));
+        self.violation = self.history.self_check_failure().or(unexpected).copied();
+    }
+
     /// The exit code that tells of it.
     pub fn exit_code(&self) -> ExitCode {
-        if self.violation.is_some() {
-            ExitCode::Violated
+        if let Some(violation) = self.violation {
+            if violation.property.is_self_check() { ExitCode::Bug } else { ExitCode::Violated }
         } else if self.refused.is_some() {
             ExitCode::BadInput
         } else if self.abandoned {
@@ -133,7 +145,13 @@ impl Traced {
         let mut notes: Vec<String> = Vec::new();
         notes.extend(self.refused.as_ref().map(|reason| format!("error: {reason}")));
         if let Some(violation) = &self.violation {
-            notes.push(format!("error: {violation}"));
+            let Violation { property, cause, at, .. } = violation;
+            let bug = if property.is_self_check() { "; this is a bug in isrlab" } else { "" };
+            notes.push(format!(
+                "error: {} is violated at {at} (cause: {}){bug}",
+                property.name(),
+                cause.name()
+            ));
         }
         if self.interrupted {
             notes.push(format!("error: interrupted at {}: later events are missing", self.until));
@@ -200,22 +218,21 @@ pub fn trace(request: &TraceRequest, out: &mut dyn Write, stop: &AtomicBool) -> 
         events: 0,
         until: request.window.until,
         interrupted: false,
+        history: Findings::default(),
         violation: None,
         refused: None,
         abandoned: false,
     };
     let how = match run {
-        RunStop::Finished(_) => "complete",
+        RunStop::Finished(summary) => {
+            summary.history.violations.iter().for_each(|violation| watch.violated(violation));
+            traced.history = summary.history;
+            "complete"
+        }
         RunStop::Interrupted(_) => {
             traced.until = reached;
             traced.interrupted = true;
             "interrupted"
-        }
-        RunStop::Violated(violation) => {
-            traced.until = violation.at;
-            watch.violated(&violation);
-            traced.violation = Some(violation);
-            "violated"
         }
         RunStop::Refused(reason) => {
             traced.refused = Some(reason);

@@ -5,9 +5,10 @@ use super::line::Line;
 use super::state::State;
 use super::words::Teller;
 use isrlab_sim::cluster::{
-    BrokerChange, Happening, IsrChange, LagSample, LeaderChange, Observer, StampedBatch, Violation,
+    BrokerChange, Happening, IsrChange, LagSample, LeaderChange, Observer, StampedBatch,
 };
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::history::Violation;
 use std::cell::Cell;
 use std::io::{self, Write};
 
@@ -59,13 +60,10 @@ impl<'a> TraceWatch<'a> {
         }
     }
 
-    /// Shows the violation that ended the run.
+    /// Shows a violation that began in the window. It comes last, because only the whole history decides it.
     pub fn violated(&mut self, violation: &Violation) {
         if self.header.window.contains(violation.at) {
-            let first = violation.state.lines().next().and_then(|line| line.strip_prefix("partition "));
-            let partition = first.and_then(|name| self.header.names.find_partition(name));
-            let teller = self.teller(violation.at);
-            let line = teller.violation(partition, violation.invariant.to_string(), &violation.state);
+            let line = self.teller(self.header.window.until).violation(violation);
             self.show(&line, Told::Other);
         }
     }

@@ -5,10 +5,12 @@ use isrlab_reports::run::{self, Control};
 use isrlab_reports::{Plan, Report, ReportError, RunStop, Simulator};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::cluster::{
-    ClusterSpec, Exercised, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica,
-    LatencyQuantiles, Observer, ReplicaSample, RunSummary, Sample,
+    ClusterSpec, Exercised, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, Observer,
+    ReplicaSample, RunSummary, Sample,
 };
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::history::{Cause, Findings, LatencyQuantiles, Violation};
+use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::{Acks, ReplicaSet};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
@@ -147,16 +149,38 @@ pub fn sample(at: SimTime, observer: &mut (impl Observer + ?Sized)) {
 /// A run of few events, the same for every seed.
 pub fn short_run(observer: &mut (impl Observer + ?Sized)) -> RunSummary {
     sample(SimTime::ZERO, observer);
-    observer.produced(SimTime::from_millis(1), 0, Acks::Leader, 1_234_567);
-    observer.produced(SimTime::from_millis(2), 0, Acks::All, 2_000_000);
     observer.isr_changed(&change(SimTime::from_nanos(20_000_000_001), IsrChangeKind::Shrink));
     sample(SimTime::from_millis(20_015), observer);
     observer.isr_changed(&change(SimTime::from_millis(20_030), IsrChangeKind::Expand));
     summary()
 }
 
+/// A run that violates a property at 1.5 s.
+pub fn violating(property: Property) -> RunStop {
+    let (mut summary, at) = (summary(), SimTime::from_millis(1_500));
+    summary.history.violations.push(Violation {
+        property,
+        cause: Cause::Unknown,
+        allowed_by: None,
+        at,
+        partition: 0,
+        records: 0,
+    });
+    RunStop::Finished(summary)
+}
+
 /// What [`short_run`] comes to.
 pub fn summary() -> RunSummary {
+    let latency = LatencyQuantiles {
+        count: 2,
+        min_ns: 1_234_567,
+        mean_ns: 1_617_284,
+        p50_ns: 1_234_567,
+        p90_ns: 2_000_000,
+        p99_ns: 2_000_000,
+        p999_ns: 2_000_000,
+        max_ns: 2_000_000,
+    };
     RunSummary {
         duration_ns: 30_000_000_000,
         events: 9_000,
@@ -174,16 +198,7 @@ pub fn summary() -> RunSummary {
         records_acked: 2_000,
         fetches: 5_000,
         fetches_delayed: 10,
-        produce_latency: LatencyQuantiles {
-            count: 2,
-            min_ns: 1_234_567,
-            mean_ns: 1_617_284,
-            p50_ns: 1_234_567,
-            p90_ns: 2_000_000,
-            p99_ns: 2_000_000,
-            p999_ns: 2_000_000,
-            max_ns: 2_000_000,
-        },
+        history: Findings { latency, latency_by_acks: vec![(Acks::Leader, latency)], ..Findings::default() },
         exercised: Exercised {
             events: vec![("fetch", 5_000), ("produce", 4_000)],
             faults: vec![("broker 3 paused".to_owned(), 0)],

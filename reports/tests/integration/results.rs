@@ -1,11 +1,10 @@
 //! What a replay finds, and its exit code.
 
-use crate::common::{DEMO, plan, plan_of, run, script, short_run, summary};
+use crate::common::{DEMO, plan, plan_of, run, script, short_run, violating};
 use isrlab_reports::ci::Outcome;
 use isrlab_reports::{ClusterSimulator, ExitCode, Plan, Report, RunStop, VerdictKind};
-use isrlab_sim::cluster::{RunSummary, Violation};
-use isrlab_sim::engine::SimTime;
-use isrlab_sim::invariants::Invariant;
+use isrlab_sim::cluster::RunSummary;
+use isrlab_sim::properties::Property;
 
 /// Two runs of [`DEMO`] with an expectation about `isr_shrinks`, which is 1 in each.
 fn judged(expectation: &str, strict: bool) -> Report {
@@ -59,28 +58,27 @@ fn a_violated_invariant_comes_with_the_command_that_repeats_it() {
         if seed == 1 {
             return RunStop::Finished(short_run(observer));
         }
-        RunStop::Violated(Box::new(Violation {
-            at: SimTime::from_millis(1_500),
-            event_number: 77,
-            event: "fetch of broker 2".to_owned(),
-            invariant: Invariant::HighWatermarkNeverBack,
-            state: "LEO 5\nHW 3".to_owned(),
-            seed,
-            summary: summary(),
-        }))
+        violating(Property::HighWatermarkNeverBack)
     });
     let folder = tempfile::tempdir().unwrap();
     let report = run(&plan(&["kafka-0.10.1"], 15, 2, Some(folder.path().to_owned())), &simulator).unwrap();
     assert_eq!(report.exit_code(), ExitCode::Violated);
-    assert_eq!((report.violations_total, report.violations.len()), (14, 10));
-    let first = &report.violations[0];
-    assert_eq!((first.seed, first.at_ns, first.event_number), (2, 1_500_000_000, 77));
+    let first = report.violations().next().unwrap();
+    assert_eq!((first.seed, first.runs, first.first.at_ns), (2, 14, 1_500_000_000));
     assert_eq!(
         first.command,
         "isrlab replay demo --profile kafka-0.10.1 --set replica.lag.time.max.ms=10s --seed 2"
     );
     let Outcome::Failed { details, .. } = &report.cases()[0].outcome else { panic!("it did not fail") };
-    assert!(details.contains("LEO 5\nHW 3") && details.contains(&first.command), "{details}");
+    assert!(details.contains("cause unknown") && details.contains(&first.command), "{details}");
+}
+
+#[test]
+fn a_failed_self_check_has_its_own_exit_code() {
+    let simulator = script(|_, _, _, _| violating(Property::HistoryIsConsistent));
+    let report = run(&plan(&["kafka-0.10.1"], 1, 1, None), &simulator).unwrap();
+    assert_eq!(report.exit_code() as u8, 5);
+    assert!(isrlab_reports::document::replay(&report).text().contains("✗ This is a bug in isrlab"));
 }
 
 #[test]

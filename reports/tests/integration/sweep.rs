@@ -2,7 +2,7 @@
 
 mod shards;
 
-use crate::common::{contents, control, read_csv, script, summary};
+use crate::common::{contents, control, read_csv, script, summary, violating};
 use isrlab_reports::ci::Outcome;
 use isrlab_reports::document::SweepReport;
 use isrlab_reports::folder::{Folder, FolderKind, Replace, Seeds};
@@ -10,9 +10,9 @@ use isrlab_reports::run::{self, default_plots};
 use isrlab_reports::table::sweep_reference;
 use isrlab_reports::{ClusterSimulator, ExitCode, Plan, ReportError, RunStop, Simulator};
 use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::{ClusterSpec, Violation};
+use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::invariants::Invariant;
+use isrlab_sim::properties::Property;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
@@ -354,25 +354,15 @@ fn what_cannot_be_resumed_says_why_and_stays_untouched() {
     assert!(message.contains("it has no manifest.json"), "{message}");
 }
 
-fn violation() -> Violation {
-    Violation {
-        invariant: Invariant::HighWatermarkNeverBack,
-        seed: 6,
-        summary: summary(),
-        at: SimTime::from_millis(7),
-        event_number: 42,
-        event: "a fetch, \"quoted\"".to_owned(),
-        state: "HW 1".to_owned(),
-    }
-}
-
 #[test]
 fn a_failing_run_is_kept_with_its_command_and_the_rest_goes_on() {
     let lab = tempfile::tempdir().unwrap();
     let text = TEXT.replace("\"at.least\" = 1\n", "\"at.most\" = 2000\n");
     let plan = of_text(&text, lab.path().join("s"), &["replica.lag.time.max.ms=5s,6s"], 3);
     let failing = script(|spec, seed, _, _| match seed {
-        6 if spec.replication.replica_lag_time_max.as_secs() == 6 => RunStop::Violated(Box::new(violation())),
+        6 if spec.replication.replica_lag_time_max.as_secs() == 6 => {
+            violating(Property::HighWatermarkNeverBack)
+        }
         7 => {
             let mut summary = summary();
             summary.records_appended = 2_001;
@@ -394,9 +384,9 @@ fn a_failing_run_is_kept_with_its_command_and_the_rest_goes_on() {
         [
             ("expectation", "7", "0"),
             ("expectation", "7", "1"),
-            ("invariant", "6", "2"),
+            ("guarantee", "6", "2"),
             ("expectation", "7", "2"),
-            ("invariant", "6", "3"),
+            ("guarantee", "6", "3"),
             ("expectation", "7", "3"),
         ]
     );
@@ -404,7 +394,7 @@ fn a_failing_run_is_kept_with_its_command_and_the_rest_goes_on() {
         rows[3][column("command")],
         "isrlab replay t.toml --profile pre-4485 --set replica.lag.time.max.ms=6s --seed 6"
     );
-    assert!(rows[3][column("got")].contains("event 42: a fetch, \"quoted\""), "{:?}", rows[3]);
+    assert!(rows[3][column("got")].contains("first at 1.500 s; cause unknown"), "{:?}", rows[3]);
     let text = text_of(&report);
     assert!(text.contains("✗ pre-4485, replica.lag.time.max.ms=6s, seed 6"), "{text}");
     let runs = read_csv(&out(&plan).join("runs.csv"));
@@ -514,7 +504,8 @@ fn a_shard_says_nothing_of_criteria_that_it_did_not_run() {
 fn a_sweep_with_a_broken_invariant_says_so_in_its_manifest() {
     let lab = tempfile::tempdir().unwrap();
     let plan = plan(lab.path().join("s"), &[], 2);
-    run_by(&plan, &script(|_, _, _, _| RunStop::Violated(Box::new(violation())))).unwrap();
+    let report = run_by(&plan, &script(|_, _, _, _| violating(Property::LogEndNeverBack))).unwrap();
+    assert_eq!(report.exit_code(), ExitCode::Bug);
     let manifest = std::fs::read_to_string(out(&plan).join("manifest.json")).unwrap();
     assert!(manifest.contains("\"state\": \"violated\""), "{manifest}");
 }

@@ -6,7 +6,8 @@ use isrlab_reports::trace::{
     Filter, Names, TraceFormat, TraceRequest, Traced, Window, trace, trace_reference,
 };
 use isrlab_scenarios::{Scenario, library};
-use isrlab_sim::cluster::{Cluster, EVENT_KINDS, NoObserver, RunOptions, RunSummary};
+use isrlab_sim::Simulation;
+use isrlab_sim::cluster::{EVENT_KINDS, NoObserver, RunOptions, RunSummary};
 use isrlab_sim::engine::SimTime;
 use serde_json::Value;
 use snapbox::{assert_data_eq, file};
@@ -47,7 +48,7 @@ fn parse(text: &str) -> Vec<serde_json::Map<String, Value>> {
 }
 
 fn untraced(request: &TraceRequest) -> RunSummary {
-    let mut cluster = Cluster::new(&request.spec, request.seed).unwrap();
+    let mut cluster = Simulation::new(&request.spec, request.seed).unwrap();
     cluster.run(&RunOptions::default(), &mut NoObserver, &mut |_| true).unwrap().1
 }
 

@@ -2,7 +2,8 @@
 
 use isrlab_reports::trace::{Filter, Names, TraceFormat, TraceRequest, Window, trace};
 use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::{Cluster, NoObserver, RunOptions};
+use isrlab_sim::Simulation;
+use isrlab_sim::cluster::{NoObserver, RunOptions};
 use isrlab_sim::engine::SimTime;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -149,7 +150,7 @@ fn spans_of_a_thread_are_one_after_the_other_or_one_within_the_other() {
 fn what_the_viewer_shows_is_what_the_run_counted() {
     let request = request("kafka-4485-stall");
     let events = events(&request);
-    let mut cluster = Cluster::new(&request.spec, request.seed).unwrap();
+    let mut cluster = Simulation::new(&request.spec, request.seed).unwrap();
     let (_, summary) = cluster.run(&RunOptions::default(), &mut NoObserver, &mut |_| true).unwrap();
     let count = |phase: &str, name: &str| {
         of_phase(&events, phase).filter(|event| text(event, "name").starts_with(name)).count() as u64

@@ -5,6 +5,7 @@ use std::fmt::Write;
 use isrlab_sim::cluster::RunSummary;
 use isrlab_sim::cluster::metric::{Metric, MetricValue, Premise, Unit};
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::history::Cause;
 use isrlab_sim::protocol::Profile;
 
 use super::observer::{Reigns, Times, Track};
@@ -102,6 +103,23 @@ pub(crate) fn evaluate(
                 let of = topic.as_ref().map_or(String::new(), |(name, _)| format!(" of {name}"));
                 of_metric(metric, &of, *bounds, summary, length)
             }
+            Check::Violates { property, cause } => {
+                let of_property =
+                    summary.history.violations.iter().filter(|found| found.property == *property);
+                let found = of_property.max_by_key(|found| expectation.expects(found));
+                let words = |cause: Option<Cause>| {
+                    let cause = cause.map_or_else(String::new, |cause| format!(" (cause: {})", cause.name()));
+                    format!("{} is violated{cause}", property.name())
+                };
+                let outcome = match found {
+                    Some(found) if expectation.expects(found) => Outcome::Held,
+                    _ if length.cut_short() => length.as_written(),
+                    _ => Outcome::Broken,
+                };
+                let got =
+                    found.map_or_else(|| "no violation of it".to_owned(), |found| words(Some(found.cause)));
+                Comparison { outcome, got, wanted: words(*cause) }
+            }
             Check::State { subject, at, wanted } => {
                 let look = observer.looks.iter().find(|look| look.index == index);
                 let seen = look.and_then(|look| look.seen.clone());
@@ -144,6 +162,7 @@ fn premise(expectation: &Expectation, summary: &RunSummary) -> (bool, String) {
     let mut ask = |premise: Premise| parts.push(((premise.holds)(summary), premise.sentence.to_owned()));
     match &expectation.check {
         Check::Unread => {}
+        Check::Violates { .. } => ask(Premise::RAN),
         Check::Metric { metric, .. } => ask(metric.premise),
         Check::State { subject: Subject::Partition { .. }, .. } | Check::Leaders { .. } => ask(Premise::RAN),
         Check::State { subject: Subject::Lag { .. }, .. } => ask(Premise::LAG),

@@ -12,6 +12,8 @@ pub(crate) use state::{Subject, Value};
 use isrlab_sim::cluster::MetricValue;
 use isrlab_sim::cluster::metric::Metric;
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::history::{Cause, Violation};
+use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
 
 use crate::source::Span;
@@ -75,6 +77,22 @@ impl Expectation {
         self.under.as_ref().is_none_or(|under| under.iter().any(|own| own.name == profile.name))
     }
 
+    /// Whether it expects a violation: by the name of its property, or, if the settings allow the loss, by a
+    /// positive lower bound on `records_lost`.
+    pub(crate) fn expects(&self, violation: &Violation) -> bool {
+        match &self.check {
+            Check::Violates { property, cause } => {
+                *property == violation.property && cause.is_none_or(|cause| cause == violation.cause)
+            }
+            Check::Metric { metric, bounds, .. } => {
+                let expects_loss =
+                    metric.name == "records_lost" && bounds.least.is_some_and(|least| least.as_f64() > 0.0);
+                expects_loss && violation.allowed_by.is_some()
+            }
+            _ => false,
+        }
+    }
+
     /// The share of runs in which it must hold; all if `None`.
     pub fn share(&self) -> Option<ShareRule> {
         self.share
@@ -97,6 +115,8 @@ pub(crate) enum Check {
     Unread,
     /// A metric of the run, or of one topic: its name and number.
     Metric { metric: &'static Metric, topic: Option<(String, usize)>, bounds: Bounds },
+    /// A property is violated, with this cause if one is given.
+    Violates { property: Property, cause: Option<Cause> },
     /// The times at which a replica, or any replica, left or joined an ISR.
     IsrTimes {
         /// `orders-0`.

@@ -4,6 +4,8 @@ use isrlab_sim::cluster::MetricValue;
 use isrlab_sim::cluster::metric::{Metric, Unit};
 use isrlab_sim::cluster::spec::PartitionRef;
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::history::Cause;
+use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
 
 use super::topics::{BROKER_ID, PARTITION};
@@ -22,7 +24,7 @@ const FAULT: Kind = Kind::Of(Section::Fault);
 
 table! { EXPECT, "[[expect]]",
     "Something that must hold at the end of a run: a `metric` with `equals`, `at.least`, `at.most` or `between`; or the \
-     exact times in `shrinks` and `expands`; or the `leaders` of a partition; or the state of a partition, a `mirror` or a `share-group` at the time \
+     exact times in `shrinks` and `expands`; or the `leaders` of a partition; or a property that the run `violates`; or the state of a partition, a `mirror` or a `share-group` at the time \
      `when`. Each expectation has a premise: what must have happened for the check to mean anything. `--strict` turns a \
      premise that did not hold into an error. Expectations assume the `duration` in the file. If `--duration` or \
      `--set duration=` changes it, a difference that the new length alone can explain counts as a premise that did not \
@@ -42,6 +44,7 @@ table! { EXPECT, "[[expect]]",
          the two it is inconclusive, and you need more seeds.";
     "confidence": Kind::Number { min: 0.5, max: 0.999_999 }, ("0.95"),
         "Confidence of `share`: each of the two bounds is right with this probability.";
+    "cause": Kind::Text, ("any cause"), "The cause that the violation in `violates` must have, such as `KAFKA-1211`.";
     "metric": Kind::Metric, ("another check"), "The number to compare.";
     "equals": Kind::Quantity, ("not checked"), "Exact value of the metric.";
     "at.least": Kind::Quantity, ("not checked"), "Smallest value allowed.";
@@ -75,7 +78,7 @@ const OF_TIMES: [&str; 7] =
     ["shrinks", "expands", "leaders", "leader.changes", "within", "broker", "partition"];
 
 const CHECKS: &str = "a `metric` with equals, at.least, at.most or between; or the times in `shrinks` and `expands`; or \
-                      the `leaders`; or the state at the time `when`";
+                      the `leaders`; or a property in `violates`; or the state at the time `when`";
 
 /// Reads the `[[expect]]` tables.
 pub(super) fn expectations(top: &Fields, world: &World<'_>, context: &mut Context<'_>) -> Vec<Expectation> {
@@ -196,6 +199,18 @@ fn under(fields: &Fields, world: &World<'_>, context: &mut Context<'_>) -> Optio
 
 fn check(fields: &Fields, world: &World<'_>, context: &mut Context<'_>) -> Option<Check> {
     let given = |keys: &[&'static str]| keys.iter().copied().find(|key| fields.has(key));
+    if fields.has("violates") && !fields.has("when") {
+        let mut others = state::keys().chain(["metric", "topic"]).chain(COMPARISONS).chain(OF_TIMES);
+        return match others.find(|key| *key != "violates" && fields.has(key)) {
+            Some(key) => {
+                context.refuse(fields, key, "cannot be combined with `violates` without `when`", CHECKS)
+            }
+            None => violates(fields, context),
+        };
+    }
+    if fields.has("cause") {
+        return context.refuse(fields, "cause", "needs `violates`, and no `when`", CHECKS);
+    }
     if fields.has("when") {
         let others = given(&["metric", "within", "broker"]).or(given(&COMPARISONS)).or(given(&OF_TIMES[..4]));
         return match others {
@@ -226,6 +241,36 @@ fn check(fields: &Fields, world: &World<'_>, context: &mut Context<'_>) -> Optio
             context.refuse(fields, "metric", "is missing: the expectation checks nothing", CHECKS)
         }
     }
+}
+
+/// Reads a key whose value is the name of one of `choices`.
+pub(super) fn one_of<T: Copy>(
+    fields: &Fields,
+    key: &str,
+    choices: impl IntoIterator<Item = T>,
+    name: fn(T) -> &'static str,
+    context: &mut Context<'_>,
+) -> Option<T> {
+    let (given, choices): (String, Vec<T>) = (fields.get(key)?, choices.into_iter().collect());
+    let names: Vec<&str> = choices.iter().copied().map(name).collect();
+    let found = choices.into_iter().find(|&choice| name(choice) == given);
+    if found.is_none() {
+        let span = fields.entries.get(key)?.span;
+        let problem =
+            context.problems.add(span, fields.path_of(key), format!("\"{given}\" is not known here"));
+        problem.accepted(names.join(", ")).help = did_you_mean(&given, names.iter().copied());
+    }
+    found
+}
+
+fn violates(fields: &Fields, context: &mut Context<'_>) -> Option<Check> {
+    let guarantees = Property::ALL.iter().copied().filter(|property| !property.is_self_check());
+    let property = one_of(fields, "violates", guarantees, Property::name, context);
+    let cause = match fields.has("cause") {
+        true => Some(one_of(fields, "cause", Cause::all(), Cause::name, context)?),
+        false => None,
+    };
+    Some(Check::Violates { property: property?, cause })
 }
 
 fn metric(fields: &Fields, world: &World<'_>, context: &mut Context<'_>) -> Option<Check> {

@@ -308,7 +308,8 @@ impl Model {
         let mut spec =
             ClusterSpec { profile: profile.with_defects(&defects, &fixed), ..self.cluster.clone() };
         settings::apply(&mut spec, self.fields.table("settings"), problems);
-        spec.replication.judges_claims = self.fields.tables("expect").any(|fields| fields.has("violates"));
+        spec.replication.judges_claims =
+            self.fields.tables("expect").any(|fields| fields.has("violates") && fields.has("when"));
         producers::apply(&mut spec, &self.fields, problems);
         consumers::apply(&mut spec, &self.fields);
         if let Some(link) = links::controller(&self.fields) {

@@ -4,6 +4,7 @@ use isrlab_sim::cluster::Claims;
 use isrlab_sim::cluster::spec::REPLICAS_MAX;
 use isrlab_sim::engine::{SimDuration, SimTime};
 
+use super::expect::one_of;
 use super::topics::BROKER_ID;
 use super::{Context, World};
 use crate::expect::{Check, Subject, Value};
@@ -20,9 +21,11 @@ table! { PARTITION_STATE, "state of a partition", "What a partition is like at a
         "The log end offset of each replica, in the order of the assignment.";
     "known.log.ends": list(&OFFSET_OR_UNKNOWN, 1, REPLICAS_MAX), ("not checked"),
         "The log end offsets as the leader knows them; -1 if the follower has not fetched yet.";
-    "violates": Kind::Choice(&Claims::NAMES), ("not checked"),
-        "A claim of `check replication` or `check kip-966` that the partition violates, or `nothing` if all hold. A record \
-         counts as committed once a sample has shown it below a leader's high watermark.";
+    "violates": Kind::Text, ("not checked"),
+        "Without `when`: a property that the run must violate; see [verdicts](verdicts.md). The run then exits with 0 \
+         although it does. With `when`: a property of `check replication` or `check kip-966` that the partition violates \
+         at that time, or `nothing` if all hold. A record counts as committed once a sample has shown it below a \
+         leader's high watermark.";
 }
 
 table! { LAG_STATE, "lag of a mirror or share group", "What a lag is like at a time.";
@@ -96,7 +99,11 @@ pub(super) fn state(fields: &Fields, world: &World<'_>, context: &mut Context<'_
     check_time(at - SimTime::ZERO, of_partition, fields, world, context)?;
     let mut wanted: Vec<(&'static str, Value)> = Vec::new();
     for key in asked.into_iter().filter(|key| fields.has(key)) {
-        wanted.push((key, if key == "violates" { Value::Name(fields.get(key)?) } else { fields.get(key)? }));
+        let value = match key {
+            "violates" => Value::Name(one_of(fields, key, Claims::NAMES, |name| name, context)?.to_owned()),
+            _ => fields.get(key)?,
+        };
+        wanted.push((key, value));
     }
     let subject = if of_partition {
         let (topic, partition) = world.topics.partition(fields, ("topic", "partition"), context)?;

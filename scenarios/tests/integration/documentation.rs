@@ -1,7 +1,8 @@
 //! The generated pages in `docs` are up to date.
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::{Cluster, NoObserver, RunOptions};
+use isrlab_sim::Simulation;
+use isrlab_sim::cluster::{NoObserver, RunOptions};
 use snapbox::{assert_data_eq, file};
 
 #[test]
@@ -36,6 +37,21 @@ const REMARKS: &str = "
   write until it is back is lost.
 ";
 
+#[test]
+fn every_property_and_cause_is_documented() {
+    use isrlab_sim::{history::Cause, properties::Property};
+    let page = include_str!("../../../docs/verdicts.md");
+    let mut text = page[..page.find("-->").unwrap()].to_owned()
+        + "-->\n\n| property | kind | statement |\n|---|---|---|\n";
+    for property in Property::ALL {
+        let kind = if property.is_self_check() { "self-check" } else { "guarantee" };
+        text += &format!("| `{}` | {kind} | {property} |\n", property.name());
+    }
+    text += "\n| cause | explanation |\n|---|---|\n";
+    text.extend(Cause::GENERAL.map(Cause::describe).map(|(name, words)| format!("| `{name}` | {words} |\n")));
+    assert_data_eq!(text, file!["../../../docs/verdicts.md"].raw());
+}
+
 /// What failures do to each generation of Kafka.
 fn failures() -> String {
     const VERSIONS: [&str; 8] = ["0.8.2", "0.10.1", "0.11.0", "1.1", "2.1", "2.6", "3.9", "4.4"];
@@ -60,11 +76,11 @@ fn failures() -> String {
         for version in VERSIONS {
             let profile = format!("kafka-{version}").parse().unwrap();
             let spec = scenario.cluster_spec(&profile).unwrap_or_else(|error| panic!("{error}"));
-            let mut cluster = Cluster::new(&spec, scenario.seed()).unwrap();
+            let mut cluster = Simulation::new(&spec, scenario.seed()).unwrap();
             let run = cluster.run(&RunOptions::default(), &mut NoObserver, &mut |_| true);
             let (_, summary) = run.unwrap_or_else(|violation| panic!("{name}: {violation}"));
             let seconds = summary.unavailable_max_ns as f64 / 1e9;
-            page += &format!(" {} · {seconds:.1} s |", summary.records_lost);
+            page += &format!(" {} · {seconds:.1} s |", summary.history.records.lost);
         }
         page.push('\n');
     }

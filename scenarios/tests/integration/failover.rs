@@ -1,8 +1,9 @@
 //! Brokers that die: the keys about it, and expectations about who leads.
 
 use isrlab_scenarios::{ExpectationObserver, Scenario, Verdict};
+use isrlab_sim::Simulation;
+use isrlab_sim::cluster::RunOptions;
 use isrlab_sim::cluster::spec::{BrokerRef, FaultKind, LinkSpec, Node};
-use isrlab_sim::cluster::{Cluster, RunOptions};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::controller::ControllerRules;
 
@@ -49,7 +50,7 @@ fn verdict(text: &str) -> Verdict {
 fn verdict_under(text: &str, profile: Option<&str>) -> Verdict {
     let scenario = Scenario::parse(text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
     let profile = profile.map_or(scenario.variants()[0], |name| name.parse().unwrap());
-    let mut cluster = Cluster::new(&scenario.cluster_spec(&profile).unwrap(), 1).unwrap();
+    let mut cluster = Simulation::new(&scenario.cluster_spec(&profile).unwrap(), 1).unwrap();
     let mut observer = ExpectationObserver::new(&scenario, &profile);
     let run = cluster.run(&RunOptions::default(), &mut observer, &mut |_| true);
     let (_, summary) = run.unwrap_or_else(|violation| panic!("{violation}"));

@@ -1,11 +1,12 @@
 //! Mirrors and share groups in scenarios: what the defects change, and what mistakes are answered.
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::{Cluster, LagSample, NoObserver, Observer, RunOptions, RunSummary};
+use isrlab_sim::Simulation;
+use isrlab_sim::cluster::{LagSample, NoObserver, Observer, RunOptions, RunSummary};
 
 fn summary(scenario: &Scenario, observer: &mut impl Observer) -> RunSummary {
     let spec = scenario.cluster_spec(&scenario.variants()[0]).unwrap_or_else(|error| panic!("{error}"));
-    let mut cluster = Cluster::new(&spec, 1).unwrap_or_else(|error| panic!("{error}"));
+    let mut cluster = Simulation::new(&spec, 1).unwrap_or_else(|error| panic!("{error}"));
     let options = RunOptions::default();
     cluster.run(&options, observer, &mut |_| true).unwrap_or_else(|violation| panic!("{violation}")).1
 }

@@ -2,8 +2,9 @@
 //! possible is passed over.
 
 use isrlab_scenarios::Scenario;
+use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::{FaultKind, FaultSpec, FirstReading, MirrorStep, ShareStep, WriteFault};
-use isrlab_sim::cluster::{Cluster, ClusterSpec, NoObserver, RunOptions, RunSummary};
+use isrlab_sim::cluster::{ClusterSpec, NoObserver, RunOptions, RunSummary};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use proptest::prelude::*;
 
@@ -13,7 +14,7 @@ fn spec(name: &str) -> ClusterSpec {
 }
 
 fn run(spec: &ClusterSpec) -> RunSummary {
-    let mut cluster = Cluster::new(spec, 1).unwrap_or_else(|error| panic!("{error}"));
+    let mut cluster = Simulation::new(spec, 1).unwrap_or_else(|error| panic!("{error}"));
     let run = cluster.run(&RunOptions::default(), &mut NoObserver, &mut |_| true);
     run.unwrap_or_else(|violation| panic!("{violation}")).1
 }

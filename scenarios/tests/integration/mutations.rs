@@ -2,8 +2,9 @@
 //! nothing panics, and nothing unsound gets through.
 
 use isrlab_scenarios::{Diagnostics, ExpectationObserver, Scenario, library};
+use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::ClusterSpec;
-use isrlab_sim::cluster::{Cluster, NoObserver, RunOptions, RunSummary};
+use isrlab_sim::cluster::{NoObserver, RunOptions, RunSummary};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use proptest::prelude::*;
 
@@ -120,7 +121,7 @@ fn mutate(text: &str, mutation: &Mutation) -> String {
 /// The begin of a run: it can be built, no invariant breaks, and time passes.
 fn begin(spec: &ClusterSpec, seed: u64) -> Result<(), TestCaseError> {
     let unsound = |error: String| TestCaseError::fail(format!("unsound: {error}"));
-    let mut cluster = Cluster::new(spec, seed).map_err(|error| unsound(error.to_string()))?;
+    let mut cluster = Simulation::new(spec, seed).map_err(|error| unsound(error.to_string()))?;
     let mut looks = Vec::new();
     let mut keep_going = |now: SimTime| {
         looks.push(now);

@@ -2,8 +2,9 @@
 //! the state at a time.
 
 use isrlab_scenarios::{ExpectationObserver, Scenario};
+use isrlab_sim::Simulation;
+use isrlab_sim::cluster::RunOptions;
 use isrlab_sim::cluster::spec::{Arrivals, PartitionStart};
-use isrlab_sim::cluster::{Cluster, RunOptions};
 use isrlab_sim::engine::SimTime;
 
 const TEXT: &str = r#"title = "T"
@@ -72,7 +73,8 @@ fn verdicts(text: &str) -> Vec<(bool, String)> {
     let spec = scenario.cluster_spec(&profile).unwrap();
     let mut observer = ExpectationObserver::new(&scenario, &profile);
     let options = RunOptions { sample_every: Some(scenario.sample_every()) };
-    let (_, summary) = Cluster::new(&spec, 1).unwrap().run(&options, &mut observer, &mut |_| true).unwrap();
+    let (_, summary) =
+        Simulation::new(&spec, 1).unwrap().run(&options, &mut observer, &mut |_| true).unwrap();
     let verdicts = scenario.evaluate(&profile, &observer, &summary);
     verdicts.into_iter().map(|verdict| (verdict.held, verdict.got)).collect()
 }

@@ -1,15 +1,16 @@
 //! CPU time, and medians.
 
 use cpu_time::ProcessTime;
-use isrlab_sim::cluster::{Cluster, ClusterSpec, NoObserver, RunOptions, RunSummary};
+use isrlab_sim::Simulation;
+use isrlab_sim::cluster::{ClusterSpec, NoObserver, RunOptions, RunSummary};
 
 /// The cluster, about to start.
-pub fn build(spec: &ClusterSpec) -> Cluster {
-    Cluster::new(spec, 1).expect("a sound specification")
+pub fn build(spec: &ClusterSpec) -> Simulation {
+    Simulation::new(spec, 1).expect("a sound specification")
 }
 
 /// Runs a cluster; returns what it came to and CPU seconds.
-pub fn run_to_end(cluster: &mut Cluster) -> (RunSummary, f64) {
+pub fn run_to_end(cluster: &mut Simulation) -> (RunSummary, f64) {
     let mut summary = None;
     let seconds = cpu_seconds(|| {
         let run = cluster.run(&RunOptions::default(), &mut NoObserver, &mut |_| true);

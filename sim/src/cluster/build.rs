@@ -3,8 +3,6 @@
 use super::Cluster;
 use super::event::{BrokerTimer, Event};
 use super::fault::Fault;
-use super::measure::latency::LatencyRecorder;
-use super::measure::ledger::Ledger;
 use super::measure::summary::RunSummary;
 use super::network::Direction;
 use super::node::arrivals::ArrivalProcess;
@@ -94,12 +92,7 @@ fn directions(link: &LinkSpec, streams: &Streams, actor: &str, to: &str) -> (Dir
 }
 
 impl Cluster {
-    /// Builds the cluster and schedules its first events.
-    ///
-    /// # Errors
-    /// What the specification has wrong. Everything that the scenario loader accepts is sound;
-    /// this is for specifications made otherwise.
-    pub fn new(spec: &ClusterSpec, seed: u64) -> Result<Cluster, SpecError> {
+    pub(crate) fn new(spec: &ClusterSpec, seed: u64) -> Result<Cluster, SpecError> {
         spec.check()?;
         let streams = Streams::new(seed);
         let broker_index: BTreeMap<i32, u32> =
@@ -124,7 +117,6 @@ impl Cluster {
         let mut cluster = Cluster {
             scheduler: Scheduler::with_frequent_delays(frequent_delays(spec)),
             end: SimTime::ZERO + spec.duration,
-            seed,
             limits: spec.replication,
             answers_new_high_watermarks: spec.profile.answers_when_high_watermark_is_new,
             truncation: spec.profile.follower_truncation,
@@ -152,11 +144,8 @@ impl Cluster {
             faults: Vec::new(),
             controller: None,
             lag: LagActors::default(),
-            ledger: Ledger::default(),
             stats: RunSummary::default(),
-            latency: LatencyRecorder::default(),
             event_counts: [0; Event::KINDS.len()],
-            broken: None,
             spec: spec.clone(),
             streams,
         };
@@ -176,7 +165,6 @@ impl Cluster {
             let known = KnownLeader { broker: leader.broker, epoch: leader.epoch };
             cluster.metadata.change_at(cluster.metadata.newest(), partition as u32, known);
         }
-        cluster.ledger = Ledger::new(cluster.partitions.len());
         cluster.add_producers(spec, &first_partitions);
         cluster.add_consumers(spec, &first_partitions);
         cluster.timestamps = Timestamps::new(spec, cluster.partitions.len());
@@ -217,15 +205,11 @@ impl Cluster {
                     replication_factor: assigned.len() as u32,
                     leader: Some(0),
                     isr: ReplicaSet::EMPTY,
-                    unclean: false,
-                    disk_lost_records: false,
-                    may_diverge: false,
-                    known_defect: spec
-                        .profile
-                        .defects
-                        .iter()
-                        .find(|defect| defect.is_model_variant())
-                        .map(super::LossCause::Defect),
+                    elr: ReplicaSet::EMPTY,
+                    is_recovering: false,
+                    status: Default::default(),
+                    slow_leader: None,
+                    last_outage: None,
                     log_start_offset: 0,
                     local_start_offsets: Vec::new(),
                     isr_since: SimTime::ZERO,
@@ -235,7 +219,7 @@ impl Cluster {
                 });
                 self.replicas.extend(ids.iter().map(|&id| Replica::new(broker_index[&id], id)));
                 self.replicas.resize((index + 1) * self.replicas_each, Replica::new(u32::MAX, -1));
-                let leader = self.replica(index, 0).broker;
+                let leader = (self.replica(index, 0).broker, ids[0]);
                 self.leaders.push(Leader::new(index as u32, leader, settings_index as u32, ids.len(), 0));
                 self.leaders[index].state.set_replicas(assigned);
                 for slot in 0..ids.len() {

@@ -33,16 +33,14 @@ pub mod spec;
 mod world;
 
 pub use measure::claims::Claims;
-pub use measure::latency::LatencyRecorder;
-pub use measure::ledger::LossCause;
 pub use measure::metric::{METRICS, Metric, MetricValue};
-pub use measure::summary::{Exercised, LatencyQuantiles, RunSummary, TimestampStats};
+pub use measure::summary::{Exercised, RunSummary, TimestampStats};
 pub use measure::{metric, summary};
 pub use node::consumer::ConsumerStats;
 pub use node::lag::SHARE_RULE;
 pub use node::lag::summary::{LagCounts, LagSummary, ShareCounts};
 pub use observe::happening::{EVENT_KINDS, Happening};
-pub use observe::observer::Loss;
+pub(crate) use observe::observer::Tee;
 pub use observe::observer::{
     BatchOutcome, Belief, BrokerChange, BrokerChangeKind, IsrAuthor, IsrCause, IsrChange, IsrChangeKind,
     IsrChangeReplica, LagParts, LagSample, LeaderChange, NoObserver, Observer, ReplicaSample, Sample,
@@ -51,4 +49,5 @@ pub use observe::observer::{
 pub use observe::{happening, observer};
 pub use spec::validate::SpecError;
 pub use spec::{ClusterSpec, clock};
-pub use world::{Cluster, RunEnd, RunOptions, Violation};
+pub(crate) use world::Cluster;
+pub use world::{RunEnd, RunOptions};

@@ -1,9 +1,7 @@
-//! The loop: one event after the other, the invariants after each.
+//! The loop: one event after the other.
 
 use super::event::Event;
 use super::fault::Fault;
-use super::measure::latency::LatencyRecorder;
-use super::measure::ledger::Ledger;
 use super::measure::summary::{Exercised, RunSummary};
 use super::node::broker::{Broker, clock_ms};
 use super::node::connection::Connections;
@@ -17,10 +15,9 @@ use super::node::producer::Producer;
 use super::node::replica::Replica;
 use super::node::sizes::Records;
 use super::node::timestamps::Timestamps;
-use super::observe::observer::{NoObserver, Observer, ReplicaSample, Sample, StepKind};
+use super::observe::observer::{Observer, ReplicaSample, Sample, StepKind};
 use super::spec::{ClusterSpec, ReplicationSettings};
 use crate::engine::{Scheduler, SimDuration, SimTime, Streams};
-use crate::invariants::Invariant;
 use crate::protocol::client::{Leaders, RequestTable};
 use crate::protocol::profile::{Defect, FetchAnswer};
 use crate::protocol::{FollowerTruncation, LeaderSettings, ReplicaSet};
@@ -29,10 +26,9 @@ use std::collections::BTreeMap;
 /// A cluster under way: built from a specification and a seed, and run once. A clone goes on as the
 /// original does.
 #[derive(Clone)]
-pub struct Cluster {
+pub(crate) struct Cluster {
     pub(super) scheduler: Scheduler<Event>,
     pub(super) end: SimTime,
-    pub(super) seed: u64,
     pub(super) limits: ReplicationSettings,
     pub(super) answers_new_high_watermarks: bool,
     pub(super) truncation: FollowerTruncation,
@@ -73,12 +69,8 @@ pub struct Cluster {
     pub(super) controller: Option<Box<ControllerNode>>,
     /// Mirrors and share groups.
     pub(super) lag: LagActors,
-    pub(super) ledger: Ledger,
     pub(super) stats: RunSummary,
-    pub(super) latency: LatencyRecorder,
     pub(super) event_counts: [u64; Event::KINDS.len()],
-    /// The first invariant that was found broken, and where.
-    pub(super) broken: Option<(usize, Invariant)>,
     pub(super) spec: ClusterSpec,
     pub(super) streams: Streams,
 }
@@ -101,69 +93,28 @@ pub enum RunEnd {
     Overloaded(String),
 }
 
-/// An invariant that does not hold.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Violation {
-    /// When.
-    pub at: SimTime,
-    /// How many events had been handled, this one included.
-    pub event_number: u64,
-    /// The event after which it did not hold, in words.
-    pub event: String,
-    /// The invariant.
-    pub invariant: Invariant,
-    /// The partition and its leader's state, one fact a line.
-    pub state: String,
-    /// The run's seed.
-    pub seed: u64,
-    /// The numbers of the run up to there.
-    pub summary: RunSummary,
-}
-
-impl std::fmt::Display for Violation {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        writeln!(f, "invariant violated at {} by event {}: {}", self.at, self.event_number, self.event)?;
-        writeln!(f, "  {}: it must hold that {}", self.invariant.name(), self.invariant)?;
-        for line in self.state.lines() {
-            writeln!(f, "  {line}")?;
-        }
-        write!(f, "  seed {}", self.seed)
-    }
-}
-
 /// Events, or samples of a partition, between cancellation checks.
 const EVENTS_PER_LOOK: u64 = 1 << 15;
 /// Events between two counts of what waits.
 const EVENTS_PER_COUNT: u64 = 16 * EVENTS_PER_LOOK;
 
 impl Cluster {
-    /// Runs the cluster to the end of its duration: events at that very time are handled.
-    ///
-    /// `keep_going` is asked now and then with the virtual time; false interrupts the run.
-    ///
-    /// # Errors
-    /// The first violation of an invariant; the run stops there.
-    pub fn run(
+    /// See [`crate::Simulation::run`].
+    pub(crate) fn run(
         &mut self,
         options: &RunOptions,
         observer: &mut dyn Observer,
         keep_going: &mut dyn FnMut(SimTime) -> bool,
-    ) -> Result<(RunEnd, RunSummary), Box<Violation>> {
+    ) -> (RunEnd, RunSummary) {
         let mut sampler = SampleClock::new(options.sample_every);
         self.stats.events = 0;
         let (end, now) = loop {
             // A sample comes before the events of its time.
             let limit = sampler.next.as_nanos().checked_sub(1).map(SimTime::from_nanos);
-            let mut last = None;
-            if let Some(limit) = limit {
-                self.handle_events(limit.min(self.end), &mut last, observer);
-            }
+            let is_check_due = limit.is_some_and(|limit| self.handle_events(limit.min(self.end), observer));
             let now = self.scheduler.now();
-            match (last, self.broken) {
-                (Some(event), Some((partition, invariant))) => {
-                    return Err(Box::new(self.violation(event, now, partition, invariant)));
-                }
-                (Some(_), None) => {
+            match is_check_due {
+                true => {
                     if !keep_going(now) {
                         break (RunEnd::Interrupted, now);
                     }
@@ -173,10 +124,10 @@ impl Cluster {
                         break (RunEnd::Overloaded(overload), now);
                     }
                 }
-                (None, _) if sampler.next > self.end || sampler.next == SimTime::MAX => {
+                false if sampler.next > self.end || sampler.next == SimTime::MAX => {
                     break (RunEnd::Finished, self.end);
                 }
-                (None, _) => {
+                false => {
                     if sampler.is_look_due(self.partitions.len()) && !keep_going(sampler.next) {
                         break (RunEnd::Interrupted, sampler.next.max(now));
                     }
@@ -184,24 +135,22 @@ impl Cluster {
                 }
             }
         };
-        Ok((end, self.finish(now, observer)))
+        (end, self.finish(now, observer))
     }
 
-    /// Handles the events up to `limit`. Sets `last` and returns early if an event has broken an invariant or a
-    /// cancellation check is due.
-    // Not a return value, because the compiler would take every event apart byte by byte.
+    /// Handles the events up to `limit`. Returns `true` if it stops early because a cancellation check is due.
     #[inline(never)]
-    fn handle_events(&mut self, limit: SimTime, last: &mut Option<Event>, observer: &mut dyn Observer) {
+    fn handle_events(&mut self, limit: SimTime, observer: &mut dyn Observer) -> bool {
         while let Some(&event) = self.scheduler.pop_before(limit) {
             let now = self.scheduler.now();
             self.stats.events += 1;
             observer.event(now, self.stats.events);
             self.dispatch(event, now, observer);
-            if self.broken.is_some() || self.stats.events.is_multiple_of(EVENTS_PER_LOOK) {
-                *last = Some(event);
-                return;
+            if self.stats.events.is_multiple_of(EVENTS_PER_LOOK) {
+                return true;
             }
         }
+        false
     }
 
     /// Handles an event that was put aside in a pause.
@@ -399,7 +348,7 @@ impl Cluster {
         if self.leaders[place].state.high_watermark() > high_watermark {
             self.high_watermark_rose(place, high_watermark, now, observer);
         }
-        self.check_leader(place);
+        self.leaders[place].check(&mut self.stats, now, observer);
     }
 
     #[inline(never)]
@@ -425,19 +374,6 @@ impl Cluster {
         sampler.advance();
     }
 
-    fn violation(&mut self, event: Event, now: SimTime, partition: usize, invariant: Invariant) -> Violation {
-        self.end_idle();
-        Violation {
-            at: now,
-            event_number: self.stats.events,
-            event: self.describe_event(event),
-            invariant,
-            state: self.describe_partition(partition),
-            seed: self.seed,
-            summary: self.finish(now, &mut NoObserver),
-        }
-    }
-
     /// Closes what is still open, and gives the numbers of the run.
     fn finish(&mut self, now: SimTime, observer: &mut dyn Observer) -> RunSummary {
         self.end_idle();
@@ -446,7 +382,6 @@ impl Cluster {
             self.finish_partition(partition, now, observer);
         }
         self.stats.duration_ns = (now - SimTime::ZERO).as_nanos();
-        self.stats.produce_latency = self.latency.quantiles();
         let Exercised { events, faults, .. } = &mut self.stats.exercised;
         let kinds = Event::KINDS.into_iter().zip(self.event_counts).enumerate();
         *events = kinds

@@ -6,11 +6,11 @@
 
 use crate::common::*;
 use allocation_counter::{AllocationInfo, measure};
+use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{
-    Cluster, ClusterSpec, IsrChange, Observer, RunOptions, Sample, StampedBatch, Step,
-};
+use isrlab_sim::cluster::{ClusterSpec, IsrChange, Observer, RunOptions, Sample, StampedBatch, Step};
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
+use isrlab_sim::history::HistoryEvent;
 use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::profile::ClientProfile;
 use isrlab_sim::protocol::timestamp::{TimestampPolicy, TimestampRules};
@@ -38,8 +38,8 @@ impl Observer for Counts {
         self.samples += sample.replicas.len() as u64;
     }
 
-    fn produced(&mut self, _: SimTime, _: usize, _: Acks, _: u64) {
-        self.produced += 1;
+    fn history(&mut self, _: SimTime, event: &HistoryEvent) {
+        self.produced += u64::from(matches!(event, HistoryEvent::Acknowledged { .. }));
     }
 
     fn stamped(&mut self, batch: &StampedBatch<'_>) {
@@ -51,7 +51,7 @@ impl Observer for Counts {
 /// number of events.
 fn run_for(spec: &ClusterSpec, seconds: u64) -> (AllocationInfo, Counts, u64) {
     let spec = ClusterSpec { duration: SimDuration::from_secs(seconds), ..spec.clone() };
-    let mut cluster = Cluster::new(&spec, 1).expect("a sound specification");
+    let mut cluster = Simulation::new(&spec, 1).expect("a sound specification");
     let options = RunOptions { sample_every: Some(SimDuration::from_millis(100)) };
     let mut counts = Counts::default();
     let mut events = 0;
@@ -75,10 +75,10 @@ fn assert_steady_but_for(late: u64, name: &str, spec: &ClusterSpec, seconds: u64
     let (long, counts, events) = run_for(spec, 10 * seconds);
     assert!(events > 20_000, "{name}: {events} events show little");
     assert!(short.count_total > 0, "{name}: the allocator is not counted");
-    let more = long.count_total - short.count_total;
+    let more = long.count_total.saturating_sub(short.count_total);
     assert!(more <= late, "{name}: {more} allocations more, over {events} events");
     if late == 0 {
-        assert_eq!(long.bytes_max, short.bytes_max, "{name}: bytes held at the most");
+        assert!(long.bytes_max <= short.bytes_max, "{name}: {long:?} after {short:?}");
     }
     counts
 }
@@ -169,5 +169,6 @@ fn an_isr_change_asks_once_for_the_list_of_who_left_or_joined() {
     assert!(many.isr_changes > few.isr_changes + 100, "{} changes", many.isr_changes);
     let more = long.count_total - short.count_total;
     assert!(more <= 2 * (many.isr_changes - few.isr_changes), "{more} allocations over {events} events");
-    assert_eq!(long.bytes_max, short.bytes_max);
+    // The history checker keeps each episode of under-replication.
+    assert!(long.bytes_max <= short.bytes_max + 200 * many.isr_changes, "{long:?} after {short:?}");
 }

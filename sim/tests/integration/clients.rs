@@ -2,31 +2,13 @@
 
 use crate::common::*;
 use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{Cluster, ClusterSpec, Loss, LossCause, Observer, RunOptions, RunSummary};
+use isrlab_sim::cluster::{ClusterSpec, RunSummary};
 use isrlab_sim::engine::SimDuration;
+use isrlab_sim::history::Cause;
 use isrlab_sim::protocol::{Acks, ProduceError};
 
-#[derive(Default)]
-struct Seen {
-    losses: Vec<Loss>,
-    duplicated: u32,
-}
-
-impl Observer for Seen {
-    fn lost(&mut self, loss: &Loss) {
-        self.losses.push(*loss);
-    }
-
-    fn duplicated(&mut self, _: isrlab_sim::engine::SimTime, _: usize, records: u32) {
-        self.duplicated += records;
-    }
-}
-
-fn watch(spec: &ClusterSpec) -> (Seen, RunSummary) {
-    let mut seen = Seen::default();
-    let ran = Cluster::new(spec, 1).unwrap().run(&RunOptions::default(), &mut seen, &mut |_| true);
-    let (_, summary) = ran.unwrap_or_else(|broken| panic!("{broken}"));
-    (seen, summary)
+fn watch(spec: &ClusterSpec) -> RunSummary {
+    run(spec, 1, 0).1
 }
 
 /// Three replicas, and an idempotent producer that batches and waits for all of them.
@@ -50,13 +32,16 @@ fn five_thousand_records_a_second_are_healthy_at_any_latency() {
         spec.producers[0].settings.batch_size = 64 * 1024;
         spec.links.producer = LinkSpec::constant(ms(latency));
         spec.links.follower = LinkSpec::constant(ms(1));
-        let (seen, summary) = watch(&spec);
+        let summary = watch(&spec);
         assert_eq!((summary.requests_failed, summary.request_retries), (0, 0), "{latency} ms");
-        assert_eq!((summary.isr_shrinks, summary.records_lost, seen.duplicated), (0, 0, 0));
+        assert_eq!(
+            (summary.isr_shrinks, summary.history.records.lost, summary.history.records.duplicated),
+            (0, 0, 0)
+        );
         // All but what is still waiting or on its way at the end.
         let waits_ms = 4 * latency + 20;
         assert!(summary.records_acked >= 5 * (20_000 - waits_ms), "{latency} ms: {}", summary.records_acked);
-        let longest = summary.produce_latency.max_ns / 1_000_000;
+        let longest = summary.history.latency.max_ns / 1_000_000;
         assert!(longest <= waits_ms, "{latency} ms: {longest} ms");
     }
 }
@@ -65,9 +50,12 @@ fn five_thousand_records_a_second_are_healthy_at_any_latency() {
 fn two_silent_brokers_of_three_mean_not_enough_replicas() {
     let mut spec = batching("kafka-3.7", 240, every_ms(5, 40));
     spec.faults = vec![pause(2, 60_000, 100_000), pause(3, 80_000, 80_000)];
-    let (_, summary) = watch(&spec);
+    let summary = watch(&spec);
     assert!(summary.produce_errors.of(ProduceError::NotEnoughReplicas) > 10, "{:?}", summary.produce_errors);
-    assert_eq!((summary.requests_failed, summary.records_duplicated, summary.records_lost), (0, 0, 0));
+    assert_eq!(
+        (summary.requests_failed, summary.history.records.duplicated, summary.history.records.lost),
+        (0, 0, 0)
+    );
 }
 
 #[test]
@@ -80,11 +68,14 @@ fn a_retry_comes_on_a_new_connection_and_is_refused_at_once() {
     spec.producers[0].settings.acks = Acks::All;
     spec.producers[0].settings.request_timeout = SimDuration::from_secs(20);
     spec.faults = vec![pause(2, 10_000, 49_000)];
-    let (seen, summary) = watch(&spec);
+    let summary = watch(&spec);
     assert_eq!(summary.request_timeouts, 1);
     assert!(summary.not_enough_replicas >= 10, "{}", summary.not_enough_replicas);
     // The producer is not idempotent, and the broker had appended the first attempt.
-    assert_eq!((summary.requests_acked, summary.records_duplicated, seen.duplicated), (1, 1, 1));
+    assert_eq!(
+        (summary.requests_acked, summary.history.records.duplicated, summary.history.duplicates.len()),
+        (1, 1, 1)
+    );
 }
 
 #[test]
@@ -103,8 +94,9 @@ fn an_election_loses_what_only_the_leader_had() {
         until: None,
     }];
     spec.links.producer = LinkSpec::constant(ms(1));
-    let (seen, summary) = watch(&spec);
-    assert_eq!((summary.records_acked, summary.records_lost), (2, 2));
-    let told: Vec<_> = seen.losses.iter().map(|loss| (loss.records, loss.leader, loss.cause)).collect();
-    assert_eq!(told, [(2, 2, LossCause::AcksOne)]);
+    let summary = watch(&spec);
+    assert_eq!((summary.records_acked, summary.history.records.lost), (2, 2));
+    let told: Vec<_> =
+        summary.history.losses.iter().map(|loss| (loss.records, loss.leader, loss.cause)).collect();
+    assert_eq!(told, [(2, Some(2), Cause::AcksOne)]);
 }

@@ -1,9 +1,11 @@
 //! Consumers on healthy and on failing clusters.
 
 use crate::common::*;
+use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{Cluster, ClusterSpec, Observer, RunOptions, RunSummary};
+use isrlab_sim::cluster::{ClusterSpec, Observer, RunOptions, RunSummary};
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::history::HistoryEvent;
 use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::profile::{ClientProfile, OffsetReset};
 
@@ -19,12 +21,12 @@ fn longer(gap: &mut (SimTime, u64), at: SimTime) {
 }
 
 impl Observer for Gaps {
-    fn produced(&mut self, at: SimTime, _: usize, _: Acks, _: u64) {
-        longer(&mut self.produced, at);
-    }
-
-    fn consumed(&mut self, at: SimTime, _: usize, _: u64) {
-        longer(&mut self.consumed, at);
+    fn history(&mut self, at: SimTime, event: &HistoryEvent) {
+        match event {
+            HistoryEvent::Acknowledged { .. } => longer(&mut self.produced, at),
+            HistoryEvent::Read { .. } => longer(&mut self.consumed, at),
+            _ => {}
+        }
     }
 }
 
@@ -59,15 +61,15 @@ fn crash(broker: i32, at: u64, restart_after: Option<u64>) -> FaultSpec {
 
 fn watch(spec: &ClusterSpec) -> (Gaps, RunSummary) {
     let mut gaps = Gaps::default();
-    let mut cluster = Cluster::new(spec, 1).unwrap();
+    let mut cluster = Simulation::new(spec, 1).unwrap();
     let ran = cluster.run(&RunOptions::default(), &mut gaps, &mut |_| true);
     (gaps, ran.unwrap_or_else(|broken| panic!("{broken}")).1)
 }
 
 /// Records read again, missed, and lost after they were read; and how often an offset went back.
 fn irregular(summary: &RunSummary) -> [u64; 4] {
-    let stats = &summary.consumers;
-    [stats.read_again, stats.missed, stats.gone, stats.went_back]
+    let reads = summary.history.reads;
+    [reads.again, reads.missed, reads.lost, summary.consumers.went_back]
 }
 
 #[test]
@@ -77,7 +79,7 @@ fn a_healthy_cluster_is_read_once_and_in_order() {
         let partition = spec.topics[0].partitions[0].clone();
         spec.topics[0].partitions = vec![partition; 3];
         let (gaps, summary) = watch(&spec);
-        assert!((1_990..=2_000).contains(&summary.consumers.records), "{profile}: {:?}", summary.consumers);
+        assert!((1_990..=2_000).contains(&summary.history.reads.read), "{profile}: {:?}", summary.consumers);
         assert_eq!(irregular(&summary), [0; 4], "{profile}");
         assert!(summary.consumers.gap_max_ns < 60_000_000, "{profile}: {:?}", summary.consumers);
         assert!(gaps.consumed.1 < 20, "{profile}: {} ms", gaps.consumed.1);
@@ -91,7 +93,7 @@ fn a_slow_consumer_falls_behind_and_catches_up() {
         Arrivals::Constant { first: at_ms(0), interval: ms(10), until: Some(at_ms(10_000)) };
     spec.consumers[0].record_time = ms(20);
     let (_, summary) = watch(&spec);
-    assert_eq!(summary.consumers.records, 1_000);
+    assert_eq!(summary.history.reads.read, 1_000);
     assert!(summary.consumers.lag_max > 300, "{:?}", summary.consumers);
 }
 
@@ -130,8 +132,8 @@ fn unclean(version: &str, reset: OffsetReset) -> RunSummary {
     // It finds the new leader later than the producer does.
     spec.consumers[0].client.producer.retry_backoff = ms(3_000);
     let summary = watch(&spec).1;
-    assert!(summary.records_lost > 1_000, "{}", summary.records_lost);
-    assert!(summary.consumers.gone > 1_000, "{:?}", summary.consumers);
+    assert!(summary.history.records.lost > 1_000, "{}", summary.history.records.lost);
+    assert!(summary.history.reads.lost > 1_000, "{:?}", summary.consumers);
     summary
 }
 

@@ -1,8 +1,9 @@
 //! Each defect of Kafka that scenarios can switch on or off changes a run.
 
 use crate::common::*;
+use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{Cluster, Happening, Observer, RunOptions};
+use isrlab_sim::cluster::{Happening, Observer, RunOptions};
 use isrlab_sim::engine::{Distribution, SimTime};
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
@@ -84,7 +85,7 @@ impl Observer for Falls {
 fn kafka_14704_a_follower_takes_over_the_high_watermark_before_it_cuts_its_log() {
     let falls_at_the_cut = |spec: &ClusterSpec| {
         let mut seen = Falls::default();
-        let mut cluster = Cluster::new(spec, 1).unwrap();
+        let mut cluster = Simulation::new(spec, 1).unwrap();
         cluster.run(&RunOptions::default(), &mut seen, &mut |_| true).unwrap();
         assert_eq!(seen.cuts.len(), 1);
         seen.falls.contains(&seen.cuts[0])

@@ -1,12 +1,14 @@
 //! Brokers that pause, die, stop and come back under a controller.
 
 use crate::common::*;
+use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::*;
 use isrlab_sim::cluster::{
-    Belief, BrokerChange, BrokerChangeKind, Cluster, ClusterSpec, IsrAuthor, IsrChange, LeaderChange,
-    NoObserver, Observer, RunEnd, RunOptions, RunSummary, Truncation, Unavailability, Unavailable,
+    Belief, BrokerChange, BrokerChangeKind, ClusterSpec, IsrAuthor, IsrChange, LeaderChange, NoObserver,
+    Observer, RunEnd, RunOptions, RunSummary, Truncation, Unavailability, Unavailable,
 };
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::history::HistoryEvent;
 use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::controller::kraft::ControllerError;
 
@@ -83,8 +85,9 @@ impl Observer for Story {
         self.truncated.push(*truncation);
     }
 
-    fn produced(&mut self, at: SimTime, partition: usize, _: Acks, _: u64) {
-        let (last, longest) = &mut self.gaps[partition];
+    fn history(&mut self, at: SimTime, event: &HistoryEvent) {
+        let HistoryEvent::Acknowledged { batch } = event else { return };
+        let (last, longest) = &mut self.gaps[batch.stream.partition as usize];
         *longest = (*longest).max(at.as_millis() - *last);
         *last = at.as_millis();
     }
@@ -92,12 +95,13 @@ impl Observer for Story {
 
 fn tell(spec: &ClusterSpec, seed: u64) -> (Story, RunSummary) {
     let mut story = Story::default();
-    let mut cluster = Cluster::new(spec, seed).unwrap();
+    let mut cluster = Simulation::new(spec, seed).unwrap();
     let outcome = cluster.run(&RunOptions::default(), &mut story, &mut |_| true);
     if std::env::var_os("STORY").is_some() {
         println!("{}\n{:?}", story.lines.join("\n"), story.gaps);
     }
     let (_, summary) = outcome.unwrap_or_else(|broken| panic!("{broken}"));
+    assert_explained(&summary);
     (story, summary)
 }
 
@@ -215,7 +219,7 @@ fn a_run_ends_before_requests_to_a_frozen_broker_fill_the_memory() {
         at: SimTime::ZERO,
         ..fault(FaultKind::Pause { broker: 1.into(), length: ms(900_000) })
     }];
-    let mut cluster = Cluster::new(&spec, 1).unwrap();
+    let mut cluster = Simulation::new(&spec, 1).unwrap();
     let (end, _) = cluster.run(&RunOptions::default(), &mut NoObserver, &mut |_| true).unwrap();
     let RunEnd::Overloaded(reason) = end else { panic!("{end:?}") };
     assert!(reason.contains("paused broker 1") && reason.contains("accepted: a lower rate"), "{reason}");
@@ -352,7 +356,7 @@ fn a_rolling_restart_of_a_hundred_brokers() {
             until: None,
         })
         .collect();
-    let mut cluster = Cluster::new(&spec, 1).unwrap();
+    let mut cluster = Simulation::new(&spec, 1).unwrap();
     let (_, summary) =
         cluster.run(&RunOptions::default(), &mut isrlab_sim::cluster::NoObserver, &mut |_| true).unwrap();
     println!("{} events, {} leader changes", summary.events, summary.leader_changes);
@@ -399,7 +403,7 @@ fn with_zookeeper_a_killed_leader_is_replaced_when_its_session_ends() {
         assert_eq!(story.isr.last().unwrap().new_isr.len(), 3, "{profile}");
         let back = story.isr.last().unwrap().at.as_millis();
         assert!((63_000..66_000).contains(&back), "{profile}: back at {back}");
-        assert_eq!((summary.requests_failed, summary.records_lost), (0, 0), "{profile}");
+        assert_eq!((summary.requests_failed, summary.history.records.lost), (0, 0), "{profile}");
     }
 }
 
@@ -433,7 +437,7 @@ fn with_zookeeper_every_fault_heals() {
         spec.faults = vec![fault(kind.clone())];
         let (story, summary) = tell(&spec, 1);
         assert!(story.isr.last().is_none_or(|change| change.new_isr.len() == 3), "{profile} {kind:?}");
-        assert_eq!((summary.requests_failed, summary.records_lost), (0, 0), "{profile} {kind:?}");
+        assert_eq!((summary.requests_failed, summary.history.records.lost), (0, 0), "{profile} {kind:?}");
     }
 }
 
@@ -474,7 +478,12 @@ fn unclean_elections_are_on_by_default_up_to_0_10_2() {
         spec.faults = vec![crash(2, 30_000, 60_000), crash(3, 30_000, 60_000), crash(1, 60_000, 60_000)];
         let (story, summary) = tell(&spec, 1);
         assert_eq!(story.leaders.iter().any(|change| change.unclean), is_unclean, "{profile}");
-        assert_eq!(summary.records_lost > 0, is_unclean, "{profile}: {} lost", summary.records_lost);
+        assert_eq!(
+            summary.history.records.lost > 0,
+            is_unclean,
+            "{profile}: {} lost",
+            summary.history.records.lost
+        );
     }
 }
 
@@ -482,11 +491,11 @@ fn unclean_elections_are_on_by_default_up_to_0_10_2() {
 fn a_clone_goes_on_as_the_original_does() {
     let mut spec = six_partitions("kafka-3.9", 90);
     spec.faults = vec![fault(FaultKind::Crash { broker: BrokerRef::Id(1), restart_after: Some(ms(20_000)) })];
-    let mut cluster = Cluster::new(&spec, 1).unwrap();
+    let mut cluster = Simulation::new(&spec, 1).unwrap();
     let mut first = Story::default();
     let stopped = cluster.run(&RunOptions::default(), &mut first, &mut |now| now < SimTime::from_secs(35));
     stopped.unwrap();
-    let go_on = |mut cluster: Cluster| {
+    let go_on = |mut cluster: Simulation| {
         let mut story = Story::default();
         let (_, summary) = cluster.run(&RunOptions::default(), &mut story, &mut |_| true).unwrap();
         (story.lines, summary)

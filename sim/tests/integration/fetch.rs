@@ -157,19 +157,19 @@ fn kafka_2_4_and_2_5_answer_at_once_when_the_high_watermark_is_new() {
 
 #[test]
 fn a_fetch_that_takes_no_time_at_all_is_refused() {
-    use isrlab_sim::cluster::Cluster;
+    use isrlab_sim::Simulation;
     use isrlab_sim::engine::SimDuration;
     let mut spec = one_partition("post-4485", 2, 1_000);
     spec.links.follower = round_trip(SimDuration::ZERO);
-    assert!(Cluster::new(&spec, 1).is_ok());
+    assert!(Simulation::new(&spec, 1).is_ok());
     spec.replication.replica_fetch_min_bytes = 0;
-    let error = Cluster::new(&spec, 1).err().expect("time would stand still").to_string();
+    let error = Simulation::new(&spec, 1).err().expect("time would stand still").to_string();
     assert!(error.contains("replica.fetch.min.bytes") && error.contains("latency"), "{error}");
     let too_large = |profile: &str| {
         let mut spec = one_partition(profile, 2, 1_000);
         spec.links.follower = round_trip(SimDuration::ZERO);
         spec.replication.replica_fetch_max_bytes = 99;
-        Cluster::new(&spec, 1).err().map(|error| error.to_string()).unwrap_or_default()
+        Simulation::new(&spec, 1).err().map(|error| error.to_string()).unwrap_or_default()
     };
     assert!(too_large("kafka-0.10.0").contains("replica.fetch.max.bytes: is smaller than a record"));
     assert_eq!(too_large("kafka-0.10.1"), "");

@@ -1,7 +1,8 @@
 //! A run can be stopped whatever it is doing.
 
 use crate::common::*;
-use isrlab_sim::cluster::{Cluster, NoObserver, RunEnd, RunOptions};
+use isrlab_sim::Simulation;
+use isrlab_sim::cluster::{NoObserver, RunEnd, RunOptions};
 use isrlab_sim::engine::SimDuration;
 
 /// Runs until asked for the third time whether to go on; the virtual times of the questions.
@@ -13,7 +14,7 @@ fn asked(sample_every: Option<SimDuration>, duration_ms: u64, interval_ms: u64) 
         times.push(now.as_nanos());
         times.len() < 3
     };
-    let mut cluster = Cluster::new(&spec, 1).unwrap();
+    let mut cluster = Simulation::new(&spec, 1).unwrap();
     let (end, _) = cluster.run(&RunOptions { sample_every }, &mut NoObserver, &mut keep_going).unwrap();
     (end, times)
 }

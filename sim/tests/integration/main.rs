@@ -13,6 +13,7 @@ mod engine_random;
 mod failover;
 mod faults;
 mod fetch;
+mod history;
 mod interruption;
 mod isr_vectors;
 mod produce;

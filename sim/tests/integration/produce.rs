@@ -14,7 +14,7 @@ fn acks_all_waits_for_the_fetch_that_shows_the_record() {
     assert_eq!(&log.produced[..3], [(10, 5), (20, 5), (30, 5)]);
     assert_eq!((summary.requests, summary.requests_acked), (100, 100));
     assert_eq!(summary.exercised.acks_all_acknowledged, 100);
-    assert_eq!(summary.produce_latency.p99_ns / 1_000_000, 5);
+    assert_eq!(summary.history.latency.p99_ns / 1_000_000, 5);
 }
 
 #[test]
@@ -164,10 +164,11 @@ fn bandwidth_makes_large_requests_slow() {
 
 #[test]
 fn interruption_ends_the_run_early_and_says_so() {
-    use isrlab_sim::cluster::{Cluster, NoObserver, RunEnd, RunOptions};
+    use isrlab_sim::Simulation;
+    use isrlab_sim::cluster::{NoObserver, RunEnd, RunOptions};
     let mut spec = one_partition("post-4485", 2, 1_000_000_000);
     spec.producers[0].arrivals = every_ms(5, 1);
-    let mut cluster = Cluster::new(&spec, 1).unwrap();
+    let mut cluster = Simulation::new(&spec, 1).unwrap();
     let mut looks = 0;
     let (end, summary) = cluster
         .run(&RunOptions::default(), &mut NoObserver, &mut |now| {

@@ -1,6 +1,6 @@
 //! Properties of a leader under any sequence of inputs that a cluster could produce.
 
-use isrlab_sim::invariants::{StepMemory, check_step};
+use isrlab_sim::properties::{StepMemory, check_step};
 use isrlab_sim::protocol::{
     Acks, FollowerLog, IsrCriterion, LeaderSettings, PartitionLeader, ProduceError, Profile, ReplicaSet,
 };

@@ -2,9 +2,11 @@
 //! and the same seed gives the same run.
 
 use crate::common::*;
+use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{Cluster, ClusterSpec, IsrChange, Observer, RunOptions, Sample, Step};
+use isrlab_sim::cluster::{ClusterSpec, IsrChange, Observer, RunOptions, Sample, Step};
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
+use isrlab_sim::history::{HistoryEvent, Recovery};
 use isrlab_sim::protocol::client::ProducerSettings;
 use isrlab_sim::protocol::profile::{ClientProfile, Defect};
 use isrlab_sim::protocol::{Acks, IsrCriterion, Profile};
@@ -187,7 +189,7 @@ fn failure() -> impl Strategy<Value = FaultKind> {
 }
 
 /// A cluster with few records and faults of many kinds, in any version.
-fn quiet_cluster() -> impl Strategy<Value = ClusterSpec> {
+pub fn quiet_cluster() -> impl Strategy<Value = ClusterSpec> {
     let other = (1i32..=3, 0usize..4, 1u64..9_000).prop_flat_map(|(id, partition, length)| {
         let (broker, topic, length) = (BrokerRef::Id(id), 0, ms(length));
         prop::sample::select(vec![
@@ -258,13 +260,15 @@ impl Observer for Witness {
         self.seen.push(format!("{sample:?}"));
     }
 
-    fn consumed(&mut self, at: SimTime, partition: usize, records: u64) {
-        self.seen.push(format!("{at}: {records} of {partition} consumed"));
+    fn history(&mut self, at: SimTime, event: &HistoryEvent) {
+        if let HistoryEvent::Read { .. } = event {
+            self.seen.push(format!("{at}: {event:?}"));
+        }
     }
 }
 
 /// Asserts that shortcuts change nothing. Returns the steps of leaders without and with them.
-fn compare_shortcuts(cluster: &Cluster) -> (u64, u64) {
+fn compare_shortcuts(cluster: &Simulation) -> (u64, u64) {
     let [(general, expected), (short, found)] = [false, true].map(|allows_shortcuts| {
         let mut witness = Witness { allows_shortcuts, ..Witness::default() };
         let end =
@@ -281,7 +285,7 @@ fn compare_shortcuts(cluster: &Cluster) -> (u64, u64) {
 fn leaders_skip_idle_fetches() {
     let mut spec = one_partition("kafka-4.4", 3, 100_000);
     spec.producers[0].arrivals = every_ms(5, 30_000);
-    let (general, short) = compare_shortcuts(&Cluster::new(&spec, 1).unwrap());
+    let (general, short) = compare_shortcuts(&Simulation::new(&spec, 1).unwrap());
     assert!(short * 5 < general, "{short} of {general} steps");
 }
 
@@ -289,7 +293,7 @@ proptest! {
     #[test]
     fn shortcuts_change_nothing(spec in prop_oneof![4 => quiet_cluster(), 1 => cluster()], seed in any::<u64>()) {
         // Some versions refuse some faults.
-        let cluster = Cluster::new(&spec, seed);
+        let cluster = Simulation::new(&spec, seed);
         prop_assume!(cluster.is_ok());
         compare_shortcuts(&cluster.unwrap());
     }
@@ -307,6 +311,7 @@ proptest! {
     #[test]
     fn invariants_hold_and_the_books_balance(spec in cluster(), seed in any::<u64>()) {
         let (log, summary) = run(&spec, seed, 50);
+        prop_assert_eq!(summary.history.forbidden().next(), None);
         prop_assert!(summary.requests_acked + summary.requests_failed <= summary.requests);
         prop_assert!(summary.flaps <= summary.isr_expands && summary.isr_expands <= summary.isr_shrinks);
         prop_assert_eq!(log.shrinks.len() as u64, summary.isr_shrinks);
@@ -328,7 +333,7 @@ proptest! {
     fn a_watched_run_is_the_same_run(spec in cluster(), seed in any::<u64>()) {
         // Samples and pauses of the caller do not touch the run.
         let (_, watched) = run(&spec, seed, 7);
-        let mut cluster = Cluster::new(&spec, seed).unwrap();
+        let mut cluster = Simulation::new(&spec, seed).unwrap();
         let (_, alone) = cluster
             .run(&RunOptions::default(), &mut isrlab_sim::cluster::NoObserver, &mut |_| true)
             .unwrap();
@@ -365,10 +370,10 @@ proptest! {
         let last: Vec<_> = log.samples.iter().filter(|sample| sample.0 == 120_000).collect();
         prop_assert_eq!(last.len(), 2);
         // Both consumers have read everything once, however often leaders changed.
-        let read = &summary.consumers;
+        let read = &summary.history.reads;
         let written: i64 = last.iter().map(|sample| sample.2).sum();
-        prop_assert_eq!(read.records, 2 * written as u64);
-        prop_assert_eq!((read.read_again, read.missed, read.gone, read.went_back), (0, 0, 0, 0));
+        prop_assert_eq!(read.read, 2 * written as u64);
+        prop_assert_eq!((read.again, read.missed, read.lost, summary.consumers.went_back), (0, 0, 0, 0));
         for (_, _, leo, high_watermark, held) in last {
             prop_assert!(held.iter().all(|held| held == leo), "{:?} of {}", held, leo);
             prop_assert_eq!(high_watermark, leo);
@@ -389,7 +394,8 @@ proptest! {
         spec.producers[0].arrivals = every_ms(5, 50);
         spec.links.follower = LinkSpec::constant(ms(1));
         spec.faults = scheduled(faults);
-        let (log, _) = run(&spec, seed, 240_000);
+        let (log, summary) = run(&spec, seed, 240_000);
+        prop_assert_eq!(summary.history.health.recovery, Recovery::Held);
         let (_, leader, leo, high_watermark, held) = log.samples.last().unwrap();
         prop_assert!(*leader > 0 && leo - high_watermark <= 1, "{} {}", leo, high_watermark);
         prop_assert!(held.iter().all(|held| leo - held <= 1), "{:?} of {}", held, leo);

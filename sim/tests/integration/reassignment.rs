@@ -1,8 +1,9 @@
 //! An operator moves partitions to other brokers.
 
 use crate::common::*;
+use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{Cluster, ClusterSpec, IsrChange, LeaderChange, Observer, RunOptions, RunSummary};
+use isrlab_sim::cluster::{ClusterSpec, IsrChange, LeaderChange, Observer, RunOptions, RunSummary};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::profile::Defect;
 use isrlab_sim::protocol::{Acks, Profile, ReplicaSet};
@@ -49,7 +50,7 @@ fn fault(name: &str, at: u64, kind: FaultKind) -> FaultSpec {
 
 fn tell(spec: &ClusterSpec, seed: u64) -> (Story, RunSummary) {
     let mut story = Story::default();
-    let mut cluster = Cluster::new(spec, seed).unwrap();
+    let mut cluster = Simulation::new(spec, seed).unwrap();
     let outcome = cluster.run(&RunOptions::default(), &mut story, &mut |_| true);
     let (_, summary) = outcome.unwrap_or_else(|broken| panic!("{}: {broken}", spec.profile.name));
     (story, summary)
@@ -65,7 +66,7 @@ fn every_version_moves_a_partition_without_loss() {
         // Slots 0 to 3 are brokers 1 to 4.
         assert!(story.isrs.contains(&ReplicaSet::from_bits(0b1100)), "{}: {:?}", profile.name, story.isrs);
         assert_eq!(story.isrs.last(), Some(&ReplicaSet::from_bits(0b0110)), "{}", profile.name);
-        assert_eq!((summary.records_lost, summary.flaps), (0, 0), "{}", profile.name);
+        assert_eq!((summary.history.records.lost, summary.flaps), (0, 0), "{}", profile.name);
         assert!(summary.under_replicated_ns < 1_000_000_000, "{}", profile.name);
     }
 }

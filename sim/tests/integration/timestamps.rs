@@ -1,11 +1,10 @@
 //! Broker timestamps in a simulated cluster, figures worked out by hand.
 
 use crate::common::{at_ms, every_ms, ms, one_partition};
+use isrlab_sim::Simulation;
 use isrlab_sim::cluster::clock::{ClockSpec, TimestampUnit};
 use isrlab_sim::cluster::spec::{FaultKind, FaultSpec, LinkEnd, LinkSelector, LinkSpec};
-use isrlab_sim::cluster::{
-    BatchOutcome, Cluster, ClusterSpec, Observer, RunOptions, RunSummary, StampedBatch,
-};
+use isrlab_sim::cluster::{BatchOutcome, ClusterSpec, Observer, RunOptions, RunSummary, StampedBatch};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::timestamp::{TimestampLimits, TimestampPolicy, TimestampRules, TimestampType};
 
@@ -34,7 +33,7 @@ impl Observer for Stamps {
 
 fn run(spec: &ClusterSpec) -> (Stamps, RunSummary) {
     let mut stamps = Stamps::default();
-    let mut cluster = Cluster::new(spec, 1).unwrap();
+    let mut cluster = Simulation::new(spec, 1).unwrap();
     let (_, summary) = cluster
         .run(&RunOptions::default(), &mut stamps, &mut |_| true)
         .unwrap_or_else(|broken| panic!("{broken}"));

@@ -2,18 +2,18 @@
 //! here their rules run under KRaft, as defects of a later version.
 
 use crate::common::*;
+use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{
-    BrokerChange, BrokerChangeKind, Cluster, Loss, LossCause, Observer, RunOptions, RunSummary, Truncation,
-};
+use isrlab_sim::cluster::{BrokerChange, BrokerChangeKind, Observer, RunOptions, RunSummary, Truncation};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::history::Cause;
 use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::profile::Defect::{self, *};
 
 #[derive(Default, Debug)]
 struct Story {
     cuts: Vec<(u64, i32, i64, i64)>,
-    losses: Vec<(u64, LossCause)>,
+    losses: Vec<(u64, Cause)>,
     stopped: Vec<i32>,
 }
 
@@ -27,17 +27,15 @@ impl Observer for Story {
             self.stopped.push(change.broker);
         }
     }
-
-    fn lost(&mut self, loss: &Loss) {
-        self.losses.push((loss.records, loss.cause));
-    }
 }
 
 fn tell(spec: &ClusterSpec, defects: &[Defect]) -> (Story, RunSummary) {
     let spec = ClusterSpec { profile: spec.profile.with_defects(defects, &[]), ..spec.clone() };
     let mut story = Story::default();
-    let outcome = Cluster::new(&spec, 1).unwrap().run(&RunOptions::default(), &mut story, &mut |_| true);
+    let outcome = Simulation::new(&spec, 1).unwrap().run(&RunOptions::default(), &mut story, &mut |_| true);
     let (_, summary) = outcome.unwrap_or_else(|broken| panic!("{broken}\n{story:?}"));
+    story.losses = summary.history.losses.iter().map(|loss| (loss.records, loss.cause)).collect();
+    assert_explained(&summary);
     (story, summary)
 }
 
@@ -75,11 +73,11 @@ fn kafka_1211_a_follower_cuts_committed_records_and_is_elected() {
         crash(2, 20_005, None),
     ];
     let (story, summary) = tell(&spec, &[Kafka1211]);
-    assert!(summary.records_lost > 0 && summary.records_diverged == 0, "{story:?}");
-    assert!(story.losses.iter().all(|loss| loss.1 == LossCause::Defect(Kafka1211)), "{story:?}");
+    assert!(summary.history.records.lost > 0 && summary.history.records.diverged == 0, "{story:?}");
+    assert!(story.losses.iter().all(|loss| loss.1 == Cause::Defect(Kafka1211)), "{story:?}");
     for fixed in [&[Kafka6361] as &[Defect], &[Kafka7395], &[]] {
         let (story, summary) = tell(&spec, fixed);
-        assert_eq!(summary.records_lost, 0, "{fixed:?} {story:?}");
+        assert_eq!(summary.history.records.lost, 0, "{fixed:?} {story:?}");
     }
 }
 
@@ -92,7 +90,7 @@ fn kafka_1211_two_quick_elections_are_enough() {
     spec.faults = [(4_012, 3), (4_013, 2)]
         .map(|(at, leader)| fault(at, FaultKind::Election { topic: 0, partition: 0, leader }))
         .into();
-    assert_eq!(tell(&spec, &[]).0.losses, [(1, LossCause::Defect(Kafka1211))]);
+    assert_eq!(tell(&spec, &[]).0.losses, [(1, Cause::Defect(Kafka1211))]);
     spec.profile = "kafka-0.11.0".parse().unwrap();
     assert_eq!(tell(&spec, &[]).0.losses, []);
 }
@@ -117,7 +115,7 @@ fn kafka_2143_a_follower_deletes_its_log_because_its_leader_caught_up() {
     let cuts = |more, defects: &[Defect]| {
         let (story, summary) = tell(&beyond_the_end(more), defects);
         let cuts: Vec<_> = story.cuts.iter().map(|&(_, broker, from, to)| (broker, from, to)).collect();
-        (cuts, summary.records_diverged)
+        (cuts, summary.history.records.diverged)
     };
     assert_eq!(cuts(0, &[Kafka1211]), (vec![(1, 100, 90)], 0));
     assert_eq!(cuts(15, &[Kafka1211]), (vec![], 10));
@@ -175,9 +173,12 @@ fn in_turn() -> ClusterSpec {
 fn kafka_6361_logs_diverge_after_quick_elections() {
     let spec = in_turn();
     let (story, summary) = tell(&spec, &[Kafka6361]);
-    assert!(summary.records_diverged > 0, "{story:?}");
+    assert!(summary.history.records.diverged > 0, "{story:?}");
     for defects in [&[Kafka7395] as &[Defect], &[]] {
         let (story, summary) = tell(&spec, defects);
-        assert!(summary.records_diverged == 0 && summary.records_truncated > 0, "{defects:?} {story:?}");
+        assert!(
+            summary.history.records.diverged == 0 && summary.records_truncated > 0,
+            "{defects:?} {story:?}"
+        );
     }
 }

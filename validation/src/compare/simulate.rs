@@ -2,12 +2,13 @@
 
 use super::recording::{BrokerStep, By, IsrStep, LeaderStep, PartitionStory, Story};
 use isrlab_scenarios::Scenario;
+use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{
-    BatchOutcome, BrokerChange, BrokerChangeKind, Cluster, IsrAuthor, IsrChange, LagSample, LeaderChange,
-    Loss, Observer, RunOptions, StampedBatch, Truncation,
+    BatchOutcome, BrokerChange, BrokerChangeKind, IsrAuthor, IsrChange, LagSample, LeaderChange, Observer,
+    RunOptions, StampedBatch, Truncation,
 };
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::protocol::Acks;
+use isrlab_sim::history::{Findings, HistoryEvent};
 
 struct Watcher {
     story: Story,
@@ -35,13 +36,14 @@ pub fn simulate(scenario: &Scenario, seed: u64) -> Result<Story, String> {
         last_read_ms: vec![0; replicas.len()],
         replicas,
     };
-    let mut cluster = Cluster::new(&spec, seed).map_err(|problem| format!("{name}: {problem}"))?;
+    let mut cluster = Simulation::new(&spec, seed).map_err(|problem| format!("{name}: {problem}"))?;
     // Lags are only reported with samples.
     let options = RunOptions { sample_every: spec.lag.share_groups.first().map(|_| spec.lag.watch_interval) };
     let ended = cluster.run(&options, &mut watcher, &mut |_| true);
     let (_, summary) = ended.map_err(|violation| format!("{name}: {violation}"))?;
-    watcher.story.lost += summary.consumers.missed;
-    watcher.story.duplicated += summary.consumers.read_again;
+    let Findings { records, reads, .. } = summary.history;
+    watcher.story.lost = records.lost + reads.missed;
+    watcher.story.duplicated = records.duplicated + reads.again;
     Ok(watcher.story)
 }
 
@@ -105,15 +107,17 @@ impl Observer for Watcher {
         }
     }
 
-    fn lost(&mut self, loss: &Loss) {
-        self.story.lost += loss.records;
+    fn history(&mut self, at: SimTime, event: &HistoryEvent) {
+        match *event {
+            HistoryEvent::Acknowledged { batch } => self.produced(at, batch.stream.partition as usize),
+            HistoryEvent::Read { partition, .. } => self.consumed(at, partition as usize),
+            _ => {}
+        }
     }
+}
 
-    fn duplicated(&mut self, _: SimTime, _: usize, records: u32) {
-        self.story.duplicated += u64::from(records);
-    }
-
-    fn produced(&mut self, at: SimTime, partition: usize, _: Acks, _: u64) {
+impl Watcher {
+    fn produced(&mut self, at: SimTime, partition: usize) {
         let last = std::mem::replace(&mut self.last_answer_ms[partition], millis(at));
         if last > 0 {
             let longest = &mut self.story.partitions[partition].longest_gap_ms;
@@ -121,7 +125,7 @@ impl Observer for Watcher {
         }
     }
 
-    fn consumed(&mut self, at: SimTime, partition: usize, _: u64) {
+    fn consumed(&mut self, at: SimTime, partition: usize) {
         let gap = millis(at) - self.last_read_ms[partition];
         let longest = &mut self.story.partitions[partition].longest_gap_read_ms;
         *longest = gap.max(*longest);

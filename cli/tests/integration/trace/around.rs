@@ -68,5 +68,5 @@ fn the_first_violation_is_found_in_a_run_that_has_one() {
     let lab = Lab::new();
     lab.write("kafka-13141.toml", KAFKA_13141);
     let args = ["trace", "kafka-13141.toml", "--profile", "kafka-3.9-zk", "--around", "violation"];
-    lab.run(&args).code(1).out_has(" violation ").err_has("note: violation 1 is at 4.151 s");
+    lab.run(&args).code(1).out_has(" violation ").err_has("note: violation 1 is at 4.211 s");
 }

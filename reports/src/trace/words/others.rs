@@ -4,6 +4,7 @@ use super::{Teller, broker, grouped};
 use crate::trace::line::{Line, Value};
 use crate::trace::names::Actor;
 use isrlab_sim::cluster::{BatchOutcome, LagSample, StampedBatch};
+use isrlab_sim::history::Violation;
 use isrlab_sim::protocol::timestamp::RejectedRecord;
 
 impl Teller<'_> {
@@ -51,17 +52,13 @@ impl Teller<'_> {
             ))
     }
 
-    /// The line of an invariant that does not hold. `partition` is the one that it is of.
-    pub fn violation(&self, partition: Option<usize>, invariant: String, state: &str) -> Line {
-        let leader = partition.map_or(0, |partition| self.state.partition(partition).leader);
-        let mut line = self.begin("violation", Actor::Broker(leader));
-        if let Some(partition) = partition {
-            line = line.on_partition(self.names, partition);
-        }
-        let words = format!("it must hold that {invariant}");
-        line.field("broker", broker(leader))
-            .field("invariant", Value::Text(invariant))
-            .field("state", Value::Text(state.to_owned()))
-            .words(words)
+    pub fn violation(&self, violation: &Violation) -> Line {
+        let Violation { property, cause, at, partition, .. } = *violation;
+        let leader = self.state.partition(partition).leader;
+        (self.begin("violation", Actor::Broker(leader)).on_partition(self.names, partition))
+            .field("broker", broker(leader))
+            .field("property", Value::Text(property.name().to_owned()))
+            .field("cause", Value::Text(cause.name().to_owned()))
+            .words(format!("{} is violated since {at} (cause: {})", property.name(), cause.name()))
     }
 }

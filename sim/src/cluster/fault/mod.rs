@@ -11,6 +11,7 @@ use crate::cluster::node::lifecycle::Disk;
 use crate::cluster::observe::observer::{BrokerChangeKind, Observer};
 use crate::cluster::spec::{BrokerRef, FaultKind, FaultSpec, PartitionRef};
 use crate::engine::{Distribution, SimDuration, SimTime, Stream, Streams};
+use crate::history::HistoryEvent;
 use crate::protocol::Offset;
 
 /// A fault and its next turn.
@@ -92,6 +93,8 @@ impl Cluster {
         self.faults[index].broker = broker;
         self.faults[index].ends = Some(now + length);
         let end = now + length;
+        let stops_broker = kind.stops_a_node() && kind.broker().is_some();
+        observer.history(now, &HistoryEvent::FaultStarted);
         let applied = match kind {
             FaultKind::Pause { .. } => {
                 self.pause_broker(broker, now, observer);
@@ -150,6 +153,9 @@ impl Cluster {
             }
         };
         self.faults[index].applied += u64::from(applied);
+        if applied && stops_broker {
+            observer.history(now, &HistoryEvent::BrokerStopped { broker: self.brokers[broker as usize].id });
+        }
         observer.fault(now, index, true);
         if length > SimDuration::ZERO {
             self.scheduler.schedule(end, Event::FaultEnds { fault });
@@ -161,6 +167,7 @@ impl Cluster {
     #[inline(never)]
     pub(crate) fn fault_ends(&mut self, fault: u32, now: SimTime, observer: &mut dyn Observer) {
         observer.fault(now, fault as usize, false);
+        observer.history(now, &HistoryEvent::FaultEnded);
         let state = &mut self.faults[fault as usize];
         if state.ends.is_some_and(|ends| ends <= now) {
             state.ends = None;
@@ -229,7 +236,7 @@ impl Cluster {
     }
 
     /// The index of a partition that a fault names.
-    fn partition_index(&self, (topic, number): PartitionRef) -> usize {
+    pub(crate) fn partition_index(&self, (topic, number): PartitionRef) -> usize {
         let place = (topic as u32, number as u32);
         let found = self.partitions.iter().position(|facts| (facts.topic, facts.number) == place);
         found.expect("the specification was checked")

@@ -6,6 +6,7 @@ use crate::cluster::node::replica::{NO_FETCHER, Replica};
 use crate::cluster::observe::observer::{Observer, Unavailability, Unavailable};
 use crate::cluster::spec::{Node, REPLICAS_MAX};
 use crate::engine::SimTime;
+use crate::history::{HistoryEvent, Status};
 use crate::protocol::PartitionLeader;
 
 /// A time in which a partition cannot be written.
@@ -36,11 +37,16 @@ impl Cluster {
 
     /// The reason, and when it ends if nothing happens.
     fn why_unavailable(&self, partition: usize, now: SimTime) -> Option<(Unavailability, SimTime)> {
-        match self.reachable_leader(partition).map(|place| &self.leaders[place].state) {
+        let place = self.reachable_leader(partition);
+        let slow = self.partitions[partition].slow_leader.filter(|&(_, until)| now < until);
+        let is_slow =
+            slow.zip(place.ok()).is_some_and(|((broker, _), place)| self.leaders[place].broker == broker);
+        match place.map(|place| &self.leaders[place].state) {
             Err(reason) => Some((reason, SimTime::MAX)),
             Ok(leader) if leader.is_under_min_isr(self.settings_of(partition)) => {
                 Some((Unavailability::UnderMinIsr, SimTime::MAX))
             }
+            Ok(_) if is_slow => Some((Unavailability::LeaderSlow, SimTime::MAX)),
             Ok(leader) if self.partitions[partition].has_acks_all => {
                 self.awaited_follower(partition, leader, now)
             }
@@ -85,9 +91,30 @@ impl Cluster {
         let outage = self.partitions[partition].outage;
         if found != outage.map(|outage| (outage.reason, outage.ends)) {
             self.report_outage(partition, now, observer);
-            let began = outage.filter(|outage| outage.ends >= now).map_or(now, |outage| outage.began);
-            let outage = found.map(|(reason, ends)| Outage { began, reason, since: now, ends });
-            self.partitions[partition].outage = outage;
+            let state = &mut self.partitions[partition];
+            // An outage goes on if the next one begins at the time at which it ends.
+            let last = outage.map(|outage| (outage.began, outage.ends.min(now))).or(state.last_outage);
+            let began = last.filter(|&(_, ended)| ended == now).map_or(now, |(began, _)| began);
+            state.outage = found.map(|(reason, ends)| Outage { began, reason, since: now, ends });
+            state.last_outage = last;
+        }
+        self.emit_status(partition, now, observer);
+    }
+
+    pub(crate) fn emit_status(&mut self, partition: usize, now: SimTime, observer: &mut dyn Observer) {
+        let min_isr = self.min_insync_replicas(partition);
+        let state = &mut self.partitions[partition];
+        let is_under_min_isr = (state.isr.len() as u32) < min_isr;
+        let missing_replicas = state.replication_factor.saturating_sub(state.isr.len() as u32) as u8;
+        // A full ISR that is below `min.insync.replicas` is a mistake in the settings, not a failure.
+        let is_failure = |outage: Outage| {
+            outage.ends == SimTime::MAX
+                && (outage.reason != Unavailability::UnderMinIsr || missing_replicas > 0)
+        };
+        let (is_offline, is_unavailable) = (state.leader.is_none(), state.outage.is_some_and(is_failure));
+        let status = Status { missing_replicas, is_under_min_isr, is_offline, is_unavailable };
+        if std::mem::replace(&mut state.status, status) != status {
+            observer.history(now, &HistoryEvent::StatusChanged { partition: partition as u32, status });
         }
     }
 

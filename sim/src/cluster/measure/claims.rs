@@ -162,7 +162,7 @@ impl Cluster {
         let (replica, log) = (self.replica(partition, slot), self.log_of(partition, slot));
         let leader = self.active_leader_on(partition, replica.broker).map(|place| &self.leaders[place]);
         ReplicaState {
-            log: (leader.map_or(replica.term, |leader| leader.term), log.log_end_offset),
+            log: (self.term_of(partition, slot), log.log_end_offset),
             high_watermark: log.high_watermark,
             serves: self.brokers[replica.broker as usize].serves,
             leader: leader.map(|leader| &leader.state),

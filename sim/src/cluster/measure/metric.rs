@@ -7,8 +7,9 @@ mod lag;
 
 use std::fmt;
 
-use crate::cluster::measure::summary::{LatencyQuantiles, RunSummary};
+use crate::cluster::measure::summary::RunSummary;
 use crate::engine::SimTime;
+use crate::history::LatencyQuantiles;
 use crate::protocol::ProduceError;
 
 /// What a metric is measured in.
@@ -138,7 +139,7 @@ impl Premise {
     };
     /// A consumer read something.
     pub const CONSUMED: Premise =
-        Premise { sentence: "a consumer read a record", holds: |summary| summary.consumers.records > 0 };
+        Premise { sentence: "a consumer read a record", holds: |summary| summary.history.reads.read > 0 };
     /// A follower fetched.
     pub const FETCHED: Premise =
         Premise { sentence: "a leader handled a fetch", holds: |summary| summary.fetches > 0 };
@@ -173,7 +174,10 @@ impl Metric {
         let is_quantile = self.name.starts_with("produce_latency_") && self.name != "produce_latency_max_ms";
         let is_lag =
             self.name.contains("_lag") && (self.name.ends_with("_last") || self.name.ends_with("_min"));
-        self.unit != Unit::PerSecond && !is_quantile && !is_lag && self.name != "isr_shrink_first_ms"
+        self.unit != Unit::PerSecond
+            && !is_quantile
+            && !is_lag
+            && !["isr_shrink_first_ms", "recovery_ms", "records_pending"].contains(&self.name)
     }
 }
 
@@ -216,7 +220,7 @@ fn per_second(value: u64, summary: &RunSummary) -> Option<MetricValue> {
 
 /// A quantile of the produce latency; none without an observation.
 fn latency(summary: &RunSummary, of: fn(&LatencyQuantiles) -> u64) -> Option<MetricValue> {
-    let quantiles = &summary.produce_latency;
+    let quantiles = &summary.history.latency;
     (quantiles.count > 0).then(|| MetricValue::Nanos(of(quantiles)))
 }
 
@@ -264,12 +268,18 @@ const GENERAL: &[Metric] = {
             "When a replica last left or joined; no value if none did."),
         metric("under_replicated_ms", Ms, P::ISR_CHECKED, |s| nanos(s.under_replicated_ns),
             "Time with fewer in-sync replicas than replicas, summed over partitions (`UnderReplicatedPartitions`)."),
+        metric("under_replicated_clock_ms", Ms, P::ISR_CHECKED, |s| nanos(s.history.health.under_replicated.as_nanos()),
+            "Time on the clock in which any partition was under-replicated."),
+        metric("under_min_isr_clock_ms", Ms, P::ISR_CHECKED, |s| nanos(s.history.health.under_min_isr.as_nanos()),
+            "Time on the clock in which any partition had fewer in-sync replicas than `min.insync.replicas`."),
+        metric("recovery_ms", Ms, P::RAN, |s| nanos(s.history.health.recovery_time?.as_nanos()),
+            "Time from the end of the last fault until every partition had a leader and a full ISR for good; no value if that did not happen."),
         metric("under_min_isr_ms", Ms, P::ISR_CHECKED, |s| nanos(s.under_min_isr_ns),
             "Time with fewer in-sync replicas than `min.insync.replicas`, summed over partitions (`UnderMinIsrPartitionCount`)."),
         metric("at_min_isr_ms", Ms, P::ISR_CHECKED, |s| nanos(s.at_min_isr_ns),
             "Time with exactly `min.insync.replicas` in-sync replicas, summed over partitions (`AtMinIsrPartitionCount`)."),
         metric("unavailable_ms", Ms, P::RAN, |s| nanos(s.unavailable_ns),
-            "Total time in which partitions could not be written with acks=all. The partition had no leader, its leader was stopped, paused or cut off, the ISR was too small, or requests waited for a stopped or paused follower."),
+            "Total time in which partitions could not be written with acks=all. The partition had no leader, its leader was stopped, paused, cut off or took more than a second for a request, the ISR was too small, or requests waited for a stopped or paused follower."),
         metric("unavailable_ms_max", Ms, P::RAN, |s| nanos(s.unavailable_max_ns),
             "Longest time in which one partition could not be written with acks=all."),
         metric("leader_changes", Count, P::RAN, |s| count(s.leader_changes),
@@ -280,7 +290,7 @@ const GENERAL: &[Metric] = {
             "Records that a replica truncated to follow a new leader, or lost with its disk."),
         metric("records_truncated_below_hw", Count, P::RAN, |s| count(s.records_truncated_below_hw),
             "Truncated records that were below the replica's own high watermark, as if they were committed."),
-        metric("records_diverged", Count, P::RAN, |s| count(s.records_diverged),
+        metric("records_diverged", Count, P::RAN, |s| count(s.history.records.diverged),
             "Records that a replica did not truncate although its new leader had other records at their offsets."),
         metric("hw_stalls", Count, P::APPENDED, |s| count(s.hw_stalls),
             "Times the high watermark stalled: it was below the log end and did not advance for more than a second."),
@@ -308,9 +318,25 @@ const GENERAL: &[Metric] = {
             "Attempts to send a batch that failed because the broker closed the connection."),
         metric("out_of_order_errors", Count, P::REQUESTED, |s| count(s.produce_errors.of(ProduceError::OutOfOrderSequenceNumber)),
             "Attempts to send a batch that failed with `OUT_OF_ORDER_SEQUENCE_NUMBER`."),
-        metric("records_lost", Count, P::ACKNOWLEDGED, |s| count(s.records_lost),
-            "Acknowledged records that a new leader did not have."),
-        metric("records_duplicated", Count, P::APPENDED, |s| count(s.records_duplicated),
+        metric("records_offered", Count, P::RAN, |s| count(s.history.records.offered),
+            "Records that applications passed to producers. Each is kept, lost, failed or pending."),
+        metric("records_kept", Count, P::REQUESTED, |s| count(s.history.records.kept),
+            "Acknowledged records that are in the final log."),
+        metric("records_lost", Count, P::ACKNOWLEDGED, |s| count(s.history.records.lost),
+            "Acknowledged records that are not in the final log. With acks=0 a record counts as acknowledged when it is sent."),
+        metric("records_failed", Count, P::REQUESTED, |s| count(s.history.records.failed),
+            "Records for which the producer reported an error."),
+        metric("records_failed_but_written", Count, P::REQUESTED, |s| count(s.history.records.failed_but_written),
+            "Failed records that are in the final log anyway."),
+        metric("records_pending", Count, P::REQUESTED, |s| count(s.history.records.pending),
+            "Records without an outcome when the run ended."),
+        metric("records_delayed", Count, P::REQUESTED, |s| count(s.history.records.delayed),
+            "Records that waited for more than a second beyond `linger.ms`, whatever their outcome."),
+        metric("produce_wait_ms_max", Ms, P::REQUESTED, |s| nanos(s.history.wait_max.as_nanos()),
+            "Longest wait of a record: from `send` until it was acknowledged or failed, or until the run ended."),
+        metric("produce_stalled_ms", Ms, P::REQUESTED, |s| nanos(s.history.stalled.as_nanos()),
+            "Time on the clock in which any delayed record was waiting."),
+        metric("records_duplicated", Count, P::APPENDED, |s| count(s.history.records.duplicated),
             "Records that a leader appended twice, because a producer sent them again."),
         metric("records_appended", Count, P::REQUESTED, |s| count(s.records_appended),
             "Records appended by leaders, including duplicates."),
@@ -322,12 +348,14 @@ const GENERAL: &[Metric] = {
             "Throughput: records in successful produce requests, per second of the run."),
         metric("bytes_appended_per_s", PerSecond, P::REQUESTED, |s| per_second(s.bytes_appended, s),
             "Bytes appended by leaders, per second of the run (`BytesInPerSec`)."),
+        metric("replicated_bytes_per_s_max", Count, P::FETCHED, |s| count(s.replicated_bytes_per_s_max),
+            "Most bytes that one broker copied from leaders in one second. Disks and network cards have no limits yet."),
         metric("fetches", Count, P::RAN, |s| count(s.fetches),
             "Fetches handled by leaders."),
         metric("fetches_delayed", Count, P::FETCHED, |s| count(s.fetches_delayed),
             "Fetches that had to wait for data."),
         metric("produce_latency_min_ms", Ms, P::ACKNOWLEDGED, |s| latency(s, |q| q.min_ns),
-            "Shortest produce latency: the time from the creation of a request to its response."),
+            "Shortest produce latency: the time from `send` to the acknowledgement. Each record counts, including its wait for `buffer.memory` and for retries."),
         metric("produce_latency_mean_ms", Ms, P::ACKNOWLEDGED, |s| latency(s, |q| q.mean_ns),
             "Mean produce latency."),
         metric("produce_latency_p50_ms", Ms, P::ACKNOWLEDGED, |s| latency(s, |q| q.p50_ns),
@@ -340,13 +368,13 @@ const GENERAL: &[Metric] = {
             "99.9th percentile of produce latency, within 0.1 %."),
         metric("produce_latency_max_ms", Ms, P::ACKNOWLEDGED, |s| latency(s, |q| q.max_ns),
             "Longest produce latency."),
-        metric("records_read", Count, P::RAN, |s| count(s.consumers.records),
+        metric("records_read", Count, P::RAN, |s| count(s.history.reads.read),
             "Records that consumers read."),
-        metric("records_read_again", Count, P::CONSUMED, |s| count(s.consumers.read_again),
+        metric("records_read_again", Count, P::CONSUMED, |s| count(s.history.reads.again),
             "Records that a consumer had read before."),
-        metric("records_read_then_lost", Count, P::CONSUMED, |s| count(s.consumers.gone),
-            "Records that a consumer had read and that a later leader did not have."),
-        metric("records_missed", Count, P::CONSUMED, |s| count(s.consumers.missed),
+        metric("records_read_then_lost", Count, P::CONSUMED, |s| count(s.history.reads.lost),
+            "Records that a consumer had read and that are not in the final log."),
+        metric("records_missed", Count, P::CONSUMED, |s| count(s.history.reads.missed),
             "Records that a consumer skipped after its offset became invalid."),
         metric("consumer_offsets_back", Count, P::CONSUMED, |s| count(s.consumers.went_back),
             "Times a consumer had to continue at an earlier offset."),
@@ -397,6 +425,8 @@ mod tests {
             METRICS.iter().filter(|metric| !metric.only_grows()).map(|metric| metric.name).collect();
         let wanted = [
             "isr_shrink_first_ms",
+            "recovery_ms",
+            "records_pending",
             "records_acked_per_s",
             "bytes_appended_per_s",
             "produce_latency_min_ms",
@@ -431,7 +461,8 @@ mod tests {
         assert!(!absent.contains(&"isr_shrinks"));
         summary.duration_ns = 2_000_000_000;
         summary.records_acked = 3;
-        summary.produce_latency.count = 1;
+        summary.history.latency.count = 1;
+        summary.history.health.recovery_time = Some(crate::engine::SimDuration::ZERO);
         summary.first_shrink = Some(SimTime::from_millis(20_000));
         summary.last_isr_change = summary.first_shrink;
         let known =

@@ -3,8 +3,6 @@
 mod availability;
 pub(crate) use availability::Outage;
 pub(crate) mod claims;
-pub(crate) mod latency;
-pub(crate) mod ledger;
 pub mod metric;
 mod overload;
 pub mod summary;

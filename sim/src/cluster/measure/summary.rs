@@ -3,12 +3,15 @@
 use crate::cluster::node::consumer::ConsumerStats;
 use crate::cluster::node::lag::summary::LagSummary;
 use crate::engine::SimTime;
+use crate::history::Findings;
 use crate::protocol::ProduceError;
 use crate::protocol::timestamp::NO_TIMESTAMP;
 
 /// The numbers of one run. Times are of the virtual clock.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct RunSummary {
+    /// The outcomes of records, the waits of clients and the violated properties.
+    pub history: Findings,
     /// By partition; empty unless the run judges claims.
     pub claims: Vec<super::claims::Claims>,
     /// Virtual time that the run covered, nanoseconds.
@@ -59,10 +62,6 @@ pub struct RunSummary {
     pub not_enough_replicas: u64,
     /// Failed attempts to send a batch, by error.
     pub produce_errors: ProduceErrors,
-    /// Acknowledged records that a new leader did not have.
-    pub records_lost: u64,
-    /// Records that a leader appended although its log had them.
-    pub records_duplicated: u64,
     /// Records appended by leaders (a retry of what was appended already counts again).
     pub records_appended: u64,
     /// Bytes appended by leaders.
@@ -87,10 +86,8 @@ pub struct RunSummary {
     pub records_truncated: u64,
     /// Those of them that were below the replica's high watermark.
     pub records_truncated_below_hw: u64,
-    /// Records that a follower kept although its leader had others.
-    pub records_diverged: u64,
-    /// Produce latency from when a request arose to its answer.
-    pub produce_latency: LatencyQuantiles,
+    /// The most bytes that one broker copied from leaders within one second of the clock.
+    pub replicated_bytes_per_s_max: u64,
     /// What became of timestamps, all topics together.
     pub timestamps: TimestampStats,
     /// The same by topic, in the order of the specification.
@@ -197,27 +194,6 @@ impl RunSummary {
 
 /// A high watermark that stands still below the log end for longer than this has stalled.
 pub const HW_STALL_THRESHOLD_MS: u64 = 1_000;
-
-/// Quantiles of a latency, nanoseconds; within 0.1 % of the exact value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-pub struct LatencyQuantiles {
-    /// Number of observations; all else is 0 when this is.
-    pub count: u64,
-    /// Smallest.
-    pub min_ns: u64,
-    /// Arithmetic mean, rounded.
-    pub mean_ns: u64,
-    /// Median.
-    pub p50_ns: u64,
-    /// 90 % are not longer.
-    pub p90_ns: u64,
-    /// 99 % are not longer.
-    pub p99_ns: u64,
-    /// 99.9 % are not longer.
-    pub p999_ns: u64,
-    /// Longest.
-    pub max_ns: u64,
-}
 
 /// What a run exercised: a check that never had anything to check proves nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]

@@ -41,6 +41,8 @@ pub(crate) struct Broker {
     pub(crate) next_check: SimTime,
     /// Its replicas, by place, in rising order.
     pub(crate) replicas: Vec<u32>,
+    /// The latest second in which it got records from leaders, and their bytes.
+    replicated: (u64, u64),
     pub(crate) startup_time: Sampler,
     pub(crate) recovery_time: Sampler,
     pub(crate) reconnect_time: Sampler,
@@ -68,10 +70,19 @@ impl Broker {
             check_period,
             next_check: first_check,
             replicas: Vec::new(),
+            replicated: (0, 0),
             startup_time,
             recovery_time,
             reconnect_time,
         }
+    }
+
+    /// Counts a fetch response that arrives at `at`; returns the bytes of that second so far.
+    #[inline]
+    pub(crate) fn count_replicated(&mut self, at: SimTime, bytes: u64) -> u64 {
+        let (second, (known, sum)) = (at.as_millis() / 1_000, self.replicated);
+        self.replicated = (second, if second == known { sum + bytes } else { bytes });
+        self.replicated.1
     }
 
     #[inline]

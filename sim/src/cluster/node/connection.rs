@@ -4,8 +4,10 @@ use crate::cluster::Cluster;
 use crate::cluster::event::Event;
 use crate::cluster::network::Direction;
 use crate::cluster::observe::happening::Happening;
+use crate::cluster::observe::history::batch_of;
 use crate::cluster::observe::observer::Observer;
 use crate::engine::SimTime;
+use crate::history::HistoryEvent;
 use crate::protocol::Acks;
 use crate::protocol::client::{NONE, RequestKind, RequestQueue, RequestTable};
 
@@ -243,6 +245,11 @@ impl Cluster {
     pub(crate) fn drop_request(&mut self, request: u32, now: SimTime, observer: &mut dyn Observer) {
         if self.requests.get(request).kind() == RequestKind::Produce {
             self.tell(observer, now, |cluster| Happening::RequestDropped(cluster.request_view(request)));
+            let end = &self.connections.get(self.requests.get(request).connection).at_broker;
+            for batch in self.requests.batches(request).filter(|_| end.acks == Acks::None) {
+                let batch = batch_of(end.producer, self.requests.get(batch));
+                observer.history(now, &HistoryEvent::Discarded { batch });
+            }
         }
         self.connections.forget(&mut self.requests, request);
     }

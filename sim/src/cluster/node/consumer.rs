@@ -5,11 +5,13 @@ use crate::cluster::event::Event;
 use crate::cluster::network::Direction;
 use crate::cluster::node::fetcher::AnswerBuilder;
 use crate::cluster::node::idle::allows_idle;
+use crate::cluster::observe::history::for_each_span;
 use crate::cluster::observe::observer::Observer;
 use crate::cluster::spec::ConsumerSpec;
 use crate::engine::{SimDuration, SimTime};
+use crate::history::HistoryEvent;
 use crate::protocol::client::timer::Deadline;
-use crate::protocol::client::{Irregular, Leader, NONE, ReadLog};
+use crate::protocol::client::{Leader, NONE};
 use crate::protocol::profile::{FetchAnswer, OffsetReset};
 use crate::protocol::truncation::EndOfEpoch;
 use crate::protocol::{Offset, TermId};
@@ -139,7 +141,6 @@ struct Position {
     offset: Offset,
     /// The term of the record before.
     term: TermId,
-    read: ReadLog,
     /// Who leads, as far as the consumer knows.
     leader: Option<Leader>,
     /// The broker whose fetch names the partition, or [`NONE`].
@@ -280,7 +281,6 @@ impl Cluster {
             Position {
                 offset,
                 term,
-                read: ReadLog::new(term, offset),
                 leader: self.metadata.leader(metadata, partition),
                 asked: NONE,
                 retry_at: SimTime::ZERO,
@@ -571,9 +571,14 @@ impl Cluster {
                     let (from, to) = (position.offset, position.offset + records);
                     stats.lag_max = stats.lag_max.max(high_watermark - from);
                     if records > 0 {
-                        let found = position.read.read(&self.records.history, (log, end), (from, to));
-                        stats.note(records as u64, found, now - position.up_to_date);
-                        observer.consumed(now, (consumer.first_partition + index) as usize, records as u64);
+                        stats.add_gap(now - position.up_to_date);
+                        let partition = consumer.first_partition + index;
+                        for_each_span(&self.records.history, log, from..to, |span| {
+                            observer.history(
+                                now,
+                                &HistoryEvent::Read { consumer: number as u32, partition, span },
+                            );
+                        });
                         (position.offset, position.term) = (to, self.records.history.at(log, to));
                         total += records as u64;
                     }
@@ -766,23 +771,16 @@ impl Cluster {
         for consumer in &self.consumers.all {
             for (partition, position) in (consumer.first_partition as usize..).zip(&consumer.positions) {
                 if self.leaders[partition].state.log_end_offset() > position.offset {
-                    self.stats.consumers.note(0, Irregular::default(), now - position.up_to_date);
+                    self.stats.consumers.add_gap(now - position.up_to_date);
                 }
             }
         }
     }
 }
 
-/// What consumers have read, all together.
+/// The positions and waits of all consumers. [`crate::history::ReadCounts`] has the records that they read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct ConsumerStats {
-    /// Records read, those counted that were read before.
-    pub records: u64,
-    pub read_again: u64,
-    /// Records that a consumer passed over.
-    pub missed: u64,
-    /// Records that were read and are no longer in the log.
-    pub gone: u64,
     /// Times a consumer had to go on at an earlier offset.
     pub went_back: u64,
     /// The most committed records that a consumer found unread.
@@ -792,11 +790,7 @@ pub struct ConsumerStats {
 }
 
 impl ConsumerStats {
-    fn note(&mut self, records: u64, found: Irregular, gap: SimDuration) {
-        self.records += records;
-        self.read_again += found.again;
-        self.missed += found.missed;
-        self.gone += found.gone;
+    fn add_gap(&mut self, gap: SimDuration) {
         self.gap_max_ns = self.gap_max_ns.max(gap.as_nanos());
     }
 }

@@ -8,6 +8,8 @@ use crate::cluster::event::Event;
 use crate::cluster::fault::step::HeldMetadata;
 use crate::cluster::observe::observer::{BrokerChangeKind, IsrAuthor, LeaderChange, Observer};
 use crate::engine::SimTime;
+use crate::history::{Cause, HistoryEvent};
+use crate::properties::Property;
 use crate::protocol::client::{Leader, NONE};
 use crate::protocol::controller::kraft::{
     BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError, HeartbeatAnswer, IsrChange, IsrMember,
@@ -423,7 +425,15 @@ impl Cluster {
                 None if std::mem::take(&mut node.was_replaced)
                     && cluster.spec.profile.defects.contains(Defect::Kafka2729) =>
                 {
+                    let before = node.state.clone();
                     node.state.finish_after_replacement();
+                    for partition in 0..cluster.partitions.len() as u32 {
+                        let index = PartitionIndex(partition);
+                        if node.state.partition(index) != before.partition(index) {
+                            let cause = Cause::Defect(Defect::Kafka2729);
+                            observer.history(now, &HistoryEvent::Stalled { partition, cause });
+                        }
+                    }
                 }
                 _ => {}
             }
@@ -499,18 +509,19 @@ impl Cluster {
     /// for metadata.
     fn publish(&mut self, node: &mut ControllerNode, now: SimTime, observer: &mut dyn Observer) {
         let author = node.author;
-        let mut changed = Vec::new();
+        let (mut changed, mut fenced) = (Vec::new(), 0);
         for record in node.state.take_records() {
             match &record.change {
                 MetadataChange::PartitionChanged(partition, state) => {
                     let broker = state.leader.map_or(NONE, |leader| leader.0.into());
                     let leader = Leader { broker, epoch: state.leader_epoch };
                     self.metadata.change_at(record.offset as u32, partition.0, leader);
-                    self.note_partition(partition.0 as usize, state, author, now, observer);
-                    changed.push(*partition);
+                    let is_unclean = self.note_partition(partition.0 as usize, state, author, now, observer);
+                    changed.push((*partition, is_unclean));
                 }
                 MetadataChange::BrokerFenced(broker) => {
                     self.stats.brokers_fenced += 1;
+                    fenced += 1;
                     self.tell_broker(broker.0.into(), BrokerChangeKind::Fenced, now, observer);
                 }
                 MetadataChange::BrokerUnfenced(broker) => {
@@ -523,10 +534,20 @@ impl Cluster {
             }
             node.log.push_back(record);
         }
-        for partition in changed {
-            if let Some(invariant) = node.state.broken_invariant(partition) {
-                self.note_broken(partition.0 as usize, invariant);
-            }
+        for (partition, is_unclean) in changed {
+            let Some(property) = node.state.broken_invariant(partition) else { continue };
+            let defect = match (is_unclean, fenced) {
+                (true, _) if self.spec.profile.defects.contains(Defect::Kafka19522) => {
+                    Some(Defect::Kafka19522)
+                }
+                (_, 2..) if self.spec.profile.defects.contains(Defect::Kafka13173) => {
+                    Some(Defect::Kafka13173)
+                }
+                _ => None,
+            };
+            let cause =
+                defect.filter(|_| property == Property::FencedNotInIsr).map_or(Cause::Unknown, Cause::Defect);
+            observer.history(now, &HistoryEvent::Violated { partition: partition.0, property, cause });
         }
         node.prune();
         for broker in 0..node.brokers.len() {
@@ -542,7 +563,7 @@ impl Cluster {
         }
     }
 
-    /// The controller has changed a partition.
+    /// The controller has changed a partition. Returns whether it elected a leader that may lack committed records.
     fn note_partition(
         &mut self,
         partition: usize,
@@ -550,8 +571,9 @@ impl Cluster {
         author: IsrAuthor,
         now: SimTime,
         observer: &mut dyn Observer,
-    ) {
-        let isr = self.slots(partition, &state.isr);
+    ) -> bool {
+        self.note_isr_time(partition, now);
+        let (isr, elr) = (self.slots(partition, &state.isr), self.slots(partition, &state.elr));
         let leader = state.leader.and_then(|leader| self.slot_on(partition, leader.0.into()));
         let replicas = self.slots(partition, &state.replicas);
         let books = &mut self.partitions[partition];
@@ -561,9 +583,21 @@ impl Cluster {
         books.replication_factor = (state.replicas.len() - state.adding.len()) as u32;
         let (old_isr, former) = (books.isr, books.leader);
         books.leader = leader;
-        books.may_diverge |= state.recovery == LeaderRecovery::Recovering;
+        let eligible = old_isr.union(std::mem::replace(&mut books.elr, elr));
+        let elected = leader.filter(|_| leader != former);
+        let is_recovering = state.recovery == LeaderRecovery::Recovering;
+        let was_recovering = std::mem::replace(&mut books.is_recovering, is_recovering);
+        let unclean =
+            is_recovering && elected.is_some_and(|slot| !was_recovering || !eligible.contains(slot));
+        if let Some(slot) = elected {
+            // Without an eligible replica the controller elects the last known leader, whatever the setting says.
+            let is_unclean = unclean && self.limits.unclean_leader_election;
+            observer.history(
+                now,
+                &HistoryEvent::Elected { replica: self.replica_id(partition, slot), is_unclean },
+            );
+        }
         if leader != former {
-            books.unclean = state.recovery == LeaderRecovery::Recovering;
             self.stats.leader_changes += 1;
             let id = |slot: ReplicaSlot| self.replica(partition, slot).broker_id;
             observer.leader_changed(&LeaderChange {
@@ -573,7 +607,7 @@ impl Cluster {
                 to: leader.map(id),
                 leader_epoch: state.leader_epoch,
                 partition_epoch: state.partition_epoch,
-                unclean: state.recovery == LeaderRecovery::Recovering,
+                unclean,
                 by: author,
             });
         }
@@ -586,6 +620,7 @@ impl Cluster {
             self.note_isr_change(partition, isr, author, now, observer);
         }
         self.note_availability(partition, now, observer);
+        unclean
     }
 
     pub(crate) fn broker_receives(&mut self, letter: u32, now: SimTime, observer: &mut dyn Observer) {

@@ -2,15 +2,16 @@
 
 use crate::cluster::Cluster;
 use crate::cluster::event::Event;
-use crate::cluster::measure::ledger::LossCause;
 use crate::cluster::node::broker::clock_ms;
 use crate::cluster::node::fetcher::{AnswerBuilder, FetchEntry, FetchState, Outcome, Question};
 use crate::cluster::node::idle::allows_idle;
 use crate::cluster::node::leader::Leader;
 use crate::cluster::node::replica::Replica;
 use crate::cluster::observe::happening::{AppendSource, Happening};
+use crate::cluster::observe::history::for_each_span;
 use crate::cluster::observe::observer::{Observer, StepKind};
 use crate::engine::SimTime;
+use crate::history::{self, Cause, HistoryEvent, Removal};
 use crate::protocol::profile::{Defect, FetchAnswer};
 use crate::protocol::truncation::{EndOfEpoch, cut, divergence};
 use crate::protocol::{FollowerLog, FollowerTruncation, ReplicaSet, ReplicaSlot};
@@ -96,17 +97,14 @@ impl Cluster {
             let settings = &self.settings[leader.settings as usize];
             if leader.take_fetch(settings, (slot, offset), now, &mut self.stats).high_watermark_rose {
                 leader.note_high_watermark(now, &mut self.stats);
+                leader.emit_high_watermark(now, observer);
             }
             leader.tell_step(
                 now,
                 StepKind::Fetched { slot, offset, records: entry.records.into() },
                 observer,
             );
-            if let Err(invariant) = leader.check(&mut self.stats) {
-                let left = entries.len();
-                self.note_broken(partition, invariant);
-                return self.serve_rest(fetcher, left, answer, now, observer);
-            }
+            leader.check(&mut self.stats, now, observer);
         }
         self.answer_or_wait(fetcher, &answer, now, observer);
     }
@@ -193,6 +191,15 @@ impl Cluster {
             before,
             after: *cluster.leaders[index].state.follower(slot),
         });
+        let Leader { partition, ref state, .. } = self.leaders[index];
+        let epoch_start = state.epoch_start_offset();
+        if !old_isr.contains(slot) {
+            let is_behind = offset < high_watermark.max(epoch_start);
+            observer.history(now, &HistoryEvent::FetchedOutsideIsr { partition, is_behind });
+        }
+        if (effect.joined || effect.proposed) && offset < epoch_start {
+            self.emit_counted_on((index, slot), offset..epoch_start, Cause::JoinedEarly, now, observer);
+        }
         if effect.joined {
             self.expand_isr(index, old_isr, now, observer);
         }
@@ -202,7 +209,7 @@ impl Cluster {
         if effect.high_watermark_rose {
             self.high_watermark_rose(index, high_watermark, now, observer);
         }
-        self.check_leader(index);
+        self.leaders[index].check(&mut self.stats, now, observer);
         self.leaders[index].tell_step(now, StepKind::Fetched { slot, offset, records }, observer);
     }
 
@@ -210,11 +217,6 @@ impl Cluster {
     #[inline(never)]
     fn expand_isr(&mut self, place: usize, old: ReplicaSet, now: SimTime, observer: &mut dyn Observer) {
         if self.write_isr(place, self.leaders[place].state.isr(), now, observer) {
-            let Leader { ref state, partition, .. } = self.leaders[place];
-            let lacks_records = |slot| state.follower(slot).log_end_offset < state.epoch_start_offset();
-            if state.isr().without(old).iter().any(lacks_records) {
-                self.partitions[partition as usize].known_defect = Some(LossCause::JoinedEarly);
-            }
             self.isr_changed_by_leader(place, now, observer);
         } else {
             let leader = &mut self.leaders[place];
@@ -256,6 +258,9 @@ impl Cluster {
                     let answer = FetchEntry { high_watermark, records: 0, ..entry };
                     self.fetchers[fetcher as usize].entries[at] = answer;
                     if self.spec.profile.defects.contains(Defect::Kafka13141) {
+                        let (replica, cause) =
+                            ((place, entry.slot.into()), Cause::Defect(Defect::Kafka13141));
+                        self.emit_counted_on(replica, high_watermark..entry.offset, cause, now, observer);
                         self.take_into_state((fetcher, at), place, None, now, observer);
                     }
                     let entry = &mut self.fetchers[fetcher as usize].entries[at];
@@ -358,6 +363,8 @@ impl Cluster {
     fn send_answer(&mut self, fetcher: u32, bytes: u64, now: SimTime, observer: &mut dyn Observer) {
         let state = &mut self.fetchers[fetcher as usize];
         let (arrives, life) = (state.answer(now, bytes), state.life);
+        let copied = self.brokers[state.follower_broker as usize].count_replicated(arrives, bytes);
+        self.stats.replicated_bytes_per_s_max = self.stats.replicated_bytes_per_s_max.max(copied);
         self.scheduler.schedule(arrives, Event::FetchAnswered { fetcher, life });
         self.tell(observer, now, |cluster| Happening::FetchAnswered {
             fetch: cluster.fetch_view(fetcher),
@@ -450,6 +457,23 @@ impl Cluster {
                 replica.term = self.records.history.copy(replica.term, end, entry.term, entry.offset);
                 entry.term = replica.term;
             }
+            let id = history::Replica { partition: entry.partition, broker: replica.broker_id };
+            if entry.records > 0 {
+                for_each_span(
+                    &self.records.history,
+                    replica.term,
+                    before.log_end_offset..entry.offset,
+                    |span| {
+                        observer.history(now, &HistoryEvent::Replicated { replica: id, span });
+                    },
+                );
+            }
+            if replica.log.high_watermark != before.high_watermark {
+                observer.history(
+                    now,
+                    &HistoryEvent::HighWatermark { replica: id, offset: replica.log.high_watermark },
+                );
+            }
             if observer.wants_happenings() {
                 tell_follower(entry.partition as usize, &before, replica, now, observer);
             }
@@ -482,10 +506,13 @@ impl Cluster {
                     if self.spec.profile.defects.contains(Defect::Kafka14704) {
                         self.replica_mut(partition, slot).log.append(0, entry.high_watermark);
                     }
-                    self.truncate_follower(partition, slot, to, now, observer);
+                    let defect = Some(Defect::Kip320FirstTry).filter(|_| !self.checks_epochs());
+                    self.truncate_follower((partition, slot), to, Removal::Truncation(defect), now, observer);
                     let Replica { broker_id: broker, log: cut, .. } = *self.replica(partition, slot);
                     let (from, to) = (log.high_watermark, cut.high_watermark);
                     if from != to {
+                        let replica = self.replica_id(partition, slot);
+                        observer.history(now, &HistoryEvent::HighWatermark { replica, offset: to });
                         self.tell(observer, now, |_| Happening::HighWatermark {
                             partition,
                             broker,
@@ -508,6 +535,8 @@ impl Cluster {
                     self.fetchers[fetcher as usize].entries.remove(at);
                 }
                 Outcome::Unusable => {
+                    let cause = Cause::Defect(Defect::Kafka12996);
+                    observer.history(now, &HistoryEvent::Stalled { partition: entry.partition, cause });
                     self.fetchers[fetcher as usize].entries.remove(at);
                 }
                 Outcome::NotLeader | Outcome::FencedEpoch | Outcome::UnknownEpoch => {

@@ -2,20 +2,20 @@
 
 use super::sizes::BatchSize;
 use crate::cluster::Cluster;
-use crate::cluster::measure::ledger::LossCause;
 use crate::cluster::measure::summary::{HW_STALL_THRESHOLD_MS, RunSummary};
 use crate::cluster::node::broker::clock_ms;
 use crate::cluster::node::fetcher::FetchState;
 use crate::cluster::node::replica::Replica;
-use crate::cluster::observe::observer::{Loss, Observer, Step, StepKind};
+use crate::cluster::observe::observer::{Observer, Step, StepKind};
 use crate::cluster::spec::{EarlierTerms, PartitionStart, REPLICAS_MAX};
 use crate::engine::SimTime;
-use crate::invariants::{Invariant, StepMemory, check_step};
+use crate::history::{self, Batch, Cause, HistoryEvent, Span};
+use crate::properties::{Property, StepMemory, check_step};
 use crate::protocol::client::RequestQueue;
 use crate::protocol::controller::kraft::BrokerEpoch;
 use crate::protocol::profile::Defect;
 use crate::protocol::{
-    Acks, FetchEffect, FollowerLog, FollowerState, LeaderSettings, Offset, PartitionLeader, ReplicaSet,
+    FetchEffect, FollowerLog, FollowerState, LeaderSettings, Offset, PartitionLeader, ReplicaSet,
     ReplicaSlot, TermId, TimeMs, UNKNOWN_OFFSET,
 };
 
@@ -26,6 +26,8 @@ use crate::protocol::{
 pub(crate) struct Leader {
     /// Index of its broker.
     pub(crate) broker: u32,
+    /// The same broker by its id.
+    broker_id: i32,
     /// Index of its settings.
     pub(crate) settings: u32,
     /// Requests with acks=all that wait for the high watermark.
@@ -50,6 +52,8 @@ pub(crate) struct Leader {
     pub(crate) registrations: Registrations,
     /// That of the follower that the leader has last proposed to add, when it did so.
     pub(crate) joining: Option<BrokerEpoch>,
+    /// Followers whose proposal it has forgotten in this term.
+    pub(crate) forgotten: ReplicaSet,
 }
 
 /// Broker epochs by slot; `None` if unknown.
@@ -58,13 +62,14 @@ pub(crate) type Registrations = [Option<BrokerEpoch>; REPLICAS_MAX];
 impl Leader {
     pub(crate) fn new(
         partition: u32,
-        broker: u32,
+        (broker, broker_id): (u32, i32),
         settings: u32,
         replicas: usize,
         slot: ReplicaSlot,
     ) -> Self {
         Leader {
             broker,
+            broker_id,
             settings,
             waiters: RequestQueue::EMPTY,
             behind_since: SimTime::MAX,
@@ -78,6 +83,7 @@ impl Leader {
             read_high_watermarks: [0; REPLICAS_MAX],
             registrations: [None; REPLICAS_MAX],
             joining: None,
+            forgotten: ReplicaSet::EMPTY,
         }
     }
 
@@ -118,11 +124,43 @@ impl Leader {
         }
     }
 
-    /// Checks the invariants after a step.
     #[inline(always)]
-    pub(crate) fn check(&mut self, stats: &mut RunSummary) -> Result<(), Invariant> {
+    pub(crate) fn replica(&self) -> history::Replica {
+        history::Replica { partition: self.partition, broker: self.broker_id }
+    }
+
+    /// Emits the append of its last `records` records.
+    #[inline(always)]
+    pub(crate) fn emit_append(
+        &self,
+        records: Offset,
+        batch: Option<Batch>,
+        now: SimTime,
+        observer: &mut dyn Observer,
+    ) {
+        let end = self.state.log_end_offset();
+        let span = Span { term: self.term, start: end - records, end };
+        observer.history(now, &HistoryEvent::Appended { replica: self.replica(), span, batch });
+    }
+
+    #[inline(always)]
+    pub(crate) fn emit_high_watermark(&self, now: SimTime, observer: &mut dyn Observer) {
+        let (replica, offset) = (self.replica(), self.state.high_watermark());
+        observer.history(now, &HistoryEvent::HighWatermark { replica, offset });
+    }
+
+    /// Checks its properties after a step.
+    #[inline(always)]
+    pub(crate) fn check(&mut self, stats: &mut RunSummary, now: SimTime, observer: &mut dyn Observer) {
         stats.exercised.invariant_checks += 1;
-        check_step(&self.state, &mut self.memory)
+        let members = self.memory.members;
+        if let Err(property) = check_step(&self.state, &mut self.memory) {
+            let joined = self.state.maximal_isr().without(members);
+            let was_forgotten = !joined.intersection(self.forgotten).is_empty();
+            let is_explained = was_forgotten && property == Property::HighWatermarkWithinIsr;
+            let cause = if is_explained { Cause::ForgottenProposal } else { Cause::Unknown };
+            observer.history(now, &HistoryEvent::Violated { partition: self.partition, property, cause });
+        }
     }
 
     /// Records and counts a follower's fetch.
@@ -228,40 +266,6 @@ impl Cluster {
         self.leaders[leader].term = term;
         self.leaders[leader].epoch = epoch;
         self.leaders[leader].batches = self.records.uniform(term, end);
-    }
-
-    /// Compares the log of a new leader with what producers were told.
-    pub(crate) fn find_losses(&mut self, place: usize, now: SimTime, observer: &mut dyn Observer) {
-        let leader = &self.leaders[place];
-        let partition = leader.partition as usize;
-        // A broker that starts may find itself leader, and be replaced before anybody can reach it. One
-        // that wakes may read that it leads when another already does.
-        if !self.brokers[leader.broker as usize].serves || place != partition {
-            return;
-        }
-        let log = (leader.term, leader.state.log_end_offset());
-        let id = self.brokers[leader.broker as usize].id;
-        for (acks, records) in self.ledger.elected(partition, log, &self.records.history) {
-            // Without a complete replica the controller elects the last leader, whatever the setting says.
-            let is_unclean = self.partitions[partition].unclean
-                && (self.limits.unclean_leader_election || !self.partitions[partition].disk_lost_records);
-            let cause = if is_unclean {
-                LossCause::UncleanElection
-            } else if acks == Acks::Leader {
-                LossCause::AcksOne
-            } else if self.partitions[partition].disk_lost_records {
-                LossCause::DiskLoss
-            } else if let Some(cause) = self.partitions[partition].known_defect {
-                cause
-            } else if self.spec.profile.defects.contains(Defect::Kafka13141) {
-                LossCause::Defect(Defect::Kafka13141)
-            } else {
-                self.note_broken(partition, Invariant::AcknowledgedIsKept);
-                LossCause::Unknown
-            };
-            self.stats.records_lost += records;
-            observer.lost(&Loss { at: now, partition, leader: id, records, acks, cause });
-        }
     }
 
     /// Cuts the log of a replica that follows, if it is longer.

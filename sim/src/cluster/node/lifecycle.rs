@@ -8,6 +8,7 @@ use crate::cluster::node::broker::clock_ms;
 use crate::cluster::node::replica::Replica;
 use crate::cluster::observe::observer::{BrokerChangeKind, Observer};
 use crate::engine::{SimDuration, SimTime};
+use crate::history::{HistoryEvent, Removal};
 use crate::protocol::controller::kraft::{
     BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError, HeartbeatAnswer,
 };
@@ -156,6 +157,8 @@ impl Cluster {
                 BrokerTimer::Register => cluster.register(node, broker, now),
                 BrokerTimer::Loaded => {
                     process.logs_loaded = true;
+                    let id = cluster.brokers[broker as usize].id;
+                    observer.history(now, &HistoryEvent::BrokerRestarted { broker: id });
                     if process.has_metadata {
                         cluster.end_idle();
                         cluster.take_roles(node, broker, now, observer);
@@ -345,12 +348,6 @@ impl Cluster {
             return;
         }
         self.note_availability_of(broker, now, observer);
-        for at in 0..self.brokers[broker as usize].replicas.len() {
-            let partition = self.brokers[broker as usize].replicas[at] as usize / self.replicas_each;
-            if let Some(place) = self.active_leader_on(partition, broker) {
-                self.find_losses(place, now, observer);
-            }
-        }
     }
 
     /// A controlled shutdown begins. Returns whether the broker was running.
@@ -460,9 +457,11 @@ impl Cluster {
             Disk::Flushed { fault } => self.faults[fault as usize].flushed_ends[index],
             Disk::Empty => 0,
         };
-        self.partitions[partition].disk_lost_records |= kept < self.replicas[index].log.log_end_offset;
-        self.truncate_follower(partition, slot, kept, now, observer);
+        let reason = if disk == Disk::Empty { Removal::DiskLoss } else { Removal::PowerLoss };
+        self.truncate_follower((partition, slot), kept, reason, now, observer);
         self.replicas[index].forget();
+        let (replica, offset) = (self.replica_id(partition, slot), self.replicas[index].log.high_watermark);
+        observer.history(now, &HistoryEvent::HighWatermark { replica, offset });
     }
 
     /// A broker no longer knows anything of a partition as its leader.
@@ -495,7 +494,12 @@ impl Cluster {
         let error = ProduceError::NotLeaderOrFollower;
         self.forget_leadership((partition, broker), error, now, observer);
         self.stop_fetching(partition, slot, now, observer);
+        let was_empty = self.replica(partition, slot).log.log_end_offset == 0;
         *self.replica_mut(partition, slot) = Replica::new(broker, broker_id);
+        if !was_empty {
+            let (replica, reason) = (self.replica_id(partition, slot), Removal::Reassignment);
+            observer.history(now, &HistoryEvent::Truncated { replica, to: 0, reason });
+        }
         self.limit_local_start(partition, slot, 0);
     }
 

@@ -4,15 +4,16 @@
 use super::controller::{AlteredPartition, Content, ControllerNode, Proposal};
 use super::leader::Leader;
 use super::replica::{NO_FETCHER, Replica};
+use crate::cluster::Cluster;
 use crate::cluster::event::{BrokerTimer, Event};
 use crate::cluster::node::broker::clock_ms;
 use crate::cluster::node::fetcher::{FetchState, fetcher_number};
 use crate::cluster::observe::happening::Happening;
 use crate::cluster::observe::observer::{Belief, Observer, Truncation};
 use crate::cluster::spec::REPLICAS_MAX;
-use crate::cluster::{Cluster, LossCause};
 use crate::engine::{SimDuration, SimTime};
-use crate::invariants::{Invariant, StepMemory};
+use crate::history::{Cause, HistoryEvent, Removal};
+use crate::properties::{Property, StepMemory};
 use crate::protocol::client::RequestQueue;
 use crate::protocol::controller::kraft::{BrokerEpoch, ControllerError, MetadataChange, PartitionState};
 use crate::protocol::controller::{BrokerId, Controller, PartitionIndex};
@@ -142,6 +143,8 @@ impl Cluster {
             return;
         }
         if state.leader == Some(id) && self.fails_to_lead(partition, slot) {
+            let cause = Cause::Defect(Defect::Kafka16452);
+            observer.history(now, &HistoryEvent::Stalled { partition: partition as u32, cause });
             return self.stop_fetching(partition, slot, now, observer);
         }
         let replica = &mut self.replicas[index];
@@ -153,15 +156,20 @@ impl Cluster {
                 self.stop_fetching(partition, slot, now, observer);
                 self.lead(partition, slot, (state.leader_epoch, isr, replicas), active, now, observer);
             } else if let Some(place) = self.leader_on(partition, broker) {
-                if is_repeated && joins(&self.leaders[place].state).is_some() {
-                    self.partitions[partition].known_defect.get_or_insert(LossCause::ForgottenProposal);
+                let leader = &mut self.leaders[place];
+                if let Some(follower) = joins(&leader.state).filter(|_| is_repeated) {
+                    leader.forgotten = leader.forgotten.union(ReplicaSet::only(follower));
+                    let offsets = leader.state.high_watermark()..Offset::MAX;
+                    self.emit_counted_on((place, follower), offsets, Cause::ForgottenProposal, now, observer);
                 }
                 self.leaders[place].state.set_replicas(replicas);
                 self.update_eligible(place, active);
                 self.commit_isr(place, isr, now, observer);
             }
         } else if new_epoch
-            && !state.leader.is_some_and(|leader| self.goes_on_following(partition, slot, leader.0.into()))
+            && !state.leader.is_some_and(|leader| {
+                self.goes_on_following((partition, slot), leader.0.into(), now, observer)
+            })
         {
             if let Some(place) = self.active_leader_on(partition, broker) {
                 let waiters = self.stop_leading(place, now, observer);
@@ -216,14 +224,15 @@ impl Cluster {
             .chain([&self.leaders[partition]])
             .any(|other| other.epoch == epoch && other.broker != broker)
         {
-            self.note_broken(partition, Invariant::OneLeaderPerEpoch);
+            let (property, cause) = (Property::OneLeaderPerEpoch, Cause::Unknown);
+            observer.history(now, &HistoryEvent::Violated { partition: partition as u32, property, cause });
         }
         let leader = &mut self.leaders[place];
         leader.state.become_leader(&settings, isr, clock_ms(now));
+        (leader.memory.members, leader.forgotten) = (isr, ReplicaSet::EMPTY);
+        observer.history(now, &HistoryEvent::BecameLeader { replica: leader.replica(), epoch });
         self.begin_term(place, epoch);
-        self.check_logs(partition);
         self.leaders[place].note_high_watermark(now, &mut self.stats);
-        self.find_losses(place, now, observer);
         let log = self.leaders[place].state.log();
         if let Some(timestamps) = &mut self.timestamps {
             timestamps.elected(partition, log.log_end_offset);
@@ -244,7 +253,7 @@ impl Cluster {
         });
         self.tell_high_watermark(place, high_watermark, now, observer);
         self.complete_waiters(place, now, observer);
-        self.check_leader(place);
+        self.leaders[place].check(&mut self.stats, now, observer);
         self.note_availability(partition, now, observer);
     }
 
@@ -262,6 +271,7 @@ impl Cluster {
         }
         leader.finish(now, &mut self.stats);
         leader.state.become_follower();
+        observer.history(now, &HistoryEvent::Resigned { replica: leader.replica() });
         self.wake_consumers(place, now);
         let leader = &mut self.leaders[place];
         let waiters = std::mem::replace(&mut leader.waiters, RequestQueue::EMPTY);
@@ -282,7 +292,7 @@ impl Cluster {
         if leader.state.commit_isr(settings, isr, clock_ms(now)) {
             self.high_watermark_rose(place, high_watermark, now, observer);
         }
-        self.check_leader(place);
+        self.leaders[place].check(&mut self.stats, now, observer);
         self.note_availability(self.leaders[place].partition as usize, now, observer);
     }
 
@@ -353,9 +363,9 @@ impl Cluster {
     /// Cuts the log of a follower that has found where it leaves its leader's.
     pub(crate) fn truncate_follower(
         &mut self,
-        partition: usize,
-        slot: ReplicaSlot,
+        (partition, slot): (usize, ReplicaSlot),
         to: Offset,
+        reason: Removal,
         now: SimTime,
         observer: &mut dyn Observer,
     ) {
@@ -363,16 +373,15 @@ impl Cluster {
         self.stats.records_truncated_below_hw += (high_watermark - to).max(0) as u64;
         self.truncate_replica(partition, slot, to);
         self.limit_local_start(partition, slot, to);
-        self.check_logs(partition);
         if to < from {
             self.stats.records_truncated += (from - to) as u64;
             let broker = self.replica(partition, slot).broker_id;
             observer.truncated(&Truncation { at: now, partition, broker, from, to });
             self.tell(observer, now, |_| Happening::Truncated { partition, broker, from, to });
-            // A leader that did not know its successor may have acknowledged some of them.
-            if self.leaders[partition].state.is_leading() {
-                self.find_losses(partition, now, observer);
-            }
+            observer.history(
+                now,
+                &HistoryEvent::Truncated { replica: self.replica_id(partition, slot), to, reason },
+            );
         }
     }
 
@@ -501,7 +510,11 @@ impl Cluster {
             match answer {
                 Ok(altered)
                     if altered.partition_epoch == proposal.partition_epoch
-                        && self.spec.profile.defects.contains(Defect::Kafka12751) => {}
+                        && self.spec.profile.defects.contains(Defect::Kafka12751) =>
+                {
+                    let (partition, cause) = (proposal.partition, Cause::Defect(Defect::Kafka12751));
+                    observer.history(now, &HistoryEvent::Stalled { partition, cause });
+                }
                 Ok(altered) if altered.leader_epoch == proposal.leader_epoch => {
                     self.replica_mut(proposal.partition as usize, slot).partition_epoch =
                         altered.partition_epoch;
@@ -516,6 +529,16 @@ impl Cluster {
                         self.brokers[broker as usize].id,
                         error,
                     );
+                    let defect = match error {
+                        ControllerError::InvalidUpdateVersion => Some(Defect::Kafka14144),
+                        ControllerError::FencedLeaderEpoch => Some(Defect::Kafka14154),
+                        _ => None,
+                    };
+                    if let Some(defect) = defect.filter(|&defect| self.spec.profile.defects.contains(defect))
+                    {
+                        let (partition, cause) = (proposal.partition, Cause::Defect(defect));
+                        observer.history(now, &HistoryEvent::Stalled { partition, cause });
+                    }
                     match error {
                         ControllerError::IneligibleReplica | ControllerError::OperationNotAttempted => {
                             self.leaders[place].state.drop_proposal();
@@ -555,7 +578,7 @@ mod tests {
         BrokerSpec, LinkSpec, LinksSpec, PartitionSpec, PartitionStart, ReplicationSettings, TopicSpec,
     };
     use crate::cluster::{ClusterSpec, NoObserver, RunOptions};
-    use crate::protocol::{FollowerLog, Profile, TermId};
+    use crate::protocol::Profile;
 
     fn cluster(profile: &str) -> Cluster {
         let profile: Profile = profile.parse().unwrap();
@@ -575,7 +598,7 @@ mod tests {
             lag: Default::default(),
         };
         let mut cluster = Cluster::new(&spec, 1).unwrap();
-        cluster.run(&RunOptions::default(), &mut NoObserver, &mut |_| true).unwrap();
+        cluster.run(&RunOptions::default(), &mut NoObserver, &mut |_| true);
         cluster
     }
 
@@ -591,20 +614,6 @@ mod tests {
             cluster.alter_partition(&mut node.state, 0, epoch, &proposal)
         });
         altered.unwrap().is_ok()
-    }
-
-    #[test]
-    fn other_records_below_both_high_watermarks_are_found() {
-        let mut cluster = cluster("kafka-3.9");
-        let [one, other] = [1, 2].map(|epoch| cluster.records.begin(TermId::EMPTY, 0, epoch));
-        let log = FollowerLog { log_end_offset: 5, high_watermark: 5 };
-        cluster.leaders[0].state.set_log(log);
-        cluster.leaders[0].term = one;
-        for (term, broken) in [(one, None), (other, Some((0, Invariant::LogsAgree)))] {
-            (cluster.replicas[1].log, cluster.replicas[1].term) = (log, term);
-            cluster.check_logs(0);
-            assert_eq!(cluster.broken, broken);
-        }
     }
 
     #[test]

@@ -4,18 +4,14 @@ use super::leader::Leader;
 use super::replica::{NO_FETCHER, Replica};
 use crate::cluster::Cluster;
 use crate::cluster::measure::Outage;
-use crate::cluster::measure::ledger::LossCause;
 use crate::cluster::node::broker::clock_ms;
 use crate::cluster::observe::observer::{
     BrokerChange, BrokerChangeKind, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica,
     Observer, ReplicaSample,
 };
-use crate::cluster::spec::REPLICAS_MAX;
 use crate::engine::SimTime;
-use crate::invariants::Invariant;
-use crate::protocol::profile::Defect;
-use crate::protocol::{FollowerLog, LeaderSettings, Offset, ReplicaSet, ReplicaSlot, TermId, TimeMs};
-use smallvec::SmallVec;
+use crate::history::Status;
+use crate::protocol::{FollowerLog, LeaderSettings, Offset, ReplicaSet, ReplicaSlot, TimeMs};
 
 /// A partition as the cluster's books have it.
 #[derive(Clone, Debug)]
@@ -33,15 +29,15 @@ pub(crate) struct Partition {
     /// The slot of the leader; none: it has none.
     pub(crate) leader: Option<ReplicaSlot>,
     pub(crate) isr: ReplicaSet,
-    /// The leader was not in the ISR when it was elected.
-    pub(crate) unclean: bool,
-    /// A replica has lost records with its disk, or with its machine's power.
-    pub(crate) disk_lost_records: bool,
-    /// Replicas may have other records below their high watermarks: committed ones were lost.
-    pub(crate) may_diverge: bool,
-    /// Why committed records may be missing: a replica cut its log at another offset than where it
-    /// leaves its leader's, or joined the ISR without them.
-    pub(crate) known_defect: Option<LossCause>,
+    pub(crate) elr: ReplicaSet,
+    /// It has had an unclean election, and no leader has changed its ISR since.
+    pub(crate) is_recovering: bool,
+    /// As the history checker last heard of it.
+    pub(crate) status: Status,
+    /// A broker that takes more than a second for a produce request, and when it is done.
+    pub(crate) slow_leader: Option<(u32, SimTime)>,
+    /// The begin and the end of the latest outage.
+    pub(crate) last_outage: Option<(SimTime, SimTime)>,
     /// All records below were deleted.
     pub(crate) log_start_offset: Offset,
     /// By slot: records below are only in tiered storage. Empty without tiered storage.
@@ -200,12 +196,21 @@ impl Cluster {
         }
     }
 
+    /// From Kafka 3.7 on it is at most the number of replicas.
+    pub(crate) fn min_insync_replicas(&self, partition: usize) -> u32 {
+        let LeaderSettings { min_insync_replicas: min, min_isr_capped_by_replicas, .. } =
+            *self.settings_of(partition);
+        if min_isr_capped_by_replicas {
+            min.min(self.partitions[partition].replicas.len() as u32)
+        } else {
+            min
+        }
+    }
+
     /// Adds the time that the ISR was as it is to what it was under.
-    fn note_isr_time(&mut self, partition: usize, now: SimTime) {
-        let settings = self.settings_of(partition);
-        let (min, is_capped) = (settings.min_insync_replicas, settings.min_isr_capped_by_replicas);
+    pub(crate) fn note_isr_time(&mut self, partition: usize, now: SimTime) {
+        let min_insync_replicas = self.min_insync_replicas(partition);
         let state = &mut self.partitions[partition];
-        let min_insync_replicas = if is_capped { min.min(state.replicas.len() as u32) } else { min };
         let length = (now - state.isr_since).as_nanos();
         let size = state.isr.len() as u32;
         if size < state.replication_factor {
@@ -227,6 +232,7 @@ impl Cluster {
             self.leaders[place].finish(now, &mut self.stats);
         }
         self.note_isr_time(partition, now);
+        self.emit_final_logs(partition, now, observer);
     }
 
     fn places_of_leaders(&self, partition: usize) -> Vec<usize> {
@@ -261,67 +267,6 @@ impl Cluster {
         }
     }
 
-    /// Compares the logs of a partition below their high watermarks.
-    pub(crate) fn check_logs(&mut self, partition: usize) {
-        let books = &self.partitions[partition];
-        if books.may_diverge || books.disk_lost_records {
-            return;
-        }
-        let logs = (0..books.slot_count as usize).map(|slot| {
-            let replica = self.replica(partition, slot);
-            match self.leader_on(partition, replica.broker).map(|place| &self.leaders[place]) {
-                Some(leader) if leader.state.is_leading() => (leader.state.high_watermark(), leader.term),
-                _ => (replica.log.high_watermark, replica.term),
-            }
-        });
-        let logs: SmallVec<[_; REPLICAS_MAX]> = logs.collect();
-        let last = |term, end| self.records.history.written_as(self.records.history.at(term, end));
-        let agree = |one: &(Offset, TermId), other: &(Offset, TermId)| {
-            let end = one.0.min(other.0);
-            end == 0 || last(one.1, end) == last(other.1, end)
-        };
-        let all_agree =
-            logs.iter().enumerate().all(|(at, one)| logs[..at].iter().all(|other| agree(one, other)));
-        if !all_agree {
-            self.note_broken(partition, Invariant::LogsAgree);
-        }
-    }
-
-    /// Checks the invariants of a leader after a step; the first that is broken stays.
-    #[inline(always)]
-    pub(crate) fn check_leader(&mut self, leader: usize) {
-        if let Err(invariant) = self.leaders[leader].check(&mut self.stats) {
-            self.note_broken(self.leaders[leader].partition as usize, invariant);
-        }
-    }
-
-    #[cold]
-    #[inline(never)]
-    pub(crate) fn note_broken(&mut self, partition: usize, invariant: Invariant) {
-        // A defect that was asked for is not one of the simulator.
-        let has_defect = self.partitions[partition].known_defect.is_some();
-        let is_known = match invariant {
-            Invariant::HighWatermarkWithinIsr | Invariant::AcknowledgedIsKept => {
-                has_defect || self.spec.profile.defects.contains(Defect::Kafka13141)
-            }
-            Invariant::LogsAgree => has_defect,
-            Invariant::FencedNotInIsr => self.spec.profile.defects.contains(Defect::Kafka13173),
-            // With ZooKeeper a replica that is removed first leaves the assignment, and then the ISR.
-            Invariant::IsrWithinReplicas => {
-                let books = &self.partitions[partition];
-                self.spec.profile.controller.has_zookeeper()
-                    && books.replicas.len() < books.slot_count as usize
-            }
-            _ => false,
-        };
-        // A member that returns before it has left the ISR may have lost what it had acknowledged.
-        let is_loss =
-            self.partitions[partition].disk_lost_records && invariant == Invariant::HighWatermarkWithinIsr;
-        if !is_known && !is_loss {
-            self.broken.get_or_insert((partition, invariant));
-        }
-    }
-
     /// The place of what a broker knows of a partition as its leader, if it ever led.
     #[inline(always)]
     pub(crate) fn leader_on(&self, partition: usize, broker: u32) -> Option<usize> {
@@ -349,8 +294,13 @@ impl Cluster {
         let broker = self.replica(partition, slot).broker;
         self.leader_on(partition, broker).unwrap_or_else(|| {
             let facts = &self.partitions[partition];
-            let leader =
-                Leader::new(partition as u32, broker, facts.settings, facts.slot_count as usize, slot);
+            let leader = Leader::new(
+                partition as u32,
+                (broker, self.replica(partition, slot).broker_id),
+                facts.settings,
+                facts.slot_count as usize,
+                slot,
+            );
             self.partitions[partition].other_leaders.push(self.leaders.len() as u32);
             self.leaders.push(leader);
             self.leaders.len() - 1

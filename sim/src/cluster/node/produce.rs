@@ -6,11 +6,13 @@ use crate::cluster::node::broker::clock_ms;
 use crate::cluster::node::connection::{AtBroker, Ended, PRODUCE_ANSWER_BYTES};
 use crate::cluster::node::sizes::BatchSize;
 use crate::cluster::observe::happening::{AppendSource, Happening};
+use crate::cluster::observe::history::batch_of;
 use crate::cluster::observe::observer::{Observer, StepKind};
 use crate::engine::SimTime;
+use crate::history::{DELAY_THRESHOLD, HistoryEvent};
 use crate::protocol::client::{NONE, Request, RequestKind, Verdict};
 use crate::protocol::profile::FetchAnswer;
-use crate::protocol::{Acks, Offset, ProduceError, TermId};
+use crate::protocol::{Acks, Offset, ProduceError};
 
 impl Cluster {
     /// A request reaches the broker. This is a faster form of [`Self::take_or_queue`] for a single batch that has
@@ -36,15 +38,14 @@ impl Cluster {
             && leader.state.append_behind_member(records)
         {
             leader.note_append(false, now, &mut self.stats);
+            leader.emit_append(records, Some(batch_of(end.producer, batch)), now, observer);
             leader.tell_step(now, StepKind::Appended { records }, observer);
             (batch.term, batch.end) = (leader.term, leader.state.log_end_offset());
             self.stats.records_appended += records as u64;
             self.stats.bytes_appended += bytes;
             let answered =
                 (end.acks != Acks::None).then(|| end.to_producer.arrival(now, PRODUCE_ANSWER_BYTES));
-            if let Err(invariant) = leader.check(&mut self.stats) {
-                self.note_broken(partition, invariant);
-            }
+            leader.check(&mut self.stats, now, observer);
             self.wake_fetches(partition, bytes, now, observer);
             match answered {
                 Some(at) => self.scheduler.schedule(at, Event::ProduceAnswered { request: number }),
@@ -83,9 +84,36 @@ impl Cluster {
             }
         }
         end.in_hand = number;
-        match self.brokers[end.broker as usize].serve(now) {
-            Some(done) => self.scheduler.schedule(done, Event::ProduceServed { request: number }),
+        let broker = end.broker;
+        match self.brokers[broker as usize].serve(now) {
+            Some(done) => {
+                self.scheduler.schedule(done, Event::ProduceServed { request: number });
+                if done - now > DELAY_THRESHOLD {
+                    self.update_slow_partitions(number, Some((broker, done)), now, observer);
+                }
+            }
             None => self.serve_now(number, now, observer),
+        }
+    }
+
+    /// A broker begins or ends a request that takes it more than a second: `slow` has the broker and the end.
+    fn update_slow_partitions(
+        &mut self,
+        request: u32,
+        slow: Option<(u32, SimTime)>,
+        now: SimTime,
+        observer: &mut dyn Observer,
+    ) {
+        let mut next = if self.requests.get(request).kind() == RequestKind::Produce { request } else { NONE };
+        while next != NONE {
+            let Request { partition, more, .. } = *self.requests.get(next);
+            let state = &mut self.partitions[partition as usize];
+            let known = state.slow_leader.filter(|&(_, until)| until > now);
+            let latest = known.into_iter().chain(slow).max_by_key(|&(_, until)| until);
+            if std::mem::replace(&mut state.slow_leader, latest) != latest {
+                self.note_availability(partition as usize, now, observer);
+            }
+            next = more;
         }
     }
 
@@ -105,6 +133,7 @@ impl Cluster {
     /// A request handler has spent its time on a request.
     #[inline(never)]
     pub(crate) fn produce_served(&mut self, number: u32, now: SimTime, observer: &mut dyn Observer) {
+        self.update_slow_partitions(number, None, now, observer);
         let connection = self.requests.get(number).connection;
         if matches!(self.connections.get(connection).at_broker.ended, Ended::ByBroker | Ended::ByBoth) {
             self.drop_request(number, now, observer);
@@ -142,9 +171,9 @@ impl Cluster {
     /// The leader appends a batch, or refuses it.
     #[inline(always)]
     fn serve_batch(&mut self, number: u32, now: SimTime, observer: &mut dyn Observer) {
-        let Request { partition, connection, records, bytes, attempts, .. } = *self.requests.get(number);
+        let Request { partition, connection, records, bytes, .. } = *self.requests.get(number);
         let partition = partition as usize;
-        let AtBroker { acks, broker, ended, .. } = self.connections.get(connection).at_broker;
+        let AtBroker { acks, broker, producer, .. } = self.connections.get(connection).at_broker;
         let is_idempotent = acks == Acks::All && self.connections.get(connection).idempotent;
         let is_stamped = self.timestamps.is_some();
         let Some(index) = self.leader_on(partition, broker) else {
@@ -172,6 +201,12 @@ impl Cluster {
         let end = leader.state.log_end_offset();
         let term = leader.term;
         leader.note_append(rose, now, &mut self.stats);
+        leader.emit_append(
+            records.into(),
+            Some(batch_of(producer, self.requests.get(number))),
+            now,
+            observer,
+        );
         self.note_batch(index, base, bytes / records, records);
         self.stats.records_appended += u64::from(records);
         self.stats.bytes_appended += u64::from(bytes);
@@ -191,16 +226,13 @@ impl Cluster {
             self.complete_waiters(index, now, observer);
         }
         self.wake_fetches(index, bytes.into(), now, observer);
-        if attempts > 0 || ended != Ended::No {
-            self.note_repeated(number, (term, end), now, observer);
-        }
         let batch = self.requests.get_mut(number);
         (batch.term, batch.end) = (term, end);
         match acks {
             Acks::None | Acks::Leader => self.answer_request(number, None, now, observer),
             Acks::All => self.wait_for_high_watermark(number, index, now, observer),
         }
-        self.check_leader(index);
+        self.leaders[index].check(&mut self.stats, now, observer);
         let records = Offset::from(records);
         self.leaders[index].tell_step(now, StepKind::Appended { records }, observer);
     }
@@ -221,24 +253,6 @@ impl Cluster {
         }
         self.leaders[index].waiters.push_back(&mut self.requests, number);
         self.complete_waiters(index, now, observer);
-    }
-
-    /// A batch was appended that may be in the log already.
-    #[cold]
-    fn note_repeated(
-        &mut self,
-        number: u32,
-        at: (TermId, Offset),
-        now: SimTime,
-        observer: &mut dyn Observer,
-    ) {
-        let batch = self.requests.get(number);
-        let producer = self.connections.get(batch.connection).at_broker.producer;
-        let Some((term, end)) = self.ledger.append_again(producer, batch, at) else { return };
-        if self.records.history.contains(at.0, at.1, term, end - 1) {
-            self.stats.records_duplicated += u64::from(batch.records);
-            observer.duplicated(now, batch.partition as usize, batch.records);
-        }
     }
 
     /// Judges a batch of an idempotent producer. One that is in the log already, or that must wait for
@@ -378,6 +392,12 @@ impl Cluster {
             self.name_new_leader(batch);
         }
         let end = &mut self.connections.get_mut(number).at_broker;
+        if error.is_some() && end.acks == Acks::None {
+            observer.history(
+                now,
+                &HistoryEvent::Discarded { batch: batch_of(end.producer, self.requests.get(batch)) },
+            );
+        }
         end.undecided -= 1;
         if end.undecided == 0 {
             self.send_produce_answer(number, kind, now, observer);

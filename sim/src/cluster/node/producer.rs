@@ -2,24 +2,23 @@
 
 use crate::cluster::Cluster;
 use crate::cluster::event::Event;
-use crate::cluster::measure::latency::LatencyRecorder;
-use crate::cluster::measure::ledger::Ledger;
 use crate::cluster::measure::summary::RunSummary;
 use crate::cluster::node::arrivals::ArrivalProcess;
 use crate::cluster::node::broker::Broker;
 use crate::cluster::node::connection::{Connections, LinkStep, PRODUCE_ANSWER_BYTES, PRODUCE_OVERHEAD_BYTES};
 use crate::cluster::observe::happening::{ArrivalView, Happening, RequestView};
+use crate::cluster::observe::history::batch_of;
 use crate::cluster::observe::observer::Observer;
 use crate::cluster::spec::{Partitioner, ProducerSpec};
 use crate::engine::{Scheduler, SimTime};
+use crate::history::{HistoryEvent, Stream};
 use crate::protocol::client::{
     self, Leader, Leaders, NONE, ProducerWorld, Request, RequestKind, RequestTable, Sequences, Timer,
 };
 use crate::protocol::{Acks, ProduceError};
 
-/// A producer under way. All that an arrival touches of it stands in two cache lines.
+/// A producer under way.
 #[derive(Clone, Debug)]
-#[repr(C, align(64))]
 pub(crate) struct Producer {
     arrivals: ArrivalProcess,
     /// Records of the arrival that is due next.
@@ -107,9 +106,7 @@ pub(crate) struct Surroundings<'a> {
     connections: &'a mut Connections,
     scheduler: &'a mut Scheduler<Event>,
     metadata: &'a Leaders,
-    ledger: &'a mut Ledger,
     stats: &'a mut RunSummary,
-    latency: &'a mut LatencyRecorder,
     observer: &'a mut dyn Observer,
 }
 
@@ -216,6 +213,21 @@ impl ProducerWorld for Surroundings<'_> {
     }
 
     #[inline]
+    fn accepted(&mut self, partition: u32, records: u32, was_blocked: bool, now: SimTime) {
+        let stream = Stream { producer: self.producer, partition };
+        let event = match was_blocked {
+            true => HistoryEvent::Unblocked { stream, records },
+            false => HistoryEvent::Sent { stream, records },
+        };
+        self.observer.history(now, &event);
+    }
+
+    fn blocked(&mut self, partition: u32, records: u32, now: SimTime) {
+        let stream = Stream { producer: self.producer, partition };
+        self.observer.history(now, &HistoryEvent::Blocked { stream, records });
+    }
+
+    #[inline]
     fn created(&mut self, _: &Request, _: SimTime) {
         self.stats.requests += 1;
     }
@@ -227,14 +239,9 @@ impl ProducerWorld for Surroundings<'_> {
 
     #[inline(always)]
     fn acknowledged(&mut self, batch: &Request, now: SimTime) {
-        let latency = (now - batch.created).as_nanos();
         self.stats.requests_acked += 1;
         self.stats.records_acked += u64::from(batch.records);
-        self.latency.record(latency);
-        if self.acks != Acks::None {
-            self.ledger.acknowledge(batch, self.acks);
-        }
-        self.observer.produced(now, batch.partition as usize, self.acks, latency);
+        self.observer.history(now, &HistoryEvent::Acknowledged { batch: batch_of(self.producer, batch) });
     }
 
     fn attempt_failed(&mut self, requests: &RequestTable, batch: u32, error: ProduceError, now: SimTime) {
@@ -248,6 +255,9 @@ impl ProducerWorld for Surroundings<'_> {
         }
         let Request { partition, created, .. } = *requests.get(batch);
         self.observer.produce_error(now, partition as usize, error.name(), (now - created).as_nanos());
+        let batch = batch_of(self.producer, requests.get(batch));
+        let is_uncertain = matches!(error, ProduceError::RequestTimedOut | ProduceError::NetworkException);
+        self.observer.history(now, &HistoryEvent::AttemptFailed { batch, is_uncertain });
     }
 
     fn retries(&mut self, requests: &RequestTable, batch: u32, at: SimTime, now: SimTime) {
@@ -259,12 +269,19 @@ impl ProducerWorld for Surroundings<'_> {
         self.stats.requests_failed += 1;
         let failed = requests.get(batch);
         self.observer.produce_failed(now, failed.partition as usize, (now - failed.created).as_nanos());
+        let event = HistoryEvent::Failed {
+            batch: batch_of(self.producer, failed),
+            is_uncertain: failed.is_given_up(),
+        };
+        self.observer.history(now, &event);
         self.tell(now, |world| Happening::RequestFailed(world.view(requests, batch)));
     }
 
     fn refused(&mut self, partition: u32, records: u32, bytes: u64, now: SimTime) {
         self.stats.requests += 1;
         self.stats.requests_failed += 1;
+        let stream = Stream { producer: self.producer, partition };
+        self.observer.history(now, &HistoryEvent::Refused { stream, records });
         let (producer, partition) = (self.producer as usize, partition as usize);
         let arrival = ArrivalView { producer, partition, records, bytes };
         self.tell(now, |_| Happening::RequestRefused { arrival });
@@ -288,23 +305,10 @@ impl Cluster {
             connections: &mut self.connections,
             scheduler: &mut self.scheduler,
             metadata: &self.metadata,
-            ledger: &mut self.ledger,
             stats: &mut self.stats,
-            latency: &mut self.latency,
             observer,
         };
         act(client, &mut self.requests, &mut surroundings)
-    }
-
-    /// The same, out of line: the usual path then keeps its [`Surroundings`] in registers.
-    #[inline(never)]
-    fn producer_acts_apart(
-        &mut self,
-        producer: u32,
-        observer: &mut dyn Observer,
-        act: impl FnOnce(&mut client::Producer, &mut RequestTable, &mut Surroundings<'_>),
-    ) {
-        self.producer_acts(producer, observer, act);
     }
 
     /// Producer and broker of a current connection. A division is faster than a cache miss.
@@ -326,18 +330,9 @@ impl Cluster {
         let records = (state.next_records, state.record_bytes);
         let partition = state.choose_partition();
         let next = state.next_arrival();
-        let is_done = self.producer_acts(
-            producer,
-            observer,
-            #[inline(always)]
-            |client, requests, world| client.append_as_usual(partition, records, now, requests, world),
-        );
-        if !is_done {
-            std::hint::cold_path();
-            self.producer_acts_apart(producer, observer, move |client, requests, world| {
-                client.append(partition, records, now, requests, world);
-            });
-        }
+        self.producer_acts(producer, observer, |client, requests, world| {
+            client.append(partition, records, now, requests, world);
+        });
         if let Some(at) = next {
             self.scheduler.schedule(at, Event::RequestArises { producer });
         }
@@ -365,32 +360,15 @@ impl Cluster {
             return;
         }
         let (producer, broker) = self.ends_of(connection);
-        let is_done = self.producer_acts(
-            producer,
-            observer,
-            #[inline(always)]
-            |client, requests, world| client.answered_as_usual(broker, request, now, requests, world),
-        );
-        if !is_done {
-            std::hint::cold_path();
-            self.producer_acts_apart(producer, observer, move |client, requests, world| {
-                client.answered(broker, request, now, requests, world);
-            });
-        }
+        self.producer_acts(producer, observer, |client, requests, world| {
+            client.answered(broker, request, now, requests, world);
+        });
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::client::ProducerSettings;
-    use std::mem::offset_of;
-
-    #[test]
-    fn an_arrival_touches_two_cache_lines() {
-        let settings = offset_of!(Producer, client) + client::Producer::SETTINGS_OFFSET;
-        assert!(settings + offset_of!(ProducerSettings, rules) <= 128);
-    }
 
     #[test]
     fn partitions_take_turns_or_one_has_all() {

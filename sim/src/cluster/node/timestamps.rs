@@ -7,8 +7,9 @@ use crate::cluster::observe::observer::{BatchOutcome, Observer, StampedBatch};
 use crate::cluster::spec::clock::ClockSpec;
 use crate::cluster::spec::{ClusterSpec, ProducerTimestamps};
 use crate::engine::{SimDuration, SimTime};
-use crate::invariants::Invariant;
-use crate::invariants::timestamps::{create_time_within_limits, log_append_time_not_back};
+use crate::history::{Cause, HistoryEvent};
+use crate::properties::Property;
+use crate::properties::timestamps::{create_time_within_limits, log_append_time_not_back};
 use crate::protocol::timestamp::{
     NO_TIMESTAMP, SentBatch, SentRecord, StoredBatch, TimestampPolicy, TimestampType, validate,
 };
@@ -207,12 +208,13 @@ impl Cluster {
         let appended = if appends { Some((*clock, times.epoch)) } else { None };
         times.push(Mark { end_offset: stored.end_offset, running_max, appended }, high_watermark);
         let broken = match (within_limits, not_back) {
-            (false, _) => Some(Invariant::CreateTimeWithinLimits),
-            (_, false) => Some(Invariant::LogAppendTimeNotBack),
+            (false, _) => Some(Property::CreateTimeWithinLimits),
+            (_, false) => Some(Property::LogAppendTimeNotBack),
             _ => None,
         };
-        if let Some(invariant) = broken {
-            self.broken.get_or_insert((index, invariant));
+        if let Some(property) = broken {
+            let (partition, cause) = (request.partition, Cause::Unknown);
+            observer.history(now, &HistoryEvent::Violated { partition, property, cause });
         }
         let topic = self.partitions[index].topic as usize;
         for stats in self.stats.timestamps_of(topic) {

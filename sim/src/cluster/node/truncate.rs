@@ -10,12 +10,12 @@ use super::lifecycle::Disk;
 use super::replica::Replica;
 use crate::cluster::Cluster;
 use crate::cluster::event::Event;
-use crate::cluster::measure::ledger::LossCause;
-use crate::cluster::observe::observer::Observer;
+use crate::cluster::observe::observer::{BrokerChangeKind, Observer};
 use crate::engine::SimTime;
+use crate::history::{Cause, HistoryEvent, Removal};
 use crate::protocol::log::NO_EPOCH;
 use crate::protocol::profile::Defect;
-use crate::protocol::truncation::{Cut, EndOfEpoch, LogOf, answer, cut, truncation_offset};
+use crate::protocol::truncation::{Cut, EndOfEpoch, LogOf, answer, cut};
 use crate::protocol::{FollowerLog, FollowerTruncation, Offset, ReplicaSlot};
 
 impl Cluster {
@@ -68,8 +68,14 @@ impl Cluster {
     ) {
         if self.truncation == FollowerTruncation::ToHighWatermark {
             let to = self.replica(partition, slot).log.high_watermark;
-            self.note_cut((partition, slot), leader.0, to, Defect::Kafka1211);
-            self.truncate_follower(partition, slot, to, now, observer);
+            self.truncate_follower(
+                (partition, slot),
+                to,
+                Removal::Truncation(Some(Defect::Kafka1211)),
+                now,
+                observer,
+            );
+            self.emit_reconciled((partition, slot), leader.0, Defect::Kafka1211, now, observer);
         }
         self.start_fetching(partition, slot, leader, now);
         if (FollowerTruncation::EpochEnd..FollowerTruncation::InFetch).contains(&self.truncation) {
@@ -80,7 +86,13 @@ impl Cluster {
 
     /// Whether a broker that learns of a new epoch leaves its log and its fetches as they are, because it
     /// follows that leader already. From 2.0.1 on it does so only if it has missed no epoch.
-    pub(crate) fn goes_on_following(&mut self, partition: usize, slot: ReplicaSlot, leader: u32) -> bool {
+    pub(crate) fn goes_on_following(
+        &mut self,
+        (partition, slot): (usize, ReplicaSlot),
+        leader: u32,
+        now: SimTime,
+        observer: &mut dyn Observer,
+    ) -> bool {
         let Replica { fetcher, leader_epoch, .. } = *self.replica(partition, slot);
         let may_miss_epochs = self.spec.profile.defects.contains(Defect::Kafka7164);
         let unfenced = !self.checks_epochs();
@@ -90,7 +102,7 @@ impl Cluster {
             && fetcher
                 .is_some_and(|fetcher| fetcher.note_epoch(partition as u32, leader_epoch, may_miss_epochs));
         if goes_on {
-            self.note_cut((partition, slot), leader, Offset::MAX, Defect::Kafka7164);
+            self.emit_reconciled((partition, slot), leader, Defect::Kafka7164, now, observer);
         }
         goes_on
     }
@@ -164,13 +176,12 @@ impl Cluster {
                     continue;
                 }
             };
-            let cut = match entry.question {
+            let asked = entry.question;
+            let cut = match asked {
                 Question::LogEnd => match self.beyond_the_end((partition, slot), entry.offset) {
                     Some(to) => Cut { to, ask_next: None },
                     None => {
-                        let broker = self.replica(partition, slot).broker;
-                        self.crash(broker, Disk::Kept, None, now, observer);
-                        return;
+                        return self.halt(self.replica(partition, slot).broker, now, observer);
                     }
                 },
                 _ => {
@@ -182,17 +193,21 @@ impl Cluster {
                 None | Some(NO_EPOCH) => Question::None,
                 Some(_) => Question::Epoch,
             };
-            if entry.question == Question::None {
-                let defect = match self.truncation {
-                    _ if known.is_none() => Defect::Kafka7415,
-                    FollowerTruncation::EpochEnd => Defect::Kafka6361,
-                    _ => Defect::Kafka7395,
-                };
-                self.note_cut((partition, slot), leader, cut.to, defect);
+            let is_done = entry.question == Question::None;
+            let defect = match self.truncation {
+                _ if asked == Question::LogEnd && cut.to == 0 && entry.offset > 0 => Some(Defect::Kafka2143),
+                _ if self.checks_epochs() => None,
+                FollowerTruncation::ToHighWatermark => Some(Defect::Kafka1211),
+                _ if known.is_none() && asked == Question::Epoch => Some(Defect::Kafka7415),
+                FollowerTruncation::EpochEnd if asked == Question::Epoch => Some(Defect::Kafka6361),
+                _ => Some(Defect::Kafka7395),
+            };
+            self.truncate_follower((partition, slot), cut.to, Removal::Truncation(defect), now, observer);
+            if is_done {
+                self.skip_deleted((partition, slot), leader, now, observer);
             }
-            self.truncate_follower(partition, slot, cut.to, now, observer);
-            if entry.question == Question::None {
-                self.skip_deleted((partition, slot), leader);
+            if let Some(rule) = defect.filter(|_| is_done) {
+                self.emit_reconciled((partition, slot), leader, rule, now, observer);
             }
             self.refresh(&mut entry);
             self.fetchers[fetcher as usize].joining.push(entry);
@@ -200,6 +215,16 @@ impl Cluster {
         let state = &mut self.fetchers[fetcher as usize];
         state.has_asked = !state.joining.is_empty();
         self.fetcher_starts(fetcher, now, observer);
+    }
+
+    /// A broker stops by itself because its log is longer than its leader's.
+    fn halt(&mut self, broker: u32, now: SimTime, observer: &mut dyn Observer) {
+        self.crash(broker, Disk::Kept, None, now, observer);
+        self.tell_broker(broker, BrokerChangeKind::Halted, now, observer);
+        for replica in &self.brokers[broker as usize].replicas {
+            let (partition, cause) = (replica / self.replicas_each as u32, Cause::Defect(Defect::Kafka3410));
+            observer.history(now, &HistoryEvent::Stalled { partition, cause });
+        }
     }
 
     /// A follower fetched beyond its leader's end, which is at `leader_end` by now. Returns the new end
@@ -224,7 +249,13 @@ impl Cluster {
     }
 
     /// A follower that ends before its leader's log starts continues there.
-    fn skip_deleted(&mut self, (partition, slot): (usize, ReplicaSlot), leader: u32) {
+    fn skip_deleted(
+        &mut self,
+        (partition, slot): (usize, ReplicaSlot),
+        leader: u32,
+        now: SimTime,
+        observer: &mut dyn Observer,
+    ) {
         let Some(place) = self.active_leader_on(partition, leader) else { return };
         let start = self.log_start_offset(place);
         if self.replica(partition, slot).log.log_end_offset < start {
@@ -232,6 +263,9 @@ impl Cluster {
             let replica = self.replica_mut(partition, slot);
             replica.log = FollowerLog { log_end_offset: start, high_watermark: start };
             replica.term = term;
+            let (replica, reason) = (self.replica_id(partition, slot), Removal::Truncation(None));
+            observer.history(now, &HistoryEvent::Truncated { replica, to: 0, reason });
+            self.emit_log((partition, slot), now, observer);
         }
     }
 
@@ -240,38 +274,15 @@ impl Cluster {
         entry.refresh(self.replica(entry.partition as usize, entry.slot.into()));
     }
 
-    /// Compares the end that a follower is about to cut its log at with the end of what it shares with
-    /// its leader. If that is another, what is lost later is the fault of the rule, which has a defect.
-    pub(crate) fn note_cut(
-        &mut self,
+    fn emit_reconciled(
+        &self,
         (partition, slot): (usize, ReplicaSlot),
         leader: u32,
-        to: Offset,
-        defect: Defect,
+        rule: Defect,
+        now: SimTime,
+        observer: &mut dyn Observer,
     ) {
-        let place = self.active_leader_on(partition, leader);
-        let was_deposed = place.is_some_and(|place| place != partition);
-        let is_elected = self.partitions[partition].leader == self.slot_on(partition, leader);
-        // The leader may not know yet that it leads.
-        let leader = match place {
-            Some(place) => self.leader_log(place),
-            None => {
-                let Some(slot) = self.slot_on(partition, leader) else { return };
-                self.follower_log(partition, slot)
-            }
-        };
-        let own = self.follower_log(partition, slot);
-        let right = truncation_offset(FollowerTruncation::InFetch, (&own, Offset::MAX), (&leader, i32::MAX));
-        let kept = to.min(own.end).min(leader.end) - right;
-        let is_wrong = to.min(own.end) != right.min(own.end);
-        let follows_deposed = was_deposed && to < own.end;
-        let follows_old_request = !is_elected && to < own.end;
-        self.stats.records_diverged += kept.max(0) as u64;
-        if (is_wrong || follows_deposed) && !self.checks_epochs() {
-            let defect = if is_wrong { defect } else { Defect::Kafka7395 };
-            self.partitions[partition].known_defect = Some(LossCause::Defect(defect));
-        } else if follows_old_request && defect == Defect::Kafka1211 {
-            self.partitions[partition].known_defect.get_or_insert(LossCause::Defect(defect));
-        }
+        let (replica, leader) = (self.replica_id(partition, slot), self.brokers[leader as usize].id);
+        observer.history(now, &HistoryEvent::Reconciled { replica, leader, rule });
     }
 }

@@ -1,6 +1,6 @@
 //! Who is told what happens in a run, and how it is put.
 
-mod describe;
 pub mod happening;
+pub(crate) mod history;
 pub mod observer;
 mod tell;

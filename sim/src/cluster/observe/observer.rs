@@ -1,13 +1,13 @@
 //! Who is told what happens in a run.
 
-use crate::cluster::measure::ledger::LossCause;
 use crate::cluster::observe::happening::Happening;
 use crate::cluster::spec::REPLICAS_MAX;
 use crate::engine::{SimDuration, SimTime};
+use crate::history::{HistoryChecker, HistoryEvent};
 use crate::protocol::controller::kraft::ControllerError;
 use crate::protocol::share::{SharePartition, StateSummary};
 use crate::protocol::timestamp::{SentBatch, StoredBatch, TimestampError, TimestampPolicy};
-use crate::protocol::{Acks, Offset, PartitionLeader, ReplicaSet, ReplicaSlot, TimeMs};
+use crate::protocol::{Offset, PartitionLeader, ReplicaSet, ReplicaSlot, TimeMs};
 
 /// Is told what happens in a run, as it happens. Every method does nothing unless overridden.
 ///
@@ -53,14 +53,10 @@ pub trait Observer {
         let _ = truncation;
     }
 
-    /// Acknowledged records are lost.
-    fn lost(&mut self, loss: &Loss) {
-        let _ = loss;
-    }
-
-    /// A leader appended records that are already in its log.
-    fn duplicated(&mut self, at: SimTime, partition: usize, records: u32) {
-        let _ = (at, partition, records);
+    /// An event that the history checker consumes. The state at time 0 is not reported.
+    #[inline]
+    fn history(&mut self, at: SimTime, event: &HistoryEvent) {
+        let _ = (at, event);
     }
 
     /// The leader of a partition took a step.
@@ -89,16 +85,6 @@ pub trait Observer {
     /// A producer gave up a request, `latency_ns` after it arose.
     fn produce_failed(&mut self, at: SimTime, partition: usize, latency_ns: u64) {
         let _ = (at, partition, latency_ns);
-    }
-
-    /// A request was answered (or, with acks=0, sent): `latency_ns` from when it arose.
-    fn produced(&mut self, at: SimTime, partition: usize, acks: Acks, latency_ns: u64) {
-        let _ = (at, partition, acks, latency_ns);
-    }
-
-    /// A consumer has read records.
-    fn consumed(&mut self, at: SimTime, partition: usize, records: u64) {
-        let _ = (at, partition, records);
     }
 
     /// The leader has checked the timestamps of a batch on a topic with a policy for them, and
@@ -135,6 +121,61 @@ pub trait Observer {
     #[inline]
     fn happened(&mut self, at: SimTime, happening: &Happening<'_>) {
         let _ = (at, happening);
+    }
+}
+
+impl Observer for HistoryChecker {
+    fn history(&mut self, at: SimTime, event: &HistoryEvent) {
+        self.record(at, event);
+    }
+}
+
+/// Passes history events to a checker, and everything to an observer.
+pub(crate) struct Tee<'a> {
+    pub checker: &'a mut HistoryChecker,
+    pub observer: &'a mut dyn Observer,
+}
+
+macro_rules! forward {
+    ($($method:ident($($name:ident: $type:ty),*);)*) => {
+        $(fn $method(&mut self, $($name: $type),*) {
+            self.observer.$method($($name),*);
+        })*
+    };
+}
+
+impl Observer for Tee<'_> {
+    fn history(&mut self, at: SimTime, event: &HistoryEvent) {
+        self.checker.record(at, event);
+        self.observer.history(at, event);
+    }
+
+    fn wants_idle_steps(&self) -> bool {
+        self.observer.wants_idle_steps()
+    }
+
+    fn wants_happenings(&self) -> bool {
+        self.observer.wants_happenings()
+    }
+
+    forward! {
+        isr_changed(change: &IsrChange);
+        leader_changed(change: &LeaderChange);
+        believes(belief: &Belief);
+        broker_changed(change: &BrokerChange);
+        checkpointed(broker: i32);
+        isr_refused(at: SimTime, partition: usize, leader: i32, error: ControllerError);
+        unavailable(time: &Unavailable);
+        truncated(truncation: &Truncation);
+        stepped(step: &Step<'_>);
+        sampled(sample: &Sample<'_>);
+        lag_sampled(sample: &LagSample<'_>);
+        produce_error(at: SimTime, partition: usize, kind: &'static str, age_ns: u64);
+        produce_failed(at: SimTime, partition: usize, latency_ns: u64);
+        stamped(batch: &StampedBatch<'_>);
+        fault(at: SimTime, fault: usize, started: bool);
+        event(at: SimTime, number: u64);
+        happened(at: SimTime, happening: &Happening<'_>);
     }
 }
 
@@ -175,6 +216,8 @@ pub struct BrokerChange {
 pub enum BrokerChangeKind {
     /// The process ended.
     Stopped,
+    /// It stopped by itself and stays down (KAFKA-3410). Follows [`BrokerChangeKind::Stopped`].
+    Halted,
     /// A new process starts.
     Started,
     /// The controller refused it, because the session of the process before has not ended.
@@ -193,6 +236,7 @@ impl BrokerChangeKind {
     pub fn name(self) -> &'static str {
         match self {
             BrokerChangeKind::Stopped => "stopped",
+            BrokerChangeKind::Halted => "halted",
             BrokerChangeKind::Started => "started",
             BrokerChangeKind::RegistrationRefused => "registration-refused",
             BrokerChangeKind::Registered => "registered",
@@ -225,6 +269,8 @@ pub enum Unavailability {
     LeaderCutOff,
     /// The new leader does not know yet that it leads.
     LeaderNotReady,
+    /// The leader takes more than a second to handle a produce request.
+    LeaderSlow,
     /// Fewer in-sync replicas than `min.insync.replicas`.
     UnderMinIsr,
     /// The high watermark waits for a follower whose broker is stopped, paused or cut off from the leader.
@@ -239,6 +285,7 @@ impl std::fmt::Display for Unavailability {
             Unavailability::LeaderPaused => f.write_str("leader paused"),
             Unavailability::LeaderCutOff => f.write_str("leader cut off"),
             Unavailability::LeaderNotReady => f.write_str("new leader not ready"),
+            Unavailability::LeaderSlow => f.write_str("leader slow"),
             Unavailability::UnderMinIsr => f.write_str("ISR below min.insync.replicas"),
             Unavailability::WaitsForFollower(broker) => write!(f, "waits for follower {broker}"),
         }
@@ -254,18 +301,6 @@ pub struct Truncation {
     pub from: Offset,
     /// The log end offset now.
     pub to: Offset,
-}
-
-/// Records that producers have an acknowledgement of, and that a new leader does not have.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Loss {
-    pub at: SimTime,
-    pub partition: usize,
-    /// The new leader.
-    pub leader: i32,
-    pub records: u64,
-    pub acks: Acks,
-    pub cause: LossCause,
 }
 
 /// Who changed an ISR or a leader.

@@ -162,6 +162,7 @@ impl Cluster {
     ) {
         self.wake_consumers(index, at);
         let leader = &self.leaders[index];
+        leader.emit_high_watermark(at, observer);
         let (partition, to) = (leader.partition as usize, leader.state.high_watermark());
         if observer.wants_happenings() && to != from {
             let broker = self.brokers[leader.broker as usize].id;

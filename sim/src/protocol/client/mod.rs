@@ -6,7 +6,6 @@
 
 pub mod metadata;
 pub mod producer;
-pub mod read_log;
 pub mod request;
 pub mod sequence;
 pub mod settings;
@@ -14,7 +13,6 @@ pub mod timer;
 
 pub use metadata::{Leader, Leaders};
 pub use producer::{Producer, ProducerWorld, Timer};
-pub use read_log::{Irregular, ReadLog};
 pub use request::{InFlight, NONE, Request, RequestKind, RequestQueue, RequestTable};
 pub use sequence::{Sequences, Verdict};
 pub use settings::{ClientRules, ProducerSettings};

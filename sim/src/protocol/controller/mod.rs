@@ -4,7 +4,7 @@ pub mod kraft;
 pub mod zookeeper;
 
 use super::{Offset, TimeMs};
-use crate::invariants::Invariant;
+use crate::properties::Property;
 use kraft::{
     BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError, ControllerSettings, HeartbeatAnswer,
     IsrChange, ManualElection, MetadataRecord, PartitionState, TopicSettings,
@@ -170,7 +170,7 @@ impl Controller {
         either!(self, controller => controller.partition(partition))
     }
 
-    pub fn broken_invariant(&self, partition: PartitionIndex) -> Option<Invariant> {
+    pub fn broken_invariant(&self, partition: PartitionIndex) -> Option<Property> {
         either!(self, controller => controller.broken_invariant(partition))
     }
 

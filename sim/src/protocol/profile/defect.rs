@@ -100,6 +100,9 @@ defects! {
     Kafka19476, "KAFKA-19476",
         "A record of a share group stays acquired forever when a state write fails after its acquisition \
          lock has expired.";
+    Kafka19522, "KAFKA-19522",
+        "With eligible leader replicas the controller elects the last known leader while it is still fenced (4.0, \
+         and the preview in 3.9).";
     Kafka19996, "KAFKA-19996",
         "Below min.insync.replicas a slow follower joins the ISR at each fetch and leaves it at each check, \
          because joining only requires reaching the high watermark, which does not move.";
@@ -157,6 +160,7 @@ impl Defect {
                 matches!(profile.follower_truncation, FollowerTruncation::InFetch)
             }
             Defect::Kafka13173
+            | Defect::Kafka19522
             | Defect::NoMinIsrGuard
             | Defect::NoUncleanCheck
             | Defect::NoHighWatermarkCheck

@@ -214,6 +214,7 @@ impl Profile {
                     false => ShrinkRule::KeepsEpoch,
                 };
                 rules.alter_partition_version = version;
+                rules.elects_dead_last_known_leader = defects.contains(Defect::Kafka19522);
                 rules.fences_by_old_state = defects.contains(Defect::Kafka13173);
                 if defects.contains(Defect::NoUncleanCheck) {
                     rules.restart = RestartRule::KeepsPlaces;

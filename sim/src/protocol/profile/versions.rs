@@ -201,6 +201,7 @@ impl Profile {
             "kafka-3.9", "unclean.leader.election.enable has an effect in KRaft, too. The last version with \
                           ZooKeeper.", {
                 controller = kraft(3, 9);
+                defects = profile.defects.with(&[Kafka19522]);
             }
             "kafka-4.0", "KRaft only. A broker cannot register again before its old session has ended, even after a \
                           controlled shutdown. Eligible leader replicas (KIP-966) exist, but are off by default.", {
@@ -210,6 +211,7 @@ impl Profile {
             "kafka-4.1", "New clusters use eligible leader replicas: a replica that left an ISR below \
                           min.insync.replicas can still be elected without losing data.", {
                 controller = kraft(4, 1);
+                defects = profile.defects.without(&[Kafka19522]);
             }
             "kafka-4.2", "A record of a share group can no longer stay acquired forever (KAFKA-19476).", {
                 controller = kraft(4, 2);

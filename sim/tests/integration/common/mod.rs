@@ -2,11 +2,13 @@
 
 pub mod vectors;
 
+use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::*;
 use isrlab_sim::cluster::{
-    Cluster, ClusterSpec, IsrChange, IsrChangeKind, Observer, RunEnd, RunOptions, RunSummary, Sample,
+    ClusterSpec, IsrChange, IsrChangeKind, Observer, RunEnd, RunOptions, RunSummary, Sample,
 };
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
+use isrlab_sim::history::{Cause, HistoryEvent};
 use isrlab_sim::protocol::Profile;
 
 pub fn ms(millis: u64) -> SimDuration {
@@ -89,6 +91,8 @@ pub fn with_round_trip(mut spec: ClusterSpec, broker: i32, millis: u64) -> Clust
 /// What happened, as (broker, milliseconds).
 #[derive(Default, Debug)]
 pub struct Log {
+    /// When each record was sent. Latencies are right for one producer and one partition.
+    sent: Vec<SimTime>,
     pub shrinks: Vec<(i32, u64)>,
     pub expands: Vec<(i32, u64)>,
     pub changes: Vec<IsrChange>,
@@ -115,18 +119,31 @@ impl Observer for Log {
         self.samples.push((sample.at.as_millis(), sample.leader, sample.leo, sample.high_watermark, held));
     }
 
-    fn produced(&mut self, at: SimTime, _: usize, _: isrlab_sim::protocol::Acks, latency_ns: u64) {
-        self.produced.push((at.as_millis(), latency_ns / 1_000_000));
+    fn history(&mut self, at: SimTime, event: &HistoryEvent) {
+        match *event {
+            HistoryEvent::Sent { records, .. } => self.sent.extend((0..records).map(|_| at)),
+            HistoryEvent::Acknowledged { batch } => {
+                let sent = self.sent.get(batch.first as usize).unwrap_or(&at);
+                self.produced.push((at.as_millis(), (at - *sent).as_millis()));
+            }
+            _ => {}
+        }
     }
+}
+
+/// Asserts that every violation has a known cause.
+pub fn assert_explained(summary: &RunSummary) {
+    assert_eq!(summary.history.forbidden().find(|violation| violation.cause == Cause::Unknown), None);
 }
 
 /// Runs to the end, with a sample each `sample_ms` (0: none).
 pub fn run(spec: &ClusterSpec, seed: u64, sample_ms: u64) -> (Log, RunSummary) {
     let mut log = Log::default();
     let options = RunOptions { sample_every: (sample_ms > 0).then(|| ms(sample_ms)) };
-    let mut cluster = Cluster::new(spec, seed).unwrap();
+    let mut cluster = Simulation::new(spec, seed).unwrap();
     let (end, summary) =
         cluster.run(&options, &mut log, &mut |_| true).unwrap_or_else(|broken| panic!("{broken}"));
     assert_eq!(end, RunEnd::Finished);
+    assert_explained(&summary);
     (log, summary)
 }

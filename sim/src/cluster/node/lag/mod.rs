@@ -199,6 +199,7 @@ impl Cluster {
         let high_watermark = leader.state.high_watermark();
         let rose = leader.state.append(settings, records, Acks::All, clock_ms(now)).ok()?;
         leader.note_append(rose, now, &mut self.stats);
+        leader.emit_append(records, None, now, observer);
         self.note_batch(index, base, record_bytes as u32, records as u32);
         self.stats.records_appended += records as u64;
         self.stats.bytes_appended += records as u64 * record_bytes;
@@ -214,7 +215,7 @@ impl Cluster {
             self.complete_waiters(index, now, observer);
         }
         self.wake_fetches(index, records as u64 * record_bytes, now, observer);
-        self.check_leader(index);
+        self.leaders[index].check(&mut self.stats, now, observer);
         Some((self.leaders[index].term, base + records))
     }
 

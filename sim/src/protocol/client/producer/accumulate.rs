@@ -11,25 +11,6 @@ impl Producer {
         self.blocked.len()
     }
 
-    /// Does the same as [`Self::append`], only faster, if the records are one batch that can be sent
-    /// immediately. Otherwise it does nothing and returns false.
-    #[inline(always)]
-    pub fn append_as_usual<W: ProducerWorld>(
-        &mut self,
-        partition: u32,
-        (records, record_bytes): (u32, u32),
-        now: SimTime,
-        requests: &mut RequestTable,
-        world: &mut W,
-    ) -> bool {
-        let Some(bytes @ 1..) = records.checked_mul(record_bytes) else { return false };
-        (self.settings.arrival_is_request || bytes <= self.batch_memory)
-            && !(self.is_full || self.wants_metadata)
-            && self.memory_of(bytes) <= self.free_bytes
-            && self.expiry.is_pending()
-            && self.send_directly(Request::produce(partition, records, bytes, now), requests, world)
-    }
-
     /// The application hands over records for one partition.
     #[inline]
     pub fn append<W: ProducerWorld>(
@@ -71,7 +52,8 @@ impl Producer {
             if self.memory_of(bytes) > self.free_bytes {
                 break;
             }
-            let batch = Request::produce(partition, count, bytes, now);
+            let mut batch = Request::produce(partition, count, bytes, now);
+            batch.first_record = self.number_records(partition, count, now, world);
             if !self.expiry.is_pending() {
                 self.await_expiry(now + self.lifetime(), world);
             }
@@ -84,6 +66,20 @@ impl Producer {
             left -= count;
         }
         left
+    }
+
+    /// Counts records that go into a batch; returns the number of the first one.
+    #[inline]
+    fn number_records<W: ProducerWorld>(
+        &mut self,
+        partition: u32,
+        records: u32,
+        now: SimTime,
+        world: &mut W,
+    ) -> u64 {
+        world.accepted(partition, records, self.is_full, now);
+        let count = &mut self.lanes[(partition - self.first_partition) as usize].records;
+        std::mem::replace(count, *count + u64::from(records))
     }
 
     /// Adds records to the newest batch of a partition if it has room; returns how many.
@@ -105,6 +101,9 @@ impl Producer {
         let count = records.min(self.settings.batch_size.saturating_sub(batch.bytes) / record_bytes);
         batch.records += count;
         batch.bytes += count * record_bytes;
+        if count > 0 {
+            self.number_records(partition, count, now, world);
+        }
         if batch.bytes >= self.settings.batch_size {
             self.stop_lingering(partition - self.first_partition, now, requests, world);
         }
@@ -121,7 +120,8 @@ impl Producer {
         world: &mut W,
     ) {
         let lane = &mut self.lanes[number as usize];
-        if lane.place == Place::InLine && !lane.full {
+        // After a disturbance the lane may have another leader, and all lines are about to be rebuilt.
+        if lane.place == Place::InLine && !lane.full && !self.disturbed {
             lane.full = true;
             let broker = lane.leader;
             self.connections[broker as usize].line.full += 1;
@@ -169,6 +169,7 @@ impl Producer {
         requests: &mut RequestTable,
         world: &mut W,
     ) {
+        world.blocked(records.partition, records.records, now);
         if self.settings.max_block.is_zero() {
             records.refuse(now, world);
             return;

@@ -31,6 +31,8 @@ pub(super) struct Lane {
     pub(super) metadata: u32,
     /// The next queue in line for the same broker.
     pub(super) next: u32,
+    /// The number of records that were put into batches.
+    pub(super) records: u64,
     /// Batches in flight.
     pub(super) in_flight: u32,
     /// The next sequence number to assign, and the one after the last acknowledged record.
@@ -55,6 +57,7 @@ impl Lane {
         leader_epoch: -1,
         metadata: 0,
         next: NONE,
+        records: 0,
         in_flight: 0,
         next_sequence: 0,
         acked_sequence: 0,

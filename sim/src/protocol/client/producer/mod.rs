@@ -60,6 +60,12 @@ pub trait ProducerWorld {
     /// The leader of a partition in the metadata with this number.
     fn leader(&self, metadata: u32, partition: u32) -> Option<Leader>;
 
+    /// Records go into a batch. `was_blocked`: they are the oldest that waited for memory.
+    fn accepted(&mut self, partition: u32, records: u32, was_blocked: bool, now: SimTime);
+
+    /// Records begin to wait for `buffer.memory`.
+    fn blocked(&mut self, partition: u32, records: u32, now: SimTime);
+
     /// There is a new batch.
     fn created(&mut self, batch: &Request, now: SimTime);
 
@@ -135,9 +141,6 @@ pub struct Producer {
 }
 
 impl Producer {
-    /// Where the settings begin.
-    pub const SETTINGS_OFFSET: usize = std::mem::offset_of!(Producer, settings);
-
     /// A producer that has been running for a while: it is connected to all brokers and has metadata.
     pub fn new(
         mut settings: ProducerSettings,

@@ -7,31 +7,6 @@ use crate::protocol::ProduceError;
 use crate::protocol::client::request::{NONE, Request, RequestKind, RequestTable};
 
 impl Producer {
-    /// Does the same as [`Self::answered`], only faster, if one batch succeeded and nothing waits for it.
-    /// Otherwise it does nothing and returns false.
-    #[inline(always)]
-    pub fn answered_as_usual<W: ProducerWorld>(
-        &mut self,
-        broker: u32,
-        request: u32,
-        now: SimTime,
-        requests: &mut RequestTable,
-        world: &mut W,
-    ) -> bool {
-        let batch = requests.get(request);
-        let is_usual = batch.is_one_batch()
-            && batch.error.is_none()
-            && !(self.disturbed || self.is_full || self.wants_metadata)
-            && self.lanes[self.lane_of(batch.partition) as usize].place != Place::Blocked
-            && self.connections.as_slice()[broker as usize].line.len == 0;
-        if is_usual {
-            self.connections.as_mut_slice()[broker as usize].in_flight.answered(requests, request);
-            self.succeeded(batch, now, world);
-            requests.release(request);
-        }
-        is_usual
-    }
-
     #[inline(always)]
     fn succeeded<W: ProducerWorld>(&mut self, batch: &Request, now: SimTime, world: &mut W) {
         let lane = &mut self.lanes.as_mut_slice()[(batch.partition - self.first_partition) as usize];

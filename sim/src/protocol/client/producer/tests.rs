@@ -95,6 +95,10 @@ impl ProducerWorld for World {
         self.note(now, Did::Acknowledged(batch.records));
     }
 
+    fn accepted(&mut self, _: u32, _: u32, _: bool, _: SimTime) {}
+
+    fn blocked(&mut self, _: u32, _: u32, _: SimTime) {}
+
     fn created(&mut self, _: &Request, _: SimTime) {}
 
     fn waits(&mut self, _: &RequestTable, _: u32, _: SimTime) {
@@ -165,10 +169,6 @@ impl Test {
             &mut self.world,
         );
         self
-    }
-
-    fn append_as_usual(&mut self, records: u32) -> bool {
-        self.producer.append_as_usual(FIRST, (records, RECORD), self.now, &mut self.requests, &mut self.world)
     }
 
     fn disconnect(&mut self, broker: u32) -> &mut Test {
@@ -536,25 +536,14 @@ fn timed_out(records: u32) -> Did {
 }
 
 #[test]
-fn the_fast_paths_take_a_single_batch_on_an_idle_partition() {
-    let mut test = Test::new(&[0], |_| {});
-    test.append(0, 1).did();
-    assert!(test.append_as_usual(10) && !test.append_as_usual(11));
-    let (broker, request) = test.world.unanswered[0];
-    assert!(test.producer.answered_as_usual(broker, request, test.now, &mut test.requests, &mut test.world));
-    assert_eq!(test.did(), [sent(0, &[(0, 10, 1)]), Did::Acknowledged(1)]);
-}
-
-#[test]
 fn small_records_do_not_overtake_records_that_wait_for_memory() {
     let mut test = Test::new(&[0], |settings| {
         one_request_per_arrival(settings);
         (settings.buffer_memory, settings.max_block) = (1000, ms(500));
     });
     test.append(0, 6).append(0, 5).until(100).did();
-    assert!(!test.append_as_usual(1));
-    assert_eq!(test.append(0, 6).producer.blocked(), 2);
-    assert_eq!(test.until(600).did_at(), [(500, Did::Refused(5)), (600, Did::Refused(6))]);
+    assert_eq!(test.append(0, 1).producer.blocked(), 2);
+    assert_eq!(test.until(600).did_at(), [(500, Did::Refused(5)), (500, sent(0, &[(0, 1, 6)]))]);
 }
 
 #[test]

@@ -31,7 +31,7 @@ pub use task::ControllerSettings;
 pub use topic::{TopicSetting, TopicSettings};
 
 use super::{BrokerId, PartitionIndex, TopicIndex};
-use crate::invariants::Invariant;
+use crate::properties::Property;
 use crate::protocol::Offset;
 use index::Index;
 use partition::{Election, Revision};
@@ -144,19 +144,19 @@ impl Controller {
     }
 
     /// The rule that the state of a partition breaks, if there is one.
-    pub fn broken_invariant(&self, partition: PartitionIndex) -> Option<Invariant> {
+    pub fn broken_invariant(&self, partition: PartitionIndex) -> Option<Property> {
         let state = self.partition(partition)?;
         let is_fenced = |member: &BrokerId| self.broker(*member).is_none_or(|broker| broker.fenced);
         let has_elr = self.rules.eligible_leader_replicas;
         let is_last_member = !has_elr && state.isr.len() == 1 && state.leader.is_none();
         if !state.isr.iter().all(|member| state.replicas.contains(member)) {
-            Some(Invariant::IsrWithinReplicas)
+            Some(Property::IsrWithinReplicas)
         } else if state.leader.is_some_and(|leader| !state.isr.contains(&leader)) {
-            Some(Invariant::IsrContainsLeader)
+            Some(Property::IsrContainsLeader)
         } else if state.isr.iter().any(|member| state.elr.contains(member)) {
-            Some(Invariant::IsrAndElrApart)
+            Some(Property::IsrAndElrApart)
         } else if !is_last_member && state.isr.iter().any(is_fenced) {
-            Some(Invariant::FencedNotInIsr)
+            Some(Property::FencedNotInIsr)
         } else {
             None
         }

@@ -94,7 +94,7 @@ impl ControllerRules {
 const V3_3: ControllerRules = ControllerRules {
     eligible_leader_replicas: false,
     restart: RestartRule::KeepsPlaces,
-    elects_dead_last_known_leader: true,
+    elects_dead_last_known_leader: false,
     keeps_last_known_leader: false,
     min_isr_change_clears_elr: false,
     shrink: ShrinkRule::RaisesEpochIfWanted,
@@ -109,7 +109,8 @@ const V3_5: ControllerRules = ControllerRules { alter_partition_version: 3, ..V3
 const V3_6: ControllerRules = ControllerRules { shrink: ShrinkRule::KeepsEpoch, ..V3_5 };
 const V3_7: ControllerRules = ControllerRules { registration_change_forgets_offset: true, ..V3_6 };
 const V3_8: ControllerRules = ControllerRules { reassignment: ReassignmentRule::AllThatStay, ..V3_7 };
-const V3_9: ControllerRules = ControllerRules { unclean_election_setting: true, ..V3_8 };
+const V3_9: ControllerRules =
+    ControllerRules { unclean_election_setting: true, elects_dead_last_known_leader: true, ..V3_8 };
 const V4_0: ControllerRules = ControllerRules {
     restart: RestartRule::ByPreviousEpoch,
     min_isr_change_clears_elr: true,

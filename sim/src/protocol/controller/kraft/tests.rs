@@ -162,7 +162,7 @@ impl Cluster {
         for (at, state) in (0..).map(PartitionIndex).zip(self.partitions()) {
             let is_active = |broker: &BrokerId| controller.is_active(*broker);
             let broken = controller.broken_invariant(at);
-            let is_allowed = self.has_cancelled && broken == Some(Invariant::FencedNotInIsr);
+            let is_allowed = self.has_cancelled && broken == Some(Property::FencedNotInIsr);
             assert!(broken.is_none() || is_allowed, "{broken:?}: {state:?}");
             assert!(
                 elr_is_on || (state.elr.is_empty() && !state.isr.is_empty()),
@@ -344,7 +344,7 @@ fn a_restored_controller_has_its_offset_sessions_and_min_isr() {
 
 #[test]
 fn a_broken_partition_is_reported() {
-    use Invariant::*;
+    use Property::*;
     for case @ (minor, leader, isr, elr, broken) in [
         (1, Some(0), &[1][..], &[][..], Some(IsrContainsLeader)),
         (1, Some(0), &[0, 1], &[1], Some(IsrAndElrApart)),

@@ -18,7 +18,7 @@ use super::kraft::{
     HeartbeatAnswer, IsrChange, MetadataChange, MetadataRecord, PartitionState,
 };
 use super::{BrokerId, PartitionIndex};
-use crate::invariants::Invariant;
+use crate::properties::Property;
 use crate::protocol::{Offset, TimeMs};
 use notification::Notifier;
 
@@ -143,12 +143,12 @@ impl Controller {
     }
 
     /// The rule that the state of a partition breaks, if there is one.
-    pub fn broken_invariant(&self, partition: PartitionIndex) -> Option<Invariant> {
+    pub fn broken_invariant(&self, partition: PartitionIndex) -> Option<Property> {
         let state = self.partition(partition)?;
         if !state.isr.iter().all(|id| state.replicas.contains(id) || state.removing.contains(id)) {
-            Some(Invariant::IsrWithinReplicas)
+            Some(Property::IsrWithinReplicas)
         } else if state.leader.is_some_and(|leader| !state.isr.contains(&leader)) {
-            Some(Invariant::IsrContainsLeader)
+            Some(Property::IsrContainsLeader)
         } else {
             None
         }

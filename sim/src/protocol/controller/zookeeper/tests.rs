@@ -310,7 +310,7 @@ fn version_3_of_alter_partition_checks_broker_epochs() {
 
 #[test]
 fn a_broken_isr_is_reported() {
-    for (isr, broken) in [([0, 3], Invariant::IsrWithinReplicas), ([1, 2], Invariant::IsrContainsLeader)] {
+    for (isr, broken) in [([0, 3], Property::IsrWithinReplicas), ([1, 2], Property::IsrContainsLeader)] {
         let mut controller = controller((2, 6), false);
         alter(&mut controller, 0, (0, 0), &isr).unwrap();
         assert_eq!(ZooKeeper(controller).broken_invariant(FIRST), Some(broken));

@@ -1,0 +1,210 @@
+//! Runs that were once counted or reported wrongly, and the agreement of all outputs.
+
+use crate::common::Lab;
+use isrlab_reports::document::human;
+use isrlab_reports::run::Control;
+use proptest::prelude::*;
+use serde_json::{Value, json};
+use std::path::{Path, PathBuf};
+
+fn case(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/cases/{name}.toml"))
+}
+
+/// The text with every run of white space as one blank.
+fn unwrapped(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// File, exit code, and parts of the output.
+const CASES: [(&str, i32, &[&str]); 20] = [
+    (
+        "forgotten-proposal",
+        1,
+        &["✗ committed-is-kept", "3 of 460 acknowledged records lost (cause: forgotten-proposal)"],
+    ),
+    (
+        "removed-replica-is-elected",
+        1,
+        &["✗ committed-is-kept", "150 of 1,200 acknowledged records lost (cause: removed-replica-elected)"],
+    ),
+    (
+        "removed-replica-called-unclean",
+        1,
+        &["✗ committed-is-kept", "867 of 2,300 acknowledged records lost (cause: removed-replica-elected)"],
+    ),
+    ("false-divergence", 0, &["records_diverged = 0", "No property was violated"]),
+    ("false-read-then-lost", 0, &["! Records waited", "No property was violated"]),
+    (
+        "grey-green-tick",
+        0,
+        &["! Records waited for up to 114.9 s", "t-0, t-3 1 114.9 s", "kafka-3.7 109.5 s 114.9 s"],
+    ),
+    ("halt-not-explained", 1, &["broker 3 halted at 45.134 s and stayed down (KAFKA-3410)", "✗ recovers"]),
+    ("hidden-buffer-stall", 0, &["42.3–63.4 s t-1, t-4 2 17.722 s – buffer.memory full"]),
+    (
+        "kafka-19522",
+        1,
+        &["fenced-not-in-isr is violated under kafka-4.0;", "cause: KAFKA-19522", "The expectation held"],
+    ),
+    ("late-ack-not-counted", 0, &["5 of 1,200 acknowledged records lost (cause: acks=1)"]),
+    ("late-ack-then-election", 0, &["555 of 1,200 acknowledged records lost (cause: unclean-election)"]),
+    ("leader-disk-hangs", 0, &["! Records waited for up to 25.404 s", "(leader slow)"]),
+    ("loss-before-healing", 0, &["88 of 100 acknowledged records lost"]),
+    ("loss-missing-in-table", 0, &["5 of 1,200 acknowledged records lost (cause: acks=1)", "a-0 1 → 2 5 "]),
+    (
+        "lost-undercounted",
+        0,
+        &["12,000 of 54,000 acknowledged records lost", "t-0 1 → 2 6,000", "t-3 1 → 3 6,000"],
+    ),
+    ("replication-factor-raised", 0, &["✓ Every replica stayed in the ISR", "The expectation held"]),
+    ("slow-disk-is-green", 0, &["! Records waited for up to 65.412 s"]),
+    ("two-outage-lengths", 0, &["not writable for up to 98.624 s", "98.93 s 98.624 s"]),
+    ("unclean-leader-is-dead", 0, &["545 of 1,031 acknowledged records lost (cause: unclean-election)"]),
+    (
+        "wrong-cause",
+        0,
+        &["kafka-0.9.0 and kafka-0.11.0: 2,228 of 5,419 acknowledged records lost (cause: power-loss)"],
+    ),
+];
+
+#[test]
+fn every_case_has_its_verdict() {
+    assert_eq!(case("").parent().unwrap().read_dir().unwrap().count(), CASES.len());
+    let lab = Lab::new();
+    for (name, code, parts) in CASES {
+        let got = lab.run(&["replay", case(name).to_str().unwrap(), "--no-files"]).code(code);
+        for part in parts {
+            assert!(unwrapped(&got.out).contains(part), "no {part:?} in {}", got.shown());
+        }
+        let mut lines = got.out.lines().filter(|line| !line.contains("repeat it:"));
+        assert_eq!(lines.find(|line| line.chars().count() > 100), None);
+    }
+}
+
+#[test]
+fn a_violation_must_be_expected_by_name_and_must_then_happen() {
+    let lab = Lab::new();
+    let text = std::fs::read_to_string(case("removed-replica-is-elected")).unwrap();
+    let run = |expectation: &str, options: &str| {
+        lab.write("s.toml", format!("{text}\n[[expect]]\nthat = \"x\"\n{expectation}"));
+        lab.run_line(&format!("isrlab replay s.toml --no-files{options}"))
+    };
+    run("violates = \"committed-is-kept\"", " --strict").code(0).out_has("Kafka; expected)");
+    run("violates = \"committed-is-kept\"\ncause = \"removed-replica-elected\"", "").code(0);
+    run("violates = \"committed-is-kept\"\ncause = \"KAFKA-1211\"", "").code(1);
+    run("violates = \"committed-is-kept\"", " --profile kafka-4.2").code(1).out_has("no violation of it");
+    run("violates = \"recovers\"", "").code(1);
+    run("metric = \"records_lost\"\nat.least = 1", "").code(1);
+    run("violates = \"commited-is-kept\"", "").code(2).err_has("did you mean");
+    run("violates = \"history-adds-up\"", "").code(2);
+}
+
+#[test]
+fn a_sweep_has_the_exit_codes_of_a_replay() {
+    let lab = Lab::new();
+    for (name, codes) in [
+        ("removed-replica-is-elected", [1, 1]),
+        ("loss-missing-in-table", [0, 1]),
+        ("late-ack-not-counted", [0, 0]),
+    ] {
+        for (strict, code) in [&[][..], &["--strict"]].into_iter().zip(codes) {
+            for verb in ["replay", "sweep"] {
+                let (path, options) = (case(name), ["--seeds", "2", "--out", verb, "--force"]);
+                let got = lab.run(&[&[verb, path.to_str().unwrap()], &options[..], strict].concat());
+                got.code(code).out_has("✗ Acknowledged records were lost");
+            }
+        }
+    }
+}
+
+#[test]
+fn copying_gigabytes_in_a_second_gets_a_warning() {
+    let lab = Lab::new();
+    let scenario = "title = \"x\"\nduration = \"80s\"\nbrokers = 3\ncompare = \"kafka-4.4\"\n\
+                    [[topic]]\nname = \"a\"\nreplicas = [1, 2, 3]\n\
+                    [[producer]]\nname = \"p\"\nrate = \"50/s\"\nrecord.bytes = 1000000\n\
+                    [[fault]]\nname = \"f\"\nkind = \"disk-loss\"\nbroker = 3\nat = \"60s\"\nrestart.after = \"10s\"\n";
+    lab.write("s.toml", scenario);
+    let warning = "Warning: a broker copied";
+    lab.run_line("isrlab replay s.toml --no-files --set link.follower.latency=100us")
+        .code(0)
+        .out_has(warning);
+    assert!(!lab.run_line("isrlab replay s.toml --no-files --duration 50s").out.contains(warning));
+}
+
+fn scenarios() -> impl Strategy<Value = String> {
+    let fault = (0..5_usize, 1..4, 2..40, 1..30).prop_map(|(kind, broker, at, length)| match kind {
+        0 => format!("kind = \"pause\"\nbroker = {broker}\nat = \"{at}s\"\nfor = \"{length}s\""),
+        1 => {
+            format!("kind = \"disk-loss\"\nbroker = {broker}\nat = \"{at}s\"\nrestart.after = \"{length}s\"")
+        }
+        2 => format!("kind = \"crash\"\nbroker = {broker}\nat = \"{at}s\""),
+        _ => format!("kind = \"partition\"\nfrom = [{broker}, \"p\"]\nat = \"{at}s\"\nfor = \"{length}s\""),
+    });
+    let (versions, acks) = (["0.10.1", "2.6", "4.4"], ["0", "1", "\"all\""]);
+    (0..3_usize, 0..3_usize, prop::collection::vec(fault, 1..4)).prop_map(move |(version, setting, faults)| {
+        let faults = faults.iter().enumerate().map(|(at, fault)| format!("[[fault]]\nname = \"f{at}\"\n{fault}\n"));
+        format!(
+            "title = \"x\"\nduration = \"70s\"\nsample.every = \"5s\"\nbrokers = 3\ncompare = \"kafka-{}\"\n\
+             [[topic]]\nname = \"a\"\npartitions = 3\nreplication.factor = 3\n\
+             [[producer]]\nname = \"p\"\nrate = \"20/s\"\nacks = {}\n{}",
+            versions[version],
+            acks[setting],
+            faults.collect::<String>()
+        )
+    })
+}
+
+/// The values of one column of a CSV file.
+fn column(lab: &Lab, file: &str, name: &str) -> Vec<f64> {
+    let mut reader = csv::Reader::from_path(lab.path(file)).unwrap();
+    let index = reader.headers().unwrap().iter().position(|head| head == name).unwrap();
+    reader.records().map(|row| row.unwrap()[index].parse().unwrap_or(0.0)).collect()
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 12, failure_persistence: None, ..ProptestConfig::default() })]
+
+    /// Python and MCP pass on the JSON document, and the action prints the text.
+    #[test]
+    fn all_outputs_show_the_same_numbers(scenario in scenarios()) {
+        let lab = Lab::new();
+        lab.write("s.toml", &scenario);
+        let text = unwrapped(&lab.run_line("isrlab replay s.toml --out o --junit junit.xml").out);
+        let data = lab.run_line("isrlab replay s.toml --no-files --format json").json();
+        let metric = |name: &str| data["variants"][0]["metrics"][name]["mean"].as_f64().unwrap();
+        let outcomes = ["records_kept", "records_lost", "records_failed", "records_pending"];
+        prop_assert_eq!(outcomes.map(metric).iter().sum::<f64>(), metric("records_offered"));
+        for name in outcomes.into_iter().chain(["produce_wait_ms_max", "unavailable_ms_max"]) {
+            prop_assert_eq!(column(&lab, "o/summary.csv", name), [metric(name)]);
+        }
+        let sum = |file: &str, name: &str| column(&lab, file, name).into_iter().sum::<f64>();
+        let max = |file: &str, name: &str| column(&lab, file, name).into_iter().fold(0.0, f64::max);
+        let (lost, wait) = (metric("records_lost"), metric("produce_wait_ms_max"));
+        prop_assert_eq!([sum("o/incidents.csv", "records_lost"), sum("o/overview.csv", "records_lost")], [lost; 2]);
+        prop_assert_eq!(sum("o/overview.csv", "records_offered"), metric("records_offered"));
+        prop_assert_eq!(max("o/overview.csv", "produce_wait_max_ms"), wait);
+        prop_assert_eq!(max("o/incidents.csv", "unavailable_max_ms"), metric("unavailable_ms_max"));
+
+        let question = json!({ "ask": "run", "text": scenario, "name": "s", "profiles": [] }).to_string();
+        let control = Control { stop: &false.into(), progress: &|_| {} };
+        let playground: Value = serde_json::from_str(&isrlab_play::answer(&question, control)).unwrap();
+        let mut wanted = Vec::new();
+        if lost > 0.0 {
+            wanted.push(format!("{} of {} acknowledged records lost", human::count(lost), human::count(metric("records_acked"))));
+        }
+        if metric("records_delayed") > 0.0 {
+            prop_assert_eq!(max("o/incidents.csv", "produce_wait_max_ms"), wait);
+            wanted.push(format!("waited for up to {}", human::duration(wait)));
+        }
+        for output in [text, lab.read("o/report.html"), data["findings"].to_string(), playground["verdict"].to_string()] {
+            prop_assert!(wanted.iter().all(|part| output.contains(part)), "{wanted:?} in {output:.3000}");
+        }
+        let violations = data["variants"][0]["violations"].as_array().unwrap().iter();
+        let records: Vec<f64> = violations.filter(|one| one["property"] == "committed-is-kept").map(|one| one["records"].as_f64().unwrap()).collect();
+        prop_assert_eq!(records.iter().sum::<f64>(), lost);
+        let junit = lab.read("junit.xml");
+        prop_assert!(records.iter().all(|&count| junit.contains(&human::plural(count, "record", "records"))), "{junit}");
+    }
+}

@@ -1,0 +1,111 @@
+//! Explanations of violations.
+
+use crate::protocol::profile::Defect;
+
+/// The reason for a violation, as far as the events show it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cause {
+    AcksZero,
+    AcksOne,
+    UncleanElection,
+    PowerLoss,
+    DiskLoss,
+    JoinedEarly,
+    ForgottenProposal,
+    RemovedReplicaElected,
+    Defect(Defect),
+    Unknown,
+}
+
+impl Cause {
+    /// The causes that are not a [`Defect`].
+    pub const GENERAL: [Cause; 9] = [
+        Cause::AcksZero,
+        Cause::AcksOne,
+        Cause::UncleanElection,
+        Cause::PowerLoss,
+        Cause::DiskLoss,
+        Cause::JoinedEarly,
+        Cause::ForgottenProposal,
+        Cause::RemovedReplicaElected,
+        Cause::Unknown,
+    ];
+
+    pub fn all() -> impl Iterator<Item = Cause> {
+        Cause::GENERAL.into_iter().chain(Defect::ALL.map(Cause::Defect))
+    }
+
+    /// Its name in scenarios and reports.
+    pub const fn name(self) -> &'static str {
+        self.describe().0
+    }
+
+    /// Its name and an explanation in whole sentences.
+    pub const fn describe(self) -> (&'static str, &'static str) {
+        match self {
+            Cause::AcksZero => (
+                "acks=0",
+                "The producer did not wait for a response. The broker dropped the records, or the next leader had not \
+                 fetched them.",
+            ),
+            Cause::AcksOne => (
+                "acks=1",
+                "The producer waited only for the leader, and the next leader had not fetched the records.",
+            ),
+            Cause::UncleanElection => (
+                "unclean-election",
+                "The controller elected a replica from outside the ISR, which lacked the records.",
+            ),
+            Cause::PowerLoss => (
+                "power-loss",
+                "A broker lost power before the records were on its disk, and it led without them.",
+            ),
+            Cause::DiskLoss => {
+                ("disk-loss", "A broker lost its disk with the records, and it led without them.")
+            }
+            Cause::JoinedEarly => (
+                "KAFKA-7128",
+                "A follower joined the ISR of a new leader before it had the records that the former leader committed \
+                 (up to 2.0.0).",
+            ),
+            Cause::ForgottenProposal => (
+                "forgotten-proposal",
+                "A leader read metadata that it already knew, and stopped waiting for a follower that it had proposed \
+                 for the ISR. The controller then added that follower.",
+            ),
+            Cause::RemovedReplicaElected => (
+                "removed-replica-elected",
+                "A reassignment removed a replica, which deleted its log but stayed eligible. It was added again and \
+                 elected without the records (4.3 and 4.4).",
+            ),
+            Cause::Defect(defect) => defect.describe(),
+            Cause::Unknown => (
+                "unknown",
+                "The events match no known cause. It may be a new bug in Kafka, or a bug in isrlab.",
+            ),
+        }
+    }
+}
+
+/// A setting under which Kafka does not promise to keep a record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Allowance {
+    AcksZero,
+    AcksOne,
+    /// The election that dropped the record needed `unclean.leader.election.enable`.
+    UncleanElection,
+    /// Faults destroyed the record on at least this many brokers, the effective `min.insync.replicas`.
+    DestroyedCopies(u32),
+}
+
+/// The setting with its value, such as `acks=1`.
+impl std::fmt::Display for Allowance {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Allowance::AcksZero => f.write_str("acks=0"),
+            Allowance::AcksOne => f.write_str("acks=1"),
+            Allowance::UncleanElection => f.write_str("unclean.leader.election.enable=true"),
+            Allowance::DestroyedCopies(copies) => write!(f, "min.insync.replicas={copies}"),
+        }
+    }
+}

@@ -1,0 +1,188 @@
+//! The input of the history checker.
+
+use super::{Cause, Span};
+use crate::properties::Property;
+use crate::protocol::Offset;
+use crate::protocol::profile::Defect;
+
+/// One step of a history. Each event holds only what the node that emits it knows.
+///
+/// Partitions are numbered through all topics, and clients in the order of the specification. Brokers are ids.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum HistoryEvent {
+    /// The application passed records to its producer, which had room for them.
+    Sent {
+        stream: Stream,
+        records: u32,
+    },
+    /// The application passed records to its producer, and they wait for `buffer.memory`.
+    Blocked {
+        stream: Stream,
+        records: u32,
+    },
+    /// The oldest blocked records got memory.
+    Unblocked {
+        stream: Stream,
+        records: u32,
+    },
+    /// The oldest blocked records failed after `max.block.ms`.
+    Refused {
+        stream: Stream,
+        records: u32,
+    },
+    /// An attempt to send a batch failed. If `is_uncertain`, no response arrived, and a broker may still append it.
+    AttemptFailed {
+        batch: Batch,
+        is_uncertain: bool,
+    },
+    /// The producer reported success. With acks=0 it does so when it sends the batch.
+    Acknowledged {
+        batch: Batch,
+    },
+    /// The producer gave up. If `is_uncertain`, the batch is still in flight.
+    Failed {
+        batch: Batch,
+        is_uncertain: bool,
+    },
+    /// A broker dropped a batch with acks=0 without appending it.
+    Discarded {
+        batch: Batch,
+    },
+    /// A consumer received records.
+    Read {
+        consumer: u32,
+        partition: u32,
+        span: Span,
+    },
+
+    /// A leader appended records. `batch` is `None` for records that a script wrote.
+    Appended {
+        replica: Replica,
+        span: Span,
+        batch: Option<Batch>,
+    },
+    /// A replica appended records that a leader wrote.
+    Replicated {
+        replica: Replica,
+        span: Span,
+    },
+    /// The high watermark of a replica moved.
+    HighWatermark {
+        replica: Replica,
+        offset: Offset,
+    },
+    /// A replica lost the records from offset `to` on.
+    Truncated {
+        replica: Replica,
+        to: Offset,
+        reason: Removal,
+    },
+    /// A follower finished truncating by a rule with this defect, and will fetch from broker `leader`.
+    Reconciled {
+        replica: Replica,
+        leader: i32,
+        rule: Defect,
+    },
+    /// A leader served a fetch from outside the ISR. `is_behind`: the fetch offset is too low to join.
+    FetchedOutsideIsr {
+        partition: u32,
+        is_behind: bool,
+    },
+    /// A broker began to act as the leader.
+    BecameLeader {
+        replica: Replica,
+        epoch: i32,
+    },
+    Resigned {
+        replica: Replica,
+    },
+    /// The log of a replica ends here when the run ends.
+    FinalLog {
+        replica: Replica,
+        last: Option<Span>,
+    },
+
+    /// The controller chose a leader. `is_unclean`: the choice needed `unclean.leader.election.enable`.
+    Elected {
+        replica: Replica,
+        is_unclean: bool,
+    },
+    StatusChanged {
+        partition: u32,
+        status: Status,
+    },
+    /// A leader counts on a replica for records that it may lack: those in `span`, and older ones at its offsets.
+    CountedOn {
+        replica: Replica,
+        span: Span,
+        cause: Cause,
+    },
+    /// A defect keeps a partition from making progress.
+    Stalled {
+        partition: u32,
+        cause: Cause,
+    },
+    /// A node found that its own state violates a property.
+    Violated {
+        partition: u32,
+        property: Property,
+        cause: Cause,
+    },
+
+    FaultStarted,
+    FaultEnded,
+    /// A fault stopped a broker, or began its shutdown.
+    BrokerStopped {
+        broker: i32,
+    },
+    /// A broker loaded its logs after a restart.
+    BrokerRestarted {
+        broker: i32,
+    },
+}
+
+/// The records of one producer for one partition. They are numbered from 0 as they get memory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Stream {
+    pub producer: u32,
+    pub partition: u32,
+}
+
+/// Consecutive records of a stream. All attempts to send a batch have the same value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Batch {
+    pub stream: Stream,
+    /// The number of the first record in its stream.
+    pub first: u64,
+    pub records: u32,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Replica {
+    pub partition: u32,
+    pub broker: i32,
+}
+
+/// The reason why records left a log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Removal {
+    /// The replica truncated to follow a leader, by a rule that has this defect, if any.
+    Truncation(Option<Defect>),
+    /// A reassignment removed the replica.
+    Reassignment,
+    PowerLoss,
+    DiskLoss,
+}
+
+/// The health of a partition, as the controller and an operator see it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Status {
+    /// The replication factor minus the size of the ISR, at least 0.
+    pub missing_replicas: u8,
+    /// The ISR is smaller than `min.insync.replicas`. That alone does not count as unhealthy: the setting can be too high.
+    pub is_under_min_isr: bool,
+    /// It has no leader (`OfflinePartitionsCount`).
+    pub is_offline: bool,
+    /// A failure keeps it from committing records.
+    pub is_unavailable: bool,
+}

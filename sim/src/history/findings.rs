@@ -1,0 +1,162 @@
+//! The output of the history checker.
+
+use super::{Allowance, Cause, HealthSummary, LatencyQuantiles, Overview, Recovery, Stall};
+use crate::engine::{SimDuration, SimTime};
+use crate::properties::Property;
+use crate::protocol::Acks;
+
+/// The result of checking one history. Every report takes its numbers from here.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Findings {
+    pub records: RecordCounts,
+    pub reads: ReadCounts,
+    /// In order of time; one for each partition, property, cause and allowance.
+    pub violations: Vec<Violation>,
+    /// In order of time. Their records add up to [`RecordCounts::lost`].
+    pub losses: Vec<Loss>,
+    /// In order of time. Their records add up to [`RecordCounts::duplicated`].
+    pub duplicates: Vec<Duplicate>,
+    /// From `send` to the acknowledgement, for each acknowledged record.
+    pub latency: LatencyQuantiles,
+    /// The same for each `acks` setting that has any.
+    pub latency_by_acks: Vec<(Acks, LatencyQuantiles)>,
+    /// The longest wait of any record: until it was acknowledged or failed, or until the run ended.
+    pub wait_max: SimDuration,
+    /// By partition, then by time.
+    pub stalls: Vec<Stall>,
+    /// The time on the clock in which any delayed record was waiting.
+    pub stalled: SimDuration,
+    pub health: HealthSummary,
+    pub overview: Overview,
+    /// An idempotent producer had a record appended.
+    pub has_idempotence: bool,
+}
+
+/// The outcomes of all records: `offered = kept + lost + failed + pending`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RecordCounts {
+    /// Records that applications passed to producers.
+    pub offered: u64,
+    /// Acknowledged, and in the final log.
+    pub kept: u64,
+    /// Acknowledged (with acks=0: sent), and not in the final log.
+    pub lost: u64,
+    /// The producer reported an error.
+    pub failed: u64,
+    /// Without an outcome when the run ended. With acks=0 this includes records on their way to a broker.
+    pub pending: u64,
+    /// Failed records that are in the final log anyway.
+    pub failed_but_written: u64,
+    /// Records that waited for longer than [`super::DELAY_THRESHOLD`] plus `linger.ms`.
+    pub delayed: u64,
+    /// Records that a leader appended although its log had them.
+    pub duplicated: u64,
+    /// Records that a follower kept although its new leader had others at their offsets.
+    pub diverged: u64,
+}
+
+/// Counts of records, summed over all consumers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ReadCounts {
+    pub read: u64,
+    /// The same consumer had read them before.
+    pub again: u64,
+    /// In the final log between a consumer's first and latest record, and never read by it.
+    pub missed: u64,
+    /// Read, and not in the final log.
+    pub lost: u64,
+}
+
+/// A property did not hold in one partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Violation {
+    pub property: Property,
+    pub cause: Cause,
+    /// The setting under which Kafka does not promise the property for these records.
+    pub allowed_by: Option<Allowance>,
+    /// When it first happened.
+    pub at: SimTime,
+    pub partition: usize,
+    /// The number of affected records; 0 if the property is not about records.
+    pub records: u64,
+}
+
+impl std::fmt::Display for Violation {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Violation { property, cause, at, partition, .. } = self;
+        write!(
+            f,
+            "{} is violated at {at} in partition {partition} (cause: {})",
+            property.name(),
+            cause.name()
+        )
+    }
+}
+
+/// Acknowledged records that are not in the final log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Loss {
+    /// When the partition dropped them. A replaced leader can acknowledge records after this time.
+    pub at: SimTime,
+    pub partition: usize,
+    /// The broker that was elected without them; `None` if no election was involved.
+    pub leader: Option<i32>,
+    pub records: u64,
+    pub acks: Acks,
+    pub cause: Cause,
+    pub allowed_by: Option<Allowance>,
+}
+
+/// Records that a leader appended although its log had them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Duplicate {
+    pub at: SimTime,
+    pub partition: usize,
+    pub records: u64,
+}
+
+impl Findings {
+    /// The first violation that shows a bug in isrlab.
+    pub fn self_check_failure(&self) -> Option<&Violation> {
+        self.violations.iter().find(|violation| violation.property.is_self_check())
+    }
+
+    /// The violations that no setting allows.
+    pub fn forbidden(&self) -> impl Iterator<Item = &Violation> {
+        self.violations.iter().filter(|violation| violation.allowed_by.is_none())
+    }
+
+    /// The properties of the history that the run did not test, each with the reason.
+    pub fn untested(&self) -> Vec<(Property, String)> {
+        let RecordCounts { kept, lost, .. } = self.records;
+        let recovery = match self.health.recovery {
+            Recovery::NoFault => Some("no fault".to_owned()),
+            Recovery::FaultActive => Some("a fault lasts to the end".to_owned()),
+            Recovery::TooShort(needed) => {
+                Some(format!("the run ends less than {needed} after the last fault"))
+            }
+            Recovery::CatchingUp => Some("a follower is still catching up".to_owned()),
+            Recovery::Held | Recovery::Violated => None,
+        };
+        let unless = |is_tested: bool, reason: &str| (!is_tested).then(|| reason.to_owned());
+        let reasons = [
+            (Property::AcknowledgedIsKept, unless(kept + lost > 0, "nothing was acknowledged")),
+            (Property::ReadIsKept, unless(self.reads.read > 0, "nothing was read")),
+            (Property::NoDuplicates, unless(self.has_idempotence, "no idempotent writes")),
+            (Property::NoReordering, unless(self.has_idempotence, "no idempotent writes")),
+            (Property::Recovers, recovery),
+        ];
+        reasons.into_iter().filter_map(|(property, reason)| Some((property, reason?))).collect()
+    }
+
+    /// Adds a violation, or its records to an equal one of the same partition.
+    pub(super) fn add(&mut self, violation: Violation) {
+        let key = |own: &Violation| (own.partition, own.property, own.cause, own.allowed_by);
+        match self.violations.iter_mut().rfind(|known| key(known) == key(&violation)) {
+            Some(known) => {
+                (known.at, known.records) = (known.at.min(violation.at), known.records + violation.records)
+            }
+            None => self.violations.push(violation),
+        }
+    }
+}

@@ -1,0 +1,198 @@
+//! The checks that need the final logs.
+
+use super::latency::LatencyRecorder;
+use super::replicas::Explanation;
+use super::stream::{Copies, Outcome};
+use super::written::ACKS;
+use super::{Cause, Findings, HistoryChecker, Loss, PartitionHistory, Span, Violation};
+use crate::engine::SimTime;
+use crate::properties::Property;
+use crate::protocol::Acks;
+
+impl HistoryChecker {
+    /// Judges the history as if it ended at `end`.
+    pub fn finish(mut self, end: SimTime) -> Findings {
+        self.now = self.now.max(end);
+        self.findings.overview.advance(self.now, self.health.counts);
+        self.findings.overview.end = self.now;
+        self.finish_clients();
+        let (health, stuck) = self.health.finish(self.now, self.quiet_time);
+        let mut findings = std::mem::take(&mut self.findings);
+        findings.health = health;
+        for (partition, cause) in stuck {
+            let (property, at) = (Property::Recovers, self.now);
+            findings.add(Violation { property, cause, allowed_by: None, at, partition, records: 0 });
+        }
+        let mut batches = vec![Vec::new(); self.partitions.len()];
+        for producer in &self.producers {
+            for (partition, stream) in producer.promises.partitions.clone().zip(&producer.streams) {
+                let special = stream.special_batches().map(|batch| (producer.promises.acks, batch));
+                batches[partition as usize].extend(special);
+            }
+        }
+        for (partition, (history, batches)) in self.partitions.iter_mut().zip(batches).enumerate() {
+            history.replicas.compare_logs(self.now);
+            let mut check = FinalCheck { partition, history, end: self.now, findings: &mut findings };
+            check.writes(&batches);
+            check.reads();
+            check.logs();
+        }
+        findings.violations.sort_by_key(|violation| violation.at);
+        findings.losses.sort_by_key(|loss| loss.at);
+        findings.duplicates.sort_by_key(|duplicate| duplicate.at);
+        for loss in &findings.losses {
+            findings.records.lost += loss.records;
+            findings.overview.at(loss.at).lost += loss.records;
+        }
+        findings.records.duplicated = findings.duplicates.iter().map(|duplicate| duplicate.records).sum();
+        findings.records.kept = self.acknowledged.saturating_sub(self.in_transit + findings.records.lost);
+        let counts = findings.records;
+        self.findings = findings;
+        self.expect(counts.offered == counts.kept + counts.lost + counts.failed + counts.pending, 0);
+        self.findings
+    }
+
+    /// Counts the records without an outcome. They have waited until now.
+    fn finish_clients(&mut self) {
+        let (findings, waits) = (&mut self.findings, &mut self.waits);
+        findings.records.pending = self.in_transit;
+        for producer in &self.producers {
+            for (partition, stream) in producer.promises.partitions.clone().zip(&producer.streams) {
+                for offer in stream.pending() {
+                    findings.records.pending += u64::from(offer.records);
+                    findings.overview.add_wait(offer.at, self.now - offer.at, offer.records);
+                    waits.add(partition as usize, producer.promises.linger, offer, self.now);
+                }
+            }
+        }
+        findings.records.delayed = waits.delayed;
+        findings.wait_max = waits.longest;
+        findings.stalls = waits.stalls.concat();
+        findings.stalled = waits.cluster.iter().map(|stall| stall.until - stall.from).sum();
+        let by_acks = ACKS.into_iter().zip(waits.latency.iter().map(LatencyRecorder::quantiles));
+        findings.latency_by_acks = by_acks.filter(|(_, latency)| latency.count > 0).collect();
+        findings.latency = LatencyRecorder::sum(&waits.latency).quantiles();
+    }
+}
+
+/// Compares the history of one partition with its final logs.
+struct FinalCheck<'a> {
+    partition: usize,
+    history: &'a PartitionHistory,
+    end: SimTime,
+    findings: &'a mut Findings,
+}
+
+impl FinalCheck<'_> {
+    fn add(&mut self, property: Property, why: Explanation, records: u64) {
+        let Explanation { at, cause, allowed_by, .. } = why;
+        self.findings.add(Violation { property, cause, allowed_by, at, partition: self.partition, records });
+    }
+
+    fn add_loss(&mut self, why: Explanation, acks: Acks, records: u64) {
+        self.add(Property::AcknowledgedIsKept, why, records);
+        let Explanation { at, leader, cause, allowed_by } = why;
+        let loss = Loss { at, partition: self.partition, leader, records, acks, cause, allowed_by };
+        let mut own =
+            self.findings.losses.iter_mut().rev().take_while(|known| known.partition == loss.partition);
+        match own.find(|known| Loss { records, ..**known } == loss) {
+            Some(known) => known.records += records,
+            None => self.findings.losses.push(loss),
+        }
+    }
+
+    /// Explains the records of a span that is lost, grouped by `acks`.
+    fn explain(&self, span: Span) -> Vec<(Explanation, Acks, u64)> {
+        let PartitionHistory { replicas, written, .. } = self.history;
+        let parts = replicas.uniform_parts(span).into_iter().flat_map(|part| {
+            written
+                .count(part)
+                .map(move |(acks, records)| (replicas.explain(part, acks, self.end), acks, records))
+        });
+        parts.collect()
+    }
+
+    /// Finds the acknowledged records that are lost. `special` has the batches that need a look of their own.
+    fn writes(&mut self, special: &[(Acks, &Copies)]) {
+        let history = self.history;
+        let mut excluded: Vec<Span> = special.iter().flat_map(|(_, batch)| batch.spans.clone()).collect();
+        excluded.sort_unstable();
+        for lost in history.written.spans().flat_map(|span| history.replicas.lost(span)) {
+            for span in lost.without(excluded.iter().copied()) {
+                for (why, acks, records) in self.explain(span) {
+                    self.add_loss(why, acks, records);
+                }
+            }
+        }
+        for &(acks, batch) in special {
+            self.special_batch(acks, batch);
+        }
+        for &Loss { at, leader, cause, allowed_by, acks, records, .. } in &history.discarded {
+            self.add_loss(Explanation { at, leader, cause, allowed_by }, acks, records);
+        }
+        self.findings.duplicates.extend(&history.duplicates);
+    }
+
+    /// A record of a batch that was appended several times is lost only if it is lost in every place.
+    fn special_batch(&mut self, acks: Acks, batch: &Copies) {
+        let replicas = &self.history.replicas;
+        let Some((&last, earlier)) = batch.spans.split_last() else {
+            if batch.outcome == Outcome::Acknowledged {
+                let why = Explanation { at: self.end, leader: None, cause: Cause::Unknown, allowed_by: None };
+                self.add_loss(why, acks, batch.records.into());
+            }
+            return;
+        };
+        let mut lost = replicas.lost(last);
+        for &copy in earlier {
+            let shift = last.start - copy.start;
+            let kept = copy.without(replicas.lost(copy));
+            let kept =
+                kept.iter().map(|kept| Span { start: kept.start + shift, end: kept.end + shift, ..last });
+            lost = lost.into_iter().flat_map(|span| span.without(kept.clone())).collect();
+        }
+        match batch.outcome {
+            Outcome::Pending => {}
+            Outcome::Failed => {
+                let lost: u64 = lost.into_iter().map(Span::records).sum();
+                self.findings.records.failed_but_written += u64::from(batch.records) - lost;
+            }
+            Outcome::Acknowledged => {
+                for part in lost.into_iter().flat_map(|span| replicas.uniform_parts(span)) {
+                    // The copy that survived for longest explains the loss.
+                    let copies = batch.spans.iter().map(|copy| {
+                        let shift = copy.start - last.start;
+                        let span = Span { start: part.start + shift, end: part.end + shift, ..*copy };
+                        replicas.explain(span, acks, self.end)
+                    });
+                    let why =
+                        copies.max_by_key(|why| (why.at, why.allowed_by.is_some())).expect("there is a copy");
+                    self.add_loss(why, acks, part.records());
+                }
+            }
+        }
+    }
+
+    fn reads(&mut self) {
+        let history = self.history;
+        for (_, reader) in &history.readers {
+            for span in reader.spans().flat_map(|span| history.replicas.lost(span)) {
+                self.findings.reads.lost += span.records();
+                for (why, _, records) in self.explain(span) {
+                    self.add(Property::ReadIsKept, why, records);
+                }
+            }
+            let passed = history.replicas.surviving(reader.start, reader.position);
+            self.findings.reads.missed +=
+                passed.flat_map(|span| span.without(reader.spans())).map(Span::records).sum::<u64>();
+        }
+    }
+
+    fn logs(&mut self) {
+        let history = self.history;
+        let acks_of = |record| history.written.count(record).next().map_or(Acks::All, |(acks, _)| acks);
+        for why in history.replicas.divergences(acks_of) {
+            self.add(Property::LogsAgree, why, 0);
+        }
+    }
+}

@@ -1,0 +1,192 @@
+//! The health of the cluster over time, and whether it recovers after the last fault.
+
+use super::{Cause, Status};
+use crate::engine::{SimDuration, SimTime};
+use std::collections::BTreeSet;
+
+/// Every election takes a moment. A healthy cluster stays healthy through shorter outages.
+const OUTAGE_MIN: SimDuration = SimDuration::from_millis(100);
+
+/// Whether the run tested that the cluster recovers, and what it found.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Recovery {
+    /// Not tested: the run had no fault.
+    #[default]
+    NoFault,
+    /// Not tested: a fault lasted, or a broker was down, when the run ended.
+    FaultActive,
+    /// Not tested: the run ended less than this long after the last fault.
+    TooShort(SimDuration),
+    /// Not tested: a follower was fetching, but had not caught up with the load.
+    CatchingUp,
+    Held,
+    Violated,
+}
+
+/// Numbers of partitions at one time.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PartitionCounts {
+    /// `UnderReplicatedPartitions`, including those without a leader.
+    pub under_replicated: u32,
+    /// `UnderMinIsrPartitionCount`.
+    pub under_min_isr: u32,
+    /// `OfflinePartitionsCount`.
+    pub offline: u32,
+    /// A failure keeps them from committing records.
+    pub unavailable: u32,
+}
+
+/// The health of the whole cluster. Durations are on the clock, not summed over partitions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct HealthSummary {
+    /// The time in which any partition was under-replicated.
+    pub under_replicated: SimDuration,
+    /// The time in which any partition was below `min.insync.replicas`.
+    pub under_min_isr: SimDuration,
+    /// Partitions that were under-replicated, offline or unavailable when the run ended.
+    pub unhealthy_at_end: u32,
+    /// From the end of the last fault until all partitions were healthy for good. `None` without a fault, while one
+    /// lasts, or if they were not healthy at the end.
+    pub recovery_time: Option<SimDuration>,
+    pub recovery: Recovery,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct PartitionHealth {
+    status: Status,
+    unhealthy_since: Option<SimTime>,
+    /// The latest fetch from outside the ISR that was too far behind to join.
+    behind_at: Option<SimTime>,
+    /// The first fetch from outside the ISR that could have joined, since the status last changed.
+    caught_up_at: Option<SimTime>,
+    stalled_by: Option<Cause>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Health {
+    partitions: Vec<PartitionHealth>,
+    pub counts: PartitionCounts,
+    changed_at: SimTime,
+    /// The number of unhealthy partitions, and since when there have been any.
+    unhealthy: u32,
+    unhealthy_since: SimTime,
+    /// When all partitions last became healthy.
+    healed_at: SimTime,
+    under_replicated: SimDuration,
+    under_min_isr: SimDuration,
+    faults: u32,
+    stopped: BTreeSet<i32>,
+    last_fault_end: Option<SimTime>,
+}
+
+impl Health {
+    pub fn new(partitions: usize) -> Self {
+        Health { partitions: vec![PartitionHealth::default(); partitions], ..Health::default() }
+    }
+
+    pub fn set_status(&mut self, at: SimTime, partition: usize, status: Status) {
+        [self.under_replicated, self.under_min_isr] = self.durations_until(at);
+        self.changed_at = at;
+        let own = &mut self.partitions[partition];
+        let old = std::mem::replace(&mut own.status, status);
+        let update = |count: &mut u32, has: fn(Status) -> bool| {
+            *count = *count + u32::from(has(status)) - u32::from(has(old));
+        };
+        update(&mut self.counts.under_replicated, |status| status.missing_replicas > 0);
+        update(&mut self.counts.under_min_isr, |status| status.is_under_min_isr);
+        update(&mut self.counts.offline, |status| status.is_offline);
+        update(&mut self.counts.unavailable, |status| status.is_unavailable);
+        let is_unhealthy = status.missing_replicas > 0 || status.is_offline || status.is_unavailable;
+        let before = self.unhealthy;
+        self.unhealthy = before + u32::from(is_unhealthy) - u32::from(own.unhealthy_since.is_some());
+        match (before, self.unhealthy) {
+            (0, 1..) => self.unhealthy_since = at,
+            (1.., 0) if at - self.unhealthy_since >= OUTAGE_MIN => self.healed_at = at,
+            _ => {}
+        }
+        own.unhealthy_since = own.unhealthy_since.or(Some(at)).filter(|_| is_unhealthy);
+        own.caught_up_at = None;
+        own.stalled_by = own.stalled_by.filter(|_| own.unhealthy_since.is_some());
+    }
+
+    /// The times with any under-replicated partition, and with any below `min.insync.replicas`.
+    fn durations_until(&self, at: SimTime) -> [SimDuration; 2] {
+        [
+            (self.under_replicated, self.counts.under_replicated),
+            (self.under_min_isr, self.counts.under_min_isr),
+        ]
+        .map(|(time, count)| time + (at - self.changed_at) * u64::from(count > 0))
+    }
+
+    pub fn fetched_outside_isr(&mut self, at: SimTime, partition: usize, is_behind: bool) {
+        let own = &mut self.partitions[partition];
+        if is_behind {
+            own.behind_at = Some(at);
+        } else {
+            own.caught_up_at.get_or_insert(at);
+        }
+    }
+
+    /// Sets the defect that explains why a partition does not recover.
+    pub fn set_stalled(&mut self, partition: usize, cause: Cause) {
+        self.partitions[partition].stalled_by = Some(cause);
+    }
+
+    pub fn fault_started(&mut self) {
+        self.faults += 1;
+    }
+
+    pub fn fault_ended(&mut self, at: SimTime) {
+        self.faults -= 1;
+        self.last_fault_end = Some(at);
+    }
+
+    pub fn broker_stopped(&mut self, broker: i32) {
+        self.stopped.insert(broker);
+    }
+
+    pub fn broker_restarted(&mut self, at: SimTime, broker: i32) {
+        if self.stopped.remove(&broker) {
+            self.last_fault_end = Some(at);
+        }
+    }
+
+    /// Also returns the partitions that did not recover, with the cause.
+    ///
+    /// A partition did not recover if it was unhealthy for all of the last `quiet_time`, with no fault in that time.
+    pub fn finish(&self, end: SimTime, quiet_time: SimDuration) -> (HealthSummary, Vec<(usize, Cause)>) {
+        let is_active = self.faults > 0 || !self.stopped.is_empty();
+        let quiet_since = self.last_fault_end.filter(|_| !is_active);
+        let is_older = |at: Option<SimTime>, age| at.is_some_and(|at| end - at >= age);
+        let (mut stuck, mut is_catching_up) = (Vec::new(), false);
+        for (partition, own) in self.partitions.iter().enumerate() {
+            if is_older(quiet_since, quiet_time) && is_older(own.unhealthy_since, quiet_time) {
+                let is_fetching = own.behind_at.is_some() && !is_older(own.behind_at, quiet_time);
+                if is_fetching && !is_older(own.caught_up_at, quiet_time / 2) {
+                    is_catching_up = true;
+                } else {
+                    stuck.push((partition, own.stalled_by.unwrap_or(Cause::Unknown)));
+                }
+            }
+        }
+        let recovery = match quiet_since {
+            None if is_active => Recovery::FaultActive,
+            None => Recovery::NoFault,
+            Some(since) if end - since < quiet_time => Recovery::TooShort(quiet_time),
+            Some(_) if !stuck.is_empty() => Recovery::Violated,
+            Some(_) if is_catching_up => Recovery::CatchingUp,
+            Some(_) => Recovery::Held,
+        };
+        let unhealthy_at_end = self.unhealthy;
+        let recovered = quiet_since.filter(|_| unhealthy_at_end == 0);
+        let [under_replicated, under_min_isr] = self.durations_until(end);
+        let summary = HealthSummary {
+            under_replicated,
+            under_min_isr,
+            unhealthy_at_end,
+            recovery_time: recovered.map(|since| self.healed_at.max(since) - since),
+            recovery,
+        };
+        (summary, stuck)
+    }
+}

@@ -1,0 +1,382 @@
+//! The history checker: it judges a run from its events, as Jepsen does with a real system.
+//!
+//! [`HistoryChecker`] consumes [`HistoryEvent`]s and returns [`Findings`]. It cannot read or change the cluster, and
+//! no check can be turned off. It works on ranges of records: its memory grows with the number of elections,
+//! truncations and lost connections, not with the number of records.
+//!
+//! Finding a violation and explaining it are separate steps. A violation whose [`Cause`] the events do not show is
+//! reported with the cause "unknown".
+
+mod cause;
+mod event;
+mod findings;
+mod finish;
+mod health;
+mod latency;
+mod log;
+mod overview;
+mod reader;
+mod replicas;
+mod stream;
+mod waits;
+mod written;
+
+pub use cause::{Allowance, Cause};
+pub use event::{Batch, HistoryEvent, Removal, Replica, Status, Stream};
+pub use findings::{Duplicate, Findings, Loss, ReadCounts, RecordCounts, Violation};
+pub use health::{HealthSummary, PartitionCounts, Recovery};
+pub use latency::LatencyQuantiles;
+pub use log::Span;
+pub use overview::{Interval, Overview};
+pub use waits::{DELAY_THRESHOLD, Stall};
+
+use crate::engine::{SimDuration, SimTime};
+use crate::properties::Property;
+use crate::protocol::Acks;
+use health::Health;
+use reader::Reader;
+use replicas::Replicas;
+use std::ops::Range;
+use stream::{Offer, Outcome, StreamHistory};
+use waits::Waits;
+use written::Written;
+
+/// Discarded batches and duplicates of one partition that are closer together than this are reported as one.
+const BURST: SimDuration = SimDuration::from_secs(10);
+
+/// The settings that decide what Kafka promises.
+#[derive(Clone, Debug, Default)]
+pub struct Promises {
+    /// The planned length of the run.
+    pub duration: SimDuration,
+    /// The time without faults after which the cluster must be healthy.
+    pub quiet_time: SimDuration,
+    pub partitions: Vec<PartitionPromises>,
+    pub producers: Vec<ProducerPromises>,
+}
+
+#[derive(Clone, Debug)]
+pub struct PartitionPromises {
+    /// The ids of all brokers that have a replica at some time.
+    pub brokers: Vec<i32>,
+    /// `min.insync.replicas`, or the lowest replication factor if that is smaller.
+    pub min_insync_replicas: u32,
+}
+
+#[derive(Clone, Debug)]
+pub struct ProducerPromises {
+    /// The partitions that it writes to.
+    pub partitions: Range<u32>,
+    pub acks: Acks,
+    pub is_idempotent: bool,
+    pub linger: SimDuration,
+}
+
+/// An event cannot follow the events before it.
+#[derive(Clone, Copy, Debug)]
+struct Contradiction;
+
+#[derive(Clone, Debug)]
+struct PartitionHistory {
+    replicas: Replicas,
+    written: Written,
+    /// By consumer.
+    readers: Vec<(u32, Reader)>,
+    /// Batches with acks=0 that no broker appended.
+    discarded: Vec<Loss>,
+    duplicates: Vec<Duplicate>,
+}
+
+#[derive(Clone, Debug)]
+struct ProducerHistory {
+    promises: ProducerPromises,
+    streams: Vec<StreamHistory>,
+}
+
+impl ProducerHistory {
+    #[inline]
+    fn stream(&mut self, partition: u32) -> &mut StreamHistory {
+        &mut self.streams[(partition - self.promises.partitions.start) as usize]
+    }
+}
+
+/// Checks the history of one run.
+#[derive(Clone, Debug)]
+pub struct HistoryChecker {
+    now: SimTime,
+    quiet_time: SimDuration,
+    partitions: Vec<PartitionHistory>,
+    producers: Vec<ProducerHistory>,
+    acknowledged: u64,
+    /// Records with acks=0 that were sent, and that no broker has appended or discarded yet.
+    in_transit: u64,
+    waits: Waits,
+    health: Health,
+    findings: Findings,
+}
+
+impl HistoryChecker {
+    /// All logs are empty at first, and no partition has a leader.
+    pub fn new(promises: Promises) -> Self {
+        let count = promises.partitions.len();
+        let partitions = promises.partitions.iter().map(|own| PartitionHistory {
+            replicas: Replicas::new(&own.brokers, own.min_insync_replicas),
+            written: Written::default(),
+            readers: Vec::new(),
+            discarded: Vec::new(),
+            duplicates: Vec::new(),
+        });
+        let producers = promises.producers.into_iter().map(|promises| ProducerHistory {
+            streams: vec![StreamHistory::default(); promises.partitions.len()],
+            promises,
+        });
+        HistoryChecker {
+            now: SimTime::ZERO,
+            quiet_time: promises.quiet_time,
+            partitions: partitions.collect(),
+            producers: producers.collect(),
+            acknowledged: 0,
+            in_transit: 0,
+            waits: Waits { stalls: vec![Vec::new(); count], ..Waits::default() },
+            health: Health::new(count),
+            findings: Findings { overview: Overview::new(promises.duration), ..Findings::default() },
+        }
+    }
+
+    /// Consumes the next event. One that contradicts earlier events violates [`Property::HistoryIsConsistent`].
+    ///
+    /// # Panics
+    /// If the event names a producer, partition or replica that the promises do not have.
+    pub fn record(&mut self, at: SimTime, event: &HistoryEvent) {
+        if at < self.now {
+            self.violate(Property::TimeNeverBack, 0, 0);
+        }
+        self.now = self.now.max(at);
+        self.findings.overview.advance(self.now, self.health.counts);
+        let now = self.now;
+        match *event {
+            HistoryEvent::Sent { stream, records } => {
+                let offer = self.offer(records, false);
+                self.stream(stream).buffer(offer);
+            }
+            HistoryEvent::Blocked { stream, records } => {
+                let offer = self.offer(records, true);
+                self.stream(stream).block(offer);
+            }
+            HistoryEvent::Unblocked { stream, records } => {
+                let history = self.stream(stream);
+                let result = history.unblock(records).map(|offer| history.buffer(offer));
+                self.expect(result.is_ok(), stream.partition);
+            }
+            HistoryEvent::Refused { stream, records } => self.refuse(stream, records),
+            HistoryEvent::AttemptFailed { batch, is_uncertain } => {
+                self.findings.overview.current().errors += 1;
+                if is_uncertain {
+                    self.stream(batch.stream).mark_uncertain(batch);
+                }
+            }
+            HistoryEvent::Acknowledged { batch } => self.complete(batch, Outcome::Acknowledged),
+            HistoryEvent::Failed { batch, is_uncertain } => {
+                if is_uncertain {
+                    self.stream(batch.stream).mark_uncertain(batch);
+                }
+                self.complete(batch, Outcome::Failed);
+            }
+            HistoryEvent::Discarded { batch } => self.discard(batch),
+            HistoryEvent::Read { consumer, partition, span } => self.read(consumer, partition, span),
+            HistoryEvent::Appended { replica, span, batch: Some(batch) } => self.append(replica, span, batch),
+            HistoryEvent::Appended { replica, span, batch: None }
+            | HistoryEvent::Replicated { replica, span } => {
+                self.findings.records.diverged += self.replicas(replica).fetch_past(replica.broker);
+                let follows = self.replicas(replica).append(replica.broker, span);
+                self.expect(follows, replica.partition);
+            }
+            HistoryEvent::HighWatermark { replica, offset } => {
+                self.replicas(replica).set_high_watermark(now, replica.broker, offset);
+            }
+            HistoryEvent::Truncated { replica, to, reason } => {
+                self.replicas(replica).truncate(now, replica.broker, to, reason);
+            }
+            HistoryEvent::Reconciled { replica, leader, rule } => {
+                self.findings.records.diverged +=
+                    self.replicas(replica).reconcile(replica.broker, leader, rule);
+            }
+            HistoryEvent::FetchedOutsideIsr { partition, is_behind } => {
+                self.health.fetched_outside_isr(now, partition as usize, is_behind);
+            }
+            HistoryEvent::BecameLeader { replica, epoch } => {
+                self.replicas(replica).lead(now, replica.broker, epoch)
+            }
+            HistoryEvent::Resigned { replica } => self.replicas(replica).resign(replica.broker),
+            HistoryEvent::FinalLog { replica, last } => {
+                let is_same = self.replicas(replica).log(replica.broker).last() == last;
+                self.expect(is_same, replica.partition);
+            }
+            HistoryEvent::Elected { replica, is_unclean } => {
+                self.replicas(replica).elect(now, replica.broker, is_unclean);
+            }
+            HistoryEvent::StatusChanged { partition, status } => {
+                self.health.set_status(now, partition as usize, status);
+                self.findings.overview.add_counts(self.health.counts);
+            }
+            HistoryEvent::CountedOn { replica, span, cause } => {
+                self.replicas(replica).count_on(replica.broker, span, cause);
+            }
+            HistoryEvent::Stalled { partition, cause } => self.health.set_stalled(partition as usize, cause),
+            HistoryEvent::Violated { partition, property, cause } => {
+                let partition = partition as usize;
+                self.findings.add(Violation {
+                    property,
+                    cause,
+                    allowed_by: None,
+                    at: now,
+                    partition,
+                    records: 0,
+                });
+            }
+            HistoryEvent::FaultStarted => self.health.fault_started(),
+            HistoryEvent::FaultEnded => self.health.fault_ended(now),
+            HistoryEvent::BrokerStopped { broker } => self.health.broker_stopped(broker),
+            HistoryEvent::BrokerRestarted { broker } => self.health.broker_restarted(now, broker),
+        }
+    }
+
+    #[inline]
+    fn stream(&mut self, stream: Stream) -> &mut StreamHistory {
+        self.producers[stream.producer as usize].stream(stream.partition)
+    }
+
+    #[inline]
+    fn replicas(&mut self, replica: Replica) -> &mut Replicas {
+        &mut self.partitions[replica.partition as usize].replicas
+    }
+
+    #[cold]
+    fn violate(&mut self, property: Property, partition: u32, records: u64) {
+        let (at, partition) = (self.now, partition as usize);
+        self.findings.add(Violation {
+            property,
+            cause: Cause::Unknown,
+            allowed_by: None,
+            at,
+            partition,
+            records,
+        });
+    }
+
+    #[inline]
+    fn expect(&mut self, is_consistent: bool, partition: u32) {
+        if !is_consistent {
+            self.violate(Property::HistoryIsConsistent, partition, 0);
+        }
+    }
+
+    #[inline]
+    fn offer(&mut self, records: u32, was_blocked: bool) -> Offer {
+        self.findings.records.offered += u64::from(records);
+        self.findings.overview.current().offered += u64::from(records);
+        Offer { at: self.now, records, was_blocked }
+    }
+
+    fn refuse(&mut self, stream: Stream, records: u32) {
+        let producer = &mut self.producers[stream.producer as usize];
+        let Ok(offer) = producer.stream(stream.partition).unblock(records) else {
+            return self.expect(false, stream.partition);
+        };
+        self.waits.add(stream.partition as usize, producer.promises.linger, offer, self.now);
+        self.findings.overview.add_wait(offer.at, self.now - offer.at, records);
+        self.findings.overview.current().failed += u64::from(records);
+        self.findings.records.failed += u64::from(records);
+    }
+
+    #[inline]
+    fn complete(&mut self, batch: Batch, outcome: Outcome) {
+        let Stream { producer, partition } = batch.stream;
+        let producer = &mut self.producers[producer as usize];
+        let ProducerPromises { acks, linger, .. } = producer.promises;
+        let (stream, now, records) = (producer.stream(partition), self.now, u64::from(batch.records));
+        let result = stream.complete(batch, |offer| {
+            self.waits.add(partition as usize, linger, offer, now);
+            self.findings.overview.add_wait(offer.at, now - offer.at, offer.records);
+            if outcome == Outcome::Acknowledged {
+                self.waits.add_latency(acks, offer, now);
+            }
+        });
+        if acks != Acks::None {
+            stream.settle(batch, outcome);
+        }
+        if outcome == Outcome::Acknowledged {
+            self.acknowledged += records;
+            self.in_transit += if acks == Acks::None { records } else { 0 };
+            self.findings.overview.current().acknowledged += records;
+        } else {
+            self.findings.records.failed += records;
+            self.findings.overview.current().failed += records;
+        }
+        self.expect(result.is_ok(), partition);
+    }
+
+    /// A batch with acks=0 reached the end of its way.
+    fn end_transit(&mut self, batch: Batch) {
+        let rest = self.in_transit.checked_sub(batch.records.into());
+        self.in_transit = rest.unwrap_or(0);
+        self.expect(rest.is_some(), batch.stream.partition);
+    }
+
+    fn discard(&mut self, batch: Batch) {
+        self.end_transit(batch);
+        let (partition, records) = (batch.stream.partition as usize, batch.records.into());
+        let discarded = &mut self.partitions[partition].discarded;
+        match discarded.last_mut().filter(|last| self.now - last.at < BURST) {
+            Some(last) => last.records += records,
+            None => discarded.push(Loss {
+                at: self.now,
+                partition,
+                leader: None,
+                records,
+                acks: Acks::None,
+                cause: Cause::AcksZero,
+                allowed_by: Some(Allowance::AcksZero),
+            }),
+        }
+    }
+
+    #[inline]
+    fn append(&mut self, replica: Replica, span: Span, batch: Batch) {
+        let producer = &mut self.producers[batch.stream.producer as usize];
+        let ProducerPromises { acks, is_idempotent, .. } = producer.promises;
+        let history = &mut self.partitions[replica.partition as usize];
+        let found = (acks != Acks::None).then(|| {
+            producer.stream(replica.partition).append(batch, span, history.replicas.log(replica.broker))
+        });
+        history.written.add(span, acks);
+        let follows = history.replicas.append(replica.broker, span);
+        self.expect(follows && span.records() == u64::from(batch.records), replica.partition);
+        self.findings.has_idempotence |= is_idempotent;
+        let Some(found) = found else { return self.end_transit(batch) };
+        let (partition, records) = (replica.partition as usize, span.records());
+        if found.is_duplicate {
+            let duplicates = &mut self.partitions[partition].duplicates;
+            match duplicates.last_mut().filter(|last| self.now - last.at < BURST) {
+                Some(last) => last.records += records,
+                None => duplicates.push(Duplicate { at: self.now, partition, records }),
+            }
+        }
+        if is_idempotent && (found.is_duplicate || found.is_out_of_order) {
+            let property = if found.is_duplicate { Property::NoDuplicates } else { Property::NoReordering };
+            self.violate(property, replica.partition, records);
+        }
+    }
+
+    #[inline]
+    fn read(&mut self, consumer: u32, partition: u32, span: Span) {
+        let readers = &mut self.partitions[partition as usize].readers;
+        let index = readers.binary_search_by_key(&consumer, |(own, _)| *own).unwrap_or_else(|index| {
+            readers.insert(index, (consumer, Reader::default()));
+            index
+        });
+        self.findings.reads.again += readers[index].1.read(span);
+        self.findings.reads.read += span.records();
+        self.findings.overview.current().read += span.records();
+    }
+}

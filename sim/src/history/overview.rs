@@ -1,0 +1,110 @@
+//! The whole cluster over time, in a fixed number of intervals.
+
+use super::PartitionCounts;
+use crate::engine::{SimDuration, SimTime};
+
+const INTERVALS_MAX: u64 = 300;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Overview {
+    /// The length of an interval: 1, 2 or 5 times a power of ten. The last one can be shorter.
+    pub interval: SimDuration,
+    intervals: Vec<Interval>,
+    /// When the run ended.
+    pub(super) end: SimTime,
+    /// The interval of the latest event, and when the next one begins.
+    current: usize,
+    next_begins: SimTime,
+}
+
+/// The sums of all clients in one interval.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Interval {
+    /// Records that applications passed to producers.
+    pub offered: u64,
+    pub acknowledged: u64,
+    pub failed: u64,
+    pub read: u64,
+    /// Acknowledged records that the partition dropped in this interval.
+    pub lost: u64,
+    /// Failed attempts to send a batch.
+    pub errors: u64,
+    /// The longest wait of the records that were offered in this interval, whatever their outcome.
+    pub wait_max: SimDuration,
+    /// The sum of those waits, in nanoseconds.
+    wait_sum: u128,
+    /// The highest numbers at any time in the interval.
+    pub partitions: PartitionCounts,
+}
+
+impl Interval {
+    /// The mean wait of the records that were offered in this interval; `None` if there are none.
+    pub fn wait_mean(&self) -> Option<SimDuration> {
+        let nanos = self.wait_sum.checked_div(self.offered.into())?;
+        Some(SimDuration::from_nanos(nanos as u64))
+    }
+}
+
+impl Overview {
+    pub(super) fn new(duration: SimDuration) -> Self {
+        let mut lengths = (0..18).flat_map(|power| [1, 2, 5].map(|digit| digit * 10_u64.pow(power)));
+        let length = lengths.find(|&length| duration.as_nanos().div_ceil(length) <= INTERVALS_MAX);
+        let interval =
+            SimDuration::from_nanos(length.expect("the longest run has 300 intervals of 10^17 ns"));
+        let count = duration.as_nanos().div_ceil(interval.as_nanos()).max(1) as usize;
+        let intervals = vec![Interval::default(); count];
+        Overview {
+            interval,
+            intervals,
+            end: SimTime::ZERO,
+            current: 0,
+            next_begins: SimTime::ZERO + interval,
+        }
+    }
+
+    /// Each interval with its times in nanoseconds: at most 300, from time 0 to the end of the run.
+    pub fn iter(&self) -> impl Iterator<Item = (std::ops::Range<u64>, Interval)> + '_ {
+        let (length, end) = (self.interval.as_nanos(), self.end.as_nanos());
+        let times = (0..).map(move |index| index * length..end.min((index + 1) * length));
+        times.take_while(|time| !time.is_empty()).zip(self.intervals.iter().copied())
+    }
+
+    /// Moves to the interval of `now`. The numbers of partitions were `counts` until now.
+    #[inline]
+    pub(super) fn advance(&mut self, now: SimTime, counts: PartitionCounts) {
+        while now >= self.next_begins && self.current + 1 < self.intervals.len() {
+            self.current += 1;
+            self.next_begins += self.interval;
+            self.intervals[self.current].partitions = counts;
+        }
+    }
+
+    #[inline]
+    pub(super) fn current(&mut self) -> &mut Interval {
+        &mut self.intervals[self.current]
+    }
+
+    /// The interval of an earlier time.
+    #[inline]
+    pub(super) fn at(&mut self, at: SimTime) -> &mut Interval {
+        let is_current = at + self.interval >= self.next_begins;
+        let index =
+            if is_current { self.current } else { (at.as_nanos() / self.interval.as_nanos()) as usize };
+        &mut self.intervals[index]
+    }
+
+    #[inline]
+    pub(super) fn add_wait(&mut self, offered_at: SimTime, wait: SimDuration, records: u32) {
+        let interval = self.at(offered_at);
+        interval.wait_max = interval.wait_max.max(wait);
+        interval.wait_sum += u128::from(wait.as_nanos()) * u128::from(records);
+    }
+
+    pub(super) fn add_counts(&mut self, counts: PartitionCounts) {
+        let highest = &mut self.current().partitions;
+        highest.under_replicated = highest.under_replicated.max(counts.under_replicated);
+        highest.under_min_isr = highest.under_min_isr.max(counts.under_min_isr);
+        highest.offline = highest.offline.max(counts.offline);
+        highest.unavailable = highest.unavailable.max(counts.unavailable);
+    }
+}

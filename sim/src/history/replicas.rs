@@ -1,0 +1,362 @@
+//! The logs of one partition: which records survive, and why the others do not.
+
+use super::event::Removal;
+use super::log::{Log, Span};
+use super::{Allowance, Cause};
+use crate::engine::SimTime;
+use crate::protocol::profile::Defect;
+use crate::protocol::{Acks, Offset, TermId};
+use std::collections::BTreeMap;
+
+/// Orders the elections and removals of one partition. Several can happen at the same time.
+type Step = u32;
+
+#[derive(Clone, Debug)]
+struct ReplicaLog {
+    broker: i32,
+    log: Log,
+    high_watermark: Offset,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum TenureKind {
+    Elected,
+    ElectedUncleanly,
+    /// The elected broker began to lead.
+    Led,
+}
+
+/// The time from one election, or from its taking effect, to the next.
+#[derive(Clone, Copy, Debug)]
+struct Tenure {
+    step: Step,
+    at: SimTime,
+    broker: i32,
+    kind: TenureKind,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Removed {
+    step: Step,
+    at: SimTime,
+    broker: i32,
+    span: Span,
+    reason: Removal,
+}
+
+/// A defect affected these records on one broker.
+#[derive(Clone, Copy, Debug)]
+struct Evidence {
+    step: Step,
+    broker: i32,
+    span: Span,
+    cause: Cause,
+}
+
+/// Two replicas had different records below both high watermarks.
+#[derive(Clone, Copy, Debug)]
+struct Divergence {
+    at: SimTime,
+    spans: [Span; 2],
+    /// Both logs have the same record further on, so no truncation will repair them.
+    is_permanent: bool,
+}
+
+/// The broker that began to lead in the highest epoch.
+#[derive(Clone, Debug)]
+struct LatestLeader {
+    broker: i32,
+    epoch: i32,
+    /// Its log when it stopped leading; `None` while it leads.
+    final_log: Option<Log>,
+}
+
+/// When and why records were dropped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Explanation {
+    pub at: SimTime,
+    /// The broker that was elected without them.
+    pub leader: Option<i32>,
+    pub cause: Cause,
+    pub allowed_by: Option<Allowance>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Replicas {
+    logs: Vec<ReplicaLog>,
+    min_insync_replicas: u32,
+    step: Step,
+    leader: Option<LatestLeader>,
+    tenures: Vec<Tenure>,
+    removed: BTreeMap<TermId, Vec<Removed>>,
+    /// Records that a leader counted on although the broker may have lacked them.
+    counted_on: Vec<Evidence>,
+    /// Records that a follower kept although its leader had others.
+    kept_wrongly: Vec<Evidence>,
+    /// Records that a follower kept beyond the end of its leader's log. The leader can write others there before
+    /// the next fetch.
+    kept_ahead: Vec<Evidence>,
+    divergences: Vec<Divergence>,
+}
+
+impl Replicas {
+    pub fn new(brokers: &[i32], min_insync_replicas: u32) -> Self {
+        let empty = |&broker| ReplicaLog { broker, log: Log::default(), high_watermark: 0 };
+        Replicas {
+            logs: brokers.iter().map(empty).collect(),
+            min_insync_replicas,
+            step: 0,
+            leader: None,
+            tenures: Vec::new(),
+            removed: BTreeMap::new(),
+            counted_on: Vec::new(),
+            kept_wrongly: Vec::new(),
+            kept_ahead: Vec::new(),
+            divergences: Vec::new(),
+        }
+    }
+
+    #[inline]
+    fn index(&self, broker: i32) -> usize {
+        self.logs.iter().position(|own| own.broker == broker).expect("events name only replicas")
+    }
+
+    #[inline]
+    pub fn log(&self, broker: i32) -> &Log {
+        &self.logs[self.index(broker)].log
+    }
+
+    fn next_step(&mut self) -> Step {
+        self.step += 1;
+        self.step
+    }
+
+    /// Returns how many records a follower kept wrongly because it fetches past them.
+    #[inline]
+    pub fn fetch_past(&mut self, broker: i32) -> u64 {
+        let mut records = 0;
+        while let Some(index) = self.kept_ahead.iter().position(|kept| kept.broker == broker) {
+            let kept = self.kept_ahead.remove(index);
+            for span in self.lost(kept.span) {
+                records += span.records();
+                self.kept_wrongly.push(Evidence { span, ..kept });
+            }
+        }
+        records
+    }
+
+    /// Returns whether the records follow the end of the log.
+    #[inline]
+    pub fn append(&mut self, broker: i32, span: Span) -> bool {
+        let index = self.index(broker);
+        let log = &mut self.logs[index].log;
+        let follows = log.end() == span.start;
+        log.append(span);
+        follows
+    }
+
+    #[inline]
+    pub fn set_high_watermark(&mut self, at: SimTime, broker: i32, offset: Offset) {
+        let index = self.index(broker);
+        // A divergence can only disappear when a high watermark falls or a log is truncated.
+        if offset < self.logs[index].high_watermark {
+            self.compare_logs(at);
+        }
+        self.logs[index].high_watermark = offset;
+    }
+
+    pub fn truncate(&mut self, at: SimTime, broker: i32, to: Offset, reason: Removal) {
+        let (index, step) = (self.index(broker), self.next_step());
+        self.set_high_watermark(at, broker, to.min(self.logs[index].high_watermark));
+        self.kept_ahead.retain(|kept| kept.broker != broker);
+        for span in self.logs[index].log.truncate(to) {
+            self.removed.entry(span.term).or_default().push(Removed { step, at, broker, span, reason });
+        }
+    }
+
+    /// Returns how many records the follower kept although its leader has others at their offsets.
+    pub fn reconcile(&mut self, broker: i32, leader: i32, rule: Defect) -> u64 {
+        let (step, cause) = (self.step, Cause::Defect(rule));
+        let kept: Vec<_> = self.log(broker).differences(self.log(leader), Offset::MAX).collect();
+        self.kept_wrongly.extend(kept.iter().map(|&[span, _]| Evidence { step, broker, span, cause }));
+        let ahead: Vec<_> = self.log(broker).between(self.log(leader).end(), Offset::MAX).collect();
+        self.kept_ahead.retain(|kept| kept.broker != broker);
+        self.kept_ahead.extend(ahead.into_iter().map(|span| Evidence { step, broker, span, cause }));
+        kept.iter().map(|[span, _]| span.records()).sum()
+    }
+
+    pub fn count_on(&mut self, broker: i32, span: Span, cause: Cause) {
+        self.counted_on.push(Evidence { step: self.step, broker, span, cause });
+    }
+
+    pub fn elect(&mut self, at: SimTime, broker: i32, is_unclean: bool) {
+        let kind = if is_unclean { TenureKind::ElectedUncleanly } else { TenureKind::Elected };
+        let step = self.next_step();
+        self.tenures.push(Tenure { step, at, broker, kind });
+    }
+
+    pub fn lead(&mut self, at: SimTime, broker: i32, epoch: i32) {
+        if self.leader.as_ref().is_none_or(|latest| latest.epoch <= epoch) {
+            self.leader = Some(LatestLeader { broker, epoch, final_log: None });
+        }
+        if self.tenures.last().is_some_and(|elected| elected.broker == broker) {
+            let step = self.next_step();
+            self.tenures.push(Tenure { step, at, broker, kind: TenureKind::Led });
+        }
+    }
+
+    pub fn resign(&mut self, broker: i32) {
+        let index = self.index(broker);
+        if let Some(latest) = self.leader.as_mut().filter(|latest| latest.broker == broker) {
+            latest.final_log.get_or_insert_with(|| self.logs[index].log.clone());
+        }
+    }
+
+    /// The parts of `span` that the partition has lost.
+    ///
+    /// A record survives if the elected leader has it. Before that broker leads, a record also survives if the
+    /// leader before had it and any replica still has it.
+    pub fn lost(&self, span: Span) -> Vec<Span> {
+        let (Some(elected), Some(latest)) = (self.tenures.last(), &self.leader) else { return Vec::new() };
+        let latest_log = latest.final_log.as_ref().unwrap_or(self.log(latest.broker));
+        let mut lost = Vec::new();
+        for part in self.log(elected.broker).missing(span) {
+            let mut dropped = latest_log.missing(part);
+            let destroyed = self.logs.iter().fold(part.without(dropped.clone()), |rest, replica| {
+                rest.into_iter().flat_map(|rest| replica.log.missing(rest)).collect()
+            });
+            dropped.extend(destroyed);
+            dropped.sort_unstable();
+            lost.extend(dropped);
+        }
+        lost
+    }
+
+    /// The records of the elected leader from offset `start` up to `end`.
+    pub fn surviving(&self, start: Offset, end: Offset) -> impl Iterator<Item = Span> + '_ {
+        self.tenures.last().into_iter().flat_map(move |elected| self.log(elected.broker).between(start, end))
+    }
+
+    fn removals(&self, span: Span) -> impl DoubleEndedIterator<Item = &Removed> + Clone {
+        let of_term = self.removed.get(&span.term).into_iter().flatten();
+        of_term.filter(move |removed| removed.span.intersect(span).is_some())
+    }
+
+    /// Splits `span` into parts whose records all have the same history.
+    pub fn uniform_parts(&self, span: Span) -> Vec<Span> {
+        let held = self.logs.iter().flat_map(|replica| replica.log.between(span.start, span.end));
+        let others = self.removals(span).map(|removed| removed.span);
+        let evidence = self.counted_on.iter().chain(&self.kept_wrongly);
+        let others = others.chain(held).chain(evidence.map(|evidence| evidence.span));
+        let mut bounds: Vec<Offset> =
+            others.chain([span]).flat_map(|other| [other.start, other.end]).collect();
+        bounds.sort_unstable();
+        bounds.windows(2).filter_map(|pair| span.clip(pair[0], pair[1])).collect()
+    }
+
+    /// The last step at which a broker had the records; `None` if it never had them.
+    fn held_until(&self, broker: i32, span: Span) -> Option<Step> {
+        if self.log(broker).overlaps(span) {
+            return Some(Step::MAX);
+        }
+        self.removals(span).rfind(|removed| removed.broker == broker).map(|removed| removed.step)
+    }
+
+    /// Explains the loss of records with the same history, which were sent with `acks`.
+    pub fn explain(&self, span: Span, acks: Acks, end: SimTime) -> Explanation {
+        let held: Vec<_> = self.logs.iter().map(|replica| self.held_until(replica.broker, span)).collect();
+        let survived = |step: Step| held.iter().any(|until| *until > Some(step));
+        // The elections from the last leader that had the records to the first one that led without them.
+        let had_them = self.tenures.iter().rposition(|own| held[self.index(own.broker)] > Some(own.step));
+        let later = &self.tenures[had_them.map_or(self.tenures.len(), |index| index + 1)..];
+        let led = later.iter().position(|tenure| tenure.kind == TenureKind::Led);
+        let elections = &later[..led.map_or(later.len(), |index| index + 1)];
+        let until = led.map_or(Step::MAX, |index| later[index].step);
+        let leader = elections.last().map(|tenure| tenure.broker);
+
+        let removals = self.removals(span).filter(|removed| removed.step < until);
+        let is_fault = |removed: &&Removed| matches!(removed.reason, Removal::PowerLoss | Removal::DiskLoss);
+        let destroyed = removals.clone().filter(is_fault);
+        let was_destroyed = |own: &&ReplicaLog| destroyed.clone().any(|removed| removed.broker == own.broker);
+        let copies = self.logs.iter().filter(was_destroyed).count() as u32;
+        let unclean =
+            elections.iter().find(|own| own.kind == TenureKind::ElectedUncleanly && survived(own.step));
+
+        let by_acks = match acks {
+            Acks::None => Some((Cause::AcksZero, Allowance::AcksZero)),
+            Acks::Leader => Some((Cause::AcksOne, Allowance::AcksOne)),
+            Acks::All => None,
+        };
+        let applies = |evidence: &&Evidence| {
+            Some(evidence.broker) == leader
+                && evidence.step < until
+                && span.clip(evidence.span.start, evidence.span.end).is_some()
+        };
+        let counted_on = self.counted_on.iter().filter(|evidence| span.term <= evidence.span.term);
+        let cause = (unclean.map(|_| Cause::UncleanElection))
+            .or_else(|| removals.clone().rfind(|removed| Some(removed.broker) == leader)?.cause())
+            .or(by_acks.map(|(cause, _)| cause).filter(|_| leader.is_some()))
+            .or_else(|| Some(self.kept_wrongly.iter().chain(counted_on).rfind(applies)?.cause))
+            .or_else(|| destroyed.clone().next_back().filter(|last| !survived(last.step))?.cause());
+        let allowed_by = (unclean.map(|_| Allowance::UncleanElection))
+            .or(by_acks.map(|(_, allowance)| allowance))
+            .or((copies >= self.min_insync_replicas)
+                .then_some(Allowance::DestroyedCopies(self.min_insync_replicas)));
+        let election =
+            unclean.or(elections.iter().rfind(|own| own.kind != TenureKind::Led)).or(elections.last());
+        let at = election.map(|tenure| tenure.at).or(removals.clone().next_back().map(|removed| removed.at));
+        Explanation { at: at.unwrap_or(end), leader, cause: cause.unwrap_or(Cause::Unknown), allowed_by }
+    }
+
+    /// Records where two logs differ below both high watermarks.
+    pub fn compare_logs(&mut self, at: SimTime) {
+        for (index, one) in self.logs.iter().enumerate() {
+            for other in &self.logs[..index] {
+                let end = one.high_watermark.min(other.high_watermark);
+                let Some(spans) = one.log.differences(&other.log, end).next() else { continue };
+                let is_permanent =
+                    one.log.between(spans[0].end, Offset::MAX).any(|own| other.log.overlaps(own));
+                let key = |spans: [Span; 2]| (spans[0].start, spans.map(|span| span.term));
+                match self.divergences.iter_mut().find(|known| key(known.spans) == key(spans)) {
+                    Some(known) => known.is_permanent |= is_permanent,
+                    None => self.divergences.push(Divergence { at, spans, is_permanent }),
+                }
+            }
+        }
+    }
+
+    /// Explains each divergence. `acks_of` gives the setting with which a record was sent.
+    ///
+    /// After an allowed loss, a replica has the lost records until it follows the new leader. That is no divergence.
+    pub fn divergences(&self, acks_of: impl Fn(Span) -> Acks) -> impl Iterator<Item = Explanation> {
+        self.divergences.iter().filter_map(move |&Divergence { at, spans, is_permanent }| {
+            let older = spans[0].min(spans[1]);
+            let dropped = spans.into_iter().find(|&span| !self.lost(span).is_empty()).unwrap_or(older);
+            let first = Span { end: dropped.start + 1, ..dropped };
+            let loss = self.explain(first, acks_of(first), at);
+            let is_kept = |kept: &&Evidence| spans.iter().any(|span| span.intersect(kept.span).is_some());
+            let cause = match self.kept_wrongly.iter().find(is_kept) {
+                None if !is_permanent && loss.allowed_by.is_some() => return None,
+                Some(kept) if kept.cause == Cause::Defect(Defect::Kafka1211) => kept.cause,
+                // A leader that lost its records can write others in the same epoch, which no later rule notices.
+                _ if matches!(loss.cause, Cause::PowerLoss | Cause::DiskLoss) => loss.cause,
+                Some(kept) => kept.cause,
+                None if is_permanent => Cause::Unknown,
+                None => loss.cause,
+            };
+            Some(Explanation { at, cause, ..loss })
+        })
+    }
+}
+
+impl Removed {
+    /// The cause of the loss if this broker leads afterwards.
+    fn cause(&self) -> Option<Cause> {
+        match self.reason {
+            Removal::Truncation(defect) => defect.map(Cause::Defect),
+            Removal::Reassignment => Some(Cause::RemovedReplicaElected),
+            Removal::PowerLoss => Some(Cause::PowerLoss),
+            Removal::DiskLoss => Some(Cause::DiskLoss),
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! The records of one producer for one partition, from `send` to their outcome.
+
+use super::log::{Log, Span};
+use super::{Batch, Contradiction};
+use crate::engine::SimTime;
+use smallvec::SmallVec;
+use std::collections::{BTreeMap, VecDeque};
+
+/// Records that the application passed to the producer together.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Offer {
+    pub at: SimTime,
+    pub records: u32,
+    /// They waited for `buffer.memory`.
+    pub was_blocked: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Outcome {
+    Pending,
+    Acknowledged,
+    Failed,
+}
+
+/// A batch, and where leaders appended it.
+#[derive(Clone, Debug)]
+pub(super) struct Copies {
+    first: u64,
+    pub records: u32,
+    pub outcome: Outcome,
+    /// A broker may append it after the producer has its outcome.
+    is_uncertain: bool,
+    pub spans: SmallVec<[Span; 1]>,
+}
+
+/// The ways in which an append differs from "once and in order".
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Irregularity {
+    /// The log already has the batch.
+    pub is_duplicate: bool,
+    /// The log already has a later batch.
+    pub is_out_of_order: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct StreamHistory {
+    /// The number of the next record that gets memory.
+    next: u64,
+    /// Records with memory and without an outcome, by the number of the first one.
+    buffered: VecDeque<(u64, Offer)>,
+    blocked: VecDeque<Offer>,
+    /// Batches without an outcome that were appended, or may be.
+    open: VecDeque<Copies>,
+    /// Batches with an outcome, other than those that were appended once and acknowledged.
+    irregular: BTreeMap<u64, Copies>,
+    /// The latest append that was in order, by the number of its first record.
+    newest: Option<(u64, Span)>,
+}
+
+impl StreamHistory {
+    #[inline]
+    pub fn buffer(&mut self, offer: Offer) {
+        self.buffered.push_back((self.next, offer));
+        self.next += u64::from(offer.records);
+    }
+
+    pub fn block(&mut self, offer: Offer) {
+        self.blocked.push_back(offer);
+    }
+
+    /// Removes records from the oldest blocked offer.
+    pub fn unblock(&mut self, records: u32) -> Result<Offer, Contradiction> {
+        let oldest =
+            self.blocked.front_mut().filter(|oldest| oldest.records >= records).ok_or(Contradiction)?;
+        oldest.records -= records;
+        let offer = Offer { records, ..*oldest };
+        self.blocked.pop_front_if(|oldest| oldest.records == 0);
+        Ok(offer)
+    }
+
+    /// Removes the records of a batch from the buffer, and calls `each` for the offers that they are part of.
+    #[inline]
+    pub fn complete(&mut self, batch: Batch, mut each: impl FnMut(Offer)) -> Result<(), Contradiction> {
+        let (mut next, end) = (batch.first, batch.first + u64::from(batch.records));
+        let is_before = |(first, offer): &(u64, Offer)| first + u64::from(offer.records) <= batch.first;
+        let mut index = if self.buffered.front().is_some_and(is_before) {
+            self.buffered.partition_point(is_before)
+        } else {
+            0
+        };
+        while next < end {
+            let (first, offer) =
+                *self.buffered.get(index).filter(|(first, _)| *first <= next).ok_or(Contradiction)?;
+            let (before, offer_end) = ((next - first) as u32, first + u64::from(offer.records));
+            let until = end.min(offer_end);
+            each(Offer { records: (until - next) as u32, ..offer });
+            // An offer can be spread over several batches.
+            self.buffered.remove(index);
+            if until < offer_end {
+                self.buffered.insert(index, (until, Offer { records: (offer_end - until) as u32, ..offer }));
+            }
+            if before > 0 {
+                self.buffered.insert(index, (first, Offer { records: before, ..offer }));
+                index += 1;
+            }
+            next = until;
+        }
+        Ok(())
+    }
+
+    #[inline]
+    fn copies(&mut self, batch: Batch) -> &mut Copies {
+        if let Some(known) = self.irregular.get_mut(&batch.first) {
+            return known;
+        }
+        let index = self.open.iter().rposition(|open| open.first == batch.first).unwrap_or_else(|| {
+            self.open.push_back(Copies::of(batch));
+            self.open.len() - 1
+        });
+        &mut self.open[index]
+    }
+
+    pub fn mark_uncertain(&mut self, batch: Batch) {
+        self.copies(batch).is_uncertain = true;
+    }
+
+    /// A leader whose log is `log` appends a batch.
+    #[inline]
+    pub fn append(&mut self, batch: Batch, span: Span, log: &Log) -> Irregularity {
+        let copies = self.copies(batch);
+        let is_duplicate = copies.spans.iter().any(|&earlier| log.overlaps(earlier));
+        copies.spans.push(span);
+        let is_out_of_order = self.newest.is_some_and(|(first, newest)| {
+            let later = self.open.iter().filter(|open| open.first > batch.first).flat_map(|open| &open.spans);
+            first > batch.first && later.chain([&newest]).any(|&span| log.overlaps(span))
+        });
+        if !is_out_of_order {
+            self.newest = Some((batch.first, span));
+        }
+        Irregularity { is_duplicate, is_out_of_order: is_out_of_order && !is_duplicate }
+    }
+
+    /// Records the outcome of a batch that waited for a response.
+    #[inline]
+    pub fn settle(&mut self, batch: Batch, outcome: Outcome) {
+        let index = self.open.iter().position(|open| open.first == batch.first);
+        let copies = index.and_then(|index| self.open.remove(index)).unwrap_or_else(|| Copies::of(batch));
+        if copies.is_uncertain || copies.spans.len() != usize::from(outcome == Outcome::Acknowledged) {
+            self.irregular.insert(batch.first, Copies { outcome, ..copies });
+        }
+    }
+
+    /// The batches for which "appended" does not mean "acknowledged, and appended only there".
+    pub fn special_batches(&self) -> impl Iterator<Item = &Copies> {
+        self.open.iter().chain(self.irregular.values())
+    }
+
+    /// The records without an outcome.
+    pub fn pending(&self) -> impl Iterator<Item = Offer> + '_ {
+        self.buffered.iter().map(|(_, offer)| *offer).chain(self.blocked.iter().copied())
+    }
+}
+
+impl Copies {
+    fn of(Batch { first, records, .. }: Batch) -> Self {
+        Copies { first, records, outcome: Outcome::Pending, is_uncertain: false, spans: SmallVec::new() }
+    }
+}

@@ -1,0 +1,70 @@
+//! The time from `send` to the outcome, for each record.
+
+use super::latency::LatencyRecorder;
+use super::stream::Offer;
+use super::written::ACKS;
+use crate::engine::{SimDuration, SimTime};
+use crate::protocol::Acks;
+
+/// A record is delayed if it waits for longer than this plus `linger.ms`.
+pub const DELAY_THRESHOLD: SimDuration = SimDuration::from_secs(1);
+
+/// Later stalls of a partition are added to the last one.
+const STALLS_MAX: usize = 64;
+
+/// A time in which some delayed record of one partition was always waiting.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Stall {
+    pub partition: usize,
+    pub from: SimTime,
+    pub until: SimTime,
+    /// The longest wait of one record.
+    pub wait_max: SimDuration,
+    /// Some of the records waited for `buffer.memory`.
+    pub was_blocked: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Waits {
+    /// Of acknowledged records, by `acks`.
+    pub latency: [LatencyRecorder; ACKS.len()],
+    pub longest: SimDuration,
+    pub delayed: u64,
+    /// By partition.
+    pub stalls: Vec<Vec<Stall>>,
+    /// The stalls of all partitions, merged. Each is longer than a second.
+    pub cluster: Vec<Stall>,
+}
+
+impl Waits {
+    #[inline]
+    pub fn add_latency(&mut self, acks: Acks, offer: Offer, now: SimTime) {
+        self.latency[acks as usize].record((now - offer.at).as_nanos(), offer.records.into());
+    }
+
+    /// The wait of some records ends, because they have an outcome or because the run ends.
+    #[inline]
+    pub fn add(&mut self, partition: usize, linger: SimDuration, offer: Offer, now: SimTime) {
+        let wait_max = now - offer.at;
+        self.longest = self.longest.max(wait_max);
+        if wait_max > DELAY_THRESHOLD + linger {
+            self.delayed += u64::from(offer.records);
+            let stall =
+                Stall { partition, from: offer.at, until: now, wait_max, was_blocked: offer.was_blocked };
+            add_stall(&mut self.stalls[partition], stall, STALLS_MAX);
+            add_stall(&mut self.cluster, stall, usize::MAX);
+        }
+    }
+}
+
+/// Adds a stall that ends last, and merges it with those that it overlaps.
+fn add_stall(stalls: &mut Vec<Stall>, mut stall: Stall, count_max: usize) {
+    while let Some(&last) = stalls.last().filter(|last| last.until >= stall.from || stalls.len() == count_max)
+    {
+        stall.from = stall.from.min(last.from);
+        stall.wait_max = stall.wait_max.max(last.wait_max);
+        stall.was_blocked |= last.was_blocked;
+        stalls.pop();
+    }
+    stalls.push(stall);
+}

@@ -1,0 +1,61 @@
+//! A cluster together with the checker of its history.
+
+use crate::cluster::{Cluster, ClusterSpec, Observer, RunEnd, RunOptions, RunSummary, SpecError, Tee};
+use crate::engine::SimTime;
+use crate::history::{HistoryChecker, Violation};
+
+/// One run of a cluster. A clone continues as the original does.
+#[derive(Clone)]
+pub struct Simulation {
+    cluster: Cluster,
+    checker: HistoryChecker,
+}
+
+/// isrlab contradicted itself, so the results of the run cannot be trusted.
+#[derive(Clone, Debug, PartialEq)]
+pub struct SelfCheckFailure {
+    /// The first one.
+    pub violation: Violation,
+    pub summary: RunSummary,
+}
+
+impl std::fmt::Display for SelfCheckFailure {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "this is a bug in isrlab: {}", self.violation)
+    }
+}
+
+impl Simulation {
+    /// Builds the cluster and schedules its first events.
+    ///
+    /// # Errors
+    /// If the specification is not valid. Everything that the scenario loader accepts is valid.
+    pub fn new(spec: &ClusterSpec, seed: u64) -> Result<Self, SpecError> {
+        let mut cluster = Cluster::new(spec, seed)?;
+        let mut checker = HistoryChecker::new(cluster.promises());
+        cluster.emit_initial_state(&mut checker);
+        Ok(Simulation { cluster, checker })
+    }
+
+    /// Runs to the end of the duration, including the events at that time.
+    ///
+    /// `keep_going` is called regularly with the virtual time; `false` interrupts the run. A violated guarantee of
+    /// Kafka does not: it is in [`RunSummary::history`].
+    ///
+    /// # Errors
+    /// If a self-check of isrlab failed.
+    pub fn run(
+        &mut self,
+        options: &RunOptions,
+        observer: &mut dyn Observer,
+        keep_going: &mut dyn FnMut(SimTime) -> bool,
+    ) -> Result<(RunEnd, RunSummary), Box<SelfCheckFailure>> {
+        let mut both = Tee { checker: &mut self.checker, observer };
+        let (end, mut summary) = self.cluster.run(options, &mut both, keep_going);
+        summary.history = self.checker.clone().finish(SimTime::from_nanos(summary.duration_ns));
+        match summary.history.self_check_failure() {
+            Some(&violation) => Err(Box::new(SelfCheckFailure { violation, summary })),
+            None => Ok((end, summary)),
+        }
+    }
+}
