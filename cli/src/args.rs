@@ -216,7 +216,7 @@ pub struct ReplayArgs {
     /// Number of parallel runs; it does not affect results [default: all cores]
     #[arg(long, value_name = "N")]
     pub threads: Option<NonZeroUsize>,
-    /// Exit with 3 if a fault never happened or an expectation was skipped or never tested
+    /// Exit with 1 on a loss that the settings allow, and with 3 if a fault never happened or an expectation was skipped or never tested
     #[arg(long)]
     pub strict: bool,
     #[command(flatten)]
@@ -286,7 +286,7 @@ pub struct SweepArgs {
     /// Number of parallel runs; it does not affect results [default: all cores]
     #[arg(long, value_name = "N")]
     pub threads: Option<NonZeroUsize>,
-    /// Exit with 3 if an expectation was skipped or never tested
+    /// Exit with 1 on a loss that the settings allow, and with 3 if an expectation was skipped or never tested
     #[arg(long)]
     pub strict: bool,
     #[command(flatten)]

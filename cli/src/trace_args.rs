@@ -72,7 +72,7 @@ pub enum Sight {
     Election,
     /// A fault begins
     Fault,
-    /// An invariant is violated
+    /// A property is violated
     Violation,
 }
 

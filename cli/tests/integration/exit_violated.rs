@@ -62,7 +62,11 @@ fn a_violation_shows_its_time_its_cause_and_the_command_that_repeats_it() {
     };
     let again = lab.run_line(&line).code(1);
     assert_eq!(block(&again), block(&got), "the command repeats something else");
-    assert!(got.out.contains("No-divergence is violated under kafka-3.9-zk;"), "{}", got.shown());
+    assert!(
+        got.out.contains("The property no-divergence is violated under kafka-3.9-zk;"),
+        "{}",
+        got.shown()
+    );
 }
 
 #[test]

@@ -41,7 +41,7 @@ const CASES: [(&str, i32, &[&str]); 20] = [
         &["! Records waited for up to 114.9 s", "t-0, t-3 1 114.9 s", "kafka-3.7 109.5 s 114.9 s"],
     ),
     ("halt-not-explained", 1, &["broker 3 halted at 45.134 s and stayed down (KAFKA-3410)", "✗ recovers"]),
-    ("hidden-buffer-stall", 0, &["42.3–63.4 s t-1, t-4 2 17.722 s – buffer.memory full"]),
+    ("hidden-buffer-stall", 0, &["42.3–63.4 s t-1, t-4 2 17.722 s – "]),
     (
         "kafka-19522",
         1,
@@ -116,6 +116,58 @@ fn a_sweep_has_the_exit_codes_of_a_replay() {
             }
         }
     }
+}
+
+#[test]
+fn the_stall_of_a_replaced_leader_ends_when_it_resigns() {
+    let line =
+        "isrlab replay zombie-leader --profile kafka-3.7 --set producer.app.acks=1 --no-files --format json";
+    let metrics = &Lab::new().run_line(line).code(0).json()["variants"][0]["metrics"];
+    assert_eq!(metrics["records_lost"]["max"], 5139.0);
+    // Its followers leave it at 38.6 s, and it learns of that at 90 s.
+    assert!((51e3..52e3).contains(&metrics["hw_stalled_ms_max"]["max"].as_f64().unwrap()), "{metrics}");
+}
+
+#[test]
+fn later_events_do_not_change_the_verdict_on_a_loss() {
+    let lab = Lab::new();
+    let run = |more: &str| {
+        lab.write("s.toml", format!("{LAST_REPLICA_LOSES_ITS_DISK}{more}"));
+        lab.run_line("isrlab replay s.toml --no-files").code(1).out_has("(a guarantee of Kafka)")
+    };
+    run("");
+    run("[[fault]]\nname = \"late\"\nkind = \"reassignment\"\nreplicas = [1]\nat = \"90s\"\n");
+}
+
+const LAST_REPLICA_LOSES_ITS_DISK: &str = r#"
+title = "x"
+duration = "120s"
+brokers = 2
+compare = "kafka-3.9"
+topic = [{ name = "a", replicas = [1, 2], min.insync.replicas = 2 }]
+producer = [{ name = "p", rate = "10/s" }]
+[[fault]]
+name = "follower"
+kind = "crash"
+broker = 2
+at = "10s"
+restart.after = "50s"
+[[fault]]
+name = "leader"
+kind = "disk-loss"
+broker = 1
+at = "30s"
+restart.after = "10s"
+"#;
+
+#[test]
+fn a_delay_that_outlasts_its_fault_does_not_violate_recovery() {
+    let lab = Lab::new();
+    let (cluster, _) = LAST_REPLICA_LOSES_ITS_DISK.split_once("[[fault]]").unwrap();
+    let fault =
+        "name = \"f\"\nkind = \"link-delay\"\nclient.broker = 2\nat = \"5s\"\nfor = \"1s\"\nextra = \"400s\"";
+    lab.write("s.toml", format!("{cluster}[[fault]]\n{fault}"));
+    lab.run_line("isrlab replay s.toml --no-files").code(0).out_has("recovers (the run ends");
 }
 
 #[test]

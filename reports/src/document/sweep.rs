@@ -26,7 +26,7 @@ const SUBJECTS: [&str; 5] = ["consumer_lag", "mirror_lag", "share_lag", "timesta
 /// Every election and every request takes a moment, so times have a threshold, in milliseconds.
 const HARMS: [(&str, f64, &str); 4] = [
     ("records_lost", 0.0, "acknowledged records were lost"),
-    ("requests_failed", 0.0, "produce requests failed"),
+    ("records_failed", 0.0, "produce requests failed"),
     ("produce_wait_ms_max", 1_000.0, "records waited for more than 1 s"),
     ("unavailable_ms_max", 100.0, "partitions were not writable"),
 ];
@@ -43,7 +43,7 @@ const COLUMNS: [&str; 11] = [
     "under_replicated_ms",
     "hw_stalls",
     "produce_latency_p99_ms",
-    "requests_failed",
+    "records_failed",
 ];
 
 /// The sections, the answer first.
@@ -99,10 +99,9 @@ fn verdict(report: &SweepReport) -> Verdict {
     let expectations = human::plural(all as f64, "expectation", "expectations");
     let (is_stable, isr) = cluster(report);
     let (mut clauses, mut findings) = harms(report);
-    let violated = report
-        .failed_guarantees
-        .iter()
-        .map(|(name, runs)| format!("{name} is violated in {}", human::plural(*runs as f64, "run", "runs")));
+    let violated = report.failed_guarantees.iter().map(|(name, runs)| {
+        format!("the property {name} is violated in {}", human::plural(*runs as f64, "run", "runs"))
+    });
     let after_loss = usize::from(has_loss(report));
     clauses.splice(after_loss..after_loss, violated);
     let is_healthy = is_stable && clauses.is_empty();

@@ -17,7 +17,7 @@ const FAILURES_MAX: usize = 300;
 /// The metrics that the text is about, the most important first.
 pub(super) const MAIN: [&str; 10] = [
     "records_lost",
-    "requests_failed",
+    "records_failed",
     "produce_wait_ms_max",
     "unavailable_ms_max",
     "flapped",

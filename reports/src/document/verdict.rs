@@ -40,6 +40,9 @@ pub fn verdict(report: &Report) -> Verdict {
     let (held, failed) = (count(VerdictKind::Held), count(VerdictKind::Violated));
     match kinds.len() {
         0 => {}
+        _ if failed > 0 && problems.is_empty() => {
+            headline = format!("{failed} of {expectations} failed. {headline}")
+        }
         _ if failed > 0 => headline = format!("{headline}; {failed} of {expectations} failed"),
         all if held < all => {
             findings.push(format!("{held} of {expectations} held; the others were not tested."))
@@ -95,8 +98,8 @@ fn problems(report: &Report) -> Vec<String> {
     let violated =
         grouped(report.violations().filter(is_shown).map(|found| (found.first.property.as_str(), ())));
     let violated: Vec<&str> = violated.into_iter().map(|(name, _)| name).collect();
-    let violated =
-        format!("{} {} violated", human::listed(&violated), if violated.len() == 1 { "is" } else { "are" });
+    let (noun, verb) = if violated.len() == 1 { ("property", "is") } else { ("properties", "are") };
+    let violated = format!("the {noun} {} {verb} violated", human::listed(&violated));
     let wrong: Vec<&str> =
         rules(report).filter(|(_, _, is_right)| !is_right).map(|(_, rule, _)| rule).collect();
     let is_delayed = variants.iter().any(|variant| max(variant, "records_delayed") > 0.0);

@@ -2,43 +2,43 @@
 
 use super::{
     Area, Course, Data, Detail, Figure, Look, Mark, Panel, Scale, Shape, Sign, Source, Spread, Unit, bands,
-    ms, palette,
+    ms,
 };
 use crate::document::human;
 use crate::recording::RunRecording;
 use isrlab_sim::history::Interval;
 
-/// Lies wide under another line, so that both are seen where they agree.
-const UNDER: Look = Look::of("c4", Shape::Wide);
 const LOST: Look = Look::of("bad", Shape::Cross);
 /// Shorter waits are drawn at this height, in milliseconds.
 const WAIT_MS_MIN: f64 = 0.1;
 
-/// A line: its name, and its value in an interval of some seconds.
-type Series = (&'static str, fn(&Interval, f64) -> Option<f64>);
+/// A line: its name, its colour, and its value in an interval of some seconds.
+type Series = (&'static str, &'static str, fn(&Interval, f64) -> Option<f64>);
 
-/// The title of each area, and its lines. The first one is drawn wide.
+/// The title of each area, and its lines. The first one is wide, so that it is seen under an equal one.
 const AREAS: [(&str, &[Series]); 3] = [
     (
         "records per second",
         &[
-            ("offered", |own, seconds| Some(own.offered as f64 / seconds)),
-            ("acknowledged", |own, seconds| Some(own.acknowledged as f64 / seconds)),
+            ("offered", "c5", |own, seconds| Some(own.offered as f64 / seconds)),
+            ("acknowledged", "c6", |own, seconds| Some(own.acknowledged as f64 / seconds)),
         ],
     ),
     (
         "produce latency of the records offered at that time",
         &[
-            ("longest", |own, _| own.wait_mean().map(|_| ms(own.wait_max.as_nanos()).max(WAIT_MS_MIN))),
-            ("mean", |own, _| own.wait_mean().map(|mean| ms(mean.as_nanos()).max(WAIT_MS_MIN))),
+            ("max latency", "c3", |own, _| {
+                own.wait_mean().map(|_| ms(own.wait_max.as_nanos()).max(WAIT_MS_MIN))
+            }),
+            ("mean latency", "c2", |own, _| own.wait_mean().map(|mean| ms(mean.as_nanos()).max(WAIT_MS_MIN))),
         ],
     ),
     (
         "partitions",
         &[
-            ("under-replicated", |own, _| Some(own.partitions.under_replicated.into())),
-            ("not writable", |own, _| Some(own.partitions.unavailable.into())),
-            ("offline", |own, _| Some(own.partitions.offline.into())),
+            ("under-replicated", "c4", |own, _| Some(own.partitions.under_replicated.into())),
+            ("not writable", "c0", |own, _| Some(own.partitions.unavailable.into())),
+            ("offline", "c1", |own, _| Some(own.partitions.offline.into())),
         ],
     ),
 ];
@@ -80,7 +80,7 @@ pub fn figure(source: &Source<'_>) -> Option<Figure> {
     let panels: Vec<Panel> = panels.collect();
     let sign = |is_shown: bool, text: &str, look| is_shown.then(|| Sign { text: text.to_owned(), look });
     let key = [
-        sign(all().any(|run| !run.losses.is_empty()), "acknowledged records lost", LOST),
+        sign(all().any(|run| !run.losses.is_empty()), "records lost", LOST),
         sign(panels.iter().any(|panel| !panel.bands.is_empty()), "fault", Look::of("band", Shape::Band)),
     ];
     let interval = human::duration(ms(all().next()?.overview.interval.as_nanos()));
@@ -98,7 +98,7 @@ pub fn figure(source: &Source<'_>) -> Option<Figure> {
 }
 
 /// The begin of each interval and the end of the last one, with the values from there on.
-fn points(run: &RunRecording, (_, value): &Series) -> (Vec<f64>, Vec<Option<f64>>) {
+fn points(run: &RunRecording, (.., value): &Series) -> (Vec<f64>, Vec<Option<f64>>) {
     let mut points: Vec<_> = run
         .overview
         .iter()
@@ -112,7 +112,7 @@ fn area(run: &RunRecording, (title, series): &(&str, &[Series]), scale: &Scale) 
     let marks = series.iter().enumerate().map(|(index, series)| {
         let (x, y) = points(run, series);
         let y = y.into_iter().map(|value| value.map(|value| value.min(scale.high))).collect();
-        let look = index.checked_sub(1).map_or(UNDER, palette::series);
+        let look = Look::of(series.1, if index == 0 { Shape::Wide } else { Shape::Line });
         Mark { name: series.0.to_owned(), look, data: Data::Line { x, y, course: Course::Step } }
     });
     let is_cut =

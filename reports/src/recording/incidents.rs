@@ -20,6 +20,7 @@ const CAUSE_NS: u64 = 30_000_000_000;
 const EVENTS_MAX: usize = 2_000;
 /// The last incident takes all later episodes, so that the totals are complete.
 const INCIDENTS_MAX: usize = 20;
+const BUFFER_FULL: &str = "buffer.memory full";
 
 /// Time in nanoseconds, broker id, and the name of a [`BrokerChangeKind`].
 pub type BrokerEvent = (u64, i32, &'static str);
@@ -183,7 +184,7 @@ impl IncidentRecorder {
     pub fn finish(mut self, layout: &Layout, findings: &Findings) -> Incidents {
         let mut impacts = std::mem::take(&mut self.errors);
         for stall in &findings.stalls {
-            let reasons = stall.was_blocked.then(|| "buffer.memory full".to_owned()).into_iter().collect();
+            let reasons = stall.was_blocked.then(|| BUFFER_FULL.to_owned()).into_iter().collect();
             let wait_ns = stall.wait_max.as_nanos();
             impacts[stall.partition].push(Impact {
                 wait_ns,
@@ -263,25 +264,33 @@ impl IncidentRecorder {
             let leaders = story.leaders[first..].iter().take_while(|(at, _)| *at <= impact.time.end);
             let mut leaders: Vec<_> = leaders.map(|(_, leader)| *leader).collect();
             leaders.dedup();
-            self.explain_wait(&mut impact, leaders.len() > 1);
+            self.explain(&mut impact, leaders.len() > 1);
             Episode { partition: name.to_string(), leaders, impact }
         };
         impacts.into_iter().map(episode).collect()
     }
 
-    /// Adds a reason if records waited for longer than the partition was unavailable.
-    fn explain_wait(&self, impact: &mut Impact, has_new_leader: bool) {
-        if impact.wait_ns <= impact.unavailable_ns + DELAY_THRESHOLD.as_nanos() {
-            return;
-        }
-        if has_new_leader {
+    /// Adds a reason for a loss, and for a wait that is longer than the partition was unavailable.
+    fn explain(&self, impact: &mut Impact, has_new_leader: bool) {
+        let threshold = DELAY_THRESHOLD.as_nanos();
+        let has_long_wait = impact.wait_ns > impact.unavailable_ns + threshold;
+        let has_only_loss = !impact.lost.is_empty() && impact.wait_ns.max(impact.unavailable_ns) < threshold;
+        if has_long_wait && has_new_leader {
             impact.add_reason("producer waited for the old leader");
-        } else if impact.reasons.is_empty() {
+        } else if has_only_loss || has_long_wait && impact.reasons.iter().all(|reason| reason == BUFFER_FULL)
+        {
             let overlaps =
                 |window: &Range<u64>| window.start <= impact.time.end && impact.time.start <= window.end;
             let faults = self.faults.iter().filter(|(_, windows)| windows.iter().any(overlaps));
-            impact.reasons = faults.map(|(name, _)| format!("during fault {name}")).collect();
-            impact.reasons.extend(impact.reasons.is_empty().then(|| "reason unknown".to_owned()));
+            let faults: Vec<_> = faults.map(|(name, _)| format!("during fault {name}")).collect();
+            // A full buffer is a consequence, and so are the milliseconds of an election.
+            if has_only_loss && !faults.is_empty() {
+                impact.reasons.clear();
+            }
+            impact.reasons.splice(0..0, faults);
+            impact
+                .reasons
+                .extend((has_long_wait && impact.reasons.is_empty()).then(|| "reason unknown".to_owned()));
         }
     }
 }

@@ -177,6 +177,8 @@ pub enum Removal {
 /// The health of a partition, as the controller and an operator see it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Status {
+    /// The number of replicas, without those that a reassignment is adding.
+    pub replication_factor: u8,
     /// The replication factor minus the size of the ISR, at least 0.
     pub missing_replicas: u8,
     /// The ISR is smaller than `min.insync.replicas`. That alone does not count as unhealthy: the setting can be too high.

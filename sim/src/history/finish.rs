@@ -10,7 +10,7 @@ use crate::properties::Property;
 use crate::protocol::Acks;
 
 impl HistoryChecker {
-    /// Judges the history as if it ended at `end`.
+    /// Checks the history as if it ended at `end`.
     pub fn finish(mut self, end: SimTime) -> Findings {
         self.now = self.now.max(end);
         self.findings.overview.advance(self.now, self.health.counts);
@@ -112,7 +112,7 @@ impl FinalCheck<'_> {
         parts.collect()
     }
 
-    /// Finds the acknowledged records that are lost. `special` has the batches that need a look of their own.
+    /// Finds the acknowledged records that are lost. `special` has the batches that failed or were appended several times.
     fn writes(&mut self, special: &[(Acks, &Copies)]) {
         let history = self.history;
         let mut excluded: Vec<Span> = special.iter().flat_map(|(_, batch)| batch.spans.clone()).collect();

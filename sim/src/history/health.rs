@@ -2,6 +2,7 @@
 
 use super::{Cause, Status};
 use crate::engine::{SimDuration, SimTime};
+use crate::protocol::profile::Defect;
 use std::collections::BTreeSet;
 
 /// Every election takes a moment. A healthy cluster stays healthy through shorter outages.
@@ -106,7 +107,9 @@ impl Health {
         }
         own.unhealthy_since = own.unhealthy_since.or(Some(at)).filter(|_| is_unhealthy);
         own.caught_up_at = None;
-        own.stalled_by = own.stalled_by.filter(|_| own.unhealthy_since.is_some());
+        // A halted broker stays down, although its partitions look healthy until its session ends.
+        own.stalled_by =
+            own.stalled_by.filter(|&cause| is_unhealthy || cause == Cause::Defect(Defect::Kafka3410));
     }
 
     /// The times with any under-replicated partition, and with any below `min.insync.replicas`.

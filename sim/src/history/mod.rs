@@ -59,7 +59,6 @@ pub struct Promises {
 pub struct PartitionPromises {
     /// The ids of all brokers that have a replica at some time.
     pub brokers: Vec<i32>,
-    /// `min.insync.replicas`, or the lowest replication factor if that is smaller.
     pub min_insync_replicas: u32,
 }
 
@@ -216,6 +215,8 @@ impl HistoryChecker {
                 self.replicas(replica).elect(now, replica.broker, is_unclean);
             }
             HistoryEvent::StatusChanged { partition, status } => {
+                self.partitions[partition as usize].replicas.replication_factor =
+                    status.replication_factor.into();
                 self.health.set_status(now, partition as usize, status);
                 self.findings.overview.add_counts(self.health.counts);
             }

@@ -42,6 +42,8 @@ struct Removed {
     broker: i32,
     span: Span,
     reason: Removal,
+    /// The copies that Kafka promised at that time.
+    copies: u32,
 }
 
 /// A defect affected these records on one broker.
@@ -85,6 +87,7 @@ pub(super) struct Explanation {
 pub(super) struct Replicas {
     logs: Vec<ReplicaLog>,
     min_insync_replicas: u32,
+    pub replication_factor: u32,
     step: Step,
     leader: Option<LatestLeader>,
     tenures: Vec<Tenure>,
@@ -105,6 +108,7 @@ impl Replicas {
         Replicas {
             logs: brokers.iter().map(empty).collect(),
             min_insync_replicas,
+            replication_factor: brokers.len() as u32,
             step: 0,
             leader: None,
             tenures: Vec::new(),
@@ -169,8 +173,16 @@ impl Replicas {
         let (index, step) = (self.index(broker), self.next_step());
         self.set_high_watermark(at, broker, to.min(self.logs[index].high_watermark));
         self.kept_ahead.retain(|kept| kept.broker != broker);
+        let copies = self.min_insync_replicas.min(self.replication_factor);
         for span in self.logs[index].log.truncate(to) {
-            self.removed.entry(span.term).or_default().push(Removed { step, at, broker, span, reason });
+            self.removed.entry(span.term).or_default().push(Removed {
+                step,
+                at,
+                broker,
+                span,
+                reason,
+                copies,
+            });
         }
     }
 
@@ -279,6 +291,7 @@ impl Replicas {
         let destroyed = removals.clone().filter(is_fault);
         let was_destroyed = |own: &&ReplicaLog| destroyed.clone().any(|removed| removed.broker == own.broker);
         let copies = self.logs.iter().filter(was_destroyed).count() as u32;
+        let promised = destroyed.clone().map(|removed| removed.copies).min();
         let unclean =
             elections.iter().find(|own| own.kind == TenureKind::ElectedUncleanly && survived(own.step));
 
@@ -300,8 +313,7 @@ impl Replicas {
             .or_else(|| destroyed.clone().next_back().filter(|last| !survived(last.step))?.cause());
         let allowed_by = (unclean.map(|_| Allowance::UncleanElection))
             .or(by_acks.map(|(_, allowance)| allowance))
-            .or((copies >= self.min_insync_replicas)
-                .then_some(Allowance::DestroyedCopies(self.min_insync_replicas)));
+            .or(promised.filter(|&promised| copies >= promised).map(Allowance::DestroyedCopies));
         let election =
             unclean.or(elections.iter().rfind(|own| own.kind != TenureKind::Led)).or(elections.last());
         let at = election.map(|tenure| tenure.at).or(removals.clone().next_back().map(|removed| removed.at));

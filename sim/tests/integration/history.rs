@@ -485,10 +485,16 @@ fn a_history_that_contradicts_itself_is_a_bug() {
 fn producers_with_different_acks_can_alternate_for_long() {
     let (mut script, term) = Script::new();
     for offset in 0..12_000 {
-        script.write(offset as u32 % 2, term, offset, if offset < 1_000 { &[1, 2] } else { &[1] });
+        script.write(
+            u32::from(offset % 7 == 3 || offset < 1_000),
+            term,
+            offset,
+            if offset < 1_003 { &[1, 2] } else { &[1] },
+        );
     }
     script.elect(2, false);
     let losses = script.checker.finish(at_ms(100_000)).losses;
     let of = |acks| losses.iter().filter(|loss| loss.acks == acks).map(|loss| loss.records).sum::<u64>();
-    assert_eq!((of(Acks::All), of(Acks::Leader)), (5_500, 5_500));
+    let second = (1_003..12_000).filter(|offset| offset % 7 == 3).count() as u64;
+    assert_eq!((of(Acks::All), of(Acks::Leader)), (10_997 - second, second));
 }

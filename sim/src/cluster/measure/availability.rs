@@ -112,7 +112,9 @@ impl Cluster {
                 && (outage.reason != Unavailability::UnderMinIsr || missing_replicas > 0)
         };
         let (is_offline, is_unavailable) = (state.leader.is_none(), state.outage.is_some_and(is_failure));
-        let status = Status { missing_replicas, is_under_min_isr, is_offline, is_unavailable };
+        let replication_factor = state.replication_factor as u8;
+        let status =
+            Status { replication_factor, missing_replicas, is_under_min_isr, is_offline, is_unavailable };
         if std::mem::replace(&mut state.status, status) != status {
             observer.history(now, &HistoryEvent::StatusChanged { partition: partition as u32, status });
         }

@@ -120,7 +120,7 @@ impl Leader {
     pub(crate) fn finish(&mut self, now: SimTime, stats: &mut RunSummary) {
         if self.behind_since != SimTime::MAX {
             self.close_stall(now, stats);
-            self.behind_since = now;
+            self.behind_since = SimTime::MAX;
         }
     }
 

@@ -31,19 +31,12 @@ pub(crate) fn for_each_span(
 
 impl Cluster {
     pub(crate) fn promises(&self) -> Promises {
-        let mut partitions: Vec<_> = (0..self.partitions.len())
+        let partitions = (0..self.partitions.len())
             .map(|partition| PartitionPromises {
                 brokers: self.replicas_of(partition).iter().map(|replica| replica.broker_id).collect(),
-                min_insync_replicas: (self.settings_of(partition).min_insync_replicas)
-                    .min(self.partitions[partition].replication_factor),
+                min_insync_replicas: self.settings_of(partition).min_insync_replicas,
             })
             .collect();
-        for fault in &self.spec.faults {
-            if let FaultKind::Reassignment { topic, partition, replicas } = &fault.kind {
-                let minimum = &mut partitions[self.partition_index((*topic, *partition))].min_insync_replicas;
-                *minimum = (*minimum).min(replicas.len() as u32);
-            }
-        }
         let producers = self.producers.iter().map(|producer| {
             let settings = producer.client.settings();
             ProducerPromises {
@@ -56,7 +49,13 @@ impl Cluster {
         let requests = self.spec.producers.iter().map(|producer| producer.settings.request_timeout);
         let socket = SimDuration::from_millis(self.spec.profile.defaults.replica_socket_timeout_ms as u64);
         let sessions = [self.limits.broker_session_timeout, self.limits.zookeeper_session_timeout];
-        let longest = requests.chain(sessions).chain([self.limits.replica_lag_time_max, socket]).max();
+        // A delay that began during a fault outlasts it.
+        let delays = self.spec.faults.iter().filter_map(|fault| match fault.kind {
+            FaultKind::SlowDisk { extra, .. } | FaultKind::LinkDelay { extra, .. } => Some(extra),
+            _ => None,
+        });
+        let longest =
+            requests.chain(delays).chain(sessions).chain([self.limits.replica_lag_time_max, socket]).max();
         let quiet_time = longest.unwrap_or_default() * 2;
         Promises { duration: self.spec.duration, quiet_time, partitions, producers: producers.collect() }
     }
