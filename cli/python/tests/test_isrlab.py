@@ -22,7 +22,7 @@ class Package(unittest.TestCase):
     def test_a_dictionary_is_a_scenario_and_tables_are_frames(self):
         result = isrlab.replay(CLUSTER, set={"broker.session.timeout.ms": "6s"})
         self.assertTrue(result.held)
-        self.assertIn("not writable for up to", result.verdict)
+        self.assertIn("Records waited for up to", result.verdict)
         changes = result.table("isr_changes")
         self.assertEqual(set(changes["change"]), {"shrink"})
         self.assertEqual(result.table("isr_changes", "polars").height, len(changes))

@@ -144,7 +144,7 @@ for (const [subject, args, selector] of [
   ["share group lag", ["share-lag"], "#lag .panel"],
   ["timestamps", ["timestamps"], "#timestamps .panel"],
   ["several seeds", [SCENARIO, "--seeds", "3"], "#timeline select"],
-  ["a failed expectation", [SCENARIO, "--set", "replica.lag.time.max.ms=30s"], ".verdict.bad"],
+  ["a failed expectation", [SCENARIO, "--set", "replica.lag.time.max.ms=30s", "--set", "expectations.scope=every-run"], ".verdict.bad"],
 ]) {
   test(`the report shows ${subject}`, async ({ report, open }) => {
     const url = report(["replay", ...args]);
