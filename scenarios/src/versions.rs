@@ -8,7 +8,7 @@ use isrlab_sim::protocol::profile::{ClientProfile, Defect, Profile};
 use crate::reference::{code, row};
 
 const INTRODUCTION: &str = "\
-<!-- Made from the table in sim/src/protocol/profile/versions.rs. Do not edit; see scenarios/tests/integration/documentation.rs. -->
+<!-- Made from the table in sim/protocol/src/profile/versions.rs. Do not edit; see scenarios/tests/integration/documentation.rs. -->
 
 # Kafka versions
 

@@ -13,8 +13,7 @@
 pub mod cluster;
 pub mod engine;
 pub mod history;
-pub mod properties;
-pub mod protocol;
 mod simulation;
 
+pub use isrlab_protocol::{self as protocol, properties};
 pub use simulation::{SelfCheckFailure, Simulation};

@@ -6,8 +6,8 @@
 
 use std::fmt;
 
+use super::SimDuration;
 use super::random::Stream;
-use super::time::SimDuration;
 
 /// A distribution of durations.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -1,6 +1,6 @@
 //! Events that were all scheduled with the same delay. They are already in order, so a ring buffer is enough.
 
-use super::time::{SimDuration, SimTime};
+use super::{SimDuration, SimTime};
 
 #[derive(Clone, Debug)]
 pub(super) struct Lane<E> {

@@ -28,10 +28,9 @@ mod lane;
 mod queue;
 mod random;
 mod scheduler;
-mod time;
 
 pub use distribution::{Distribution, DistributionError};
+pub use isrlab_protocol::time::{ParseDurationError, SimDuration, SimTime};
 pub use queue::EventQueue;
 pub use random::{Stream, Streams};
 pub use scheduler::Scheduler;
-pub use time::{ParseDurationError, SimDuration, SimTime};

@@ -38,7 +38,7 @@ mod free;
 mod front;
 mod wheel;
 
-use super::time::SimTime;
+use super::SimTime;
 use early::Early;
 use front::Front;
 use wheel::Wheel;

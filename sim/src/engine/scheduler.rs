@@ -2,7 +2,7 @@
 
 use super::lane::Lane;
 use super::queue::EventQueue;
-use super::time::{SimDuration, SimTime};
+use super::{SimDuration, SimTime};
 
 const LANES: usize = 3;
 

@@ -1,0 +1,666 @@
+//! Each rule of the producer, against brokers that the test plays.
+
+use super::{Producer, ProducerWorld, Timer};
+use crate::Acks;
+use crate::ProduceError::{self, *};
+use crate::client::metadata::{Leader, Leaders};
+use crate::client::request::{NONE, Request, RequestKind, RequestTable};
+use crate::client::settings::{ClientRules, ProducerSettings};
+use crate::time::{SimDuration, SimTime};
+
+/// What the producer did, in order.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Did {
+    /// Partitions, records and sequence numbers of the batches.
+    Sent {
+        to: u32,
+        batches: Vec<(u32, u32, u32)>,
+    },
+    Asked {
+        broker: u32,
+        kind: RequestKind,
+    },
+    Connected(u32),
+    Closed {
+        broker: u32,
+        in_flight: usize,
+    },
+    Acknowledged(u32),
+    FailedOnce(ProduceError),
+    Failed {
+        records: u32,
+        error: ProduceError,
+    },
+    Refused(u32),
+}
+
+#[derive(Default)]
+struct World {
+    leaders: Leaders,
+    timers: Vec<(SimTime, Timer, u32)>,
+    did: Vec<(u64, Did)>,
+    /// Requests that no broker has answered, with their broker.
+    unanswered: Vec<(u32, u32)>,
+    /// Sequence numbers of the sent batches that began a producer epoch.
+    epochs: Vec<u32>,
+    /// Batches that could not be sent when they were created.
+    waited: usize,
+}
+
+impl World {
+    fn note(&mut self, now: SimTime, did: Did) {
+        self.did.push((now.as_millis(), did));
+    }
+}
+
+impl ProducerWorld for World {
+    fn send(&mut self, requests: &mut RequestTable, request: u32, broker: u32, now: SimTime) {
+        let kind = requests.get(request).kind();
+        let mut batches = vec![];
+        let mut next = request;
+        while next != NONE {
+            let batch = requests.get(next);
+            batches.push((batch.partition - FIRST, batch.records, batch.sequence));
+            self.epochs.extend(batch.is_first_of_epoch().then_some(batch.sequence));
+            next = batch.more;
+        }
+        self.note(
+            now,
+            match kind {
+                RequestKind::Produce => Did::Sent { to: broker, batches },
+                kind => Did::Asked { broker, kind },
+            },
+        );
+        self.unanswered.push((broker, request));
+    }
+
+    fn connect(&mut self, broker: u32, now: SimTime) {
+        self.note(now, Did::Connected(broker));
+    }
+
+    fn close(&mut self, _: &mut RequestTable, broker: u32, in_flight: &[u32], now: SimTime) {
+        self.note(now, Did::Closed { broker, in_flight: in_flight.len() });
+        self.unanswered.retain(|&(to, _)| to != broker);
+    }
+
+    fn schedule(&mut self, timer: Timer, broker: u32, at: SimTime) {
+        self.timers.push((at, timer, broker));
+    }
+
+    fn leader(&self, metadata: u32, partition: u32) -> Option<Leader> {
+        self.leaders.leader(metadata, partition - FIRST)
+    }
+
+    fn acknowledged(&mut self, batch: &Request, now: SimTime) {
+        self.note(now, Did::Acknowledged(batch.records));
+    }
+
+    fn accepted(&mut self, _: u32, _: u32, _: bool, _: SimTime) {}
+
+    fn blocked(&mut self, _: u32, _: u32, _: SimTime) {}
+
+    fn created(&mut self, _: &Request, _: SimTime) {}
+
+    fn waits(&mut self, _: &RequestTable, _: u32, _: SimTime) {
+        self.waited += 1;
+    }
+
+    fn attempt_failed(&mut self, _: &RequestTable, _: u32, error: ProduceError, now: SimTime) {
+        self.note(now, Did::FailedOnce(error));
+    }
+
+    fn failed(&mut self, requests: &RequestTable, batch: u32, error: ProduceError, now: SimTime) {
+        self.note(now, Did::Failed { records: requests.get(batch).records, error });
+    }
+
+    fn refused(&mut self, _: u32, records: u32, bytes: u64, now: SimTime) {
+        assert_eq!(bytes, u64::from(records * RECORD));
+        self.note(now, Did::Refused(records));
+    }
+}
+
+struct Test {
+    producer: Producer,
+    requests: RequestTable,
+    world: World,
+    now: SimTime,
+}
+
+/// Records of the tests have 100 bytes.
+const RECORD: u32 = 100;
+/// The cluster's number for the partition that the tests call 0.
+const FIRST: u32 = 7;
+
+impl Test {
+    /// Partitions 0, 1, … are led by these brokers, of which there are three.
+    fn new(leaders: &[u32], change: impl FnOnce(&mut ProducerSettings)) -> Test {
+        let mut settings =
+            ProducerSettings { linger: SimDuration::ZERO, batch_size: 1000, ..ProducerSettings::default() };
+        change(&mut settings);
+        let leaders = Leaders::new(1, leaders.iter().copied());
+        let partitions = FIRST..FIRST + leaders.partitions();
+        let producer = Producer::new(settings, partitions, 3, leaders.newest());
+        let world = World { leaders, ..World::default() };
+        Test { producer, requests: RequestTable::default(), world, now: SimTime::ZERO }
+    }
+
+    /// Runs the producer's timers until this time.
+    fn until(&mut self, millis: u64) -> &mut Test {
+        let end = SimTime::from_millis(millis);
+        while let Some(next) = (0..self.world.timers.len())
+            .filter(|&timer| self.world.timers[timer].0 <= end)
+            .min_by_key(|&timer| self.world.timers[timer].0)
+        {
+            let (at, timer, broker) = self.world.timers.remove(next);
+            assert!(at >= self.now, "a timer in the past");
+            self.now = at;
+            self.producer.timer((timer, broker), at, &mut self.requests, &mut self.world);
+        }
+        self.now = end;
+        self
+    }
+
+    fn append(&mut self, partition: u32, records: u32) -> &mut Test {
+        self.producer.append(
+            FIRST + partition,
+            (records, RECORD),
+            self.now,
+            &mut self.requests,
+            &mut self.world,
+        );
+        self
+    }
+
+    fn disconnect(&mut self, broker: u32) -> &mut Test {
+        self.producer.disconnected(broker, self.now, &mut self.requests, &mut self.world);
+        self
+    }
+
+    /// A broker answers its oldest request; every batch has this error.
+    fn answer(&mut self, broker: u32, error: Option<ProduceError>) -> &mut Test {
+        self.answer_with(broker, error, 0)
+    }
+
+    fn answer_with(&mut self, broker: u32, error: Option<ProduceError>, metadata: u32) -> &mut Test {
+        let oldest = self.world.unanswered.iter().position(|&(to, _)| to == broker).expect("a request");
+        let (_, request) = self.world.unanswered.remove(oldest);
+        let mut next = request;
+        while next != NONE {
+            let batch = self.requests.get_mut(next);
+            batch.error = error;
+            batch.set_metadata(metadata);
+            next = batch.more;
+        }
+        self.producer.answered(broker, request, self.now, &mut self.requests, &mut self.world);
+        self.until(self.now.as_millis())
+    }
+
+    /// What was done since the last call.
+    fn did(&mut self) -> Vec<Did> {
+        self.did_at().into_iter().map(|(_, did)| did).collect()
+    }
+
+    fn did_at(&mut self) -> Vec<(u64, Did)> {
+        std::mem::take(&mut self.world.did)
+    }
+}
+
+fn sent(to: u32, batches: &[(u32, u32, u32)]) -> Did {
+    Did::Sent { to, batches: batches.to_vec() }
+}
+
+fn asked(broker: u32) -> Did {
+    Did::Asked { broker, kind: RequestKind::Metadata }
+}
+
+fn one_request_per_arrival(settings: &mut ProducerSettings) {
+    (settings.arrival_is_request, settings.enable_idempotence) = (true, false);
+}
+
+#[test]
+fn records_gather_while_the_connection_is_full() {
+    let mut test = Test::new(&[0], |settings| settings.max_in_flight = 2);
+    test.append(0, 1).append(0, 1).append(0, 3).append(0, 4);
+    assert_eq!(test.did(), [sent(0, &[(0, 1, 0)]), sent(0, &[(0, 1, 1)])]);
+    test.answer(0, None);
+    assert_eq!(test.did(), [Did::Acknowledged(1), sent(0, &[(0, 7, 2)])]);
+}
+
+#[test]
+fn a_request_carries_a_batch_of_each_partition_of_its_broker() {
+    let mut test = Test::new(&[0, 1, 0, 0], |settings| settings.linger = SimDuration::from_millis(5));
+    for partition in 0..4 {
+        test.append(partition, 2);
+    }
+    assert_eq!(test.until(4).did(), []);
+    assert_eq!(test.until(5).did(), [sent(0, &[(0, 2, 0), (2, 2, 0), (3, 2, 0)]), sent(1, &[(1, 2, 0)])]);
+    test.answer(0, None);
+    assert_eq!(test.did(), [2, 2, 2].map(Did::Acknowledged));
+}
+
+#[test]
+fn a_full_batch_does_not_linger_and_takes_the_others_along() {
+    let mut test = Test::new(&[0, 0], |settings| settings.linger = SimDuration::from_millis(5));
+    test.append(1, 1).append(0, 9);
+    assert_eq!(test.did(), []);
+    test.append(0, 1);
+    assert_eq!(test.did(), [sent(0, &[(1, 1, 0), (0, 10, 0)])]);
+    test.append(0, 25);
+    assert_eq!(test.did(), [sent(0, &[(0, 10, 10)]), sent(0, &[(0, 10, 20)])]);
+    assert_eq!(test.until(5).did(), [sent(0, &[(0, 5, 30)])]);
+}
+
+#[test]
+fn a_request_has_a_largest_size() {
+    let mut test = Test::new(&[0, 0, 0], |settings| {
+        (settings.linger, settings.max_request_size) = (SimDuration::from_millis(5), 1000);
+    });
+    test.append(0, 4).append(1, 6).append(2, 1);
+    assert_eq!(test.until(5).did(), [sent(0, &[(0, 4, 0), (1, 6, 0)]), sent(0, &[(2, 1, 0)])]);
+}
+
+#[test]
+fn each_arrival_can_be_a_request() {
+    let mut test = Test::new(&[0, 0], |settings| {
+        one_request_per_arrival(settings);
+        settings.max_in_flight = 1;
+        settings.linger = SimDuration::from_millis(5);
+    });
+    test.append(0, 50).append(0, 1).append(1, 2);
+    assert_eq!(test.did(), [sent(0, &[(0, 50, 0)])]);
+    test.answer(0, None);
+    assert_eq!(test.did(), [Did::Acknowledged(50), sent(0, &[(1, 2, 0)])]);
+    test.answer(0, None);
+    assert_eq!(test.did(), [Did::Acknowledged(2), sent(0, &[(0, 1, 50)])]);
+}
+
+#[test]
+fn without_acks_a_request_is_complete_when_it_is_sent() {
+    let mut test = Test::new(&[0], |settings| {
+        (settings.acks, settings.enable_idempotence, settings.max_in_flight) = (Acks::None, false, 1);
+    });
+    test.append(0, 1).append(0, 2);
+    let both = [Did::Acknowledged(1), sent(0, &[(0, 1, 0)]), Did::Acknowledged(2), sent(0, &[(0, 2, 1)])];
+    assert_eq!(test.did(), both);
+}
+
+#[test]
+fn records_wait_for_memory_and_then_are_refused() {
+    let mut test = Test::new(&[0], |settings| {
+        (settings.buffer_memory, settings.max_block) = (2000, SimDuration::from_secs(60));
+    });
+    // Each batch takes the whole `batch.size` of 1000 bytes.
+    test.append(0, 1).append(0, 1).append(0, 1).until(100).append(0, 2);
+    assert_eq!(test.did(), [sent(0, &[(0, 1, 0)]), sent(0, &[(0, 1, 1)])]);
+    test.answer(0, None);
+    assert_eq!(test.did(), [Did::Acknowledged(1), sent(0, &[(0, 1, 2)])]);
+    assert!(!test.until(60_099).did().contains(&Did::Refused(2)));
+    assert!(test.until(60_100).did().contains(&Did::Refused(2)));
+}
+
+#[test]
+fn a_retry_waits_longer_after_each_failure_and_holds_back_its_partition() {
+    let mut test = Test::new(&[0, 0], |_| {});
+    test.append(0, 1).answer(0, Some(NotEnoughReplicas)).append(0, 2).append(1, 1);
+    assert_eq!(
+        test.did(),
+        [sent(0, &[(0, 1, 0)]), Did::FailedOnce(NotEnoughReplicas), sent(0, &[(1, 1, 0)])]
+    );
+    test.answer(0, None).did();
+    assert_eq!(test.until(99).did(), []);
+    assert_eq!(test.until(100).did(), [sent(0, &[(0, 1, 0)]), sent(0, &[(0, 2, 1)])]);
+    test.answer(0, Some(NotEnoughReplicas)).did();
+    assert_eq!(test.until(299).did(), []);
+    assert_eq!(test.until(300).did(), [sent(0, &[(0, 1, 0)])]);
+}
+
+#[test]
+fn a_request_timeout_means_a_new_connection() {
+    let mut test = Test::new(&[0], |_| {});
+    test.append(0, 1).until(10_000).append(0, 2).did();
+    assert_eq!(test.until(29_999).did(), []);
+    assert_eq!(
+        test.until(30_100).did_at(),
+        [
+            (30_000, Did::Closed { broker: 0, in_flight: 2 }),
+            (30_000, Did::FailedOnce(RequestTimedOut)),
+            (30_000, Did::FailedOnce(RequestTimedOut)),
+            (30_000, asked(1)),
+            (30_100, Did::Connected(0)),
+        ]
+    );
+    let now = test.now;
+    test.producer.connected(0, now, &mut test.requests, &mut test.world);
+    assert_eq!(test.did(), [Did::Asked { broker: 0, kind: RequestKind::Versions }]);
+    // The broker serves the new connection immediately; the first batch goes first and alone.
+    test.answer(0, None);
+    assert_eq!(test.did(), [sent(0, &[(0, 1, 0)])]);
+    test.answer(0, None);
+    assert_eq!(test.did(), [Did::Acknowledged(1), sent(0, &[(0, 2, 1)])]);
+}
+
+#[test]
+fn a_batch_in_flight_fails_at_its_delivery_timeout() {
+    let mut test = Test::new(&[0], |settings| settings.delivery_timeout = SimDuration::from_secs(31));
+    test.until(2_000).append(0, 1).did();
+    // The connection times out first; there is no time left for an answer to the retry.
+    let did = test.until(40_000).did_at();
+    assert!(did.contains(&(32_000, Did::FailedOnce(RequestTimedOut))));
+    assert!(did.contains(&(33_000, Did::Failed { records: 1, error: RequestTimedOut })));
+}
+
+#[test]
+fn a_late_answer_changes_nothing_for_the_application() {
+    let mut test = Test::new(&[0], |settings| {
+        (settings.request_timeout, settings.delivery_timeout) =
+            (SimDuration::from_secs(60), SimDuration::from_secs(60));
+    });
+    test.append(0, 1).append(0, 1);
+    let free = test.producer.free_bytes;
+    test.until(59_999).did();
+    // The timer of the delivery timeout was set first.
+    assert_eq!(test.until(60_000).did()[0], Did::Failed { records: 1, error: RequestTimedOut });
+    assert!(test.producer.free_bytes > free);
+}
+
+#[test]
+fn before_2_1_only_waiting_batches_expire() {
+    let mut test = Test::new(&[0], |settings| {
+        settings.rules = ClientRules { delivery_timeout: false, ..ProducerSettings::default().rules };
+        settings.max_in_flight = 1;
+        settings.request_timeout = SimDuration::from_secs(10);
+        settings.enable_idempotence = false;
+        settings.retries = 0;
+    });
+    test.append(0, 1).until(5_000).answer(0, None).append(0, 1).until(6_000).append(0, 2).did();
+    let did = test.until(17_000).did_at();
+    assert!(
+        did.contains(&(15_000, Did::Failed { records: 1, error: RequestTimedOut })),
+        "in flight, no retries"
+    );
+    assert!(did.contains(&(16_000, Did::Failed { records: 2, error: RequestTimedOut })), "{did:?}");
+}
+
+#[test]
+fn new_metadata_leads_to_the_new_leader() {
+    let mut test = Test::new(&[0, 0], |_| {});
+    test.append(0, 1).did();
+    let changed = test.world.leaders.change(0, Leader { broker: 2, epoch: 1 });
+    test.answer(0, Some(NotLeaderOrFollower));
+    assert_eq!(test.did(), [Did::FailedOnce(NotLeaderOrFollower), asked(0)]);
+    // This broker does not know better. The next question waits for its backoff.
+    test.answer_with(0, None, changed - 1);
+    assert_eq!(test.until(100).did(), [sent(0, &[(0, 1, 0)])]);
+    test.answer(0, Some(NotLeaderOrFollower));
+    assert_eq!(test.did(), [Did::FailedOnce(NotLeaderOrFollower), asked(1)]);
+    // The leader has changed, so the retry need not wait.
+    test.answer_with(1, None, changed);
+    assert_eq!(test.did(), [sent(2, &[(0, 1, 0)])]);
+}
+
+#[test]
+fn an_error_may_name_the_new_leader() {
+    let mut test = Test::new(&[0], |_| {});
+    test.append(0, 1).did();
+    let changed = test.world.leaders.change(0, Leader { broker: 2, epoch: 1 });
+    test.answer_with(0, Some(NotLeaderOrFollower), changed);
+    assert_eq!(test.did(), [Did::FailedOnce(NotLeaderOrFollower), sent(2, &[(0, 1, 0)]), asked(0)]);
+}
+
+#[test]
+fn without_a_leader_records_wait_for_one() {
+    let mut test = Test::new(&[0], |_| {});
+    let gone = test.world.leaders.change(0, Leader { broker: NONE, epoch: 1 });
+    test.append(0, 1).answer(0, Some(NotLeaderOrFollower)).answer_with(0, None, gone).did();
+    // The producer keeps asking, each time another broker.
+    assert_eq!(test.until(150).did(), [asked(1)]);
+    let back = test.world.leaders.change(0, Leader { broker: 1, epoch: 2 });
+    test.answer_with(1, None, back);
+    assert_eq!(test.did(), [sent(1, &[(0, 1, 0)])]);
+}
+
+#[test]
+fn metadata_is_refreshed_when_it_is_old() {
+    let mut test = Test::new(&[0], |_| {});
+    test.producer.start(SimTime::ZERO, &mut test.world);
+    assert_eq!(test.until(299_999).did(), []);
+    assert_eq!(test.until(300_000).did(), [asked(0)]);
+    test.answer_with(0, None, 1);
+    assert_eq!(test.until(599_999).did(), []);
+    assert_eq!(test.until(600_000).did(), [asked(1)]);
+}
+
+#[test]
+fn idempotent_retries_keep_their_order_and_others_do_not() {
+    let order = |idempotence| {
+        let mut test = Test::new(&[0], |settings| settings.enable_idempotence = idempotence);
+        test.append(0, 1).append(0, 2).append(0, 3).did();
+        for _ in 0..3 {
+            test.answer(0, Some(NotEnoughReplicasAfterAppend));
+        }
+        test.did();
+        let mut sent = test.until(500).did();
+        assert_eq!(sent.len(), if idempotence { 1 } else { 3 }, "retries in flight");
+        while !test.world.unanswered.is_empty() {
+            test.answer(0, None);
+            sent.extend(test.did());
+        }
+        sent.retain(|did| matches!(did, Did::Sent { .. }));
+        sent
+    };
+    assert_eq!(order(true), [sent(0, &[(0, 1, 0)]), sent(0, &[(0, 2, 1)]), sent(0, &[(0, 3, 3)])]);
+    assert_eq!(order(false), [sent(0, &[(0, 3, 3)]), sent(0, &[(0, 2, 1)]), sent(0, &[(0, 1, 0)])]);
+}
+
+#[test]
+fn a_batch_that_overtook_a_retry_is_sent_again_after_it() {
+    let mut test = Test::new(&[0], |_| {});
+    test.append(0, 1).did();
+    // Leadership moves while the first batch is in flight to the old leader.
+    let changed = test.world.leaders.change(0, Leader { broker: 1, epoch: 1 });
+    test.producer.set_metadata(changed);
+    test.append(0, 2);
+    assert_eq!(test.did(), [sent(1, &[(0, 2, 1)])]);
+    test.answer(1, Some(OutOfOrderSequenceNumber));
+    test.answer(0, Some(NotLeaderOrFollower)).did();
+    let did = test.until(200).did();
+    assert_eq!(did, [sent(1, &[(0, 1, 0)])]);
+    test.answer(1, None);
+    assert_eq!(test.did(), [Did::Acknowledged(1), sent(1, &[(0, 2, 1)])]);
+}
+
+#[test]
+fn a_missing_batch_begins_a_new_epoch() {
+    let mut test = Test::new(&[0], |_| {});
+    test.append(0, 1).answer(0, None).append(0, 2).did();
+    // Everything before it was acknowledged, so the log has lost something.
+    test.answer(0, Some(OutOfOrderSequenceNumber)).until(100);
+    let (_, request) = test.world.unanswered[0];
+    let batch = test.requests.get(request);
+    assert!(batch.is_first_of_epoch());
+    assert_eq!((batch.sequence, batch.records), (3, 2));
+}
+
+#[test]
+fn a_killed_broker_is_noticed_at_once() {
+    let mut test = Test::new(&[0], |_| {});
+    test.append(0, 1).did();
+    test.disconnect(0);
+    assert_eq!(
+        test.did(),
+        [Did::Closed { broker: 0, in_flight: 1 }, Did::FailedOnce(NetworkException), asked(1)]
+    );
+    let changed = test.world.leaders.change(0, Leader { broker: 2, epoch: 1 });
+    test.answer_with(1, None, changed);
+    assert_eq!(test.did(), [sent(2, &[(0, 1, 0)])]);
+}
+
+#[test]
+fn a_producer_that_reaches_no_broker_forgets_the_leaders() {
+    let first_request = |rebootstrap| {
+        let mut test = Test::new(&[0], |settings| settings.rules.rebootstrap = rebootstrap);
+        test.append(0, 1).disconnect(0).disconnect(1).disconnect(2);
+        // The old leader is back.
+        test.until(1_000).did();
+        let now = test.now;
+        test.producer.connected(0, now, &mut test.requests, &mut test.world);
+        test.answer(0, None).until(1_100).did().remove(1)
+    };
+    assert_eq!(first_request(false), sent(0, &[(0, 1, 0)]));
+    assert_eq!(first_request(true), asked(0));
+}
+
+#[test]
+fn retries_run_out() {
+    let mut test = Test::new(&[0], |settings| settings.retries = 1);
+    test.append(0, 1).answer(0, Some(NotEnoughReplicas)).until(100).answer(0, Some(NotEnoughReplicas));
+    assert!(test.did().contains(&Did::Failed { records: 1, error: NotEnoughReplicas }));
+}
+
+#[test]
+fn a_running_producer_reuses_its_memory() {
+    let mut test = Test::new(&[0, 1], |_| {});
+    for step in 0..1000 {
+        test.append(step % 2, 1).answer(step % 2, None);
+    }
+    assert_eq!(test.requests.len(), 0);
+    assert_eq!(test.producer.free_bytes, test.producer.settings().buffer_memory);
+}
+
+fn ms(millis: u64) -> SimDuration {
+    SimDuration::from_millis(millis)
+}
+
+fn timed_out(records: u32) -> Did {
+    Did::Failed { records, error: RequestTimedOut }
+}
+
+#[test]
+fn small_records_do_not_overtake_records_that_wait_for_memory() {
+    let mut test = Test::new(&[0], |settings| {
+        one_request_per_arrival(settings);
+        (settings.buffer_memory, settings.max_block) = (1000, ms(500));
+    });
+    test.append(0, 6).append(0, 5).until(100).did();
+    assert_eq!(test.append(0, 1).producer.blocked(), 2);
+    assert_eq!(test.until(600).did_at(), [(500, Did::Refused(5)), (500, sent(0, &[(0, 1, 6)]))]);
+}
+
+#[test]
+fn the_last_batch_of_a_backlog_lingers() {
+    let mut test = Test::new(&[0], |settings| (settings.linger, settings.max_in_flight) = (ms(5), 2));
+    assert_eq!(test.append(0, 2).world.waited, 1);
+    test.append(0, 3).append(0, 40);
+    assert_eq!(test.did(), [sent(0, &[(0, 10, 0)]), sent(0, &[(0, 10, 10)])]);
+    test.answer(0, None).answer(0, None).answer(0, None).did();
+    assert_eq!(test.until(5).did_at(), [(5, sent(0, &[(0, 5, 40)]))]);
+}
+
+#[test]
+fn a_retry_does_not_linger() {
+    let mut test = Test::new(&[0, 0], |settings| settings.linger = ms(500));
+    test.append(0, 1).append(1, 10);
+    // Only the small batch fails.
+    let (broker, request) = test.world.unanswered[0];
+    test.requests.get_mut(request).error = Some(NotEnoughReplicas);
+    test.producer.answered(broker, request, test.now, &mut test.requests, &mut test.world);
+    assert_eq!(test.until(500).did_at().pop(), Some((100, sent(0, &[(0, 1, 0)]))));
+}
+
+#[test]
+fn after_a_failure_the_partition_that_was_sent_last_goes_last() {
+    let mut test = Test::new(&[0, 0, 0], |settings| settings.linger = ms(5));
+    test.append(1, 10).append(0, 1).append(1, 1).append(2, 1).disconnect(2).did();
+    assert_eq!(test.until(5).did(), [sent(0, &[(2, 1, 0), (0, 1, 0), (1, 1, 10)])]);
+}
+
+#[test]
+fn without_acks_nothing_stays_in_flight() {
+    let mut test =
+        Test::new(&[0], |settings| (settings.acks, settings.enable_idempotence) = (Acks::None, false));
+    test.append(0, 1).append(0, 1);
+    assert_eq!(test.producer.lanes[0].in_flight, 0);
+    assert_eq!(test.producer.free_bytes, test.producer.settings().buffer_memory);
+}
+
+#[test]
+fn a_full_connection_takes_no_metadata_request_but_prevents_a_rebootstrap() {
+    let mut test = Test::new(&[0], |settings| settings.max_in_flight = 1);
+    assert!(!test.append(0, 1).append(0, 2).disconnect(1).disconnect(2).did().contains(&asked(0)));
+    assert_eq!(test.answer(0, None).did(), [Did::Acknowledged(1), sent(0, &[(0, 2, 1)])]);
+}
+
+#[test]
+fn a_rebootstrap_needs_all_brokers_in_their_reconnect_backoff() {
+    for (millis, forgets) in [(49, true), (50, false)] {
+        let mut test = Test::new(&[0], |_| {});
+        test.disconnect(0).until(millis).disconnect(1).disconnect(2);
+        assert_eq!(test.producer.metadata == 0, forgets, "{millis} ms");
+    }
+}
+
+#[test]
+fn first_attempts_in_flight_expire_once_each_and_hold_nothing_back() {
+    let mut test = Test::new(&[0], |settings| settings.delivery_timeout = ms(1_000));
+    test.append(0, 1).until(10).append(0, 2).did();
+    assert_eq!(test.until(2_000).did_at(), [(1_000, timed_out(1)), (1_010, timed_out(2))]);
+    assert_eq!(test.append(0, 1).did(), [sent(0, &[(0, 1, 3)])]);
+}
+
+#[test]
+fn before_2_1_a_retry_can_expire_while_it_waits_for_a_connection() {
+    let mut test = Test::new(&[0], |settings| {
+        (settings.rules.delivery_timeout, settings.request_timeout) = (false, ms(1_000))
+    });
+    test.append(0, 1).answer(0, None).until(900).append(0, 2).until(1_100).disconnect(0);
+    assert!(test.until(3_000).did_at().contains(&(2_100, timed_out(2))));
+}
+
+#[test]
+fn after_a_failed_batch_a_new_epoch_begins_only_if_the_log_has_a_gap() {
+    let (retriable, gap) = (Some(NotEnoughReplicas), Some(OutOfOrderSequenceNumber));
+    // The first batch expires in its backoff, runs out of retries, or is rejected.
+    let (expires, runs_out, rejected) = ((9, retriable), (1, retriable), (9, Some(InvalidTimestamp)));
+    // How it fails, the answer to the two batches behind it, and the sequence numbers that are sent then.
+    for case @ ((retries, error), answer, sequences, new_epoch) in [
+        (expires, None, &[10][..], false),
+        (expires, retriable, &[5, 9, 10], false),
+        (expires, gap, &[10, 14, 15], true),
+        (runs_out, None, &[10], false),
+        (runs_out, gap, &[10, 14, 15], true),
+        (rejected, retriable, &[10, 14, 15], true),
+    ] {
+        let mut test =
+            Test::new(&[0], |settings| (settings.retries, settings.delivery_timeout) = (retries, ms(1_000)));
+        test.append(0, 5).answer(0, retriable).until(500).append(0, 4).append(0, 1);
+        test.until(950).answer(0, error).until(1_000).did();
+        assert_eq!(test.append(0, 1).did(), [], "a new batch waits: {case:?}");
+        test.answer(0, answer).until(1_100).answer(0, answer).until(1_200);
+        while !test.world.unanswered.is_empty() {
+            test.answer(0, None);
+        }
+        let sent = test.did().into_iter().filter_map(|did| match did {
+            Did::Sent { batches, .. } => Some(batches[0].2),
+            _ => None,
+        });
+        assert_eq!(sent.collect::<Vec<_>>(), sequences, "{case:?}");
+        assert_eq!(test.world.epochs, new_epoch.then_some(10).as_slice(), "{case:?}");
+    }
+}
+
+#[test]
+fn without_acks_a_batch_does_not_wait_for_the_previous_one() {
+    let mut test = Test::new(&[0], |settings| {
+        (settings.acks, settings.enable_idempotence, settings.max_in_flight) = (Acks::None, false, 1);
+        (settings.linger, settings.batch_size) = (ms(5), 1050);
+    });
+    assert_eq!(test.append(0, 11).until(200_000).did_at().pop(), Some((5, sent(0, &[(0, 1, 10)]))));
+}
+
+#[test]
+fn sequences_are_resolved_even_if_no_batch_is_waiting() {
+    let mut test = Test::new(&[0], |settings| settings.retries = 1);
+    test.append(0, 1).answer(0, Some(NotEnoughReplicas)).until(100).append(0, 2);
+    test.answer(0, Some(NotEnoughReplicasAfterAppend)).answer(0, None).did();
+    assert_eq!(test.append(0, 1).until(120_000).did_at()[0], (100, sent(0, &[(0, 1, 3)])));
+}

@@ -1,0 +1,95 @@
+use super::partition::{BrokerList, LeaderRecovery, PartitionState};
+use super::{BrokerEpoch, Controller, ControllerError, Movement};
+use crate::controller::{BrokerId, PartitionIndex};
+
+/// A leader's request for another ISR. An AlterPartition request with several partitions becomes
+/// one of these for each.
+#[derive(Clone, Copy, Debug)]
+pub struct IsrChange<'a> {
+    /// Version of the request, 0 to 3; brokers of the controller's version send
+    /// [`super::ControllerRules::alter_partition_version`].
+    pub version: u8,
+    pub sender: BrokerId,
+    pub sender_epoch: BrokerEpoch,
+    pub partition: PartitionIndex,
+    pub leader_epoch: i32,
+    pub partition_epoch: i32,
+    pub isr: &'a [IsrMember],
+    pub recovery: LeaderRecovery,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct IsrMember {
+    pub broker: BrokerId,
+    /// The registration that the leader knows of (KIP-903); `None` skips the check.
+    pub epoch: Option<BrokerEpoch>,
+}
+
+impl Controller {
+    /// Returns the partition after the change.
+    pub fn alter_partition(&mut self, change: &IsrChange<'_>) -> Result<&PartitionState, ControllerError> {
+        let partition = change.partition;
+        self.check_isr_change(change)?;
+        let mut wanted = self.known(partition)?.clone();
+        wanted.isr = change.isr.iter().map(|member| member.broker).collect();
+        wanted.recovery = change.recovery;
+        let election = self.automatic_election(self.topic_of(partition));
+        self.revise(partition, wanted, election, Movement::default());
+        let state = self.known(partition)?;
+        match state.leader {
+            leader if leader == Some(change.sender) => Ok(state),
+            _ if change.version > 1 => Err(ControllerError::NewLeaderElected),
+            _ => Err(ControllerError::FencedLeaderEpoch),
+        }
+    }
+
+    /// The order of the checks is Kafka's; it decides which error a sender sees.
+    fn check_isr_change(&self, change: &IsrChange<'_>) -> Result<(), ControllerError> {
+        self.check_epoch(change.sender, change.sender_epoch)?;
+        let Some(state) = self.partition(change.partition) else {
+            let names_topics = change.version < 2;
+            return Err(if names_topics {
+                ControllerError::UnknownTopicOrPartition
+            } else {
+                ControllerError::UnknownTopicId
+            });
+        };
+        // A sender that knows more than this controller has already heard from a newer one.
+        if change.leader_epoch > state.leader_epoch || change.partition_epoch > state.partition_epoch {
+            return Err(ControllerError::NotController);
+        }
+        if change.leader_epoch < state.leader_epoch {
+            return Err(ControllerError::FencedLeaderEpoch);
+        }
+        if state.leader != Some(change.sender) {
+            return Err(ControllerError::InvalidRequest);
+        }
+        if change.partition_epoch < state.partition_epoch {
+            return Err(ControllerError::InvalidUpdateVersion);
+        }
+        let isr: BrokerList = change.isr.iter().map(|member| member.broker).collect();
+        let is_valid = isr.contains(&change.sender)
+            && isr.iter().all(|member| state.replicas.contains(member))
+            && (1..isr.len()).all(|at| !isr[..at].contains(&isr[at]));
+        let begins_recovery =
+            state.recovery == LeaderRecovery::Recovered && change.recovery == LeaderRecovery::Recovering;
+        let recovers_with_followers = change.recovery == LeaderRecovery::Recovering && isr.len() > 1;
+        if !is_valid || begins_recovery || recovers_with_followers {
+            return Err(ControllerError::InvalidRequest);
+        }
+        if !change.isr.iter().all(|member| self.is_eligible(member, change.version)) {
+            return Err(if change.version > 1 {
+                ControllerError::IneligibleReplica
+            } else {
+                ControllerError::OperationNotAttempted
+            });
+        }
+        Ok(())
+    }
+
+    fn is_eligible(&self, member: &IsrMember, version: u8) -> bool {
+        let epoch = member.epoch.filter(|_| version > 2);
+        self.broker(member.broker)
+            .is_some_and(|state| state.is_active() && epoch.is_none_or(|epoch| epoch == state.epoch))
+    }
+}

@@ -1,0 +1,354 @@
+use super::rules::{RestartRule, SessionRule};
+use super::{Controller, ControllerError, MetadataChange, Movement, PartitionState};
+use crate::controller::BrokerId;
+use crate::{Offset, TimeMs, UNKNOWN_OFFSET};
+
+/// Number of a registration: the offset of its first record in the metadata log.
+pub type BrokerEpoch = i64;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct BrokerRegistration {
+    pub broker: BrokerId,
+    /// Identifies the process. It changes when the broker restarts, not when a request is repeated.
+    pub incarnation: u32,
+    /// The epoch that the broker had when it last stopped cleanly.
+    pub previous_epoch: Option<BrokerEpoch>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct BrokerHeartbeat {
+    pub broker: BrokerId,
+    pub epoch: BrokerEpoch,
+    /// The last record of the metadata log that the broker has applied.
+    pub metadata_offset: Offset,
+    pub want_fence: bool,
+    pub want_shut_down: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct HeartbeatAnswer {
+    /// The broker has applied its own registration.
+    pub is_caught_up: bool,
+    pub is_fenced: bool,
+    pub in_controlled_shutdown: bool,
+    pub should_shut_down: bool,
+}
+
+/// What the controller knows of a registered broker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct BrokerState {
+    pub epoch: BrokerEpoch,
+    pub incarnation: u32,
+    pub fenced: bool,
+    /// Set by a controlled shutdown, and kept until another process registers.
+    pub in_controlled_shutdown: bool,
+    pub last_contact_ms: TimeMs,
+    /// As last reported, or [`UNKNOWN_OFFSET`].
+    pub metadata_offset: Offset,
+    /// During a controlled shutdown: the record that all active brokers must have applied before the
+    /// broker may stop.
+    pub shutdown_offset: Option<Offset>,
+    registered_at: Offset,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    Fenced,
+    Unfenced,
+    ShuttingDown,
+    Stopped,
+}
+
+impl BrokerState {
+    /// A broker that registered before time 0 and has applied all metadata.
+    pub fn registered(epoch: BrokerEpoch, incarnation: u32, fenced: bool) -> Self {
+        BrokerState {
+            epoch,
+            incarnation,
+            fenced,
+            in_controlled_shutdown: false,
+            last_contact_ms: 0,
+            metadata_offset: Offset::MAX,
+            shutdown_offset: None,
+            registered_at: 0,
+        }
+    }
+
+    /// An active broker may join ISRs and lead.
+    pub fn is_active(&self) -> bool {
+        !self.fenced && !self.in_controlled_shutdown
+    }
+
+    fn phase(&self) -> Phase {
+        if self.shutdown_offset.is_some() {
+            Phase::ShuttingDown
+        } else if self.fenced {
+            Phase::Fenced
+        } else {
+            Phase::Unfenced
+        }
+    }
+}
+
+impl Controller {
+    /// Registers a process, which starts fenced.
+    pub fn register_broker(
+        &mut self,
+        now_ms: TimeMs,
+        registration: &BrokerRegistration,
+    ) -> Result<BrokerEpoch, ControllerError> {
+        let BrokerRegistration { broker, incarnation, previous_epoch } = *registration;
+        let known = self.broker(broker).copied();
+        let again = known.filter(|known| known.incarnation == incarnation);
+        if again.is_none() && self.has_session(now_ms, broker) {
+            return Err(ControllerError::DuplicateBrokerRegistration);
+        }
+        let epoch = again.map_or(self.next_offset, |known| known.epoch);
+        let count = self.brokers.len().max(usize::from(broker.0) + 1);
+        self.brokers.resize(count, None);
+        self.index.add_broker(broker);
+        if again.is_none() {
+            let was_clean = known.is_some_and(|known| Some(known.epoch) == previous_epoch);
+            self.replace_process(broker, was_clean);
+            self.end_session(broker);
+        }
+        let state = BrokerState {
+            epoch,
+            incarnation,
+            fenced: again.is_none_or(|known| known.fenced),
+            in_controlled_shutdown: again.is_some_and(|known| known.in_controlled_shutdown),
+            last_contact_ms: again.map_or(now_ms, |known| known.last_contact_ms),
+            metadata_offset: UNKNOWN_OFFSET,
+            shutdown_offset: None,
+            registered_at: self.next_offset,
+        };
+        self.brokers[usize::from(broker.0)] = Some(state);
+        self.log(MetadataChange::BrokerRegistered(broker));
+        self.touch(now_ms, broker, UNKNOWN_OFFSET);
+        Ok(epoch)
+    }
+
+    fn replace_process(&mut self, broker: BrokerId, was_clean: bool) {
+        let is_clean = match self.rules.restart {
+            RestartRule::KeepsPlaces => return,
+            RestartRule::AlwaysUnclean => false,
+            RestartRule::ByPreviousEpoch => was_clean,
+        };
+        if is_clean || !self.rules.eligible_leader_replicas {
+            self.leave_isrs(broker, Movement { leaving: Some(broker), ..Movement::default() });
+        } else {
+            self.leave_isrs_and_elrs(broker, Movement { restarted: Some(broker), ..Movement::default() });
+        }
+    }
+
+    pub fn unregister_broker(&mut self, broker: BrokerId) -> Result<(), ControllerError> {
+        if self.broker(broker).is_none() {
+            return Err(ControllerError::BrokerIdNotRegistered);
+        }
+        self.leave_isrs_and_elrs(broker, Movement { leaving: Some(broker), ..Movement::default() });
+        self.end_session(broker);
+        self.brokers[usize::from(broker.0)] = None;
+        self.log(MetadataChange::BrokerUnregistered(broker));
+        Ok(())
+    }
+
+    pub fn heartbeat(
+        &mut self,
+        now_ms: TimeMs,
+        heartbeat: &BrokerHeartbeat,
+    ) -> Result<HeartbeatAnswer, ControllerError> {
+        let broker = heartbeat.broker;
+        let state = self.check_epoch(broker, heartbeat.epoch)?;
+        let is_caught_up = heartbeat.metadata_offset >= state.registered_at;
+        let before = state.phase();
+        let phase = self.next_phase(state, heartbeat, is_caught_up);
+
+        self.hear_from(now_ms, heartbeat);
+        if phase != before {
+            match phase {
+                Phase::Fenced | Phase::Stopped => self.fence(now_ms, broker),
+                Phase::Unfenced => self.unfence(now_ms, broker),
+                Phase::ShuttingDown => self.begin_shutdown(now_ms, broker),
+            }
+            if !self.rules.registration_change_forgets_offset {
+                self.hear_from(now_ms, heartbeat);
+            }
+        }
+        if phase == Phase::ShuttingDown {
+            let last_offset = self.next_offset - 1;
+            self.state_mut(broker).shutdown_offset.get_or_insert(last_offset);
+        }
+        Ok(HeartbeatAnswer {
+            is_caught_up,
+            is_fenced: matches!(phase, Phase::Fenced | Phase::Stopped),
+            in_controlled_shutdown: phase == Phase::ShuttingDown,
+            should_shut_down: phase == Phase::Stopped,
+        })
+    }
+
+    /// A heartbeat that waited too long in the controller's queue only shows that the broker lives.
+    pub fn heartbeat_timed_out(
+        &mut self,
+        now_ms: TimeMs,
+        heartbeat: &BrokerHeartbeat,
+    ) -> Result<(), ControllerError> {
+        self.check_epoch(heartbeat.broker, heartbeat.epoch)?;
+        self.hear_from(now_ms, heartbeat);
+        Ok(())
+    }
+
+    fn next_phase(&self, state: &BrokerState, heartbeat: &BrokerHeartbeat, is_caught_up: bool) -> Phase {
+        let leads = self.index.leads(heartbeat.broker);
+        match (state.phase(), heartbeat.want_fence, heartbeat.want_shut_down) {
+            (Phase::ShuttingDown, ..) => {
+                let others_know = state.shutdown_offset <= Some(self.lowest_active_offset());
+                if leads || !others_know { Phase::ShuttingDown } else { Phase::Stopped }
+            }
+            (Phase::Unfenced, false, true) if leads => Phase::ShuttingDown,
+            (_, _, true) => Phase::Stopped,
+            (Phase::Unfenced, false, false) => Phase::Unfenced,
+            (_, false, false) if is_caught_up => Phase::Unfenced,
+            _ => Phase::Fenced,
+        }
+    }
+
+    /// The metadata offset that all active brokers have reached.
+    fn lowest_active_offset(&self) -> Offset {
+        (self.brokers.iter().flatten())
+            .filter(|state| state.phase() == Phase::Unfenced)
+            .map(|state| state.metadata_offset)
+            .min()
+            .unwrap_or(Offset::MAX)
+    }
+
+    /// Fences the broker that was silent longest, if its session has ended. Each fencing takes effect
+    /// before the next broker is checked.
+    pub fn fence_stale_broker(&mut self, now_ms: TimeMs) -> Option<BrokerId> {
+        let stale = self.session_end_ms().filter(|end| *end < now_ms).map(|_| self.sessions.remove(0))?;
+        self.fence(now_ms, stale);
+        Some(stale)
+    }
+
+    /// KAFKA-13173: computes the changes for each broker whose session has ended from the same state. Of
+    /// two changes to a partition the later one stays.
+    pub(super) fn fence_by_old_state(&mut self, now_ms: TimeMs) {
+        let before = Controller { records: Vec::new(), ..self.clone() };
+        while let Some(end_ms) = self.session_end_ms().filter(|end_ms| *end_ms < now_ms) {
+            let stale = self.sessions.remove(0);
+            let mut alone = before.clone();
+            alone.fence(end_ms, stale);
+            for record in alone.take_records() {
+                if let MetadataChange::PartitionChanged(partition, state) = record.change {
+                    let known = &self.partitions[partition.0 as usize].state;
+                    let (leader_epoch, partition_epoch) = (known.leader_epoch + 1, known.partition_epoch + 1);
+                    self.write(partition, PartitionState { leader_epoch, partition_epoch, ..state });
+                }
+            }
+            self.state_mut(stale).fenced = true;
+            self.registration_changed(now_ms, stale, MetadataChange::BrokerFenced(stale));
+        }
+    }
+
+    /// The last moment at which all sessions are valid; `None` if there is no session.
+    pub fn session_end_ms(&self) -> Option<TimeMs> {
+        self.broker(*self.sessions.first()?).map(|state| self.session_end(state))
+    }
+
+    /// A new active controller takes over with the same metadata. It gives every unfenced broker a
+    /// fresh session.
+    pub fn fail_over(&mut self, now_ms: TimeMs) {
+        self.sessions.clear();
+        self.tasks = Default::default();
+        for (broker, state) in self.brokers.iter_mut().enumerate() {
+            let Some(state) = state else { continue };
+            state.last_contact_ms = now_ms;
+            state.metadata_offset = UNKNOWN_OFFSET;
+            state.shutdown_offset = None;
+            if !state.fenced {
+                self.sessions.push(BrokerId(broker as u16));
+            }
+        }
+    }
+
+    fn fence(&mut self, now_ms: TimeMs, broker: BrokerId) {
+        self.leave_isrs(broker, Movement { leaving: Some(broker), ..Movement::default() });
+        self.state_mut(broker).fenced = true;
+        self.registration_changed(now_ms, broker, MetadataChange::BrokerFenced(broker));
+    }
+
+    fn unfence(&mut self, now_ms: TimeMs, broker: BrokerId) {
+        self.state_mut(broker).fenced = false;
+        self.registration_changed(now_ms, broker, MetadataChange::BrokerUnfenced(broker));
+        self.elect_leaderless(Movement { arriving: Some(broker), ..Movement::default() });
+    }
+
+    fn begin_shutdown(&mut self, now_ms: TimeMs, broker: BrokerId) {
+        let state = self.state_mut(broker);
+        if !state.in_controlled_shutdown {
+            state.in_controlled_shutdown = true;
+            self.registration_changed(now_ms, broker, MetadataChange::BrokerShuttingDown(broker));
+        }
+        self.leave_isrs(broker, Movement { leaving: Some(broker), ..Movement::default() });
+    }
+
+    fn registration_changed(&mut self, now_ms: TimeMs, broker: BrokerId, change: MetadataChange) {
+        self.log(change);
+        if self.rules.registration_change_forgets_offset {
+            self.touch(now_ms, broker, UNKNOWN_OFFSET);
+        }
+    }
+
+    pub(super) fn check_epoch(
+        &self,
+        broker: BrokerId,
+        epoch: BrokerEpoch,
+    ) -> Result<&BrokerState, ControllerError> {
+        self.broker(broker).filter(|state| state.epoch == epoch).ok_or(ControllerError::StaleBrokerEpoch)
+    }
+
+    /// # Panics
+    /// If the broker is not registered.
+    fn state_mut(&mut self, broker: BrokerId) -> &mut BrokerState {
+        self.brokers[usize::from(broker.0)].as_mut().expect("a registered broker")
+    }
+
+    fn has_session(&self, now_ms: TimeMs, broker: BrokerId) -> bool {
+        self.sessions.contains(&broker)
+            && self.broker(broker).is_some_and(|state| self.session_end(state) >= now_ms)
+    }
+
+    fn session_end(&self, state: &BrokerState) -> TimeMs {
+        state.last_contact_ms + self.settings.session_timeout_ms
+    }
+
+    fn end_session(&mut self, broker: BrokerId) {
+        self.sessions.retain(|member| *member != broker);
+    }
+
+    fn renew_session(&mut self, now_ms: TimeMs, broker: BrokerId) {
+        self.state_mut(broker).last_contact_ms = now_ms;
+        self.end_session(broker);
+        self.sessions.push(broker);
+    }
+
+    fn hear_from(&mut self, now_ms: TimeMs, heartbeat: &BrokerHeartbeat) {
+        self.renew_session(now_ms, heartbeat.broker);
+        self.touch(now_ms, heartbeat.broker, heartbeat.metadata_offset);
+    }
+
+    /// Records the contact that comes with a heartbeat or a change of the registration.
+    fn touch(&mut self, now_ms: TimeMs, broker: BrokerId, metadata_offset: Offset) {
+        let state = self.state_mut(broker);
+        state.metadata_offset = metadata_offset;
+        let is_fenced = state.fenced;
+        if is_fenced {
+            state.shutdown_offset = None;
+        }
+        if self.rules.sessions == SessionRule::Unfenced {
+            self.renew_session(now_ms, broker);
+            if is_fenced {
+                self.end_session(broker);
+            }
+        }
+    }
+}

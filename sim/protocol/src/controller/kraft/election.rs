@@ -1,0 +1,77 @@
+use super::partition::Election;
+use super::{Controller, ControllerError, Movement};
+use crate::controller::{PartitionIndex, TopicIndex};
+
+/// Most changes that one run of a periodic task writes.
+const MAX_ELECTIONS: usize = 1_000;
+
+/// The kinds of election that an operator can ask for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum ManualElection {
+    /// Moves the leadership back to the first replica if that is in the ISR.
+    Preferred,
+    /// Gives a leaderless partition any live replica, whatever `unclean.leader.election.enable` says.
+    Unclean,
+}
+
+impl Controller {
+    pub fn elect_leader(
+        &mut self,
+        partition: PartitionIndex,
+        election: ManualElection,
+    ) -> Result<(), ControllerError> {
+        let state = self.known(partition)?;
+        let (is_needed, kind, failure) = match election {
+            ManualElection::Preferred => (
+                !state.has_preferred_leader(),
+                Election::Preferred,
+                ControllerError::PreferredLeaderNotAvailable,
+            ),
+            ManualElection::Unclean => {
+                (state.leader.is_none(), Election::Unclean, ControllerError::EligibleLeadersNotAvailable)
+            }
+        };
+        if !is_needed {
+            return Err(ControllerError::ElectionNotNeeded);
+        }
+        let wanted = state.clone();
+        if self.revise(partition, wanted, kind, Movement::default()) { Ok(()) } else { Err(failure) }
+    }
+
+    /// Moves leaderships back to first replicas (`auto.leader.rebalance.enable`). Returns whether
+    /// there may be more to do.
+    pub fn balance_leaders(&mut self) -> bool {
+        self.elect_many(ManualElection::Preferred)
+    }
+
+    /// Elects leaders uncleanly where the topic allows it. Returns whether there may be more to do.
+    pub fn elect_unclean_leaders(&mut self) -> bool {
+        self.elect_many(ManualElection::Unclean)
+    }
+
+    fn elect_many(&mut self, election: ManualElection) -> bool {
+        let (mut from, mut changes) = (0, 0);
+        while changes < MAX_ELECTIONS {
+            let candidates = match election {
+                ManualElection::Preferred => &self.index.imbalanced,
+                ManualElection::Unclean => &self.index.leaderless,
+            };
+            let Some(partition) = candidates.next(from) else { return false };
+            from = partition.0 + 1;
+            let is_allowed = election == ManualElection::Preferred
+                || self.automatic_election(self.topic_of(partition)) == Election::Unclean;
+            if is_allowed && self.elect_leader(partition, election).is_ok() {
+                changes += 1;
+            }
+        }
+        true
+    }
+
+    /// The election that follows when a leader is lost.
+    pub(super) fn automatic_election(&self, topic: TopicIndex) -> Election {
+        let unclean = (self.topic(topic).settings.unclean_leader_election)
+            .or(self.topic_defaults.unclean_leader_election)
+            .unwrap_or(false);
+        if unclean && self.rules.unclean_election_setting { Election::Unclean } else { Election::Online }
+    }
+}

@@ -1,0 +1,216 @@
+use super::rules::{ControllerRules, ReassignmentRule, ShrinkRule};
+use crate::controller::BrokerId;
+use smallvec::{SmallVec, smallvec};
+
+/// An ordered list of brokers. Up to eight need no allocation.
+pub type BrokerList = SmallVec<[BrokerId; 8]>;
+
+/// Whether the leader's log may lack records because of an unclean election.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub enum LeaderRecovery {
+    #[default]
+    Recovered,
+    Recovering,
+}
+
+/// The leader that a partition had before it became leaderless. Only stored with ELR.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub enum LastKnownLeader {
+    #[default]
+    NotStored,
+    /// There was no leader to store; Kafka writes −1.
+    Nobody,
+    Broker(BrokerId),
+}
+
+impl From<Option<BrokerId>> for LastKnownLeader {
+    fn from(leader: Option<BrokerId>) -> Self {
+        leader.map_or(LastKnownLeader::Nobody, LastKnownLeader::Broker)
+    }
+}
+
+/// What the controller knows of a partition.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct PartitionState {
+    pub leader: Option<BrokerId>,
+    /// Raised with each new leader, and when a replica is removed.
+    pub leader_epoch: i32,
+    /// Raised with each change.
+    pub partition_epoch: i32,
+    pub recovery: LeaderRecovery,
+    pub last_known_leader: LastKnownLeader,
+    /// In the order of the assignment, which decides elections.
+    pub replicas: BrokerList,
+    /// In the order in which the leader sent it.
+    pub isr: BrokerList,
+    /// Eligible leader replicas, in rising order.
+    pub elr: BrokerList,
+    /// Replicas that a reassignment adds; they are in `replicas` already.
+    pub adding: BrokerList,
+    /// Replicas that leave when the reassignment ends.
+    pub removing: BrokerList,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Election {
+    /// A member of the ISR, or of the ELR if the ISR is empty. The current leader stays if it is one.
+    Online,
+    /// Like `Online`, but the first replica comes before the current leader.
+    Preferred,
+    /// Like `Online`, but any live replica if there is no such member.
+    Unclean,
+}
+
+/// Turns the state that a request asks for into the state that is written.
+pub(super) struct Revision<'a> {
+    pub rules: &'a ControllerRules,
+    pub old: &'a PartitionState,
+    pub election: Election,
+    pub min_isr: usize,
+    /// A broker that also loses its place in the ELR.
+    pub restarted: Option<BrokerId>,
+}
+
+impl Revision<'_> {
+    /// The new state, with its epochs; `None` if nothing changes.
+    pub fn settle(
+        &self,
+        mut new: PartitionState,
+        may_lead: impl Fn(BrokerId) -> bool,
+    ) -> Option<PartitionState> {
+        let Revision { rules, old, .. } = *self;
+        new.end_reassignment(rules.reassignment);
+        let wanted_isr_shrinks = !contains_all(&new.isr, &old.isr);
+        new.elr = self.elr_beside(&new.isr);
+
+        let (leader, unclean) = self.elect(&new, may_lead);
+        let mut raises_leader_epoch = leader != old.leader;
+        if let Some(leader) = leader.filter(|_| raises_leader_epoch) {
+            if unclean {
+                new.isr = smallvec![leader];
+                new.elr.clear();
+                if new.recovery == old.recovery {
+                    new.recovery = LeaderRecovery::Recovering;
+                }
+            } else if new.elr.contains(&leader) {
+                new.isr = smallvec![leader];
+                new.elr.retain(|member| *member != leader);
+            }
+        }
+        new.leader = leader;
+        if new.isr.is_empty() && !rules.eligible_leader_replicas {
+            new.isr.clone_from(&old.isr);
+        }
+
+        raises_leader_epoch |= !contains_all(&new.replicas, &old.replicas)
+            || match rules.shrink {
+                ShrinkRule::RaisesEpochIfWanted => wanted_isr_shrinks,
+                ShrinkRule::RaisesEpoch => !contains_all(&new.isr, &old.isr),
+                ShrinkRule::KeepsEpoch => false,
+            };
+        if rules.eligible_leader_replicas {
+            new.last_known_leader = self.last_known_leader(&new, raises_leader_epoch);
+        }
+
+        if !raises_leader_epoch && new == *old {
+            return None;
+        }
+        new.leader_epoch += i32::from(raises_leader_epoch);
+        new.partition_epoch += 1;
+        Some(new)
+    }
+
+    /// Members that leave an ISR below `min.insync.replicas` stay eligible until it has that
+    /// size again.
+    fn elr_beside(&self, isr: &[BrokerId]) -> BrokerList {
+        if !self.rules.eligible_leader_replicas || isr.len() >= self.min_isr {
+            return BrokerList::new();
+        }
+        let mut elr: BrokerList = (self.old.elr.iter().chain(&self.old.isr).copied())
+            .filter(|member| !isr.contains(member) && Some(*member) != self.restarted)
+            .collect();
+        elr.sort_unstable();
+        elr
+    }
+
+    /// The leader, and whether it may lack committed records.
+    fn elect(&self, new: &PartitionState, may_lead: impl Fn(BrokerId) -> bool) -> (Option<BrokerId>, bool) {
+        let eligible = if new.isr.is_empty() { &new.elr } else { &new.isr };
+        let is_valid = |broker: &BrokerId| eligible.contains(broker) && may_lead(*broker);
+        let preferred = new.replicas.first().filter(|_| self.election == Election::Preferred);
+        let clean =
+            (preferred.into_iter().chain(&self.old.leader).chain(&new.replicas)).find(|b| is_valid(b));
+        if clean.is_some() {
+            return (clean.copied(), false);
+        }
+        if self.rules.eligible_leader_replicas && new.isr.is_empty() && new.elr.is_empty() {
+            let elects_dead = self.rules.elects_dead_last_known_leader;
+            match self.old.last_known_leader {
+                LastKnownLeader::Broker(last) if elects_dead || may_lead(last) => return (Some(last), true),
+                LastKnownLeader::Nobody if elects_dead => return (None, true),
+                _ => {}
+            }
+        }
+        let any = new.replicas.iter().find(|b| self.election == Election::Unclean && may_lead(**b));
+        (any.copied(), true)
+    }
+
+    fn last_known_leader(&self, new: &PartitionState, leader_is_written: bool) -> LastKnownLeader {
+        let stored = self.old.last_known_leader;
+        let gone = LastKnownLeader::from(self.old.leader);
+        if self.rules.keeps_last_known_leader {
+            return match (leader_is_written, new.leader) {
+                (true, None) if stored == LastKnownLeader::NotStored => gone,
+                (true, Some(_)) => LastKnownLeader::NotStored,
+                _ => stored,
+            };
+        }
+        if new.isr.is_empty() && new.isr != self.old.isr {
+            gone
+        } else if new.leader.is_some() {
+            LastKnownLeader::NotStored
+        } else {
+            stored
+        }
+    }
+}
+
+impl PartitionState {
+    pub fn is_reassigning(&self) -> bool {
+        !self.adding.is_empty() || !self.removing.is_empty()
+    }
+
+    pub fn has_preferred_leader(&self) -> bool {
+        self.leader.as_ref() == self.replicas.first()
+    }
+
+    fn end_reassignment(&mut self, rule: ReassignmentRule) {
+        if !self.is_reassigning() {
+            return;
+        }
+        let isr = without(&self.isr, &self.removing);
+        let replicas = without(&self.replicas, &self.removing);
+        let is_complete = match rule {
+            ReassignmentRule::Added => contains_all(&isr, &self.adding),
+            ReassignmentRule::AllThatStay => contains_all(&isr, &replicas),
+            ReassignmentRule::AddedUnlessFewer => {
+                let becomes_smaller = self.adding.len() < self.removing.len();
+                contains_all(&isr, &self.adding) && (!becomes_smaller || contains_all(&isr, &replicas))
+            }
+        };
+        if is_complete && !isr.is_empty() {
+            self.isr = isr;
+            self.replicas = replicas;
+            self.adding.clear();
+            self.removing.clear();
+        }
+    }
+}
+
+pub(in crate::controller) fn without(brokers: &[BrokerId], excluded: &[BrokerId]) -> BrokerList {
+    brokers.iter().copied().filter(|broker| !excluded.contains(broker)).collect()
+}
+
+pub(in crate::controller) fn contains_all(brokers: &[BrokerId], wanted: &[BrokerId]) -> bool {
+    wanted.iter().all(|broker| brokers.contains(broker))
+}

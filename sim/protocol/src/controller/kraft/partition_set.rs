@@ -1,0 +1,92 @@
+use crate::controller::PartitionIndex;
+use smallvec::SmallVec;
+
+/// A set of partitions, one bit each, visited in rising order.
+///
+/// Equal sets have equal words: the last word is never zero.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct PartitionSet {
+    /// Up to 64 partitions need no allocation.
+    words: SmallVec<[u64; 1]>,
+}
+
+impl PartitionSet {
+    pub fn insert(&mut self, partition: PartitionIndex) {
+        let (word, bit) = position(partition);
+        if word >= self.words.len() {
+            self.words.resize(word + 1, 0);
+        }
+        self.words[word] |= bit;
+    }
+
+    pub fn remove(&mut self, partition: PartitionIndex) {
+        let (word, bit) = position(partition);
+        if let Some(bits) = self.words.get_mut(word) {
+            *bits &= !bit;
+        }
+        while self.words.last() == Some(&0) {
+            self.words.pop();
+        }
+    }
+
+    pub fn set(&mut self, partition: PartitionIndex, member: bool) {
+        if member { self.insert(partition) } else { self.remove(partition) }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.words.is_empty()
+    }
+
+    /// The first member that is not below `from`. Members may come and go between two calls.
+    pub fn next(&self, from: u32) -> Option<PartitionIndex> {
+        let (first, bit) = position(PartitionIndex(from));
+        let mut bits = self.words.get(first)? & !(bit - 1);
+        let mut word = first;
+        while bits == 0 {
+            word += 1;
+            bits = *self.words.get(word)?;
+        }
+        Some(PartitionIndex(word as u32 * u64::BITS + bits.trailing_zeros()))
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = PartitionIndex> {
+        std::iter::successors(self.next(0), |last| self.next(last.0 + 1))
+    }
+}
+
+fn position(partition: PartitionIndex) -> (usize, u64) {
+    ((partition.0 / u64::BITS) as usize, 1 << (partition.0 % u64::BITS))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn members_come_in_rising_order() {
+        let mut set = PartitionSet::default();
+        for member in [200, 63, 0, 64, 128] {
+            set.insert(PartitionIndex(member));
+        }
+        set.remove(PartitionIndex(128));
+        set.remove(PartitionIndex(9_999));
+        assert_eq!(set.iter().map(|partition| partition.0).collect::<Vec<_>>(), [0, 63, 64, 200]);
+        assert_eq!(set.next(65), Some(PartitionIndex(200)));
+        assert_eq!(set.next(201), None);
+        assert_eq!(set.next(9_999), None);
+    }
+
+    #[test]
+    fn equal_members_make_equal_sets() {
+        let mut set = PartitionSet::default();
+        set.insert(PartitionIndex(500));
+        set.set(PartitionIndex(3), true);
+        set.set(PartitionIndex(500), false);
+        let mut other = PartitionSet::default();
+        other.insert(PartitionIndex(3));
+        assert_eq!(set, other);
+        other.remove(PartitionIndex(3));
+        assert!(other.is_empty() && !set.is_empty());
+        assert_eq!(other, PartitionSet::default());
+    }
+}

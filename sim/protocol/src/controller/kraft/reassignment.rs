@@ -1,0 +1,72 @@
+use super::partition::{BrokerList, Election, without};
+use super::{Controller, ControllerError, Movement};
+use crate::controller::{BrokerId, PartitionIndex};
+
+impl Controller {
+    /// Starts moving a partition to other replicas. It keeps the old ones until the new ones have
+    /// joined the ISR.
+    pub fn reassign(
+        &mut self,
+        partition: PartitionIndex,
+        replicas: &[BrokerId],
+    ) -> Result<(), ControllerError> {
+        let state = self.known(partition)?;
+        self.check_assignment(replicas)?;
+        let mut wanted = state.clone();
+        let mut removing = without(&state.replicas, replicas);
+        let mut adding = without(replicas, &state.replicas);
+        removing.sort_unstable();
+        adding.sort_unstable();
+        wanted.replicas = replicas.iter().chain(&removing).copied().collect();
+        // An empty list does not replace that of an earlier request.
+        if !removing.is_empty() {
+            wanted.removing = removing;
+        }
+        if !adding.is_empty() {
+            wanted.adding = adding;
+        }
+        // Kafka looks for the log directory of the new leader among those of the old replicas. An
+        // added broker can only win if an earlier reassignment left it in the ELR.
+        let winner = wanted.replicas.iter().find(|b| state.elr.contains(b) && self.is_active(**b));
+        if state.isr.is_empty() && winner.is_some_and(|winner| !state.replicas.contains(winner)) {
+            return Err(ControllerError::UnknownServerError);
+        }
+        self.revise(partition, wanted, Election::Online, Movement::default());
+        Ok(())
+    }
+
+    /// Gives a partition back the replicas it had before its reassignment began.
+    pub fn cancel_reassignment(&mut self, partition: PartitionIndex) -> Result<(), ControllerError> {
+        let state = self.known(partition)?;
+        if !state.is_reassigning() {
+            return Err(ControllerError::NoReassignmentInProgress);
+        }
+        let election = self.automatic_election(self.topic_of(partition));
+        let mut wanted = state.clone();
+        wanted.replicas = without(&state.replicas, &state.adding);
+        wanted.isr = without(&state.isr, &state.adding);
+        wanted.adding.clear();
+        wanted.removing.clear();
+        if wanted.isr.is_empty() {
+            let first = wanted.replicas.first().filter(|_| election == Election::Unclean);
+            wanted.isr.push(*first.ok_or(ControllerError::InvalidReplicaAssignment)?);
+        }
+        self.revise(partition, wanted, election, Movement::default());
+        Ok(())
+    }
+
+    /// The partitions whose reassignment has not ended.
+    pub fn reassigning(&self) -> impl Iterator<Item = PartitionIndex> {
+        self.index.reassigning.iter()
+    }
+
+    pub(super) fn check_assignment(&self, replicas: &[BrokerId]) -> Result<(), ControllerError> {
+        let mut sorted: BrokerList = replicas.into();
+        sorted.sort_unstable();
+        sorted.dedup();
+        let is_valid = !replicas.is_empty()
+            && sorted.len() == replicas.len()
+            && sorted.iter().all(|broker| self.broker(*broker).is_some());
+        if is_valid { Ok(()) } else { Err(ControllerError::InvalidReplicaAssignment) }
+    }
+}

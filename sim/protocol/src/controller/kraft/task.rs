@@ -1,0 +1,95 @@
+use super::Controller;
+use super::rules::SessionRule;
+use crate::TimeMs;
+
+/// Delay before an unfinished task continues.
+const SHORT_DELAY_MS: TimeMs = 10;
+
+/// Settings of the controller process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct ControllerSettings {
+    /// `broker.session.timeout.ms`.
+    pub session_timeout_ms: TimeMs,
+    /// `leader.imbalance.check.interval.seconds` in milliseconds; `None` if
+    /// `auto.leader.rebalance.enable` is false.
+    pub leader_balance_interval_ms: Option<TimeMs>,
+    /// `unclean.leader.election.interval.ms`.
+    pub unclean_election_interval_ms: TimeMs,
+}
+
+impl Default for ControllerSettings {
+    fn default() -> Self {
+        ControllerSettings {
+            session_timeout_ms: 9_000,
+            leader_balance_interval_ms: Some(300_000),
+            unclean_election_interval_ms: 300_000,
+        }
+    }
+}
+
+/// When each periodic task is due; `None` if it is not scheduled.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct Tasks {
+    fence_ms: Option<TimeMs>,
+    balance_ms: Option<TimeMs>,
+    unclean_ms: Option<TimeMs>,
+}
+
+impl Controller {
+    /// Runs the periodic tasks that are due: fencing, leader balancing and unclean elections.
+    /// Returns when to call again. Call it after each request, too, because a request can schedule a
+    /// task.
+    pub fn run_tasks(&mut self, now_ms: TimeMs) -> Option<TimeMs> {
+        let settings = self.settings;
+        self.tasks.fence_ms = match self.rules.sessions {
+            _ if self.rules.fences_by_old_state => {
+                self.fence_by_old_state(now_ms);
+                self.session_end_ms().map(|end| end + 1)
+            }
+            SessionRule::Unfenced => {
+                while self.fence_stale_broker(now_ms).is_some() {}
+                self.session_end_ms().map(|end| end + 1)
+            }
+            SessionRule::Heartbeat => {
+                let interval_ms = (settings.session_timeout_ms / 8).max(1);
+                let fence = |controller: &mut Self| controller.fence_stale_broker(now_ms).is_some();
+                self.run_task(now_ms, self.tasks.fence_ms, interval_ms, fence, |_| true)
+            }
+        };
+        if let Some(interval_ms) = settings.leader_balance_interval_ms {
+            let has_work = |controller: &Self| !controller.index.imbalanced.is_empty();
+            self.tasks.balance_ms =
+                self.run_task(now_ms, self.tasks.balance_ms, interval_ms, Self::balance_leaders, has_work);
+        }
+        if self.rules.unclean_election_setting {
+            let interval_ms = settings.unclean_election_interval_ms;
+            let has_work = |controller: &Self| !controller.index.leaderless.is_empty();
+            self.tasks.unclean_ms = self.run_task(
+                now_ms,
+                self.tasks.unclean_ms,
+                interval_ms,
+                Self::elect_unclean_leaders,
+                has_work,
+            );
+        }
+        [self.tasks.fence_ms, self.tasks.balance_ms, self.tasks.unclean_ms].into_iter().flatten().min()
+    }
+
+    /// Runs a task if it is due, and returns when it is due next.
+    fn run_task(
+        &mut self,
+        now_ms: TimeMs,
+        due_ms: Option<TimeMs>,
+        interval_ms: TimeMs,
+        run: impl Fn(&mut Self) -> bool,
+        has_work: impl Fn(&Self) -> bool,
+    ) -> Option<TimeMs> {
+        if due_ms.is_some_and(|due_ms| due_ms > now_ms) {
+            return due_ms;
+        }
+        let is_unfinished = due_ms.is_some() && run(self);
+        // Up to 3.9 a task is only scheduled when there is something to do.
+        let is_scheduled = self.rules.sessions == SessionRule::Heartbeat || has_work(self);
+        is_scheduled.then_some(now_ms + if is_unfinished { SHORT_DELAY_MS } else { interval_ms })
+    }
+}

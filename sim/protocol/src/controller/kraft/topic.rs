@@ -1,0 +1,208 @@
+use super::{Controller, ControllerError, MetadataChange, Partition, PartitionState};
+use crate::controller::{BrokerId, PartitionIndex, TopicIndex};
+
+/// The settings of a topic that the controller acts on. `None` leaves it to the default of the
+/// cluster.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct TopicSettings {
+    /// `min.insync.replicas`, 1 by default.
+    pub min_insync_replicas: Option<u32>,
+    /// `unclean.leader.election.enable`, false by default.
+    pub unclean_leader_election: Option<bool>,
+}
+
+/// One setting and its new value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum TopicSetting {
+    MinInsyncReplicas(Option<u32>),
+    UncleanLeaderElection(Option<bool>),
+}
+
+impl TopicSettings {
+    /// Returns whether the setting had another value.
+    fn change(&mut self, setting: TopicSetting) -> bool {
+        let before = *self;
+        match setting {
+            TopicSetting::MinInsyncReplicas(value) => self.min_insync_replicas = value,
+            TopicSetting::UncleanLeaderElection(value) => self.unclean_leader_election = value,
+        }
+        *self != before
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct Topic {
+    /// Empty after deletion.
+    pub partitions: Vec<PartitionIndex>,
+    pub settings: TopicSettings,
+}
+
+impl Controller {
+    pub fn create_topic(
+        &mut self,
+        assignments: &[&[BrokerId]],
+        settings: TopicSettings,
+    ) -> Result<TopicIndex, ControllerError> {
+        let Some(first) = assignments.first() else { return Err(ControllerError::InvalidPartitions) };
+        let states = self.new_partitions(assignments, first.len())?;
+        let topic = TopicIndex(self.topics.len() as u32);
+        self.topics.push(Topic::default());
+        self.log(MetadataChange::TopicCreated(topic));
+        let min_isr = TopicSetting::MinInsyncReplicas(settings.min_insync_replicas);
+        let unclean = TopicSetting::UncleanLeaderElection(settings.unclean_leader_election);
+        let clears_elr = self.write_setting(Some(topic), min_isr);
+        self.write_setting(Some(topic), unclean);
+        if clears_elr {
+            // The topic has no partitions yet.
+            self.log(MetadataChange::ElrCleared(Some(topic)));
+        }
+        self.add_partitions(topic, states);
+        Ok(topic)
+    }
+
+    /// Raises the number of a topic's partitions to `count`, with one assignment for each new one.
+    pub fn create_partitions(
+        &mut self,
+        topic: TopicIndex,
+        count: usize,
+        assignments: &[&[BrokerId]],
+    ) -> Result<(), ControllerError> {
+        let existing = self.partitions_of(topic);
+        if existing.is_empty() {
+            return Err(ControllerError::UnknownTopicOrPartition);
+        }
+        if count <= existing.len() {
+            return Err(ControllerError::InvalidPartitions);
+        }
+        if assignments.len() != count - existing.len() {
+            return Err(ControllerError::InvalidReplicaAssignment);
+        }
+        let model = existing[first_in_hash_order(existing.len())];
+        let states = self.new_partitions(assignments, self.known(model)?.replicas.len())?;
+        self.add_partitions(topic, states);
+        Ok(())
+    }
+
+    pub fn delete_topic(&mut self, topic: TopicIndex) -> Result<(), ControllerError> {
+        if self.partitions_of(topic).is_empty() {
+            return Err(ControllerError::UnknownTopicId);
+        }
+        for partition in std::mem::take(&mut self.topics[topic.0 as usize].partitions) {
+            let state = std::mem::take(&mut self.partitions[partition.0 as usize].state);
+            self.index.forget(partition, &state);
+        }
+        self.log(MetadataChange::TopicDeleted(topic));
+        Ok(())
+    }
+
+    /// Changes a setting of one topic, or the default of the cluster. Elections and the ELR follow
+    /// at the next change of a partition.
+    ///
+    /// # Panics
+    /// If the topic was never created.
+    pub fn change_setting(&mut self, topic: Option<TopicIndex>, setting: TopicSetting) {
+        if self.write_setting(topic, setting) {
+            self.clear_elr(topic);
+        }
+    }
+
+    /// Returns whether the ELRs that the setting concerns have to be emptied.
+    fn write_setting(&mut self, topic: Option<TopicIndex>, setting: TopicSetting) -> bool {
+        let settings = match topic {
+            Some(topic) => &mut self.topics[topic.0 as usize].settings,
+            None => &mut self.topic_defaults,
+        };
+        // Kafka writes a default again even if it is the same.
+        if !settings.change(setting) && topic.is_some() {
+            return false;
+        }
+        self.log(MetadataChange::SettingChanged(topic, setting));
+        self.rules.eligible_leader_replicas
+            && self.rules.min_isr_change_clears_elr
+            && matches!(setting, TopicSetting::MinInsyncReplicas(_))
+    }
+
+    fn clear_elr(&mut self, topic: Option<TopicIndex>) {
+        let offset = self.next_offset;
+        self.log(MetadataChange::ElrCleared(topic));
+        for at in 0..self.partitions.len() {
+            let partition = &mut self.partitions[at];
+            let old = &partition.state;
+            let has_elr = !old.elr.is_empty() || old.last_known_leader != Default::default();
+            if !has_elr || topic.is_some_and(|topic| topic != partition.topic) {
+                continue;
+            }
+            let mut new = old.clone();
+            new.elr.clear();
+            new.last_known_leader = Default::default();
+            new.partition_epoch += 1;
+            let index = PartitionIndex(at as u32);
+            self.index.update(index, old, &new);
+            partition.state = new.clone();
+            let change = MetadataChange::PartitionChanged(index, new);
+            self.records.push(super::MetadataRecord { offset, change });
+        }
+    }
+
+    /// `min.insync.replicas`, but not more than the topic has replicas.
+    pub(super) fn min_isr(&self, topic: TopicIndex) -> usize {
+        let topic = self.topic(topic);
+        let wanted = (topic.settings.min_insync_replicas).or(self.topic_defaults.min_insync_replicas);
+        let replicas = self.partitions[topic.partitions[0].0 as usize].state.replicas.len();
+        replicas.min(wanted.unwrap_or(1) as usize)
+    }
+
+    fn new_partitions(
+        &self,
+        assignments: &[&[BrokerId]],
+        replication_factor: usize,
+    ) -> Result<Vec<PartitionState>, ControllerError> {
+        let new_partition = |replicas: &&[BrokerId]| {
+            self.check_assignment(replicas)?;
+            let state = PartitionState {
+                replicas: (*replicas).into(),
+                isr: replicas.iter().copied().filter(|broker| self.is_active(*broker)).collect(),
+                ..PartitionState::default()
+            };
+            match state.isr.first() {
+                Some(leader) if replicas.len() == replication_factor => {
+                    Ok(PartitionState { leader: Some(*leader), ..state })
+                }
+                _ => Err(ControllerError::InvalidReplicaAssignment),
+            }
+        };
+        assignments.iter().map(new_partition).collect()
+    }
+
+    fn add_partitions(&mut self, topic: TopicIndex, states: Vec<PartitionState>) {
+        for state in states {
+            let partition = PartitionIndex(self.partitions.len() as u32);
+            self.index.update(partition, &PartitionState::default(), &state);
+            self.partitions.push(Partition { topic, state: state.clone() });
+            self.topics[topic.0 as usize].partitions.push(partition);
+            self.log(MetadataChange::PartitionCreated(partition, state));
+        }
+    }
+}
+
+/// The partition whose replication factor new partitions of the topic must have: Kafka takes the
+/// one that its hash table lists first.
+fn first_in_hash_order(partitions: usize) -> usize {
+    let mut slots = 2usize;
+    while partitions * 3 > slots * 4 {
+        slots *= 2;
+    }
+    let slot =
+        |number: usize| (number as u64).wrapping_mul(0x9E37_79B9_7F4A_7C15) >> (u64::BITS - slots.ilog2());
+    (0..partitions).rev().find(|number| slot(*number) == 0).unwrap_or(0)
+}
+
+#[cfg(test)]
+mod tests {
+    /// The expected values are the last entry in the first slot of Kafka 3.9's `BaseHashTable`.
+    #[test]
+    fn the_hash_table_grows_as_in_kafka() {
+        let sizes = [2, 3, 5, 6, 10, 11, 14, 21, 22, 35];
+        assert_eq!(sizes.map(super::first_in_hash_order), [0, 2, 2, 5, 5, 0, 13, 13, 0, 34]);
+    }
+}

@@ -1,0 +1,150 @@
+use super::{Controller, Partition};
+use crate::controller::kraft::{BrokerList, LeaderRecovery, MetadataChange};
+use crate::controller::{BrokerId, PartitionIndex};
+use smallvec::smallvec;
+
+/// `leader.imbalance.per.broker.percentage`.
+const IMBALANCE_PERCENT: usize = 10;
+
+impl Controller {
+    pub(super) fn partition_numbers(&self) -> impl Iterator<Item = PartitionIndex> + use<> {
+        (0..self.partitions.len() as u32).map(PartitionIndex)
+    }
+
+    /// The controller writes the leader and the ISR, in a new leader epoch, and informs the brokers.
+    pub(super) fn write(
+        &mut self,
+        partition: PartitionIndex,
+        leader: Option<BrokerId>,
+        isr: BrokerList,
+        recovery: LeaderRecovery,
+    ) {
+        self.store(partition, leader, isr);
+        let Partition { state, is_written, is_offline, cached_isr, .. } =
+            &mut self.partitions[partition.0 as usize];
+        (state.recovery, *is_written, *is_offline, *cached_isr) = (recovery, true, false, None);
+        let state = state.clone();
+        self.log(MetadataChange::PartitionChanged(partition, state));
+    }
+
+    fn store(&mut self, partition: PartitionIndex, leader: Option<BrokerId>, isr: BrokerList) {
+        let state = &mut self.partitions[partition.0 as usize].state;
+        (state.leader, state.isr) = (leader, isr);
+        state.leader_epoch += 1;
+        state.partition_epoch += 1;
+    }
+
+    /// Elects leaders for all partitions that have none that is alive.
+    pub(super) fn elect_offline(&mut self) {
+        for partition in self.partition_numbers() {
+            let Partition { state, allows_unclean, is_offline, .. } = &self.partitions[partition.0 as usize];
+            if !is_offline && state.leader.is_some_and(|leader| self.is_live(leader)) {
+                continue;
+            }
+            let is_live = |broker: &&BrokerId| self.is_live(**broker);
+            let isr: BrokerList = state.isr.iter().filter(is_live).copied().collect();
+            let clean = state.replicas.iter().find(|replica| isr.contains(replica)).copied();
+            let unclean = state.replicas.iter().find(is_live).copied().filter(|_| *allows_unclean);
+            match (clean, unclean) {
+                (Some(leader), _) => self.write(partition, Some(leader), isr, LeaderRecovery::Recovered),
+                (None, Some(leader)) => {
+                    self.write(partition, Some(leader), smallvec![leader], LeaderRecovery::Recovering);
+                }
+                (None, None) => self.partitions[partition.0 as usize].is_offline = true,
+            }
+        }
+    }
+
+    /// Removes a broker that has died from the ISRs. If it was still the leader, there is none now.
+    pub fn leave_isrs(&mut self, broker: BrokerId) {
+        for partition in self.partition_numbers() {
+            self.leave_isr(partition, broker);
+        }
+    }
+
+    fn leave_isr(&mut self, partition: PartitionIndex, broker: BrokerId) {
+        // The controller reads each partition of the broker again.
+        let Partition { state, cached_isr, .. } = &mut self.partitions[partition.0 as usize];
+        cached_isr.take_if(|_| state.replicas.contains(&broker));
+        if let Some((leader, isr)) = self.without(partition, broker) {
+            let recovery = self.partitions[partition.0 as usize].state.recovery;
+            self.write(partition, leader, isr, recovery);
+        }
+    }
+
+    /// As [`Self::leave_isr`], by a controller that brokers no longer listen to.
+    pub(super) fn leave_isr_unnoticed(&mut self, partition: PartitionIndex, broker: BrokerId) {
+        if let Some((leader, isr)) = self.without(partition, broker) {
+            self.store(partition, leader, isr);
+        }
+    }
+
+    /// The leader and the ISR after a member of the ISR has left it.
+    fn without(&self, partition: PartitionIndex, broker: BrokerId) -> Option<(Option<BrokerId>, BrokerList)> {
+        let Partition { state, allows_unclean, .. } = &self.partitions[partition.0 as usize];
+        if !state.isr.contains(&broker) {
+            return None;
+        }
+        let mut isr = state.isr.clone();
+        if isr.len() > 1 || (*allows_unclean && !self.rules.keeps_last_member) {
+            isr.retain(|member| *member != broker);
+        }
+        Some((state.leader.filter(|leader| *leader != broker), isr))
+    }
+
+    /// A broker is about to stop: moves its leaderships and removes it from ISRs. Returns whether it
+    /// leads nothing more that has other replicas.
+    pub(super) fn move_away(&mut self, broker: BrokerId) -> bool {
+        let mut is_done = true;
+        for partition in self.partition_numbers() {
+            let state = &self.partitions[partition.0 as usize].state;
+            if state.leader != Some(broker) {
+                self.leave_isr(partition, broker);
+                continue;
+            }
+            let isr: BrokerList =
+                state.isr.iter().copied().filter(|member| self.active_epoch(*member).is_some()).collect();
+            let order = if self.rules.shutdown_in_isr_order { &isr } else { &state.replicas };
+            match order.iter().copied().find(|replica| isr.contains(replica)) {
+                Some(leader) => self.write(partition, Some(leader), isr, LeaderRecovery::Recovered),
+                None => is_done &= state.replicas.len() == 1,
+            }
+        }
+        is_done
+    }
+
+    /// Makes a member of the ISR the preferred leader, and elects it. A sitting leader is elected
+    /// again. Returns whether it could be elected.
+    pub fn prefer_leader(&mut self, partition: PartitionIndex, leader: BrokerId) -> bool {
+        let live = self.is_live(leader);
+        let state = &mut self.partitions[partition.0 as usize].state;
+        let may_lead = live && state.isr.contains(&leader);
+        if may_lead {
+            state.replicas.sort_by_key(|replica| *replica != leader);
+            let isr = state.isr.clone();
+            self.write(partition, Some(leader), isr, LeaderRecovery::Recovered);
+        }
+        may_lead
+    }
+
+    /// Gives leaderships back to first replicas, for each broker that lacks too many of its own.
+    pub(super) fn balance_leaders(&mut self) {
+        for broker in (0..self.brokers.len() as u16).map(BrokerId) {
+            let preferred = self.partitions.iter().map(|partition| &partition.state);
+            let preferred = preferred.filter(|state| state.replicas.first() == Some(&broker));
+            let (count, missing) = preferred.fold((0, 0), |(count, missing), state| {
+                (count + 1, missing + usize::from(state.leader != Some(broker)))
+            });
+            if missing * 100 <= count * IMBALANCE_PERCENT {
+                continue;
+            }
+            for partition in self.partition_numbers() {
+                let Partition { state, cached_isr, .. } = &self.partitions[partition.0 as usize];
+                let seems_in_sync = cached_isr.as_ref().is_none_or(|isr| isr.contains(&broker));
+                if seems_in_sync && state.replicas.first() == Some(&broker) && state.leader != Some(broker) {
+                    self.prefer_leader(partition, broker);
+                }
+            }
+        }
+    }
+}

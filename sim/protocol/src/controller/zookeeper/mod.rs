@@ -1,0 +1,372 @@
+//! The controller of clusters with ZooKeeper, up to 3.9, together with what ZooKeeper stores.
+//!
+//! Brokers open sessions, and leaders up to 2.6 write their ISRs, whether or not there is a
+//! controller. The controller reacts in [`Controller::run_tasks`].
+
+mod election;
+mod notification;
+mod reassignment;
+mod rules;
+
+#[cfg(test)]
+mod tests;
+
+pub use rules::ControllerRules;
+
+use super::kraft::{
+    BrokerEpoch, BrokerHeartbeat, BrokerList, BrokerRegistration, ControllerError, ControllerSettings,
+    HeartbeatAnswer, IsrChange, MetadataChange, MetadataRecord, PartitionState,
+};
+use super::{BrokerId, PartitionIndex};
+use crate::properties::Property;
+use crate::{Offset, TimeMs};
+use notification::Notifier;
+
+/// ZooKeeper's default `tickTime`. Sessions end at multiples of it.
+const TICK_MS: TimeMs = 3_000;
+/// `controlled.shutdown.max.retries` and `controlled.shutdown.retry.backoff.ms`.
+const SHUTDOWN_ATTEMPTS: u32 = 3;
+const SHUTDOWN_BACKOFF_MS: TimeMs = 5_000;
+/// A new controller first looks for partitions that their preferred replica does not lead after this time.
+const FIRST_BALANCE_MS: TimeMs = 5_000;
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Controller {
+    rules: ControllerRules,
+    settings: ControllerSettings,
+    brokers: Vec<Broker>,
+    partitions: Vec<Partition>,
+    /// When the tasks first ran, which is where ZooKeeper's ticks begin.
+    ticks_since_ms: Option<TimeMs>,
+    balance_ms: Option<TimeMs>,
+    /// It has just become controller, and has not looked who is alive.
+    is_new: bool,
+    /// Brokers that died while the controller before this one paused.
+    dead_before: Vec<BrokerId>,
+    reassigning: Vec<PartitionIndex>,
+    sessions: BrokerEpoch,
+    next_offset: Offset,
+    records: Vec<MetadataRecord>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+struct Broker {
+    /// Number of its latest session.
+    epoch: BrokerEpoch,
+    has_session: bool,
+    incarnation: u32,
+    last_ping_ms: TimeMs,
+    /// The session that the controller knows of; `None` if it counts the broker as dead.
+    live: Option<BrokerEpoch>,
+    /// Attempts at a controlled shutdown, and when the next is due.
+    shutdown: Option<(u32, TimeMs)>,
+    notifier: Notifier,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Partition {
+    state: PartitionState,
+    /// The ISR in the controller's cache, while ZooKeeper has a later one.
+    cached_isr: Option<BrokerList>,
+    /// `unclean.leader.election.enable`.
+    allows_unclean: bool,
+    /// The current controller has written its state.
+    is_written: bool,
+    /// Its leader died, and nobody could be elected yet.
+    is_offline: bool,
+    /// When the replicas that a reassignment removed also leave the ISR.
+    removal_ms: Option<TimeMs>,
+}
+
+impl Controller {
+    pub fn new(rules: ControllerRules, settings: ControllerSettings) -> Controller {
+        Controller {
+            rules,
+            settings,
+            brokers: Vec::new(),
+            partitions: Vec::new(),
+            ticks_since_ms: None,
+            balance_ms: None,
+            is_new: false,
+            dead_before: Vec::new(),
+            reassigning: Vec::new(),
+            sessions: 0,
+            next_offset: 1,
+            records: Vec::new(),
+        }
+    }
+
+    /// Adds a partition that is led by its first replica, with all replicas in the ISR.
+    pub fn create_partition(&mut self, replicas: &[BrokerId], allows_unclean: bool) {
+        let state = PartitionState {
+            leader: replicas.first().copied(),
+            replicas: replicas.into(),
+            isr: replicas.into(),
+            ..PartitionState::default()
+        };
+        self.partitions.push(Partition {
+            state,
+            allows_unclean,
+            cached_isr: None,
+            is_written: false,
+            is_offline: false,
+            removal_ms: None,
+        });
+    }
+
+    pub fn partition(&self, partition: PartitionIndex) -> Option<&PartitionState> {
+        self.partitions.get(partition.0 as usize).map(|partition| &partition.state)
+    }
+
+    /// Number of the next change.
+    pub fn next_offset(&self) -> Offset {
+        self.next_offset
+    }
+
+    /// Takes out the changes that the controller has made since the last call.
+    pub fn take_records(&mut self) -> std::vec::Drain<'_, MetadataRecord> {
+        self.records.drain(..)
+    }
+
+    /// Whether the controller sends requests to the broker.
+    pub fn is_live(&self, broker: BrokerId) -> bool {
+        self.live_epoch(broker).is_some()
+    }
+
+    fn live_epoch(&self, broker: BrokerId) -> Option<BrokerEpoch> {
+        self.brokers.get(usize::from(broker.0))?.live
+    }
+
+    /// The session of a broker that may join ISRs and lead.
+    pub fn active_epoch(&self, broker: BrokerId) -> Option<BrokerEpoch> {
+        self.live_epoch(broker).filter(|_| self.brokers[usize::from(broker.0)].shutdown.is_none())
+    }
+
+    /// The rule that the state of a partition breaks, if there is one.
+    pub fn broken_invariant(&self, partition: PartitionIndex) -> Option<Property> {
+        let state = self.partition(partition)?;
+        if !state.isr.iter().all(|id| state.replicas.contains(id) || state.removing.contains(id)) {
+            Some(Property::IsrWithinReplicas)
+        } else if state.leader.is_some_and(|leader| !state.isr.contains(&leader)) {
+            Some(Property::IsrContainsLeader)
+        } else {
+            None
+        }
+    }
+
+    /// Opens a session. A process that restarts before the old session has ended is refused.
+    pub fn register_broker(
+        &mut self,
+        now_ms: TimeMs,
+        registration: &BrokerRegistration,
+    ) -> Result<BrokerEpoch, ControllerError> {
+        self.end_sessions(now_ms);
+        let number = usize::from(registration.broker.0);
+        self.brokers.resize(self.brokers.len().max(number + 1), Broker::default());
+        let broker = &mut self.brokers[number];
+        if broker.has_session && broker.incarnation != registration.incarnation {
+            return Err(ControllerError::DuplicateBrokerRegistration);
+        }
+        self.sessions += 1;
+        *broker = Broker {
+            epoch: self.sessions,
+            has_session: true,
+            incarnation: registration.incarnation,
+            last_ping_ms: now_ms,
+            live: broker.live,
+            shutdown: None,
+            notifier: Notifier::new(now_ms),
+        };
+        Ok(self.sessions)
+    }
+
+    /// A ping of a session, or a request for a controlled shutdown.
+    pub fn heartbeat(
+        &mut self,
+        now_ms: TimeMs,
+        heartbeat: &BrokerHeartbeat,
+    ) -> Result<HeartbeatAnswer, ControllerError> {
+        self.end_sessions(now_ms);
+        let broker = self.brokers.get_mut(usize::from(heartbeat.broker.0));
+        let broker = broker.filter(|broker| broker.has_session && broker.epoch == heartbeat.epoch);
+        broker.ok_or(ControllerError::StaleBrokerEpoch)?.last_ping_ms = now_ms;
+        let stops = heartbeat.want_shut_down && self.shut_down(now_ms, heartbeat.broker);
+        Ok(HeartbeatAnswer {
+            is_caught_up: !heartbeat.want_fence,
+            is_fenced: false,
+            in_controlled_shutdown: heartbeat.want_shut_down && !stops,
+            should_shut_down: stops,
+        })
+    }
+
+    /// Tries to move everything away from a broker. Returns whether it stops now, which it also does
+    /// after the last attempt. Its session then ends.
+    fn shut_down(&mut self, now_ms: TimeMs, broker: BrokerId) -> bool {
+        let number = usize::from(broker.0);
+        let (attempts, due_ms) = self.brokers[number].shutdown.unwrap_or((0, now_ms));
+        if now_ms < due_ms {
+            return false;
+        }
+        if attempts == 0 {
+            self.log(MetadataChange::BrokerShuttingDown(broker));
+        }
+        self.brokers[number].shutdown = Some((attempts + 1, now_ms + SHUTDOWN_BACKOFF_MS));
+        let stops = attempts == SHUTDOWN_ATTEMPTS || self.move_away(broker);
+        self.brokers[number].has_session = !stops;
+        stops
+    }
+
+    /// A leader's ISR change. Up to 2.6 it is a write to ZooKeeper, which fails if the leader does not
+    /// know the partition's latest state. Returns the partition after the change.
+    pub fn alter_partition(&mut self, change: &IsrChange<'_>) -> Result<&PartitionState, ControllerError> {
+        let known = self.partition(change.partition).ok_or(ControllerError::UnknownTopicOrPartition)?;
+        let isr: BrokerList = change.isr.iter().map(|member| member.broker).collect();
+        if self.rules.alter_partition_version.is_some() {
+            if self.live_epoch(change.sender) != Some(change.sender_epoch) {
+                return Err(ControllerError::StaleBrokerEpoch);
+            }
+            if change.leader_epoch != known.leader_epoch {
+                let is_newer = change.leader_epoch > known.leader_epoch;
+                let error = if is_newer {
+                    ControllerError::NotController
+                } else {
+                    ControllerError::FencedLeaderEpoch
+                };
+                return Err(error);
+            }
+            if isr == known.isr && !self.rules.refuses_repeated_changes {
+                return Ok(&self.partitions[change.partition.0 as usize].state);
+            }
+        }
+        if change.partition_epoch != known.partition_epoch {
+            return Err(ControllerError::InvalidUpdateVersion);
+        }
+        // Controllers before 3.3 do not look at the members.
+        let is_eligible = |broker, epoch: Option<BrokerEpoch>| {
+            let active = self.active_epoch(broker);
+            active.is_some() && (change.version < 3 || epoch.is_none() || epoch == active)
+        };
+        if change.version > 1 && !change.isr.iter().all(|member| is_eligible(member.broker, member.epoch)) {
+            return Err(ControllerError::IneligibleReplica);
+        }
+        let state = &mut self.partitions[change.partition.0 as usize].state;
+        state.isr = isr;
+        state.partition_epoch += 1;
+        if self.rules.alter_partition_version.is_some() {
+            let state = state.clone();
+            self.log(MetadataChange::PartitionChanged(change.partition, state));
+        }
+        Ok(&self.partitions[change.partition.0 as usize].state)
+    }
+
+    /// Lets the controller react to sessions that have begun or ended, and move leaderships back to the
+    /// preferred replicas. Returns when to call again.
+    pub fn run_tasks(&mut self, now_ms: TimeMs) -> Option<TimeMs> {
+        self.ticks_since_ms.get_or_insert(now_ms);
+        self.end_sessions(now_ms);
+        if self.rules.notices_bounces && !self.is_new {
+            self.notice_bounces();
+        }
+        self.notice_sessions();
+        if let Some(interval_ms) = self.settings.leader_balance_interval_ms {
+            let due_ms = *self.balance_ms.get_or_insert(now_ms + interval_ms);
+            if due_ms <= now_ms {
+                self.balance_ms = Some(now_ms + interval_ms);
+                self.receive_notifications(now_ms);
+                self.balance_leaders();
+            }
+        }
+        let removal_ms = self.continue_reassignments(now_ms);
+        let sessions = self.brokers.iter().filter(|broker| broker.has_session);
+        let ends = sessions.map(|broker| self.session_end_ms(broker));
+        ends.chain(self.balance_ms).chain(removal_ms).min()
+    }
+
+    /// Another broker becomes controller. ZooKeeper still has all sessions.
+    pub fn fail_over(&mut self, now_ms: TimeMs) {
+        self.is_new = true;
+        self.balance_ms = self.settings.leader_balance_interval_ms.map(|_| now_ms + FIRST_BALANCE_MS);
+        self.brokers.iter_mut().for_each(|broker| broker.shutdown = None);
+        self.partitions
+            .iter_mut()
+            .for_each(|partition| (partition.is_written, partition.cached_isr) = (false, None));
+    }
+
+    /// A controller that has been replaced wakes up, and handles the deaths of brokers that it was told
+    /// of before its own session ended (KAFKA-2729). ZooKeeper accepts what it writes, unless its
+    /// successor has written that partition. Brokers ignore its requests, so no leader learns of it.
+    pub fn finish_after_replacement(&mut self) {
+        for broker in std::mem::take(&mut self.dead_before) {
+            for partition in self.partition_numbers() {
+                if !self.partitions[partition.0 as usize].is_written {
+                    self.leave_isr_unnoticed(partition, broker);
+                }
+            }
+        }
+    }
+
+    fn session_end_ms(&self, broker: &Broker) -> TimeMs {
+        let start_ms = self.ticks_since_ms.unwrap_or(0);
+        let silent_ms = broker.last_ping_ms + self.settings.session_timeout_ms - start_ms;
+        start_ms + (silent_ms / TICK_MS + 1) * TICK_MS
+    }
+
+    fn end_sessions(&mut self, now_ms: TimeMs) {
+        for number in 0..self.brokers.len() {
+            let has_ended = self.session_end_ms(&self.brokers[number]) <= now_ms;
+            self.brokers[number].has_session &= !has_ended;
+        }
+    }
+
+    /// Handles the failure of brokers that have a new session. They then start like any other.
+    fn notice_bounces(&mut self) {
+        let mut bounced = Vec::new();
+        for (id, broker) in (0..).map(BrokerId).zip(&mut self.brokers) {
+            if broker.has_session && broker.live.take_if(|epoch| *epoch != broker.epoch).is_some() {
+                bounced.push(id);
+            }
+        }
+        for broker in bounced {
+            self.log(MetadataChange::BrokerFenced(broker));
+            self.elect_offline();
+            self.leave_isrs(broker);
+        }
+    }
+
+    /// The controller learns who has a session. Brokers that have lost theirs fail together.
+    fn notice_sessions(&mut self) {
+        let mut dead = Vec::new();
+        let mut has_news = false;
+        for number in 0..self.brokers.len() {
+            let id = BrokerId(number as u16);
+            let broker = &mut self.brokers[number];
+            let session = broker.has_session.then_some(broker.epoch);
+            if broker.live == session {
+                continue;
+            }
+            has_news = true;
+            broker.live = session;
+            if session.is_some() {
+                self.log(MetadataChange::BrokerUnfenced(id));
+            } else {
+                dead.push(id);
+                self.log(MetadataChange::BrokerFenced(id));
+            }
+        }
+        if has_news {
+            self.elect_offline();
+        }
+        if std::mem::take(&mut self.is_new) && !self.rules.removes_dead_at_start {
+            self.dead_before = dead;
+            return;
+        }
+        for broker in dead {
+            self.leave_isrs(broker);
+        }
+    }
+
+    fn log(&mut self, change: MetadataChange) {
+        self.records.push(MetadataRecord { offset: self.next_offset, change });
+        self.next_offset += 1;
+    }
+}

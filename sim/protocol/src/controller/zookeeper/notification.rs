@@ -1,0 +1,66 @@
+//! ISR change notifications: up to 2.6 the controller learns of a leader's ISR write late.
+//!
+//! Elections, ISR removals and reassignments read ZooKeeper again. Only the automatic preferred election of 2.6
+//! looks at the controller's cache first.
+
+use super::Controller;
+use crate::TimeMs;
+use crate::controller::kraft::BrokerList;
+use crate::controller::{BrokerId, PartitionIndex};
+
+const CHECK_PERIOD_MS: TimeMs = 2_500;
+/// A broker notifies when its ISRs have not changed for this time,
+const QUIET_MS: TimeMs = 5_000;
+/// or when its last notification is this old.
+const INTERVAL_MS: TimeMs = 60_000;
+
+/// The ISR changes that a broker has not reported yet.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct Notifier {
+    partitions: Vec<PartitionIndex>,
+    changed_ms: TimeMs,
+    /// Its last notification or its start. The checks count from here.
+    sent_ms: TimeMs,
+}
+
+impl Notifier {
+    pub(super) fn new(now_ms: TimeMs) -> Self {
+        Notifier { sent_ms: now_ms, ..Notifier::default() }
+    }
+
+    fn due_ms(&self) -> TimeMs {
+        let after_ms = (self.sent_ms + INTERVAL_MS).clamp(self.changed_ms, self.changed_ms + QUIET_MS);
+        after_ms + CHECK_PERIOD_MS - (after_ms - self.sent_ms) % CHECK_PERIOD_MS
+    }
+}
+
+impl Controller {
+    /// A leader has replaced the ISR `old` in ZooKeeper.
+    pub fn note_isr_write(
+        &mut self,
+        now_ms: TimeMs,
+        leader: BrokerId,
+        partition: PartitionIndex,
+        old: BrokerList,
+    ) {
+        if !self.rules.balances_by_cached_isr {
+            return;
+        }
+        self.receive_notifications(now_ms);
+        self.partitions[partition.0 as usize].cached_isr.get_or_insert(old);
+        let notifier = &mut self.brokers[usize::from(leader.0)].notifier;
+        notifier.partitions.push(partition);
+        notifier.changed_ms = now_ms;
+    }
+
+    pub(super) fn receive_notifications(&mut self, now_ms: TimeMs) {
+        for notifier in self.brokers.iter_mut().map(|broker| &mut broker.notifier) {
+            if !notifier.partitions.is_empty() && notifier.due_ms() <= now_ms {
+                notifier.sent_ms = notifier.due_ms();
+                for partition in notifier.partitions.drain(..) {
+                    self.partitions[partition.0 as usize].cached_isr = None;
+                }
+            }
+        }
+    }
+}

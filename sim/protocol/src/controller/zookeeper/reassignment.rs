@@ -1,0 +1,81 @@
+use super::{Controller, Partition};
+use crate::TimeMs;
+use crate::controller::kraft::{ControllerError, contains_all, without};
+use crate::controller::{BrokerId, PartitionIndex};
+
+/// Removed replicas first leave the assignment, and then the ISR. In between are two writes to ZooKeeper.
+const REMOVAL_MS: TimeMs = 5;
+
+impl Controller {
+    pub fn is_reassigning(&self) -> bool {
+        !self.reassigning.is_empty()
+    }
+
+    /// Starts moving a partition to other replicas. It keeps the old ones until all new ones are in the
+    /// ISR.
+    pub fn reassign(
+        &mut self,
+        partition: PartitionIndex,
+        replicas: &[BrokerId],
+    ) -> Result<(), ControllerError> {
+        let known = self.partition(partition).ok_or(ControllerError::UnknownTopicOrPartition)?;
+        if self.reassigning.contains(&partition) && !self.rules.replaces_reassignments {
+            return Err(ControllerError::ReassignmentInProgress);
+        }
+        if replicas.is_empty() || !replicas.iter().all(|replica| self.is_live(*replica)) {
+            return Err(ControllerError::InvalidReplicaAssignment);
+        }
+        let (removing, adding) = (without(&known.replicas, replicas), without(replicas, &known.replicas));
+        let (leader, isr, recovery) = (known.leader, known.isr.clone(), known.recovery);
+        let waits = !contains_all(&isr, replicas);
+        let Partition { state, removal_ms, .. } = &mut self.partitions[partition.0 as usize];
+        state.replicas = replicas.iter().chain(&removing).copied().collect();
+        (state.adding, state.removing, *removal_ms) = (adding, removing, None);
+        if waits {
+            self.write(partition, leader, isr, recovery);
+        }
+        self.reassigning.retain(|known| *known != partition);
+        self.reassigning.push(partition);
+        Ok(())
+    }
+
+    /// Returns when to call again.
+    pub(super) fn continue_reassignments(&mut self, now_ms: TimeMs) -> Option<TimeMs> {
+        for partition in std::mem::take(&mut self.reassigning) {
+            if !self.continue_reassignment(partition, now_ms) {
+                self.reassigning.push(partition);
+            }
+        }
+        let partitions = self.reassigning.iter().map(|partition| &self.partitions[partition.0 as usize]);
+        partitions.filter_map(|partition| partition.removal_ms).min()
+    }
+
+    /// Returns whether the reassignment has ended.
+    fn continue_reassignment(&mut self, partition: PartitionIndex, now_ms: TimeMs) -> bool {
+        let Partition { state, removal_ms, .. } = &self.partitions[partition.0 as usize];
+        let recovery = state.recovery;
+        if let Some(due_ms) = *removal_ms {
+            let (leader, isr) = (state.leader, without(&state.isr, &state.removing));
+            if due_ms <= now_ms {
+                let Partition { state, removal_ms, .. } = &mut self.partitions[partition.0 as usize];
+                *removal_ms = None;
+                state.removing.clear();
+                self.write(partition, leader, isr, recovery);
+            }
+            return due_ms <= now_ms;
+        }
+        let (replicas, isr) = (without(&state.replicas, &state.removing), state.isr.clone());
+        let may_lead = |broker: &&BrokerId| replicas.contains(broker) && self.is_live(**broker);
+        let leader = state.leader.iter().chain(&replicas).find(may_lead).copied();
+        if leader.is_none() || !contains_all(&isr, &replicas) {
+            return false;
+        }
+        let Partition { state, removal_ms, .. } = &mut self.partitions[partition.0 as usize];
+        let is_over = state.removing.is_empty();
+        *removal_ms = (!is_over).then_some(now_ms + REMOVAL_MS);
+        state.replicas = replicas;
+        state.adding.clear();
+        self.write(partition, leader, isr, recovery);
+        is_over
+    }
+}

@@ -1,0 +1,385 @@
+use super::*;
+use crate::UNKNOWN_OFFSET;
+use crate::controller::Controller::ZooKeeper;
+use crate::controller::kraft::{IsrMember, LeaderRecovery};
+use smallvec::smallvec;
+
+const FIRST: PartitionIndex = PartitionIndex(0);
+
+fn ids(brokers: &[u16]) -> BrokerList {
+    brokers.iter().copied().map(BrokerId).collect()
+}
+
+/// A controller of this version with three brokers and a partition on all of them. Ticks begin at 0.
+fn controller(version: (u8, u8), allows_unclean: bool) -> Controller {
+    let settings = ControllerSettings { session_timeout_ms: 6_000, ..ControllerSettings::default() };
+    let mut controller = Controller::new(ControllerRules::of(version.0, version.1), settings);
+    for broker in 0..3 {
+        register(&mut controller, 0, broker, 0).unwrap();
+    }
+    controller.create_partition(&ids(&[0, 1, 2]), allows_unclean);
+    controller.run_tasks(0);
+    controller
+}
+
+fn register(
+    controller: &mut Controller,
+    now_ms: TimeMs,
+    broker: u16,
+    incarnation: u32,
+) -> Result<BrokerEpoch, ControllerError> {
+    let registration = BrokerRegistration { broker: BrokerId(broker), incarnation, previous_epoch: None };
+    controller.register_broker(now_ms, &registration)
+}
+
+fn ping(
+    controller: &mut Controller,
+    now_ms: TimeMs,
+    broker: u16,
+    want_shut_down: bool,
+) -> Result<HeartbeatAnswer, ControllerError> {
+    let epoch = controller.brokers[usize::from(broker)].epoch;
+    let heartbeat = BrokerHeartbeat {
+        broker: BrokerId(broker),
+        epoch,
+        metadata_offset: UNKNOWN_OFFSET,
+        want_fence: false,
+        want_shut_down,
+    };
+    controller.heartbeat(now_ms, &heartbeat)
+}
+
+/// Lets time pass in which only these brokers send pings.
+fn pass(controller: &mut Controller, (from_ms, to_ms): (TimeMs, TimeMs), alive: &[u16]) {
+    for now_ms in (from_ms..=to_ms).step_by(1_000) {
+        for &broker in alive {
+            ping(controller, now_ms, broker, false).unwrap();
+        }
+        controller.run_tasks(now_ms);
+    }
+}
+
+fn alter(
+    controller: &mut Controller,
+    leader: u16,
+    (leader_epoch, partition_epoch): (i32, i32),
+    isr: &[u16],
+) -> Result<BrokerList, ControllerError> {
+    let isr: Vec<IsrMember> =
+        isr.iter().map(|&broker| IsrMember { broker: BrokerId(broker), epoch: None }).collect();
+    let change = IsrChange {
+        version: controller.rules.alter_partition_version.unwrap_or(0),
+        sender: BrokerId(leader),
+        sender_epoch: controller.brokers[usize::from(leader)].epoch,
+        partition: FIRST,
+        leader_epoch,
+        partition_epoch,
+        isr: &isr,
+        recovery: LeaderRecovery::Recovered,
+    };
+    controller.alter_partition(&change).map(|state| state.isr.clone())
+}
+
+/// Leader, ISR and both epochs.
+fn state(controller: &Controller) -> (Option<u16>, Vec<u16>, i32, i32) {
+    let state = controller.partition(FIRST).unwrap();
+    let isr = state.isr.iter().map(|broker| broker.0).collect();
+    (state.leader.map(|leader| leader.0), isr, state.leader_epoch, state.partition_epoch)
+}
+
+#[test]
+fn a_restart_during_a_controller_pause_counts_as_a_failure_from_2_2_on() {
+    let (kept, replaced) = ((Some(0), vec![0, 1, 2], 0, 0), (Some(1), vec![1, 2], 1, 1));
+    for (version, is_new, expected) in
+        [((2, 1), false, &kept), ((2, 2), false, &replaced), ((2, 2), true, &kept)]
+    {
+        let mut controller = controller(version, false);
+        pass(&mut controller, (1_000, 8_000), &[1, 2]);
+        register(&mut controller, 10_000, 0, 1).unwrap();
+        if is_new {
+            controller.fail_over(11_000);
+        }
+        controller.run_tasks(11_000);
+        assert_eq!(&state(&controller), expected, "{version:?}");
+        assert!(controller.is_live(BrokerId(0)));
+    }
+}
+
+#[test]
+fn a_session_ends_at_the_first_tick_after_its_timeout() {
+    let mut controller = controller((0, 10), true);
+    pass(&mut controller, (1_000, 8_000), &[1, 2]);
+    assert_eq!(state(&controller), (Some(0), vec![0, 1, 2], 0, 0));
+    pass(&mut controller, (9_000, 9_000), &[1, 2]);
+    // The new ISR has no dead member, so the election is the only change.
+    assert_eq!(state(&controller), (Some(1), vec![1, 2], 1, 1));
+    assert_eq!(ping(&mut controller, 9_000, 0, false), Err(ControllerError::StaleBrokerEpoch));
+    assert!(!ZooKeeper(controller).informs(BrokerId(0)));
+}
+
+#[test]
+fn a_process_cannot_register_while_the_session_of_the_last_one_is_open() {
+    let mut controller = controller((0, 10), true);
+    let refused = Err(ControllerError::DuplicateBrokerRegistration);
+    assert_eq!(register(&mut controller, 8_999, 0, 1), refused);
+    assert_eq!(register(&mut controller, 8_999, 0, 0), Ok(4), "the same process may");
+    assert_eq!(register(&mut controller, 18_000, 0, 1), Ok(5));
+}
+
+#[test]
+fn the_last_member_leaves_the_isr_where_that_version_lets_it() {
+    let outcomes = [
+        // With unclean elections, a replica outside the ISR leads; without them nobody does.
+        ((0, 10), false, (None, vec![0], 1, 2)),
+        ((1, 0), true, (Some(1), vec![1], 1, 2)),
+        ((2, 0), false, (None, vec![0], 1, 2)),
+    ];
+    for (version, allows_unclean, expected) in outcomes {
+        let mut controller = controller(version, allows_unclean);
+        alter(&mut controller, 0, (0, 0), &[0]).unwrap();
+        pass(&mut controller, (1_000, 9_000), &[1, 2]);
+        assert_eq!(state(&controller), expected, "{version:?}");
+        let is_unclean = controller.partition(FIRST).unwrap().recovery == LeaderRecovery::Recovering;
+        assert_eq!(is_unclean, allows_unclean);
+    }
+    for (version, isr) in [((1, 0), vec![]), ((1, 1), vec![0])] {
+        let mut controller = controller(version, true);
+        alter(&mut controller, 0, (0, 0), &[0]).unwrap();
+        controller.run_tasks(9_000);
+        assert_eq!(state(&controller).1, isr, "{version:?}: all brokers are dead");
+    }
+}
+
+#[test]
+fn a_leader_that_returns_takes_up_its_partition_again() {
+    let mut controller = controller((2, 6), false);
+    controller.run_tasks(9_000);
+    // Every broker leaves the ISR but the last.
+    assert_eq!(state(&controller), (None, vec![2], 3, 3));
+    register(&mut controller, 10_000, 0, 1).unwrap();
+    controller.run_tasks(10_000);
+    assert_eq!(state(&controller).0, None);
+    register(&mut controller, 11_000, 2, 1).unwrap();
+    controller.run_tasks(11_000);
+    assert_eq!(state(&controller), (Some(2), vec![2], 4, 4));
+}
+
+#[test]
+fn a_write_fails_if_the_leader_does_not_know_the_latest_state() {
+    let mut controller = controller((2, 6), false);
+    assert_eq!(alter(&mut controller, 0, (0, 0), &[0, 1]), Ok(ids(&[0, 1])));
+    assert_eq!(controller.take_records().filter(|record| is_partition(&record.change)).count(), 0);
+    assert_eq!(alter(&mut controller, 0, (0, 0), &[0]), Err(ControllerError::InvalidUpdateVersion));
+    assert_eq!(state(&controller), (Some(0), vec![0, 1], 0, 1));
+}
+
+fn is_partition(change: &MetadataChange) -> bool {
+    matches!(change, MetadataChange::PartitionChanged(..))
+}
+
+#[test]
+fn the_controller_judges_isr_changes_from_2_7_on() {
+    let mut controller = controller((2, 7), false);
+    assert_eq!(alter(&mut controller, 0, (0, 0), &[0, 1]), Ok(ids(&[0, 1])));
+    assert_eq!(controller.take_records().filter(|record| is_partition(&record.change)).count(), 1);
+    assert_eq!(alter(&mut controller, 0, (0, 0), &[0, 1]), Ok(ids(&[0, 1])), "it is so already");
+    assert_eq!(alter(&mut controller, 0, (0, 0), &[0]), Err(ControllerError::InvalidUpdateVersion));
+    controller.rules.refuses_repeated_changes = true;
+    let repeated = alter(&mut controller, 0, (0, 0), &[0, 1]);
+    assert_eq!(repeated, Err(ControllerError::InvalidUpdateVersion), "KAFKA-14144");
+    controller.prefer_leader(FIRST, BrokerId(0));
+    assert_eq!(alter(&mut controller, 0, (0, 2), &[0]), Err(ControllerError::FencedLeaderEpoch));
+}
+
+#[test]
+fn a_dead_broker_cannot_join_an_isr_from_3_3_on() {
+    for (version, is_refused) in [((3, 2), false), ((3, 3), true)] {
+        let mut controller = controller(version, false);
+        pass(&mut controller, (1_000, 9_000), &[0, 1]);
+        let answer = alter(&mut controller, 0, (1, 1), &[0, 1, 2]);
+        assert_eq!(answer == Err(ControllerError::IneligibleReplica), is_refused, "{answer:?}");
+    }
+}
+
+#[test]
+fn a_controlled_shutdown_moves_leaders_first() {
+    for (version, leader) in [((0, 9), 2), ((0, 10), 1)] {
+        let mut controller = controller(version, false);
+        alter(&mut controller, 0, (0, 0), &[0, 2, 1]).unwrap();
+        let answer = ping(&mut controller, 1_000, 0, true).unwrap();
+        assert!(answer.should_shut_down && answer.is_caught_up && !answer.in_controlled_shutdown);
+        assert_eq!((state(&controller).0, state(&controller).2), (Some(leader), 1), "{version:?}");
+        controller.run_tasks(1_000);
+        assert_eq!((state(&controller).2, controller.is_live(BrokerId(0))), (1, false));
+    }
+}
+
+#[test]
+fn a_broker_that_cannot_hand_over_stops_after_three_attempts() {
+    let mut controller = controller((2, 6), false);
+    alter(&mut controller, 0, (0, 0), &[0]).unwrap();
+    let stops = |now_ms| ping(&mut controller, now_ms, 0, true).unwrap().should_shut_down;
+    let first = (1_000..30_000).step_by(1_000).map(stops).position(|stops| stops);
+    assert_eq!(first, Some(15));
+    let announced = MetadataChange::BrokerShuttingDown(BrokerId(0));
+    assert_eq!(controller.take_records().filter(|record| record.change == announced).count(), 1);
+}
+
+#[test]
+fn leaderships_return_to_the_preferred_replicas() {
+    let mut controller = controller((1, 1), false);
+    pass(&mut controller, (1_000, 9_000), &[1, 2]);
+    register(&mut controller, 10_000, 0, 1).unwrap();
+    pass(&mut controller, (10_000, 11_000), &[0, 1, 2]);
+    alter(&mut controller, 1, (1, 1), &[1, 2, 0]).unwrap();
+    pass(&mut controller, (12_000, 299_000), &[0, 1, 2]);
+    assert_eq!(state(&controller).0, Some(1));
+    pass(&mut controller, (300_000, 300_000), &[0, 1, 2]);
+    assert_eq!(state(&controller), (Some(0), vec![1, 2, 0], 2, 3));
+    let expected: BrokerList = smallvec![BrokerId(0), BrokerId(1), BrokerId(2)];
+    assert_eq!(controller.partition(FIRST).unwrap().replicas, expected);
+}
+
+#[test]
+fn nobody_is_replaced_while_there_is_no_controller() {
+    let mut controller = controller((2, 6), false);
+    // ZooKeeper goes on: it ends the session of broker 0, and opens a new one.
+    for now_ms in (1_000..=20_000).step_by(1_000) {
+        for broker in [1, 2] {
+            ping(&mut controller, now_ms, broker, false).unwrap();
+        }
+    }
+    assert_eq!(state(&controller).0, Some(0));
+    controller.fail_over(20_000);
+    controller.run_tasks(20_000);
+    assert_eq!(state(&controller), (Some(1), vec![1, 2], 1, 1));
+}
+
+#[test]
+fn a_controller_that_was_replaced_changes_isrs_behind_the_leaders_back() {
+    // Broker 2 dies while the controller is paused, and another one takes over.
+    let replaced = |version| {
+        let mut controller = controller(version, false);
+        for now_ms in (1_000..=9_000).step_by(1_000) {
+            ping(&mut controller, now_ms, 0, false).unwrap();
+            ping(&mut controller, now_ms, 1, false).unwrap();
+        }
+        controller.fail_over(9_000);
+        controller.run_tasks(9_000);
+        controller
+    };
+    let mut old = replaced((1, 0));
+    assert_eq!(state(&old), (Some(0), vec![0, 1, 2], 0, 0), "leaders remove dead followers");
+    old.take_records();
+    old.finish_after_replacement();
+    assert_eq!(state(&old), (Some(0), vec![0, 1], 1, 1));
+    assert_eq!(old.take_records().count(), 0);
+    assert_eq!(alter(&mut old, 0, (0, 0), &[0, 1]), Err(ControllerError::InvalidUpdateVersion));
+    // Where the new controller has written the partition, the old one gives up.
+    let mut new = replaced((2, 3));
+    assert_eq!(state(&new), (Some(0), vec![0, 1], 1, 1));
+    new.finish_after_replacement();
+    assert_eq!(state(&new), (Some(0), vec![0, 1], 1, 1));
+}
+
+#[test]
+fn a_newer_leader_epoch_means_that_the_controller_was_replaced() {
+    let mut controller = controller((3, 3), false);
+    assert_eq!(alter(&mut controller, 0, (1, 0), &[0]), Err(ControllerError::NotController));
+}
+
+#[test]
+fn version_3_of_alter_partition_checks_broker_epochs() {
+    let stale = Some(ControllerError::IneligibleReplica);
+    for (version, epoch, error) in
+        [(2, Some(0), None), (3, Some(0), stale), (3, Some(1), None), (3, None, None)]
+    {
+        let change = IsrChange {
+            version,
+            sender: BrokerId(0),
+            sender_epoch: 1,
+            partition: FIRST,
+            leader_epoch: 0,
+            partition_epoch: 0,
+            isr: &[IsrMember { broker: BrokerId(0), epoch }],
+            recovery: LeaderRecovery::Recovered,
+        };
+        assert_eq!(controller((3, 5), false).alter_partition(&change).err(), error, "{change:?}");
+    }
+}
+
+#[test]
+fn a_broken_isr_is_reported() {
+    for (isr, broken) in [([0, 3], Property::IsrWithinReplicas), ([1, 2], Property::IsrContainsLeader)] {
+        let mut controller = controller((2, 6), false);
+        alter(&mut controller, 0, (0, 0), &isr).unwrap();
+        assert_eq!(ZooKeeper(controller).broken_invariant(FIRST), Some(broken));
+    }
+}
+
+#[test]
+fn leaders_are_balanced_after_an_interval_or_five_seconds_after_a_failover() {
+    let mut controller = controller((2, 6), false);
+    controller.partitions[0].state.leader = Some(BrokerId(1));
+    controller.balance_ms = None;
+    pass(&mut controller, (0, 2_000), &[0, 1, 2]);
+    controller.fail_over(2_000);
+    for (now_ms, leader) in [(6_999, 1), (7_000, 0)] {
+        controller.run_tasks(now_ms);
+        assert_eq!(state(&controller).0, Some(leader));
+    }
+}
+
+#[test]
+fn leaderships_return_only_above_ten_percent_imbalance() {
+    for (partitions, leader) in [(9, 0), (10, 1)] {
+        let mut controller = controller((2, 6), false);
+        (1..partitions).for_each(|_| controller.create_partition(&ids(&[0, 1]), false));
+        controller.partitions[0].state.leader = Some(BrokerId(1));
+        controller.balance_leaders();
+        assert_eq!(state(&controller).0, Some(leader), "1 of {partitions}");
+    }
+}
+
+#[test]
+fn an_isr_write_is_reported_at_the_first_check_after_five_quiet_seconds() {
+    let mut controller = controller((2, 6), false);
+    // The broker checks every 2.5 s from its start.
+    register(&mut controller, 100, 0, 0).unwrap();
+    controller.note_isr_write(1_000, BrokerId(0), FIRST, ids(&[0]));
+    for (now_ms, is_stale) in [(7_599, true), (7_600, false)] {
+        controller.receive_notifications(now_ms);
+        assert_eq!(controller.partitions[0].cached_isr.is_some(), is_stale);
+    }
+}
+
+#[test]
+fn a_reassignment_needs_live_replicas() {
+    for replicas in [ids(&[]), ids(&[0, 3])] {
+        let answer = controller((2, 6), false).reassign(FIRST, &replicas);
+        assert_eq!(answer, Err(ControllerError::InvalidReplicaAssignment));
+    }
+}
+
+#[test]
+fn removed_replicas_leave_the_assignment_before_the_isr() {
+    let mut controller = ZooKeeper(controller((2, 6), false));
+    controller.create_partition(&ids(&[0, 1, 2]), Default::default()).unwrap();
+    for partition in [FIRST, PartitionIndex(1)] {
+        controller.reassign(partition, &ids(&[0, 1])).unwrap();
+    }
+    for (now_ms, members, watches) in [(100, 3, true), (104, 3, true), (105, 2, false)] {
+        controller.run_tasks(now_ms);
+        let state = controller.partition(FIRST).unwrap();
+        assert_eq!((state.replicas.len(), state.isr.len(), controller.watches_isrs()), (2, members, watches));
+    }
+}
+
+#[test]
+fn rules_change_in_the_versions_that_introduced_them() {
+    let of = ControllerRules::of;
+    assert!(of(0, 8).waits_for_old_session && !of(0, 9).waits_for_old_session);
+    assert!(!of(2, 3).replaces_reassignments && of(2, 4).replaces_reassignments);
+    assert!(!of(2, 5).balances_by_cached_isr && of(2, 6).balances_by_cached_isr);
+    assert_eq!([6, 7].map(|minor| of(2, minor).alter_partition_version), [None, Some(0)]);
+}

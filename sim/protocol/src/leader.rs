@@ -1,0 +1,712 @@
+//! The leader of one partition.
+
+use super::criterion::{HighWatermarkRule, IsrRules, JoinRule, JoinView, LagLimits};
+use super::follower::FollowerLog;
+use super::follower_state::{FetchObservation, FollowerState};
+use super::produce::{Acks, ProduceError};
+use super::profile::{Defect, HighWatermarkOnFetch, NewLeaderReset, Profile};
+use super::replica_set::ReplicaSet;
+use super::types::{Offset, ReplicaSlot, TimeMs, UNKNOWN_OFFSET};
+
+/// The rules and settings by which a leader acts; one for all partitions of a broker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LeaderSettings {
+    /// The rules of the ISR criterion.
+    pub rules: IsrRules,
+    /// `replica.lag.time.max.ms` and `replica.lag.max.messages`.
+    pub lag: LagLimits,
+    /// `min.insync.replicas`.
+    pub min_insync_replicas: u32,
+    /// What a new leader remembers of its followers.
+    pub new_leader_reset: NewLeaderReset,
+    /// When a fetch makes the leader evaluate the high watermark.
+    pub high_watermark_on_fetch: HighWatermarkOnFetch,
+    /// KAFKA-15583: no high watermark movement below `min.insync.replicas`.
+    pub high_watermark_frozen_below_min_isr: bool,
+    /// `min.insync.replicas` counts as the number of replicas if it is larger.
+    pub min_isr_capped_by_replicas: bool,
+    /// An ISR change is proposed to a controller and takes effect with its consent (KIP-497).
+    pub asks_controller: bool,
+    /// KAFKA-13091: the high watermark is not evaluated when the controller has approved an ISR change.
+    pub approval_keeps_high_watermark: bool,
+    /// KAFKA-15021: the high watermark also waits for replicas that may not join.
+    pub waits_for_ineligible: bool,
+    /// KAFKA-19996, fixed: below `min.insync.replicas` only a caught-up follower joins.
+    pub joins_caught_up_below_min_isr: bool,
+}
+
+impl LeaderSettings {
+    /// The rules and defaults of a profile, for a leader that decides about its ISR alone.
+    pub fn of_profile(profile: &Profile) -> Self {
+        LeaderSettings {
+            rules: profile.criterion.rules(),
+            lag: LagLimits {
+                time_max: profile.defaults.replica_lag_time_max_ms,
+                messages_max: profile.defaults.replica_lag_max_messages,
+            },
+            min_insync_replicas: profile.defaults.min_insync_replicas,
+            new_leader_reset: profile.new_leader_reset,
+            high_watermark_on_fetch: profile.high_watermark_on_fetch,
+            high_watermark_frozen_below_min_isr: profile.high_watermark_frozen_below_min_isr,
+            min_isr_capped_by_replicas: profile.min_isr_capped_by_replicas,
+            asks_controller: false,
+            approval_keeps_high_watermark: false,
+            waits_for_ineligible: false,
+            joins_caught_up_below_min_isr: false,
+        }
+    }
+
+    /// The rules and defaults of a profile, for a leader that asks its controller where the version does so.
+    pub fn with_controller(profile: &Profile) -> Self {
+        let (controller, defects) = (&profile.controller, profile.defects);
+        let mut rules = profile.criterion.rules();
+        if !defects.contains(Defect::ProduceStall) {
+            rules.high_watermark = HighWatermarkRule::Isr;
+        }
+        if defects.contains(Defect::NoHighWatermarkCheck) {
+            rules.join = JoinRule::AtEpochStart;
+        } else if defects.contains(Defect::NoEpochStartCheck) {
+            rules.join = JoinRule::AtHighWatermark;
+        }
+        LeaderSettings {
+            rules,
+            high_watermark_frozen_below_min_isr: profile.high_watermark_frozen_below_min_isr
+                && !defects.contains(Defect::NoMinIsrGuard),
+            asks_controller: controller.alter_partition_version().is_some(),
+            approval_keeps_high_watermark: defects.contains(Defect::Kafka13091),
+            waits_for_ineligible: defects.contains(Defect::Kafka15021) || !controller.checks_members(),
+            joins_caught_up_below_min_isr: !defects.contains(Defect::Kafka19996),
+            ..LeaderSettings::of_profile(profile)
+        }
+    }
+}
+
+/// What a fetch did to the leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub struct FetchEffect {
+    /// The fetch met the criterion's caught-up rule.
+    pub caught_up: bool,
+    /// The follower joined the ISR.
+    pub joined: bool,
+    /// The leader wants the controller to add the follower to the ISR.
+    pub proposed: bool,
+    /// The high watermark rose.
+    pub high_watermark_rose: bool,
+}
+
+/// One partition as its leader sees it: its own log, the ISR, and what it knows of each follower.
+/// `R` is the most replicas it can hold; there is no heap in it.
+///
+/// Between terms the value stays as the broker's memory of the partition, which some versions
+/// carry from one term into the next.
+// The order of the fields is kept, so that the head and the first followers stand together.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[repr(C)]
+pub struct PartitionLeader<const R: usize> {
+    log_end_offset: Offset,
+    high_watermark: Offset,
+    /// As the controller last confirmed it.
+    isr: ReplicaSet,
+    replicas: ReplicaSet,
+    /// Replicas that a proposed change adds. They already count for the high watermark.
+    joining: ReplicaSet,
+    slot: u8,
+    leading: bool,
+    followers: [FollowerState; R],
+    epoch_start_offset: Offset,
+    /// Replicas that a proposed change removes. They still count for the high watermark.
+    leaving: ReplicaSet,
+    /// Replicas that the controller would accept.
+    eligible: ReplicaSet,
+}
+
+impl<const R: usize> PartitionLeader<R> {
+    /// A broker that has just been told of the partition, and follows: replica `slot` of
+    /// `replicas`, with an empty log, at `now`.
+    ///
+    /// # Panics
+    /// If `replicas` is above `R`, or `slot` is not one of them.
+    pub fn new(replicas: usize, slot: ReplicaSlot, now: TimeMs) -> Self {
+        assert!(replicas <= R && slot < replicas, "slot {slot} of {replicas} replicas, at most {R}");
+        PartitionLeader {
+            log_end_offset: 0,
+            high_watermark: 0,
+            epoch_start_offset: UNKNOWN_OFFSET,
+            isr: ReplicaSet::EMPTY,
+            replicas: ReplicaSet::first(replicas),
+            joining: ReplicaSet::EMPTY,
+            leaving: ReplicaSet::EMPTY,
+            eligible: ReplicaSet::first(replicas),
+            slot: slot as u8,
+            leading: false,
+            followers: [FollowerState::created(now); R],
+        }
+    }
+
+    /// Next offset to be written.
+    #[inline]
+    pub fn log_end_offset(&self) -> Offset {
+        self.log_end_offset
+    }
+
+    /// First offset that is not committed.
+    #[inline]
+    pub fn high_watermark(&self) -> Offset {
+        self.high_watermark
+    }
+
+    /// The log end offset at the beginning of the current term; −1 before the first.
+    pub fn epoch_start_offset(&self) -> Offset {
+        self.epoch_start_offset
+    }
+
+    /// The in-sync replicas, the leader among them; empty while it follows.
+    #[inline]
+    pub fn isr(&self) -> ReplicaSet {
+        self.isr
+    }
+
+    /// All replicas of the partition.
+    #[inline]
+    pub fn replicas(&self) -> ReplicaSet {
+        self.replicas
+    }
+
+    /// A reassignment changes the replicas.
+    pub fn set_replicas(&mut self, replicas: ReplicaSet) {
+        self.replicas = replicas;
+    }
+
+    /// The leader's own slot.
+    #[inline]
+    pub fn slot(&self) -> ReplicaSlot {
+        self.slot.into()
+    }
+
+    /// Whether it leads now.
+    #[inline]
+    pub fn is_leading(&self) -> bool {
+        self.leading
+    }
+
+    /// What is known of the replica at `slot`; meaningless for the leader's own.
+    #[inline]
+    pub fn follower(&self, slot: ReplicaSlot) -> &FollowerState {
+        &self.followers[slot]
+    }
+
+    /// What is known of each replica, by slot; meaningless for the leader's own and for slots that
+    /// are no replica's.
+    #[inline]
+    pub fn followers(&self) -> &[FollowerState; R] {
+        &self.followers
+    }
+
+    /// The slots of all other replicas.
+    #[inline]
+    pub fn follower_slots(&self) -> impl Iterator<Item = ReplicaSlot> + use<R> {
+        self.replicas.without(ReplicaSet::only(self.slot())).iter()
+    }
+
+    /// The ISR that the leader wants, while the controller has not answered.
+    pub fn proposed_isr(&self) -> Option<ReplicaSet> {
+        let (joining, leaving) = (self.joining, self.leaving);
+        let pending = !joining.is_empty() || !leaving.is_empty();
+        pending.then(|| self.isr.union(joining).without(leaving))
+    }
+
+    /// The committed ISR and whom a proposal adds: what the high watermark waits for.
+    #[inline]
+    pub fn maximal_isr(&self) -> ReplicaSet {
+        self.isr.union(self.joining)
+    }
+
+    /// Replicas that the controller would add to the ISR, as far as the leader knows.
+    pub fn eligible(&self) -> ReplicaSet {
+        self.eligible
+    }
+
+    pub fn set_eligible(&mut self, eligible: ReplicaSet) {
+        self.eligible = eligible;
+    }
+
+    /// The controller has written this ISR; a proposal is over. Returns whether the high watermark
+    /// rose.
+    pub fn commit_isr(&mut self, settings: &LeaderSettings, isr: ReplicaSet, now: TimeMs) -> bool {
+        self.isr = isr;
+        self.drop_proposal();
+        !settings.approval_keeps_high_watermark && self.evaluate_high_watermark(settings, now)
+    }
+
+    /// The controller refused a proposal, so that the committed ISR holds.
+    pub fn drop_proposal(&mut self) {
+        self.joining = ReplicaSet::EMPTY;
+        self.leaving = ReplicaSet::EMPTY;
+    }
+
+    /// Proposes an ISR without these members, unless a proposal is under way. Returns whether there
+    /// is a new proposal.
+    pub fn propose_shrink(&mut self, members: ReplicaSet) -> bool {
+        let proposes = self.proposed_isr().is_none() && !members.is_empty();
+        if proposes {
+            self.leaving = members;
+        }
+        proposes
+    }
+
+    /// Proposes the current ISR, unless a proposal is under way. Returns whether there is a new proposal.
+    pub fn propose_same_isr(&mut self) -> bool {
+        let proposes = self.proposed_isr().is_none();
+        if proposes {
+            self.joining = ReplicaSet::only(self.slot());
+        }
+        proposes
+    }
+
+    /// Takes up a proposal that is under way. For models and tests, as [`PartitionLeader::set_follower`].
+    pub fn set_proposal(&mut self, isr: ReplicaSet) {
+        self.joining = isr.without(self.isr);
+        self.leaving = self.isr.without(isr);
+    }
+
+    /// Overwrites what is known of a follower. For models, tests and scripted steps.
+    pub fn set_follower(&mut self, slot: ReplicaSlot, state: FollowerState) {
+        self.followers[slot] = state;
+    }
+
+    /// A leader in the middle of a term, for models that keep a state in a form of their own and
+    /// expand it to take a step.
+    ///
+    /// # Panics
+    /// As [`PartitionLeader::new`].
+    pub fn restored(
+        replicas: usize,
+        slot: ReplicaSlot,
+        log: FollowerLog,
+        epoch_start_offset: Offset,
+        isr: ReplicaSet,
+    ) -> Self {
+        let mut leader = PartitionLeader::new(replicas, slot, 0);
+        leader.log_end_offset = log.log_end_offset;
+        leader.high_watermark = log.high_watermark;
+        leader.epoch_start_offset = epoch_start_offset;
+        leader.isr = isr;
+        leader.leading = true;
+        leader
+    }
+
+    /// Becomes leader with the given ISR, or, already leading, is elected again.
+    ///
+    /// The high watermark is evaluated: the ISR may be the leader alone.
+    pub fn become_leader(&mut self, settings: &LeaderSettings, isr: ReplicaSet, now: TimeMs) {
+        let new_leader = !self.leading;
+        self.leading = true;
+        self.isr = isr;
+        self.drop_proposal();
+        self.epoch_start_offset = self.log_end_offset;
+        for slot in self.follower_slots() {
+            let in_isr = isr.contains(slot);
+            reset_follower(
+                &mut self.followers[slot],
+                settings.new_leader_reset,
+                new_leader,
+                in_isr,
+                self.log_end_offset,
+                now,
+            );
+        }
+        self.evaluate_high_watermark(settings, now);
+    }
+
+    /// Stops leading. What it knew of its followers stays in memory; the ISR is forgotten.
+    pub fn become_follower(&mut self) {
+        self.leading = false;
+        self.isr = ReplicaSet::EMPTY;
+        self.drop_proposal();
+    }
+
+    /// While it follows: takes over the ends of its own log.
+    pub fn set_log(&mut self, log: FollowerLog) {
+        self.log_end_offset = log.log_end_offset;
+        self.high_watermark = log.high_watermark;
+    }
+
+    /// The ends of its own log.
+    pub fn log(&self) -> FollowerLog {
+        FollowerLog { log_end_offset: self.log_end_offset, high_watermark: self.high_watermark }
+    }
+
+    /// Appends `records` of a produce request, and evaluates the high watermark, which may rise
+    /// at once when the leader is alone. Returns whether it rose.
+    ///
+    /// # Errors
+    /// [`ProduceError::NotEnoughReplicas`] for acks=all while the ISR is smaller than
+    /// `min.insync.replicas`; [`ProduceError::NotLeaderOrFollower`] while it follows. Nothing is
+    /// appended then.
+    #[inline(always)]
+    pub fn append(
+        &mut self,
+        settings: &LeaderSettings,
+        records: Offset,
+        acks: Acks,
+        now: TimeMs,
+    ) -> Result<bool, ProduceError> {
+        if !self.leading {
+            return Err(ProduceError::NotLeaderOrFollower);
+        }
+        if acks == Acks::All && self.is_under_min_isr(settings) {
+            return Err(ProduceError::NotEnoughReplicas);
+        }
+        self.log_end_offset += records;
+        Ok(self.maybe_raise_high_watermark(settings, now))
+    }
+
+    /// Does the same as [`Self::append`] with acks=1, only faster, if a follower in the ISR keeps the high watermark
+    /// from rising. Otherwise it does nothing and returns false.
+    #[inline(always)]
+    pub fn append_behind_member(&mut self, records: Offset) -> bool {
+        for slot in self.isr.intersection(self.replicas).without(ReplicaSet::only(self.slot())).iter() {
+            if self.followers[slot % R].log_end_offset <= self.high_watermark && self.leading {
+                self.log_end_offset += records;
+                return true;
+            }
+        }
+        false
+    }
+
+    /// A fetch from the follower at `slot` arrives: takes it into the follower's state, adds the
+    /// follower to the ISR if it may join, and evaluates the high watermark if the version does
+    /// so here. The caller reads from `offset` up to the log end as it was.
+    #[inline(always)]
+    pub fn fetch(
+        &mut self,
+        settings: &LeaderSettings,
+        slot: ReplicaSlot,
+        offset: Offset,
+        now: TimeMs,
+    ) -> FetchEffect {
+        let previous_offset = self.followers[slot].log_end_offset;
+        let observation = FetchObservation {
+            offset,
+            leader_leo: self.log_end_offset,
+            high_watermark: self.high_watermark,
+            now,
+        };
+        let caught_up = settings.rules.caught_up.observe(&mut self.followers[slot], observation);
+        let (joined, proposed) = match self.isr.contains(slot) {
+            true => (false, false),
+            false => self.try_to_join(settings, slot, caught_up, now),
+        };
+        let evaluate = match settings.high_watermark_on_fetch {
+            HighWatermarkOnFetch::Always => true,
+            HighWatermarkOnFetch::WhenChanged => joined || previous_offset != offset,
+        };
+        let high_watermark_rose = evaluate && self.maybe_raise_high_watermark(settings, now);
+        FetchEffect { caught_up, joined, proposed, high_watermark_rose }
+    }
+
+    /// Handles the fetch of a follower outside the ISR. Returns whether it joined, and whether that was proposed.
+    #[cold]
+    fn try_to_join(
+        &mut self,
+        settings: &LeaderSettings,
+        slot: ReplicaSlot,
+        caught_up: bool,
+        now: TimeMs,
+    ) -> (bool, bool) {
+        let may_join = settings.rules.join.admits(JoinView {
+            offset: self.followers[slot].log_end_offset,
+            high_watermark: self.high_watermark,
+            epoch_start_offset: self.epoch_start_offset,
+            caught_up,
+        });
+        if settings.asks_controller {
+            return (false, may_join && self.propose_join(settings, slot, now));
+        }
+        if may_join {
+            self.isr.insert(slot);
+        }
+        (may_join, false)
+    }
+
+    /// Proposes to add a replica, if the controller would accept it and has no proposal already.
+    fn propose_join(&mut self, settings: &LeaderSettings, slot: ReplicaSlot, now: TimeMs) -> bool {
+        let follower = &self.followers[slot];
+        let in_time = follower.log_end_offset >= self.log_end_offset
+            || follower.caught_up_age(now) <= settings.lag.time_max;
+        let soon_enough =
+            in_time || !settings.joins_caught_up_below_min_isr || !self.is_under_min_isr(settings);
+        let proposes = self.proposed_isr().is_none() && self.eligible.contains(slot) && soon_enough;
+        if proposes {
+            self.joining = ReplicaSet::only(slot);
+        }
+        proposes
+    }
+
+    /// The periodic check (`isr-expiration`): removes all members that are out of sync in one
+    /// change, and then evaluates the high watermark. Returns who was removed.
+    pub fn check_isr(&mut self, settings: &LeaderSettings, now: TimeMs) -> ReplicaSet {
+        let removed = self.out_of_sync(settings, now);
+        self.remove_from_isr(settings, removed, now);
+        removed
+    }
+
+    /// Removes members from the ISR, and then evaluates the high watermark.
+    pub fn remove_from_isr(&mut self, settings: &LeaderSettings, members: ReplicaSet, now: TimeMs) {
+        if !members.is_empty() {
+            self.isr = self.isr.without(members);
+            self.evaluate_high_watermark(settings, now);
+        }
+    }
+
+    /// The members that the check would remove at `now`.
+    pub fn out_of_sync(&self, settings: &LeaderSettings, now: TimeMs) -> ReplicaSet {
+        let members = self.isr.without(ReplicaSet::only(self.slot()));
+        members
+            .iter()
+            .filter(|&slot| {
+                settings.rules.out_of_sync.applies(
+                    &self.followers[slot],
+                    self.log_end_offset,
+                    now,
+                    settings.lag,
+                )
+            })
+            .collect()
+    }
+
+    /// Whether the ISR is smaller than `min.insync.replicas`.
+    #[inline]
+    pub fn is_under_min_isr(&self, settings: &LeaderSettings) -> bool {
+        (self.isr.len() as u32) < self.min_isr(settings)
+    }
+
+    /// Whether a request that the high watermark has passed gets `NOT_ENOUGH_REPLICAS_AFTER_APPEND`:
+    /// that goes by the maximal ISR.
+    #[inline]
+    pub fn is_maximal_isr_under_min(&self, settings: &LeaderSettings) -> bool {
+        (self.maximal_isr().len() as u32) < self.min_isr(settings)
+    }
+
+    #[inline]
+    fn min_isr(&self, settings: &LeaderSettings) -> u32 {
+        let wanted = settings.min_insync_replicas;
+        if settings.min_isr_capped_by_replicas { wanted.min(self.replicas.len() as u32) } else { wanted }
+    }
+
+    /// As [`Self::maybe_raise_high_watermark`], out of the usual paths.
+    #[inline(never)]
+    fn evaluate_high_watermark(&mut self, settings: &LeaderSettings, now: TimeMs) -> bool {
+        self.maybe_raise_high_watermark(settings, now)
+    }
+
+    /// Raises the high watermark to the smallest log end offset among the replicas that it waits
+    /// for. It never falls. Returns whether it rose.
+    #[inline(always)]
+    fn maybe_raise_high_watermark(&mut self, settings: &LeaderSettings, now: TimeMs) -> bool {
+        if settings.high_watermark_frozen_below_min_isr && self.is_under_min_isr(settings) {
+            return false;
+        }
+        let awaited = if self.isr == self.replicas { self.replicas } else { self.awaited(settings, now) };
+        let mut lowest = self.log_end_offset;
+        for slot in awaited.without(ReplicaSet::only(self.slot())).iter() {
+            // The remainder changes nothing, and saves the bounds check.
+            lowest = lowest.min(self.followers[slot % R].log_end_offset);
+            if lowest <= self.high_watermark {
+                return false;
+            }
+        }
+        let rises = lowest > self.high_watermark;
+        if rises {
+            self.high_watermark = lowest;
+        }
+        rises
+    }
+
+    /// The replicas that the high watermark waits for.
+    #[inline(never)]
+    fn awaited(&self, settings: &LeaderSettings, now: TimeMs) -> ReplicaSet {
+        let mut awaited = self.replicas.intersection(self.isr);
+        for slot in self.replicas.without(self.isr).iter() {
+            let (follower, joins) = (&self.followers[slot], self.joining.contains(slot));
+            if (joins || settings.waits_for_ineligible || self.eligible.contains(slot))
+                && settings.rules.high_watermark.waits_for(follower, joins, now, settings.lag.time_max)
+            {
+                awaited.insert(slot);
+            }
+        }
+        awaited
+    }
+}
+
+/// What [`PartitionLeader::become_leader`] does to the memory of one follower.
+fn reset_follower(
+    follower: &mut FollowerState,
+    reset: NewLeaderReset,
+    new_leader: bool,
+    in_isr: bool,
+    leader_leo: Offset,
+    now: TimeMs,
+) {
+    let isr_now = FollowerState {
+        log_end_offset: follower.log_end_offset,
+        last_caught_up: if in_isr { now } else { 0 },
+        last_fetch_time: now,
+        last_fetch_leader_leo: leader_leo,
+    };
+    match (reset, new_leader) {
+        (NewLeaderReset::FetchTimeNow, _) => {
+            follower.log_end_offset = UNKNOWN_OFFSET;
+            follower.last_caught_up = now;
+        }
+        (NewLeaderReset::KeepTimes, true) => follower.log_end_offset = UNKNOWN_OFFSET,
+        (NewLeaderReset::KeepTimes, false) => {}
+        (NewLeaderReset::ForgetAll, true) => *follower = FollowerState::UNKNOWN,
+        (NewLeaderReset::IsrNow | NewLeaderReset::IsrNowOthersNever, true) => {
+            *follower = FollowerState {
+                log_end_offset: UNKNOWN_OFFSET,
+                last_fetch_time: 0,
+                last_fetch_leader_leo: UNKNOWN_OFFSET,
+                ..isr_now
+            };
+        }
+        (NewLeaderReset::ForgetAll | NewLeaderReset::IsrNow, false) => *follower = isr_now,
+        (NewLeaderReset::IsrNowOthersNever, false) => {
+            *follower = FollowerState { last_fetch_time: if in_isr { now } else { 0 }, ..isr_now };
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::IsrCriterion;
+
+    const NOW: TimeMs = 1_000_000;
+
+    fn settings(criterion: IsrCriterion, min_insync_replicas: u32) -> LeaderSettings {
+        LeaderSettings {
+            min_insync_replicas,
+            ..LeaderSettings::of_profile(&Profile::of_criterion(criterion))
+        }
+    }
+
+    fn leader(settings: &LeaderSettings, isr: usize) -> PartitionLeader<3> {
+        let mut leader = PartitionLeader::new(3, 0, NOW);
+        leader.become_leader(settings, ReplicaSet::first(isr), NOW);
+        leader
+    }
+
+    #[test]
+    fn under_min_isr_is_strictly_fewer() {
+        let settings = settings(IsrCriterion::Post4485, 2);
+        for (isr, under) in [(1, true), (2, false), (3, false)] {
+            let mut leader = leader(&settings, isr);
+            assert_eq!(leader.is_under_min_isr(&settings), under, "{isr} in sync");
+            let refused = leader.append(&settings, 1, Acks::All, NOW).is_err();
+            assert_eq!(refused, under);
+            assert_eq!(leader.log_end_offset(), i64::from(!under));
+            assert!(leader.append(&settings, 1, Acks::Leader, NOW).is_ok());
+        }
+    }
+
+    #[test]
+    fn a_term_begins_and_ends() {
+        let settings = settings(IsrCriterion::EqualLeo, 1);
+        let mut leader = PartitionLeader::<3>::new(3, 1, NOW);
+        assert!(!leader.is_leading() && leader.isr().is_empty());
+        assert_eq!(leader.epoch_start_offset(), UNKNOWN_OFFSET);
+        let refused = leader.append(&settings, 1, Acks::Leader, NOW);
+        assert_eq!(refused, Err(ProduceError::NotLeaderOrFollower));
+        leader.set_log(FollowerLog { log_end_offset: 7, high_watermark: 4 });
+        leader.become_leader(&settings, ReplicaSet::first(3), NOW);
+        assert!(leader.is_leading());
+        assert_eq!((leader.epoch_start_offset(), leader.slot()), (7, 1));
+        assert_eq!(leader.follower_slots().collect::<Vec<_>>(), [0, 2]);
+        leader.become_follower();
+        assert!(!leader.is_leading() && leader.isr().is_empty());
+        assert_eq!(leader.log(), FollowerLog { log_end_offset: 7, high_watermark: 4 });
+    }
+
+    #[test]
+    fn a_leader_alone_commits_at_once() {
+        let settings = settings(IsrCriterion::Pre4485, 1);
+        let mut leader = leader(&settings, 1);
+        assert_eq!(leader.append(&settings, 5, Acks::All, NOW), Ok(true));
+        assert_eq!(leader.high_watermark(), 5);
+        assert!(!leader.commit_isr(&settings, leader.isr(), NOW), "it rises once");
+    }
+
+    #[test]
+    fn a_fetch_raises_the_high_watermark_when_the_version_looks() {
+        // A follower outside the ISR holds the high watermark back while it counts as caught up;
+        // when it no longer does, only a look at the high watermark moves it.
+        for (criterion, rises) in [(IsrCriterion::Post4485, true), (IsrCriterion::EqualLeo, false)] {
+            let settings = settings(criterion, 1);
+            let mut leader = leader(&settings, 2);
+            leader.append(&settings, 3, Acks::Leader, NOW).unwrap();
+            leader.fetch(&settings, 1, 3, NOW);
+            let outsider = FollowerState { log_end_offset: 0, last_caught_up: NOW, ..FollowerState::UNKNOWN };
+            leader.set_follower(2, outsider);
+            leader.append(&settings, 1, Acks::Leader, NOW).unwrap();
+            leader.fetch(&settings, 1, 4, NOW);
+            assert_eq!(leader.high_watermark(), 3);
+            let later = NOW + settings.lag.time_max + 1;
+            let effect = leader.fetch(&settings, 1, 4, later);
+            assert_eq!((effect.high_watermark_rose, effect.joined), (rises, false), "{criterion}");
+            assert_eq!(leader.high_watermark(), if rises { 4 } else { 3 });
+            assert!(!leader.fetch(&settings, 1, 4, later).high_watermark_rose, "it rises once");
+        }
+    }
+
+    /// Kafka 4.1 with a controller, and with these defects added and fixed.
+    fn kraft(min_insync_replicas: u32, added: &[Defect], fixed: &[Defect]) -> LeaderSettings {
+        let profile = "kafka-4.1".parse::<Profile>().unwrap().with_defects(added, fixed);
+        LeaderSettings { min_insync_replicas, ..LeaderSettings::with_controller(&profile) }
+    }
+
+    #[test]
+    fn below_min_isr_the_high_watermark_moves_only_without_its_guard() {
+        for (added, rises) in [(&[][..], false), (&[Defect::NoMinIsrGuard], true)] {
+            let settings = kraft(2, added, &[]);
+            assert_eq!(leader(&settings, 1).append(&settings, 1, Acks::Leader, NOW), Ok(rises));
+        }
+    }
+
+    #[test]
+    fn with_kafka_19996_fixed_only_a_caught_up_follower_joins_below_min_isr() {
+        let fix = &[Defect::Kafka19996][..];
+        for case @ (fixed, min_isr, lag_ms, joins) in
+            [(fix, 3, 30_000, true), (fix, 3, 30_001, false), (fix, 2, 30_001, true), (&[], 3, 30_001, true)]
+        {
+            let settings = kraft(min_isr, &[], fixed);
+            let mut leader = leader(&settings, 2);
+            leader.append(&settings, 5, Acks::Leader, NOW).unwrap();
+            leader.set_follower(2, FollowerState { last_caught_up: NOW, ..FollowerState::UNKNOWN });
+            assert_eq!(leader.fetch(&settings, 2, 4, NOW + lag_ms).proposed, joins, "{case:?}");
+        }
+    }
+
+    #[test]
+    fn the_maximal_isr_counts_joining_and_leaving_members() {
+        for (proposed, under) in [(1, [false, true]), (3, [false, false])] {
+            let mut leader = leader(&kraft(1, &[], &[]), 2);
+            leader.set_proposal(ReplicaSet::first(proposed));
+            assert_eq!(leader.proposed_isr(), Some(ReplicaSet::first(proposed)));
+            assert_eq!(
+                [2, 3].map(|min_isr| leader.is_maximal_isr_under_min(&kraft(min_isr, &[], &[]))),
+                under
+            );
+        }
+    }
+
+    #[test]
+    fn the_fast_append_needs_a_member_at_the_high_watermark() {
+        let mut leader = leader(&settings(IsrCriterion::EqualLeo, 1), 2);
+        leader.set_log(FollowerLog { log_end_offset: 7, high_watermark: 4 });
+        for (log_end_offset, expected) in [(5, (false, 7)), (4, (true, 9))] {
+            leader.set_follower(1, FollowerState { log_end_offset, ..FollowerState::UNKNOWN });
+            assert_eq!((leader.append_behind_member(2), leader.log_end_offset()), expected);
+        }
+    }
+}

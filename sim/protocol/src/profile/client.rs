@@ -1,0 +1,195 @@
+//! The table of client versions. Each entry holds its changes to the one before it.
+
+use super::{Profile, table, version_number};
+use crate::Acks;
+use crate::client::{ClientRules, ProducerSettings};
+use crate::time::SimDuration;
+use std::str::FromStr;
+
+/// `auto.offset.reset`: where a consumer goes on if its offset is not in the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OffsetReset {
+    Latest,
+    Earliest,
+}
+
+/// Settings of a consumer that its fetches depend on. Backoffs and the age of metadata are those of
+/// the producer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ConsumerSettings {
+    pub fetch_min_bytes: u64,
+    pub fetch_max_wait: SimDuration,
+    /// Most bytes of one answer; 0.10.1 and later.
+    pub fetch_max_bytes: u64,
+    pub max_partition_fetch_bytes: u64,
+    pub request_timeout: SimDuration,
+    pub auto_offset_reset: OffsetReset,
+    /// The consumer notices that a new leader lacks records that it has read (2.3 on, KIP-320).
+    pub checks_epochs: bool,
+}
+
+/// The defaults and rules of a version of Kafka's Java clients. A client has its own version, apart
+/// from the brokers'.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClientProfile {
+    /// The first version with these defaults, such as `3.7`.
+    pub name: &'static str,
+    /// Changes since the entry before, in full sentences.
+    pub changes: &'static str,
+    pub producer: ProducerSettings,
+    pub consumer: ConsumerSettings,
+}
+
+const fn millis(millis: u64) -> SimDuration {
+    SimDuration::from_millis(millis)
+}
+
+const OLDEST: ClientProfile = ClientProfile {
+    name: "0.9",
+    changes: "The oldest client that isrlab knows. It does not retry and waits for the leader only.",
+    producer: ProducerSettings {
+        rules: ClientRules {
+            delivery_timeout: false,
+            exponential_backoff: false,
+            leader_discovery: false,
+            rebootstrap: false,
+        },
+        acks: Acks::Leader,
+        enable_idempotence: false,
+        linger: SimDuration::ZERO,
+        batch_size: 16_384,
+        max_request_size: 1_048_576,
+        max_in_flight: 5,
+        buffer_memory: 33_554_432,
+        max_block: millis(60_000),
+        request_timeout: millis(30_000),
+        delivery_timeout: millis(120_000),
+        retries: 0,
+        retry_backoff: millis(100),
+        retry_backoff_max: millis(1_000),
+        metadata_max_age: millis(300_000),
+        reconnect_backoff: millis(50),
+        reconnect_backoff_max: millis(50),
+        // There was no setting: Linux gives up after 127 s.
+        connection_setup_timeout: millis(127_000),
+        arrival_is_request: false,
+    },
+    consumer: ConsumerSettings {
+        fetch_min_bytes: 1,
+        fetch_max_wait: millis(500),
+        fetch_max_bytes: u64::MAX,
+        max_partition_fetch_bytes: 1_048_576,
+        request_timeout: millis(40_000),
+        auto_offset_reset: OffsetReset::Latest,
+        checks_epochs: false,
+    },
+};
+
+impl ClientProfile {
+    /// The versions that changed something, oldest first.
+    pub const VERSIONS: [ClientProfile; 10] = {
+        let mut client = OLDEST;
+        table! {
+            client:
+            "0.10.1", "A consumer limits the size of a whole fetch answer (KIP-74).", {
+                consumer.fetch_max_bytes = 52_428_800;
+                consumer.request_timeout = millis(305_000);
+            }
+            "0.11", "The pause before a new connection grows from 50 ms to 1 s.", {
+                producer.reconnect_backoff_max = millis(1_000);
+            }
+            "2.0", "A consumer waits 30 s for an answer instead of 305 s.", {
+                consumer.request_timeout = millis(30_000);
+            }
+            "2.1", "A producer retries until delivery.timeout.ms is over: 2 minutes (KIP-91).", {
+                producer.rules.delivery_timeout = true;
+                producer.retries = i32::MAX as u32;
+            }
+            "2.3", "A consumer notices when a new leader lacks records that it has read, and goes back to where \
+                    the logs part (KIP-320).", {
+                consumer.checks_epochs = true;
+            }
+            "2.7", "A client gives up an attempt to connect after 10 s (KIP-601).", {
+                producer.connection_setup_timeout = millis(10_000);
+            }
+            "3.0", "A producer waits for all in-sync replicas, and retries cause no duplicates (KIP-679). In 3.0.0 \
+                    and 3.1.0 the latter did not work by default.", {
+                producer.acks = Acks::All;
+                producer.enable_idempotence = true;
+            }
+            "3.7", "The pause between retries grows from 100 ms to 1 s (KIP-580). A client understands brokers that \
+                    name the new leader (KIP-951).", {
+                producer.rules.exponential_backoff = true;
+                producer.rules.leader_discovery = true;
+            }
+            "4.0", "A producer waits up to 5 ms to fill a batch (linger.ms, KIP-1030). If it can reach no broker, it \
+                    forgets who leads and starts again with its bootstrap servers (KIP-1102).", {
+                producer.linger = millis(5);
+                producer.rules.rebootstrap = true;
+            }
+        }
+    };
+
+    pub const NEWEST: ClientProfile = Self::VERSIONS[Self::VERSIONS.len() - 1];
+
+    /// The clients of the same version as the brokers, or the oldest there are. Bare criteria have those of
+    /// 0.11, like their other defaults.
+    pub fn of_brokers(profile: &Profile) -> ClientProfile {
+        let version = version_number(profile.name).unwrap_or(vec![0, 11]);
+        ClientProfile::up_to(&version).unwrap_or(OLDEST)
+    }
+
+    fn up_to(version: &[u32]) -> Option<ClientProfile> {
+        let is_known =
+            |client: &ClientProfile| version_number(client.name).is_some_and(|own| own[..] <= *version);
+        ClientProfile::VERSIONS.into_iter().rfind(is_known)
+    }
+}
+
+impl FromStr for ClientProfile {
+    type Err = String;
+
+    /// Reads a client version such as `3.5` or `2.8.1`: the latest entry up to it.
+    ///
+    /// # Errors
+    /// If it is not a version, or an older one than any entry.
+    fn from_str(version: &str) -> Result<Self, String> {
+        version_number(version).and_then(|version| ClientProfile::up_to(&version)).ok_or_else(|| {
+            format!("'{version}' is no version of Kafka's clients that isrlab knows; use 0.9 or later, such as 3.7")
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_version_from_the_oldest_on_has_defaults() {
+        let of = |version: &str| version.parse::<ClientProfile>().map(|client| client.name);
+        assert_eq!(of("0.9"), Ok("0.9"));
+        assert_eq!(of("0.10.0.1"), Ok("0.9"));
+        assert_eq!(of("0.10.2"), Ok("0.10.1"));
+        assert_eq!(of("3.9"), Ok("3.7"));
+        assert_eq!(of("kafka-4.4"), Ok("4.0"));
+        for unknown in ["0.8.2", "new", ""] {
+            assert!(of(unknown).unwrap_err().contains("0.9 or later"), "{unknown}");
+        }
+    }
+
+    #[test]
+    fn clients_are_as_old_as_their_brokers() {
+        let of = |profile: &str| ClientProfile::of_brokers(&profile.parse().unwrap()).name;
+        assert_eq!(of("kafka-0.8.2"), "0.9");
+        assert_eq!(of("kafka-0.10.2"), "0.10.1");
+        assert_eq!(of("kafka-3.9"), "3.7");
+        assert_eq!(of("post-4485"), "0.11");
+    }
+
+    #[test]
+    fn all_defaults_are_accepted_together() {
+        for client in ClientProfile::VERSIONS {
+            assert_eq!(client.producer.check(), Ok(()), "{}", client.name);
+        }
+    }
+}

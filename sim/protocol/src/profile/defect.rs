@@ -1,0 +1,225 @@
+//! Known defects of Kafka, as switches.
+
+use super::{ControllerRules, FollowerTruncation, Profile};
+use crate::criterion::HighWatermarkRule;
+use std::str::FromStr;
+
+/// Declares [`Defect`] from rows of `variant, name, description;`.
+macro_rules! defects {
+    ($($variant:ident, $name:literal, $description:literal;)*) => {
+        /// A defect that the simulator reproduces. `KAFKA-15021` is its name in scenarios.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+        #[repr(u8)]
+        pub enum Defect {
+            $(#[doc = $description] $variant,)*
+        }
+
+        impl Defect {
+            const COUNT: usize = [$($name),*].len();
+            pub const ALL: [Defect; Defect::COUNT] = [$(Defect::$variant),*];
+            pub const NAMES: [&str; Defect::COUNT] = [$($name),*];
+
+            /// Its name and what goes wrong, as a sentence.
+            pub const fn describe(self) -> (&'static str, &'static str) {
+                match self {
+                    $(Defect::$variant => ($name, $description),)*
+                }
+            }
+        }
+    };
+}
+
+defects! {
+    Kafka1097, "KAFKA-1097",
+        "A leader does not forget a replica that a reassignment has removed, and adds it to the ISR again if \
+         it fetches once more (0.8.0).";
+    Kafka1211, "KAFKA-1211",
+        "A follower truncates to its own high watermark, which is one fetch behind its leader's. If it is \
+         elected before it has fetched the records again, they are lost (KIP-101).";
+    Kafka2143, "KAFKA-2143",
+        "A follower whose log was longer than its new leader's deletes all of it if the leader has caught up \
+         by the time that the follower asks.";
+    Kafka2729, "KAFKA-2729",
+        "A controller that was replaced during a pause finishes its work when it wakes. It changes ISRs in \
+         ZooKeeper, and the leaders, which do not learn of it, can never change them again.";
+    Kafka3410, "KAFKA-3410",
+        "Without unclean elections a broker halts when its log is longer than its leader's, instead of \
+         truncating it.";
+    Kafka6361, "KAFKA-6361",
+        "After several quick elections a follower keeps records that its leader does not have, because the \
+         leader only says where an epoch ends, not which one it knows (KIP-279).";
+    Kafka7164, "KAFKA-7164",
+        "A follower that missed an epoch does not truncate if its leader is the same as before.";
+    Kafka7395, "KAFKA-7395",
+        "Requests between replicas carry no leader epoch, so a follower can truncate to the log of a broker \
+         that no longer leads (KIP-320).";
+    Kafka7415, "KAFKA-7415",
+        "A leader does not know its own epoch before it has written a record, so followers truncate to their \
+         high watermark.";
+    Kafka8733, "KAFKA-8733",
+        "Followers leave the ISR when the leader is slow to read, although they fetch in time (KIP-501).";
+    Kafka9672, "KAFKA-9672",
+        "While a reassignment removes a replica, the ISR check of its leader fails, and the other partitions \
+         of that broker are not checked either.";
+    Kafka12751, "KAFKA-12751",
+        "A leader ignores the answer to an ISR change that changed nothing. It cannot change the ISR again \
+         before the next leader epoch (2.7.0 to 2.8.0).";
+    Kafka12996, "KAFKA-12996",
+        "A follower whose log ends before its leader's starts, and that has other records, gives the \
+         partition up instead of starting anew (2.7.0 to 2.8.0).";
+    Kafka13091, "KAFKA-13091",
+        "The high watermark does not advance when the controller has removed a follower from the ISR for its \
+         leader, but only with the next record or fetch.";
+    Kafka13141, "KAFKA-13141",
+        "A leader records the offset of a fetch although its response tells the follower to truncate, so the \
+         high watermark can cover records that the follower does not have (2.7.0 to 2.8.0).";
+    Kafka13173, "KAFKA-13173",
+        "When the sessions of several brokers end at the same time, the controller computes the changes for \
+         each as if the others still lived, and can elect one of them (KRaft in 2.8).";
+    Kafka14139, "KAFKA-14139",
+        "A late ISR change can add a broker that restarted with an empty disk meanwhile, because ISR changes \
+         carry no broker epochs.";
+    Kafka14144, "KAFKA-14144",
+        "With ZooKeeper a leader that missed the answer to an ISR change can no longer change the ISR, \
+         because the controller refuses the repeated request (a release candidate of 3.3.0).";
+    Kafka14154, "KAFKA-14154",
+        "A controller that was replaced during a pause refuses an ISR change with a newer leader epoch. The \
+         leader does not ask the new controller (ZooKeeper, during the development of 3.3).";
+    Kafka14704, "KAFKA-14704",
+        "A follower takes over the leader's high watermark before it truncates, so its own can cover records \
+         that were never committed.";
+    Kafka15021, "KAFKA-15021",
+        "After a controlled shutdown of a follower the high watermark does not advance until the follower \
+         counts as lagging, and producers can time out.";
+    Kafka15221, "KAFKA-15221",
+        "A broker that lost its disk can slip into the ISR if it fetches just before the leader asks for it: \
+         the request then names its new broker epoch.";
+    Kafka16452, "KAFKA-16452",
+        "With tiered storage a broker cannot lead if its high watermark is below its first local record. \
+         That happens when it has lost its checkpoint.";
+    Kafka19476, "KAFKA-19476",
+        "A record of a share group stays acquired forever when a state write fails after its acquisition \
+         lock has expired.";
+    Kafka19522, "KAFKA-19522",
+        "With eligible leader replicas the controller elects the last known leader while it is still fenced (4.0, \
+         and the preview in 3.9).";
+    Kafka19996, "KAFKA-19996",
+        "Below min.insync.replicas a slow follower joins the ISR at each fetch and leaves it at each check, \
+         because joining only requires reaching the high watermark, which does not move.";
+    ProduceStall, "produce-stall",
+        "The high watermark waits for a caught-up follower outside the ISR. If that follower stops, only the \
+         next record or fetch ends the wait, so a request with acks=all can time out. Without this defect \
+         the high watermark waits only for the ISR, as before KAFKA-4485.";
+    // Variants of the model checks come last.
+    Kip320FirstTry, "kip-320-first-try",
+        "Fetches show a follower where to truncate, but carry no leader epoch. Never released.";
+    ShrinkAtOnce, "kip-497-shrink-at-once",
+        "A leader stops waiting for a follower as soon as it asks to remove it. Never released.";
+    NoMinIsrGuard, "no-min-isr-guard",
+        "The high watermark advances below min.insync.replicas, even with an ELR. Never released.";
+    NoUncleanCheck, "no-unclean-check",
+        "A broker stays in the ELR after an unclean shutdown. Never released.";
+    NoHighWatermarkCheck, "no-high-watermark-check",
+        "A follower joins the ISR before it has reached the high watermark. Never released.";
+    NoEpochStartCheck, "no-epoch-start-check",
+        "A follower joins the ISR before it has reached the leader's epoch. Never released.";
+}
+
+impl Defect {
+    /// Whether the simulator can reproduce it under a profile.
+    pub fn occurs_in(self, profile: &Profile) -> bool {
+        match self {
+            Defect::Kafka1211
+            | Defect::Kafka2143
+            | Defect::Kafka3410
+            | Defect::Kafka6361
+            | Defect::Kafka7164
+            | Defect::Kafka7395
+            | Defect::Kafka7415
+            | Defect::Kafka8733
+            | Defect::Kafka16452
+            | Defect::Kafka19476 => true,
+            Defect::Kafka1097 => {
+                let fences = FollowerTruncation::SharedEpochEndFenced as u8;
+                profile.controller.has_zookeeper() && (profile.follower_truncation as u8) < fences
+            }
+            Defect::ProduceStall => {
+                matches!(profile.criterion.rules().high_watermark, HighWatermarkRule::IsrAndCaughtUp)
+            }
+            Defect::Kip320FirstTry => profile.controller.alter_partition_version().is_none(),
+            Defect::ShrinkAtOnce => profile.controller.alter_partition_version().is_some(),
+            Defect::Kafka9672 => profile.controller.has_zookeeper(),
+            Defect::Kafka2729 => {
+                matches!(profile.controller, ControllerRules::ZooKeeper(rules) if !rules.removes_dead_at_start)
+            }
+            Defect::Kafka12751 | Defect::Kafka13091 | Defect::Kafka14144 | Defect::Kafka14154 => {
+                let asks = profile.controller.alter_partition_version().is_some();
+                asks && profile.controller.has_zookeeper()
+            }
+            Defect::Kafka12996 | Defect::Kafka13141 | Defect::Kafka14704 => {
+                matches!(profile.follower_truncation, FollowerTruncation::InFetch)
+            }
+            Defect::Kafka13173
+            | Defect::Kafka19522
+            | Defect::NoMinIsrGuard
+            | Defect::NoUncleanCheck
+            | Defect::NoHighWatermarkCheck
+            | Defect::NoEpochStartCheck => !profile.controller.has_zookeeper(),
+            Defect::Kafka14139 | Defect::Kafka15021 | Defect::Kafka15221 | Defect::Kafka19996 => {
+                profile.controller.checks_members()
+            }
+        }
+    }
+
+    /// Whether it is an unsafe variant of a model check, which no release had.
+    pub const fn is_model_variant(self) -> bool {
+        self as u8 >= Defect::Kip320FirstTry as u8
+    }
+
+    /// The name of its report, such as `KAFKA-15021`.
+    pub const fn name(self) -> &'static str {
+        self.describe().0
+    }
+}
+
+impl FromStr for Defect {
+    type Err = String;
+
+    /// # Errors
+    /// A message that lists the defects there are.
+    fn from_str(name: &str) -> Result<Self, String> {
+        Defect::ALL.into_iter().find(|defect| defect.name() == name).ok_or_else(|| {
+            let known = Defect::NAMES.join(", ");
+            format!("no defect is called '{name}'; known are {known}")
+        })
+    }
+}
+
+/// A set of defects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Defects(u64);
+
+impl Defects {
+    pub const NONE: Defects = Defects(0);
+
+    pub const fn contains(self, defect: Defect) -> bool {
+        self.0 & 1 << defect as u8 != 0
+    }
+
+    pub const fn with(mut self, added: &[Defect]) -> Defects {
+        let mut index = 0;
+        while index < added.len() {
+            self.0 |= 1 << added[index] as u8;
+            index += 1;
+        }
+        self
+    }
+
+    pub const fn without(self, fixed: &[Defect]) -> Defects {
+        Defects(self.0 & !Defects::NONE.with(fixed).0)
+    }
+
+    pub fn iter(self) -> impl Iterator<Item = Defect> {
+        Defect::ALL.into_iter().filter(move |&defect| self.contains(defect))
+    }
+}

@@ -1,0 +1,257 @@
+//! The table of Kafka versions. Each entry holds its changes to the one before it.
+
+use super::Defect::*;
+use super::{
+    Defects, FetchAnswer, FollowerTruncation, HighWatermarkOnFetch, NewLeaderReset, Profile,
+    ReplicationDefaults, table,
+};
+use crate::controller::{ControllerRules, kraft, zookeeper};
+use crate::criterion::IsrCriterion;
+
+/// The rules of the KRaft controller of a version.
+const fn kraft(major: u8, minor: u8) -> ControllerRules {
+    match kraft::ControllerRules::of(major, minor) {
+        Some(rules) => ControllerRules::Kraft(rules),
+        None => panic!("a version with KRaft"),
+    }
+}
+
+const fn zookeeper(major: u8, minor: u8) -> ControllerRules {
+    ControllerRules::ZooKeeper(zookeeper::ControllerRules::of(major, minor))
+}
+
+const OLDEST: Profile = Profile {
+    name: "kafka-0.8.2",
+    changes: "The oldest version that isrlab knows. A follower that is more than replica.lag.max.messages \
+              behind leaves the ISR.",
+    criterion: IsrCriterion::MaxMessages,
+    controller: zookeeper(0, 8),
+    new_leader_reset: NewLeaderReset::FetchTimeNow,
+    high_watermark_on_fetch: HighWatermarkOnFetch::Always,
+    answers_when_high_watermark_is_new: false,
+    follower_truncation: FollowerTruncation::ToHighWatermark,
+    fetch_answer: FetchAnswer::PartitionLimit,
+    high_watermark_frozen_below_min_isr: false,
+    min_isr_capped_by_replicas: false,
+    opens_ports_when_unfenced: false,
+    names_new_leaders: false,
+    defects: Defects::NONE.with(&[
+        Kafka1211, Kafka2143, Kafka2729, Kafka3410, Kafka6361, Kafka7164, Kafka7395, Kafka7415, Kafka8733,
+    ]),
+    defaults: ReplicationDefaults {
+        replica_lag_time_max_ms: 10_000,
+        replica_lag_max_messages: 4_000,
+        replica_fetch_wait_max_ms: 500,
+        replica_fetch_min_bytes: 1,
+        replica_fetch_max_bytes: 1_048_576,
+        // Before KIP-74 nothing limited a whole answer.
+        replica_fetch_response_max_bytes: u64::MAX,
+        replica_fetch_backoff_ms: 1_000,
+        replica_socket_timeout_ms: 30_000,
+        replica_high_watermark_checkpoint_interval_ms: 5_000,
+        num_replica_fetchers: 1,
+        min_insync_replicas: 1,
+        unclean_leader_election_enable: true,
+        auto_leader_rebalance_enable: true,
+        leader_imbalance_check_interval_seconds: 300,
+        controlled_shutdown_enable: true,
+        broker_heartbeat_interval_ms: 2_000,
+        broker_session_timeout_ms: 9_000,
+        zookeeper_session_timeout_ms: 6_000,
+    },
+};
+
+impl Profile {
+    /// The Kafka versions there are, oldest first. A version that changed nothing here still has
+    /// its entry, so that an operator finds it.
+    pub const VERSIONS: [Profile; 33] = {
+        let mut profile = OLDEST;
+        table! {
+            profile:
+            "kafka-0.9.0", "The number of messages no longer matters: a follower leaves the ISR when it has not \
+                            reached the log end for replica.lag.time.max.ms.", {
+                controller = zookeeper(0, 9);
+                criterion = IsrCriterion::Pre4485;
+                new_leader_reset = NewLeaderReset::KeepTimes;
+                defects = profile.defects.without(&[Kafka2143]);
+            }
+            "kafka-0.10.0", "No change to replication.", {
+                controller = zookeeper(0, 10);
+            }
+            "kafka-0.10.1", "A record larger than replica.fetch.max.bytes no longer blocks a follower, and \
+                             partitions take turns in a fetch (KIP-74).", {
+                fetch_answer = FetchAnswer::FirstRecordAlways;
+                defaults.replica_fetch_response_max_bytes = 10 * 1024 * 1024;
+            }
+            "kafka-0.10.2", "A follower is caught up when it reaches the log end that the leader had at the fetch \
+                             before, so constant load no longer removes healthy followers (KAFKA-4485). The high \
+                             watermark also waits for caught-up replicas outside the ISR.", {
+                criterion = IsrCriterion::Post4485;
+                new_leader_reset = NewLeaderReset::IsrNow;
+                defects = profile.defects.with(&[ProduceStall]);
+            }
+            "kafka-0.11.0", "A follower truncates to the end of its latest leader epoch instead of its high \
+                             watermark (KIP-101), and receives whole batches. Unclean leader election is off by \
+                             default.", {
+                follower_truncation = FollowerTruncation::EpochEnd;
+                defects = profile.defects.without(&[Kafka1211]);
+                fetch_answer = FetchAnswer::WholeBatches;
+                defaults.unclean_leader_election_enable = false;
+            }
+            "kafka-1.0", "No change to replication.", {}
+            "kafka-1.1", "A ZooKeeper controller that was replaced during a pause does nothing more when it wakes \
+                          (KAFKA-2729).", {
+                controller = zookeeper(1, 1);
+                defects = profile.defects.without(&[Kafka2729]);
+            }
+            "kafka-2.0", "Truncation also finds the right offset after several quick elections (KIP-279). This \
+                          is 2.0.0.", {
+                follower_truncation = FollowerTruncation::SharedEpochEnd;
+                defects = profile.defects.without(&[Kafka6361]);
+            }
+            "kafka-2.0.1", "A follower joins the ISR only after it has reached the start of the current leader \
+                            epoch (KAFKA-7128).", {
+                criterion = IsrCriterion::EpochStart;
+                defects = profile.defects.without(&[Kafka3410, Kafka7164, Kafka7415]);
+            }
+            "kafka-2.1", "A follower at the log end stays in the ISR even if it has not fetched for a while. \
+                          Fetches carry the leader epoch (KIP-320).", {
+                criterion = IsrCriterion::EqualLeo;
+                follower_truncation = FollowerTruncation::SharedEpochEndFenced;
+                defects = profile.defects.without(&[Kafka7395]);
+            }
+            "kafka-2.2", "A ZooKeeper controller notices that a broker has restarted, even if it missed the end of the \
+                          old session (KIP-380).", {
+                controller = zookeeper(2, 2);
+            }
+            "kafka-2.3", "A new ZooKeeper controller removes dead brokers from the ISRs. Before, the leaders did it \
+                          when the lag time had passed.", {
+                controller = zookeeper(2, 3);
+            }
+            "kafka-2.4", "The leader updates the high watermark only when a fetch changed something, and answers \
+                          immediately when the follower does not know the high watermark yet.", {
+                high_watermark_on_fetch = HighWatermarkOnFetch::WhenChanged;
+                answers_when_high_watermark_is_new = true;
+                controller = zookeeper(2, 4);
+                defects = profile.defects.with(&[Kafka9672]);
+            }
+            "kafka-2.5", "replica.lag.time.max.ms rises from 10 s to 30 s, the ZooKeeper session from 6 s to 18 s \
+                          (KIP-537).", {
+                defaults.replica_lag_time_max_ms = 30_000;
+                defaults.zookeeper_session_timeout_ms = 18_000;
+            }
+            "kafka-2.6", "A follower that does not know the high watermark waits for data again. Leadership returns to \
+                          the preferred replica only after the controller was notified that it is in the ISR.", {
+                controller = zookeeper(2, 6);
+                answers_when_high_watermark_is_new = false;
+            }
+            "kafka-2.7", "A follower learns from the answer to a fetch where to truncate, and no longer asks first. The \
+                          controller approves ISR changes (KIP-497).", {
+                controller = zookeeper(2, 7);
+                follower_truncation = FollowerTruncation::InFetch;
+                defects = profile.defects.with(&[Kafka13091, Kafka14704]);
+            }
+            "kafka-2.8", "No change to replication.", {}
+            "kafka-3.0", "A reassignment no longer disturbs the leader's ISR check (KAFKA-9672).", {
+                defects = profile.defects.without(&[Kafka9672]);
+            }
+            "kafka-3.1", "The high watermark advances as soon as the controller has approved a smaller ISR \
+                          (KAFKA-13091).", {
+                defects = profile.defects.without(&[Kafka13091]);
+            }
+            "kafka-3.2", "No change to replication.", {
+                controller = zookeeper(3, 2);
+            }
+            "kafka-3.3", "The first production release of KRaft: a controller fences brokers that are silent for \
+                          9 s, elects leaders and approves each ISR change. Fenced brokers cannot join the ISR \
+                          (KIP-841).", {
+                controller = kraft(3, 3);
+                new_leader_reset = NewLeaderReset::IsrNowOthersNever;
+                defects = profile.defects.with(&[Kafka14139, Kafka15021]);
+            }
+            "kafka-3.4", "A follower truncates before it takes over the high watermark (KAFKA-14704, since \
+                          3.4.1).", {
+                controller = kraft(3, 4);
+                defects = profile.defects.without(&[Kafka14704]);
+            }
+            "kafka-3.5", "ISR changes carry broker epochs, so a broker that lost its disk cannot slip into the ISR \
+                          (KIP-903). A starting broker opens its ports only after it is unfenced.", {
+                controller = kraft(3, 5);
+                opens_ports_when_unfenced = true;
+                defects = profile.defects.with(&[Kafka15221]).without(&[Kafka14139]);
+            }
+            "kafka-3.6", "A controlled shutdown no longer stalls the high watermark (KAFKA-15021).", {
+                controller = kraft(3, 6);
+                defects = profile.defects.with(&[Kafka16452]).without(&[Kafka15021]);
+            }
+            "kafka-3.7", "The high watermark stops while the ISR is below min.insync.replicas (KAFKA-15583), which \
+                          counts at most the number of replicas. Brokers name the new leader when they refuse a \
+                          request (KIP-951).", {
+                controller = kraft(3, 7);
+                high_watermark_frozen_below_min_isr = true;
+                min_isr_capped_by_replicas = true;
+                names_new_leaders = true;
+                defects = profile.defects.with(&[Kafka19996]).without(&[Kafka15221]);
+            }
+            "kafka-3.8", "A reassignment ends only when all replicas that stay are in the ISR. With tiered storage a \
+                          broker can lead after it has lost its checkpoint (KAFKA-16452).", {
+                controller = kraft(3, 8);
+                defects = profile.defects.without(&[Kafka16452]);
+            }
+            "kafka-3.9", "unclean.leader.election.enable has an effect in KRaft, too. The last version with \
+                          ZooKeeper.", {
+                controller = kraft(3, 9);
+                defects = profile.defects.with(&[Kafka19522]);
+            }
+            "kafka-4.0", "KRaft only. A broker cannot register again before its old session has ended, even after a \
+                          controlled shutdown. Eligible leader replicas (KIP-966) exist, but are off by default.", {
+                controller = kraft(4, 0);
+                defects = profile.defects.with(&[Kafka19476]);
+            }
+            "kafka-4.1", "New clusters use eligible leader replicas: a replica that left an ISR below \
+                          min.insync.replicas can still be elected without losing data.", {
+                controller = kraft(4, 1);
+                defects = profile.defects.without(&[Kafka19522]);
+            }
+            "kafka-4.2", "A record of a share group can no longer stay acquired forever (KAFKA-19476).", {
+                controller = kraft(4, 2);
+                defects = profile.defects.without(&[Kafka19476]);
+            }
+            "kafka-4.3", "A reassignment ends as soon as the added replicas are in the ISR, unless it removes more \
+                          replicas than it adds.", {
+                controller = kraft(4, 3);
+            }
+            "kafka-4.4", "No change to replication.", {
+                controller = kraft(4, 4);
+            }
+        }
+    };
+
+    /// The versions that run with KRaft or with ZooKeeper, as they are with ZooKeeper.
+    pub const ZOOKEEPER_VERSIONS: [Profile; 7] = {
+        let names = [
+            "kafka-3.3-zk",
+            "kafka-3.4-zk",
+            "kafka-3.5-zk",
+            "kafka-3.6-zk",
+            "kafka-3.7-zk",
+            "kafka-3.8-zk",
+            "kafka-3.9-zk",
+        ];
+        // 4.0 to 4.4 follow them.
+        let first = Profile::VERSIONS.len() - 5 - names.len();
+        let mut profiles = [OLDEST; 7];
+        let mut index = 0;
+        while index < names.len() {
+            profiles[index] = Profile {
+                name: names[index],
+                changes: "With ZooKeeper instead of KRaft.",
+                controller: zookeeper(3, 3 + index as u8),
+                opens_ports_when_unfenced: false,
+                ..Profile::VERSIONS[first + index]
+            };
+            index += 1;
+        }
+        profiles
+    };
+}
