@@ -351,27 +351,21 @@ impl<const R: usize> PartitionLeader<R> {
         acks: Acks,
         now: TimeMs,
     ) -> Result<bool, ProduceError> {
-        if !self.leading {
-            return Err(ProduceError::NotLeaderOrFollower);
-        }
-        if acks == Acks::All && self.is_under_min_isr(settings) {
-            return Err(ProduceError::NotEnoughReplicas);
-        }
+        self.check_append(settings, acks)?;
         self.log_end_offset += records;
         Ok(self.maybe_raise_high_watermark(settings, now))
     }
 
-    /// Does the same as [`Self::append`] with acks=1, only faster, if a follower in the ISR keeps the high watermark
-    /// from rising. Otherwise it does nothing and returns false.
-    #[inline(always)]
-    pub fn append_behind_member(&mut self, records: Offset) -> bool {
-        for slot in self.isr.intersection(self.replicas).without(ReplicaSet::only(self.slot())).iter() {
-            if self.followers[slot % R].log_end_offset <= self.high_watermark && self.leading {
-                self.log_end_offset += records;
-                return true;
+    /// Whether [`Self::append`] would succeed; it has the same errors.
+    #[inline]
+    pub fn check_append(&self, settings: &LeaderSettings, acks: Acks) -> Result<(), ProduceError> {
+        match self.leading {
+            false => Err(ProduceError::NotLeaderOrFollower),
+            true if acks == Acks::All && self.is_under_min_isr(settings) => {
+                Err(ProduceError::NotEnoughReplicas)
             }
+            true => Ok(()),
         }
-        false
     }
 
     /// A fetch from the follower at `slot` arrives: takes it into the follower's state, adds the
@@ -697,16 +691,6 @@ mod tests {
                 [2, 3].map(|min_isr| leader.is_maximal_isr_under_min(&kraft(min_isr, &[], &[]))),
                 under
             );
-        }
-    }
-
-    #[test]
-    fn the_fast_append_needs_a_member_at_the_high_watermark() {
-        let mut leader = leader(&settings(IsrCriterion::EqualLeo, 1), 2);
-        leader.set_log(FollowerLog { log_end_offset: 7, high_watermark: 4 });
-        for (log_end_offset, expected) in [(5, (false, 7)), (4, (true, 9))] {
-            leader.set_follower(1, FollowerState { log_end_offset, ..FollowerState::UNKNOWN });
-            assert_eq!((leader.append_behind_member(2), leader.log_end_offset()), expected);
         }
     }
 }

@@ -49,6 +49,43 @@ pub struct Run {
     pub end: Offset,
 }
 
+/// The records from `start` up to `end` that the leader of `term` wrote.
+///
+/// Two records are the same if their term and their offset are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Span {
+    pub term: TermId,
+    pub start: Offset,
+    pub end: Offset,
+}
+
+impl Span {
+    pub fn records(self) -> u64 {
+        (self.end - self.start) as u64
+    }
+
+    /// The part from `start` up to `end`, if there is one.
+    pub fn clip(self, start: Offset, end: Offset) -> Option<Span> {
+        let (start, end) = (self.start.max(start), self.end.min(end));
+        (start < end).then_some(Span { start, end, ..self })
+    }
+
+    pub fn intersect(self, other: Span) -> Option<Span> {
+        self.clip(other.start, other.end).filter(|_| self.term == other.term)
+    }
+
+    /// The parts that are in none of `others`. Those of its own term must be in rising order.
+    pub fn without(self, others: impl IntoIterator<Item = Span>) -> Vec<Span> {
+        let (mut rest, mut start) = (Vec::new(), self.start);
+        for other in others.into_iter().filter_map(|other| self.intersect(other)) {
+            rest.extend(self.clip(start, other.start));
+            start = start.max(other.end);
+        }
+        rest.extend(self.clip(start, self.end));
+        rest
+    }
+}
+
 /// All terms of a run, of all partitions.
 #[derive(Clone, Debug)]
 pub struct History {
@@ -154,6 +191,14 @@ impl History {
             (term, end) = (before, start);
             Some(run)
         })
+    }
+
+    /// The records of a log at some offsets, in order, one term at a time.
+    pub fn spans(&self, log: TermId, offsets: std::ops::Range<Offset>) -> impl Iterator<Item = Span> + use<> {
+        let runs = self.runs(log, offsets.end).take_while(|run| run.end > offsets.start);
+        let spans =
+            runs.map(|run| Span { term: run.term, start: run.start.max(offsets.start), end: run.end });
+        spans.collect::<smallvec::SmallVec<[Span; 1]>>().into_iter().rev()
     }
 
     /// Whether a log that ends at `end` has the record that the writer of `written_as` wrote at

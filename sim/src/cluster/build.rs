@@ -1,424 +1,372 @@
-//! From the specification to a cluster that is ready to run.
+//! From the specification to a cluster that has run for long without a failure.
 
-use super::Cluster;
-use super::event::{BrokerTimer, Event};
+use super::environment::{Environment, NodeEffects};
+use super::event::{Event, NodeId};
 use super::fault::Fault;
-use super::measure::summary::RunSummary;
-use super::network::Direction;
-use super::node::arrivals::ArrivalProcess;
-use super::node::broker::{Broker, clock_ms};
-use super::node::connection::{Connection, Connections};
-use super::node::consumer::Consumers;
-use super::node::controller::ControllerNode;
-use super::node::controller::Proposal;
-use super::node::fetcher::Fetcher;
-use super::node::lag::LagActors;
-use super::node::leader::Leader;
-use super::node::lifecycle::Lifecycle;
-use super::node::partition::Partition;
-use super::node::producer::Producer;
-use super::node::replica::Replica;
-use super::node::sizes::Records;
-use super::node::timestamps::Timestamps;
-use super::observe::observer::NoObserver;
-use super::sampler::Sampler;
+use super::lag::LagActors;
+use super::machine::Machine;
+use super::monitor::Monitor;
+use super::network::{Network, Peer};
+use super::observe::observer::{NoObserver, Observer};
+use super::producer::Producer;
 use super::spec::validate::SpecError;
-use super::spec::{Arrivals, ClusterSpec, LinkEnd, LinkSpec};
+use super::spec::{
+    Arrivals, ClusterSpec, EarlierTerms, FaultKind, PartitionSpec, PartitionStart, REPLICAS_MAX,
+};
+use super::timestamps::Timestamps;
+use super::world::{Cluster, view};
 use crate::engine::{Distribution, Scheduler, SimDuration, SimTime, Streams};
-use crate::protocol::client::{Leader as KnownLeader, Leaders, RequestTable};
+use crate::history::{HistoryEvent, PartitionPromises, ProducerPromises, Promises};
+use crate::protocol::client::{Leader, Leaders};
 use crate::protocol::controller::kraft::{
     BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerSettings, TopicSettings,
 };
 use crate::protocol::controller::{BrokerId, Controller, PartitionIndex};
 use crate::protocol::criterion::LagLimits;
-use crate::protocol::{Acks, LeaderSettings, ReplicaSet};
-use std::collections::BTreeMap;
+use crate::protocol::node::broker::Replica;
+use crate::protocol::node::{
+    Arena, Broker, CLOCK_AT_START_MS, Config, Consumer, ControllerNode, Host, PartitionConfig, Proposal,
+    ReplicaIndex, Settings, fetcher_number,
+};
+use crate::protocol::records::Records;
+use crate::protocol::{
+    FollowerLog, FollowerState, LeaderSettings, PartitionLeader, ReplicaSet, TermId, TimeMs, UNKNOWN_OFFSET,
+};
 
-/// From the moment at which a client gives up its connection to ZooKeeper until it has another one. On recorded
-/// brokers, which had one server to choose from, it took 1 to 2 s.
-const ZOOKEEPER_RECONNECT: Distribution =
-    Distribution::Uniform { min: SimDuration::from_secs(1), max: SimDuration::from_secs(2) };
+/// A replica's log and role, and the term of its last record.
+type ReplicaState = (PartitionLeader<REPLICAS_MAX>, TermId);
 
-/// The settings of the leaders of a partition, in the clock's unit, milliseconds.
-fn leader_settings(spec: &ClusterSpec, min_insync_replicas: Option<u32>) -> LeaderSettings {
-    LeaderSettings {
-        lag: LagLimits {
-            time_max: spec.replication.replica_lag_time_max.as_millis() as i64,
-            messages_max: spec.replication.replica_lag_max_messages,
-        },
-        min_insync_replicas: min_insync_replicas.unwrap_or(spec.replication.min_insync_replicas),
-        ..LeaderSettings::with_controller(&spec.profile)
+impl Cluster {
+    pub(crate) fn new(spec: &ClusterSpec, seed: u64) -> Result<Cluster, SpecError> {
+        spec.check()?;
+        let (streams, config, mut arena) = (Streams::new(seed), config(spec), Arena::default());
+        let (mut controller, epochs) = controller(spec, &config);
+        let (mut replicas, mut leaders) = (vec![Vec::new(); config.brokers], Vec::new());
+        for (partition, own) in
+            (0..).map(PartitionIndex).zip(spec.topics.iter().flat_map(|topic| &topic.partitions))
+        {
+            let (hosts, states) = (
+                &config.partitions[partition].hosts,
+                first_states(own, &config.partitions[partition], &mut arena.records),
+            );
+            let [leader_epoch, partition_epoch] =
+                set_isr(&mut controller, partition, &states[0].0, &epochs, &config);
+            leaders.push(Leader { broker: hosts[0].broker.0.into(), epoch: leader_epoch });
+            for (slot, host) in hosts.iter().enumerate() {
+                let replica = Replica::new(partition, slot, &config, CLOCK_AT_START_MS);
+                replicas[host.broker].push(match states.get(slot) {
+                    Some(&state) => {
+                        replica.with_state(state, [leader_epoch, partition_epoch], &mut arena.records)
+                    }
+                    None => replica,
+                });
+            }
+        }
+        // The controller has been running, so its periodic checks are not aligned with the start.
+        let period =
+            config.settings.session_timeout / if spec.profile.controller.has_zookeeper() { 2 } else { 8 };
+        controller.run_tasks(-(phase(period, &streams, "controller", "check phase").as_millis() as i64));
+        controller.take_records();
+        let offset = controller.next_offset() - 1;
+        arena.metadata = Leaders::new(offset.max(1) as u32, leaders.iter().map(|leader| leader.broker));
+        (0..).zip(leaders).for_each(|(partition, leader)| {
+            arena.metadata.change_at(offset.max(1) as u32, partition, leader)
+        });
+
+        let check_period = spec.replication.isr_check_period.unwrap_or_else(|| {
+            let lag_ms = spec.replication.replica_lag_time_max.as_millis() as i64;
+            SimDuration::from_millis(spec.profile.criterion.rules().check_period(lag_ms) as u64)
+        });
+        let network = Network::new(spec, streams);
+        let producers: Vec<_> = (0..)
+            .zip(&spec.producers)
+            .map(|(id, own)| {
+                let (link, topic) = (network.first_link(id as usize), spec.partitions_of(own.topic));
+                Producer::new(own, (id, link), topic, (config.brokers, arena.metadata.newest()), &streams)
+            })
+            .collect();
+        let brokers: Vec<_> = (0..)
+            .zip(replicas)
+            .map(|(id, own)| Broker::running(BrokerId(id), own, &epochs, offset))
+            .collect();
+        let environment = Environment {
+            scheduler: Scheduler::with_frequent_delays(frequent_delays(spec)),
+            network,
+            machines: spec
+                .brokers
+                .iter()
+                .map(|broker| Machine::new(broker, check_period, &streams))
+                .collect(),
+            monitor: Monitor::new(spec, &config, &brokers, &producers),
+            timestamps: Timestamps::new(spec),
+            notifications: Default::default(),
+        };
+        let mut cluster = Cluster {
+            spec: spec.clone(),
+            controller: ControllerNode::new(controller, config.brokers),
+            lag: LagActors::new(spec, &config),
+            config,
+            arena,
+            brokers,
+            producers,
+            consumers: Vec::new(),
+            faults: spec.faults.iter().map(|fault| Fault::new(fault, &streams)).collect(),
+            environment,
+        };
+        cluster.start(spec, &streams);
+        Ok(cluster)
+    }
+
+    /// Connects the nodes, and schedules their first events.
+    fn start(&mut self, spec: &ClusterSpec, streams: &Streams) {
+        let observer = &mut NoObserver;
+        for (connection, link) in
+            self.environment.network.links().filter(|(_, link)| link.peer != Peer::Controller)
+        {
+            self.brokers[link.broker].accept(connection);
+        }
+        for (id, own) in (0..).map(BrokerId).zip(&spec.brokers) {
+            let drawn = || {
+                phase(
+                    self.config.settings.heartbeat_interval,
+                    streams,
+                    &format!("broker {}", own.id),
+                    "heartbeat phase",
+                )
+            };
+            let first_heartbeat = SimTime::ZERO + own.heartbeat_phase.unwrap_or_else(drawn);
+            self.broker(id, observer, |broker, cx| broker.begin(first_heartbeat, cx));
+        }
+        (0..self.producers.len() as u32).for_each(|id| self.producer(id, observer, Producer::start));
+        for (id, own) in (0..).zip(&spec.consumers) {
+            let topic = spec.partitions_of(own.topic);
+            let partitions = own
+                .partition
+                .map_or(topic.clone(), |number| topic.start + number as u32..topic.start + number as u32 + 1);
+            let leaders =
+                partitions.clone().map(|partition| view!(self).replica(PartitionIndex(partition), 0));
+            let logs: Vec<_> = leaders.map(|leader| (leader.term(), leader.log().high_watermark)).collect();
+            let link = self.environment.network.first_link(spec.producers.len() + id as usize);
+            let Cluster { config, environment, arena, .. } = self;
+            let effects =
+                NodeEffects { node: NodeId::Consumer(id), config, environment, zookeeper: None, observer };
+            let consumer = effects.call(arena, |cx| {
+                Consumer::new((id, link), (own.client, own.record_time), partitions.start, &logs, cx)
+            });
+            self.consumers.push(consumer);
+        }
+        let mut started = vec![0; spec.brokers.len()];
+        for (partition, own) in spec.topics.iter().flat_map(|topic| &topic.partitions).enumerate() {
+            for slot in 1..own.replicas.len() {
+                let hosts = &self.config.partitions[partition].hosts;
+                let (Host { broker: id, replica }, leader) = (hosts[slot], hosts[0].broker);
+                self.broker(id, observer, |broker, cx| {
+                    let fetcher = broker.assign_fetcher(replica, leader, cx);
+                    if fetcher.index() == started[id] {
+                        started[id] += 1;
+                        broker.start_fetcher(fetcher, spec.brokers[id].first_fetch, cx);
+                    }
+                });
+            }
+        }
+        let Environment { scheduler, machines, .. } = &mut self.environment;
+        (0..)
+            .zip(machines)
+            .for_each(|(id, machine)| scheduler.schedule(machine.next_check, Event::IsrCheck(BrokerId(id))));
+        (0..).zip(&self.faults).for_each(|(index, fault)| fault.schedule(index, scheduler));
+        self.lag.schedule(scheduler);
+    }
+
+    /// The settings that decide what Kafka promises.
+    pub(crate) fn promises(&self) -> Promises {
+        let spec = &self.spec;
+        let partitions = self.config.partitions.iter().map(|own| PartitionPromises {
+            brokers: own.hosts.iter().map(|host| spec.brokers[host.broker].id).collect(),
+            min_insync_replicas: own.leader.min_insync_replicas,
+        });
+        let producers = self.producers.iter().zip(&spec.producers).map(|(producer, own)| ProducerPromises {
+            partitions: producer.partitions(),
+            acks: own.settings.acks,
+            is_idempotent: own.settings.enable_idempotence,
+            linger: own.settings.linger,
+        });
+        let requests = spec.producers.iter().map(|producer| producer.settings.request_timeout);
+        // A delay that began during a fault outlasts it.
+        let delays = spec.faults.iter().filter_map(|fault| match fault.kind {
+            FaultKind::SlowDisk { extra, .. } | FaultKind::LinkDelay { extra, .. } => Some(extra),
+            _ => None,
+        });
+        let socket = SimDuration::from_millis(spec.profile.defaults.replica_socket_timeout_ms as u64);
+        let timeouts = [self.config.settings.session_timeout, spec.replication.replica_lag_time_max, socket];
+        let quiet_time = requests.chain(delays).chain(timeouts).max().unwrap_or_default() * 2;
+        Promises {
+            duration: spec.duration,
+            quiet_time,
+            partitions: partitions.collect(),
+            producers: producers.collect(),
+        }
+    }
+
+    pub(crate) fn emit_initial_state(&mut self, observer: &mut dyn Observer) {
+        self.environment.monitor.emit_initial_state(view!(self), observer);
+        // A broker whose fetches are scripted stops fetching for good.
+        if self.spec.brokers.iter().any(|broker| broker.fetch_arrivals.is_some()) && !self.faults.is_empty() {
+            observer.history(SimTime::ZERO, &HistoryEvent::FaultStarted);
+        }
     }
 }
 
-/// The link from a client to a broker: the first override that fits, else the default.
-fn link_for<'a>(spec: &'a ClusterSpec, client: &LinkEnd, broker: i32) -> &'a LinkSpec {
-    let default = match client {
-        LinkEnd::Broker(_) => &spec.links.follower,
-        LinkEnd::Client(_) => &spec.links.producer,
+fn phase(period: SimDuration, streams: &Streams, actor: &str, purpose: &str) -> SimDuration {
+    Distribution::Uniform { min: SimDuration::ZERO, max: period }.sample(&mut streams.stream(actor, purpose))
+}
+
+fn config(spec: &ClusterSpec) -> Config {
+    let own = spec.replication;
+    let (mut partitions, mut hosted) = (Vec::new(), vec![0; spec.brokers.len()]);
+    for (index, topic) in spec.topics.iter().enumerate() {
+        for (number, partition) in topic.partitions.iter().enumerate() {
+            let hosts = spec.replicas_ever((index, number)).into_iter().map(|id| {
+                let broker = spec.broker_index(id);
+                hosted[broker] += 1;
+                Host { broker, replica: ReplicaIndex(hosted[broker] - 1) }
+            });
+            let leader = LeaderSettings {
+                lag: LagLimits {
+                    time_max: own.replica_lag_time_max.as_millis() as i64,
+                    messages_max: own.replica_lag_max_messages,
+                },
+                min_insync_replicas: partition.min_insync_replicas.unwrap_or(own.min_insync_replicas),
+                ..LeaderSettings::with_controller(&spec.profile)
+            };
+            let fetcher = fetcher_number(&topic.name, number as u32, own.num_replica_fetchers);
+            partitions.push(PartitionConfig { hosts: hosts.collect(), leader, fetcher });
+        }
+    }
+    let (session_timeout, heartbeat_interval) = match spec.profile.controller.has_zookeeper() {
+        true => (own.zookeeper_session_timeout, own.zookeeper_session_timeout / 3),
+        false => (own.broker_session_timeout, own.broker_heartbeat_interval),
     };
-    let mut overrides = spec.links.overrides.iter();
-    overrides
-        .find(|over| over.client == *client && over.broker.is_none_or(|id| id == broker))
-        .map_or(default, |over| &over.link)
+    let settings = Settings {
+        replica_fetch_wait_max: own.replica_fetch_wait_max,
+        replica_fetch_min_bytes: own.replica_fetch_min_bytes,
+        replica_fetch_max_bytes: own.replica_fetch_max_bytes,
+        replica_fetch_response_max_bytes: own.replica_fetch_response_max_bytes,
+        replica_fetch_backoff: own.replica_fetch_backoff,
+        high_watermark_checkpoint_interval: own.high_watermark_checkpoint_interval,
+        unclean_leader_election: own.unclean_leader_election,
+        heartbeat_interval,
+        session_timeout,
+    };
+    Config { profile: spec.profile, settings, brokers: spec.brokers.len(), partitions }
+}
+
+/// A controller that knows all brokers and partitions, and the epochs of the brokers.
+fn controller(spec: &ClusterSpec, config: &Config) -> (Controller, Vec<BrokerEpoch>) {
+    let settings = ControllerSettings {
+        session_timeout_ms: config.settings.session_timeout.as_millis() as i64,
+        leader_balance_interval_ms: spec
+            .replication
+            .leader_imbalance_check_interval
+            .map(|interval| interval.as_millis() as i64),
+        ..ControllerSettings::default()
+    };
+    let mut controller = Controller::new(spec.profile.controller, settings);
+    let brokers = (0..config.brokers as u16).map(BrokerId);
+    let register = |broker| {
+        controller.register_broker(0, &BrokerRegistration { broker, incarnation: 0, previous_epoch: None })
+    };
+    let epochs: Vec<_> =
+        brokers.clone().map(register).map(|epoch| epoch.expect("a first registration")).collect();
+    for (broker, &epoch) in brokers.zip(&epochs) {
+        let metadata_offset = controller.next_offset() - 1;
+        let heartbeat =
+            BrokerHeartbeat { broker, epoch, metadata_offset, want_fence: false, want_shut_down: false };
+        controller.heartbeat(0, &heartbeat).expect("a registered broker");
+    }
+    // Each partition is a topic of its own, so that partitions of one topic can differ in their settings.
+    for (partition, own) in
+        config.partitions.iter().zip(spec.topics.iter().flat_map(|topic| &topic.partitions))
+    {
+        let replicas: Vec<_> = partition.hosts[..own.replicas.len()].iter().map(|host| host.broker).collect();
+        let settings = TopicSettings {
+            min_insync_replicas: Some(partition.leader.min_insync_replicas),
+            unclean_leader_election: Some(config.settings.unclean_leader_election),
+        };
+        controller.create_partition(&replicas, settings).expect("a checked assignment");
+    }
+    (controller, epochs)
+}
+
+/// Tells the controller the ISR with which a leader starts. Returns the leader epoch and the partition epoch.
+fn set_isr(
+    controller: &mut Controller,
+    partition: PartitionIndex,
+    leader: &PartitionLeader<REPLICAS_MAX>,
+    epochs: &[BrokerEpoch],
+    config: &Config,
+) -> [i32; 2] {
+    if leader.isr() == leader.replicas() {
+        return [0, 0];
+    }
+    let (broker, isr) = (config.partitions[partition].hosts[0].broker, leader.isr());
+    let proposal =
+        Proposal { partition, leader_epoch: 0, partition_epoch: 0, isr, registrations: Default::default() };
+    let altered = ControllerNode::alter(controller, (broker, epochs[broker.index()]), &proposal, config);
+    altered.map(|own| [own.leader_epoch, own.partition_epoch]).expect("the leader may shrink its ISR")
+}
+
+/// The assigned replicas of a partition at time 0. The first one leads.
+fn first_states(spec: &PartitionSpec, config: &PartitionConfig, records: &mut Records) -> Vec<ReplicaState> {
+    let (clock, all) = (CLOCK_AT_START_MS, ReplicaSet::first(spec.replicas.len()));
+    let mut states: Vec<_> = all
+        .iter()
+        .map(|slot| (PartitionLeader::new(config.hosts.len(), slot, clock), TermId::EMPTY))
+        .collect();
+    let ([(leader, term)], followers) = states.split_first_chunk_mut().expect("a partition has a replica");
+    leader.set_replicas(all);
+    let mut isr = all;
+    if let PartitionStart::ElectedAfter(earlier) = &spec.start {
+        let EarlierTerms { log_end_offset, high_watermark, .. } = **earlier;
+        (*term, isr) = (records.begin(TermId::EMPTY, 0, -1), earlier.isr);
+        leader.set_log(FollowerLog { log_end_offset, high_watermark });
+        for (state, own_term) in followers {
+            let (slot, own) = (state.slot(), earlier.followers[state.slot()]);
+            let last_caught_up = clock - own.caught_up_before.as_millis() as TimeMs;
+            let last_fetch_leader_leo = own.fetched_at_log_end.unwrap_or(UNKNOWN_OFFSET);
+            leader.set_follower(
+                slot,
+                FollowerState { last_caught_up, last_fetch_leader_leo, ..*leader.follower(slot) },
+            );
+            state.set_log(FollowerLog {
+                log_end_offset: own.log_end_offset,
+                high_watermark: high_watermark.min(own.log_end_offset),
+            });
+            *own_term = records.history.at(*term, own.log_end_offset);
+        }
+    }
+    leader.become_leader(&config.leader, isr, clock);
+    if spec.start == PartitionStart::Established {
+        let caught_up = FollowerState {
+            log_end_offset: 0,
+            last_caught_up: clock,
+            last_fetch_time: clock,
+            last_fetch_leader_leo: 0,
+        };
+        leader.follower_slots().for_each(|slot| leader.set_follower(slot, caught_up));
+    }
+    states
 }
 
 /// The most frequent constant delays between events.
 fn frequent_delays(spec: &ClusterSpec) -> impl Iterator<Item = SimDuration> {
-    let links = [&spec.links.follower, &spec.links.producer].into_iter();
-    let latencies =
-        links.flat_map(|link| [link.request_latency, link.response_latency]).filter_map(|latency| {
-            match latency {
-                Distribution::Constant(latency) => Some(latency),
-                _ => None,
-            }
-        });
+    let latencies = [spec.links.follower, spec.links.producer]
+        .into_iter()
+        .flat_map(|link| [link.request_latency, link.response_latency]);
+    let latencies = latencies
+        .filter_map(|latency| if let Distribution::Constant(own) = latency { Some(own) } else { None });
     let intervals = spec.producers.iter().filter_map(|producer| match producer.arrivals {
         Arrivals::Constant { interval, .. } => Some(interval),
         _ => None,
     });
     latencies.chain([spec.replication.replica_fetch_wait_max]).chain(intervals)
-}
-
-/// Both directions of a connection.
-fn directions(link: &LinkSpec, streams: &Streams, actor: &str, to: &str) -> (Direction, Direction) {
-    let direction = |latency, what: &str| {
-        Direction::new(latency, link.bandwidth, streams, actor, &format!("{what} {to}"))
-    };
-    (
-        direction(link.request_latency, "request latency to"),
-        direction(link.response_latency, "response latency from"),
-    )
-}
-
-impl Cluster {
-    pub(crate) fn new(spec: &ClusterSpec, seed: u64) -> Result<Cluster, SpecError> {
-        spec.check()?;
-        let streams = Streams::new(seed);
-        let broker_index: BTreeMap<i32, u32> =
-            spec.brokers.iter().enumerate().map(|(index, broker)| (broker.id, index as u32)).collect();
-        let period = spec.replication.isr_check_period.unwrap_or_else(|| {
-            let lag_ms = spec.replication.replica_lag_time_max.as_millis() as i64;
-            SimDuration::from_millis(spec.profile.criterion.rules().check_period(lag_ms) as u64)
-        });
-        let brokers = spec.brokers.iter().map(|broker| {
-            let name = format!("broker {}", broker.id);
-            let times = [
-                (broker.service_time, "service time"),
-                (broker.startup_time, "startup time"),
-                (broker.recovery_time, "recovery time"),
-                (ZOOKEEPER_RECONNECT, "time to reconnect"),
-            ];
-            let times = times.map(|(time, purpose)| Sampler::new(time, &streams, &name, purpose));
-            let first_check =
-                broker.isr_check_first.unwrap_or(SimTime::ZERO + broker.isr_check_phase + period);
-            Broker::new(broker.id, times, broker.io_threads, period, first_check)
-        });
-        let mut cluster = Cluster {
-            scheduler: Scheduler::with_frequent_delays(frequent_delays(spec)),
-            end: SimTime::ZERO + spec.duration,
-            limits: spec.replication,
-            answers_new_high_watermarks: spec.profile.answers_when_high_watermark_is_new,
-            truncation: spec.profile.follower_truncation,
-            fetch_answer: spec.profile.fetch_answer,
-            settings: Vec::new(),
-            topics: spec.topics.iter().map(|topic| topic.name.clone()).collect(),
-            brokers: brokers.collect(),
-            paused_brokers: 0,
-            partitions: Vec::new(),
-            leaders: Vec::new(),
-            replicas: Vec::new(),
-            replicas_each: 1,
-            records: Records::default(),
-            metadata: Leaders::default(),
-            fetchers: Vec::new(),
-            waiting_fetches: 0,
-            idle_fetchers: Vec::new(),
-            fetcher_index: BTreeMap::new(),
-            producers: Vec::new(),
-            connections: Connections::default(),
-            consumers: Consumers::default(),
-            requests: RequestTable::default(),
-            timestamps: None,
-            ready: Vec::new(),
-            faults: Vec::new(),
-            controller: None,
-            lag: LagActors::default(),
-            stats: RunSummary::default(),
-            event_counts: [0; Event::KINDS.len()],
-            spec: spec.clone(),
-            streams,
-        };
-        let first_partitions = cluster.add_partitions(spec, &broker_index);
-        cluster.add_controller();
-        for partition in 0..cluster.partitions.len() {
-            let leader = (cluster.leaders[partition].broker, cluster.leaders[partition].epoch);
-            for slot in cluster.leaders[partition].state.follower_slots() {
-                cluster.assign_fetcher(partition, slot, leader);
-            }
-        }
-        cluster.metadata = Leaders::new(
-            cluster.brokers[0].metadata.max(1),
-            cluster.leaders.iter().map(|leader| leader.broker),
-        );
-        for (partition, leader) in cluster.leaders.iter().enumerate().filter(|(_, leader)| leader.epoch > 0) {
-            let known = KnownLeader { broker: leader.broker, epoch: leader.epoch };
-            cluster.metadata.change_at(cluster.metadata.newest(), partition as u32, known);
-        }
-        cluster.add_producers(spec, &first_partitions);
-        cluster.add_consumers(spec, &first_partitions);
-        cluster.timestamps = Timestamps::new(spec, cluster.partitions.len());
-        cluster.faults = spec.faults.iter().map(|fault| Fault::new(fault, &streams)).collect();
-        cluster.schedule_first_events();
-        cluster.add_lag_actors(&spec.lag, &first_partitions);
-        Ok(cluster)
-    }
-
-    /// Returns the number of each topic's first partition.
-    fn add_partitions(&mut self, spec: &ClusterSpec, broker_index: &BTreeMap<i32, u32>) -> Vec<u32> {
-        let clock = clock_ms(SimTime::ZERO);
-        let numbers =
-            |topic: usize| (0..spec.topics[topic].partitions.len()).map(move |number| (topic, number));
-        let counts = (0..spec.topics.len()).flat_map(numbers).map(|place| spec.replicas_ever(place).len());
-        self.replicas_each = counts.max().unwrap_or(1);
-        let mut first_partitions = Vec::with_capacity(spec.topics.len());
-        for (topic, topic_spec) in spec.topics.iter().enumerate() {
-            first_partitions.push(self.partitions.len() as u32);
-            for (number, partition_spec) in topic_spec.partitions.iter().enumerate() {
-                let settings = leader_settings(spec, partition_spec.min_insync_replicas);
-                let settings_index = match self.settings.iter().position(|known| *known == settings) {
-                    Some(index) => index,
-                    None => {
-                        self.settings.push(settings);
-                        self.settings.len() - 1
-                    }
-                };
-                let index = self.partitions.len();
-                let ids = spec.replicas_ever((topic, number));
-                let assigned = ReplicaSet::first(partition_spec.replicas.len());
-                self.partitions.push(Partition {
-                    topic: topic as u32,
-                    number: number as u32,
-                    settings: settings_index as u32,
-                    slot_count: ids.len() as u32,
-                    replicas: assigned,
-                    replication_factor: assigned.len() as u32,
-                    leader: Some(0),
-                    isr: ReplicaSet::EMPTY,
-                    elr: ReplicaSet::EMPTY,
-                    is_recovering: false,
-                    status: Default::default(),
-                    slow_leader: None,
-                    last_outage: None,
-                    log_start_offset: 0,
-                    local_start_offsets: Vec::new(),
-                    isr_since: SimTime::ZERO,
-                    has_acks_all: false,
-                    outage: None,
-                    other_leaders: Vec::new(),
-                });
-                self.replicas.extend(ids.iter().map(|&id| Replica::new(broker_index[&id], id)));
-                self.replicas.resize((index + 1) * self.replicas_each, Replica::new(u32::MAX, -1));
-                let leader = (self.replica(index, 0).broker, ids[0]);
-                self.leaders.push(Leader::new(index as u32, leader, settings_index as u32, ids.len(), 0));
-                self.leaders[index].state.set_replicas(assigned);
-                for slot in 0..ids.len() {
-                    let broker = self.replica(index, slot).broker as usize;
-                    self.brokers[broker].replicas.push((index * self.replicas_each + slot) as u32);
-                }
-                self.start_partition(index, &partition_spec.start, clock);
-            }
-        }
-        first_partitions
-    }
-
-    pub(super) fn fetcher_between(&mut self, follower: u32, leader: u32, number: u32) -> u32 {
-        if let Some(&known) = self.fetcher_index.get(&(follower, leader, number)) {
-            return known;
-        }
-        let id = |index: u32| self.brokers[index as usize].id;
-        let client = LinkEnd::Broker(id(follower));
-        let link = link_for(&self.spec, &client, id(leader));
-        let actor = format!("broker {} fetcher {number}", id(follower));
-        let (mut to_leader, mut to_follower) =
-            directions(link, &self.streams, &actor, &format!("broker {}", id(leader)));
-        self.apply_lasting_faults(id(follower), id(leader), [&mut to_leader, &mut to_follower]);
-        let index = self.fetchers.len() as u32;
-        let recorded = self.spec.brokers[follower as usize].fetch_arrivals.as_deref();
-        self.fetchers.push(Fetcher::new((follower, leader), recorded, (to_leader, to_follower)));
-        self.fetcher_index.insert((follower, leader, number), index);
-        index
-    }
-
-    /// Makes a controller that knows all brokers and partitions, as after a long time without
-    /// failures. The first heartbeat of each broker comes at a time drawn within their interval.
-    fn add_controller(&mut self) {
-        let rules = self.spec.profile.controller;
-        if rules.has_zookeeper() {
-            self.limits.broker_session_timeout = self.limits.zookeeper_session_timeout;
-            self.limits.broker_heartbeat_interval = self.limits.zookeeper_session_timeout / 3;
-        }
-        let settings = ControllerSettings {
-            session_timeout_ms: self.limits.broker_session_timeout.as_millis() as i64,
-            leader_balance_interval_ms: self
-                .limits
-                .leader_imbalance_check_interval
-                .map(|interval| interval.as_millis() as i64),
-            ..ControllerSettings::default()
-        };
-        let mut controller = Controller::new(rules, settings);
-        let ids = 0..self.brokers.len() as u16;
-        let epochs: Vec<BrokerEpoch> = ids
-            .map(|id| {
-                let registration =
-                    BrokerRegistration { broker: BrokerId(id), incarnation: 0, previous_epoch: None };
-                controller.register_broker(0, &registration).expect("the first registration of a broker")
-            })
-            .collect();
-        for (id, &epoch) in epochs.iter().enumerate() {
-            let heartbeat = BrokerHeartbeat {
-                broker: BrokerId(id as u16),
-                epoch,
-                metadata_offset: controller.next_offset() - 1,
-                want_fence: false,
-                want_shut_down: false,
-            };
-            controller.heartbeat(0, &heartbeat).expect("a registered broker");
-        }
-        // A topic for each partition: here partitions of one may differ in their settings.
-        for partition in 0..self.partitions.len() {
-            let assigned = &self.replicas_of(partition)[..self.partitions[partition].replicas.len()];
-            let replicas: Vec<BrokerId> =
-                assigned.iter().map(|replica| BrokerId(replica.broker as u16)).collect();
-            let settings = TopicSettings {
-                min_insync_replicas: Some(self.settings_of(partition).min_insync_replicas),
-                unclean_leader_election: Some(self.limits.unclean_leader_election),
-            };
-            controller.create_partition(&replicas, settings).expect("a checked assignment");
-        }
-        for partition in 0..self.partitions.len() {
-            self.tell_controller_isr(&mut controller, partition, &epochs);
-        }
-        // It has been running, so its periodic checks are not aligned with the start.
-        let period = self.limits.broker_session_timeout / if rules.has_zookeeper() { 2 } else { 8 };
-        let phase = Distribution::Uniform { min: SimDuration::ZERO, max: period }
-            .sample(&mut self.streams.stream("controller", "check phase"));
-        controller.run_tasks(-(phase.as_millis() as i64));
-        controller.take_records();
-        let last = controller.next_offset() - 1;
-        let brokers = epochs.iter().enumerate().map(|(broker, &epoch)| {
-            let name = format!("broker {}", self.brokers[broker].id);
-            let links = directions(&self.limits.controller_link, &self.streams, &name, "the controller");
-            Lifecycle::running(epochs.iter().copied().map(Some).collect(), epoch, last, links)
-        });
-        let node = ControllerNode::new(controller, brokers.collect());
-        for broker in &mut self.brokers {
-            broker.metadata = last as u32;
-        }
-        for broker in 0..epochs.len() as u32 {
-            let name = format!("broker {}", self.brokers[broker as usize].id);
-            let interval = self.limits.broker_heartbeat_interval;
-            let phase = self.spec.brokers[broker as usize].heartbeat_phase.unwrap_or_else(|| {
-                Distribution::Uniform { min: SimDuration::ZERO, max: interval }
-                    .sample(&mut self.streams.stream(&name, "heartbeat phase"))
-            });
-            self.set_broker_timer(&node, broker, BrokerTimer::Heartbeat, SimTime::ZERO + phase);
-            let checkpoint = SimTime::ZERO + self.limits.high_watermark_checkpoint_interval;
-            self.set_broker_timer(&node, broker, BrokerTimer::Checkpoint, checkpoint);
-        }
-        self.controller = Some(Box::new(node));
-    }
-
-    /// Where a partition starts with a smaller ISR, the controller gets to know it; and the brokers
-    /// know the partition's epochs.
-    fn tell_controller_isr(&mut self, controller: &mut Controller, partition: usize, epochs: &[BrokerEpoch]) {
-        let index = PartitionIndex(partition as u32);
-        let isr = self.partitions[partition].isr;
-        let leader = self.leaders[partition].broker;
-        if isr != self.partitions[partition].replicas {
-            let state = controller.partition(index).expect("it was just created");
-            let proposal = Proposal {
-                partition: partition as u32,
-                leader_epoch: state.leader_epoch,
-                partition_epoch: state.partition_epoch,
-                isr,
-                registrations: Default::default(),
-            };
-            self.alter_partition(controller, leader, epochs[leader as usize], &proposal)
-                .expect("the leader may shrink its ISR");
-        }
-        let state = controller.partition(index).expect("it was just created");
-        self.leaders[partition].epoch = state.leader_epoch;
-        for slot in self.partitions[partition].replicas.iter() {
-            let replica = self.replica_mut(partition, slot);
-            (replica.leader_epoch, replica.partition_epoch) = (state.leader_epoch, state.partition_epoch);
-        }
-    }
-
-    fn add_producers(&mut self, spec: &ClusterSpec, first_partitions: &[u32]) {
-        for (index, producer) in spec.producers.iter().enumerate() {
-            let arrivals = ArrivalProcess::new(&producer.arrivals, &self.streams, &producer.name);
-            let partitions = spec.topics[producer.topic].partitions.len() as u32;
-            let first_partition = first_partitions[producer.topic];
-            let partitions = (first_partition, partitions);
-            let metadata = self.metadata.newest();
-            let producer_node =
-                Producer::new(producer.clone(), arrivals, partitions, self.brokers.len(), metadata);
-            if producer.settings.acks == Acks::All {
-                for partition in producer_node.partitions() {
-                    self.partitions[partition as usize].has_acks_all = true;
-                }
-            }
-            self.producers.push(producer_node);
-            let client = LinkEnd::Client(producer.name.clone());
-            for broker in 0..self.brokers.len() {
-                let id = self.brokers[broker].id;
-                let link = link_for(&self.spec, &client, id);
-                let actor = format!("producer {}", producer.name);
-                let directions = directions(link, &self.streams, &actor, &format!("broker {id}"));
-                let kind = (producer.settings.acks, producer.settings.enable_idempotence);
-                self.connections.add(Connection::new((index as u32, broker as u32), kind, directions));
-            }
-        }
-    }
-
-    fn add_consumers(&mut self, spec: &ClusterSpec, first_partitions: &[u32]) {
-        for consumer in &spec.consumers {
-            let client = LinkEnd::Client(consumer.name.clone());
-            let actor = format!("consumer {}", consumer.name);
-            let connections: Vec<_> = spec
-                .brokers
-                .iter()
-                .map(|broker| {
-                    let link = link_for(&self.spec, &client, broker.id);
-                    directions(link, &self.streams, &actor, &format!("broker {}", broker.id))
-                })
-                .collect();
-            let partitions = spec.topics[consumer.topic].partitions.len() as u32;
-            self.add_consumer(consumer, (first_partitions[consumer.topic], partitions), connections);
-        }
-    }
-
-    fn schedule_first_events(&mut self) {
-        for producer in 0..self.producers.len() as u32 {
-            self.schedule_next_arrival(producer);
-            self.producer_acts(producer, &mut NoObserver, |client, _, world| {
-                client.start(SimTime::ZERO, world);
-            });
-        }
-        self.start_consumers();
-        for fetcher in 0..self.fetchers.len() {
-            let broker = self.fetchers[fetcher].follower_broker as usize;
-            let life = self.fetchers[fetcher].life;
-            let event = Event::FetcherStarts { fetcher: fetcher as u32, life };
-            self.scheduler.schedule(self.spec.brokers[broker].first_fetch, event);
-        }
-        for broker in 0..self.brokers.len() {
-            let event = Event::IsrCheck { broker: broker as u32 };
-            self.scheduler.schedule(self.brokers[broker].next_check, event);
-        }
-        for fault in 0..self.faults.len() {
-            self.schedule_fault(fault as u32, SimTime::ZERO);
-        }
-    }
 }

@@ -3,42 +3,38 @@
 //! [`ClusterSpec`] says what there is; [`Observer`] is told what happens; [`RunSummary`] counts
 //! it.
 //!
-//! What is simulated, and how:
+//! The nodes are in [`crate::protocol::node`]. `Cluster` builds them (`build`), hands each event to one of them
+//! (`world`), and applies faults (`fault`). Their effects act on the `environment`: the `network`, each broker's
+//! `machine`, and the `monitor`, which measures.
 //!
-//! - A **fetcher** (one per follower's broker, leader's broker and fetcher number) has one fetch
-//!   under way at a time, which names all its partitions. The leader takes the first read of it
-//!   into its state; a fetch without enough data waits, and is answered with what is there then.
-//!   A follower appends what the answer holds and fetches again at once.
-//! - A **produce request** is appended when its broker handles it. A broker handles one request
-//!   of a connection at a time and reads the next when it has answered, as Kafka's network layer
-//!   does; requests of one connection never overtake one another.
-//! - A **consumer** has one fetch under way at each broker and reads up to the high watermark. Its
-//!   requests for metadata do not queue behind its fetches.
-//! - **Brokers' clocks** read whole milliseconds, as Kafka's do; events have nanoseconds.
-//! - In a **pause** a broker handles nothing; what came is handled at its end, in order, and so
-//!   are the checks that were due.
-//! - An ISR change takes effect at once, on all who care.
-//! - **Timestamps** are checked or overwritten on topics that have a policy for them, by the leader's
-//!   own clock, which may be off. The ISR is judged by differences of one clock, and by a true one.
+//! - Brokers' clocks read whole milliseconds, as Kafka's do. Events have nanoseconds.
+//! - A paused broker handles nothing. What came or became due is handled at the end of the pause, in order.
+//! - Timestamps are checked by the leader's own clock, which may be off. The ISR is checked by a true clock.
 
+mod arrivals;
 mod build;
+mod environment;
 mod event;
 mod fault;
+mod lag;
+mod machine;
 mod measure;
+mod monitor;
 mod network;
-mod node;
 mod observe;
+mod producer;
 mod sampler;
 pub mod spec;
+mod timestamps;
 mod world;
 
-pub use measure::claims::Claims;
+pub use lag::SHARE_RULE;
+pub use lag::summary::{LagCounts, LagSummary, ShareCounts};
 pub use measure::metric::{METRICS, Metric, MetricValue};
+pub use measure::summary::ConsumerStats;
 pub use measure::summary::{Exercised, RunSummary, TimestampStats};
 pub use measure::{metric, summary};
-pub use node::consumer::ConsumerStats;
-pub use node::lag::SHARE_RULE;
-pub use node::lag::summary::{LagCounts, LagSummary, ShareCounts};
+pub use monitor::claims::Claims;
 pub use observe::happening::{EVENT_KINDS, Happening};
 pub(crate) use observe::observer::Tee;
 pub use observe::observer::{

@@ -3,6 +3,7 @@
 use super::{Cause, Span};
 use crate::properties::Property;
 use crate::protocol::Offset;
+pub use crate::protocol::node::Removal;
 use crate::protocol::profile::Defect;
 
 /// One step of a history. Each event holds only what the node that emits it knows.
@@ -161,17 +162,6 @@ pub struct Batch {
 pub struct Replica {
     pub partition: u32,
     pub broker: i32,
-}
-
-/// The reason why records left a log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Removal {
-    /// The replica truncated to follow a leader, by a rule that has this defect, if any.
-    Truncation(Option<Defect>),
-    /// A reassignment removed the replica.
-    Reassignment,
-    PowerLoss,
-    DiskLoss,
 }
 
 /// The health of a partition, as the controller and an operator see it.

@@ -1,43 +1,7 @@
 //! Logs as ranges of records.
 
-use crate::protocol::{Offset, TermId};
-
-/// The records from `start` up to `end` that the leader of `term` wrote.
-///
-/// Two records are the same if their term and their offset are.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Span {
-    pub term: TermId,
-    pub start: Offset,
-    pub end: Offset,
-}
-
-impl Span {
-    pub fn records(self) -> u64 {
-        (self.end - self.start) as u64
-    }
-
-    /// The part from `start` up to `end`, if there is one.
-    pub(super) fn clip(self, start: Offset, end: Offset) -> Option<Span> {
-        let (start, end) = (self.start.max(start), self.end.min(end));
-        (start < end).then_some(Span { start, end, ..self })
-    }
-
-    pub(super) fn intersect(self, other: Span) -> Option<Span> {
-        self.clip(other.start, other.end).filter(|_| self.term == other.term)
-    }
-
-    /// The parts that are in none of `others`. Those of its own term must be in rising order.
-    pub(super) fn without(self, others: impl IntoIterator<Item = Span>) -> Vec<Span> {
-        let (mut rest, mut start) = (Vec::new(), self.start);
-        for other in others.into_iter().filter_map(|other| self.intersect(other)) {
-            rest.extend(self.clip(start, other.start));
-            start = start.max(other.end);
-        }
-        rest.extend(self.clip(start, self.end));
-        rest
-    }
-}
+use crate::protocol::Offset;
+pub use crate::protocol::log::Span;
 
 /// The content of one replica, from offset 0 and without gaps.
 #[derive(Clone, Debug, Default)]

@@ -14,5 +14,5 @@ pub mod timer;
 pub use metadata::{Leader, Leaders};
 pub use producer::{Producer, ProducerWorld, Timer};
 pub use request::{InFlight, NONE, Request, RequestKind, RequestQueue, RequestTable};
-pub use sequence::{Sequences, Verdict};
+pub use sequence::Verdict;
 pub use settings::{ClientRules, ProducerSettings};

@@ -1,143 +1,156 @@
-//! What partition leaders know of an idempotent producer.
+//! The state of idempotent producers. As in Kafka, each replica derives it from the batches in its own log.
 
-use super::request::Request;
+use crate::node::ProduceBatch;
+use crate::records::Records;
 use crate::{Offset, TermId};
+use std::collections::VecDeque;
+
+/// A leader recognises this many batches of a producer (`ProducerStateEntry.NUM_BATCHES_TO_RETAIN`).
+const REMEMBERED: usize = 5;
 
 /// A batch in a log.
 #[derive(Clone, Copy, Debug)]
-struct Appended {
-    /// First sequence number of the batch, and the one after its last record.
+struct Header {
+    /// Its first sequence number, and the one after its last record.
     from: u32,
     to: u32,
-    /// The term under which it was appended, and the offset after its last record.
-    term: TermId,
+    /// The offset after its last record.
     end: Offset,
 }
 
-/// What a leader does with a batch of an idempotent producer.
+/// The latest batches of one producer in one term: all uncommitted ones, and five before them.
+#[derive(Clone, Debug)]
+pub(crate) struct Sequences {
+    producer: u32,
+    headers: VecDeque<Header>,
+    has_older: bool,
+}
+
+/// What a leader does with a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     Append,
-    /// The batch is already in the log, up to this offset: acknowledge it without appending.
+    /// The batch is in the log already, up to this offset.
     Appended {
-        term: TermId,
         end: Offset,
     },
-    /// OUT_OF_ORDER_SEQUENCE_NUMBER: an earlier batch is missing.
+    /// `OUT_OF_ORDER_SEQUENCE_NUMBER`: an earlier batch is missing.
     OutOfOrder,
 }
 
-/// The last batches that one producer has appended to one partition, on whichever broker.
-///
-/// In Kafka each replica derives this state from its own log. Here all share it, and a leader asks
-/// which of these batches its log contains. Kafka remembers five batches, too.
-#[derive(Clone, Copy, Debug)]
-pub struct Sequences {
-    recent: [Appended; Self::REMEMBERED],
-    /// Index of the entry that is overwritten next.
-    next: u32,
-}
-
-impl Default for Sequences {
-    fn default() -> Self {
-        let unused = Appended { from: 0, to: 0, term: TermId::EMPTY, end: 0 };
-        Sequences { recent: [unused; Self::REMEMBERED], next: 0 }
-    }
-}
-
-impl Sequences {
-    const REMEMBERED: usize = 5;
-
-    /// Judges a batch. `contains` says whether the leader's log has the record before an offset
-    /// that was written under a term.
-    #[inline]
-    pub fn check(&self, batch: &Request, mut contains: impl FnMut(TermId, Offset) -> bool) -> Verdict {
-        let held = (1..=Self::REMEMBERED)
-            .map(|age| &self.recent[(self.next as usize + Self::REMEMBERED - age) % Self::REMEMBERED])
-            .filter(|appended| appended.term != TermId::EMPTY);
-        let mut expected = None;
-        for appended in held {
-            if !contains(appended.term, appended.end) {
-                continue;
+impl Records {
+    /// Checks the sequence number of a batch against a log, which is given by its term and its end.
+    ///
+    /// Any number is accepted if the log has no remembered batch of the producer.
+    pub fn check_sequence(&self, (term, end): (TermId, Offset), batch: &ProduceBatch) -> Verdict {
+        let Some(sequence) = batch.sequence else { return Verdict::Append };
+        let mut seen = 0;
+        for run in self.history.runs(term, end) {
+            let of_term = self.sequences.get(run.term.index()).into_iter().flatten();
+            let Some(own) = of_term.into_iter().find(|own| own.producer == batch.producer) else { continue };
+            let held =
+                own.headers.iter().rev().filter(|header| run.start < header.end && header.end <= run.end);
+            for header in held.take(REMEMBERED - seen) {
+                if header.from == sequence {
+                    return Verdict::Appended { end: header.end };
+                } else if seen == 0 && header.to == sequence {
+                    return Verdict::Append;
+                }
+                seen += 1;
             }
-            if appended.from == batch.sequence {
-                return Verdict::Appended { term: appended.term, end: appended.end };
-            }
-            let newest = *expected.get_or_insert(appended.to);
-            if newest == batch.sequence {
-                return Verdict::Append;
+            if own.has_older || seen == REMEMBERED {
+                break;
             }
         }
-        match expected {
-            // The log has nothing of this producer that is remembered: Kafka accepts any number.
-            None => Verdict::Append,
-            Some(_) if batch.is_first_of_epoch() => Verdict::Append,
-            Some(_) => Verdict::OutOfOrder,
-        }
+        if seen == 0 || batch.is_first_of_epoch { Verdict::Append } else { Verdict::OutOfOrder }
     }
 
-    /// A leader has appended a batch.
-    #[inline]
-    pub fn appended(&mut self, batch: &Request, term: TermId, end: Offset) {
-        let to = batch.sequence.wrapping_add(batch.records);
-        self.recent[self.next as usize] = Appended { from: batch.sequence, to, term, end };
-        self.next = (self.next + 1) % Self::REMEMBERED as u32;
+    /// The leader of `term` appends a batch that ends at `end`.
+    pub fn add_sequence(
+        &mut self,
+        (term, end): (TermId, Offset),
+        high_watermark: Offset,
+        batch: &ProduceBatch,
+    ) {
+        let Some(from) = batch.sequence else { return };
+        self.sequences.resize(self.sequences.len().max(term.index() + 1), Vec::new());
+        let all = &mut self.sequences[term.index()];
+        let index = all.iter().position(|own| own.producer == batch.producer).unwrap_or_else(|| {
+            all.push(Sequences { producer: batch.producer, headers: VecDeque::new(), has_older: false });
+            all.len() - 1
+        });
+        let Sequences { headers, has_older, .. } = &mut all[index];
+        while headers.get(REMEMBERED).is_some_and(|header| header.end <= high_watermark) {
+            *has_older |= headers.pop_front().is_some();
+        }
+        headers.push_back(Header { from, to: from.wrapping_add(batch.records), end });
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::History;
+    use crate::Acks;
+    use crate::controller::PartitionIndex;
     use crate::time::SimTime;
 
-    fn batch(sequence: u32, records: u32) -> Request {
-        let mut batch = Request::produce(0, records, 100 * records, SimTime::ZERO);
-        batch.sequence = sequence;
-        batch
-    }
-
-    fn term() -> TermId {
-        History::default().begin(TermId::EMPTY, 0, 0)
-    }
-
-    /// Batches of two records, 0 to 5, of which the last is at offset 12.
-    fn six_batches() -> Sequences {
-        let mut sequences = Sequences::default();
-        for number in 0..6 {
-            let batch = batch(2 * number, 2);
-            assert_eq!(sequences.check(&batch, |_, _| true), Verdict::Append);
-            sequences.appended(&batch, term(), Offset::from(2 * number + 2));
+    /// Batches have two records.
+    fn batch(number: u32) -> ProduceBatch {
+        ProduceBatch {
+            producer: 0,
+            number,
+            partition: PartitionIndex(0),
+            records: 2,
+            bytes: 200,
+            acks: Acks::All,
+            sequence: Some(2 * number),
+            is_first_of_epoch: false,
+            first_record: 0,
+            created: SimTime::ZERO,
+            attempts: 0,
+            error: None,
         }
-        sequences
+    }
+
+    /// Uncommitted batches 0 to 11, which end at offset 24.
+    fn twelve_batches() -> (Records, TermId) {
+        let mut records = Records::default();
+        let term = records.begin(TermId::EMPTY, 0, 0);
+        for number in 0..12 {
+            let base = Offset::from(2 * number);
+            assert_eq!(records.check_sequence((term, base), &batch(number)), Verdict::Append);
+            records.add_sequence((term, base + 2), 0, &batch(number));
+        }
+        (records, term)
     }
 
     #[test]
-    fn a_retry_is_appended_once() {
-        let sequences = six_batches();
-        let check = |number: u32| sequences.check(&batch(2 * number, 2), |_, _| true);
-        assert_eq!(check(5), Verdict::Appended { term: term(), end: 12 });
-        assert_eq!(check(1), Verdict::Appended { term: term(), end: 4 });
-        assert_eq!(check(6), Verdict::Append);
-        assert_eq!(check(7), Verdict::OutOfOrder);
+    fn a_retry_of_the_last_five_batches_is_appended_once() {
+        let (records, term) = twelve_batches();
+        let check = |number| records.check_sequence((term, 24), &batch(number));
+        assert_eq!([check(11), check(7)], [24, 16].map(|end| Verdict::Appended { end }));
+        assert_eq!(
+            [check(6), check(12), check(13)],
+            [Verdict::OutOfOrder, Verdict::Append, Verdict::OutOfOrder]
+        );
     }
 
     #[test]
-    fn a_leader_without_the_last_batches_wants_them_first() {
-        let sequences = six_batches();
-        let check = |number: u32| sequences.check(&batch(2 * number, 2), |_, end| end <= 8);
-        assert_eq!(check(6), Verdict::OutOfOrder);
-        assert_eq!(check(5), Verdict::OutOfOrder);
-        assert_eq!(check(4), Verdict::Append);
-        assert_eq!(check(3), Verdict::Appended { term: term(), end: 8 });
+    fn each_replica_knows_the_batches_of_its_own_log() {
+        let (mut records, term) = twelve_batches();
+        let shorter = records.begin(term, 8, 1);
+        let check = |number| records.check_sequence((shorter, 8), &batch(number));
+        assert_eq!(
+            [check(3), check(4), check(5)],
+            [Verdict::Appended { end: 8 }, Verdict::Append, Verdict::OutOfOrder]
+        );
     }
 
     #[test]
     fn an_empty_log_or_a_new_epoch_takes_any_number() {
-        let sequences = six_batches();
-        assert_eq!(sequences.check(&batch(40, 2), |_, _| false), Verdict::Append);
-        let mut first = batch(40, 2);
-        first.set_first_of_epoch(true);
-        assert_eq!(sequences.check(&first, |_, _| true), Verdict::Append);
+        let (records, term) = twelve_batches();
+        assert_eq!(records.check_sequence((term, 0), &batch(40)), Verdict::Append);
+        let first = ProduceBatch { is_first_of_epoch: true, ..batch(40) };
+        assert_eq!(records.check_sequence((term, 24), &first), Verdict::Append);
     }
 }

@@ -96,14 +96,14 @@ impl ProducerSettings {
 
     /// How long the producer waits after this many failed attempts in a row. Kafka varies the
     /// exponential backoff by up to 20 % at random; here it has its mean.
-    pub fn backoff(&self, attempts: u32) -> SimDuration {
+    pub(crate) fn backoff(&self, attempts: u32) -> SimDuration {
         match self.rules.exponential_backoff {
             true => exponential(self.retry_backoff, self.retry_backoff_max, attempts),
             false => self.retry_backoff,
         }
     }
 
-    pub fn reconnect_backoff(&self, attempts: u32) -> SimDuration {
+    pub(crate) fn reconnect_backoff(&self, attempts: u32) -> SimDuration {
         exponential(self.reconnect_backoff, self.reconnect_backoff_max, attempts)
     }
 }

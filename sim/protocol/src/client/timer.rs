@@ -7,6 +7,12 @@ use crate::time::SimTime;
 #[derive(Clone, Copy, Debug)]
 pub struct Deadline(SimTime);
 
+impl Default for Deadline {
+    fn default() -> Self {
+        Deadline::NONE
+    }
+}
+
 impl Deadline {
     pub const NONE: Deadline = Deadline(SimTime::MAX);
 

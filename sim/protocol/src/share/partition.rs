@@ -33,6 +33,14 @@ pub struct ShareSettings {
     pub defects: ShareDefects,
 }
 
+impl ShareSettings {
+    /// Adds the defects of a Kafka version.
+    pub fn with_defects_of(mut self, profile: &crate::Profile) -> Self {
+        self.defects.keeps_expired_locks |= profile.defects.contains(crate::profile::Defect::Kafka19476);
+        self
+    }
+}
+
 impl Default for ShareSettings {
     /// Kafka's defaults of October 2024.
     fn default() -> Self {

@@ -1,8 +1,4 @@
-//! What a run comes to, in numbers.
+//! The numbers of a run.
 
-mod availability;
-pub(crate) use availability::Outage;
-pub(crate) mod claims;
 pub mod metric;
-mod overload;
 pub mod summary;

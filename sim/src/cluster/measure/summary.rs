@@ -1,7 +1,6 @@
 //! What a run comes to, in numbers.
 
-use crate::cluster::node::consumer::ConsumerStats;
-use crate::cluster::node::lag::summary::LagSummary;
+use crate::cluster::lag::summary::LagSummary;
 use crate::engine::SimTime;
 use crate::history::Findings;
 use crate::protocol::ProduceError;
@@ -13,7 +12,7 @@ pub struct RunSummary {
     /// The outcomes of records, the waits of clients and the violated properties.
     pub history: Findings,
     /// By partition; empty unless the run judges claims.
-    pub claims: Vec<super::claims::Claims>,
+    pub claims: Vec<crate::cluster::monitor::claims::Claims>,
     /// Virtual time that the run covered, nanoseconds.
     pub duration_ns: u64,
     /// Events handled.
@@ -212,4 +211,15 @@ pub struct Exercised {
     pub hw_within_isr_premise: u64,
     /// Requests acknowledged with acks=all.
     pub acks_all_acknowledged: u64,
+}
+
+/// The positions and waits of all consumers. [`crate::history::ReadCounts`] has the records that they read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub struct ConsumerStats {
+    /// Times a consumer had to go on at an earlier offset.
+    pub went_back: u64,
+    /// The most committed records that a consumer found unread.
+    pub lag_max: i64,
+    /// The longest time without records though there were new ones, nanoseconds.
+    pub gap_max_ns: u64,
 }

@@ -4,22 +4,13 @@
 //! An event of the queue is first told of as [`Happening::Handled`]; what comes of it follows, at
 //! the same time, in the order in which it comes about.
 
-use crate::cluster::event::Event;
-use crate::cluster::node::broker::CLOCK_AT_START_MS;
-use crate::cluster::node::fetcher::FetchEntry;
+use crate::cluster::event::EventKind;
 use crate::engine::SimTime;
+use crate::protocol::node::CLOCK_AT_START_MS;
 use crate::protocol::{Acks, FollowerState, Offset, ProduceError, ReplicaSlot, TimeMs};
 
 /// Names of the kinds of events that observers see. Of the other kinds they only see the effects.
-pub const EVENT_KINDS: [&str; Event::TOLD] = {
-    let mut told = [""; Event::TOLD];
-    let mut kind = 0;
-    while kind < Event::TOLD {
-        told[kind] = Event::KINDS[kind];
-        kind += 1;
-    }
-    told
-};
+pub const EVENT_KINDS: [&str; EventKind::TRACED] = *EventKind::NAMES.first_chunk().unwrap();
 
 /// A reading of a broker's clock, as leaders keep it of their followers, in milliseconds of virtual
 /// time: negative before the run; none: never.
@@ -301,14 +292,14 @@ pub struct FetchView<'a> {
     pub follower: i32,
     /// The leader's broker.
     pub leader: i32,
-    pub(crate) entries: &'a [FetchEntry],
+    pub(crate) entries: &'a [(usize, Offset)],
 }
 
 impl FetchView<'_> {
     /// The partitions that the fetch names, through all topics, each with the records that its
     /// latest answer holds.
     pub fn partitions(&self) -> impl Iterator<Item = (usize, Offset)> + '_ {
-        self.entries.iter().map(|entry| (entry.partition as usize, entry.records.into()))
+        self.entries.iter().copied()
     }
 }
 

@@ -1,6 +1,4 @@
-//! Who is told what happens in a run, and how it is put.
+//! The interface of an observer, and the events of a trace.
 
 pub mod happening;
-pub(crate) mod history;
 pub mod observer;
-mod tell;

@@ -5,6 +5,7 @@ use crate::cluster::spec::REPLICAS_MAX;
 use crate::engine::{SimDuration, SimTime};
 use crate::history::{HistoryChecker, HistoryEvent};
 use crate::protocol::controller::kraft::ControllerError;
+pub use crate::protocol::node::{BrokerChangeKind, IsrAuthor};
 use crate::protocol::share::{SharePartition, StateSummary};
 use crate::protocol::timestamp::{SentBatch, StoredBatch, TimestampError, TimestampPolicy};
 use crate::protocol::{Offset, PartitionLeader, ReplicaSet, ReplicaSlot, TimeMs};
@@ -212,43 +213,6 @@ pub struct BrokerChange {
     pub kind: BrokerChangeKind,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum BrokerChangeKind {
-    /// The process ended.
-    Stopped,
-    /// It stopped by itself and stays down (KAFKA-3410). Follows [`BrokerChangeKind::Stopped`].
-    Halted,
-    /// A new process starts.
-    Started,
-    /// The controller refused it, because the session of the process before has not ended.
-    RegistrationRefused,
-    Registered,
-    /// It may not lead or be in an ISR.
-    Fenced,
-    Unfenced,
-    /// It hands over its leaderships.
-    ShuttingDown,
-    Paused,
-    Resumed,
-}
-
-impl BrokerChangeKind {
-    pub fn name(self) -> &'static str {
-        match self {
-            BrokerChangeKind::Stopped => "stopped",
-            BrokerChangeKind::Halted => "halted",
-            BrokerChangeKind::Started => "started",
-            BrokerChangeKind::RegistrationRefused => "registration-refused",
-            BrokerChangeKind::Registered => "registered",
-            BrokerChangeKind::Fenced => "fenced",
-            BrokerChangeKind::Unfenced => "unfenced",
-            BrokerChangeKind::ShuttingDown => "shutting-down",
-            BrokerChangeKind::Paused => "paused",
-            BrokerChangeKind::Resumed => "resumed",
-        }
-    }
-}
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Unavailable {
     pub partition: usize,
@@ -301,16 +265,6 @@ pub struct Truncation {
     pub from: Offset,
     /// The log end offset now.
     pub to: Offset,
-}
-
-/// Who changed an ISR or a leader.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum IsrAuthor {
-    /// The partition's leader.
-    Leader,
-    /// The controller, in this operation: `fence`, `unfence`, `register`, `shutdown` or
-    /// `reassign`.
-    Controller(&'static str),
 }
 
 /// A lag at a sampling time.

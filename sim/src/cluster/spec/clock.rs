@@ -1,8 +1,8 @@
 //! Clocks that are not quite right.
 
-use crate::cluster::node::broker::CLOCK_AT_START_MS;
 use crate::engine::SimTime;
 use crate::protocol::TimeMs;
+use crate::protocol::node::CLOCK_AT_START_MS;
 use crate::protocol::timestamp::NO_TIMESTAMP;
 use std::str::FromStr;
 

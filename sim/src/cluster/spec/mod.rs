@@ -3,12 +3,13 @@
 pub mod clock;
 pub(crate) mod validate;
 
-pub use crate::cluster::node::lag::spec::{
+pub use crate::cluster::lag::spec::{
     FirstReading, LagSpec, MirrorSpec, MirrorStep, PartitionRef, ShareGroupSpec, ShareStep,
 };
-pub use crate::cluster::node::lag::writes::WriteFault;
+pub use crate::cluster::lag::writes::WriteFault;
 use crate::engine::{Distribution, SimDuration, SimTime};
 use crate::protocol::client::ProducerSettings;
+use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::profile::ClientProfile;
 use crate::protocol::timestamp::{Compression, TimestampPolicy};
 use crate::protocol::{Acks, Offset, Profile, ReplicaSet};
@@ -43,6 +44,23 @@ impl ClusterSpec {
     /// Broker ids of all replicas that a partition has at some time of the run.
     pub fn replicas_ever(&self, place: PartitionRef) -> Vec<i32> {
         replicas_ever(&self.topics[place.0].partitions[place.1], &self.faults, place)
+    }
+
+    /// The indices of a topic's partitions, counted through all topics.
+    pub(crate) fn partitions_of(&self, topic: usize) -> std::ops::Range<u32> {
+        let first: usize = self.topics[..topic].iter().map(|own| own.partitions.len()).sum();
+        first as u32..(first + self.topics[topic].partitions.len()) as u32
+    }
+
+    pub(crate) fn partition_index(&self, (topic, number): PartitionRef) -> PartitionIndex {
+        PartitionIndex(self.partitions_of(topic).start + number as u32)
+    }
+
+    pub(crate) fn broker_index(&self, id: i32) -> BrokerId {
+        BrokerId(
+            self.brokers.iter().position(|broker| broker.id == id).expect("the specification was checked")
+                as u16,
+        )
     }
 }
 
@@ -206,8 +224,7 @@ pub struct PartitionSpec {
     pub min_insync_replicas: Option<u32>,
 }
 
-/// The most replicas a partition can have in the simulator.
-pub const REPLICAS_MAX: usize = 8;
+pub use crate::protocol::node::REPLICAS_MAX;
 
 /// What has gone before a partition's first event.
 #[derive(Clone, Debug, PartialEq, Eq)]

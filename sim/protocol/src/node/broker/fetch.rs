@@ -1,0 +1,504 @@
+//! A leader serves a fetch: it validates, reads, updates the follower's state, and responds or waits for data.
+
+use super::session::{Reader, Stage};
+use super::{Broker, BrokerTimer, Replica};
+use crate::node::{
+    Body, Config, ConnectionId, Context, Event, FetchClient, FetchError, FetchOutcome, FetchPosition,
+    FetchRequest, FetchResponse, FetchResult, Generation, Message, OffsetQuery, OffsetResult, ReplicaIndex,
+    Trust,
+};
+use crate::profile::{Defect, FetchAnswer};
+use crate::records::{BatchSize, Records};
+use crate::time::SimDuration;
+use crate::truncation::divergence;
+use crate::{FollowerLog, FollowerTruncation, Offset, ReplicaSlot};
+use std::cmp::Ordering;
+
+/// The limits of one fetch, and how much of them its response has used.
+#[derive(Clone, Copy, Debug)]
+struct Budget {
+    bytes: u64,
+    left: u64,
+    partition_max: u64,
+    min_bytes: u64,
+    max_wait: SimDuration,
+    rule: FetchAnswer,
+}
+
+impl Budget {
+    fn of(client: FetchClient, config: &Config) -> Self {
+        let (own, rule) = (config.settings, config.profile.fetch_answer);
+        match client {
+            FetchClient::Follower(..) => Budget {
+                bytes: 0,
+                left: own.replica_fetch_response_max_bytes,
+                partition_max: own.replica_fetch_max_bytes,
+                min_bytes: own.replica_fetch_min_bytes,
+                max_wait: own.replica_fetch_wait_max,
+                rule,
+            },
+            FetchClient::Consumer(own) => Budget {
+                bytes: 0,
+                left: own.fetch_max_bytes,
+                partition_max: own.max_partition_fetch_bytes,
+                min_bytes: own.fetch_min_bytes,
+                max_wait: own.fetch_max_wait,
+                rule: rule.max(FetchAnswer::FirstRecordAlways),
+            },
+        }
+    }
+
+    /// Returns how many records from `offset` up to `end` fit into the response.
+    ///
+    /// A full response ends at the limit, within a batch, and the client drops that part.
+    fn take(&mut self, replica: &Replica, (offset, end): (Offset, Offset), records: &Records) -> Offset {
+        if offset >= end {
+            return 0;
+        }
+        let max = self.partition_max.min(self.left);
+        let (count, bytes) = match (replica.fit((offset, end), max, records), self.rule) {
+            ((count, bytes), _) if count == end - offset => (count, bytes),
+            ((count @ 1.., _), _) | ((count, _), FetchAnswer::PartitionLimit) => (count, max),
+            _ if self.bytes > 0 => (0, 0),
+            _ => {
+                let first: BatchSize = records.batch_at(replica.term, (offset, end));
+                (first.records.into(), first.bytes_of(first.records.into()))
+            }
+        };
+        (self.bytes, self.left) = (self.bytes + bytes, self.left.saturating_sub(bytes));
+        count
+    }
+}
+
+impl Replica {
+    /// The records from `offset` up to `end` in whole batches within `max_bytes`, and their bytes.
+    fn fit(&self, (offset, end): (Offset, Offset), max_bytes: u64, records: &Records) -> (Offset, u64) {
+        if self.batches.is_mixed() {
+            return records.fit(self.term, (offset, end), max_bytes);
+        }
+        let count = self.batches.fit(end - offset, max_bytes);
+        (count, self.batches.bytes_of(count))
+    }
+
+    fn result(&self, position: FetchPosition, outcome: FetchOutcome) -> FetchResult {
+        let (FollowerLog { log_end_offset, high_watermark }, term) = (self.log(), self.term);
+        let FetchPosition { partition, leader_epoch, .. } = position;
+        FetchResult { partition, leader_epoch, outcome, term, log_end_offset, high_watermark }
+    }
+
+    /// From Kafka 2.1 on a request must name the leader's own epoch (KIP-320).
+    fn check_leader(&self, epoch: i32, is_fenced: bool) -> Result<(), FetchError> {
+        match epoch.cmp(&self.leader_epoch) {
+            _ if !self.state.is_leading() => Err(FetchError::NotLeaderOrFollower),
+            Ordering::Less if is_fenced => Err(FetchError::FencedLeaderEpoch),
+            Ordering::Greater if is_fenced => Err(FetchError::UnknownLeaderEpoch),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns why a follower gets no records, if it gets none.
+    fn validate_follower(
+        &self,
+        slot: ReplicaSlot,
+        position: FetchPosition,
+        cx: &Context<'_>,
+    ) -> Option<FetchOutcome> {
+        if let Err(error) = self.check_leader(position.leader_epoch, cx.config.fences_followers()) {
+            return Some(FetchOutcome::Error(error));
+        }
+        let history = &cx.arena.records.history;
+        let diverging = (cx.config.profile.follower_truncation >= FollowerTruncation::InFetch)
+            .then(|| {
+                divergence(
+                    &self.epochs(history),
+                    self.leader_epoch,
+                    (history.epoch(position.term), position.offset),
+                )
+            })
+            .flatten();
+        let start = self.log_start_offset();
+        Some(FetchOutcome::Error(match diverging {
+            _ if !self.state.replicas().contains(slot) => FetchError::NotLeaderOrFollower,
+            // The leader has forgotten the epochs that end before its start.
+            Some(known) if position.offset < start && known.end > start && cx.has(Defect::Kafka12996) => {
+                FetchError::Unusable
+            }
+            _ if position.offset < start => FetchError::OffsetOutOfRange,
+            Some(known) => return Some(FetchOutcome::Diverged(known)),
+            None if position.offset > self.state.log_end_offset() => FetchError::OffsetOutOfRange,
+            None => return None,
+        }))
+    }
+
+    /// Returns why a consumer gets no records, if it gets none.
+    fn validate_consumer(
+        &self,
+        position: FetchPosition,
+        is_fenced: bool,
+        cx: &Context<'_>,
+    ) -> Option<FetchOutcome> {
+        if let Err(error) = self.check_leader(position.leader_epoch, is_fenced) {
+            return Some(FetchOutcome::Error(error));
+        }
+        let epoch =
+            (is_fenced && position.term != self.term).then(|| cx.arena.records.history.epoch(position.term));
+        let diverging =
+            epoch.and_then(|epoch| self.end_of_epoch(epoch, cx)).filter(|known| known.end < position.offset);
+        let is_beyond = position.offset > self.state.log_end_offset();
+        diverging
+            .map(FetchOutcome::Diverged)
+            .or(is_beyond.then_some(FetchOutcome::Error(FetchError::OffsetOutOfRange)))
+    }
+
+    /// Validates and reads. A follower reads up to the log end, a consumer up to the high watermark.
+    fn read(
+        &self,
+        reader: &Reader,
+        client: FetchClient,
+        budget: &mut Budget,
+        cx: &Context<'_>,
+    ) -> FetchResult {
+        let (refusal, end) = match (client, reader.slot) {
+            (FetchClient::Consumer(own), _) => {
+                (self.validate_consumer(reader.position, own.checks_epochs, cx), self.state.high_watermark())
+            }
+            (_, Some(slot)) => {
+                (self.validate_follower(slot, reader.position, cx), self.state.log_end_offset())
+            }
+            (_, None) => (Some(FetchOutcome::Error(FetchError::NotLeaderOrFollower)), 0),
+        };
+        let read =
+            || FetchOutcome::Records(budget.take(self, (reader.position.offset, end), &cx.arena.records));
+        self.result(reader.position, refusal.unwrap_or_else(read))
+    }
+
+    /// Whether further fetches of a reader that got this result can change nothing but its times.
+    fn has_nothing_for(&self, reader: &Reader, result: &FetchResult) -> bool {
+        let (offset, state) = (reader.position.offset, &self.state);
+        let is_up_to_date =
+            |slot| state.isr().contains(slot) && self.tenure.read_high_watermarks[slot] == offset;
+        result.outcome == FetchOutcome::Records(0)
+            && [result.high_watermark, state.high_watermark(), state.log_end_offset()] == [offset; 3]
+            && reader.slot.is_none_or(is_up_to_date)
+    }
+}
+
+impl Broker {
+    pub(super) fn on_fetch(
+        &mut self,
+        connection: ConnectionId,
+        generation: Generation,
+        request: FetchRequest,
+        cx: &mut Context<'_>,
+    ) {
+        let is_follower = matches!(request.client, FetchClient::Follower(..));
+        if !self.is_serving() {
+            // A consumer's connection is closed already.
+            if is_follower {
+                cx.respond(connection, Message { generation, body: Body::Closed });
+            }
+            return;
+        }
+        self.update_session(connection, generation, request, cx);
+        self.session(connection).stage = Stage::Handling;
+        match cx.effects.occupy_handler() {
+            Some(done) => self.set_timer(done, BrokerTimer::FetchHandled(connection, generation), cx),
+            None => self.serve_fetch(connection, generation, cx),
+        }
+    }
+
+    /// The first read of a fetch. Only this one changes the leader's state.
+    pub(super) fn serve_fetch(
+        &mut self,
+        connection: ConnectionId,
+        generation: Generation,
+        cx: &mut Context<'_>,
+    ) {
+        let session = self.session(connection);
+        let is_current = (session.generation, session.stage) == (generation, Stage::Handling);
+        let Some(client) = session.client.filter(|_| is_current) else { return };
+        let is_follower = matches!(client, FetchClient::Follower(..));
+        if is_follower {
+            cx.emit(Event::FetchServed);
+        }
+        self.session(connection).served = (self.session(connection).served.0 + 1, cx.clock());
+        if is_follower && cx.effects.emits_unchanged() {
+            self.emit_unchanged(connection, cx);
+        }
+        let (budget, is_urgent) = self.read_session(connection, client, is_follower, cx);
+        if is_urgent || budget.bytes >= budget.min_bytes || budget.max_wait.is_zero() {
+            return self.complete_fetch(connection, budget.bytes, cx);
+        }
+        let deadline = cx.now + budget.max_wait;
+        self.session(connection).stage = Stage::Waiting(deadline);
+        self.set_expiry(connection, cx);
+        if is_follower {
+            cx.emit(Event::FetchWaits { connection, deadline });
+            if budget.min_bytes > 1 {
+                self.complete_if_enough(connection, cx);
+            }
+        }
+    }
+
+    /// Reads the active partitions. Also returns whether the response has an error or a new high watermark.
+    fn read_session(
+        &mut self,
+        connection: ConnectionId,
+        client: FetchClient,
+        updates_state: bool,
+        cx: &mut Context<'_>,
+    ) -> (Budget, bool) {
+        let session = self.session(connection);
+        let (mut active, mut results) =
+            (std::mem::take(&mut session.active), std::mem::take(&mut session.results));
+        active.sort_unstable();
+        results.clear();
+        let (mut budget, mut is_urgent) = (Budget::of(client, cx.config), false);
+        for &(_, index) in &active {
+            let reader = *self.reader(index, connection);
+            let result = self.replicas[index].read(&reader, client, &mut budget, cx);
+            is_urgent |= !matches!(result.outcome, FetchOutcome::Records(_));
+            if let (FetchClient::Follower(_, epoch), Some(slot), true) = (client, reader.slot, updates_state)
+            {
+                is_urgent |= self.update_follower(
+                    (connection, index, slot),
+                    epoch,
+                    reader.position.offset,
+                    &result,
+                    cx,
+                );
+            }
+            results.push(result);
+        }
+        let session = self.session(connection);
+        (session.active, session.results) = (active, results);
+        (budget, is_urgent)
+    }
+
+    /// Takes a fetch into the leader's state. Returns whether the follower must get a new high watermark now.
+    fn update_follower(
+        &mut self,
+        (connection, index, slot): (ConnectionId, ReplicaIndex, ReplicaSlot),
+        epoch: Option<crate::controller::kraft::BrokerEpoch>,
+        offset: Offset,
+        result: &FetchResult,
+        cx: &mut Context<'_>,
+    ) -> bool {
+        let replica = &mut self.replicas[index];
+        let (log, mut is_new) = (replica.log(), false);
+        match result.outcome {
+            FetchOutcome::Records(_) => {
+                is_new =
+                    std::mem::replace(&mut replica.tenure.read_high_watermarks[slot], log.high_watermark)
+                        < log.high_watermark;
+                if !cx.has(Defect::Kafka14139)
+                    && std::mem::replace(&mut replica.tenure.registrations[slot], epoch) != epoch
+                {
+                    self.update_eligible(index, cx);
+                }
+            }
+            FetchOutcome::Diverged(_) if cx.has(Defect::Kafka13141) => {
+                let trust = Trust::Defect(Defect::Kafka13141);
+                cx.emit(Event::CountedOn { replica, slot, from: log.high_watermark, to: offset, trust });
+            }
+            _ => return false,
+        }
+        let replica = &mut self.replicas[index];
+        let (settings, isr, before) =
+            (replica.settings(cx), replica.state.isr(), *replica.state.follower(slot));
+        let effect = replica.state.fetch(settings, slot, offset, cx.clock());
+        let epoch_start = replica.state.epoch_start_offset();
+        if (effect.joined || effect.proposed) && offset < epoch_start {
+            cx.emit(Event::CountedOn {
+                replica,
+                slot,
+                from: offset,
+                to: epoch_start,
+                trust: Trust::JoinedEarly,
+            });
+        }
+        let has_joined = effect.joined && replica.write_isr(replica.state.isr(), cx);
+        if effect.joined && !has_joined {
+            replica.state.commit_isr(settings, isr, cx.clock());
+        }
+        let (records, was_in_isr) = (result.records(), isr.contains(slot));
+        cx.emit(Event::FetchRead {
+            connection,
+            replica,
+            slot,
+            records,
+            log,
+            before,
+            was_in_isr,
+            is_unchanged: false,
+        });
+        if has_joined {
+            cx.emit(Event::IsrWritten(replica));
+        } else if effect.proposed {
+            self.propose(index, cx);
+        }
+        if effect.high_watermark_rose {
+            self.on_high_watermark(index, log.high_watermark, cx);
+        }
+        self.replicas[index].verify(cx);
+        is_new && cx.config.profile.answers_when_high_watermark_is_new
+    }
+
+    /// Reports the fetch of each inactive partition.
+    fn emit_unchanged(&mut self, connection: ConnectionId, cx: &mut Context<'_>) {
+        for member in 0..self.session(connection).members.len() {
+            let index = self.session(connection).members[member];
+            if let Reader { slot: Some(slot), recorded: Some(_), .. } = *self.reader(index, connection) {
+                let before = *self.replicas[index].state.follower(slot);
+                self.record_unchanged_fetches(index, cx);
+                let replica = &self.replicas[index];
+                let log = replica.log();
+                cx.emit(Event::FetchRead {
+                    connection,
+                    replica,
+                    slot,
+                    records: 0,
+                    log,
+                    before,
+                    was_in_isr: true,
+                    is_unchanged: true,
+                });
+            }
+        }
+    }
+
+    fn set_expiry(&mut self, connection: ConnectionId, cx: &mut Context<'_>) {
+        let session = self.session(connection);
+        if let (Stage::Waiting(deadline), false) = (session.stage, session.has_timer) {
+            session.has_timer = true;
+            let timer = BrokerTimer::FetchExpires(connection, session.generation);
+            self.set_timer(deadline, timer, cx);
+        }
+    }
+
+    pub(super) fn on_fetch_expires(
+        &mut self,
+        connection: ConnectionId,
+        generation: Generation,
+        cx: &mut Context<'_>,
+    ) {
+        let session = self.session(connection);
+        if session.generation == generation {
+            session.has_timer = false;
+            match session.stage {
+                Stage::Waiting(deadline) if deadline <= cx.now => self.complete_waiting_fetch(connection, cx),
+                _ => self.set_expiry(connection, cx),
+            }
+        }
+    }
+
+    /// Records were appended, so fetches of followers may have enough now.
+    pub(super) fn wake_followers(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) {
+        for reader in 0..self.replicas[index].readers.len() {
+            let Reader { connection, slot: Some(_), .. } = self.replicas[index].readers[reader] else {
+                break;
+            };
+            if matches!(self.session(connection).stage, Stage::Waiting(_)) {
+                self.complete_if_enough(connection, cx);
+            }
+        }
+    }
+
+    /// A waiting fetch counts up to `replica.fetch.max.bytes` of each partition (`DelayedFetch.tryComplete`).
+    fn complete_if_enough(&mut self, connection: ConnectionId, cx: &mut Context<'_>) {
+        let (settings, mut bytes) = (&cx.config.settings, 0);
+        for member in 0..self.session(connection).active.len() {
+            let (_, index) = self.session(connection).active[member];
+            let offsets =
+                (self.reader(index, connection).position.offset, self.replicas[index].state.log_end_offset());
+            if offsets.0 < offsets.1 {
+                bytes += self.replicas[index]
+                    .fit(offsets, u64::MAX, &cx.arena.records)
+                    .1
+                    .min(settings.replica_fetch_max_bytes);
+            }
+        }
+        if bytes >= settings.replica_fetch_min_bytes {
+            self.complete_waiting_fetch(connection, cx);
+        }
+    }
+
+    /// The high watermark has moved, or the replica leads no more.
+    pub(super) fn wake_consumers(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) {
+        for reader in (0..self.replicas[index].readers.len()).rev() {
+            let Reader { connection, slot: None, .. } = self.replicas[index].readers[reader] else { break };
+            let session = self.session(connection);
+            let (Stage::Waiting(_), Some(client)) = (session.stage, session.client) else { continue };
+            let (budget, is_urgent) = self.read_session(connection, client, false, cx);
+            if is_urgent || budget.bytes >= budget.min_bytes {
+                self.complete_fetch(connection, budget.bytes, cx);
+            }
+        }
+    }
+
+    /// Responds to a waiting fetch with what is there now.
+    pub(super) fn complete_waiting_fetch(&mut self, connection: ConnectionId, cx: &mut Context<'_>) {
+        let Some(client) = self.session(connection).client else { return };
+        let (budget, _) = self.read_session(connection, client, false, cx);
+        self.complete_fetch(connection, budget.bytes, cx);
+    }
+
+    fn complete_fetch(&mut self, connection: ConnectionId, bytes: u64, cx: &mut Context<'_>) {
+        let session = self.process.sessions.entry(connection);
+        session.stage = Stage::Idle;
+        let is_follower = matches!(session.client, Some(FetchClient::Follower(..)));
+        let rotates = is_follower && cx.config.profile.fetch_answer > FetchAnswer::PartitionLimit;
+        let results = std::mem::replace(&mut session.results, cx.arena.results.take());
+        let mut each = results.iter();
+        session.active.retain_mut(|(order, index)| {
+            let (replica, result) =
+                (&mut self.replicas[*index], each.next().expect("each active partition was read"));
+            let own = replica
+                .readers
+                .iter()
+                .position(|reader| reader.connection == connection)
+                .expect("a member has a reader");
+            let is_settled = replica.has_nothing_for(&replica.readers[own], result);
+            // Partitions that returned records are read last next time (KIP-74).
+            if rotates && result.records() > 0 {
+                session.next_order += 1;
+                *order = session.next_order;
+            }
+            (replica.readers[own].order, replica.readers[own].recorded) =
+                (*order, is_settled.then_some(session.served.0));
+            !is_settled
+        });
+        let response =
+            FetchResponse { results, bytes, partitions: is_follower.then_some(session.members.len()) };
+        let generation = session.generation;
+        cx.respond(connection, Message { generation, body: Body::FetchResponse(response) });
+    }
+
+    /// A follower asks where an epoch or the log ends.
+    pub(super) fn on_offsets(
+        &mut self,
+        connection: ConnectionId,
+        generation: Generation,
+        queries: Vec<OffsetQuery>,
+        cx: &mut Context<'_>,
+    ) {
+        let look_up = |query: OffsetQuery| {
+            let replica = &self.replicas[self.index_of(query.partition, cx)];
+            let result = replica.check_leader(query.leader_epoch, cx.config.fences_followers()).map(|()| {
+                OffsetResult {
+                    end_of_epoch: query.epoch.and_then(|epoch| replica.end_of_epoch(epoch, cx)),
+                    term: replica.term,
+                    log_start_offset: replica.log_start_offset(),
+                    log_end_offset: replica.state.log_end_offset(),
+                }
+            });
+            (query, result)
+        };
+        let body = if self.is_serving() {
+            Body::OffsetsResponse(queries.into_iter().map(look_up).collect())
+        } else {
+            Body::Closed
+        };
+        cx.respond(connection, Message { generation, body });
+    }
+}

@@ -1,0 +1,491 @@
+//! A follower: its fetchers, and how its log comes to agree with that of a new leader.
+//!
+//! Up to Kafka 0.10.2 a follower truncates to its own high watermark. From 0.11 to 2.6 it first asks the leader where the
+//! epoch of its last record ends. From 2.7 on fetches carry that epoch.
+
+use super::{Broker, BrokerTimer, Replica};
+use crate::controller::{BrokerId, PartitionIndex};
+use crate::log::NO_EPOCH;
+use crate::node::{
+    Body, ConnectionId, Context, Event, FetchClient, FetchError, FetchOutcome, FetchPosition, FetchRequest,
+    FetchResult, FetcherIndex, Generation, Message, OffsetQuery, OffsetResult, Removal, ReplicaIndex,
+};
+use crate::profile::Defect;
+use crate::time::SimTime;
+use crate::truncation::{Cut, EndOfEpoch, cut};
+use crate::{FollowerLog, FollowerTruncation, Offset, TermId};
+
+/// What a follower asks its leader before it fetches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Query {
+    /// OffsetForLeaderEpoch.
+    EndOfEpoch,
+    /// ListOffsets, after a fetch outside the leader's log.
+    LogEnd,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stage {
+    /// It takes part in the next request, or in the first one after a backoff.
+    Joining,
+    Asking,
+    Fetching,
+    /// Only new metadata bring it back.
+    Failed,
+}
+
+/// A replica's part in a fetcher.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Following {
+    fetcher: FetcherIndex,
+    stage: Stage,
+    query: Option<Query>,
+}
+
+/// One thread that fetches from one leader. It has at most one request in flight.
+#[derive(Clone, Debug)]
+pub(super) struct Fetcher {
+    leader: BrokerId,
+    number: u32,
+    connection: ConnectionId,
+    generation: Generation,
+    is_busy: bool,
+    /// A lost request cancels its timers.
+    timers: Generation,
+    /// The number of its latest fetch.
+    fetches: u64,
+    /// The partitions in its fetch session.
+    members: Vec<PartitionIndex>,
+    /// The changes of the session that the leader has not been sent yet.
+    changed: Vec<ReplicaIndex>,
+    forgotten: Vec<PartitionIndex>,
+    joining: Vec<ReplicaIndex>,
+    asking: Vec<ReplicaIndex>,
+    /// Replicas that had an error, and when each joins again.
+    delayed: Vec<(SimTime, ReplicaIndex)>,
+    /// It has sent queries since its latest fetch.
+    has_asked: bool,
+}
+
+impl Replica {
+    fn set_stage(&mut self, stage: Stage, query: Option<Query>) {
+        self.following = self.following.map(|following| Following { stage, query, ..following });
+    }
+
+    fn query(&self) -> Option<Query> {
+        self.following?.query
+    }
+
+    fn is_at(&self, fetcher: FetcherIndex, stage: Stage) -> bool {
+        self.following.is_some_and(|following| (following.fetcher, following.stage) == (fetcher, stage))
+    }
+
+    /// Appends the records of a response, and takes over its high watermark.
+    fn replicate(&mut self, (term, records): (TermId, Offset), high_watermark: Offset, cx: &mut Context<'_>) {
+        let (before, mut log) = (self.log(), self.log());
+        log.append(records, high_watermark);
+        self.state.set_log(log);
+        let history = &mut cx.arena.records.history;
+        self.term = history.copy(self.term, before.log_end_offset, term, log.log_end_offset);
+        for span in history.spans(self.term, before.log_end_offset..log.log_end_offset) {
+            cx.emit(Event::Replicated(self, span));
+        }
+        if log != before {
+            cx.emit(Event::FollowerLog { replica: self, before });
+        }
+    }
+
+    /// A follower that ends before its leader's log starts continues there.
+    fn skip_deleted(&mut self, leader: &OffsetResult, cx: &mut Context<'_>) {
+        let start = leader.log_start_offset;
+        if self.state.log_end_offset() < start {
+            self.state.set_log(FollowerLog::default());
+            self.term = TermId::EMPTY;
+            cx.emit(Event::Deleted(self, Removal::Truncation(None)));
+            self.replicate((leader.term, start), start, cx);
+        }
+    }
+
+    fn cut_for(&self, known: Option<EndOfEpoch>, cx: &Context<'_>) -> Cut {
+        let rule = cx.config.profile.follower_truncation;
+        cut(rule, &self.epochs(&cx.arena.records.history), self.state.high_watermark(), known)
+    }
+}
+
+impl Broker {
+    /// Makes a replica follow from the start of the run. Its fetcher waits for [`Self::start_fetcher`].
+    pub fn assign_fetcher(
+        &mut self,
+        index: ReplicaIndex,
+        leader: BrokerId,
+        cx: &mut Context<'_>,
+    ) -> FetcherIndex {
+        let number = cx.config.partitions[self.replicas[index].partition].fetcher;
+        let fetchers = &mut self.process.fetchers;
+        let known = fetchers.iter().position(|fetcher| (fetcher.leader, fetcher.number) == (leader, number));
+        let fetcher = FetcherIndex(known.unwrap_or(fetchers.len()) as u16);
+        if known.is_none() {
+            let (connection, generation) = cx.effects.connect(leader, number);
+            fetchers.push(Fetcher {
+                leader,
+                number,
+                connection,
+                generation,
+                is_busy: false,
+                timers: Generation::default(),
+                fetches: 0,
+                members: Vec::new(),
+                changed: Vec::new(),
+                forgotten: Vec::new(),
+                joining: Vec::new(),
+                asking: Vec::new(),
+                delayed: Vec::new(),
+                has_asked: false,
+            });
+        }
+        fetchers[fetcher].joining.push(index);
+        self.replicas[index].following = Some(Following { fetcher, stage: Stage::Joining, query: None });
+        fetcher
+    }
+
+    pub fn start_fetcher(&self, fetcher: FetcherIndex, at: SimTime, cx: &mut Context<'_>) {
+        self.set_timer(at, BrokerTimer::Fetch(fetcher, self.process.fetchers[fetcher].timers), cx);
+    }
+
+    /// The link of a fetcher of the current process.
+    pub fn fetcher_link(&self, fetcher: FetcherIndex) -> Option<ConnectionId> {
+        Some(self.process.fetchers.get(fetcher.index())?.connection)
+    }
+
+    pub(super) fn fetches_from(&self, index: ReplicaIndex) -> Option<BrokerId> {
+        let following =
+            self.replicas[index].following.filter(|following| following.stage != Stage::Failed)?;
+        Some(self.process.fetchers[following.fetcher].leader)
+    }
+
+    /// Follows a leader in a new epoch.
+    pub(super) fn follow(&mut self, index: ReplicaIndex, leader: BrokerId, cx: &mut Context<'_>) {
+        let rule = cx.config.profile.follower_truncation;
+        if rule == FollowerTruncation::ToHighWatermark {
+            let to = self.replicas[index].state.high_watermark();
+            self.truncate(index, to, Removal::Truncation(Some(Defect::Kafka1211)), cx);
+            cx.emit(Event::Reconciled { replica: &self.replicas[index], leader, rule: Defect::Kafka1211 });
+        }
+        let fetcher = self.assign_fetcher(index, leader, cx);
+        let asks = (FollowerTruncation::EpochEnd..FollowerTruncation::InFetch).contains(&rule);
+        self.replicas[index].set_stage(Stage::Joining, asks.then_some(Query::EndOfEpoch));
+        if !self.process.fetchers[fetcher].is_busy {
+            self.start_fetcher(fetcher, cx.now, cx);
+        }
+        cx.emit(Event::RoleChanged(self.replicas[index].partition));
+    }
+
+    pub(super) fn stop_fetching(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) {
+        let replica = &mut self.replicas[index];
+        let Some(following) = replica.following.take() else { return };
+        let (fetcher, partition) = (&mut self.process.fetchers[following.fetcher], replica.partition);
+        for list in [&mut fetcher.changed, &mut fetcher.joining, &mut fetcher.asking] {
+            list.retain(|&other| other != index);
+        }
+        fetcher.delayed.retain(|&(_, other)| other != index);
+        fetcher.members.retain(|&member| member != partition);
+        let body = Body::Withdraw { partition, fetch: fetcher.fetches };
+        cx.effects.notify(fetcher.connection, Message { generation: fetcher.generation, body });
+    }
+
+    pub(super) fn truncate(
+        &mut self,
+        index: ReplicaIndex,
+        to: Offset,
+        reason: Removal,
+        cx: &mut Context<'_>,
+    ) {
+        let replica = &mut self.replicas[index];
+        let (before, mut log) = (replica.log(), replica.log());
+        log.truncate_to(to);
+        replica.state.set_log(log);
+        replica.term = cx.arena.records.history.at(replica.term, log.log_end_offset);
+        replica.local_start_offset = replica.local_start_offset.min(to);
+        if log != before {
+            cx.emit(Event::Truncated { replica, before, reason });
+        }
+    }
+
+    /// The fetcher of a connection, unless that is closed.
+    fn fetcher_on(&self, connection: ConnectionId, generation: Generation) -> Option<FetcherIndex> {
+        let is_it = |fetcher: &Fetcher| (fetcher.connection, fetcher.generation) == (connection, generation);
+        self.process.fetchers.iter().position(is_it).map(|index| FetcherIndex(index as u16))
+    }
+
+    pub(super) fn on_fetch_timer(&mut self, id: FetcherIndex, generation: Generation, cx: &mut Context<'_>) {
+        if self.process.fetchers[id].timers == generation {
+            self.resume_fetcher(id, cx);
+        }
+    }
+
+    fn resume_fetcher(&mut self, id: FetcherIndex, cx: &mut Context<'_>) {
+        let Fetcher { delayed, joining, is_busy, .. } = &mut self.process.fetchers[id];
+        let first = joining.len();
+        joining.extend(delayed.extract_if(.., |&mut (until, _)| until <= cx.now).map(|(_, index)| index));
+        joining[first..].reverse();
+        if !*is_busy {
+            self.send_next(id, cx);
+        }
+    }
+
+    /// Sends queries if a replica needs them, or else a fetch. A second round of queries follows the next fetch.
+    fn send_next(&mut self, id: FetcherIndex, cx: &mut Context<'_>) {
+        let fetcher = &mut self.process.fetchers[id];
+        let has_asked = !fetcher.joining.is_empty() && std::mem::take(&mut fetcher.has_asked);
+        fetcher.joining.retain(|&index| {
+            let replica = &mut self.replicas[index];
+            match replica.query() {
+                None => {
+                    replica.set_stage(Stage::Fetching, None);
+                    fetcher.members.push(replica.partition);
+                    fetcher.changed.push(index);
+                }
+                Some(_) if has_asked => return true,
+                query => {
+                    replica.set_stage(Stage::Asking, query);
+                    fetcher.asking.push(index);
+                }
+            }
+            false
+        });
+        if !fetcher.asking.is_empty() {
+            let queries = fetcher.asking.iter().map(|&index| {
+                let replica = &self.replicas[index];
+                let epoch = (replica.query() == Some(Query::EndOfEpoch))
+                    .then(|| cx.arena.records.history.epoch(replica.term));
+                OffsetQuery { partition: replica.partition, leader_epoch: replica.leader_epoch, epoch }
+            });
+            let message = Message { generation: fetcher.generation, body: Body::Offsets(queries.collect()) };
+            fetcher.is_busy = true;
+            cx.effects.request(fetcher.connection, message);
+        } else if !fetcher.members.is_empty() {
+            if cx.effects.may_fetch(fetcher.connection) {
+                let (connection, message) = self.next_fetch(id, cx);
+                cx.effects.request(connection, message);
+            }
+        } else if has_asked {
+            self.start_fetcher(id, cx.now + cx.config.settings.replica_fetch_backoff, cx);
+        }
+    }
+
+    fn next_fetch(&mut self, id: FetcherIndex, cx: &mut Context<'_>) -> (ConnectionId, Message) {
+        let fetcher = &mut self.process.fetchers[id];
+        (fetcher.is_busy, fetcher.fetches) = (true, fetcher.fetches + 1);
+        let mut changed = cx.arena.positions.take();
+        changed.extend(fetcher.changed.drain(..).map(|index| {
+            let Replica { partition, leader_epoch, term, ref state, .. } = self.replicas[index];
+            FetchPosition { partition, leader_epoch, offset: state.log_end_offset(), term }
+        }));
+        let request = FetchRequest {
+            client: FetchClient::Follower(self.id, self.process.lifecycle.epoch),
+            number: fetcher.fetches,
+            partitions: fetcher.members.len(),
+            forgotten: std::mem::take(&mut fetcher.forgotten),
+            changed,
+        };
+        cx.emit(Event::Fetching { connection: fetcher.connection, partitions: &fetcher.members });
+        (fetcher.connection, Message { generation: fetcher.generation, body: Body::Fetch(request) })
+    }
+
+    /// For scripts: the next fetch of each idle fetcher whose leader passes `is_awake`.
+    pub fn take_fetches(
+        &mut self,
+        is_awake: impl Fn(BrokerId) -> bool,
+        cx: &mut Context<'_>,
+    ) -> Vec<(ConnectionId, Message)> {
+        let is_ready =
+            |fetcher: &Fetcher| !fetcher.is_busy && !fetcher.members.is_empty() && is_awake(fetcher.leader);
+        let all = (0..self.process.fetchers.len() as u16).map(FetcherIndex);
+        let ready: Vec<_> = all.filter(|&id| is_ready(&self.process.fetchers[id])).collect();
+        ready.into_iter().map(|id| self.next_fetch(id, cx)).collect()
+    }
+
+    pub(super) fn on_fetch_response(
+        &mut self,
+        connection: ConnectionId,
+        generation: Generation,
+        results: Vec<FetchResult>,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(id) = self.fetcher_on(connection, generation) else { return };
+        for result in results.iter().filter(|result| matches!(result.outcome, FetchOutcome::Records(_))) {
+            let index = self.index_of(result.partition, cx);
+            if self.replicas[index].is_at(id, Stage::Fetching) {
+                self.replicas[index].replicate((result.term, result.records()), result.high_watermark, cx);
+                self.process.fetchers[id].changed.extend((result.records() > 0).then_some(index));
+            }
+        }
+        for result in
+            results.iter().rev().filter(|result| !matches!(result.outcome, FetchOutcome::Records(_)))
+        {
+            let index = self.index_of(result.partition, cx);
+            if self.replicas[index].is_at(id, Stage::Fetching) {
+                self.on_fetch_refused(id, index, result, cx);
+            }
+        }
+        cx.arena.results.put(results);
+        self.process.fetchers[id].is_busy = false;
+        self.send_next(id, cx);
+    }
+
+    fn on_fetch_refused(
+        &mut self,
+        id: FetcherIndex,
+        index: ReplicaIndex,
+        result: &FetchResult,
+        cx: &mut Context<'_>,
+    ) {
+        let (replica, fetcher) = (&mut self.replicas[index], &mut self.process.fetchers[id]);
+        match result.outcome {
+            FetchOutcome::Records(_) => {}
+            FetchOutcome::Diverged(known) => {
+                let to = replica.cut_for(Some(known), cx).to;
+                if cx.has(Defect::Kafka14704) {
+                    let (before, mut log) = (replica.log(), replica.log());
+                    log.append(0, result.high_watermark);
+                    replica.state.set_log(log);
+                    // If it rises, the truncation lowers it again before anyone can see it.
+                    if log.high_watermark < before.high_watermark {
+                        cx.emit(Event::FollowerLog { replica, before });
+                    }
+                }
+                fetcher.changed.push(index);
+                let defect = (!cx.config.fences_followers()).then_some(Defect::Kip320FirstTry);
+                self.truncate(index, to, Removal::Truncation(defect), cx);
+            }
+            FetchOutcome::Error(error) => {
+                fetcher.members.retain(|&member| member != replica.partition);
+                fetcher.forgotten.push(replica.partition);
+                self.on_error(id, index, (error, result.leader_epoch), cx);
+            }
+        }
+    }
+
+    /// The leader has refused a request that named `leader_epoch`.
+    fn on_error(
+        &mut self,
+        id: FetcherIndex,
+        index: ReplicaIndex,
+        (error, leader_epoch): (FetchError, i32),
+        cx: &mut Context<'_>,
+    ) {
+        let (replica, fetcher) = (&mut self.replicas[index], &mut self.process.fetchers[id]);
+        match error {
+            FetchError::OffsetOutOfRange => {
+                replica.set_stage(Stage::Joining, Some(Query::LogEnd));
+                fetcher.joining.push(index);
+            }
+            FetchError::FencedLeaderEpoch if replica.leader_epoch == leader_epoch => {
+                replica.set_stage(Stage::Failed, None)
+            }
+            FetchError::Unusable => {
+                replica.set_stage(Stage::Failed, None);
+                cx.emit(Event::Stalled(replica.partition, Defect::Kafka12996));
+            }
+            _ => {
+                let until = cx.now + cx.config.settings.replica_fetch_backoff;
+                replica.set_stage(Stage::Joining, replica.query());
+                fetcher.delayed.push((until, index));
+                self.start_fetcher(id, until, cx);
+            }
+        }
+    }
+
+    pub(super) fn on_offsets_response(
+        &mut self,
+        connection: ConnectionId,
+        generation: Generation,
+        results: Vec<(OffsetQuery, Result<OffsetResult, FetchError>)>,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(id) = self.fetcher_on(connection, generation) else { return };
+        self.process.fetchers[id].asking.clear();
+        for (query, result) in results {
+            let index = self.index_of(query.partition, cx);
+            match result {
+                _ if !self.replicas[index].is_at(id, Stage::Asking) => {}
+                Err(error) => self.on_error(id, index, (error, query.leader_epoch), cx),
+                Ok(result) if self.reconcile(id, index, &result, cx) => {}
+                Ok(_) => return self.halt(cx),
+            }
+        }
+        let fetcher = &mut self.process.fetchers[id];
+        (fetcher.is_busy, fetcher.has_asked) = (false, !fetcher.joining.is_empty());
+        self.resume_fetcher(id, cx);
+    }
+
+    /// Truncates by the leader's response. Returns `false` if the broker must halt.
+    fn reconcile(
+        &mut self,
+        id: FetcherIndex,
+        index: ReplicaIndex,
+        result: &OffsetResult,
+        cx: &mut Context<'_>,
+    ) -> bool {
+        let replica = &self.replicas[index];
+        let asked_for_epoch = replica.query() == Some(Query::EndOfEpoch);
+        let done = |to| Cut { to, ask_next: None };
+        let Cut { to, ask_next } = match result.log_end_offset {
+            _ if asked_for_epoch => replica.cut_for(result.end_of_epoch, cx),
+            // The leader's log has grown past the follower's since the error.
+            end if end >= replica.state.log_end_offset() => {
+                done(if cx.has(Defect::Kafka2143) { 0 } else { Offset::MAX })
+            }
+            _ if cx.has(Defect::Kafka3410) && !cx.config.settings.unclean_leader_election => return false,
+            end => done(end),
+        };
+        let defect = match cx.config.profile.follower_truncation {
+            _ if !asked_for_epoch && to == 0 && result.log_end_offset > 0 => Some(Defect::Kafka2143),
+            _ if cx.config.fences_followers() => None,
+            FollowerTruncation::ToHighWatermark => Some(Defect::Kafka1211),
+            _ if asked_for_epoch && result.end_of_epoch.is_none() => Some(Defect::Kafka7415),
+            FollowerTruncation::EpochEnd if asked_for_epoch => Some(Defect::Kafka6361),
+            _ => Some(Defect::Kafka7395),
+        };
+        self.truncate(index, to, Removal::Truncation(defect), cx);
+        let (replica, fetcher) = (&mut self.replicas[index], &mut self.process.fetchers[id]);
+        let asks_again = ask_next.is_some_and(|epoch| epoch != NO_EPOCH);
+        replica.set_stage(Stage::Joining, asks_again.then_some(Query::EndOfEpoch));
+        fetcher.joining.push(index);
+        if !asks_again {
+            replica.skip_deleted(result, cx);
+            if let Some(rule) = defect {
+                cx.emit(Event::Reconciled { replica, leader: fetcher.leader, rule });
+            }
+        }
+        true
+    }
+
+    /// The leader's broker has closed or refused a connection.
+    ///
+    /// The fetcher waits for two backoffs: one for its partitions, and one because it has none left to ask for. A new
+    /// partition wakes it earlier.
+    pub(super) fn on_fetcher_disconnected(
+        &mut self,
+        connection: ConnectionId,
+        generation: Generation,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(id) = self.fetcher_on(connection, generation) else { return };
+        let members =
+            self.process.fetchers[id].members.iter().map(|&partition| self.index_of(partition, cx)).collect();
+        let fetcher = &mut self.process.fetchers[id];
+        fetcher.asking.iter().for_each(|&index| {
+            let replica = &mut self.replicas[index];
+            replica.set_stage(Stage::Joining, replica.query());
+        });
+        fetcher.joining.append(&mut fetcher.asking);
+        fetcher.forgotten.clear();
+        fetcher.generation = cx.effects.connect(fetcher.leader, fetcher.number).1;
+        (fetcher.changed, fetcher.has_asked) = (members, false);
+        if std::mem::take(&mut fetcher.is_busy) {
+            fetcher.timers.advance();
+            self.start_fetcher(id, cx.now + cx.config.settings.replica_fetch_backoff * 2, cx);
+        }
+    }
+}

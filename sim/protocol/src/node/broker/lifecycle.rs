@@ -1,0 +1,306 @@
+//! A broker's process starts, registers with the controller or ZooKeeper, sends heartbeats, and stops.
+
+use super::{Broker, BrokerTimer, Process, Replica};
+use crate::controller::ControllerRules;
+use crate::controller::kraft::{
+    BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError, HeartbeatAnswer,
+};
+use crate::node::{Body, BrokerChangeKind, ConnectionId, Context, Delay, Event, Message, Removal};
+use crate::profile::Defect;
+use crate::time::{SimDuration, SimTime};
+use crate::{FollowerLog, Offset};
+
+/// The time between heartbeats while a starting broker catches up with the metadata.
+const STARTING_HEARTBEATS: SimDuration = SimDuration::from_millis(10);
+/// From the first heartbeat of a controlled shutdown to the second.
+const SHUTDOWN_HEARTBEAT: SimDuration = SimDuration::from_millis(50);
+/// From the response that a broker is unfenced until it accepts connections. Fitted: recorded brokers took 16 to 80 ms.
+const PORTS_OPEN: SimDuration = SimDuration::from_millis(20);
+/// From the death of a process until its connections close. Fitted: recorded producers lost the requests of 60 to 100 ms.
+const KILLED_CLOSES: SimDuration = SimDuration::from_millis(60);
+const FIRST_BACKOFF_MS: u64 = 100;
+
+/// What a process that dies leaves on the disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Disk<'a> {
+    Kept,
+    /// After a power loss: the end of each replica's log.
+    Flushed(&'a [Offset]),
+    Empty,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Lifecycle {
+    is_running: bool,
+    pub is_serving: bool,
+    pub epoch: Option<BrokerEpoch>,
+    pub has_loaded_logs: bool,
+    is_caught_up: bool,
+    is_stopping: bool,
+    /// The controller has responded that the shutdown must wait.
+    was_told_to_wait: bool,
+    restart_after: Option<SimDuration>,
+    /// The number of the latest heartbeat.
+    heartbeat: u32,
+    awaits_heartbeat: bool,
+    /// When it last heard from ZooKeeper, and whether it has given up that connection.
+    heard_at: SimTime,
+    is_reconnecting: bool,
+    failures: u32,
+}
+
+impl Lifecycle {
+    pub fn running(epoch: BrokerEpoch) -> Self {
+        Lifecycle {
+            is_running: true,
+            is_serving: true,
+            epoch: Some(epoch),
+            has_loaded_logs: true,
+            is_caught_up: true,
+            ..Lifecycle::default()
+        }
+    }
+
+    /// The wait after a failure. It doubles up to the session timeout.
+    fn backoff(&mut self, cx: &Context<'_>) -> SimDuration {
+        let wait = SimDuration::from_millis(FIRST_BACKOFF_MS << self.failures.min(16));
+        self.failures += 1;
+        wait.min(cx.config.settings.session_timeout)
+    }
+}
+
+impl Broker {
+    /// Sets the timers of a broker that runs from the start.
+    pub fn begin(&mut self, first_heartbeat: SimTime, cx: &mut Context<'_>) {
+        self.set_timer(first_heartbeat, BrokerTimer::Heartbeat, cx);
+        self.set_timer(
+            cx.now + cx.config.settings.high_watermark_checkpoint_interval,
+            BrokerTimer::Checkpoint,
+            cx,
+        );
+    }
+
+    pub(super) fn start(&mut self, cx: &mut Context<'_>) {
+        self.process.lifecycle.is_running = true;
+        cx.emit(Event::Process(self.id, BrokerChangeKind::Started));
+        let registers = cx.now + cx.effects.draw(Delay::Startup);
+        let recovery = cx.effects.draw(Delay::Recovery);
+        let loaded = if self.clean_epoch.is_some() { registers } else { registers + recovery };
+        // With ZooKeeper it registers when it has loaded its logs.
+        if !cx.has_zookeeper() {
+            self.set_timer(registers, BrokerTimer::Register, cx);
+        }
+        self.set_timer(loaded, BrokerTimer::LogsLoaded, cx);
+        self.set_timer(
+            loaded + cx.config.settings.high_watermark_checkpoint_interval,
+            BrokerTimer::Checkpoint,
+            cx,
+        );
+    }
+
+    pub(super) fn on_logs_loaded(&mut self, cx: &mut Context<'_>) {
+        self.process.lifecycle.has_loaded_logs = true;
+        cx.emit(Event::LogsLoaded(self.id));
+        self.apply_metadata(cx);
+        if cx.has_zookeeper() {
+            self.register(cx);
+        }
+        self.send_heartbeat(cx);
+    }
+
+    pub(super) fn register(&mut self, cx: &mut Context<'_>) {
+        let (broker, incarnation, previous_epoch) = (self.id, self.incarnation.0.into(), self.clean_epoch);
+        self.send_to_controller(
+            Body::Register(BrokerRegistration { broker, incarnation, previous_epoch }),
+            cx,
+        );
+        if self.process.lifecycle.failures == 0 && !cx.has_zookeeper() {
+            self.fetch_metadata(cx);
+        }
+    }
+
+    pub(super) fn on_registered(
+        &mut self,
+        response: Result<BrokerEpoch, ControllerError>,
+        cx: &mut Context<'_>,
+    ) {
+        let lifecycle = &mut self.process.lifecycle;
+        let Ok(epoch) = response else {
+            let wait = match cx.config.profile.controller {
+                ControllerRules::Kraft(_) => lifecycle.backoff(cx),
+                ControllerRules::ZooKeeper(rules) if rules.waits_for_old_session => {
+                    cx.config.settings.session_timeout
+                }
+                // The process ends, and is started again.
+                ControllerRules::ZooKeeper(_) => cx.effects.draw(Delay::Startup),
+            };
+            return self.set_timer(cx.now + wait, BrokerTimer::Register, cx);
+        };
+        (lifecycle.epoch, lifecycle.failures, lifecycle.heard_at) = (Some(epoch), 0, cx.now);
+        if cx.has_zookeeper() {
+            // The controller sends every role anew.
+            self.process.metadata.needs_snapshot = true;
+            self.fetch_metadata(cx);
+        }
+        self.send_heartbeat(cx);
+    }
+
+    /// Sends a heartbeat, unless one is in flight.
+    pub(super) fn send_heartbeat(&mut self, cx: &mut Context<'_>) {
+        let (want_fence, metadata_offset) = (!self.has_roles(), self.process.metadata.offset());
+        let lifecycle = &mut self.process.lifecycle;
+        let Some(epoch) = lifecycle.epoch.filter(|_| !lifecycle.awaits_heartbeat) else { return };
+        // A ZooKeeper client looks for another connection after two of the three pings of a session.
+        let gives_up =
+            cx.has_zookeeper() && cx.now > lifecycle.heard_at + cx.config.settings.heartbeat_interval * 2;
+        if gives_up && !std::mem::replace(&mut lifecycle.is_reconnecting, true) {
+            return self.set_timer(cx.now + cx.effects.draw(Delay::Reconnect), BrokerTimer::Heartbeat, cx);
+        }
+        (lifecycle.heartbeat, lifecycle.awaits_heartbeat) = (lifecycle.heartbeat.wrapping_add(1), true);
+        let (number, want_shut_down) = (lifecycle.heartbeat, lifecycle.is_stopping);
+        let heartbeat =
+            BrokerHeartbeat { broker: self.id, epoch, metadata_offset, want_fence, want_shut_down };
+        self.send_to_controller(Body::Heartbeat { number, heartbeat }, cx);
+        self.set_timer(cx.now + cx.config.settings.session_timeout / 2, BrokerTimer::HeartbeatTimeout, cx);
+    }
+
+    pub(super) fn on_heartbeat_timeout(&mut self, cx: &mut Context<'_>) {
+        let lifecycle = &mut self.process.lifecycle;
+        if std::mem::take(&mut lifecycle.awaits_heartbeat) {
+            let at = cx.now + lifecycle.backoff(cx);
+            self.set_timer(at, BrokerTimer::Heartbeat, cx);
+        }
+    }
+
+    pub(super) fn on_heartbeat_response(
+        &mut self,
+        number: u32,
+        response: Result<HeartbeatAnswer, ControllerError>,
+        cx: &mut Context<'_>,
+    ) {
+        let is_ready = self.has_roles();
+        let lifecycle = &mut self.process.lifecycle;
+        if !lifecycle.awaits_heartbeat || lifecycle.heartbeat != number {
+            return;
+        }
+        (lifecycle.heard_at, lifecycle.is_reconnecting) = (cx.now, false);
+        if cx.has_zookeeper() && response == Err(ControllerError::StaleBrokerEpoch) {
+            lifecycle.awaits_heartbeat = false;
+            return self.register(cx);
+        }
+        let Ok(response) = response else { return self.on_heartbeat_timeout(cx) };
+        (lifecycle.awaits_heartbeat, lifecycle.failures) = (false, 0);
+        lifecycle.is_caught_up |= response.is_caught_up;
+        if response.should_shut_down && lifecycle.is_stopping {
+            self.write_checkpoints(cx);
+            let epoch = self.process.lifecycle.epoch;
+            return self.stop(epoch, Disk::Kept, cx);
+        }
+        let interval = if !lifecycle.is_caught_up || (is_ready && response.is_fenced) {
+            STARTING_HEARTBEATS
+        } else if lifecycle.is_stopping && !std::mem::replace(&mut lifecycle.was_told_to_wait, true) {
+            SHUTDOWN_HEARTBEAT
+        } else {
+            cx.config.settings.heartbeat_interval
+        };
+        let opens_early = !cx.config.profile.opens_ports_when_unfenced && is_ready;
+        if (!response.is_fenced || opens_early) && !lifecycle.is_serving {
+            self.set_timer(
+                if opens_early { cx.now } else { cx.now + PORTS_OPEN },
+                BrokerTimer::OpenPorts,
+                cx,
+            );
+        }
+        self.set_timer(cx.now + interval, BrokerTimer::Heartbeat, cx);
+    }
+
+    pub(super) fn open_ports(&mut self, cx: &mut Context<'_>) {
+        if !std::mem::replace(&mut self.process.lifecycle.is_serving, true) {
+            cx.emit(Event::PortsOpened(self.id));
+        }
+    }
+
+    /// Begins a controlled shutdown. Returns whether the broker was running, and not stopping yet.
+    pub fn shut_down(&mut self, restart_after: Option<SimDuration>, cx: &mut Context<'_>) -> bool {
+        let lifecycle = &mut self.process.lifecycle;
+        let begins = lifecycle.is_running && !lifecycle.is_stopping;
+        if begins {
+            (lifecycle.is_stopping, lifecycle.restart_after) = (true, restart_after);
+            self.send_heartbeat(cx);
+        }
+        begins
+    }
+
+    /// Kills the process. Returns whether there was one.
+    pub fn crash(
+        &mut self,
+        disk: Disk<'_>,
+        restart_after: Option<SimDuration>,
+        cx: &mut Context<'_>,
+    ) -> bool {
+        let is_running = self.process.lifecycle.is_running;
+        if is_running {
+            self.process.lifecycle.restart_after = restart_after;
+            self.stop(None, disk, cx);
+        }
+        is_running
+    }
+
+    /// Stops for good, because its log is longer than its leader's (KAFKA-3410).
+    pub(super) fn halt(&mut self, cx: &mut Context<'_>) {
+        self.crash(Disk::Kept, None, cx);
+        cx.emit(Event::Process(self.id, BrokerChangeKind::Halted));
+        self.replicas
+            .iter()
+            .for_each(|replica| cx.emit(Event::Stalled(replica.partition, Defect::Kafka3410)));
+    }
+
+    fn stop(&mut self, clean_epoch: Option<BrokerEpoch>, disk: Disk<'_>, cx: &mut Context<'_>) {
+        let process: Process = std::mem::take(&mut self.process);
+        self.clean_epoch = clean_epoch;
+        self.incarnation.advance();
+        let closed = Message { generation: self.incarnation, body: Body::Closed };
+        cx.effects.notify(ConnectionId::to_controller(self.id), closed);
+        let closes_at = if clean_epoch.is_some() { cx.now } else { cx.now + KILLED_CLOSES };
+        process.producers.disconnect(closes_at, cx);
+        cx.emit(Event::Process(self.id, BrokerChangeKind::Stopped));
+        for index in self.indices() {
+            self.replicas[index].readers.clear();
+            self.replicas[index].waiters.clear();
+            self.resign(index, cx);
+            let (kept, reason) = match disk {
+                Disk::Kept => (Offset::MAX, Removal::PowerLoss),
+                Disk::Flushed(ends) => (ends[index.index()], Removal::PowerLoss),
+                Disk::Empty => (0, Removal::DiskLoss),
+            };
+            self.truncate(index, kept, reason, cx);
+            self.replicas[index].reload(cx);
+        }
+        if let Some(wait) = process.lifecycle.restart_after {
+            self.set_timer(cx.now + wait, BrokerTimer::Start, cx);
+        }
+    }
+
+    pub(super) fn write_checkpoints(&mut self, cx: &mut Context<'_>) {
+        cx.emit(Event::Checkpointed(self.id));
+        self.replicas.iter_mut().for_each(|replica| replica.checkpoint = replica.state.high_watermark());
+    }
+}
+
+impl Replica {
+    /// Forgets all that is not on the disk.
+    fn reload(&mut self, cx: &mut Context<'_>) {
+        let (before, Replica { term, checkpoint, deleted_below, local_start_offset, .. }) =
+            (self.log(), &*self);
+        *self = Replica {
+            term: *term,
+            checkpoint: *checkpoint,
+            deleted_below: *deleted_below,
+            local_start_offset: *local_start_offset,
+            ..Replica::new(self.partition, self.slot(), cx.config, cx.clock())
+        };
+        self.state
+            .set_log(FollowerLog { high_watermark: self.checkpoint.min(before.log_end_offset), ..before });
+        cx.emit(Event::FollowerLog { replica: self, before });
+    }
+}

@@ -1,0 +1,212 @@
+//! A broker applies metadata: each replica leads, follows, or continues with another ISR.
+
+use super::replica::Tenure;
+use super::{Broker, Replica};
+use crate::controller::kraft::{BrokerEpoch, PartitionState};
+use crate::controller::{BrokerId, PartitionIndex};
+use crate::node::{Body, Context, Event, MetadataUpdate, Removal, ReplicaIndex, Trust};
+use crate::profile::Defect;
+use crate::{Offset, ProduceError, ReplicaSet};
+use std::collections::BTreeMap;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Metadata {
+    /// The last record that it has received.
+    received: Option<Offset>,
+    /// It has registered with ZooKeeper again, and waits for all its roles.
+    pub needs_snapshot: bool,
+    /// The latest state of each partition, until the broker can take roles.
+    pending: BTreeMap<PartitionIndex, PartitionState>,
+    /// By broker: its epoch, if it may join ISRs.
+    pub active: Vec<Option<BrokerEpoch>>,
+}
+
+impl Metadata {
+    pub fn applied(offset: Offset, epochs: &[BrokerEpoch]) -> Self {
+        Metadata {
+            received: Some(offset),
+            active: epochs.iter().copied().map(Some).collect(),
+            ..Metadata::default()
+        }
+    }
+
+    pub fn offset(&self) -> Offset {
+        self.received.unwrap_or(-1)
+    }
+}
+
+impl Broker {
+    /// The version of the metadata that it gives to clients.
+    pub fn metadata_version(&self) -> u32 {
+        self.process.metadata.offset().max(0) as u32
+    }
+
+    /// A starting broker takes roles when it has its logs and the metadata. In KRaft that can be before it may register,
+    /// as recorded brokers show.
+    pub(super) fn has_roles(&self) -> bool {
+        let metadata = &self.process.metadata;
+        self.process.lifecycle.has_loaded_logs && metadata.received.is_some() && !metadata.needs_snapshot
+    }
+
+    pub(super) fn fetch_metadata(&self, cx: &mut Context<'_>) {
+        let metadata = &self.process.metadata;
+        self.send_to_controller(
+            Body::FetchMetadata(metadata.received.filter(|_| !metadata.needs_snapshot)),
+            cx,
+        );
+    }
+
+    pub(super) fn on_metadata(&mut self, update: MetadataUpdate, cx: &mut Context<'_>) {
+        let had_roles = self.has_roles();
+        let metadata = &mut self.process.metadata;
+        let was_awaited = update.is_snapshot && std::mem::take(&mut metadata.needs_snapshot);
+        let known = if was_awaited { -1 } else { metadata.offset() };
+        metadata.received = Some(update.offset.max(known));
+        metadata.active.resize(cx.config.brokers, None);
+        let mut have_brokers_changed = false;
+        for &(_, broker, epoch) in update.brokers.iter().filter(|(offset, ..)| *offset > known) {
+            (metadata.active[broker], have_brokers_changed) = (epoch, true);
+        }
+        let changes = update.partitions.into_iter().filter(|(offset, ..)| *offset > known);
+        if had_roles {
+            // Roles are decided by what the whole update says of the brokers.
+            self.indices().filter(|_| have_brokers_changed).for_each(|index| self.update_eligible(index, cx));
+            changes.for_each(|(_, partition, state)| self.apply_partition(partition, &state, cx));
+        } else {
+            metadata.pending.extend(changes.map(|(_, partition, state)| (partition, state)));
+            self.apply_metadata(cx);
+        }
+        if !update.is_pushed {
+            self.fetch_metadata(cx);
+        }
+    }
+
+    /// Takes the roles that have waited for the broker to start.
+    pub(super) fn apply_metadata(&mut self, cx: &mut Context<'_>) {
+        if self.has_roles() {
+            for (partition, state) in std::mem::take(&mut self.process.metadata.pending) {
+                self.apply_partition(partition, &state, cx);
+            }
+        }
+    }
+
+    fn apply_partition(&mut self, partition: PartitionIndex, state: &PartitionState, cx: &mut Context<'_>) {
+        let index = self.index_of(partition, cx);
+        let replica = &mut self.replicas[index];
+        if state.partition_epoch < replica.partition_epoch {
+            return;
+        }
+        // With ZooKeeper a replica that is removed continues until it has also left the ISR.
+        if !state.replicas.contains(&self.id) && !state.isr.contains(&self.id) {
+            return self.delete_replica(index, cx);
+        }
+        let (is_repeated, old_epoch) =
+            (state.partition_epoch == replica.partition_epoch, replica.leader_epoch);
+        let (is_new_epoch, leads) = (state.leader_epoch > old_epoch, state.leader == Some(self.id));
+        // With ZooKeeper a leader learns of its own changes only from their responses.
+        if !is_new_epoch && cx.has_zookeeper() {
+            return self.update_eligible(index, cx);
+        }
+        // A new leader fails if its high watermark is not in its local log.
+        let high_watermark = replica.state.high_watermark().max(replica.deleted_below);
+        if leads && cx.has(Defect::Kafka16452) && high_watermark < replica.local_start_offset {
+            cx.emit(Event::Stalled(partition, Defect::Kafka16452));
+            return self.stop_fetching(index, cx);
+        }
+        self.activate_readers(index, cx);
+        let replica = &mut self.replicas[index];
+        (replica.leader_epoch, replica.partition_epoch) = (state.leader_epoch, state.partition_epoch);
+        let [isr, replicas] =
+            [&state.isr, &state.replicas].map(|list| cx.config.partitions[partition].slots(list));
+        if leads && is_new_epoch {
+            self.stop_fetching(index, cx);
+            self.lead(index, isr, replicas, cx);
+        } else if leads {
+            if let Some(slot) = replica.proposed_member().filter(|_| is_repeated) {
+                replica.tenure.forgotten.insert(slot);
+                let (from, trust) = (replica.state.high_watermark(), Trust::ForgottenProposal);
+                cx.emit(Event::CountedOn { replica, slot, from, to: Offset::MAX, trust });
+            }
+            replica.state.set_replicas(replicas);
+            self.update_eligible(index, cx);
+            self.commit_isr(index, isr, cx);
+        } else if is_new_epoch && !self.keeps_following(index, state.leader, old_epoch, cx) {
+            self.resign(index, cx);
+            self.stop_fetching(index, cx);
+            if let Some(leader) =
+                state.leader.filter(|&leader| self.process.metadata.active[leader].is_some())
+            {
+                self.follow(index, leader, cx);
+            }
+        }
+    }
+
+    /// Up to Kafka 2.0 a follower that learns of a new epoch of the same leader changes nothing. From 2.0.1 on it does
+    /// so only if it has missed no epoch (KAFKA-7164).
+    fn keeps_following(
+        &self,
+        index: ReplicaIndex,
+        leader: Option<BrokerId>,
+        old_epoch: i32,
+        cx: &mut Context<'_>,
+    ) -> bool {
+        let replica = &self.replicas[index];
+        let has_missed_none = cx.has(Defect::Kafka7164) || old_epoch + 1 >= replica.leader_epoch;
+        let same = leader.filter(|&leader| self.fetches_from(index) == Some(leader));
+        let kept = same.filter(|_| has_missed_none && !cx.config.fences_followers());
+        kept.inspect(|&leader| cx.emit(Event::Reconciled { replica, leader, rule: Defect::Kafka7164 }))
+            .is_some()
+    }
+
+    /// Begins to lead in the replica's epoch.
+    fn lead(&mut self, index: ReplicaIndex, isr: ReplicaSet, replicas: ReplicaSet, cx: &mut Context<'_>) {
+        let replica = &mut self.replicas[index];
+        let forgets_none = cx.has(Defect::Kafka1097) && replica.state.is_leading();
+        if !replica.state.is_leading() {
+            replica.tenure = Tenure::default();
+        }
+        replica.state.set_replicas(if forgets_none {
+            replicas.union(replica.state.replicas())
+        } else {
+            replicas
+        });
+        let from = replica.state.high_watermark();
+        replica.state.become_leader(replica.settings(cx), isr, cx.clock());
+        (replica.tenure.memory.members, replica.tenure.forgotten) = (isr, ReplicaSet::EMPTY);
+        replica.begin_term(replica.leader_epoch, &mut cx.arena.records);
+        self.update_eligible(index, cx);
+        cx.emit(Event::BecameLeader(&self.replicas[index]));
+        self.on_high_watermark(index, from, cx);
+        self.replicas[index].verify(cx);
+    }
+
+    /// Stops leading, if it leads. Requests that wait for the high watermark fail.
+    pub(super) fn resign(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) {
+        if !self.replicas[index].state.is_leading() {
+            return;
+        }
+        self.activate_readers(index, cx);
+        let replica = &mut self.replicas[index];
+        replica.state.become_follower();
+        replica.term = cx.arena.records.history.at(replica.term, replica.state.log_end_offset());
+        cx.emit(Event::Resigned(replica));
+        self.wake_consumers(index, cx);
+        while let Some(waiter) = self.replicas[index].waiters.pop_front() {
+            self.complete_batch(waiter.batch, Some(ProduceError::NotLeaderOrFollower), cx);
+        }
+    }
+
+    /// A reassignment has removed a replica.
+    fn delete_replica(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) {
+        self.resign(index, cx);
+        self.stop_fetching(index, cx);
+        let replica = &mut self.replicas[index];
+        let (readers, deleted_below) = (std::mem::take(&mut replica.readers), replica.deleted_below);
+        *replica = Replica {
+            readers,
+            deleted_below,
+            ..Replica::new(replica.partition, replica.slot(), cx.config, cx.clock())
+        };
+        cx.emit(Event::Deleted(replica, Removal::Reassignment));
+    }
+}

@@ -1,0 +1,219 @@
+//! A broker: its replicas, which survive a crash, and its process, which does not.
+//!
+//! Each file has one of its tasks: `lifecycle` (registration, heartbeats, stopping), `metadata` (roles), `isr`,
+//! `produce`, `session` and `fetch` (the leader's side of a fetch), `fetcher` (the follower's side), and `script`.
+
+mod fetch;
+mod fetcher;
+mod isr;
+mod lifecycle;
+mod metadata;
+mod produce;
+mod replica;
+mod script;
+mod session;
+
+pub use lifecycle::Disk;
+pub use replica::Replica;
+
+use super::{Body, ConnectionId, Context, FetcherIndex, Generation, Message, ReplicaIndex, Timer};
+use crate::controller::BrokerId;
+use crate::controller::kraft::BrokerEpoch;
+use crate::time::SimTime;
+
+#[derive(Clone, Debug)]
+pub struct Broker {
+    id: BrokerId,
+    /// Every replica that it has at some time, in the order of the partitions.
+    replicas: Vec<Replica>,
+    /// Its epoch when it last stopped cleanly.
+    clean_epoch: Option<BrokerEpoch>,
+    /// Counts its processes.
+    incarnation: Generation,
+    process: Process,
+}
+
+/// The memory of a broker.
+#[derive(Clone, Debug, Default)]
+struct Process {
+    lifecycle: lifecycle::Lifecycle,
+    metadata: metadata::Metadata,
+    proposals: isr::Proposals,
+    producers: produce::Connections,
+    sessions: ByConnection<session::Session>,
+    fetchers: Vec<fetcher::Fetcher>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BrokerTimer {
+    /// The process starts.
+    Start,
+    Register,
+    LogsLoaded,
+    Heartbeat,
+    HeartbeatTimeout,
+    OpenPorts,
+    Checkpoint,
+    /// It sends the ISR changes that the controller has not accepted yet.
+    AlterPartition,
+    /// A handler has spent its time on the current request of a connection.
+    ProduceHandled(ConnectionId, Generation),
+    FetchHandled(ConnectionId, Generation),
+    /// A waiting fetch may have reached its deadline.
+    FetchExpires(ConnectionId, Generation),
+    /// A fetcher sends its first fetch, or one after a backoff.
+    Fetch(FetcherIndex, Generation),
+}
+
+/// A value for some of the links.
+#[derive(Clone, Debug)]
+struct ByConnection<T> {
+    indices: Vec<Option<u32>>,
+    values: Vec<(ConnectionId, T)>,
+}
+
+impl<T> Default for ByConnection<T> {
+    fn default() -> Self {
+        ByConnection { indices: Vec::new(), values: Vec::new() }
+    }
+}
+
+impl<T> ByConnection<T> {
+    fn get(&self, connection: ConnectionId) -> Option<&T> {
+        Some(&self.values[(*self.indices.get(connection.index())?)? as usize].1)
+    }
+
+    fn get_mut(&mut self, connection: ConnectionId) -> Option<&mut T> {
+        Some(&mut self.values[(*self.indices.get(connection.index())?)? as usize].1)
+    }
+
+    fn entry(&mut self, connection: ConnectionId) -> &mut T
+    where
+        T: Default,
+    {
+        self.indices.resize(self.indices.len().max(connection.index() + 1), None);
+        let index = *self.indices[connection].get_or_insert_with(|| {
+            self.values.push((connection, T::default()));
+            self.values.len() as u32 - 1
+        });
+        &mut self.values[index as usize].1
+    }
+}
+
+impl Broker {
+    /// A broker that has run for long. Its replicas have their roles, its clients are connected, and it knows the
+    /// `epochs` of all brokers.
+    pub fn running(
+        id: BrokerId,
+        replicas: Vec<Replica>,
+        epochs: &[BrokerEpoch],
+        metadata_offset: crate::Offset,
+    ) -> Self {
+        let process = Process {
+            lifecycle: lifecycle::Lifecycle::running(epochs[id.index()]),
+            metadata: metadata::Metadata::applied(metadata_offset, epochs),
+            ..Process::default()
+        };
+        Broker { id, replicas, clean_epoch: None, incarnation: Generation::default(), process }
+    }
+
+    pub fn replicas(&self) -> &[Replica] {
+        &self.replicas
+    }
+
+    pub fn replica(&self, index: ReplicaIndex) -> &Replica {
+        &self.replicas[index]
+    }
+
+    pub fn incarnation(&self) -> Generation {
+        self.incarnation
+    }
+
+    /// Whether it accepts connections.
+    pub fn is_serving(&self) -> bool {
+        self.process.lifecycle.is_serving
+    }
+
+    pub fn on_message(&mut self, connection: ConnectionId, message: Message, cx: &mut Context<'_>) {
+        let Message { generation, body } = message;
+        match body {
+            Body::Produce(request) => self.on_produce(connection, generation, request, cx),
+            Body::Fetch(request) => self.on_fetch(connection, generation, request, cx),
+            Body::FetchResponse(response) => {
+                self.on_fetch_response(connection, generation, response.results, cx)
+            }
+            Body::Withdraw { partition, fetch } => {
+                self.on_withdraw(connection, generation, (partition, fetch), cx)
+            }
+            Body::Offsets(queries) => self.on_offsets(connection, generation, queries, cx),
+            Body::OffsetsResponse(results) => self.on_offsets_response(connection, generation, results, cx),
+            Body::Connect if self.is_serving() => {
+                self.process.producers.open(connection, generation);
+                cx.respond(connection, Message { generation, body: Body::Connected });
+            }
+            Body::Connect => cx.respond(connection, Message { generation, body: Body::Closed }),
+            Body::Closed => {
+                self.process.producers.close(connection, generation);
+                self.close_session(connection, cx);
+                self.on_fetcher_disconnected(connection, generation, cx);
+            }
+            Body::Metadata if self.is_serving() => {
+                let body = Body::MetadataResponse(self.metadata_version());
+                cx.respond(connection, Message { generation, body });
+            }
+            // The rest comes from the controller.
+            _ if generation != self.incarnation => {}
+            Body::RegisterResponse(response) => self.on_registered(response, cx),
+            Body::HeartbeatResponse { number, response } => self.on_heartbeat_response(number, response, cx),
+            Body::AlterPartitionResponse(results) => self.on_altered(results, cx),
+            Body::MetadataUpdate(update) => self.on_metadata(*update, cx),
+            _ => {}
+        }
+        self.take_next_requests(cx);
+    }
+
+    /// `incarnation` is the process that set the timer.
+    pub fn on_timer(&mut self, incarnation: Generation, timer: BrokerTimer, cx: &mut Context<'_>) {
+        match timer {
+            _ if incarnation != self.incarnation => {}
+            BrokerTimer::Start => self.start(cx),
+            BrokerTimer::Register => self.register(cx),
+            BrokerTimer::LogsLoaded => self.on_logs_loaded(cx),
+            BrokerTimer::Heartbeat => self.send_heartbeat(cx),
+            BrokerTimer::HeartbeatTimeout => self.on_heartbeat_timeout(cx),
+            BrokerTimer::OpenPorts => self.open_ports(cx),
+            BrokerTimer::Checkpoint => {
+                self.write_checkpoints(cx);
+                self.set_timer(cx.now + cx.config.settings.high_watermark_checkpoint_interval, timer, cx);
+            }
+            BrokerTimer::AlterPartition => self.send_proposals(cx),
+            BrokerTimer::ProduceHandled(connection, generation) => {
+                self.on_produce_handled((connection, generation), cx)
+            }
+            BrokerTimer::FetchHandled(connection, generation) => self.serve_fetch(connection, generation, cx),
+            BrokerTimer::FetchExpires(connection, generation) => {
+                self.on_fetch_expires(connection, generation, cx)
+            }
+            BrokerTimer::Fetch(fetcher, generation) => self.on_fetch_timer(fetcher, generation, cx),
+        }
+        self.take_next_requests(cx);
+    }
+
+    fn set_timer(&self, at: SimTime, timer: BrokerTimer, cx: &mut Context<'_>) {
+        cx.effects.set_timer(at, Timer::Broker(self.incarnation, timer));
+    }
+
+    fn send_to_controller(&self, body: Body, cx: &mut Context<'_>) {
+        cx.effects
+            .request(ConnectionId::to_controller(self.id), Message { generation: self.incarnation, body });
+    }
+
+    fn indices(&self) -> impl Iterator<Item = ReplicaIndex> + use<> {
+        (0..self.replicas.len() as u32).map(ReplicaIndex)
+    }
+
+    /// Its replica of a partition. Messages name only partitions of which it has one at some time.
+    fn index_of(&self, partition: crate::controller::PartitionIndex, cx: &Context<'_>) -> ReplicaIndex {
+        cx.config.partitions[partition].replica_on(self.id).expect("the broker hosts the partition")
+    }
+}

@@ -1,0 +1,350 @@
+//! A broker handles produce requests: it appends, waits for the high watermark, and responds.
+//!
+//! It handles one request of a connection at a time, and reads the next when it has responded.
+
+use super::{Broker, BrokerTimer, ByConnection};
+use crate::client::{RequestKind, Verdict};
+use crate::controller::PartitionIndex;
+use crate::node::{
+    AppendSource, Body, ConnectionId, Context, Event, Generation, Message, ProduceBatch, ProduceRequest,
+    ReplicaIndex,
+};
+use crate::profile::FetchAnswer;
+use crate::records::BatchSize;
+use crate::time::SimTime;
+use crate::{Acks, Offset, ProduceError, TermId};
+use std::collections::VecDeque;
+
+/// One TCP connection.
+type Socket = (ConnectionId, Generation);
+
+/// A batch of the current request of a connection.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct BatchId(Socket, usize);
+
+/// A batch that waits for the high watermark to reach `end`.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Waiter {
+    pub batch: BatchId,
+    end: Offset,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Connection {
+    generation: Generation,
+    /// After the client has closed it: how many more requests the broker reads from its socket buffer.
+    reads_left: Option<u8>,
+    current: Option<ProduceRequest>,
+    /// The batches of the current request that have no outcome yet.
+    undecided: usize,
+    queue: VecDeque<ProduceRequest>,
+}
+
+/// The connections of all clients.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Connections {
+    /// For each link: closed connections that are still busy, and the latest one.
+    links: ByConnection<Vec<Connection>>,
+    /// Connections whose next request can be read.
+    ready: Vec<Socket>,
+}
+
+impl Connections {
+    fn get(&mut self, (link, generation): Socket) -> Option<&mut Connection> {
+        self.links.get_mut(link)?.iter_mut().rfind(|connection| connection.generation == generation)
+    }
+
+    pub fn open(&mut self, link: ConnectionId, generation: Generation) {
+        self.links.entry(link).push(Connection { generation, ..Connection::default() });
+    }
+
+    /// Messages on a link arrive in order, so no more can come on the connections before this one.
+    fn forget_before(&mut self, (link, generation): Socket) {
+        let mut is_older = true;
+        self.links.entry(link).retain(|own| {
+            is_older &= own.generation != generation;
+            !is_older || own.current.is_some() || !own.queue.is_empty()
+        });
+    }
+
+    pub fn close(&mut self, link: ConnectionId, generation: Generation) {
+        if let Some(connection) = self.get((link, generation)) {
+            connection.reads_left = Some(connection.current.is_none().into());
+        }
+    }
+
+    /// The process ends. Its clients hear of it at `closes_at`.
+    pub fn disconnect(mut self, closes_at: SimTime, cx: &mut Context<'_>) {
+        self.links.values.sort_by_key(|(link, _)| *link);
+        for (link, connections) in self.links.values {
+            for Connection { generation, reads_left, current, queue, .. } in connections {
+                if reads_left.is_none() {
+                    cx.effects.respond(link, Message { generation, body: Body::Closed }, closes_at);
+                }
+                current.iter().chain(&queue).for_each(|request| cx.emit(Event::ProduceDropped(request)));
+            }
+        }
+    }
+}
+
+impl Broker {
+    /// A client is connected from the start.
+    pub fn accept(&mut self, link: ConnectionId) {
+        self.process.producers.open(link, Generation::default());
+    }
+
+    pub(super) fn on_produce(
+        &mut self,
+        link: ConnectionId,
+        generation: Generation,
+        request: ProduceRequest,
+        cx: &mut Context<'_>,
+    ) {
+        if self.process.producers.get((link, generation)).is_some() {
+            self.process.producers.forget_before((link, generation));
+        }
+        match self.process.producers.get((link, generation)) {
+            None => cx.emit(Event::ProduceDropped(&request)),
+            Some(connection) if connection.current.is_some() => {
+                cx.emit(Event::ProduceQueued(&request));
+                connection.queue.push_back(request);
+            }
+            Some(_) => self.read_request((link, generation), request, cx),
+        }
+    }
+
+    pub(super) fn take_next_requests(&mut self, cx: &mut Context<'_>) {
+        while let Some(socket) = self.process.producers.ready.pop() {
+            let idle = self.process.producers.get(socket).filter(|connection| connection.current.is_none());
+            if let Some(request) = idle.and_then(|connection| connection.queue.pop_front()) {
+                self.read_request(socket, request, cx);
+            }
+        }
+    }
+
+    fn connection(&mut self, socket: Socket) -> &mut Connection {
+        self.process.producers.get(socket).expect("a busy connection is kept")
+    }
+
+    fn request(&mut self, socket: Socket) -> &mut ProduceRequest {
+        self.connection(socket).current.as_mut().expect("the request is not complete")
+    }
+
+    fn read_request(&mut self, socket: Socket, request: ProduceRequest, cx: &mut Context<'_>) {
+        let connection = self.connection(socket);
+        if connection.reads_left == Some(0) {
+            cx.emit(Event::ProduceDropped(&request));
+            return self.process.producers.ready.push(socket);
+        }
+        // Without responses the client cannot know what was read, so it closes its socket only after all of it.
+        if expects_response(&request) {
+            connection.reads_left = connection.reads_left.map(|_| 0);
+        }
+        let request = connection.current.insert(request);
+        match cx.effects.occupy_handler() {
+            Some(done) => {
+                cx.emit(Event::ProduceHandled(request, Some(done)));
+                self.set_timer(done, BrokerTimer::ProduceHandled(socket.0, socket.1), cx);
+            }
+            None => self.handle_request(socket, cx),
+        }
+    }
+
+    pub(super) fn on_produce_handled(&mut self, socket: Socket, cx: &mut Context<'_>) {
+        cx.emit(Event::ProduceHandled(self.request(socket), None));
+        self.handle_request(socket, cx);
+    }
+
+    /// The number of requests that wait behind others.
+    pub fn queued_requests(&self) -> usize {
+        self.process.producers.links.values.iter().flat_map(|(_, all)| all).map(|own| own.queue.len()).sum()
+    }
+
+    /// The request that a handler works on.
+    pub fn current_request(&self, link: ConnectionId, generation: Generation) -> Option<&ProduceRequest> {
+        self.process
+            .producers
+            .links
+            .get(link)?
+            .iter()
+            .rfind(|own| own.generation == generation)?
+            .current
+            .as_ref()
+    }
+
+    fn handle_request(&mut self, socket: Socket, cx: &mut Context<'_>) {
+        let count = self.request(socket).batches.len();
+        self.connection(socket).undecided = count;
+        for index in 0..count {
+            let batch = self.request(socket).batches[index];
+            if let Err(error) = self.handle_batch(BatchId(socket, index), &batch, cx) {
+                self.complete_batch(BatchId(socket, index), Some(error), cx);
+            }
+        }
+        if count == 0 {
+            self.request(socket).metadata = self.metadata_version();
+            self.complete_request(socket, cx);
+        }
+    }
+
+    fn handle_batch(
+        &mut self,
+        id: BatchId,
+        batch: &ProduceBatch,
+        cx: &mut Context<'_>,
+    ) -> Result<(), ProduceError> {
+        let index = self.index_of(batch.partition, cx);
+        let replica = &self.replicas[index];
+        replica.state.check_append(replica.settings(cx), batch.acks)?;
+        let base = replica.state.log_end_offset();
+        match cx.arena.records.check_sequence((replica.term, base), batch) {
+            Verdict::Append => {}
+            Verdict::OutOfOrder => return Err(ProduceError::OutOfOrderSequenceNumber),
+            Verdict::Appended { end } => {
+                self.await_duplicate(index, Waiter { batch: id, end }, cx);
+                return Ok(());
+            }
+        }
+        cx.effects.check_timestamps(batch, base)?;
+        let end = base + Offset::from(batch.records);
+        cx.arena.records.add_sequence((replica.term, end), replica.state.high_watermark(), batch);
+        let size = BatchSize { record_bytes: batch.bytes / batch.records, records: batch.records };
+        self.append(index, size, batch.acks, AppendSource::Batch(batch), cx);
+        if batch.acks == Acks::All {
+            self.replicas[index].waiters.push_back(Waiter { batch: id, end });
+            self.complete_waiters(index, cx);
+        } else {
+            self.complete_batch(id, None, cx);
+        }
+        self.replicas[index].verify(cx);
+        Ok(())
+    }
+
+    /// A retried batch is in the log already.
+    fn await_duplicate(&mut self, index: ReplicaIndex, waiter: Waiter, cx: &mut Context<'_>) {
+        let replica = &mut self.replicas[index];
+        replica.waiters.insert(replica.waiters.partition_point(|other| other.end < waiter.end), waiter);
+        // As after an append: the high watermark may have waited for a replica that is gone.
+        let from = replica.state.high_watermark();
+        if replica.state.append(replica.settings(cx), 0, Acks::All, cx.clock()) == Ok(true) {
+            self.on_high_watermark(index, from, cx);
+        }
+        self.complete_waiters(index, cx);
+    }
+
+    /// Appends a mirror's records with `acks=all`. Returns the log up to them.
+    pub fn append_mirrored(
+        &mut self,
+        partition: PartitionIndex,
+        size: BatchSize,
+        mirror: usize,
+        cx: &mut Context<'_>,
+    ) -> Result<(TermId, Offset), ProduceError> {
+        let index = self.index_of(partition, cx);
+        self.replicas[index].state.check_append(self.replicas[index].settings(cx), Acks::All)?;
+        self.append(index, size, Acks::All, AppendSource::Mirror(mirror), cx);
+        let replica = &mut self.replicas[index];
+        replica.verify(cx);
+        let log = (replica.term, replica.state.log_end_offset());
+        self.take_next_requests(cx);
+        Ok(log)
+    }
+
+    fn append(
+        &mut self,
+        index: ReplicaIndex,
+        size: BatchSize,
+        acks: Acks,
+        source: AppendSource<'_>,
+        cx: &mut Context<'_>,
+    ) {
+        self.activate_readers(index, cx);
+        let replica = &mut self.replicas[index];
+        let (before, records) = (replica.log(), Offset::from(size.records));
+        let has_risen = replica.state.append(replica.settings(cx), records, acks, cx.clock()) == Ok(true);
+        // Up to Kafka 0.10.2 a fetch can end between any two records.
+        let is_whole = cx.config.profile.fetch_answer == FetchAnswer::WholeBatches;
+        let unit = BatchSize { records: if is_whole { size.records } else { 1 }, ..size };
+        if replica.batches != unit {
+            let (state, base) = (&replica.state, before.log_end_offset);
+            let lowest = || {
+                state.follower_slots().map(|slot| state.follower(slot).log_end_offset).min().unwrap_or(base)
+            };
+            replica.batches = cx.arena.records.append(replica.term, base, unit, lowest);
+        }
+        cx.emit(Event::Appended { replica, records, bytes: size.bytes_of(records), source });
+        if has_risen {
+            self.on_high_watermark(index, before.high_watermark, cx);
+        }
+        self.wake_followers(index, cx);
+    }
+
+    /// A leader's high watermark has risen, or the leader is new.
+    pub(super) fn on_high_watermark(&mut self, index: ReplicaIndex, from: Offset, cx: &mut Context<'_>) {
+        self.wake_consumers(index, cx);
+        cx.emit(Event::HighWatermark { replica: &self.replicas[index], from });
+        self.complete_waiters(index, cx);
+    }
+
+    fn complete_waiters(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) {
+        let high_watermark = self.replicas[index].state.high_watermark();
+        while let Some(waiter) =
+            self.replicas[index].waiters.pop_front_if(|waiter| waiter.end <= high_watermark)
+        {
+            let replica = &mut self.replicas[index];
+            let is_short = replica.state.is_maximal_isr_under_min(replica.settings(cx));
+            if !is_short {
+                replica.tenure.memory.acknowledge(waiter.end);
+                cx.emit(Event::BatchCommitted);
+            }
+            self.complete_batch(
+                waiter.batch,
+                is_short.then_some(ProduceError::NotEnoughReplicasAfterAppend),
+                cx,
+            );
+        }
+    }
+
+    /// The broker responds when every batch of the request has an outcome.
+    pub(super) fn complete_batch(
+        &mut self,
+        BatchId(socket, index): BatchId,
+        error: Option<ProduceError>,
+        cx: &mut Context<'_>,
+    ) {
+        let version = self.metadata_version();
+        let request = self.request(socket);
+        request.batches[index].error = error;
+        // The error names the new leader (KIP-951).
+        if error == Some(ProduceError::NotLeaderOrFollower) && cx.config.profile.names_new_leaders {
+            request.metadata = version;
+        }
+        if error.is_some() {
+            cx.emit(Event::BatchRejected(&request.batches[index]));
+        }
+        let connection = self.connection(socket);
+        connection.undecided -= 1;
+        if connection.undecided == 0 {
+            self.complete_request(socket, cx);
+        }
+    }
+
+    fn complete_request(&mut self, socket: Socket, cx: &mut Context<'_>) {
+        let connection = self.connection(socket);
+        let request = connection.current.take().expect("the request is not complete");
+        let is_open = connection.reads_left.is_none();
+        if !connection.queue.is_empty() {
+            self.process.producers.ready.push(socket);
+        }
+        if is_open && expects_response(&request) {
+            cx.respond(socket.0, Message { generation: socket.1, body: Body::ProduceResponse(request) });
+        } else {
+            cx.emit(Event::ProduceUnanswered(&request));
+            cx.arena.batches.put(request.batches);
+        }
+    }
+}
+
+fn expects_response(request: &ProduceRequest) -> bool {
+    request.kind != RequestKind::Produce || request.batches[0].acks != Acks::None
+}

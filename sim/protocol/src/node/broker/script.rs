@@ -1,0 +1,102 @@
+//! What operators and scripted faults do to a broker. Each method returns whether it had an effect.
+
+use super::Broker;
+use super::session::Stage;
+use crate::controller::BrokerId;
+use crate::node::{Body, ConnectionId, Context, Message, ReplicaIndex};
+use crate::{FollowerLog, FollowerState, Offset, ReplicaSlot};
+
+impl Broker {
+    /// Moves the start of a log (DeleteRecords).
+    pub fn delete_records(&mut self, index: ReplicaIndex, below: Offset, cx: &mut Context<'_>) {
+        self.activate_readers(index, cx);
+        self.replicas[index].deleted_below = below;
+    }
+
+    /// Moves the records up to the checkpoint to tiered storage.
+    pub fn offload_records(&mut self, index: ReplicaIndex) -> bool {
+        let is_serving = self.is_serving();
+        let replica = &mut self.replicas[index];
+        let start = replica.checkpoint.min(replica.state.high_watermark());
+        let moves = is_serving && start > replica.local_start_offset;
+        if moves {
+            replica.local_start_offset = start;
+        }
+        moves
+    }
+
+    pub fn delete_checkpoints(&mut self) -> bool {
+        let had_any = self.replicas.iter().any(|replica| replica.checkpoint > 0);
+        for replica in &mut self.replicas {
+            replica.checkpoint = 0;
+            // A process reads the checkpoint when the replica gets its first role.
+            if !replica.has_role() {
+                replica.state.set_log(FollowerLog { high_watermark: 0, ..replica.log() });
+            }
+        }
+        had_any
+    }
+
+    /// Makes a leader ask the controller for the ISR that it has.
+    pub fn propose_same_isr(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) -> bool {
+        let replica = &mut self.replicas[index];
+        let asks = replica.settings(cx).asks_controller && replica.state.propose_same_isr();
+        if asks {
+            self.propose(index, cx);
+        }
+        asks
+    }
+
+    /// Serves a fetch without waiting for a handler.
+    pub fn serve_now(&mut self, connection: ConnectionId, message: Message, cx: &mut Context<'_>) {
+        let Body::Fetch(request) = message.body else { return };
+        self.update_session(connection, message.generation, request, cx);
+        self.session(connection).stage = Stage::Handling;
+        self.serve_fetch(connection, message.generation, cx);
+        self.take_next_requests(cx);
+    }
+
+    /// The partitions that it leads and that `follower` follows.
+    fn followed_by(&mut self, follower: BrokerId, cx: &Context<'_>) -> Vec<(ReplicaIndex, ReplicaSlot)> {
+        let found = self.indices().filter_map(|index| {
+            let replica = &self.replicas[index];
+            let slot = cx.config.partitions[replica.partition].slot_of(follower)?;
+            (replica.state.is_leading() && replica.state.follower_slots().any(|own| own == slot))
+                .then_some((index, slot))
+        });
+        let found: Vec<_> = found.collect();
+        found.iter().for_each(|&(index, _)| self.activate_readers(index, cx));
+        found
+    }
+
+    /// Takes a follower's last fetch into account once more. The effect is a proposal to add it.
+    pub fn repeat_fetch(&mut self, follower: BrokerId, cx: &mut Context<'_>) -> bool {
+        let mut has_proposed = false;
+        for (index, slot) in self.followed_by(follower, cx) {
+            let replica = &mut self.replicas[index];
+            let (settings, offset) = (replica.settings(cx), replica.state.follower(slot).log_end_offset);
+            if settings.asks_controller
+                && offset >= 0
+                && replica.state.fetch(settings, slot, offset, cx.clock()).proposed
+            {
+                self.propose(index, cx);
+                has_proposed = true;
+            }
+        }
+        has_proposed
+    }
+
+    /// Makes a follower's lag time run out, and checks the ISRs.
+    pub fn time_out(&mut self, follower: BrokerId, cx: &mut Context<'_>) -> bool {
+        let followed = self.followed_by(follower, cx);
+        for &(index, slot) in &followed {
+            let state = &mut self.replicas[index].state;
+            state.set_follower(
+                slot,
+                FollowerState { last_caught_up: 0, last_fetch_time: 0, ..*state.follower(slot) },
+            );
+        }
+        self.check_isrs(cx);
+        !followed.is_empty()
+    }
+}

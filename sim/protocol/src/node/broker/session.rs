@@ -1,0 +1,232 @@
+//! Fetch sessions (KIP-227): a broker remembers the partitions of each follower and consumer.
+//!
+//! A fetch visits only the *active* partitions of its session. A partition becomes inactive when its reader has
+//! everything, and active again with any change of the replica. In between, a fetch would change only the follower's
+//! times. Those are computed when they are needed.
+
+use super::Broker;
+use crate::controller::PartitionIndex;
+use crate::follower_state::FetchObservation;
+use crate::node::{
+    Config, ConnectionId, Context, FetchClient, FetchPosition, FetchRequest, FetchResult, Generation,
+    ReplicaIndex,
+};
+use crate::time::SimTime;
+use crate::{FollowerState, Offset, ReplicaSlot, TimeMs};
+
+/// One partition in one session.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Reader {
+    pub connection: ConnectionId,
+    /// `None` for a consumer.
+    pub slot: Option<ReplicaSlot>,
+    pub position: FetchPosition,
+    /// Partitions are read in rising order of this.
+    pub order: u64,
+    /// While it is inactive: the latest fetch of the session that the follower's state includes.
+    pub recorded: Option<u64>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Stage {
+    /// The broker has no fetch of this session.
+    #[default]
+    Idle,
+    /// A handler is busy with it.
+    Handling,
+    /// It waits for data until this time.
+    Waiting(SimTime),
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Session {
+    pub generation: Generation,
+    pub client: Option<FetchClient>,
+    pub stage: Stage,
+    pub members: Vec<ReplicaIndex>,
+    /// With the order of their readers.
+    pub active: Vec<(u64, ReplicaIndex)>,
+    pub next_order: u64,
+    /// The number of fetches that it has served, and the broker's clock at the latest.
+    pub served: (u64, TimeMs),
+    /// A timer that comes too early is set again, so a fetch that is answered soon costs none.
+    pub has_timer: bool,
+    /// Partitions that were withdrawn from the fetches up to a number.
+    withdrawn: Vec<(PartitionIndex, u64)>,
+    pub results: Vec<FetchResult>,
+}
+
+impl Broker {
+    pub(super) fn session(&mut self, connection: ConnectionId) -> &mut Session {
+        self.process.sessions.entry(connection)
+    }
+
+    pub(super) fn reader(&mut self, index: ReplicaIndex, connection: ConnectionId) -> &mut Reader {
+        let readers = &mut self.replicas[index].readers;
+        readers.iter_mut().find(|reader| reader.connection == connection).expect("a member has a reader")
+    }
+
+    /// The session of a connection. That of an earlier connection on the link is closed.
+    fn session_of(
+        &mut self,
+        connection: ConnectionId,
+        generation: Generation,
+        cx: &Context<'_>,
+    ) -> &mut Session {
+        if self.session(connection).generation != generation {
+            self.close_session(connection, cx);
+        }
+        let session = self.session(connection);
+        session.generation = generation;
+        session
+    }
+
+    pub(super) fn close_session(&mut self, connection: ConnectionId, cx: &Context<'_>) {
+        let Some(session) = self.process.sessions.get_mut(connection) else { return };
+        for index in std::mem::take(&mut session.members) {
+            self.remove_reader(index, connection, cx);
+        }
+        let session = self.session(connection);
+        *session = Session { generation: session.generation, ..Session::default() };
+    }
+
+    fn remove_reader(&mut self, index: ReplicaIndex, connection: ConnectionId, cx: &Context<'_>) {
+        self.record_unchanged_fetches(index, cx);
+        self.replicas[index].readers.retain(|reader| reader.connection != connection);
+    }
+
+    fn forget(&mut self, connection: ConnectionId, partition: PartitionIndex, cx: &Context<'_>) {
+        let Some(index) = cx.config.partitions[partition].replica_on(self.id) else { return };
+        self.remove_reader(index, connection, cx);
+        let session = self.session(connection);
+        session.members.retain(|&member| member != index);
+        session.active.retain(|&(_, member)| member != index);
+    }
+
+    pub(super) fn on_withdraw(
+        &mut self,
+        connection: ConnectionId,
+        generation: Generation,
+        (partition, fetch): (PartitionIndex, u64),
+        cx: &mut Context<'_>,
+    ) {
+        self.session_of(connection, generation, cx).withdrawn.push((partition, fetch));
+        self.forget(connection, partition, cx);
+        let session = self.session(connection);
+        if matches!(session.stage, Stage::Waiting(_)) && session.members.is_empty() {
+            self.complete_waiting_fetch(connection, cx);
+        }
+    }
+
+    /// Applies the changes in a request to its session.
+    pub(super) fn update_session(
+        &mut self,
+        connection: ConnectionId,
+        generation: Generation,
+        request: FetchRequest,
+        cx: &mut Context<'_>,
+    ) {
+        let session = self.session_of(connection, generation, cx);
+        let mut withdrawn = std::mem::take(&mut session.withdrawn);
+        withdrawn.retain(|&(_, fetch)| request.number <= fetch);
+        withdrawn.sort_unstable();
+        let registration = |client| if let FetchClient::Follower(_, epoch) = client { epoch } else { None };
+        if session.client.replace(request.client).and_then(registration) != registration(request.client) {
+            session.members.clone().into_iter().for_each(|index| self.activate_readers(index, cx));
+        }
+        request.forgotten.iter().for_each(|&partition| self.forget(connection, partition, cx));
+        for &position in &request.changed {
+            if withdrawn.binary_search_by_key(&position.partition, |&(partition, _)| partition).is_err() {
+                self.set_position(connection, request.client, position, cx);
+            }
+        }
+        cx.arena.positions.put(request.changed);
+    }
+
+    fn set_position(
+        &mut self,
+        connection: ConnectionId,
+        client: FetchClient,
+        position: FetchPosition,
+        cx: &Context<'_>,
+    ) {
+        let index = self.index_of(position.partition, cx);
+        let readers = &mut self.replicas[index].readers;
+        if let Some(known) = readers.iter().position(|reader| reader.connection == connection) {
+            self.activate(index, known, cx);
+            self.replicas[index].readers[known].position = position;
+            return;
+        }
+        let session = self.process.sessions.entry(connection);
+        session.next_order += 1;
+        let (slot, order) = match client {
+            FetchClient::Follower(broker, _) => {
+                (cx.config.partitions[position.partition].slot_of(broker), session.next_order)
+            }
+            FetchClient::Consumer(_) => (None, position.partition.0.into()),
+        };
+        let rank = |slot: Option<ReplicaSlot>| slot.unwrap_or(ReplicaSlot::MAX);
+        let at = readers.partition_point(|other| rank(other.slot) <= rank(slot));
+        readers.insert(at, Reader { connection, slot, position, order, recorded: None });
+        session.members.push(index);
+        session.active.push((order, index));
+    }
+
+    /// Call before any change of a replica that a fetch could notice.
+    pub(super) fn activate_readers(&mut self, index: ReplicaIndex, cx: &Context<'_>) {
+        (0..self.replicas[index].readers.len()).for_each(|reader| self.activate(index, reader, cx));
+    }
+
+    fn activate(&mut self, index: ReplicaIndex, reader: usize, cx: &Context<'_>) {
+        if self.replicas[index].readers[reader].recorded.is_some() {
+            self.record_unchanged_fetch(index, reader, cx.config);
+            let reader = &mut self.replicas[index].readers[reader];
+            reader.recorded = None;
+            self.process.sessions.entry(reader.connection).active.push((reader.order, index));
+        }
+    }
+
+    /// Brings the times of a leader's followers up to date.
+    pub(super) fn record_unchanged_fetches(&mut self, index: ReplicaIndex, cx: &Context<'_>) {
+        (0..self.replicas[index].readers.len())
+            .for_each(|reader| self.record_unchanged_fetch(index, reader, cx.config));
+    }
+
+    fn record_unchanged_fetch(&mut self, index: ReplicaIndex, reader: usize, config: &Config) {
+        let own = self.replicas[index].readers[reader];
+        if let Some((slot, served, state)) = self.after_unchanged_fetches(index, &own, config) {
+            self.replicas[index].state.set_follower(slot, state);
+            self.replicas[index].readers[reader].recorded = Some(served);
+        }
+    }
+
+    /// The state of a follower after the fetches that skipped its partition; `None` if there were none.
+    fn after_unchanged_fetches(
+        &self,
+        index: ReplicaIndex,
+        reader: &Reader,
+        config: &Config,
+    ) -> Option<(ReplicaSlot, u64, FollowerState)> {
+        let (replica, slot, recorded, offset) =
+            (&self.replicas[index], reader.slot?, reader.recorded?, reader.position.offset);
+        let (served, now) = self.process.sessions.get(reader.connection)?.served;
+        let mut state = *replica.state.follower(slot);
+        let fetch = FetchObservation { offset, leader_leo: offset, high_watermark: offset, now };
+        config.partitions[replica.partition].leader.rules.caught_up.observe(&mut state, fetch);
+        (served > recorded).then_some((slot, served, state))
+    }
+
+    /// What a leader knows of a follower.
+    pub fn follower(&self, index: ReplicaIndex, slot: ReplicaSlot, config: &Config) -> FollowerState {
+        let replica = &self.replicas[index];
+        let mut readers = replica.readers.iter().filter(|reader| reader.slot == Some(slot));
+        let later = readers.find_map(|reader| self.after_unchanged_fetches(index, reader, config));
+        later.map_or(*replica.state.follower(slot), |(.., state)| state)
+    }
+
+    /// The offset of a follower's fetch that the broker has received and not answered.
+    pub(super) fn pending_fetch_offset(&self, index: ReplicaIndex, slot: ReplicaSlot) -> Option<Offset> {
+        let reader = self.replicas[index].readers.iter().find(|reader| reader.slot == Some(slot))?;
+        (self.process.sessions.get(reader.connection)?.stage != Stage::Idle).then_some(reader.position.offset)
+    }
+}

@@ -1,0 +1,446 @@
+//! A consumer. It reads a range of partitions up to the high watermark, from the leaders that it believes in.
+
+use super::{
+    Body, ConnectionId, Context, Event, FetchClient, FetchError, FetchOutcome, FetchPosition, FetchRequest,
+    FetchResult, Generation, Message, Timer,
+};
+use crate::client::Leader;
+use crate::client::timer::Deadline;
+use crate::controller::{BrokerId, PartitionIndex};
+use crate::profile::{ClientProfile, OffsetReset};
+use crate::time::{SimDuration, SimTime};
+use crate::{Offset, TermId};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ConsumerTimer {
+    Poll,
+    /// A request to a broker, or the attempt to connect, may have timed out.
+    Timeout,
+    /// It is time to ask for metadata. This one is not about a broker.
+    Metadata,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum State {
+    Closed,
+    Connecting,
+    #[default]
+    Idle,
+    Fetching,
+}
+
+/// The connection to one broker. It has one fetch in flight at a time.
+#[derive(Clone, Debug, Default)]
+struct Connection {
+    state: State,
+    generation: Generation,
+    /// Failed connections in a row, and when the next one may begin.
+    failures: u16,
+    retry_at: SimTime,
+    timeout_at: SimTime,
+    poll: Deadline,
+    timeout: Deadline,
+    /// The number of partitions in the fetch session.
+    partitions: usize,
+    /// Positions that the next fetch has to add, update or remove.
+    changed: Vec<usize>,
+    forgotten: Vec<PartitionIndex>,
+    /// When the latest response arrived.
+    responded_at: SimTime,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Position {
+    offset: Offset,
+    /// The term of the record before `offset`.
+    term: TermId,
+    leader: Option<Leader>,
+    /// The broker in whose fetch session it is.
+    session: Option<BrokerId>,
+    /// The last fetch failed, and the next one waits until this time.
+    retry_at: SimTime,
+    /// When it last got records, or learned that the log has no more.
+    up_to_date: SimTime,
+    /// The log had no more records. Every response that omits the partition confirms that.
+    is_at_end: bool,
+}
+
+impl Position {
+    fn is_led_by(&self, broker: BrokerId) -> bool {
+        self.leader.is_some_and(|leader| leader.broker == u32::from(broker.0))
+    }
+
+    fn up_to_date(&self, connections: &[Connection]) -> SimTime {
+        let confirmed = self.session.filter(|_| self.is_at_end);
+        confirmed.map_or(self.up_to_date, |broker| connections[broker.index()].responded_at)
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct Consumer {
+    id: u32,
+    client: ClientProfile,
+    /// How long it works on one record.
+    record_time: SimDuration,
+    first_partition: u32,
+    positions: Vec<Position>,
+    /// The link to the first broker. The others follow it.
+    first_link: ConnectionId,
+    connections: Vec<Connection>,
+    /// The version of its metadata.
+    metadata: u32,
+    /// The broker that it has asked for metadata, and when that times out.
+    asked: Option<(BrokerId, SimTime)>,
+    refresh_not_before: SimTime,
+    /// Metadata responses in a row without news.
+    fruitless: u32,
+    /// The broker that is asked first.
+    turn: u16,
+    refresh: Deadline,
+}
+
+impl Consumer {
+    /// A consumer that is connected to every broker. `logs` has the term and the high watermark of each partition,
+    /// from `first_partition` on.
+    pub fn new(
+        (id, first_link): (u32, ConnectionId),
+        (client, record_time): (ClientProfile, SimDuration),
+        first_partition: u32,
+        logs: &[(TermId, Offset)],
+        cx: &mut Context<'_>,
+    ) -> Self {
+        let metadata = cx.arena.metadata.newest();
+        let position = |(partition, &(term, high_watermark))| {
+            let offset = reset_offset(&client, high_watermark);
+            Position {
+                offset,
+                term: cx.arena.records.history.at(term, offset),
+                leader: cx.arena.metadata.leader(metadata, partition),
+                session: None,
+                retry_at: SimTime::ZERO,
+                up_to_date: SimTime::ZERO,
+                is_at_end: false,
+            }
+        };
+        let mut consumer = Consumer {
+            id,
+            client,
+            record_time,
+            first_partition,
+            positions: (first_partition..).zip(logs).map(position).collect(),
+            first_link,
+            connections: vec![Connection::default(); cx.config.brokers],
+            metadata,
+            asked: None,
+            refresh_not_before: SimTime::ZERO,
+            fruitless: 0,
+            turn: 0,
+            refresh: Deadline::NONE,
+        };
+        (0..logs.len()).for_each(|index| consumer.mark_changed(index));
+        for broker in consumer.brokers() {
+            consumer.set_timer(broker, ConsumerTimer::Poll, cx.now, cx);
+        }
+        consumer.refresh_at(cx.now + client.producer.metadata_max_age, cx);
+        consumer
+    }
+
+    /// For each partition: the next offset to read, and when the consumer was last up to date.
+    pub fn positions(&self) -> impl Iterator<Item = (PartitionIndex, Offset, SimTime)> {
+        let all = (self.first_partition..).zip(&self.positions);
+        all.map(|(partition, own)| (PartitionIndex(partition), own.offset, own.up_to_date(&self.connections)))
+    }
+
+    pub fn on_timer(&mut self, broker: BrokerId, timer: ConsumerTimer, cx: &mut Context<'_>) {
+        if self.deadline(broker, timer).is_due(cx.now) {
+            match timer {
+                ConsumerTimer::Poll => self.poll(broker, cx),
+                ConsumerTimer::Timeout => self.check_timeout(broker, cx),
+                ConsumerTimer::Metadata => self.refresh_metadata(cx),
+            }
+        }
+    }
+
+    pub fn on_message(&mut self, broker: BrokerId, message: Message, cx: &mut Context<'_>) {
+        let connection = &mut self.connections[broker];
+        match message.body {
+            _ if message.generation != connection.generation => {}
+            Body::Connected => {
+                (connection.state, connection.failures) = (State::Idle, 0);
+                self.poll(broker, cx);
+            }
+            Body::Closed => self.close(broker, cx),
+            Body::FetchResponse(response) => self.on_fetch_response(broker, response.results, cx),
+            Body::MetadataResponse(version) => self.on_metadata(version, cx),
+            _ => {}
+        }
+    }
+
+    fn brokers(&self) -> impl Iterator<Item = BrokerId> + use<> {
+        (0..self.connections.len() as u16).map(BrokerId)
+    }
+
+    fn deadline(&mut self, broker: BrokerId, timer: ConsumerTimer) -> &mut Deadline {
+        match timer {
+            ConsumerTimer::Poll => &mut self.connections[broker].poll,
+            ConsumerTimer::Timeout => &mut self.connections[broker].timeout,
+            ConsumerTimer::Metadata => &mut self.refresh,
+        }
+    }
+
+    fn set_timer(&mut self, broker: BrokerId, timer: ConsumerTimer, at: SimTime, cx: &mut Context<'_>) {
+        if self.deadline(broker, timer).needs(at) {
+            cx.effects.set_timer(at, Timer::Consumer(broker, timer));
+        }
+    }
+
+    fn refresh_at(&mut self, at: SimTime, cx: &mut Context<'_>) {
+        self.set_timer(BrokerId(0), ConsumerTimer::Metadata, at, cx);
+    }
+
+    fn link(&self, broker: BrokerId) -> ConnectionId {
+        ConnectionId(self.first_link.0 + u32::from(broker.0))
+    }
+
+    /// Sends a request that times out at `timeout_at`.
+    fn send(&mut self, broker: BrokerId, body: Body, timeout_at: SimTime, cx: &mut Context<'_>) {
+        self.set_timer(broker, ConsumerTimer::Timeout, timeout_at, cx);
+        cx.effects
+            .request(self.link(broker), Message { generation: self.connections[broker].generation, body });
+    }
+
+    /// The next fetches from its leader, and from the broker of its session, look at this position.
+    fn mark_changed(&mut self, index: usize) {
+        let position = &self.positions[index];
+        let leader = position.leader.map(|leader| BrokerId(leader.broker as u16));
+        for broker in leader.into_iter().chain(position.session.filter(|&own| Some(own) != leader)) {
+            self.connections[broker].changed.push(index);
+        }
+    }
+
+    fn leave_session(&mut self, index: usize) {
+        let position = &mut self.positions[index];
+        (position.up_to_date, position.is_at_end) = (position.up_to_date(&self.connections), false);
+        if let Some(broker) = position.session.take() {
+            self.connections[broker].partitions -= 1;
+            self.connections[broker].forgotten.push(PartitionIndex(self.first_partition + index as u32));
+        }
+    }
+
+    /// Sends the next fetch to a broker if there is something to ask for, or connects first.
+    fn poll(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
+        let connection = &mut self.connections[broker];
+        match (connection.state, connection.retry_at) {
+            (State::Closed, at) if at > cx.now => self.set_timer(broker, ConsumerTimer::Poll, at, cx),
+            (State::Closed, _) => {
+                let timeout_at = cx.now + self.client.producer.connection_setup_timeout;
+                (connection.state, connection.timeout_at) = (State::Connecting, timeout_at);
+                self.send(broker, Body::Connect, timeout_at, cx);
+            }
+            (State::Idle, _) => self.fetch(broker, cx),
+            (State::Connecting | State::Fetching, _) => {}
+        }
+    }
+
+    fn fetch(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
+        let (mut changed, mut retry_at) = (cx.arena.positions.take(), SimTime::MAX);
+        let mut indices = std::mem::take(&mut self.connections[broker].changed);
+        indices.sort_unstable();
+        indices.dedup();
+        indices.retain(|&index| {
+            let position = &self.positions[index];
+            let (is_led, is_member) = (position.is_led_by(broker), position.session == Some(broker));
+            let is_wanted = is_led && position.retry_at <= cx.now;
+            if is_wanted != is_member {
+                self.leave_session(index);
+            }
+            let position = &mut self.positions[index];
+            if let Some(leader) = position.leader.filter(|_| is_wanted) {
+                position.session = Some(broker);
+                self.connections[broker].partitions += usize::from(!is_member);
+                let (partition, Position { offset, term, .. }) =
+                    (self.first_partition + index as u32, *position);
+                changed.push(FetchPosition {
+                    partition: PartitionIndex(partition),
+                    leader_epoch: leader.epoch,
+                    offset,
+                    term,
+                });
+            } else if is_led {
+                retry_at = retry_at.min(position.retry_at);
+            }
+            is_led && !is_wanted
+        });
+        let connection = &mut self.connections[broker];
+        connection.changed = indices;
+        if connection.partitions == 0 {
+            cx.arena.positions.put(changed);
+            return self.set_timer(broker, ConsumerTimer::Poll, retry_at, cx);
+        }
+        let timeout_at = cx.now + self.client.consumer.request_timeout;
+        (connection.state, connection.timeout_at) = (State::Fetching, timeout_at);
+        let (partitions, forgotten) = (connection.partitions, std::mem::take(&mut connection.forgotten));
+        let client = FetchClient::Consumer(self.client.consumer);
+        self.send(
+            broker,
+            Body::Fetch(FetchRequest { client, number: 0, partitions, forgotten, changed }),
+            timeout_at,
+            cx,
+        );
+    }
+
+    fn on_fetch_response(&mut self, broker: BrokerId, results: Vec<FetchResult>, cx: &mut Context<'_>) {
+        let (mut records, mut is_stale) = (0, false);
+        for result in &results {
+            let index = (result.partition.0 - self.first_partition) as usize;
+            if self.positions[index].session == Some(broker) {
+                is_stale |= !self.read(index, result, cx);
+                records += result.records() as u64;
+            }
+        }
+        cx.arena.results.put(results);
+        let connection = &mut self.connections[broker];
+        (connection.state, connection.responded_at) = (State::Idle, cx.now);
+        if is_stale {
+            self.refresh_metadata(cx);
+        }
+        match self.record_time * records {
+            SimDuration::ZERO => self.poll(broker, cx),
+            busy => self.set_timer(broker, ConsumerTimer::Poll, cx.now + busy, cx),
+        }
+    }
+
+    /// Processes the result for one position. Returns `false` if the metadata is stale.
+    fn read(&mut self, index: usize, result: &FetchResult, cx: &mut Context<'_>) -> bool {
+        let position = &mut self.positions[index];
+        (position.up_to_date, position.is_at_end) = (position.up_to_date(&self.connections), false);
+        let from = position.offset;
+        let to = match result.outcome {
+            FetchOutcome::Records(records) => {
+                let gap = if records > 0 { cx.now - position.up_to_date } else { SimDuration::ZERO };
+                cx.emit(Event::ConsumerLag { lag: result.high_watermark - from, gap });
+                for span in cx.arena.records.history.spans(result.term, from..from + records) {
+                    cx.emit(Event::Read { consumer: self.id, partition: result.partition, span });
+                }
+                position.is_at_end = records == 0 && result.log_end_offset == from;
+                if records > 0 || position.is_at_end {
+                    position.up_to_date = cx.now;
+                }
+                from + records
+            }
+            FetchOutcome::Diverged(known) => known.end,
+            FetchOutcome::Error(FetchError::OffsetOutOfRange) => {
+                reset_offset(&self.client, result.high_watermark)
+            }
+            FetchOutcome::Error(_) => {
+                position.retry_at = cx.now + self.client.producer.retry_backoff;
+                self.mark_changed(index);
+                return false;
+            }
+        };
+        if to < from {
+            cx.emit(Event::ConsumerRewound);
+        }
+        if to != from {
+            (position.offset, position.term) = (to, cx.arena.records.history.at(result.term, to));
+            self.mark_changed(index);
+        }
+        true
+    }
+
+    /// A connection has ended, or was never made.
+    fn close(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
+        for index in 0..self.positions.len() {
+            if self.positions[index].session == Some(broker) {
+                self.leave_session(index);
+                self.mark_changed(index);
+            }
+        }
+        let generation = self.connections[broker].generation;
+        cx.effects.notify(self.link(broker), Message { generation, body: Body::Closed });
+        let connection = &mut self.connections[broker];
+        connection.state = State::Closed;
+        connection.generation.advance();
+        connection.forgotten.clear();
+        connection.failures = connection.failures.saturating_add(1);
+        connection.retry_at = cx.now + self.client.producer.reconnect_backoff(connection.failures.into());
+        self.asked = self.asked.filter(|&(asked, _)| asked != broker);
+        self.poll_if_leader(broker, cx);
+        self.refresh_metadata(cx);
+    }
+
+    fn poll_if_leader(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
+        if self.positions.iter().any(|position| position.is_led_by(broker)) {
+            self.poll(broker, cx);
+        }
+    }
+
+    fn check_timeout(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
+        let connection = &self.connections[broker];
+        let fetch =
+            matches!(connection.state, State::Connecting | State::Fetching).then_some(connection.timeout_at);
+        let metadata = self.asked.filter(|&(asked, _)| asked == broker).map(|(_, at)| at);
+        match fetch.into_iter().chain(metadata).min() {
+            None => {}
+            Some(at) if at > cx.now => self.set_timer(broker, ConsumerTimer::Timeout, at, cx),
+            Some(_) => self.close(broker, cx),
+        }
+    }
+
+    /// Asks a broker for metadata, or waits until that is allowed and possible.
+    fn refresh_metadata(&mut self, cx: &mut Context<'_>) {
+        if self.asked.is_some() {
+            return;
+        }
+        if self.refresh_not_before > cx.now {
+            return self.refresh_at(self.refresh_not_before, cx);
+        }
+        let (first, count) = (self.turn, self.connections.len() as u16);
+        self.turn = (first + 1) % count;
+        let connections = &self.connections;
+        let in_turn = (first..first + count).map(|turn| BrokerId(turn % count));
+        let in_state = |state| in_turn.clone().filter(move |&broker| connections[broker].state == state);
+        if let Some(broker) = in_state(State::Idle).chain(in_state(State::Fetching)).next() {
+            let timeout_at = cx.now + self.client.consumer.request_timeout;
+            self.asked = Some((broker, timeout_at));
+            return self.send(broker, Body::Metadata, timeout_at, cx);
+        }
+        let closed = in_state(State::Closed).min_by_key(|&broker| connections[broker].retry_at);
+        if let Some(broker) = closed.filter(|_| in_state(State::Connecting).next().is_none()) {
+            self.poll(broker, cx);
+        }
+        self.refresh_at(cx.now + self.client.producer.reconnect_backoff, cx);
+    }
+
+    fn on_metadata(&mut self, version: u32, cx: &mut Context<'_>) {
+        let is_new = version > self.metadata;
+        self.asked = None;
+        self.fruitless = if is_new { 0 } else { self.fruitless + 1 };
+        self.refresh_not_before = cx.now + self.client.producer.backoff(self.fruitless);
+        if is_new {
+            self.metadata = version;
+            for (index, partition) in (0..self.positions.len()).zip(self.first_partition..) {
+                let (position, leader) =
+                    (&mut self.positions[index], cx.arena.metadata.leader(version, partition));
+                if leader != position.leader {
+                    (position.leader, position.retry_at) = (leader, cx.now);
+                    self.mark_changed(index);
+                }
+            }
+            self.brokers().for_each(|broker| self.poll_if_leader(broker, cx));
+        }
+        if self.positions.iter().any(|position| position.leader.is_none()) {
+            self.refresh_metadata(cx);
+        } else {
+            self.refresh_at(cx.now + self.client.producer.metadata_max_age, cx);
+        }
+    }
+}
+
+/// The offset that `auto.offset.reset` chooses.
+fn reset_offset(client: &ClientProfile, high_watermark: Offset) -> Offset {
+    match client.consumer.auto_offset_reset {
+        OffsetReset::Latest => high_watermark,
+        OffsetReset::Earliest => 0,
+    }
+}

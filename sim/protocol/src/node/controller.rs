@@ -1,0 +1,476 @@
+//! The controller as a node. In older clusters it is also ZooKeeper, which never fails.
+
+use super::{
+    AlteredPartition, Body, BrokerChangeKind, Config, ConnectionId, Context, Event, Generation, IsrAuthor,
+    Message, MetadataUpdate, Proposal, Timer, Trust,
+};
+use crate::client::{Leader, NONE};
+use crate::controller::kraft::{
+    BrokerEpoch, ControllerError, IsrChange, IsrMember, LeaderRecovery, MetadataChange, MetadataRecord,
+};
+use crate::controller::{BrokerId, Controller, PartitionIndex};
+use crate::profile::Defect;
+use crate::properties::Property;
+use crate::time::SimTime;
+use crate::{Offset, ReplicaSlot};
+use smallvec::SmallVec;
+use std::collections::{BTreeSet, VecDeque};
+
+/// The metadata log is pruned when it has this many records, or has doubled.
+const RECORDS_KEPT: usize = 1024;
+
+#[derive(Clone, Debug)]
+pub struct ControllerNode {
+    state: Controller,
+    subscribers: Vec<Subscriber>,
+    /// The records that some running broker has not applied yet.
+    log: VecDeque<MetadataRecord>,
+    prune_at: usize,
+    tasks_at: Option<SimTime>,
+    absence: Option<Absence>,
+    /// When another controller replaces one that pauses.
+    replaced_at: Option<SimTime>,
+    /// One that paused was replaced, and does not know it yet.
+    was_replaced: bool,
+    /// With KAFKA-14154 leaders stay connected to that one: its state, and their requests.
+    stale: Option<(Box<Controller>, Vec<(BrokerId, Message)>)>,
+    /// The requests that arrived during a pause.
+    inbox: Vec<(BrokerId, Message)>,
+    /// The cause of the records that are written now.
+    author: IsrAuthor,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Absence {
+    Paused,
+    Dead,
+    /// With ZooKeeper a broker is the controller, and none runs.
+    NoBroker,
+}
+
+/// A broker as a reader of the metadata log.
+#[derive(Clone, Debug)]
+struct Subscriber {
+    process: Generation,
+    is_registered: bool,
+    /// The last record that it has; `None` if it needs a snapshot.
+    offset: Option<Offset>,
+    is_waiting: bool,
+    /// For each fault that delays its metadata: the last record that it may get.
+    holds: Vec<(u32, Offset)>,
+}
+
+impl ControllerNode {
+    /// All brokers are registered and have the whole metadata log.
+    pub fn new(state: Controller, brokers: usize) -> Self {
+        let (process, offset) = (Generation::default(), Some(state.next_offset() - 1));
+        let subscriber =
+            Subscriber { process, is_registered: true, offset, is_waiting: true, holds: Vec::new() };
+        ControllerNode {
+            state,
+            subscribers: vec![subscriber; brokers],
+            log: VecDeque::new(),
+            prune_at: RECORDS_KEPT,
+            tasks_at: None,
+            absence: None,
+            replaced_at: None,
+            was_replaced: false,
+            stale: None,
+            inbox: Vec::new(),
+            author: IsrAuthor::Leader,
+        }
+    }
+
+    pub fn state(&self) -> &Controller {
+        &self.state
+    }
+
+    pub fn on_message(&mut self, broker: BrokerId, message: Message, cx: &mut Context<'_>) {
+        let generation = message.generation;
+        let is_for_zookeeper =
+            cx.has_zookeeper() && matches!(message.body, Body::Register(_) | Body::Heartbeat { .. });
+        match (&message.body, &mut self.stale) {
+            (Body::Closed, _) => return self.disconnect(broker, generation, cx),
+            (Body::AlterPartition { .. }, Some((_, inbox))) => return inbox.push((broker, message)),
+            _ if self.absence == Some(Absence::Paused) && !is_for_zookeeper => {
+                return self.inbox.push((broker, message));
+            }
+            _ => {}
+        }
+        let is_there = if self.absence.is_none() || is_for_zookeeper {
+            Ok(())
+        } else {
+            Err(ControllerError::NotController)
+        };
+        let now_ms = cx.now.as_millis() as i64;
+        let body = match message.body {
+            Body::Register(registration) => {
+                self.author = IsrAuthor::Controller("register");
+                let response = is_there.and_then(|()| self.state.register_broker(now_ms, &registration));
+                let subscriber = &mut self.subscribers[broker];
+                subscriber.is_registered |= response.is_ok() && subscriber.process == generation;
+                if self.absence == Some(Absence::NoBroker) && response.is_ok() {
+                    (self.absence, self.tasks_at) = (None, None);
+                    self.state.fail_over(now_ms);
+                }
+                if is_there.is_ok() {
+                    let kind = response
+                        .map_or(BrokerChangeKind::RegistrationRefused, |_| BrokerChangeKind::Registered);
+                    cx.emit(Event::Process(broker, kind));
+                }
+                Body::RegisterResponse(response)
+            }
+            Body::Heartbeat { number, mut heartbeat } => {
+                heartbeat.want_shut_down &= self.absence.is_none();
+                self.author =
+                    IsrAuthor::Controller(if heartbeat.want_shut_down { "shutdown" } else { "unfence" });
+                let response = is_there.and_then(|()| self.state.heartbeat(now_ms, &heartbeat));
+                Body::HeartbeatResponse { number, response }
+            }
+            Body::AlterPartition { epoch, proposals } => {
+                self.author = IsrAuthor::Leader;
+                let mut alter =
+                    |proposal| Self::alter(&mut self.state, (broker, epoch), &proposal, cx.config);
+                let results =
+                    proposals.into_iter().map(|proposal| (proposal, is_there.and_then(|()| alter(proposal))));
+                Body::AlterPartitionResponse(results.collect())
+            }
+            Body::FetchMetadata(offset) => {
+                let subscriber = &mut self.subscribers[broker];
+                if subscriber.process == generation {
+                    (subscriber.offset, subscriber.is_waiting) = (offset, true);
+                }
+                if is_there.is_ok() {
+                    self.publish(cx);
+                }
+                return;
+            }
+            _ => return,
+        };
+        cx.respond(ConnectionId::to_controller(broker), Message { generation, body });
+        self.run_tasks(cx);
+    }
+
+    pub fn on_timer(&mut self, cx: &mut Context<'_>) {
+        if self.replaced_at == Some(cx.now) && self.absence.is_some() {
+            (self.absence, self.was_replaced) = (Some(Absence::Dead), true);
+            let stale = cx.has(Defect::Kafka14154).then(|| (Box::new(self.state.clone()), Vec::new()));
+            self.start(cx);
+            self.stale = stale;
+        } else if self.absence.is_none() && self.tasks_at.is_some_and(|at| at <= cx.now) {
+            self.tasks_at = None;
+            self.author = IsrAuthor::Controller("fence");
+            self.run_tasks(cx);
+        }
+    }
+
+    /// A broker's process has ended. `next` is the one after it.
+    fn disconnect(&mut self, broker: BrokerId, next: Generation, cx: &Context<'_>) {
+        let subscriber = &mut self.subscribers[broker];
+        let holds = std::mem::take(&mut subscriber.holds);
+        *subscriber =
+            Subscriber { process: next, is_registered: false, offset: None, is_waiting: false, holds };
+        self.check_for_brokers(cx);
+    }
+
+    fn check_for_brokers(&mut self, cx: &Context<'_>) {
+        if cx.has_zookeeper() && !self.subscribers.iter().any(|subscriber| subscriber.is_registered) {
+            self.absence.get_or_insert(Absence::NoBroker);
+        }
+    }
+
+    /// Applies an ISR change that a broker with some epoch asks for.
+    pub fn alter(
+        controller: &mut Controller,
+        (sender, sender_epoch): (BrokerId, BrokerEpoch),
+        proposal: &Proposal,
+        config: &Config,
+    ) -> Result<AlteredPartition, ControllerError> {
+        let Proposal { partition, leader_epoch, partition_epoch, isr, registrations } = *proposal;
+        let own = &config.partitions[partition];
+        let member = |slot: ReplicaSlot| {
+            let broker = own.hosts[slot].broker;
+            IsrMember {
+                broker,
+                epoch: if broker == sender { Some(sender_epoch) } else { registrations[slot] },
+            }
+        };
+        let isr: SmallVec<[IsrMember; 8]> = isr.iter().map(member).collect();
+        let altered = controller.alter_partition(&IsrChange {
+            version: config.profile.controller.alter_partition_version().unwrap_or(0),
+            sender,
+            sender_epoch,
+            partition,
+            leader_epoch,
+            partition_epoch,
+            isr: &isr,
+            recovery: LeaderRecovery::Recovered,
+        })?;
+        let (leader_epoch, partition_epoch) = (altered.leader_epoch, altered.partition_epoch);
+        Ok(AlteredPartition { leader_epoch, partition_epoch, isr: own.slots(&altered.isr) })
+    }
+
+    /// A leader writes its ISR to ZooKeeper. Also returns whether the controller needs a timer now.
+    pub fn write_isr(
+        &mut self,
+        broker: BrokerId,
+        proposal: &Proposal,
+        now: SimTime,
+        config: &Config,
+    ) -> (Result<AlteredPartition, ControllerError>, bool) {
+        let old = self.state.partition(proposal.partition).map(|state| state.isr.clone());
+        let written = Self::alter(&mut self.state, (broker, 0), proposal, config);
+        if let (Controller::ZooKeeper(controller), Some(old), Ok(_)) = (&mut self.state, old, &written) {
+            controller.note_isr_write(now.as_millis() as i64, broker, proposal.partition, old);
+        }
+        (written, self.state.watches_isrs() && self.needs_timer(now))
+    }
+
+    fn needs_timer(&mut self, at: SimTime) -> bool {
+        let is_earlier = self.tasks_at.is_none_or(|known| at < known);
+        if is_earlier {
+            self.tasks_at = Some(at);
+        }
+        is_earlier
+    }
+
+    /// Runs an operator's command, and publishes its result.
+    pub fn administer<T>(&mut self, cx: &mut Context<'_>, command: impl FnOnce(&mut Controller) -> T) -> T {
+        let result = command(&mut self.state);
+        self.run_tasks(cx);
+        result
+    }
+
+    fn run_tasks(&mut self, cx: &mut Context<'_>) {
+        if self.absence.is_some() {
+            return;
+        }
+        self.publish(cx);
+        self.author = IsrAuthor::Controller("fence");
+        let next = self.state.run_tasks(cx.now.as_millis() as i64);
+        self.publish(cx);
+        let next = next.map(|next| SimTime::from_millis(next as u64).max(cx.now));
+        if let Some(at) = next.filter(|&at| self.needs_timer(at)) {
+            cx.effects.set_timer(at, Timer::Controller);
+        }
+    }
+
+    /// The active controller pauses or dies. Returns whether there was one.
+    ///
+    /// With ZooKeeper another one takes over when the session of one that pauses ends. One that dies takes its
+    /// messages with it, see [`Self::revoke`], and the next one sends only the latest state of each partition.
+    pub fn stop(&mut self, pauses: bool, cx: &mut Context<'_>) -> bool {
+        if self.absence.is_some() {
+            return false;
+        }
+        self.absence = Some(if pauses { Absence::Paused } else { Absence::Dead });
+        if cx.has_zookeeper() && pauses {
+            let at = cx.now + cx.config.settings.session_timeout;
+            self.replaced_at = Some(at);
+            cx.effects.set_timer(at, Timer::Controller);
+        } else if cx.has_zookeeper() {
+            self.log = latest_of_each_partition(self.log.iter()).into_iter().cloned().collect();
+        }
+        true
+    }
+
+    /// A message to a broker was still on its way when a controller with ZooKeeper died.
+    pub fn revoke(&mut self, broker: BrokerId, message: &mut Message) {
+        match &mut message.body {
+            Body::MetadataUpdate(_) => {
+                let subscriber = &mut self.subscribers[broker];
+                subscriber.is_waiting |= subscriber.process == message.generation;
+                message.body = Body::Lost;
+            }
+            Body::AlterPartitionResponse(results) => {
+                results.iter_mut().for_each(|(_, result)| *result = Err(ControllerError::NotController));
+            }
+            _ => {}
+        }
+    }
+
+    /// The controller continues, or another one takes over and gives every broker a new session.
+    pub fn start(&mut self, cx: &mut Context<'_>) {
+        self.replaced_at = None;
+        self.wake_stale(cx);
+        match self.absence.take() {
+            Some(Absence::Dead) => self.state.fail_over(cx.now.as_millis() as i64),
+            None if std::mem::take(&mut self.was_replaced) && cx.has(Defect::Kafka2729) => {
+                let before = self.state.clone();
+                self.state.finish_after_replacement();
+                for partition in (0..cx.config.partitions.len() as u32).map(PartitionIndex) {
+                    if self.state.partition(partition) != before.partition(partition) {
+                        cx.emit(Event::Stalled(partition, Defect::Kafka2729));
+                    }
+                }
+            }
+            _ => {}
+        }
+        self.check_for_brokers(cx);
+        // It looks for ended sessions before it reads what has arrived.
+        self.tasks_at = None;
+        self.run_tasks(cx);
+        for (broker, message) in std::mem::take(&mut self.inbox) {
+            self.on_message(broker, message, cx);
+        }
+    }
+
+    /// A replaced controller responds by what it knew before its pause. It cannot write to ZooKeeper.
+    fn wake_stale(&mut self, cx: &mut Context<'_>) {
+        let Some((state, inbox)) = self.stale.take() else { return };
+        let refuse = |proposal: Proposal| {
+            let known = state.partition(proposal.partition);
+            let is_same = known.is_some_and(|known| known.leader_epoch == proposal.leader_epoch);
+            (
+                proposal,
+                Err(if is_same {
+                    ControllerError::NotController
+                } else {
+                    ControllerError::FencedLeaderEpoch
+                }),
+            )
+        };
+        for (broker, Message { generation, body }) in inbox {
+            if let Body::AlterPartition { proposals, .. } = body {
+                let body = Body::AlterPartitionResponse(proposals.into_iter().map(refuse).collect());
+                cx.respond(ConnectionId::to_controller(broker), Message { generation, body });
+            }
+        }
+    }
+
+    /// Reports the new records, and sends them to the brokers that wait for metadata.
+    fn publish(&mut self, cx: &mut Context<'_>) {
+        let (mut changed, mut fenced) = (Vec::new(), 0);
+        for record in self.state.take_records() {
+            match record.change {
+                MetadataChange::PartitionChanged(partition, ref state) => {
+                    let broker = state.leader.map_or(NONE, |leader| leader.0.into());
+                    let leader = Leader { broker, epoch: state.leader_epoch };
+                    cx.arena.metadata.change_at(record.offset as u32, partition.0, leader);
+                    cx.emit(Event::PartitionChanged { partition, state, author: self.author });
+                    changed.push((partition, state.recovery == LeaderRecovery::Recovering));
+                }
+                MetadataChange::BrokerFenced(broker) => {
+                    fenced += 1;
+                    cx.emit(Event::Process(broker, BrokerChangeKind::Fenced));
+                }
+                MetadataChange::BrokerUnfenced(broker) => {
+                    cx.emit(Event::Process(broker, BrokerChangeKind::Unfenced))
+                }
+                MetadataChange::BrokerShuttingDown(broker) => {
+                    cx.emit(Event::Process(broker, BrokerChangeKind::ShuttingDown));
+                }
+                _ => {}
+            }
+            self.log.push_back(record);
+        }
+        for (partition, is_unclean) in changed {
+            let Some(property) = self.state.broken_invariant(partition) else { continue };
+            let suspects = [(is_unclean, Defect::Kafka19522), (fenced > 1, Defect::Kafka13173)];
+            let defect = suspects.into_iter().find(|&(applies, defect)| applies && cx.has(defect));
+            let trust = defect
+                .filter(|_| property == Property::FencedNotInIsr)
+                .map(|(_, defect)| Trust::Defect(defect));
+            cx.emit(Event::Violated { partition, property, trust });
+        }
+        self.prune();
+        for broker in (0..self.subscribers.len() as u16).map(BrokerId) {
+            let (subscriber, last) = (&self.subscribers[broker], self.last_offset_for(broker));
+            let has_news =
+                subscriber.offset.map_or(last == self.state.next_offset() - 1, |offset| offset < last);
+            if subscriber.is_waiting && has_news && self.state.informs(broker) {
+                let message = self.update_for(broker, false, cx.config);
+                self.subscribers[broker].is_waiting = false;
+                cx.respond(ConnectionId::to_controller(broker), message);
+            }
+        }
+    }
+
+    fn prune(&mut self) {
+        if self.log.len() >= self.prune_at {
+            let applied = self.subscribers.iter().filter_map(|own| own.offset).min().unwrap_or(Offset::MAX);
+            self.log.drain(..self.log.partition_point(|record| record.offset <= applied));
+            self.prune_at = RECORDS_KEPT.max(2 * self.log.len());
+        }
+    }
+
+    fn last_offset_for(&self, broker: BrokerId) -> Offset {
+        self.subscribers[broker].holds.first().map_or(self.state.next_offset() - 1, |&(_, last)| last)
+    }
+
+    /// What a broker lacks and may get. A pushed update has only the last change of each partition.
+    fn update_for(&self, broker: BrokerId, is_pushed: bool, config: &Config) -> Message {
+        let (subscriber, offset) = (&self.subscribers[broker], self.last_offset_for(broker));
+        let is_snapshot = subscriber.offset.is_none();
+        let is_own = |partition: PartitionIndex| config.partitions[partition].slot_of(broker).is_some();
+        let mut update =
+            MetadataUpdate { offset, is_snapshot, is_pushed, partitions: Vec::new(), brokers: Vec::new() };
+        if is_snapshot && offset == self.state.next_offset() - 1 {
+            let own = (0..config.partitions.len() as u32)
+                .map(PartitionIndex)
+                .filter(|&partition| is_own(partition));
+            let states = own
+                .filter_map(|partition| Some((offset, partition, self.state.partition(partition)?.clone())));
+            update.partitions.extend(states);
+        } else {
+            let [first, end] = [subscriber.offset.unwrap_or(-1), offset]
+                .map(|last| self.log.partition_point(|record| record.offset <= last));
+            let records = self.log.range(first..end.max(first));
+            for record in if is_pushed { latest_of_each_partition(records) } else { records.collect() } {
+                match record.change {
+                    MetadataChange::PartitionChanged(partition, ref state) if is_own(partition) => {
+                        update.partitions.push((record.offset, partition, state.clone()));
+                    }
+                    MetadataChange::BrokerUnfenced(other) => {
+                        update.brokers.push((record.offset, other, self.state.active_epoch(other)));
+                    }
+                    MetadataChange::BrokerRegistered(other)
+                    | MetadataChange::BrokerFenced(other)
+                    | MetadataChange::BrokerShuttingDown(other)
+                    | MetadataChange::BrokerUnregistered(other) => {
+                        update.brokers.push((record.offset, other, None))
+                    }
+                    _ => {}
+                }
+            }
+        }
+        if is_snapshot {
+            let all = (0..config.brokers as u16).map(BrokerId);
+            update.brokers = all.map(|other| (offset, other, self.state.active_epoch(other))).collect();
+        }
+        Message { generation: subscriber.process, body: Body::MetadataUpdate(Box::new(update)) }
+    }
+
+    /// A fault keeps all later records from a broker.
+    pub fn hold_metadata(&mut self, broker: BrokerId, fault: u32) {
+        self.subscribers[broker].holds.push((fault, self.state.next_offset() - 1));
+    }
+
+    /// That fault ends. Returns the faults that still hold records back.
+    pub fn release_metadata(&mut self, broker: BrokerId, fault: u32) -> Vec<u32> {
+        let holds = &mut self.subscribers[broker].holds;
+        holds.retain(|&(own, _)| own != fault);
+        holds.iter().map(|&(own, _)| own).collect()
+    }
+
+    /// Everything that a broker may get now, in one message that it did not ask for.
+    pub fn push_metadata(&mut self, broker: BrokerId, config: &Config) -> Option<Message> {
+        let message = self.state.informs(broker).then(|| self.update_for(broker, true, config))?;
+        self.subscribers[broker].offset = Some(self.last_offset_for(broker));
+        Some(message)
+    }
+}
+
+/// The records without those that a later one for the same partition replaces.
+fn latest_of_each_partition<'a>(
+    records: impl DoubleEndedIterator<Item = &'a MetadataRecord>,
+) -> Vec<&'a MetadataRecord> {
+    let mut seen = BTreeSet::new();
+    let is_latest = |record: &&MetadataRecord| match record.change {
+        MetadataChange::PartitionChanged(partition, _) => seen.insert(partition),
+        _ => true,
+    };
+    let mut latest: Vec<_> = records.rev().filter(is_latest).collect();
+    latest.reverse();
+    latest
+}

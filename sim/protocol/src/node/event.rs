@@ -1,0 +1,213 @@
+//! What nodes report. Events change no state.
+
+use super::broker::Replica;
+use super::{ConnectionId, ProduceBatch, ProduceRequest};
+use crate::controller::kraft::{ControllerError, PartitionState};
+use crate::controller::{BrokerId, PartitionIndex};
+use crate::log::Span;
+use crate::profile::Defect;
+use crate::properties::Property;
+use crate::time::{SimDuration, SimTime};
+use crate::{FollowerLog, FollowerState, Offset, ReplicaSet, ReplicaSlot};
+
+/// Each replica is in its state after the event.
+#[derive(Clone, Copy, Debug)]
+pub enum Event<'a> {
+    Process(BrokerId, BrokerChangeKind),
+    LogsLoaded(BrokerId),
+    PortsOpened(BrokerId),
+    Checkpointed(BrokerId),
+
+    /// A request waits behind another one of its connection.
+    ProduceQueued(&'a ProduceRequest),
+    /// A handler works on a request until this time; `None` when it is done.
+    ProduceHandled(&'a ProduceRequest, Option<SimTime>),
+    /// The connection was closed before the broker got to a request.
+    ProduceDropped(&'a ProduceRequest),
+    /// A request is complete, and nobody waits for its response.
+    ProduceUnanswered(&'a ProduceRequest),
+    BatchRejected(&'a ProduceBatch),
+    /// The high watermark has passed a batch with `acks=all`.
+    BatchCommitted,
+    Appended {
+        replica: &'a Replica,
+        records: Offset,
+        bytes: u64,
+        source: AppendSource<'a>,
+    },
+
+    BecameLeader(&'a Replica),
+    Resigned(&'a Replica),
+    /// A follower has another leader, or a leader has another ISR.
+    RoleChanged(PartitionIndex),
+    /// A leader has evaluated its high watermark, which was `from`.
+    HighWatermark {
+        replica: &'a Replica,
+        from: Offset,
+    },
+    /// A leader has checked its properties after a step.
+    Verified,
+    /// A leader is about to remove `late` from its ISR.
+    IsrChecking {
+        replica: &'a Replica,
+        late: ReplicaSet,
+    },
+    IsrChecked(&'a Replica),
+    /// A leader up to Kafka 2.6 has changed its ISR.
+    IsrWritten(&'a Replica),
+    IsrRefused(&'a Replica, ControllerError),
+    /// A leader counts on a follower for offsets that it may lack.
+    CountedOn {
+        replica: &'a Replica,
+        slot: ReplicaSlot,
+        from: Offset,
+        to: Offset,
+        trust: Trust,
+    },
+
+    /// A follower is about to send a fetch for these partitions.
+    Fetching {
+        connection: ConnectionId,
+        partitions: &'a [PartitionIndex],
+    },
+    FetchServed,
+    /// A leader has taken a follower's fetch into its state. `log` and `before` are from before.
+    FetchRead {
+        connection: ConnectionId,
+        replica: &'a Replica,
+        slot: ReplicaSlot,
+        records: Offset,
+        log: FollowerLog,
+        before: FollowerState,
+        was_in_isr: bool,
+        /// It is only emitted on request, see [`super::Effects::emits_unchanged`].
+        is_unchanged: bool,
+    },
+    FetchWaits {
+        connection: ConnectionId,
+        deadline: SimTime,
+    },
+
+    /// A follower has appended these records.
+    Replicated(&'a Replica, Span),
+    /// A follower has processed a response, or restarted. Its log was `before`.
+    FollowerLog {
+        replica: &'a Replica,
+        before: FollowerLog,
+    },
+    Truncated {
+        replica: &'a Replica,
+        before: FollowerLog,
+        reason: Removal,
+    },
+    /// A log was emptied without a truncation.
+    Deleted(&'a Replica, Removal),
+    /// A follower takes its log for a prefix of its leader's, by a rule with this defect.
+    Reconciled {
+        replica: &'a Replica,
+        leader: BrokerId,
+        rule: Defect,
+    },
+
+    /// The controller has changed a partition.
+    PartitionChanged {
+        partition: PartitionIndex,
+        state: &'a PartitionState,
+        author: IsrAuthor,
+    },
+
+    /// A consumer has read these records.
+    Read {
+        consumer: u32,
+        partition: PartitionIndex,
+        span: Span,
+    },
+    /// A consumer found this many committed records unread. `gap` is the time that it waited for them.
+    ConsumerLag {
+        lag: Offset,
+        gap: SimDuration,
+    },
+    /// A consumer continues at an earlier offset.
+    ConsumerRewound,
+
+    /// A defect keeps a partition from recovering.
+    Stalled(PartitionIndex, Defect),
+    Violated {
+        partition: PartitionIndex,
+        property: Property,
+        trust: Option<Trust>,
+    },
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum AppendSource<'a> {
+    Batch(&'a ProduceBatch),
+    Mirror(usize),
+}
+
+/// Why a node relied on something that was not true.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Trust {
+    Defect(Defect),
+    /// A follower joined the ISR below the start of the leader's epoch.
+    JoinedEarly,
+    /// A repeated metadata record made the leader forget that it had proposed a follower.
+    ForgottenProposal,
+}
+
+/// Why a log lost records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Removal {
+    /// The replica truncated to follow a leader, by a rule that has this defect, if any.
+    Truncation(Option<Defect>),
+    /// A reassignment removed the replica.
+    Reassignment,
+    PowerLoss,
+    DiskLoss,
+}
+
+/// Who changed an ISR or a leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum IsrAuthor {
+    /// The partition's leader.
+    Leader,
+    /// The controller, in this operation: `fence`, `unfence`, `register`, `shutdown` or `reassign`.
+    Controller(&'static str),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum BrokerChangeKind {
+    /// The process ended.
+    Stopped,
+    /// It stopped by itself and stays down (KAFKA-3410). Follows [`BrokerChangeKind::Stopped`].
+    Halted,
+    /// A new process starts.
+    Started,
+    /// The controller refused it, because the session of the process before has not ended.
+    RegistrationRefused,
+    Registered,
+    /// It may not lead or be in an ISR.
+    Fenced,
+    Unfenced,
+    /// It hands over its leaderships.
+    ShuttingDown,
+    Paused,
+    Resumed,
+}
+
+impl BrokerChangeKind {
+    pub fn name(self) -> &'static str {
+        match self {
+            BrokerChangeKind::Stopped => "stopped",
+            BrokerChangeKind::Halted => "halted",
+            BrokerChangeKind::Started => "started",
+            BrokerChangeKind::RegistrationRefused => "registration-refused",
+            BrokerChangeKind::Registered => "registered",
+            BrokerChangeKind::Fenced => "fenced",
+            BrokerChangeKind::Unfenced => "unfenced",
+            BrokerChangeKind::ShuttingDown => "shutting-down",
+            BrokerChangeKind::Paused => "paused",
+            BrokerChangeKind::Resumed => "resumed",
+        }
+    }
+}

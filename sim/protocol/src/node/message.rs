@@ -1,0 +1,254 @@
+//! What nodes send to each other.
+
+use super::{Generation, REPLICAS_MAX};
+use crate::client::RequestKind;
+use crate::controller::kraft::{
+    BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError, HeartbeatAnswer, PartitionState,
+};
+use crate::controller::{BrokerId, PartitionIndex};
+use crate::profile::ConsumerSettings;
+use crate::time::SimTime;
+use crate::truncation::EndOfEpoch;
+use crate::{Acks, Offset, ProduceError, ReplicaSet, TermId};
+
+/// A message on one connection.
+#[derive(Clone, Debug)]
+pub struct Message {
+    /// The client's connection. Between a broker and the controller: the broker's process.
+    pub generation: Generation,
+    pub body: Body,
+}
+
+#[derive(Clone, Debug)]
+pub enum Body {
+    /// A client opens a connection.
+    Connect,
+    Connected,
+    /// The sender has closed the connection, or refuses it.
+    Closed,
+    Produce(ProduceRequest),
+    /// The request, with the error and the metadata filled in.
+    ProduceResponse(ProduceRequest),
+    Fetch(FetchRequest),
+    FetchResponse(FetchResponse),
+    /// A follower no longer fetches a partition, not even in the fetches up to this number.
+    Withdraw {
+        partition: PartitionIndex,
+        fetch: u64,
+    },
+    /// OffsetForLeaderEpoch and ListOffsets, which a follower sends before it fetches.
+    Offsets(Vec<OffsetQuery>),
+    OffsetsResponse(Vec<(OffsetQuery, Result<OffsetResult, FetchError>)>),
+    /// Of a consumer.
+    Metadata,
+    /// The version of the metadata that the broker has.
+    MetadataResponse(u32),
+    Register(BrokerRegistration),
+    RegisterResponse(Result<BrokerEpoch, ControllerError>),
+    Heartbeat {
+        number: u32,
+        heartbeat: BrokerHeartbeat,
+    },
+    HeartbeatResponse {
+        number: u32,
+        response: Result<HeartbeatAnswer, ControllerError>,
+    },
+    AlterPartition {
+        epoch: BrokerEpoch,
+        proposals: Vec<Proposal>,
+    },
+    AlterPartitionResponse(Vec<(Proposal, Result<AlteredPartition, ControllerError>)>),
+    /// A broker asks for the metadata log after this offset; `None` for a snapshot.
+    FetchMetadata(Option<Offset>),
+    MetadataUpdate(Box<MetadataUpdate>),
+    /// It was lost with its sender.
+    Lost,
+}
+
+impl Body {
+    /// Its size on the wire, roughly.
+    pub fn bytes(&self) -> u64 {
+        let of_partitions = |count: usize| 64 + 32 * count as u64;
+        match self {
+            Body::Produce(request) => {
+                96 + request.batches.iter().map(|batch| u64::from(batch.bytes)).sum::<u64>()
+            }
+            Body::Connect | Body::Connected | Body::Closed | Body::ProduceResponse(_) => 64,
+            Body::Fetch(FetchRequest { client: FetchClient::Consumer(_), .. })
+            | Body::Metadata
+            | Body::MetadataResponse(_) => 96,
+            Body::Fetch(request) => of_partitions(request.partitions),
+            Body::FetchResponse(response) => response.bytes + response.partitions.map_or(96, of_partitions),
+            Body::Offsets(queries) => of_partitions(queries.len()),
+            Body::OffsetsResponse(results) => of_partitions(results.len()),
+            _ => 128,
+        }
+    }
+}
+
+/// Any request of a producer. A broker handles those of one connection in order.
+#[derive(Clone, Debug)]
+pub struct ProduceRequest {
+    pub kind: RequestKind,
+    /// The producer's number for it.
+    pub correlation: u32,
+    /// Empty unless `kind` is [`RequestKind::Produce`].
+    pub batches: Vec<ProduceBatch>,
+    /// In the response: the version of the broker's metadata; 0 for none.
+    pub metadata: u32,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct ProduceBatch {
+    pub producer: u32,
+    /// The producer's number for it. Numbers are reused.
+    pub number: u32,
+    pub partition: PartitionIndex,
+    pub records: u32,
+    pub bytes: u32,
+    pub acks: Acks,
+    /// `None` without idempotence.
+    pub sequence: Option<u32>,
+    pub is_first_of_epoch: bool,
+    /// The number of its first record among those of its producer for the partition.
+    pub first_record: u64,
+    pub created: SimTime,
+    /// Failed attempts before this one.
+    pub attempts: u16,
+    /// In the response.
+    pub error: Option<ProduceError>,
+}
+
+/// An incremental fetch (KIP-227): it lists only what has changed since the last one on its connection.
+#[derive(Clone, Debug)]
+pub struct FetchRequest {
+    pub client: FetchClient,
+    /// Counts the fetches of the link, from 1.
+    pub number: u64,
+    /// The number of partitions in the session.
+    pub partitions: usize,
+    /// Partitions that leave the session. They leave before `changed` is applied.
+    pub forgotten: Vec<PartitionIndex>,
+    pub changed: Vec<FetchPosition>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum FetchClient {
+    /// With its registration (KIP-903).
+    Follower(BrokerId, Option<BrokerEpoch>),
+    Consumer(ConsumerSettings),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct FetchPosition {
+    pub partition: PartitionIndex,
+    /// The leader epoch that the client knows.
+    pub leader_epoch: i32,
+    /// The fetch offset.
+    pub offset: Offset,
+    /// The term of the record before it.
+    pub term: TermId,
+}
+
+#[derive(Clone, Debug)]
+pub struct FetchResponse {
+    /// A partition without news can be missing.
+    pub results: Vec<FetchResult>,
+    /// Bytes of records.
+    pub bytes: u64,
+    /// For a follower: the number of partitions in the session.
+    pub partitions: Option<usize>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct FetchResult {
+    pub partition: PartitionIndex,
+    /// The leader epoch in the request.
+    pub leader_epoch: i32,
+    pub outcome: FetchOutcome,
+    /// The leader's log: its term, its end and its high watermark.
+    pub term: TermId,
+    pub log_end_offset: Offset,
+    pub high_watermark: Offset,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FetchOutcome {
+    /// This many records, from the fetch offset on.
+    Records(Offset),
+    /// The client's last epoch ends earlier in the leader's log.
+    Diverged(EndOfEpoch),
+    Error(FetchError),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FetchError {
+    NotLeaderOrFollower,
+    /// The leader knows a newer epoch.
+    FencedLeaderEpoch,
+    /// The leader does not know that epoch yet.
+    UnknownLeaderEpoch,
+    OffsetOutOfRange,
+    /// A response that the follower cannot process (KAFKA-12996).
+    Unusable,
+}
+
+impl FetchResult {
+    pub fn records(&self) -> Offset {
+        match self.outcome {
+            FetchOutcome::Records(records) => records,
+            _ => 0,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct OffsetQuery {
+    pub partition: PartitionIndex,
+    pub leader_epoch: i32,
+    /// Asks where this epoch ends (OffsetForLeaderEpoch); `None` asks where the log ends (ListOffsets).
+    pub epoch: Option<i32>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct OffsetResult {
+    /// `None` if the leader does not know the epoch, or was not asked.
+    pub end_of_epoch: Option<EndOfEpoch>,
+    pub term: TermId,
+    pub log_start_offset: Offset,
+    pub log_end_offset: Offset,
+}
+
+/// Broker epochs by slot; `None` if unknown.
+pub type Registrations = [Option<BrokerEpoch>; REPLICAS_MAX];
+
+/// An ISR that a leader asks for.
+#[derive(Clone, Copy, Debug)]
+pub struct Proposal {
+    pub partition: PartitionIndex,
+    pub leader_epoch: i32,
+    pub partition_epoch: i32,
+    pub isr: ReplicaSet,
+    pub registrations: Registrations,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct AlteredPartition {
+    pub leader_epoch: i32,
+    pub partition_epoch: i32,
+    pub isr: ReplicaSet,
+}
+
+/// A part of the metadata log, or a snapshot, for one broker.
+#[derive(Clone, Debug)]
+pub struct MetadataUpdate {
+    /// The offset of its last record.
+    pub offset: Offset,
+    pub is_snapshot: bool,
+    /// The broker did not ask for it, so its own request is still open.
+    pub is_pushed: bool,
+    /// Changes of the broker's own partitions, each with its offset.
+    pub partitions: Vec<(Offset, PartitionIndex, PartitionState)>,
+    /// Brokers whose state changed, with their epoch if they may join ISRs now.
+    pub brokers: Vec<(Offset, BrokerId, Option<BrokerEpoch>)>,
+}

@@ -1,0 +1,221 @@
+//! The nodes of a cluster. Each owns its state, and learns of the others only by messages.
+//!
+//! A handler gets its own node, a message or timer, and a [`Context`]: the time, the settings, and [`Effects`]. Effects
+//! send, set timers and emit events. They cannot read another node. The producer has the same shape, see
+//! [`crate::client`].
+//!
+//! Two things take no time: closing a connection or withdrawing a partition from a fetch ([`Effects::notify`]), and a
+//! write to ZooKeeper ([`Effects::write_zookeeper`]).
+
+pub mod broker;
+mod config;
+mod consumer;
+mod controller;
+mod event;
+mod message;
+
+pub use broker::Broker;
+pub use config::{Config, Host, PartitionConfig, Settings, fetcher_number};
+pub use consumer::{Consumer, ConsumerTimer};
+pub use controller::ControllerNode;
+pub use event::{AppendSource, BrokerChangeKind, Event, IsrAuthor, Removal, Trust};
+pub use message::*;
+
+use crate::client::Leaders;
+use crate::controller::kraft::ControllerError;
+use crate::controller::{BrokerId, PartitionIndex};
+use crate::profile::Defect;
+use crate::records::Records;
+use crate::time::{SimDuration, SimTime};
+use crate::{Offset, ProduceError, TimeMs};
+
+/// The most replicas that a partition can have.
+pub const REPLICAS_MAX: usize = 8;
+
+/// Brokers' clocks read this at virtual time 0, in milliseconds. Kafka writes 0 and −1 for "never", and both must be
+/// longer ago than any setting.
+pub const CLOCK_AT_START_MS: TimeMs = 1_600_000_000_000;
+
+/// What a broker's clock reads at `now`, in whole milliseconds.
+#[inline]
+pub fn clock_ms(now: SimTime) -> TimeMs {
+    CLOCK_AT_START_MS + now.as_millis() as TimeMs
+}
+
+/// The link between two nodes. It outlasts the TCP connections on it, which have a [`Generation`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ConnectionId(pub u32);
+
+impl ConnectionId {
+    /// The first links lead from each broker to the controller.
+    pub fn to_controller(broker: BrokerId) -> Self {
+        ConnectionId(broker.0.into())
+    }
+}
+
+/// The index of a replica among those of its broker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ReplicaIndex(pub u32);
+
+/// The index of a fetcher among those of its broker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FetcherIndex(pub u16);
+
+/// Counts the connections on a link, or the processes of a broker. A message of an earlier one is ignored.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Generation(pub u16);
+
+impl Generation {
+    pub fn advance(&mut self) {
+        self.0 = self.0.wrapping_add(1);
+    }
+}
+
+/// Lets each of these types index a `Vec`.
+macro_rules! index_types {
+    ($($name:ident),*) => {$(
+        impl $name {
+            #[inline]
+            pub fn index(self) -> usize {
+                self.0 as usize
+            }
+        }
+
+        impl<T> std::ops::Index<$name> for Vec<T> {
+            type Output = T;
+
+            #[inline]
+            fn index(&self, id: $name) -> &T {
+                &self[id.index()]
+            }
+        }
+
+        impl<T> std::ops::IndexMut<$name> for Vec<T> {
+            #[inline]
+            fn index_mut(&mut self, id: $name) -> &mut T {
+                &mut self[id.index()]
+            }
+        }
+    )*};
+}
+
+index_types!(BrokerId, PartitionIndex, ConnectionId, ReplicaIndex, FetcherIndex);
+
+/// A timer of any node. It comes back to the node that set it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Timer {
+    /// With the process that set it.
+    Broker(Generation, broker::BrokerTimer),
+    Consumer(BrokerId, ConsumerTimer),
+    Controller,
+}
+
+/// A random duration of a broker's machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Delay {
+    /// From the start of the process until it registers.
+    Startup,
+    /// Recovering the logs after an unclean stop.
+    Recovery,
+    /// Finding another connection to ZooKeeper.
+    Reconnect,
+}
+
+/// Everything that a node can do to the world.
+pub trait Effects {
+    /// Sends a message to the server of a link.
+    fn request(&mut self, connection: ConnectionId, message: Message);
+
+    /// Sends a message to the client of a link, at the time `at`.
+    fn respond(&mut self, connection: ConnectionId, message: Message, at: SimTime);
+
+    /// Delivers a message to the server of a link as soon as the current handler returns.
+    fn notify(&mut self, connection: ConnectionId, message: Message);
+
+    fn set_timer(&mut self, at: SimTime, timer: Timer);
+
+    fn emit(&mut self, event: Event<'_>);
+
+    /// Whether events are also wanted for the partitions of a fetch that have not changed. It changes no state.
+    fn emits_unchanged(&self) -> bool;
+
+    /// Opens a new connection of this broker's fetcher with a number to a leader.
+    fn connect(&mut self, leader: BrokerId, number: u32) -> (ConnectionId, Generation);
+
+    /// Whether a fetcher may send. A script can limit its fetches to given times.
+    fn may_fetch(&mut self, connection: ConnectionId) -> bool;
+
+    /// Occupies one of `num.io.threads`. Returns when it is done; `None` if the request takes no time.
+    fn occupy_handler(&mut self) -> Option<SimTime>;
+
+    fn draw(&mut self, delay: Delay) -> SimDuration;
+
+    /// A blocking write of an ISR by a leader up to Kafka 2.6.
+    fn write_zookeeper(&mut self, proposal: &Proposal) -> Result<AlteredPartition, ControllerError>;
+
+    /// Validates the timestamps of a batch by the machine's clock, before it is appended at `base`.
+    fn check_timestamps(&mut self, batch: &ProduceBatch, base: Offset) -> Result<(), ProduceError>;
+}
+
+/// Reuses the lists in messages, so that a steady state allocates nothing.
+#[derive(Clone, Debug)]
+pub struct Pool<T>(Vec<Vec<T>>);
+
+impl<T> Default for Pool<T> {
+    fn default() -> Self {
+        Pool(Vec::new())
+    }
+}
+
+impl<T> Pool<T> {
+    /// An empty list.
+    pub fn take(&mut self) -> Vec<T> {
+        self.0.pop().unwrap_or_default()
+    }
+
+    pub fn put(&mut self, mut list: Vec<T>) {
+        list.clear();
+        self.0.push(list);
+    }
+}
+
+/// Content that logs and messages refer to by a number. It only grows, and a node reaches only what it was sent.
+#[derive(Clone, Debug, Default)]
+pub struct Arena {
+    pub records: Records,
+    /// The leaders in each version of the metadata.
+    pub metadata: Leaders,
+    pub batches: Pool<ProduceBatch>,
+    pub positions: Pool<FetchPosition>,
+    pub results: Pool<FetchResult>,
+}
+
+/// What a handler gets beside its node and its input.
+pub struct Context<'a> {
+    pub now: SimTime,
+    pub config: &'a Config,
+    pub arena: &'a mut Arena,
+    pub effects: &'a mut dyn Effects,
+}
+
+impl Context<'_> {
+    fn has(&self, defect: Defect) -> bool {
+        self.config.profile.defects.contains(defect)
+    }
+
+    fn has_zookeeper(&self) -> bool {
+        self.config.profile.controller.has_zookeeper()
+    }
+
+    fn clock(&self) -> TimeMs {
+        clock_ms(self.now)
+    }
+
+    fn emit(&mut self, event: Event<'_>) {
+        self.effects.emit(event);
+    }
+
+    fn respond(&mut self, connection: ConnectionId, message: Message) {
+        self.effects.respond(connection, message, self.now);
+    }
+}

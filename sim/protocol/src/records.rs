@@ -1,0 +1,320 @@
+//! How many bytes the records of a log have, and where its batches end.
+
+use crate::{History, Offset, TermId};
+use std::collections::VecDeque;
+
+/// Runs of equal batches that a term keeps before it forgets those that every replica has.
+const RUNS_KEPT: usize = 64;
+/// The most runs that are kept exactly.
+const RUNS_MAX: usize = 1 << 14;
+/// Bytes of several batches that may be kept as one, beyond that.
+const MERGED_BYTES_MAX: u64 = 64 * 1024;
+
+/// The size of a batch: what a fetch takes whole or not at all.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BatchSize {
+    /// Bytes of each record; 0 stands for "they differ".
+    pub record_bytes: u32,
+    /// Records that cannot be separated.
+    pub records: u32,
+}
+
+impl BatchSize {
+    /// There are batches of several sizes.
+    pub const MIXED: BatchSize = BatchSize { record_bytes: 0, records: 0 };
+    const NOTHING: BatchSize = BatchSize { record_bytes: 1, records: 1 };
+
+    #[inline]
+    pub fn is_mixed(self) -> bool {
+        self.record_bytes == 0
+    }
+
+    /// Bytes of `records` records.
+    #[inline]
+    pub fn bytes_of(self, records: Offset) -> u64 {
+        (records as u64).saturating_mul(self.record_bytes.into())
+    }
+
+    /// How many of `count` records are in whole batches within `max_bytes`.
+    #[inline]
+    pub fn fit(self, count: Offset, max_bytes: u64) -> Offset {
+        if self.bytes_of(count) <= max_bytes {
+            return count;
+        }
+        let batch = self.bytes_of(self.records.into());
+        count.min((max_bytes / batch) as Offset * Offset::from(self.records))
+    }
+}
+
+/// The sizes of a term's batches, as runs of equal ones.
+///
+/// Offsets that every replica has are never asked for again, and are forgotten. If a follower is
+/// very far behind, small neighbouring batches are merged into one of their total size. So the
+/// memory stays bounded, and an answer still ends between two batches.
+#[derive(Clone, Debug)]
+struct TermSizes {
+    start: Offset,
+    uniform: BatchSize,
+    /// First offset and size of each run, if there are several.
+    runs: VecDeque<(Offset, BatchSize)>,
+    /// Number of runs at which to forget or merge some.
+    full_at: usize,
+}
+
+impl TermSizes {
+    const NONE: TermSizes =
+        TermSizes { start: 0, uniform: BatchSize::NOTHING, runs: VecDeque::new(), full_at: RUNS_KEPT };
+
+    /// Batches from `at` on are of this size.
+    fn append(&mut self, at: Offset, size: BatchSize) {
+        if self.uniform == size {
+            return;
+        }
+        if self.runs.is_empty() {
+            if at == self.start {
+                self.uniform = size;
+                return;
+            }
+            self.runs.push_back((self.start, self.uniform));
+            self.uniform = BatchSize::MIXED;
+        }
+        if self.runs.back().is_none_or(|&(_, last)| last != size) {
+            self.runs.push_back((at, size));
+        }
+    }
+
+    /// Makes room: every replica has the records below `lowest`, and the term ends at `end`.
+    fn forget(&mut self, lowest: Offset, end: Offset) {
+        while self.runs.len() > 1 && self.runs[1].0 <= lowest {
+            self.runs.pop_front();
+        }
+        if self.runs.len() > RUNS_MAX {
+            self.merge_pairs(end);
+        }
+        if let (1, Some(&(start, size))) = (self.runs.len(), self.runs.front()) {
+            (self.start, self.uniform) = (start, size);
+            self.runs.clear();
+        }
+        self.full_at = RUNS_KEPT.max(2 * self.runs.len());
+    }
+
+    fn merge_pairs(&mut self, end: Offset) {
+        let mut merged: VecDeque<(Offset, BatchSize)> = VecDeque::with_capacity(self.runs.len());
+        let mut is_pair = false;
+        for index in 0..self.runs.len() {
+            let (start, size) = self.runs[index];
+            let next = self.runs.get(index + 1).map_or(end, |run| run.0);
+            if let Some((first, before)) = merged.back_mut().filter(|_| !is_pair) {
+                let bytes = before.bytes_of(start - *first) + size.bytes_of(next - start);
+                let records = (next - *first) as u64;
+                if bytes <= MERGED_BYTES_MAX {
+                    let mean = (bytes + records / 2) / records;
+                    *before = BatchSize { record_bytes: mean.max(1) as u32, records: records as u32 };
+                    is_pair = true;
+                    continue;
+                }
+            }
+            merged.push_back((start, size));
+            is_pair = false;
+        }
+        self.runs = merged;
+    }
+
+    /// Index of the run that has the record at `offset`.
+    fn run_at(&self, offset: Offset) -> usize {
+        self.runs.partition_point(|&(start, _)| start <= offset).saturating_sub(1)
+    }
+
+    /// The size of the batch that starts at `offset`, and ends at `to` at the latest.
+    fn batch_at(&self, offset: Offset, to: Offset) -> BatchSize {
+        let run = self.run_at(offset);
+        let size = self.runs.get(run).map_or(self.uniform, |run| run.1);
+        // A merged batch can start before `offset`.
+        let end = self.runs.get(run + 1).map_or(to, |run| run.0.min(to));
+        BatchSize { records: size.records.min((end - offset) as u32), ..size }
+    }
+
+    /// Records from `from` up to `to` in whole batches within `max_bytes`, and their bytes.
+    fn fit(&self, from: Offset, to: Offset, max_bytes: u64) -> (Offset, u64) {
+        if self.runs.is_empty() {
+            let records = self.uniform.fit(to - from, max_bytes);
+            return (records, self.uniform.bytes_of(records));
+        }
+        let (mut at, mut bytes) = (from, 0);
+        for index in self.run_at(from)..self.runs.len() {
+            let end = self.runs.get(index + 1).map_or(to, |run| run.0.min(to));
+            let size = self.runs[index].1;
+            let records = size.fit(end - at, max_bytes - bytes);
+            bytes += size.bytes_of(records);
+            at += records;
+            if at < end || at >= to {
+                break;
+            }
+        }
+        (at - from, bytes)
+    }
+}
+
+/// All records of a run: which term they are of, and how large they are.
+#[derive(Clone, Debug, Default)]
+pub struct Records {
+    pub history: History,
+    /// By the term as it was written.
+    sizes: Vec<TermSizes>,
+    pub(crate) sequences: Vec<Vec<crate::client::sequence::Sequences>>,
+}
+
+impl Records {
+    /// A leader whose log is `log` and ends at `end` starts to write in `epoch`.
+    pub fn begin(&mut self, log: TermId, end: Offset, epoch: i32) -> TermId {
+        let term = self.history.begin(log, end, epoch);
+        let before = self.history.written_as(self.history.at(log, end));
+        let uniform =
+            self.sizes.get(before.index()).map_or(BatchSize::NOTHING, |sizes| match sizes.runs.back() {
+                Some(&(_, last)) => last,
+                None => sizes.uniform,
+            });
+        self.sizes.resize(term.index() + 1, TermSizes::NONE);
+        self.sizes[term.index()] = TermSizes { start: end, uniform, ..TermSizes::NONE };
+        term
+    }
+
+    /// The size of all batches of a log, if they are equal.
+    pub fn uniform(&self, log: TermId, end: Offset) -> BatchSize {
+        let size = self.sizes[self.history.written_as(log).index()].uniform;
+        let same = !size.is_mixed()
+            && self.history.runs(log, end).all(|run| self.sizes[run.term.index()].uniform == size);
+        if same { size } else { BatchSize::MIXED }
+    }
+
+    /// The leader of `term` appends batches of this size from `at` on. Returns the size of all
+    /// batches that may still be asked for, if they are equal. `lowest` gives the offset below which
+    /// every replica has the records.
+    pub fn append(
+        &mut self,
+        term: TermId,
+        at: Offset,
+        size: BatchSize,
+        lowest: impl FnOnce() -> Offset,
+    ) -> BatchSize {
+        let start = self.history.start(term);
+        let sizes = &mut self.sizes[term.index()];
+        if sizes.runs.len() >= sizes.full_at {
+            let lowest = lowest();
+            sizes.forget(lowest, at);
+            sizes.append(at, size);
+            if lowest >= start {
+                return sizes.uniform;
+            }
+        } else {
+            sizes.append(at, size);
+        }
+        self.uniform(term, at + 1)
+    }
+
+    /// Records of a log from `from` up to `to` in whole batches within `max_bytes`, and their bytes.
+    #[inline(never)]
+    pub fn fit(&self, log: TermId, (from, to): (Offset, Offset), max_bytes: u64) -> (Offset, u64) {
+        if from >= self.history.start(log) {
+            return self.sizes[self.history.written_as(log).index()].fit(from, to, max_bytes);
+        }
+        let mut runs: Vec<_> = self.history.runs(log, to).take_while(|run| run.end > from).collect();
+        runs.reverse();
+        let (mut at, mut bytes) = (from, 0);
+        for run in runs {
+            let (records, size) = self.sizes[run.term.index()].fit(at, run.end, max_bytes - bytes);
+            at += records;
+            bytes += size;
+            if at < run.end {
+                break;
+            }
+        }
+        (at - from, bytes)
+    }
+
+    /// The size of the batch that starts at `offset` of a log that ends at `to`.
+    pub fn batch_at(&self, log: TermId, (offset, to): (Offset, Offset)) -> BatchSize {
+        let run = self.history.runs(log, to).find(|run| run.start <= offset);
+        run.map_or(BatchSize::NOTHING, |run| self.sizes[run.term.index()].batch_at(offset, run.end))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn of(record_bytes: u32) -> BatchSize {
+        BatchSize { record_bytes, records: 1 }
+    }
+
+    #[test]
+    fn one_size_is_a_division() {
+        assert_eq!([u64::MAX, 1000, 950, 99].map(|max| of(100).fit(10, max)), [10, 10, 9, 0]);
+        assert_eq!(of(100).fit(0, 99), 0);
+    }
+
+    #[test]
+    fn batches_are_taken_whole() {
+        let batch = BatchSize { record_bytes: 100, records: 4 };
+        assert_eq!([1200, 1000, 800, 399].map(|max| batch.fit(12, max)), [12, 8, 8, 0]);
+    }
+
+    #[test]
+    fn several_sizes_are_added_up_across_terms() {
+        let mut records = Records::default();
+        let term = records.begin(TermId::EMPTY, 0, 0);
+        for (at, bytes) in [(0, 10), (2, 100), (3, 1), (7, 1)] {
+            records.append(term, at, of(bytes), || 0);
+        }
+        let next = records.begin(term, 9, 1);
+        assert!(records.uniform(next, 9).is_mixed());
+        records.append(next, 9, of(50), || 0);
+        let fit = |from, to, max| records.fit(next, (from, to), max);
+        assert_eq!(fit(0, 9, u64::MAX), (9, 126));
+        assert_eq!(fit(0, 11, u64::MAX), (11, 226));
+        assert_eq!(fit(1, 9, 110), (2, 110));
+        assert_eq!(fit(1, 9, 112), (4, 112));
+        assert_eq!(fit(1, 9, 15), (1, 10));
+        assert_eq!(fit(2, 9, 15), (0, 0));
+        assert_eq!(fit(8, 11, 60), (2, 51));
+        let sizes = [0, 2, 8, 9].map(|offset| records.batch_at(next, (offset, 10)).record_bytes);
+        assert_eq!(sizes, [10, 100, 1, 50]);
+    }
+
+    #[test]
+    fn sizes_that_every_replica_has_are_forgotten() {
+        let mut records = Records::default();
+        let term = records.begin(TermId::EMPTY, 0, 0);
+        for at in 0..10_000 {
+            records.append(term, at, of(1 + at as u32 % 7), || at);
+        }
+        assert!(records.sizes[term.index()].runs.len() <= RUNS_KEPT);
+        assert_eq!(records.fit(term, (9_999, 10_000), 100), (1, 1 + 9_999 % 7));
+    }
+
+    #[test]
+    fn memory_is_bounded_and_answers_end_between_batches() {
+        let (mut records, mut total, mut end) = (Records::default(), 0, 0);
+        let term = records.begin(TermId::EMPTY, 0, 0);
+        let mut ends = std::collections::BTreeSet::new();
+        for number in 0..200_000u32 {
+            let batch = BatchSize { record_bytes: 1 + number * 7919 % 97, records: 1 + number % 3 };
+            records.append(term, end, batch, || 0);
+            total += batch.bytes_of(batch.records.into());
+            end += Offset::from(batch.records);
+            ends.insert(end);
+        }
+        let runs = records.sizes[term.index()].runs.len();
+        assert!(runs <= 4 * RUNS_MAX, "{runs} runs");
+        let (all, bytes) = records.fit(term, (0, end), u64::MAX);
+        assert_eq!(all, end);
+        assert!(bytes.abs_diff(total) < total / 20, "{bytes} bytes instead of {total}");
+        let mut at = 0;
+        while at < end {
+            let fit = records.fit(term, (at, end), 2 * MERGED_BYTES_MAX).0;
+            assert!(fit > 0 && records.batch_at(term, (at, end)).records > 0);
+            at += fit;
+            assert!(ends.contains(&at), "an answer ends at {at}");
+        }
+    }
+}

@@ -1,0 +1,188 @@
+//! What lies between the nodes, and how their [`Effects`] act on it.
+
+use super::event::{Event, NodeId};
+use super::machine::Machine;
+use super::monitor::Monitor;
+use super::network::{Envelope, Network, Peer};
+use super::observe::observer::Observer;
+use super::timestamps::Timestamps;
+use crate::engine::{Scheduler, SimDuration, SimTime};
+use crate::protocol::controller::BrokerId;
+use crate::protocol::controller::kraft::ControllerError;
+use crate::protocol::node::{
+    self, AlteredPartition, AppendSource, Body, BrokerChangeKind, Config, ConnectionId, ControllerNode,
+    Delay, Effects, Generation, Message, ProduceBatch, Proposal, Timer,
+};
+use crate::protocol::{Offset, ProduceError};
+use std::collections::VecDeque;
+
+/// It holds no node.
+#[derive(Clone)]
+pub(super) struct Environment {
+    pub scheduler: Scheduler<Event>,
+    pub network: Network,
+    /// By broker.
+    pub machines: Vec<Machine>,
+    pub monitor: Monitor,
+    /// Only if a topic has a policy for them.
+    pub timestamps: Option<Box<Timestamps>>,
+    /// Messages that are delivered as soon as the current handler returns.
+    pub notifications: VecDeque<Envelope>,
+}
+
+impl Environment {
+    pub fn send(&mut self, envelope: Envelope, at: SimTime, observer: &mut dyn Observer) {
+        let arrives = self.network.arrival(&envelope, at);
+        self.monitor.on_sent(&envelope, &self.network, [at, arrives], observer);
+        self.scheduler.schedule(arrives, Event::Deliver(self.network.store(envelope)));
+    }
+
+    pub fn notify(&mut self, connection: ConnectionId, message: Message) {
+        self.notifications.push_back(Envelope { connection, is_request: true, message });
+    }
+
+    /// Ends the connection of a fetcher. Both ends learn of it.
+    pub fn reset(&mut self, connection: ConnectionId, tells_client: bool, observer: &mut dyn Observer) {
+        let Some(generation) = self.network.reset(connection) else { return };
+        let message = Message { generation, body: Body::Closed };
+        self.notify(connection, message.clone());
+        if tells_client {
+            self.send(Envelope { connection, is_request: false, message }, self.scheduler.now(), observer);
+        }
+    }
+
+    /// The operating system closes the connections of a process that has ended.
+    fn on_stopped(&mut self, broker: BrokerId, observer: &mut dyn Observer) {
+        let fetchers = self.network.links().filter_map(|(connection, link)| match link.peer {
+            Peer::Fetcher(follower, _) if follower == broker || link.broker == broker => {
+                Some((connection, follower != broker))
+            }
+            _ => None,
+        });
+        for (connection, tells_client) in fetchers.collect::<Vec<_>>() {
+            self.reset(connection, tells_client, observer);
+        }
+        for event in self.machines[broker].stop() {
+            self.scheduler.schedule(self.scheduler.now(), event);
+        }
+    }
+}
+
+/// The effects of one node during one handler.
+pub(super) struct NodeEffects<'a> {
+    pub node: NodeId,
+    pub config: &'a Config,
+    pub environment: &'a mut Environment,
+    /// For the blocking writes of brokers.
+    pub zookeeper: Option<&'a mut ControllerNode>,
+    pub observer: &'a mut dyn Observer,
+}
+
+impl NodeEffects<'_> {
+    /// Calls a handler with these effects.
+    pub fn call<T>(
+        mut self,
+        arena: &mut node::Arena,
+        handler: impl FnOnce(&mut node::Context<'_>) -> T,
+    ) -> T {
+        handler(&mut node::Context { now: self.now(), config: self.config, arena, effects: &mut self })
+    }
+
+    fn now(&self) -> SimTime {
+        self.environment.scheduler.now()
+    }
+
+    fn broker(&self) -> BrokerId {
+        let NodeId::Broker(broker) = self.node else { unreachable!("only brokers have machines") };
+        broker
+    }
+
+    fn machine(&mut self) -> &mut Machine {
+        let broker = self.broker();
+        &mut self.environment.machines[broker]
+    }
+}
+
+impl Effects for NodeEffects<'_> {
+    fn request(&mut self, connection: ConnectionId, message: Message) {
+        self.environment.send(Envelope { connection, is_request: true, message }, self.now(), self.observer);
+    }
+
+    fn respond(&mut self, connection: ConnectionId, message: Message, at: SimTime) {
+        self.environment.send(Envelope { connection, is_request: false, message }, at, self.observer);
+    }
+
+    fn notify(&mut self, connection: ConnectionId, message: Message) {
+        self.environment.notify(connection, message);
+    }
+
+    fn set_timer(&mut self, at: SimTime, timer: Timer) {
+        self.environment.scheduler.schedule(at, Event::Timer(self.node, timer));
+    }
+
+    fn emit(&mut self, event: node::Event<'_>) {
+        let (now, Environment { monitor, timestamps, network, .. }) = (self.now(), &mut *self.environment);
+        let broker = if let NodeId::Broker(broker) = self.node { broker } else { BrokerId(0) };
+        monitor.on_event(event, (broker, now), (self.config, network), self.observer);
+        match (event, timestamps) {
+            (node::Event::Process(broker, BrokerChangeKind::Stopped), _) => {
+                self.environment.on_stopped(broker, self.observer)
+            }
+            (node::Event::BecameLeader(replica), Some(timestamps)) => {
+                timestamps.elected(replica.partition().index(), replica.log().log_end_offset);
+            }
+            (node::Event::Appended { replica, source: AppendSource::Batch(batch), .. }, Some(timestamps)) => {
+                timestamps.appended(
+                    batch,
+                    replica.log().high_watermark,
+                    now,
+                    &mut monitor.stats,
+                    self.observer,
+                );
+            }
+            _ => {}
+        }
+    }
+
+    fn emits_unchanged(&self) -> bool {
+        self.environment.monitor.wants_unchanged
+    }
+
+    fn connect(&mut self, leader: BrokerId, number: u32) -> (ConnectionId, Generation) {
+        self.environment.network.connect(self.broker(), leader, number)
+    }
+
+    fn may_fetch(&mut self, connection: ConnectionId) -> bool {
+        self.environment.network.may_fetch(connection, self.now())
+    }
+
+    fn occupy_handler(&mut self) -> Option<SimTime> {
+        let now = self.now();
+        self.machine().occupy_handler(now)
+    }
+
+    fn draw(&mut self, delay: Delay) -> SimDuration {
+        self.machine().draw(delay)
+    }
+
+    fn write_zookeeper(&mut self, proposal: &Proposal) -> Result<AlteredPartition, ControllerError> {
+        let (broker, now) = (self.broker(), self.now());
+        let is_reachable = self.environment.network.zookeeper_arrival(broker, now)
+            <= now + self.config.settings.heartbeat_interval;
+        let zookeeper =
+            self.zookeeper.as_mut().filter(|_| is_reachable).ok_or(ControllerError::NotController)?;
+        let (written, needs_timer) = zookeeper.write_isr(broker, proposal, now, self.config);
+        if needs_timer {
+            self.environment.scheduler.schedule(now, Event::Timer(NodeId::Controller, Timer::Controller));
+        }
+        written
+    }
+
+    fn check_timestamps(&mut self, batch: &ProduceBatch, base: Offset) -> Result<(), ProduceError> {
+        let (at, Environment { timestamps, monitor, .. }) =
+            ((self.broker(), self.now()), &mut *self.environment);
+        timestamps
+            .as_mut()
+            .map_or(Ok(()), |own| own.check(batch, base, at, &mut monitor.stats, self.observer))
+    }
+}

@@ -1,0 +1,322 @@
+//! Faults: when they begin and end, and which node or link they strike.
+
+use super::event::Event;
+use super::network::{Envelope, Peer};
+use super::observe::happening::Happening;
+use super::observe::observer::{BrokerChangeKind, Observer};
+use super::spec::{BrokerRef, FaultKind, FaultSpec, PartitionRef, ScriptedStep};
+use super::world::{Cluster, view};
+use crate::engine::{Distribution, Scheduler, SimDuration, SimTime, Stream, Streams};
+use crate::history::HistoryEvent;
+use crate::protocol::Offset;
+use crate::protocol::controller::{BrokerId, Controller};
+use crate::protocol::node::broker::Disk;
+use crate::protocol::node::{Body, Broker, ConnectionId, Event as NodeEvent, Host};
+use std::collections::VecDeque;
+
+/// A fault and its turns.
+#[derive(Clone, Debug)]
+pub(super) struct Fault {
+    pub spec: FaultSpec,
+    /// When its next turn is due, and how much later that begins.
+    next: Option<SimTime>,
+    delay: SimDuration,
+    delays: Option<Stream>,
+    /// The number of turns that had an effect.
+    pub applied: u64,
+    /// The turns that last: the broker that each has struck, and its end.
+    turns: VecDeque<(BrokerId, SimTime)>,
+    /// Of a power loss: by broker, how much of each log is on the disk.
+    flushed: Vec<Vec<Offset>>,
+}
+
+impl Fault {
+    pub fn new(spec: &FaultSpec, streams: &Streams) -> Self {
+        let mut fault = Fault {
+            spec: spec.clone(),
+            next: None,
+            delay: SimDuration::ZERO,
+            delays: (!spec.spread.is_zero()).then(|| streams.stream(&spec.name, "delay")),
+            applied: 0,
+            turns: VecDeque::new(),
+            flushed: Vec::new(),
+        };
+        fault.plan(Some(spec.at));
+        fault
+    }
+
+    fn plan(&mut self, at: Option<SimTime>) {
+        self.next = at.filter(|&at| self.spec.until.is_none_or(|until| at < until));
+        if let Some(stream) = &mut self.delays {
+            self.delay =
+                Distribution::Uniform { min: SimDuration::ZERO, max: self.spec.spread }.sample(stream);
+        }
+    }
+
+    /// Schedules its next turn, if it has one.
+    pub fn schedule(&self, index: u32, scheduler: &mut Scheduler<Event>) {
+        let Some(at) = self.next.map(|at| (at + self.delay).max(scheduler.now())) else { return };
+        if let FaultKind::PowerLoss { unflushed, .. } = self.spec.kind {
+            scheduler.schedule((at - unflushed).max(scheduler.now()), Event::Flush(index));
+        }
+        scheduler.schedule(at, Event::FaultStarts(index));
+    }
+
+    /// What is appended from now on is lost in this power loss.
+    pub fn flush(&mut self, brokers: &[Broker]) {
+        let ends =
+            |broker: &Broker| broker.replicas().iter().map(|replica| replica.log().log_end_offset).collect();
+        self.flushed = brokers.iter().map(ends).collect();
+    }
+}
+
+impl Cluster {
+    pub(super) fn start_fault(&mut self, index: u32, observer: &mut dyn Observer) {
+        let (now, fault) = (self.environment.scheduler.now(), &mut self.faults[index as usize]);
+        fault.plan(fault.next.zip(fault.spec.every).map(|(at, every)| at + every));
+        fault.schedule(index, &mut self.environment.scheduler);
+        let spec = fault.spec.clone();
+        let broker = match spec.kind.broker() {
+            Some(BrokerRef::Id(id)) => self.spec.broker_index(id),
+            Some(BrokerRef::LeaderOf { topic, partition }) => {
+                self.environment
+                    .monitor
+                    .latest_leader(view!(self), self.spec.partition_index((topic, partition)))
+                    .0
+                    .broker
+            }
+            None => BrokerId(0),
+        };
+        let end = now + spec.kind.length();
+        self.faults[index as usize].turns.push_back((broker, end));
+        observer.history(now, &HistoryEvent::FaultStarted);
+        let applied = self.apply_fault(index, &spec, (broker, end), observer);
+        self.settle(observer);
+        self.faults[index as usize].applied += u64::from(applied);
+        if applied && spec.kind.stops_a_node() && spec.kind.broker().is_some() {
+            observer.history(now, &HistoryEvent::BrokerStopped { broker: self.spec.brokers[broker].id });
+        }
+        observer.fault(now, index as usize, true);
+        if end > now {
+            self.environment.scheduler.schedule(end, Event::FaultEnds(index));
+        } else {
+            self.end_fault(index, observer);
+        }
+    }
+
+    /// Returns whether the fault had an effect.
+    fn apply_fault(
+        &mut self,
+        index: u32,
+        spec: &FaultSpec,
+        (id, end): (BrokerId, SimTime),
+        observer: &mut dyn Observer,
+    ) -> bool {
+        let now = self.environment.scheduler.now();
+        match spec.kind {
+            FaultKind::Pause { .. } => {
+                if self.environment.machines[id].pause(now) {
+                    self.report(id, BrokerChangeKind::Paused, observer);
+                }
+            }
+            FaultKind::SlowDisk { extra, .. } => self.environment.machines[id].disk_delay += extra,
+            FaultKind::MetadataDelay { .. } => self.controller.hold_metadata(id, index),
+            FaultKind::ShareWrites { group, fault, .. } => self.lag.set_write_fault(group, fault, true),
+            FaultKind::Crash { restart_after, .. } => {
+                return self.broker(id, observer, |broker, cx| broker.crash(Disk::Kept, restart_after, cx));
+            }
+            FaultKind::PowerLoss { restart_after, .. } => {
+                let ends = self.faults[index as usize].flushed[id].clone();
+                return self.broker(id, observer, |broker, cx| {
+                    broker.crash(Disk::Flushed(&ends), restart_after, cx)
+                });
+            }
+            FaultKind::DiskLoss { restart_after, .. } => {
+                return self.broker(id, observer, |broker, cx| broker.crash(Disk::Empty, restart_after, cx));
+            }
+            FaultKind::Shutdown { restart_after, .. } => {
+                return self.broker(id, observer, |broker, cx| broker.shut_down(restart_after, cx));
+            }
+            FaultKind::Partition { .. }
+            | FaultKind::LinkStall { .. }
+            | FaultKind::LinkDelay { .. }
+            | FaultKind::LinkLoss { .. } => {
+                self.environment.monitor.on_network_fault(&spec.kind);
+                return self.environment.network.start_fault(spec, end);
+            }
+            FaultKind::ControllerFailover { pauses, .. } => return self.stop_controller(pauses, observer),
+            FaultKind::Election { topic, partition, leader } => {
+                return self.elect((topic, partition), leader, observer);
+            }
+            FaultKind::Reassignment { topic, partition, ref replicas } => {
+                let partition = self.spec.partition_index((topic, partition));
+                let brokers: Vec<_> = replicas.iter().map(|&id| self.spec.broker_index(id)).collect();
+                return self.controller(observer, |node, cx| {
+                    node.administer(cx, |own| own.reassign(partition, &brokers).is_ok())
+                });
+            }
+            FaultKind::DeleteRecords { topic, partition } => {
+                let Some(leader) = self.reachable_leader((topic, partition)) else { return false };
+                let below = self.brokers[leader.broker].replica(leader.replica).log().high_watermark;
+                for host in self.hosts((topic, partition)) {
+                    self.broker(host.broker, observer, |broker, cx| {
+                        broker.delete_records(host.replica, below, cx)
+                    });
+                }
+            }
+            FaultKind::OffloadRecords { topic, partition } => {
+                let hosts = self.hosts((topic, partition)).into_iter();
+                return hosts.filter(|host| self.brokers[host.broker].offload_records(host.replica)).count()
+                    > 0;
+            }
+            FaultKind::DeleteCheckpoints { .. } => return self.brokers[id].delete_checkpoints(),
+            FaultKind::EmptyIsrChange { topic, partition } => {
+                let Some(host) = self.reachable_leader((topic, partition)) else { return false };
+                return self
+                    .broker(host.broker, observer, |broker, cx| broker.propose_same_isr(host.replica, cx));
+            }
+            FaultKind::Step { step, .. } => return self.take_step(id, step, observer),
+        }
+        true
+    }
+
+    pub(super) fn end_fault(&mut self, index: u32, observer: &mut dyn Observer) {
+        let (now, fault) = (self.environment.scheduler.now(), &mut self.faults[index as usize]);
+        observer.fault(now, index as usize, false);
+        observer.history(now, &HistoryEvent::FaultEnded);
+        let (id, _) = fault.turns.pop_front().expect("the fault has started");
+        match fault.spec.kind {
+            FaultKind::Pause { .. } => self.resume(id, observer),
+            FaultKind::SlowDisk { extra, .. } => self.environment.machines[id].disk_delay -= extra,
+            FaultKind::MetadataDelay { .. } => self.release_metadata(index, id, observer),
+            FaultKind::ShareWrites { group, fault, .. } => self.lag.set_write_fault(group, fault, false),
+            FaultKind::Partition { .. }
+            | FaultKind::LinkStall { .. }
+            | FaultKind::LinkDelay { .. }
+            | FaultKind::LinkLoss { .. } => {
+                self.environment.monitor.on_network_fault(&fault.spec.kind);
+                self.environment.network.end_fault(&fault.spec);
+            }
+            FaultKind::ControllerFailover { .. } => self.controller(observer, |node, cx| node.start(cx)),
+            _ => {}
+        }
+    }
+
+    fn report(&mut self, id: BrokerId, kind: BrokerChangeKind, observer: &mut dyn Observer) {
+        self.broker(id, observer, |_, cx| cx.effects.emit(NodeEvent::Process(id, kind)));
+        self.settle(observer);
+    }
+
+    fn hosts(&self, partition: PartitionRef) -> Vec<Host> {
+        self.config.partitions[self.spec.partition_index(partition)].hosts.clone()
+    }
+
+    fn reachable_leader(&self, partition: PartitionRef) -> Option<Host> {
+        self.environment.monitor.reachable_leader(view!(self), self.spec.partition_index(partition)).ok()
+    }
+
+    fn is_awake(&self, id: BrokerId) -> bool {
+        self.brokers[id].is_serving() && !self.environment.machines[id].is_paused()
+    }
+
+    fn resume(&mut self, id: BrokerId, observer: &mut dyn Observer) {
+        if !self.environment.machines[id].resume() {
+            return;
+        }
+        self.report(id, BrokerChangeKind::Resumed, observer);
+        let paused_for = self.environment.scheduler.now() - self.environment.machines[id].paused_at;
+        let have_timed_out =
+            paused_for.as_millis() >= self.spec.profile.defaults.replica_socket_timeout_ms as u64;
+        while let Some(event) = self.environment.machines[id].deferred.pop_front() {
+            if let (Event::Deliver(message), true) = (event, have_timed_out) {
+                let body = &mut self.environment.network.peek_mut(message).message.body;
+                if matches!(body, Body::FetchResponse(_)) {
+                    *body = Body::Closed;
+                }
+            }
+            self.dispatch(event, observer);
+        }
+    }
+
+    fn stop_controller(&mut self, pauses: bool, observer: &mut dyn Observer) -> bool {
+        let was_there = self.controller(observer, |node, cx| node.stop(pauses, cx));
+        if was_there && !pauses && self.spec.profile.controller.has_zookeeper() {
+            for (link, envelope) in
+                self.environment.network.in_flight().filter(|(link, _)| link.peer == Peer::Controller)
+            {
+                self.controller.revoke(link.broker, &mut envelope.message);
+            }
+        }
+        was_there
+    }
+
+    /// An election fails if the candidate is dead or outside the ISR.
+    fn elect(&mut self, partition: PartitionRef, candidate: i32, observer: &mut dyn Observer) -> bool {
+        let (partition, broker) = (self.spec.partition_index(partition), self.spec.broker_index(candidate));
+        let is_elected = self
+            .controller(observer, |node, cx| node.administer(cx, |own| own.prefer_leader(partition, broker)));
+        if !is_elected && self.environment.monitor.is_traced {
+            let refused = Happening::ElectionRefused { partition: partition.index(), candidate };
+            observer.happened(self.environment.scheduler.now(), &refused);
+        }
+        is_elected
+    }
+
+    fn release_metadata(&mut self, fault: u32, id: BrokerId, observer: &mut dyn Observer) {
+        let (now, others) = (self.environment.scheduler.now(), self.controller.release_metadata(id, fault));
+        // Delays that end together deliver together.
+        if others.iter().any(|&other| self.faults[other as usize].turns.contains(&(id, now))) {
+            return;
+        }
+        if let Some(message) =
+            self.is_awake(id).then(|| self.controller.push_metadata(id, &self.config)).flatten()
+        {
+            self.deliver(
+                Envelope { connection: ConnectionId::to_controller(id), is_request: false, message },
+                observer,
+            );
+        }
+        self.controller(observer, |node, cx| node.administer(cx, |_| ()));
+    }
+
+    /// Fixes the time of one protocol step. Saved counterexamples consist of these.
+    fn take_step(&mut self, id: BrokerId, step: ScriptedStep, observer: &mut dyn Observer) -> bool {
+        match step {
+            ScriptedStep::IsrRemoval => self.controller(observer, |node, cx| {
+                node.administer(cx, |own| match own {
+                    Controller::ZooKeeper(own) => Some(own.leave_isrs(id)).is_some(),
+                    Controller::Kraft(_) => false,
+                })
+            }),
+            _ if !self.is_awake(id) => false,
+            ScriptedStep::Fetch { response_lost } => {
+                let awake: Vec<_> =
+                    (0..self.brokers.len() as u16).map(|other| self.is_awake(BrokerId(other))).collect();
+                let fetches =
+                    self.broker(id, observer, |broker, cx| broker.take_fetches(|leader| awake[leader], cx));
+                let has_fetched = !fetches.is_empty();
+                for (connection, message) in fetches {
+                    let leader = self.environment.network.link(connection).broker;
+                    self.broker(leader, observer, |broker, cx| broker.serve_now(connection, message, cx));
+                    if response_lost {
+                        self.environment.reset(connection, true, observer);
+                    }
+                }
+                has_fetched
+            }
+            ScriptedStep::LateFetch { follower } => {
+                let follower = self.spec.broker_index(follower);
+                self.broker(id, observer, |broker, cx| broker.repeat_fetch(follower, cx))
+            }
+            ScriptedStep::LagTimeout { follower } => {
+                let follower = self.spec.broker_index(follower);
+                self.broker(id, observer, |broker, cx| broker.time_out(follower, cx))
+            }
+            ScriptedStep::MetadataRefresh => {
+                let version = self.brokers[id].metadata_version();
+                self.producers.iter_mut().for_each(|producer| producer.set_metadata(version));
+                !self.producers.is_empty()
+            }
+        }
+    }
+}

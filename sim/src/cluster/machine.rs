@@ -1,0 +1,135 @@
+//! The machine of a broker: request handlers, pauses, and the clock of the ISR check.
+
+use super::event::Event;
+use super::sampler::Sampler;
+use super::spec::BrokerSpec;
+use crate::engine::{Distribution, SimDuration, SimTime, Streams};
+use crate::protocol::node::Delay;
+use std::collections::VecDeque;
+
+/// From giving up a connection to ZooKeeper until the next one. Fitted: recorded brokers took 1 to 2 s.
+const ZOOKEEPER_RECONNECT: Distribution =
+    Distribution::Uniform { min: SimDuration::from_secs(1), max: SimDuration::from_secs(2) };
+
+#[derive(Clone, Debug)]
+pub(super) struct Machine {
+    /// Pauses can overlap.
+    pauses: u32,
+    pub paused_at: SimTime,
+    /// What came or became due in a pause, in the order in which it will be handled.
+    pub deferred: VecDeque<Event>,
+    service_time: Sampler,
+    /// What slow disks add to each request.
+    pub disk_delay: SimDuration,
+    /// When each request handler is free.
+    handlers: Vec<SimTime>,
+    /// By [`Delay`].
+    delays: [Sampler; 3],
+    check_period: SimDuration,
+    pub next_check: SimTime,
+}
+
+impl Machine {
+    pub fn new(spec: &BrokerSpec, check_period: SimDuration, streams: &Streams) -> Self {
+        let sampler = |time, purpose| Sampler::new(time, streams, &format!("broker {}", spec.id), purpose);
+        Machine {
+            pauses: 0,
+            paused_at: SimTime::ZERO,
+            deferred: VecDeque::new(),
+            service_time: sampler(spec.service_time, "service time"),
+            disk_delay: SimDuration::ZERO,
+            handlers: vec![SimTime::ZERO; spec.io_threads as usize],
+            delays: [
+                sampler(spec.startup_time, "startup time"),
+                sampler(spec.recovery_time, "recovery time"),
+                sampler(ZOOKEEPER_RECONNECT, "time to reconnect"),
+            ],
+            check_period,
+            next_check: spec.isr_check_first.unwrap_or(SimTime::ZERO + spec.isr_check_phase + check_period),
+        }
+    }
+
+    pub fn draw(&mut self, delay: Delay) -> SimDuration {
+        self.delays[delay as usize].sample()
+    }
+
+    /// Returns the time of the next ISR check, if the one that was due is over.
+    pub fn advance_check(&mut self, now: SimTime) -> Option<SimTime> {
+        (self.next_check <= now).then(|| {
+            self.next_check += self.check_period;
+            self.next_check
+        })
+    }
+
+    pub fn is_paused(&self) -> bool {
+        self.pauses > 0
+    }
+
+    /// Begins a pause. Returns whether it was running.
+    pub fn pause(&mut self, now: SimTime) -> bool {
+        self.pauses += 1;
+        if self.pauses == 1 {
+            self.paused_at = now;
+        }
+        self.pauses == 1
+    }
+
+    /// Ends a pause. Returns whether that was the last one.
+    pub fn resume(&mut self) -> bool {
+        let was_last = self.pauses == 1;
+        self.pauses = self.pauses.saturating_sub(1);
+        was_last
+    }
+
+    /// The process ends, and its pauses with it. Returns the deferred events.
+    pub fn stop(&mut self) -> VecDeque<Event> {
+        self.pauses = 0;
+        std::mem::take(&mut self.deferred)
+    }
+
+    /// A broker that wakes runs its overdue ISR check before it reads what has arrived.
+    pub fn defer(&mut self, event: Event) {
+        match event {
+            Event::IsrCheck(_) => self.deferred.push_front(event),
+            _ => self.deferred.push_back(event),
+        }
+    }
+
+    /// Returns when the first free handler is done with a request; `None` if requests take no time.
+    pub fn occupy_handler(&mut self, now: SimTime) -> Option<SimTime> {
+        if matches!(self.service_time, Sampler::Constant(SimDuration::ZERO)) && self.disk_delay.is_zero() {
+            return None;
+        }
+        let handler = self.handlers.iter_mut().min()?;
+        *handler = now.max(*handler) + self.service_time.sample() + self.disk_delay;
+        Some(*handler)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn machine(service_ms: u64) -> Machine {
+        let service_time = Distribution::Constant(SimDuration::from_millis(service_ms));
+        let spec = BrokerSpec { service_time, io_threads: 2, ..BrokerSpec::new(1) };
+        Machine::new(&spec, SimDuration::from_secs(10), &Streams::new(1))
+    }
+
+    #[test]
+    fn requests_wait_for_a_free_handler() {
+        let mut busy = machine(10);
+        let done =
+            [0, 1, 2, 3, 4].map(|at| busy.occupy_handler(SimTime::from_millis(at)).unwrap().as_millis());
+        assert_eq!(done, [10, 11, 20, 21, 30]);
+        assert_eq!(machine(0).occupy_handler(SimTime::ZERO), None);
+    }
+
+    #[test]
+    fn pauses_nest() {
+        let mut machine = machine(0);
+        assert!(machine.pause(SimTime::ZERO) && !machine.pause(SimTime::ZERO));
+        assert!(!machine.resume() && machine.is_paused());
+        assert!(machine.resume() && !machine.is_paused() && !machine.resume());
+    }
+}

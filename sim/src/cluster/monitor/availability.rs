@@ -1,0 +1,208 @@
+//! When a partition cannot be written with `acks=all`, and why.
+
+use super::{Monitor, View};
+use crate::cluster::observe::observer::{BrokerChangeKind, Observer, Unavailability, Unavailable};
+use crate::cluster::spec::FaultKind;
+use crate::engine::SimTime;
+use crate::history::{DELAY_THRESHOLD, HistoryEvent, Status};
+use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::node::{Config, Host, ProduceBatch, clock_ms};
+
+/// A time in which a partition cannot be written.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Outage {
+    began: SimTime,
+    reason: Unavailability,
+    /// Since when this is the reason.
+    since: SimTime,
+    /// When it ends by itself.
+    ends: SimTime,
+}
+
+impl Monitor {
+    pub(super) fn on_process(&mut self, broker: BrokerId, kind: BrokerChangeKind) {
+        if kind == BrokerChangeKind::Stopped {
+            self.partitions
+                .iter_mut()
+                .for_each(|own| own.slow_leader = own.slow_leader.filter(|slow| slow.0 != broker));
+        }
+        if matches!(kind, BrokerChangeKind::Stopped | BrokerChangeKind::Paused | BrokerChangeKind::Resumed) {
+            self.changed_brokers.push(broker);
+        }
+    }
+
+    /// A fault of the network begins or ends.
+    pub fn on_network_fault(&mut self, kind: &FaultKind) {
+        if matches!(kind, FaultKind::Partition { .. } | FaultKind::LinkStall { .. }) {
+            self.changed_partitions.extend((0..self.partitions.len() as u32).map(PartitionIndex));
+        }
+    }
+
+    /// A handler works on some batches until a time, or is done.
+    pub(super) fn on_handled(
+        &mut self,
+        batches: &[ProduceBatch],
+        broker: BrokerId,
+        until: Option<SimTime>,
+        now: SimTime,
+    ) {
+        let slow = until.filter(|&until| until - now > DELAY_THRESHOLD).map(|until| (broker, until));
+        for batch in batches {
+            let known = &mut self.partitions[batch.partition].slow_leader;
+            let latest = known
+                .filter(|&(_, until)| until > now)
+                .into_iter()
+                .chain(slow)
+                .max_by_key(|&(_, until)| until);
+            if std::mem::replace(known, latest) != latest {
+                self.changed_partitions.push(batch.partition);
+            }
+        }
+    }
+
+    /// The leader that clients can reach, or the reason why there is none.
+    pub fn reachable_leader(
+        &self,
+        view: &View<'_>,
+        partition: PartitionIndex,
+    ) -> Result<Host, Unavailability> {
+        let slot = self.partitions[partition].leader.ok_or(Unavailability::NoLeader)?;
+        let host = view.config.partitions[partition].hosts[slot];
+        match () {
+            () if view.machines[host.broker.index()].is_paused() => Err(Unavailability::LeaderPaused),
+            () if !view.brokers[host.broker.index()].is_serving() => Err(Unavailability::LeaderStopped),
+            () if view.network.is_cut_off(host.broker, self.producers) => Err(Unavailability::LeaderCutOff),
+            () if !view.replica(partition, slot).state().is_leading() => Err(Unavailability::LeaderNotReady),
+            () => Ok(host),
+        }
+    }
+
+    /// The reason, and when it ends if nothing happens.
+    fn why_unavailable(
+        &self,
+        view: &View<'_>,
+        partition: PartitionIndex,
+        now: SimTime,
+    ) -> Option<(Unavailability, SimTime)> {
+        let (record, settings) = (&self.partitions[partition], &view.config.partitions[partition].leader);
+        let is_slow = |host: Host| {
+            record.slow_leader.is_some_and(|(broker, until)| broker == host.broker && now < until)
+        };
+        let reason = match self.reachable_leader(view, partition) {
+            Err(reason) => reason,
+            Ok(host)
+                if view.brokers[host.broker.index()]
+                    .replica(host.replica)
+                    .state()
+                    .is_under_min_isr(settings) =>
+            {
+                Unavailability::UnderMinIsr
+            }
+            Ok(host) if is_slow(host) => Unavailability::LeaderSlow,
+            Ok(host) => {
+                return self.awaited_follower(view, partition, host, now).filter(|_| record.has_acks_all);
+            }
+        };
+        Some((reason, SimTime::MAX))
+    }
+
+    /// The follower that cannot fetch and that holds back the high watermark for longest.
+    fn awaited_follower(
+        &self,
+        view: &View<'_>,
+        partition: PartitionIndex,
+        leader: Host,
+        now: SimTime,
+    ) -> Option<(Unavailability, SimTime)> {
+        let (own, broker, clock) =
+            (&view.config.partitions[partition], &view.brokers[leader.broker.index()], clock_ms(now));
+        let (state, lag_max) = (broker.replica(leader.replica).state(), own.leader.lag.time_max);
+        let awaited = state.follower_slots().filter_map(|slot| {
+            let (id, known) = (own.hosts[slot].broker, broker.follower(leader.replica, slot, view.config));
+            // One that has started may fetch before it serves.
+            let is_gone = view.machines[id.index()].is_paused()
+                || !view.brokers[id.index()].is_serving() && !view.replica(partition, slot).is_following()
+                || view.network.cannot_fetch(id, leader.broker);
+            // KAFKA-15021: also one that has left the ISR, until it no longer counts as caught up.
+            let lingers = own.leader.waits_for_ineligible
+                && own.leader.rules.high_watermark.waits_for(&known, false, clock, lag_max);
+            let ends = match state.isr().contains(slot) {
+                true => Some(SimTime::MAX),
+                false => lingers.then(|| {
+                    SimTime::from_millis(
+                        now.as_millis() + (lag_max - known.caught_up_age(clock) + 1).max(0) as u64,
+                    )
+                }),
+            };
+            ends.filter(|_| is_gone).map(|ends| (Unavailability::WaitsForFollower(self.ids[id]), ends))
+        });
+        awaited.max_by_key(|&(reason, ends)| (ends, reason))
+    }
+
+    pub(super) fn update_availability(&mut self, view: &View<'_>, now: SimTime, observer: &mut dyn Observer) {
+        let hosted =
+            self.changed_brokers.drain(..).flat_map(|broker| view.brokers[broker.index()].replicas());
+        self.changed_partitions.extend(hosted.map(|replica| replica.partition()));
+        for index in 0..self.changed_partitions.len() {
+            let partition = self.changed_partitions[index];
+            let (found, outage) =
+                (self.why_unavailable(view, partition, now), self.partitions[partition].outage);
+            if found != outage.map(|outage| (outage.reason, outage.ends)) {
+                self.report_outage(partition, now, observer);
+                let record = &mut self.partitions[partition];
+                // An outage continues if the next one begins at the time at which it ends.
+                let last = outage.map(|outage| (outage.began, outage.ends.min(now))).or(record.last_outage);
+                let began = last.filter(|&(_, ended)| ended == now).map_or(now, |(began, _)| began);
+                record.outage = found.map(|(reason, ends)| Outage { began, reason, since: now, ends });
+                record.last_outage = last;
+            }
+            self.emit_status(view.config, partition, now, observer);
+        }
+        self.changed_partitions.clear();
+    }
+
+    pub(super) fn emit_status(
+        &mut self,
+        config: &Config,
+        partition: PartitionIndex,
+        now: SimTime,
+        observer: &mut dyn Observer,
+    ) {
+        let (minimum, record) =
+            (self.min_insync_replicas(config, partition), &mut self.partitions[partition]);
+        let missing_replicas = record.replication_factor.saturating_sub(record.isr.len() as u32) as u8;
+        // A full ISR that is below `min.insync.replicas` is a mistake in the settings, not a failure.
+        let is_failure = |outage: Outage| {
+            outage.ends == SimTime::MAX
+                && (outage.reason != Unavailability::UnderMinIsr || missing_replicas > 0)
+        };
+        let status = Status {
+            replication_factor: record.replication_factor as u8,
+            missing_replicas,
+            is_under_min_isr: (record.isr.len() as u32) < minimum,
+            is_offline: record.leader.is_none(),
+            is_unavailable: record.outage.is_some_and(is_failure),
+        };
+        if std::mem::replace(&mut record.status, status) != status {
+            observer.history(now, &HistoryEvent::StatusChanged { partition: partition.0, status });
+        }
+    }
+
+    /// Counts and reports the time for which a partition could not be written for its current reason.
+    pub(super) fn report_outage(
+        &mut self,
+        partition: PartitionIndex,
+        until: SimTime,
+        observer: &mut dyn Observer,
+    ) {
+        let Some(outage) = &mut self.partitions[partition].outage else { return };
+        let Outage { began, reason, since, ends } = *outage;
+        let until = until.min(ends);
+        outage.since = until;
+        if since < until {
+            self.stats.unavailable_ns += (until - since).as_nanos();
+            self.stats.unavailable_max_ns = self.stats.unavailable_max_ns.max((until - began).as_nanos());
+            observer.unavailable(&Unavailable { partition: partition.index(), from: since, until, reason });
+        }
+    }
+}

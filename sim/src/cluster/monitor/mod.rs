@@ -1,0 +1,433 @@
+//! Turns the events of the nodes into statistics, history events and calls of the observer.
+//!
+//! The monitor may look at every broker through a [`View`], but it changes none. No node can read it.
+
+mod availability;
+pub(crate) mod claims;
+mod partition;
+mod trace;
+
+use super::event::EventKind;
+use super::machine::Machine;
+use super::measure::summary::RunSummary;
+use super::network::{Envelope, Network, Peer};
+use super::observe::observer::{
+    Belief, BrokerChange, BrokerChangeKind, IsrAuthor, Observer, Step, StepKind, Truncation,
+};
+use super::producer::Producer;
+use super::spec::ClusterSpec;
+use crate::engine::SimTime;
+use crate::history::{self, Batch, Cause, HistoryEvent, Span, Stream};
+use crate::properties::Property;
+use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::node::broker::Replica;
+use crate::protocol::node::{
+    AppendSource, Body, Broker, Config, Consumer, Event, ProduceBatch, Trust, clock_ms,
+};
+use crate::protocol::{Acks, History, ReplicaSlot};
+use partition::{IsrUpdate, PartitionRecord};
+
+/// Read access to the brokers and what lies between them.
+pub(super) struct View<'a> {
+    pub config: &'a Config,
+    pub history: &'a History,
+    pub brokers: &'a [Broker],
+    pub machines: &'a [Machine],
+    pub network: &'a Network,
+}
+
+impl<'a> View<'a> {
+    pub fn replica(&self, partition: PartitionIndex, slot: ReplicaSlot) -> &'a Replica {
+        let host = self.config.partitions[partition].hosts[slot];
+        self.brokers[host.broker.index()].replica(host.replica)
+    }
+
+    fn partitions(&self) -> impl Iterator<Item = PartitionIndex> + use<> {
+        (0..self.config.partitions.len() as u32).map(PartitionIndex)
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Monitor {
+    pub stats: RunSummary,
+    /// What the observer wants.
+    pub is_traced: bool,
+    pub wants_unchanged: bool,
+    judges_claims: bool,
+    /// Each `broker.id`.
+    ids: Vec<i32>,
+    producers: usize,
+    partitions: Vec<PartitionRecord>,
+    /// What [`Self::flush`] has to look at.
+    isr_updates: Vec<IsrUpdate>,
+    changed_partitions: Vec<PartitionIndex>,
+    changed_brokers: Vec<BrokerId>,
+    /// By broker. A replica can lead before its broker accepts connections, but the history only hears of it then.
+    is_serving: Vec<bool>,
+    /// By broker: the latest second in which it got records from leaders, and their bytes.
+    replicated: Vec<(u64, u64)>,
+    event_counts: [u64; EventKind::NAMES.len()],
+    fetches: Vec<trace::Fetch>,
+}
+
+impl From<Trust> for Cause {
+    fn from(trust: Trust) -> Self {
+        match trust {
+            Trust::Defect(defect) => Cause::Defect(defect),
+            Trust::JoinedEarly => Cause::JoinedEarly,
+            Trust::ForgottenProposal => Cause::ForgottenProposal,
+        }
+    }
+}
+
+fn records_of(batch: &ProduceBatch) -> Batch {
+    let stream = Stream { producer: batch.producer, partition: batch.partition.0 };
+    Batch { stream, first: batch.first_record, records: batch.records }
+}
+
+impl Monitor {
+    pub fn new(spec: &ClusterSpec, config: &Config, brokers: &[Broker], producers: &[Producer]) -> Self {
+        let leaders = config
+            .partitions
+            .iter()
+            .map(|own| brokers[own.hosts[0].broker.index()].replica(own.hosts[0].replica));
+        let mut partitions: Vec<_> = leaders.map(PartitionRecord::new).collect();
+        for (producer, _) in
+            producers.iter().zip(&spec.producers).filter(|(_, own)| own.settings.acks == Acks::All)
+        {
+            producer.partitions().for_each(|partition| partitions[partition as usize].has_acks_all = true);
+        }
+        Monitor {
+            stats: RunSummary::default(),
+            is_traced: false,
+            wants_unchanged: false,
+            judges_claims: spec.replication.judges_claims,
+            ids: spec.brokers.iter().map(|broker| broker.id).collect(),
+            producers: producers.len(),
+            partitions,
+            isr_updates: Vec::new(),
+            changed_partitions: Vec::new(),
+            changed_brokers: Vec::new(),
+            is_serving: vec![true; brokers.len()],
+            replicated: vec![(0, 0); brokers.len()],
+            event_counts: [0; EventKind::NAMES.len()],
+            fetches: Vec::new(),
+        }
+    }
+
+    pub fn begin(&mut self, observer: &dyn Observer) {
+        self.stats.events = 0;
+        self.is_traced = observer.wants_happenings();
+        self.wants_unchanged = self.is_traced || observer.wants_idle_steps();
+    }
+
+    pub fn count(&mut self, kind: EventKind) {
+        self.event_counts[kind as usize] += 1;
+    }
+
+    fn id_of(&self, config: &Config, partition: PartitionIndex, slot: ReplicaSlot) -> history::Replica {
+        history::Replica {
+            partition: partition.0,
+            broker: self.ids[config.partitions[partition].hosts[slot].broker],
+        }
+    }
+
+    pub fn emit_initial_state(&mut self, view: &View<'_>, observer: &mut dyn Observer) {
+        let now = SimTime::ZERO;
+        for partition in view.partitions() {
+            for slot in 0..view.config.partitions[partition].hosts.len() {
+                let (replica, own) =
+                    (self.id_of(view.config, partition, slot), view.replica(partition, slot));
+                for span in view.history.spans(own.term(), 0..own.log().log_end_offset) {
+                    observer.history(now, &HistoryEvent::Replicated { replica, span });
+                }
+                observer
+                    .history(now, &HistoryEvent::HighWatermark { replica, offset: own.log().high_watermark });
+            }
+            let (replica, epoch) =
+                (self.id_of(view.config, partition, 0), view.replica(partition, 0).leader_epoch());
+            observer.history(now, &HistoryEvent::Elected { replica, is_unclean: false });
+            observer.history(now, &HistoryEvent::BecameLeader { replica, epoch });
+            self.emit_status(view.config, partition, now, observer);
+        }
+    }
+
+    /// `broker` is the node that emits the event, if that is a broker.
+    pub fn on_event(
+        &mut self,
+        event: Event<'_>,
+        (broker, now): (BrokerId, SimTime),
+        (config, network): (&Config, &Network),
+        observer: &mut dyn Observer,
+    ) {
+        if self.is_traced {
+            self.trace(event, (broker, now), (config, network), observer);
+        }
+        let (own_id, stats) = (self.ids[broker], &mut self.stats);
+        let id = |replica: &Replica| history::Replica { partition: replica.partition().0, broker: own_id };
+        let step = |replica: &Replica, kind, observer: &mut dyn Observer| {
+            let (clock_ms, partition, leader) = (clock_ms(now), replica.partition().index(), replica.state());
+            observer.stepped(&Step { at: now, clock_ms, partition, kind, leader });
+        };
+        match event {
+            Event::Verified => stats.exercised.invariant_checks += 1,
+            Event::BatchCommitted => stats.exercised.acks_all_acknowledged += 1,
+            Event::FetchServed => stats.fetches += 1,
+            Event::FetchWaits { .. } => stats.fetches_delayed += 1,
+            Event::Appended { replica, records, bytes, source } => {
+                stats.records_appended += records as u64;
+                stats.bytes_appended += bytes;
+                self.partitions[replica.partition()].behind_since[replica.slot()].get_or_insert(now);
+                let (term, end) = (replica.term(), replica.log().log_end_offset);
+                let batch =
+                    if let AppendSource::Batch(batch) = source { Some(records_of(batch)) } else { None };
+                observer.history(
+                    now,
+                    &HistoryEvent::Appended {
+                        replica: id(replica),
+                        span: Span { term, start: end - records, end },
+                        batch,
+                    },
+                );
+                step(replica, StepKind::Appended { records }, observer);
+            }
+            Event::HighWatermark { replica, .. } => {
+                let (log, record) = (replica.log(), &mut self.partitions[replica.partition()]);
+                record.end_stall(replica.slot(), now, stats);
+                record.behind_since[replica.slot()] =
+                    (log.high_watermark < log.log_end_offset).then_some(now);
+                observer.history(
+                    now,
+                    &HistoryEvent::HighWatermark { replica: id(replica), offset: log.high_watermark },
+                );
+            }
+            Event::FetchRead { replica, slot, records, log, was_in_isr, is_unchanged, .. } => {
+                let (state, partition) = (replica.state(), replica.partition().0);
+                let offset = state.follower(slot).log_end_offset;
+                stats.max_lag_messages = stats.max_lag_messages.max(log.log_end_offset - offset);
+                stats.exercised.hw_within_isr_premise +=
+                    u64::from(was_in_isr && !is_unchanged && state.high_watermark() > 0);
+                if !was_in_isr {
+                    stats.exercised.join_attempts += 1;
+                    let is_behind = offset < log.high_watermark.max(state.epoch_start_offset());
+                    observer.history(now, &HistoryEvent::FetchedOutsideIsr { partition, is_behind });
+                }
+                step(replica, StepKind::Fetched { slot, offset, records }, observer);
+            }
+            Event::Replicated(replica, span) => {
+                observer.history(now, &HistoryEvent::Replicated { replica: id(replica), span })
+            }
+            Event::FollowerLog { replica, before } => {
+                let offset = replica.log().high_watermark;
+                if offset != before.high_watermark {
+                    observer.history(now, &HistoryEvent::HighWatermark { replica: id(replica), offset });
+                }
+            }
+            Event::Truncated { replica, before, reason } => {
+                let (from, log, partition) =
+                    (before.log_end_offset, replica.log(), replica.partition().index());
+                let to = log.log_end_offset;
+                stats.records_truncated += (from - to) as u64;
+                stats.records_truncated_below_hw += (before.high_watermark - to).max(0) as u64;
+                observer.truncated(&Truncation { at: now, partition, broker: own_id, from, to });
+                observer.history(now, &HistoryEvent::Truncated { replica: id(replica), to, reason });
+                observer.history(
+                    now,
+                    &HistoryEvent::HighWatermark { replica: id(replica), offset: log.high_watermark },
+                );
+            }
+            Event::Deleted(replica, reason) => {
+                if reason == history::Removal::Reassignment {
+                    self.partitions[replica.partition()].removed.remove(replica.slot());
+                }
+                observer.history(now, &HistoryEvent::Truncated { replica: id(replica), to: 0, reason });
+            }
+            Event::Reconciled { replica, leader, rule } => {
+                observer.history(
+                    now,
+                    &HistoryEvent::Reconciled { replica: id(replica), leader: self.ids[leader], rule },
+                );
+            }
+            Event::BecameLeader(replica) | Event::Resigned(replica) => {
+                self.on_role(replica, broker, now, observer)
+            }
+            Event::RoleChanged(partition) => self.changed_partitions.push(partition),
+            Event::IsrChecking { replica, .. } => {
+                stats.exercised.isr_checks += u64::from(replica.state().isr().len() > 1)
+            }
+            Event::IsrChecked(replica) => step(replica, StepKind::Checked, observer),
+            Event::IsrWritten(replica) => {
+                self.change_isr(config, replica.partition(), replica.state().isr(), IsrAuthor::Leader, now);
+                if let Some(update) = self.isr_updates.pop() {
+                    let known = |slot| *replica.state().follower(slot);
+                    self.report_isr_change(config, update, (replica.log(), known), now, observer);
+                }
+            }
+            Event::IsrRefused(replica, error) => {
+                stats.isr_changes_refused += 1;
+                observer.isr_refused(now, replica.partition().index(), own_id, error);
+            }
+            Event::CountedOn { replica, slot, from, to, trust } => {
+                let span = Span { term: replica.term(), start: from, end: to };
+                let replica = self.id_of(config, replica.partition(), slot);
+                observer.history(now, &HistoryEvent::CountedOn { replica, span, cause: trust.into() });
+            }
+            Event::PartitionChanged { partition, state, author } => {
+                self.on_partition_changed(config, (partition, state), author, now, observer);
+            }
+            Event::Process(broker, kind) => {
+                stats.brokers_fenced += u64::from(kind == BrokerChangeKind::Fenced);
+                observer.broker_changed(&BrokerChange { at: now, broker: self.ids[broker], kind });
+                self.on_process(broker, kind);
+            }
+            Event::LogsLoaded(_) => observer.history(now, &HistoryEvent::BrokerRestarted { broker: own_id }),
+            Event::PortsOpened(broker) => self.changed_brokers.push(broker),
+            Event::Checkpointed(_) => observer.checkpointed(own_id),
+            Event::ProduceHandled(request, until) => self.on_handled(&request.batches, broker, until, now),
+            Event::ProduceDropped(request) => {
+                request.batches.iter().for_each(|batch| discard(batch, now, observer))
+            }
+            Event::BatchRejected(batch) => discard(batch, now, observer),
+            Event::Read { consumer, partition, span } => {
+                observer.history(now, &HistoryEvent::Read { consumer, partition: partition.0, span });
+            }
+            Event::ConsumerLag { lag, gap } => {
+                stats.consumers.lag_max = stats.consumers.lag_max.max(lag);
+                stats.consumers.gap_max_ns = stats.consumers.gap_max_ns.max(gap.as_nanos());
+            }
+            Event::ConsumerRewound => stats.consumers.went_back += 1,
+            Event::Stalled(partition, defect) => {
+                observer.history(
+                    now,
+                    &HistoryEvent::Stalled { partition: partition.0, cause: Cause::Defect(defect) },
+                );
+            }
+            Event::Violated { partition, property, trust } => {
+                let cause = trust.map_or(Cause::Unknown, Cause::from);
+                observer.history(now, &HistoryEvent::Violated { partition: partition.0, property, cause });
+            }
+            Event::ProduceQueued(_) | Event::ProduceUnanswered(_) | Event::Fetching { .. } => {}
+        }
+    }
+
+    /// A replica begins or ceases to lead.
+    fn on_role(&mut self, own: &Replica, broker: BrokerId, now: SimTime, observer: &mut dyn Observer) {
+        let (partition, slot, leads) = (own.partition(), own.slot(), own.state().is_leading());
+        let replica = history::Replica { partition: partition.0, broker: self.ids[broker] };
+        let record = &mut self.partitions[partition];
+        if leads {
+            let epoch = own.leader_epoch();
+            if (0..).zip(record.epochs).any(|(other, known)| known == epoch && other != slot) {
+                let (property, cause) = (Property::OneLeaderPerEpoch, Cause::Unknown);
+                observer.history(now, &HistoryEvent::Violated { partition: partition.0, property, cause });
+            }
+            if record.epochs[record.latest] <= epoch || record.latest == slot {
+                (record.latest, record.final_log) = (slot, None);
+            }
+            record.epochs[slot] = epoch;
+            if self.is_serving[broker] {
+                observer.history(now, &HistoryEvent::BecameLeader { replica, epoch });
+            }
+        } else {
+            record.end_stall(slot, now, &mut self.stats);
+            record.final_log = if record.latest == slot { Some(own.log()) } else { record.final_log };
+            observer.history(now, &HistoryEvent::Resigned { replica });
+        }
+        let leader_epoch = record.epochs[slot];
+        observer.believes(&Belief {
+            at: now,
+            partition: partition.index(),
+            broker: replica.broker,
+            leads,
+            leader_epoch,
+        });
+        self.changed_partitions.push(partition);
+    }
+
+    /// A message is sent, and arrives, at these times.
+    pub fn on_sent(
+        &mut self,
+        envelope: &Envelope,
+        network: &Network,
+        [now, arrives]: [SimTime; 2],
+        observer: &mut dyn Observer,
+    ) {
+        if let (Body::FetchResponse(response), Peer::Fetcher(follower, _)) =
+            (&envelope.message.body, network.link(envelope.connection).peer)
+        {
+            let (second, (known, bytes)) = (arrives.as_millis() / 1_000, &mut self.replicated[follower]);
+            (*known, *bytes) = (second, response.bytes + if second == *known { *bytes } else { 0 });
+            self.stats.replicated_bytes_per_s_max = self.stats.replicated_bytes_per_s_max.max(*bytes);
+        }
+        if self.is_traced {
+            self.trace_sent(envelope, network, [now, arrives], observer);
+        }
+    }
+
+    /// Reports what needs a look at the brokers. Call after each handler.
+    #[inline]
+    pub fn flush(&mut self, view: &View<'_>, now: SimTime, observer: &mut dyn Observer) {
+        if !(self.changed_partitions.is_empty() && self.changed_brokers.is_empty()) {
+            for &id in &self.changed_brokers {
+                let broker = &view.brokers[id.index()];
+                if !std::mem::replace(&mut self.is_serving[id], broker.is_serving()) && broker.is_serving() {
+                    for own in broker.replicas().iter().filter(|own| own.state().is_leading()) {
+                        let replica = history::Replica { partition: own.partition().0, broker: self.ids[id] };
+                        observer
+                            .history(now, &HistoryEvent::BecameLeader { replica, epoch: own.leader_epoch() });
+                    }
+                }
+            }
+            for update in std::mem::take(&mut self.isr_updates) {
+                let (leader, log) = self.latest_leader(view, update.partition);
+                let known =
+                    |slot| view.brokers[leader.broker.index()].follower(leader.replica, slot, view.config);
+                self.report_isr_change(view.config, update, (log, known), now, observer);
+            }
+            self.update_availability(view, now, observer);
+        }
+    }
+
+    /// Closes what is still open, and returns the numbers of the run.
+    pub fn finish(
+        &mut self,
+        view: &View<'_>,
+        consumers: &[Consumer],
+        now: SimTime,
+        observer: &mut dyn Observer,
+    ) -> RunSummary {
+        for (partition, offset, up_to_date) in consumers.iter().flat_map(Consumer::positions) {
+            if self.latest_leader(view, partition).1.log_end_offset > offset {
+                self.stats.consumers.gap_max_ns =
+                    self.stats.consumers.gap_max_ns.max((now - up_to_date).as_nanos());
+            }
+        }
+        for partition in view.partitions() {
+            self.report_outage(partition, now, observer);
+            self.count_isr_time(view.config, partition, now);
+            for slot in 0..view.config.partitions[partition].hosts.len() {
+                self.partitions[partition].end_stall(slot, now, &mut self.stats);
+                let own = view.replica(partition, slot);
+                let last = view.history.spans(own.term(), 0..own.log().log_end_offset).last();
+                observer.history(
+                    now,
+                    &HistoryEvent::FinalLog { replica: self.id_of(view.config, partition, slot), last },
+                );
+            }
+        }
+        self.stats.duration_ns = now.as_nanos();
+        let kinds = EventKind::NAMES.iter().copied().zip(self.event_counts).enumerate();
+        self.stats.exercised.events = kinds
+            .filter(|&(kind, (_, count))| kind < EventKind::TRACED || count > 0)
+            .map(|(_, kind)| kind)
+            .collect();
+        self.stats.clone()
+    }
+}
+
+/// Only the history learns that a batch with `acks=0` was not appended.
+fn discard(batch: &ProduceBatch, now: SimTime, observer: &mut dyn Observer) {
+    if batch.acks == Acks::None {
+        observer.history(now, &HistoryEvent::Discarded { batch: records_of(batch) });
+    }
+}

@@ -1,0 +1,285 @@
+//! Each partition as the controller has decided it: changes of leaders and ISRs, and samples.
+
+use super::availability::Outage;
+use super::{Monitor, View};
+use crate::cluster::measure::summary::{HW_STALL_THRESHOLD_MS, RunSummary};
+use crate::cluster::observe::observer::{
+    IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, LeaderChange, Observer, ReplicaSample,
+    Sample,
+};
+use crate::engine::SimTime;
+use crate::history::{HistoryEvent, Status};
+use crate::protocol::controller::kraft::{LeaderRecovery, PartitionState};
+use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::node::broker::Replica;
+use crate::protocol::node::{Config, Host, REPLICAS_MAX, clock_ms};
+use crate::protocol::{FollowerLog, FollowerState, ReplicaSet, ReplicaSlot, TimeMs};
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct PartitionRecord {
+    /// By leader: since when its high watermark has stood still below its log end.
+    pub behind_since: [Option<SimTime>; REPLICAS_MAX],
+    /// By slot: the latest epoch in which it led.
+    pub epochs: [i32; REPLICAS_MAX],
+    /// The replica that began to lead in the highest epoch, and its log when it resigned.
+    pub latest: ReplicaSlot,
+    pub final_log: Option<FollowerLog>,
+    pub leader: Option<ReplicaSlot>,
+    pub leader_epoch: i32,
+    pub replicas: ReplicaSet,
+    pub replication_factor: u32,
+    pub isr: ReplicaSet,
+    pub elr: ReplicaSet,
+    isr_since: SimTime,
+    /// Replicas that have left the ISR and have not come back.
+    pub removed: ReplicaSet,
+    /// It has had an unclean election, and no leader has changed its ISR since.
+    is_recovering: bool,
+    /// A producer with `acks=all` writes to it.
+    pub has_acks_all: bool,
+    /// As the history last heard of it.
+    pub status: Status,
+    /// A broker that takes more than a second for a produce request, and when it is done.
+    pub slow_leader: Option<(BrokerId, SimTime)>,
+    pub outage: Option<Outage>,
+    /// The begin and the end of the latest outage.
+    pub last_outage: Option<(SimTime, SimTime)>,
+}
+
+/// An ISR change that has not been reported yet.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct IsrUpdate {
+    pub partition: PartitionIndex,
+    old_isr: ReplicaSet,
+    new_isr: ReplicaSet,
+    by: IsrAuthor,
+}
+
+impl PartitionRecord {
+    pub fn new(leader: &Replica) -> Self {
+        let (state, mut record) =
+            (leader.state(), PartitionRecord { epochs: [-1; REPLICAS_MAX], ..Self::default() });
+        (record.leader, record.leader_epoch, record.epochs[0]) =
+            (Some(0), leader.leader_epoch(), leader.leader_epoch());
+        (record.replicas, record.replication_factor, record.isr) =
+            (state.replicas(), state.replicas().len() as u32, state.isr());
+        record.behind_since[0] = (state.high_watermark() < state.log_end_offset()).then_some(SimTime::ZERO);
+        record
+    }
+
+    /// Counts a stall of a leader's high watermark, if it has stood still for long enough.
+    pub fn end_stall(&mut self, slot: ReplicaSlot, now: SimTime, stats: &mut RunSummary) {
+        let length = self.behind_since[slot].take().map_or(0, |since| (now - since).as_nanos());
+        if length > HW_STALL_THRESHOLD_MS * 1_000_000 {
+            stats.hw_stalls += 1;
+            stats.hw_stalled_ns += length;
+            stats.hw_stall_max_ns = stats.hw_stall_max_ns.max(length);
+        }
+    }
+}
+
+/// Milliseconds since a follower was caught up. Kafka writes 0 and −1 for "never".
+pub(super) fn lag_ms(follower: FollowerState, now: SimTime) -> Option<TimeMs> {
+    (follower.last_caught_up > 0).then(|| clock_ms(now) - follower.last_caught_up)
+}
+
+impl Monitor {
+    /// The replica that began to lead in the highest epoch, and its log as a leader.
+    pub fn latest_leader(&self, view: &View<'_>, partition: PartitionIndex) -> (Host, FollowerLog) {
+        let record = &self.partitions[partition];
+        let log = record.final_log.unwrap_or(view.replica(partition, record.latest).log());
+        (view.config.partitions[partition].hosts[record.latest], log)
+    }
+
+    pub(super) fn on_partition_changed(
+        &mut self,
+        config: &Config,
+        (partition, state): (PartitionIndex, &PartitionState),
+        author: IsrAuthor,
+        now: SimTime,
+        observer: &mut dyn Observer,
+    ) {
+        self.count_isr_time(config, partition, now);
+        let (own, record) = (&config.partitions[partition], &mut self.partitions[partition]);
+        let [isr, elr, replicas] = [&state.isr, &state.elr, &state.replicas].map(|list| own.slots(list));
+        let is_moving = replicas != record.replicas || !record.isr.is_subset_of(replicas);
+        let by = if is_moving { IsrAuthor::Controller("reassign") } else { author };
+        let (leader, former, old_isr) =
+            (state.leader.and_then(|leader| own.slot_of(leader)), record.leader, record.isr);
+        let elected = leader.filter(|_| leader != former);
+        let is_recovering = state.recovery == LeaderRecovery::Recovering;
+        let is_new = |slot| !record.is_recovering || !old_isr.union(record.elr).contains(slot);
+        let unclean = is_recovering && elected.is_some_and(is_new);
+        (record.leader, record.leader_epoch, record.replicas) = (leader, state.leader_epoch, replicas);
+        (record.elr, record.is_recovering) = (elr, is_recovering);
+        record.replication_factor = (state.replicas.len() - state.adding.len()) as u32;
+        if let Some(slot) = elected {
+            // Without an eligible replica the controller elects the last known leader, whatever the setting says.
+            let is_unclean = unclean && config.settings.unclean_leader_election;
+            observer.history(
+                now,
+                &HistoryEvent::Elected { replica: self.id_of(config, partition, slot), is_unclean },
+            );
+        }
+        if leader != former {
+            self.stats.leader_changes += 1;
+            let [from, to] =
+                [former, leader].map(|slot| slot.map(|slot| self.id_of(config, partition, slot).broker));
+            let PartitionState { leader_epoch, partition_epoch, .. } = *state;
+            let partition = partition.index();
+            observer.leader_changed(&LeaderChange {
+                at: now,
+                partition,
+                from,
+                to,
+                leader_epoch,
+                partition_epoch,
+                unclean,
+                by,
+            });
+        }
+        if is_moving {
+            // The leader has added the last new replica, and the controller then removes the old ones.
+            self.change_isr(config, partition, old_isr.union(isr), IsrAuthor::Leader, now);
+        }
+        self.change_isr(config, partition, isr, by, now);
+    }
+
+    pub(super) fn change_isr(
+        &mut self,
+        config: &Config,
+        partition: PartitionIndex,
+        new_isr: ReplicaSet,
+        by: IsrAuthor,
+        now: SimTime,
+    ) {
+        self.count_isr_time(config, partition, now);
+        let old_isr = std::mem::replace(&mut self.partitions[partition].isr, new_isr);
+        self.isr_updates.extend((old_isr != new_isr).then_some(IsrUpdate {
+            partition,
+            old_isr,
+            new_isr,
+            by,
+        }));
+        self.changed_partitions.push(partition);
+    }
+
+    /// `log` and `known` are the leader's log and what it knows of each follower.
+    pub(super) fn report_isr_change(
+        &mut self,
+        config: &Config,
+        update: IsrUpdate,
+        (log, known): (FollowerLog, impl Fn(ReplicaSlot) -> FollowerState),
+        now: SimTime,
+        observer: &mut dyn Observer,
+    ) {
+        let IsrUpdate { partition, old_isr, new_isr, by } = update;
+        let (record, stats, left) =
+            (&mut self.partitions[partition], &mut self.stats, old_isr.without(new_isr));
+        let (kind, slots) = if left.is_empty() {
+            (IsrChangeKind::Expand, new_isr.without(old_isr))
+        } else {
+            (IsrChangeKind::Shrink, left)
+        };
+        if left.is_empty() {
+            stats.isr_expands += slots.len() as u64;
+            stats.flaps += slots.intersection(record.removed).len() as u64;
+            record.removed = record.removed.without(slots);
+        } else {
+            stats.isr_shrinks += slots.len() as u64;
+            stats.isr_shrinks_by_leader += u64::from(by == IsrAuthor::Leader);
+            stats.first_shrink.get_or_insert(now);
+            record.removed = record.removed.union(slots);
+        }
+        stats.last_isr_change = Some(now);
+        let describe = |slot| {
+            let known = known(slot);
+            let (since_caught_up_ms, limit) =
+                (lag_ms(known, now), config.partitions[partition].leader.lag.time_max);
+            let cause = match (by, kind) {
+                (IsrAuthor::Controller(_), _) => IsrCause::Controller,
+                (_, IsrChangeKind::Expand) => IsrCause::Fetch,
+                _ if since_caught_up_ms.is_none_or(|age| age > limit) => IsrCause::LagTime,
+                _ => IsrCause::LagMessages,
+            };
+            let broker = self.id_of(config, partition, slot).broker;
+            IsrChangeReplica { slot, broker, cause, known_leo: known.log_end_offset, since_caught_up_ms }
+        };
+        let (replicas, leo, high_watermark) =
+            (slots.iter().map(describe).collect(), log.log_end_offset, log.high_watermark);
+        observer.isr_changed(&IsrChange {
+            at: now,
+            partition: partition.index(),
+            kind,
+            replicas,
+            old_isr,
+            new_isr,
+            leo,
+            high_watermark,
+            by,
+        });
+    }
+
+    /// From Kafka 3.7 on it is at most the number of replicas.
+    pub(super) fn min_insync_replicas(&self, config: &Config, partition: PartitionIndex) -> u32 {
+        let settings = &config.partitions[partition].leader;
+        let cap = if settings.min_isr_capped_by_replicas {
+            self.partitions[partition].replicas.len() as u32
+        } else {
+            u32::MAX
+        };
+        settings.min_insync_replicas.min(cap)
+    }
+
+    /// Counts the time since the last change by the size of the ISR.
+    pub(super) fn count_isr_time(&mut self, config: &Config, partition: PartitionIndex, now: SimTime) {
+        let (minimum, record) =
+            (self.min_insync_replicas(config, partition), &mut self.partitions[partition]);
+        let (length, size) =
+            ((now - std::mem::replace(&mut record.isr_since, now)).as_nanos(), record.isr.len() as u32);
+        self.stats.under_replicated_ns += length * u64::from(size < record.replication_factor);
+        self.stats.under_min_isr_ns += length * u64::from(size < minimum);
+        self.stats.at_min_isr_ns += length * u64::from(size == minimum);
+    }
+
+    pub fn sample(&mut self, view: &View<'_>, at: SimTime, observer: &mut dyn Observer) {
+        let mut replicas = smallvec::SmallVec::<[ReplicaSample; REPLICAS_MAX]>::new();
+        for partition in view.partitions() {
+            if self.judges_claims {
+                self.judge_claims(view, partition, at);
+            }
+            let (record, (leader, log)) = (&self.partitions[partition], self.latest_leader(view, partition));
+            let (leo, high_watermark) = (log.log_end_offset, log.high_watermark);
+            replicas.clear();
+            replicas.extend((0..view.config.partitions[partition].hosts.len()).map(|slot| {
+                let (own, leads, is_assigned) = (
+                    view.replica(partition, slot).log(),
+                    slot == record.latest,
+                    record.replicas.contains(slot),
+                );
+                let known = view.brokers[leader.broker.index()].follower(leader.replica, slot, view.config);
+                ReplicaSample {
+                    broker: self.id_of(view.config, partition, slot).broker,
+                    leo: own.log_end_offset,
+                    high_watermark: own.high_watermark,
+                    known_leo: if leads { leo } else { known.log_end_offset },
+                    lag_messages: if is_assigned && !leads { leo - own.log_end_offset } else { 0 },
+                    lag_ms: if leads { Some(0) } else { lag_ms(known, at).filter(|_| is_assigned) },
+                    in_isr: record.isr.contains(slot),
+                    is_assigned,
+                }
+            }));
+            let leader = record.leader.map_or(-1, |slot| replicas[slot].broker);
+            let (partition, isr_size) = (partition.index(), record.isr.len());
+            observer.sampled(&Sample {
+                at,
+                partition,
+                leader,
+                leo,
+                high_watermark,
+                isr_size,
+                replicas: &replicas,
+            });
+        }
+    }
+}

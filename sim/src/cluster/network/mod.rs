@@ -1,0 +1,342 @@
+//! The links between nodes, the messages in flight, and the faults of the network.
+
+mod direction;
+
+use super::spec::{ClusterSpec, FaultKind, FaultSpec, LinkEnd, LinkSelector, LinkSpec, LinksSpec, Node};
+use crate::engine::{SimTime, Streams};
+use crate::protocol::controller::BrokerId;
+use crate::protocol::node::{Body, ConnectionId, Generation, Message};
+use direction::Direction;
+use std::collections::{BTreeMap, VecDeque};
+
+/// Who is at the other end of a broker's link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Peer {
+    /// A follower's broker, and the index of the fetcher among those of the cluster.
+    Fetcher(BrokerId, u32),
+    Producer(u32),
+    Consumer(u32),
+    /// On this link the broker is the client.
+    Controller,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Link {
+    pub peer: Peer,
+    pub broker: BrokerId,
+    /// For requests, and for responses.
+    directions: [Direction; 2],
+    /// Of a fetcher: its current connection, and whether that was reset. Other clients count their own.
+    generation: Generation,
+    is_reset: bool,
+    /// The times at which fetches arrive, where the scenario gives them.
+    script: Option<VecDeque<SimTime>>,
+    /// Client and server, as faults name them.
+    ends: Box<[Node; 2]>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Envelope {
+    pub connection: ConnectionId,
+    pub is_request: bool,
+    pub message: Message,
+}
+
+/// Names a message in flight. Numbers are reused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct MessageId(u32);
+
+/// One turn of a fault of the network.
+#[derive(Clone, Debug)]
+struct ActiveFault {
+    spec: FaultSpec,
+    end: SimTime,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Network {
+    links: Vec<Link>,
+    /// By follower, leader and number.
+    fetchers: BTreeMap<(BrokerId, BrokerId, u32), ConnectionId>,
+    in_flight: Vec<Option<Envelope>>,
+    free: Vec<MessageId>,
+    faults: Vec<ActiveFault>,
+    spec: LinksSpec,
+    /// By broker: its id, and the times of its fetches if they are given.
+    brokers: Vec<(i32, Option<Vec<SimTime>>)>,
+    streams: Streams,
+}
+
+impl Network {
+    /// Links each broker to the controller. Then each producer and each consumer gets a link to every broker.
+    pub fn new(spec: &ClusterSpec, streams: Streams) -> Self {
+        let mut network = Network {
+            links: Vec::new(),
+            fetchers: BTreeMap::new(),
+            in_flight: Vec::new(),
+            free: Vec::new(),
+            faults: Vec::new(),
+            spec: spec.links.clone(),
+            brokers: spec.brokers.iter().map(|broker| (broker.id, broker.fetch_arrivals.clone())).collect(),
+            streams,
+        };
+        let brokers = (0..).map(BrokerId).zip(spec.brokers.iter().map(|broker| broker.id));
+        for (broker, id) in brokers.clone() {
+            let ends = [Node::Broker(id), Node::Controller];
+            network.add(
+                Peer::Controller,
+                broker,
+                ends,
+                spec.replication.controller_link,
+                &format!("broker {id}"),
+            );
+        }
+        let producers =
+            (0..).zip(&spec.producers).map(|(index, own)| (Peer::Producer(index), "producer", &own.name));
+        let consumers =
+            (0..).zip(&spec.consumers).map(|(index, own)| (Peer::Consumer(index), "consumer", &own.name));
+        for (peer, kind, name) in producers.chain(consumers) {
+            for (broker, id) in brokers.clone() {
+                let link = network.spec_of(&LinkEnd::Client(name.clone()), id);
+                network.add(
+                    peer,
+                    broker,
+                    [Node::Client(name.clone()), Node::Broker(id)],
+                    link,
+                    &format!("{kind} {name}"),
+                );
+            }
+        }
+        network
+    }
+
+    /// The first override that fits, or else the default.
+    fn spec_of(&self, client: &LinkEnd, broker: i32) -> LinkSpec {
+        let default =
+            if matches!(client, LinkEnd::Broker(_)) { self.spec.follower } else { self.spec.producer };
+        let mut overrides = self.spec.overrides.iter();
+        overrides
+            .find(|own| own.client == *client && own.broker.is_none_or(|id| id == broker))
+            .map_or(default, |own| own.link)
+    }
+
+    fn add(
+        &mut self,
+        peer: Peer,
+        broker: BrokerId,
+        ends: [Node; 2],
+        spec: LinkSpec,
+        actor: &str,
+    ) -> &mut Link {
+        let server = match ends[1] {
+            Node::Broker(id) => format!("broker {id}"),
+            _ => "the controller".to_owned(),
+        };
+        let directions =
+            [(spec.request_latency, "request latency to"), (spec.response_latency, "response latency from")]
+                .map(|(latency, what)| {
+                    Direction::new(latency, spec.bandwidth, &self.streams, actor, &format!("{what} {server}"))
+                });
+        let (generation, ends) = (Generation::default(), Box::new(ends));
+        self.links.push_mut(Link {
+            peer,
+            broker,
+            directions,
+            generation,
+            is_reset: false,
+            script: None,
+            ends,
+        })
+    }
+
+    /// The link of a client to the first broker. Producers come before consumers.
+    pub fn first_link(&self, client: usize) -> ConnectionId {
+        ConnectionId(((1 + client) * self.brokers.len()) as u32)
+    }
+
+    pub fn link(&self, connection: ConnectionId) -> &Link {
+        &self.links[connection]
+    }
+
+    pub fn links(&self) -> impl Iterator<Item = (ConnectionId, &Link)> {
+        (0..).map(ConnectionId).zip(&self.links)
+    }
+
+    /// Opens a new connection of a fetcher. Its link is made at the first call.
+    pub fn connect(
+        &mut self,
+        follower: BrokerId,
+        leader: BrokerId,
+        number: u32,
+    ) -> (ConnectionId, Generation) {
+        let (next, index) = (ConnectionId(self.links.len() as u32), self.fetchers.len() as u32);
+        let connection = *self.fetchers.entry((follower, leader, number)).or_insert(next);
+        if connection == next {
+            let ((id, script), leader_id) = (self.brokers[follower].clone(), self.brokers[leader].0);
+            let (spec, ends) =
+                (self.spec_of(&LinkEnd::Broker(id), leader_id), [id, leader_id].map(Node::Broker));
+            let actor = format!("broker {id} fetcher {number}");
+            self.add(Peer::Fetcher(follower, index), leader, ends, spec, &actor).script =
+                script.map(VecDeque::from);
+            for fault in &self.faults {
+                self.links[connection].suffer(
+                    fault,
+                    |way| format!("lost messages {way} of fetcher {index}"),
+                    &self.streams,
+                );
+            }
+        }
+        let link = &mut self.links[connection];
+        link.generation.advance();
+        link.is_reset = false;
+        (connection, link.generation)
+    }
+
+    /// Ends a fetcher's connection, and loses what is in flight on it. Returns the connection if it was open.
+    pub fn reset(&mut self, connection: ConnectionId) -> Option<Generation> {
+        let link = &mut self.links[connection];
+        (!std::mem::replace(&mut link.is_reset, true)).then_some(link.generation)
+    }
+
+    pub fn may_fetch(&mut self, connection: ConnectionId, now: SimTime) -> bool {
+        self.links[connection].script.as_mut().is_none_or(|times| {
+            times.drain(..times.partition_point(|&at| at < now));
+            !times.is_empty()
+        })
+    }
+
+    /// When a message that is sent at `now` arrives.
+    pub fn arrival(&mut self, envelope: &Envelope, now: SimTime) -> SimTime {
+        let (link, body) = (&mut self.links[envelope.connection], &envelope.message.body);
+        let scripted =
+            link.script.as_mut().filter(|_| matches!(body, Body::Fetch(_))).and_then(VecDeque::pop_front);
+        scripted
+            .unwrap_or_else(|| link.directions[usize::from(!envelope.is_request)].arrival(now, body.bytes()))
+    }
+
+    /// When a write of a broker would reach ZooKeeper.
+    pub fn zookeeper_arrival(&mut self, broker: BrokerId, now: SimTime) -> SimTime {
+        self.links[ConnectionId::to_controller(broker)].directions[0].arrival(now, 0)
+    }
+
+    pub fn store(&mut self, envelope: Envelope) -> MessageId {
+        let id = self.free.pop().unwrap_or_else(|| {
+            self.in_flight.push(None);
+            MessageId(self.in_flight.len() as u32 - 1)
+        });
+        self.in_flight[id.0 as usize] = Some(envelope);
+        id
+    }
+
+    pub fn peek(&self, id: MessageId) -> &Envelope {
+        self.in_flight[id.0 as usize].as_ref().expect("a message is delivered once")
+    }
+
+    pub fn peek_mut(&mut self, id: MessageId) -> &mut Envelope {
+        self.in_flight[id.0 as usize].as_mut().expect("a message is delivered once")
+    }
+
+    /// Removes a message. Returns `None` if it was lost with its connection.
+    pub fn take(&mut self, id: MessageId) -> Option<Envelope> {
+        self.free.push(id);
+        self.in_flight[id.0 as usize].take().filter(|Envelope { connection, message, .. }| {
+            let link = &self.links[*connection];
+            let is_open = message.generation == link.generation
+                && (!link.is_reset || matches!(message.body, Body::Closed));
+            is_open || !matches!(link.peer, Peer::Fetcher(..))
+        })
+    }
+
+    pub fn in_flight(&mut self) -> impl Iterator<Item = (&Link, &mut Envelope)> {
+        self.in_flight.iter_mut().flatten().map(|envelope| (&self.links[envelope.connection], envelope))
+    }
+
+    /// Applies a fault until `end`. Returns whether it affects any link.
+    pub fn start_fault(&mut self, spec: &FaultSpec, end: SimTime) -> bool {
+        let fault = self.faults.push_mut(ActiveFault { spec: spec.clone(), end });
+        let mut links: Vec<_> =
+            self.links.iter_mut().filter(|link| affects(&spec.kind, &link.ends) != [false; 2]).collect();
+        links.sort_by_key(|link| !matches!(link.peer, Peer::Fetcher(..)));
+        for (index, link) in links.iter_mut().enumerate() {
+            link.suffer(fault, |way| format!("lost messages {}", 2 * index + way + 1), &self.streams);
+        }
+        !links.is_empty()
+    }
+
+    pub fn end_fault(&mut self, spec: &FaultSpec) {
+        let turn =
+            self.faults.iter().position(|fault| fault.spec.name == spec.name).expect("the fault has started");
+        self.faults.remove(turn);
+        for link in self.links.iter_mut().filter(|link| affects(&spec.kind, &link.ends)[0]) {
+            for direction in &mut link.directions {
+                match spec.kind {
+                    FaultKind::LinkDelay { extra, .. } => direction.remove_delay(extra),
+                    FaultKind::LinkLoss { .. } => direction.lose(None),
+                    _ => {}
+                }
+            }
+        }
+    }
+
+    /// Whether a fault holds back the requests or the responses between a client and a broker.
+    fn is_stalled(&self, ends: &[Node; 2], is_meant: fn(&FaultKind) -> bool) -> bool {
+        self.faults
+            .iter()
+            .any(|fault| is_meant(&fault.spec.kind) && affects(&fault.spec.kind, ends) != [false; 2])
+    }
+
+    pub fn cannot_fetch(&self, follower: BrokerId, leader: BrokerId) -> bool {
+        let ends = [follower, leader].map(|broker| Node::Broker(self.brokers[broker].0));
+        self.is_stalled(&ends, |kind| {
+            matches!(kind, FaultKind::Partition { .. } | FaultKind::LinkStall { .. })
+        })
+    }
+
+    /// Whether network partitions separate a broker from all of the first `producers` clients.
+    pub fn is_cut_off(&self, broker: BrokerId, producers: usize) -> bool {
+        let is_apart = |producer| {
+            let link = &self.links[self.first_link(producer).index() + broker.index()];
+            self.is_stalled(&link.ends, |kind| matches!(kind, FaultKind::Partition { .. }))
+        };
+        producers > 0 && (0..producers).all(is_apart)
+    }
+}
+
+impl Link {
+    /// `purpose` names the random stream of each direction.
+    fn suffer(&mut self, fault: &ActiveFault, purpose: impl Fn(usize) -> String, streams: &Streams) {
+        let affected = affects(&fault.spec.kind, &self.ends);
+        for (way, direction) in self.directions.iter_mut().enumerate().filter(|&(way, _)| affected[way]) {
+            match fault.spec.kind {
+                FaultKind::LinkDelay { extra, .. } => direction.add_delay(extra),
+                FaultKind::LinkLoss { one_in, .. } => {
+                    direction.lose(Some((one_in, streams.stream(&fault.spec.name, &purpose(way)))));
+                }
+                _ => direction.stall_until(fault.end),
+            }
+        }
+    }
+}
+
+/// Whether a fault affects the requests of a link, and its responses.
+fn affects(kind: &FaultKind, [client, server]: &[Node; 2]) -> [bool; 2] {
+    let selects = |LinkSelector { client: wanted, broker }: &LinkSelector| {
+        let is_client = wanted.as_ref().is_none_or(|wanted| match (wanted, client) {
+            (LinkEnd::Broker(wanted), Node::Broker(own)) => wanted == own,
+            (LinkEnd::Client(wanted), Node::Client(own)) => wanted == own,
+            _ => false,
+        });
+        is_client && matches!(server, Node::Broker(own) if broker.is_none_or(|wanted| wanted == *own))
+    };
+    match kind {
+        FaultKind::Partition { from, to, both_ways, .. } => {
+            let forwards = from.contains(client) && to.contains(server);
+            let backwards = from.contains(server) && to.contains(client);
+            [forwards || (*both_ways && backwards), backwards || (*both_ways && forwards)]
+        }
+        FaultKind::LinkStall { link, .. }
+        | FaultKind::LinkDelay { link, .. }
+        | FaultKind::LinkLoss { link, .. } => [selects(link); 2],
+        _ => [false; 2],
+    }
+}
