@@ -179,6 +179,7 @@ replicas = [1, 2, 3]
 name = "p"
 topic = "orders"
 acks = "all"
+"client.version" = "0.11"
 arrivals = { kind = "constant", first = "5ms", interval = "10ms" }
 
 [link.follower]

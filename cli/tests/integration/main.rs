@@ -27,6 +27,7 @@ mod replication_replay;
 mod report;
 mod same_bytes;
 mod scope;
+mod simulator;
 mod snapshot;
 mod sweep;
 mod sweep_output;

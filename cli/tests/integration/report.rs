@@ -102,7 +102,7 @@ fn violations_are_in_the_first_line() {
     lab.run(&["replay", "kafka-13141.toml", "--out", "out", "--quiet"]).code(1);
     lab.run(&["report", "out"]).code(0);
     let page = lab.read("out/report.html");
-    assert!(page.contains("The property no-divergence is violated under kafka-3.9-zk"));
+    assert!(page.contains("The property no-divergence is violated under all versions"));
     assert!(page.contains("isrlab replay kafka-13141.toml --profile kafka-3.9-zk --seed 1"));
 }
 

@@ -38,7 +38,7 @@ const CASES: [(&str, i32, &[&str]); 20] = [
     (
         "grey-green-tick",
         0,
-        &["! Records waited for up to 114.9 s", "t-0, t-3 1 114.9 s", "kafka-3.7 109.5 s 114.9 s"],
+        &["! Records waited for up to 118.2 s", "t-0, t-3 1 118.2 s", "kafka-3.7 110.1 s 118.2 s"],
     ),
     ("halt-not-explained", 1, &["broker 3 halted at 45.134 s and stayed down (KAFKA-3410)", "✗ recovers"]),
     ("hidden-buffer-stall", 0, &["42.3–63.4 s t-1, t-4 2 17.722 s – "]),
@@ -60,7 +60,7 @@ const CASES: [(&str, i32, &[&str]); 20] = [
     ("replication-factor-raised", 0, &["✓ Every replica stayed in the ISR", "The expectation held"]),
     ("slow-disk-is-green", 0, &["! Records waited for up to 65.412 s"]),
     ("two-outage-lengths", 0, &["not writable for up to 98.624 s", "98.93 s 98.624 s"]),
-    ("unclean-leader-is-dead", 0, &["545 of 1,031 acknowledged records lost (cause: unclean-election)"]),
+    ("unclean-leader-is-dead", 0, &["550 of 1,200 acknowledged records lost (cause: unclean-election)"]),
     (
         "wrong-cause",
         0,

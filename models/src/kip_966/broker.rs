@@ -1,5 +1,6 @@
 //! The brokers: roles, fetches, the high watermark, and stops.
 
+use std::cmp::Ordering;
 use std::ops::Range;
 
 use super::action::Action;
@@ -23,6 +24,36 @@ fn epoch_end(log: Log, epoch: u8, is_latest: bool) -> (u8, u8) {
         _ if is_latest || log.end() == 1 => (epoch, log.end()),
         (end, Some(last)) => (last.epoch(), end),
         (end, None) => (epoch, end),
+    }
+}
+
+/// Returns the error in the response to a fetch, or else the epoch and offset at which the logs diverge, if they do.
+fn validate(leader: &Broker, fetch: &Fetch) -> Result<Option<(u8, u8)>, u8> {
+    match leader.metadata.leader_epoch.cmp(&fetch.leader_epoch) {
+        Ordering::Less => Err(Fetched::UNKNOWN_EPOCH),
+        Ordering::Greater => Err(Fetched::FENCED_EPOCH),
+        Ordering::Equal if leader.role != Role::Leader => Err(Fetched::NOT_LEADER),
+        Ordering::Equal => {
+            let is_latest = [leader.log.last_epoch(), fetch.leader_epoch].contains(&fetch.last_epoch);
+            let (epoch, end) = epoch_end(leader.log, fetch.last_epoch, is_latest);
+            Ok((epoch < fetch.last_epoch || end < fetch.offset).then_some((epoch, end)))
+        }
+    }
+}
+
+/// The follower truncates or appends, as a response without an error says.
+fn apply_response(follower: &mut Broker, reply: &Fetched) {
+    if reply.diverging_offset != 0 {
+        let is_latest = reply.diverging_epoch == follower.log.last_epoch();
+        let (epoch, end) = epoch_end(follower.log, reply.diverging_epoch, is_latest);
+        let is_shared = epoch == reply.diverging_epoch;
+        return follower.log.truncate(if is_shared { end.min(reply.diverging_offset) } else { end });
+    }
+    if reply.record != Record::default() {
+        follower.log.append(reply.record);
+    }
+    if reply.high_watermark <= follower.log.end() {
+        follower.high_watermark = reply.high_watermark;
     }
 }
 
@@ -162,8 +193,7 @@ impl<const DONE: usize> Kip966<DONE> {
     /// Reads any later record of the metadata log that concerns this broker, without those in between.
     fn read_metadata(&self, state: &State<DONE>, id: Id, visit: &mut dyn FnMut(Action, State<DONE>)) {
         let Broker { role, metadata, metadata_read, active, .. } = *state.broker(id);
-        let is_released = self.released.is_some();
-        if is_released && role == Role::Leader && active != state.unfenced {
+        if self.released.is_some() && role == Role::Leader && active != state.unfenced {
             let mut next = *state;
             next.broker_mut(id).active = state.unfenced;
             visit(Action::ReadMetadata { broker: id, record: metadata_read }, next);
@@ -173,8 +203,9 @@ impl<const DONE: usize> Kip966<DONE> {
                 let new = state.learned(number);
                 let mut next = *state;
                 next.broker_mut(id).metadata_read = number;
-                // A leader can know the partition epoch from an answer already. Kafka applies the record all the same.
-                if new.partition_epoch + u8::from(is_released) > metadata.partition_epoch {
+                if let Some(rules) = &self.released {
+                    self.released_metadata(rules, &mut next, id, new);
+                } else if new.partition_epoch > metadata.partition_epoch {
                     self.follow_metadata(&mut next, id, metadata, new);
                 }
                 visit(Action::ReadMetadata { broker: id, record: number }, next);
@@ -183,29 +214,30 @@ impl<const DONE: usize> Kip966<DONE> {
     }
 
     fn follow_metadata(&self, next: &mut State<DONE>, id: Id, old: Metadata, new: Metadata) {
-        let is_replica = new.replicas.has(id);
-        next.broker_mut(id).metadata = if is_replica { new } else { Metadata::default() };
-        if new.leader == id && is_replica {
-            if let Some(rules) = &self.released {
-                next.broker_mut(id).active = next.unfenced;
-                return self.released_leadership(rules, next, id, (&old, &new));
+        if new.leader != id || !new.replicas.has(id) {
+            return Self::stop_leading(next, id, old, new);
+        }
+        next.broker_mut(id).metadata = new;
+        self.apply_isr(next, id, &new);
+        let broker = next.broker_mut(id);
+        if old.leader == id && old.leader_epoch == new.leader_epoch {
+            if broker.pending_proposal().is_none() {
+                broker.proposal = 0;
             }
-            self.apply_isr(next, id, &new);
-            let broker = next.broker_mut(id);
-            if old.leader == id && old.leader_epoch == new.leader_epoch {
-                if broker.pending_proposal().is_none() {
-                    broker.proposal = 0;
-                }
-                return;
-            }
-            broker.epoch_start = broker.log.end();
-            let known = if broker.role == Role::Leader { new.isr } else { Brokers::NONE };
-            broker.forget_peers_outside(known);
-            broker.role = Role::Leader;
-            broker.proposal = 0;
-            broker.fetchers_mut().iter_mut().for_each(Fetcher::stop);
             return;
         }
+        broker.epoch_start = broker.log.end();
+        let known = if broker.role == Role::Leader { new.isr } else { Brokers::NONE };
+        broker.forget_peers_outside(known);
+        broker.role = Role::Leader;
+        broker.proposal = 0;
+        broker.fetchers_mut().iter_mut().for_each(Fetcher::stop);
+    }
+
+    /// A broker follows the new leader, or has no role.
+    pub(super) fn stop_leading(next: &mut State<DONE>, id: Id, old: Metadata, new: Metadata) {
+        let is_replica = new.replicas.has(id);
+        next.broker_mut(id).metadata = if is_replica { new } else { Metadata::default() };
         let Broker { log, high_watermark, .. } = *next.broker(id);
         if high_watermark < log.end() {
             Self::answer(next, id, high_watermark..log.end(), false);
@@ -366,8 +398,8 @@ impl<const DONE: usize> Kip966<DONE> {
         place: usize,
         request: Fetch,
     ) -> Option<State<DONE>> {
-        let Fetch { from, to, broker_epoch, leader_epoch, offset, last_epoch } = request;
-        let Broker { status, role, log, high_watermark, metadata, .. } = *state.broker(to);
+        let Fetch { from, to, broker_epoch, offset, .. } = request;
+        let Broker { status, log, high_watermark, metadata, .. } = *state.broker(to);
         if status != Status::Running {
             return None;
         }
@@ -375,20 +407,13 @@ impl<const DONE: usize> Kip966<DONE> {
         let mut reply =
             Fetched { from: to, to: from, leader_epoch: metadata.leader_epoch, offset, ..Fetched::default() };
         reply.high_watermark = high_watermark;
-        let diverging = if self.released.is_some() {
-            Self::released_divergence(state.broker(to), &request)
-        } else {
-            let is_latest = last_epoch == log.last_epoch() || last_epoch == metadata.leader_epoch;
-            let (end_epoch, end) = epoch_end(log, last_epoch, is_latest);
-            (end_epoch < last_epoch || end < offset).then_some((end_epoch, end))
+        let diverging = match &self.released {
+            Some(rules) => Self::released_validation(rules, state.broker(to), &request),
+            None => validate(state.broker(to), &request),
         };
-        if role != Role::Leader || metadata.leader_epoch != leader_epoch {
-            reply.error = match metadata.leader_epoch.cmp(&leader_epoch) {
-                std::cmp::Ordering::Less => Fetched::UNKNOWN_EPOCH,
-                std::cmp::Ordering::Equal => Fetched::NOT_LEADER,
-                std::cmp::Ordering::Greater => Fetched::FENCED_EPOCH,
-            };
-        } else if let Some(diverging) = diverging {
+        if let Err(error) = diverging {
+            reply.error = error;
+        } else if let Ok(Some(diverging)) = diverging {
             (reply.diverging_epoch, reply.diverging_offset) = diverging;
         } else {
             if let Some(rules) = &self.released {
@@ -424,27 +449,12 @@ impl<const DONE: usize> Kip966<DONE> {
             // The reply is to an earlier role.
         } else if reply.error != 0 {
             fetcher.delayed = true;
-        } else if reply.diverging_offset != 0 {
-            if let Some(rules) = &self.released {
-                Self::released_truncation(rules, broker, &reply);
-            } else {
-                let is_latest = reply.diverging_epoch == broker.log.last_epoch();
-                let (epoch, end) = epoch_end(broker.log, reply.diverging_epoch, is_latest);
-                let is_shared = epoch == reply.diverging_epoch;
-                broker.log.truncate(if is_shared { end.min(reply.diverging_offset) } else { end });
+        } else {
+            match &self.released {
+                Some(rules) => Self::released_fetched(rules, broker, &reply),
+                None => apply_response(broker, &reply),
             }
             fetcher.start(broker.log);
-        } else {
-            if reply.record != Record::default() {
-                broker.log.append(reply.record);
-                fetcher.last_epoch = reply.record.epoch();
-            }
-            if reply.high_watermark <= broker.log.end() {
-                broker.high_watermark = reply.high_watermark;
-            } else if self.released.is_some() {
-                broker.high_watermark = broker.log.end();
-            }
-            (fetcher.offset, fetcher.delayed) = (broker.log.end(), false);
         }
         *broker.fetcher(reply.from) = fetcher;
         Some(next)

@@ -1,19 +1,22 @@
-//! Kafka as it was released: the simulator's own code decides for the controller and for leaders.
+//! Kafka as it was released: the simulator's own code decides for the controller and for replicas.
 //!
 //! Differences from the specification are explained in `docs/kip-966.md`. Offsets count from 0 there and from 1 here,
 //! and broker `id` is replica `id - 1`.
 
 use isrlab_sim::protocol::controller::kraft::{
-    BrokerHeartbeat, BrokerList, BrokerRegistration, BrokerState, Controller, ControllerError,
-    ControllerRules, ControllerSettings, IsrChange, IsrMember, LastKnownLeader, LeaderRecovery,
-    MetadataChange, PartitionState,
+    BrokerHeartbeat, BrokerList, BrokerRegistration, BrokerState, Controller, ControllerRules,
+    ControllerSettings, IsrChange, IsrMember, LastKnownLeader, LeaderRecovery, MetadataChange,
+    PartitionState,
 };
 use isrlab_sim::protocol::controller::{self, BrokerId, PartitionIndex};
 use isrlab_sim::protocol::log::NO_EPOCH;
-use isrlab_sim::protocol::truncation::{EndOfEpoch, EpochLog, cut, divergence};
+use isrlab_sim::protocol::partition::{
+    Assignment, Epochs, FetchError, ProposalOutcome, RoleChange, check_leader, check_position,
+};
+use isrlab_sim::protocol::truncation::{EndOfEpoch, EpochLog, cut};
 use isrlab_sim::protocol::{
-    Acks, FollowerLog, FollowerState, FollowerTruncation, LeaderSettings, Offset, PartitionLeader, Profile,
-    ReplicaSet, ReplicaSlot, TimeMs, UNKNOWN_OFFSET,
+    Acks, FollowerLog, FollowerState, LeaderSettings, Offset, PartitionLeader, Profile, ReplicaSet,
+    ReplicaSlot, TimeMs, UNKNOWN_OFFSET,
 };
 
 use super::action::Action;
@@ -39,7 +42,7 @@ type Leader = PartitionLeader<BROKERS_MAX>;
 pub(super) struct Released {
     controller: ControllerRules,
     leader: LeaderSettings,
-    truncation: FollowerTruncation,
+    profile: Profile,
 }
 
 impl Released {
@@ -50,7 +53,7 @@ impl Released {
         };
         let leader =
             LeaderSettings { min_insync_replicas: min_isr, ..LeaderSettings::with_controller(&profile) };
-        Ok(Self { controller, leader, truncation: profile.follower_truncation })
+        Ok(Self { controller, leader, profile })
     }
 
     /// The controller. If `silent` has a session, that ends first.
@@ -174,6 +177,10 @@ fn epoch(epoch: u8) -> i32 {
     if epoch == 0 { NO_EPOCH } else { epoch.into() }
 }
 
+fn epochs(leader: u8, partition: u8) -> Epochs {
+    Epochs { leader: leader.into(), partition: partition.into() }
+}
+
 /// Decisions of the controller.
 impl<const DONE: usize> Kip966<DONE> {
     pub(super) fn released_fencings(
@@ -258,10 +265,13 @@ impl<const DONE: usize> Kip966<DONE> {
             isr: &isr,
             recovery: LeaderRecovery::Recovered,
         });
-        let result = match answer {
-            Ok(partition) => partition.partition_epoch as u8,
-            Err(ControllerError::IneligibleReplica) => Altered::INELIGIBLE,
-            Err(_) => Altered::FENCED,
+        // Messages are small, so a response carries what the leader will make of it.
+        let proposed = epochs(request.leader_epoch, request.partition_epoch);
+        let response = answer.map(|own| Epochs { leader: own.leader_epoch, partition: own.partition_epoch });
+        let result = match (ProposalOutcome::of(&rules.profile, proposed, response), response) {
+            (ProposalOutcome::Commit, Ok(altered)) => altered.partition as u8,
+            (ProposalOutcome::Drop, _) => Altered::INELIGIBLE,
+            _ => Altered::FENCED,
         };
         let mut next = self.without(state, place);
         adopt(&mut next, controller);
@@ -431,20 +441,42 @@ impl<const DONE: usize> Kip966<DONE> {
         }
     }
 
-    /// Where a follower's log and its leader's part, if the answer to a fetch has to say so.
-    pub(super) fn released_divergence(leader: &Broker, fetch: &Fetch) -> Option<(u8, u8)> {
-        let current = epoch(leader.metadata.leader_epoch);
-        let known = divergence(&leader.log, current, (epoch(fetch.last_epoch), offset(fetch.offset)))?;
-        Some((known.epoch.max(0) as u8, compact(known.end)))
+    /// Returns the error in the response to a fetch, or else the epoch and offset at which the logs diverge, if they do.
+    pub(super) fn released_validation(
+        rules: &Released,
+        leader: &Broker,
+        fetch: &Fetch,
+    ) -> Result<Option<(u8, u8)>, u8> {
+        let (own, offsets) = (epoch(leader.metadata.leader_epoch), 0..=offset(leader.log.end()));
+        let position = (epoch(fetch.last_epoch), offset(fetch.offset));
+        let diverging = check_leader(leader.role == Role::Leader, own, Some(epoch(fetch.leader_epoch)))
+            .and_then(|()| check_position(&rules.profile, (&leader.log, own), offsets, position));
+        match diverging {
+            Ok(known) => Ok(known.map(|known| (known.epoch.max(0) as u8, compact(known.end)))),
+            Err(FetchError::UnknownLeaderEpoch) => Err(Fetched::UNKNOWN_EPOCH),
+            Err(FetchError::FencedLeaderEpoch) => Err(Fetched::FENCED_EPOCH),
+            Err(_) => Err(Fetched::NOT_LEADER),
+        }
     }
 
-    /// The follower cuts its log, and with it the high watermark.
-    pub(super) fn released_truncation(rules: &Released, follower: &mut Broker, reply: &Fetched) {
-        let known = EndOfEpoch { epoch: epoch(reply.diverging_epoch), end: offset(reply.diverging_offset) };
+    /// The follower truncates or appends, as a response without an error says.
+    pub(super) fn released_fetched(rules: &Released, follower: &mut Broker, reply: &Fetched) {
         let high_watermark = offset(follower.high_watermark);
-        let to = cut(rules.truncation, &follower.log, high_watermark, Some(known)).to;
-        follower.log.truncate(compact(to));
-        follower.high_watermark = follower.high_watermark.min(follower.log.end());
+        let mut ends = FollowerLog { log_end_offset: offset(follower.log.end()), high_watermark };
+        if reply.diverging_offset != 0 {
+            let known =
+                EndOfEpoch { epoch: epoch(reply.diverging_epoch), end: offset(reply.diverging_offset) };
+            ends.truncate_to(
+                cut(rules.profile.follower_truncation, &follower.log, high_watermark, Some(known)).to,
+            );
+            follower.log.truncate(compact(ends.log_end_offset));
+        } else if reply.record == Record::default() {
+            ends.append(0, offset(reply.high_watermark));
+        } else {
+            ends.append(1, offset(reply.high_watermark));
+            follower.log.append(reply.record);
+        }
+        follower.high_watermark = compact(ends.high_watermark);
     }
 
     /// A leader removes followers that are late, or no longer waits for one outside the ISR.
@@ -504,28 +536,40 @@ impl<const DONE: usize> Kip966<DONE> {
                 .any(|other| leader.peer(other).end < leader.high_watermark)
     }
 
-    /// A broker learns that it leads in a new epoch, or that the ISR has changed. `old` is what it knew before.
-    pub(super) fn released_leadership(
-        &self,
-        rules: &Released,
-        next: &mut State<DONE>,
-        id: Id,
-        (old, new): (&Metadata, &Metadata),
-    ) {
-        let broker = next.broker_mut(id);
-        let mut leader = self.leader(broker, id);
-        if new.leader_epoch > old.leader_epoch {
-            if broker.role != Role::Leader {
-                leader.become_follower();
-                broker.forget_peers_outside(Brokers::NONE);
+    /// A broker applies a record of the metadata log.
+    pub(super) fn released_metadata(&self, rules: &Released, next: &mut State<DONE>, id: Id, new: Metadata) {
+        let old = next.broker(id).metadata;
+        let assignment = match new.replicas.has(id) {
+            true if new.leader == id => Assignment::Leader,
+            true => Assignment::Follower,
+            false => Assignment::None,
+        };
+        let [known, latest] = [old, new].map(|own| epochs(own.leader_epoch, own.partition_epoch));
+        let change = RoleChange::of(&rules.profile, known, latest, assignment);
+        match change {
+            RoleChange::Stale | RoleChange::Ignore => {}
+            RoleChange::Delete | RoleChange::BecomeFollower | RoleChange::UpdateFollower => {
+                Self::stop_leading(next, id, old, new);
             }
-            broker.role = Role::Leader;
-            broker.fetchers_mut().iter_mut().for_each(Fetcher::stop);
-            leader.become_leader(&rules.leader, slots(new.isr), NOW);
-        } else {
-            leader.commit_isr(&rules.leader, slots(new.isr), NOW);
+            RoleChange::BecomeLeader | RoleChange::UpdateLeader => {
+                let active = next.unfenced;
+                let broker = next.broker_mut(id);
+                (broker.metadata, broker.active) = (new, active);
+                let mut leader = self.leader(broker, id);
+                if change == RoleChange::UpdateLeader {
+                    leader.commit_isr(&rules.leader, slots(new.isr), NOW);
+                } else {
+                    if broker.role != Role::Leader {
+                        leader.become_follower();
+                        broker.forget_peers_outside(Brokers::NONE);
+                    }
+                    broker.role = Role::Leader;
+                    broker.fetchers_mut().iter_mut().for_each(Fetcher::stop);
+                    leader.become_leader(&rules.leader, slots(new.isr), NOW);
+                }
+                self.keep(rules, next, id, &leader);
+            }
         }
-        self.keep(rules, next, id, &leader);
     }
 
     /// The controller has answered a leader.
@@ -552,9 +596,6 @@ impl<const DONE: usize> Kip966<DONE> {
             Altered::FENCED => return Some(next),
             partition_epoch => {
                 let new = state.learned(partition_epoch + 1 - state.first_epoch);
-                if new.leader_epoch != broker.metadata.leader_epoch {
-                    return Some(next);
-                }
                 next.broker_mut(id).metadata.partition_epoch = partition_epoch;
                 leader.commit_isr(&rules.leader, slots(new.isr), NOW);
             }

@@ -18,6 +18,8 @@ const STARVED_MS_MIN: f64 = 2_000.0;
 const PLAUSIBLE_BYTES_PER_S: f64 = 1.25e9;
 /// Problems that the headline names, and reasons that a finding names.
 const NAMED_MAX: usize = 3;
+/// The share of records without an outcome that is worth a finding.
+const PENDING_SHARE_MIN: f64 = 0.1;
 
 /// The findings about one variant, in the order in which they are shown.
 const FINDINGS: [fn(&CellResult) -> Vec<String>; 5] = [losses, producers, consumers, health, timestamps];
@@ -213,6 +215,12 @@ fn producers(variant: &CellResult) -> Vec<String> {
         clauses.extend(
             (written > 0.0).then(|| format!("{} of those are in the log anyway", human::count(written))),
         );
+    }
+    // With acks=0 no record waits in the producer, even if none reaches a broker.
+    let pending = mean(variant, "records_pending");
+    if !is_delayed && pending > PENDING_SHARE_MIN * offered {
+        let (pending, offered) = (human::count(pending), human::count(offered));
+        clauses.push(format!("{pending} of {offered} records were still on their way when the run ended"));
     }
     clauses
 }

@@ -6,7 +6,9 @@ use isrlab_sim::cluster::happening::{Happening, RequestView, Subject};
 use isrlab_sim::cluster::spec::PartitionStart;
 use isrlab_sim::cluster::{ClusterSpec, IsrChange};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::{Offset, ReplicaSet};
+use std::collections::BTreeMap;
 
 /// A request that is somewhere.
 #[derive(Clone, Copy, Debug)]
@@ -15,8 +17,10 @@ pub struct OpenRequest {
     pub serial: u64,
     /// What it is.
     pub view: RequestView,
-    /// The producer has given its connection up, and goes on with a copy.
-    pub given_up: bool,
+    /// It was sent on a connection that is closed, so a broker may read it at any later time.
+    has_copies: bool,
+    /// The producer has its outcome.
+    pub is_complete: bool,
 }
 
 /// One partition of a fetch, as the leader first read it.
@@ -89,10 +93,17 @@ impl PartitionState {
     }
 }
 
-/// All of it.
+/// The producer, the partition and the first record of a batch.
+type RequestKey = (usize, usize, u64);
+
+fn key(request: &RequestView) -> RequestKey {
+    (request.producer, request.partition, request.first_record)
+}
+
+/// The open requests and fetches, the logs, and the active faults.
 #[derive(Clone, Debug)]
 pub struct State {
-    requests: Vec<Option<OpenRequest>>,
+    requests: BTreeMap<RequestKey, OpenRequest>,
     serials: u64,
     fetches: Vec<OpenFetch>,
     partitions: Vec<PartitionState>,
@@ -127,7 +138,7 @@ impl State {
             PartitionState { leader: brokers[0], high_watermark, replicas, brokers }
         });
         State {
-            requests: Vec::new(),
+            requests: BTreeMap::new(),
             serials: 0,
             fetches: Vec::new(),
             partitions: partitions.collect(),
@@ -143,13 +154,13 @@ impl State {
 
     /// A request that is somewhere.
     pub fn request(&self, request: &RequestView) -> Option<&OpenRequest> {
-        self.requests.get(request.number as usize)?.as_ref()
+        self.requests.get(&key(request))
     }
 
     /// All requests that are somewhere, in the order in which they arose.
     pub fn requests(&self) -> Vec<OpenRequest> {
         let mut open: Vec<OpenRequest> =
-            self.requests.iter().flatten().filter(|open| !open.given_up).copied().collect();
+            self.requests.values().filter(|open| !open.is_complete).copied().collect();
         open.sort_by_key(|open| open.serial);
         open
     }
@@ -157,6 +168,12 @@ impl State {
     /// A fetcher's latest fetch.
     pub fn fetch(&self, fetcher: usize) -> Option<&OpenFetch> {
         self.fetches.get(fetcher)
+    }
+
+    /// A scripted fetch is read without being sent, so any event can be the first of a fetcher.
+    fn fetch_mut(&mut self, fetcher: usize) -> &mut OpenFetch {
+        self.fetches.resize_with(self.fetches.len().max(fetcher + 1), OpenFetch::default);
+        &mut self.fetches[fetcher]
     }
 
     /// A partition, by its number through all topics.
@@ -173,37 +190,33 @@ impl State {
     pub fn before(&mut self, at: SimTime, happening: &Happening<'_>) {
         match happening {
             Happening::RequestWaits(request) | Happening::RequestSent { request, .. } => {
-                let place = self.request_slot(request.number);
-                if self.requests[place].is_none() {
+                let open = self.requests.entry(key(request)).or_insert_with(|| {
                     self.serials += 1;
-                    let serial = self.serials;
-                    self.requests[place] = Some(OpenRequest { serial, view: *request, given_up: false });
-                }
+                    OpenRequest {
+                        serial: self.serials,
+                        view: *request,
+                        has_copies: false,
+                        is_complete: false,
+                    }
+                });
+                open.is_complete = false;
             }
-            Happening::RequestTimedOut { request, again } => {
-                let place = self.request_slot(*again);
-                if let Some(open) = &mut self.requests[request.number as usize] {
-                    let copy = *open;
-                    open.given_up = true;
-                    self.requests[place] = Some(copy);
-                }
+            Happening::RequestTimedOut { request } => {
+                self.requests.entry(key(request)).and_modify(|open| open.has_copies = true);
             }
             Happening::FetchSent { fetch, .. } => {
-                if self.fetches.len() <= fetch.fetcher {
-                    self.fetches.resize_with(fetch.fetcher + 1, OpenFetch::default);
-                }
-                let open = &mut self.fetches[fetch.fetcher];
+                let open = self.fetch_mut(fetch.fetcher);
                 open.reads.clear();
                 open.number = fetch.number;
                 (open.sent, open.read, open.answered, open.over) = (at, None, None, false);
             }
             Happening::FetchRead { fetch, partition, offset, .. } => {
-                let open = &mut self.fetches[fetch.fetcher];
+                let open = self.fetch_mut(fetch.fetcher);
                 open.read = Some(at);
                 open.reads.push(FirstRead { partition: *partition, offset: *offset });
             }
             Happening::FetchAnswered { fetch, bytes, .. } => {
-                self.fetches[fetch.fetcher].answered = Some((at, *bytes));
+                self.fetch_mut(fetch.fetcher).answered = Some((at, *bytes));
             }
             _ => {}
         }
@@ -212,18 +225,20 @@ impl State {
     /// Takes in the rest, after the line.
     pub fn after(&mut self, happening: &Happening<'_>) {
         match happening {
-            Happening::Handled { kind: "produce-answered", subject: Subject::Request(request) } => {
-                let given_up = self.request(request).is_some_and(|open| open.given_up);
-                if request.error.is_none() || given_up {
-                    self.forget(request);
-                }
+            Happening::Handled { kind: "produce-answered", subject: Subject::Request(request) }
+                if request.error.is_none() =>
+            {
+                self.complete(request)
             }
             Happening::Handled { kind: "fetch-answered", subject: Subject::Fetch(fetch) } => {
-                self.fetches[fetch.fetcher].over = true;
+                self.fetch_mut(fetch.fetcher).over = true;
             }
-            Happening::RequestFailed(request)
-            | Happening::RequestDropped(request)
-            | Happening::RequestAnswered { request, arrives: None } => self.forget(request),
+            Happening::RequestFailed(request) => self.complete(request),
+            Happening::RequestDropped(request) | Happening::RequestAnswered { request, arrives: None }
+                if request.acks == Acks::None =>
+            {
+                self.complete(request)
+            }
             Happening::Appended { partition, broker, to, .. }
             | Happening::Truncated { partition, broker, to, .. } => {
                 self.partitions[*partition].set_leo(*broker, *to);
@@ -261,17 +276,10 @@ impl State {
         self.faults[fault] = started.then_some(at);
     }
 
-    fn request_slot(&mut self, number: u32) -> usize {
-        let place = number as usize;
-        if self.requests.len() <= place {
-            self.requests.resize(place + 1, None);
-        }
-        place
-    }
-
-    fn forget(&mut self, request: &RequestView) {
-        if let Some(open) = self.requests.get_mut(request.number as usize) {
-            *open = None;
+    fn complete(&mut self, request: &RequestView) {
+        match self.requests.get_mut(&key(request)) {
+            Some(open) if open.has_copies => open.is_complete = true,
+            _ => drop(self.requests.remove(&key(request))),
         }
     }
 }

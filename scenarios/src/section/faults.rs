@@ -45,7 +45,7 @@ variants! { FAULT for FaultKind, "[[fault]]", "A failure or an admin action.";
         "broker": Kind::BrokerOrLeader, required, "The broker that stops." => broker;
         "restart.after": DURATION, ("never"), "When its process starts again, counted from when it stopped." => restart_after;
     }
-    kind "slow-disk", "A broker needs more time for each request." => FaultKind::SlowDisk {
+    kind "slow-disk", "A broker needs more time for each request, and for each write of replicated records." => FaultKind::SlowDisk {
         "broker": Kind::BrokerOrLeader, required, "The broker with the slow disk." => broker;
         "for": DURATION, required, "How long it lasts." => length;
         "extra": DURATION, required, "Additional time for each request." => extra;
@@ -134,7 +134,7 @@ variants! { FAULT for FaultKind, "[[fault]]", "A failure or an admin action.";
         let topic = |fields: &Fields| Some(fields.get::<Option<usize>>("topic")?.unwrap_or(0));
     }
     kind "metadata-delay", "A broker learns of later decisions of the controller only when the fault ends. It then skips to the \
-                       last one that no other delay holds back." => FaultKind::MetadataDelay {
+                       last one that no other delay holds back. A broker that restarts gets nothing until all delays end." => FaultKind::MetadataDelay {
         "broker": Kind::BrokerOrLeader, required, "The broker that learns late." => broker;
         "for": DURATION, required, "How long it lasts." => length;
     }
@@ -159,8 +159,8 @@ variants! { FAULT for FaultKind, "[[fault]]", "A failure or an admin action.";
         "follower": BROKER_ID, required, "The broker that is late.";
         let step = |fields: &Fields| fields.get("follower").map(|follower| ScriptedStep::LagTimeout { follower });
     }
-    kind "isr-removal", "A ZooKeeper controller removes a running broker from all ISRs, and elects nobody in its place. Nothing \
-                    happens with KRaft." => FaultKind::Step {
+    kind "isr-removal", "A ZooKeeper controller removes a running broker from all ISRs, and elects nobody in its place. A \
+                    partition that it leads has no leader until the next election, and recovery is not tested. Nothing happens with KRaft." => FaultKind::Step {
         "broker": Kind::BrokerOrLeader, required, "The broker that the controller considers failed." => broker;
         let step = |_| Some(ScriptedStep::IsrRemoval);
     }

@@ -79,6 +79,8 @@ pub(crate) const TABLES_MAX: usize = LIST_MAX / 100;
 
 /// The most samples of a run.
 const SAMPLES_MAX: u64 = 10_000_000;
+/// The samples of all partitions if `sample.every` is not given. They make a `timeline.csv` of some megabytes.
+const DEFAULT_SAMPLES: u64 = 30_000;
 
 /// A scenario without its source.
 #[derive(Clone, Debug)]
@@ -268,6 +270,11 @@ pub(crate) fn model(top: &Fields, context: &mut Context<'_>) -> Option<Model> {
     let expectations = expect::expectations(top, &world, context);
     let sweep = sweep::sweep(top, context);
     let lag = lag::lag(top, &topics, sample_every, context);
+    let is_open = !top.has("sample.every")
+        && !expectations.iter().any(|own| matches!(own.check, crate::expect::Check::State { .. }));
+    let samples = (DEFAULT_SAMPLES / partitions.max(1) as u64).clamp(4, 1_000);
+    let sample_every =
+        if is_open { rounded_up(duration.unwrap_or_default() / samples) } else { sample_every };
     let profile = *compare.first()?;
     Some(Model {
         title: top.get("title")?,

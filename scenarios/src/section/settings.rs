@@ -38,6 +38,9 @@ table! { SETTINGS for ReplicationSettings, "[settings]",
     "replica.fetch.backoff.ms": millis(1, INT_MAX), ("1 s"),
         "How long a fetcher waits after an error. It waits twice if its whole fetch failed."
         => replica_fetch_backoff;
+    "request.timeout.ms": millis(1, INT_MAX), ("30 s"),
+        "How long a fetcher waits for a response. Then it closes its connection, and asks for the same records again."
+        => request_timeout;
     "num.replica.fetchers": count(1, 1024), ("`1`"),
         "Number of fetchers from one broker to another. Each partition belongs to one of them."
         => num_replica_fetchers;

@@ -29,7 +29,8 @@ table! { TOP, "the top level", "What the scenario shows, how long it runs, and w
     "fixed": Kind::OneOrList(&Kind::Choice(&Defect::NAMES)), ("none"),
         "Known defects to remove from every compared profile.";
     "sample.every": DURATION, ("a thousandth of the duration, rounded up to 1, 2 or 5 times a power of ten"),
-        "How often the state is recorded.";
+        "How often the state is recorded. With more than 30 partitions and no `when` in an expectation, the default is longer: \
+         about 30,000 samples of all partitions together.";
     "brokers": count(1, BROKERS_MAX), ("the `[[broker]]` tables"),
         "Number of brokers. Their ids are 1, 2, …; a `[[broker]]` table changes one of them.";
     "settings": Kind::Table(&SETTINGS), ("the defaults of each compared profile"),

@@ -34,7 +34,8 @@ const REMARKS: &str = "
 - **A rolling restart** costs next to nothing in any version, because leadership moves before a broker stops.
 - **A zombie leader** does not know that it was replaced. Others can write to the new leader, but producers that still use the
   old one wait for 30 s, until their requests time out. With `acks=1` they do not notice anything, and all that they
-  write until it is back is lost.
+  write until it is back is lost. Up to Kafka 2.6 less is lost: the leader stops appending when it tries to shrink its ISR,
+  because it holds the partition's lock while it waits for ZooKeeper.
 ";
 
 #[test]

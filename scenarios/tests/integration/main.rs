@@ -13,6 +13,7 @@ mod library;
 mod mutations;
 mod outcome;
 mod overrides;
+mod random_scenarios;
 mod replays;
 mod schema;
 mod sweep;

@@ -1,7 +1,11 @@
-//! The protocol as pure state machines.
+//! Kafka's replication protocol as pure state machines. The crate has no clock, no randomness and no I/O.
 //!
-//! A function here takes a state, an input and the current time as a number; it changes that
-//! state and says what came of it. Nothing here asks what time it is.
+//! Start at [`node`]: a [`node::Broker`], a [`node::ControllerNode`] and a [`node::Consumer`] each own their state, and
+//! handle one message or timer at a time. The producer is in [`client`]. A [`Profile`] selects the rules and defects of one
+//! Kafka version.
+//!
+//! The nodes are built from smaller rules that the models also call: [`PartitionLeader`], [`partition`], [`truncation`]
+//! and [`controller`]. [`mirror`], [`share`] and [`timestamp`] hold the rules of the other three subjects.
 
 pub mod client;
 pub mod controller;
@@ -12,6 +16,7 @@ pub mod leader;
 pub mod log;
 pub mod mirror;
 pub mod node;
+pub mod partition;
 pub mod produce;
 pub mod profile;
 pub mod properties;

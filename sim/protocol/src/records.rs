@@ -161,7 +161,7 @@ pub struct Records {
     pub history: History,
     /// By the term as it was written.
     sizes: Vec<TermSizes>,
-    pub(crate) sequences: Vec<Vec<crate::client::sequence::Sequences>>,
+    pub(crate) sequences: Vec<crate::client::sequence::Sequences>,
 }
 
 impl Records {

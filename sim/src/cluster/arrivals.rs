@@ -1,6 +1,6 @@
 //! When the next request of a producer arises.
 
-use crate::cluster::sampler::Draws;
+use crate::cluster::sampler::Sampler;
 use crate::cluster::spec::{Arrivals, RecordedArrival};
 use crate::engine::{Distribution, SimDuration, SimTime, Streams};
 
@@ -18,7 +18,7 @@ pub(crate) enum ArrivalProcess {
 pub(crate) struct Poisson {
     last: SimTime,
     until: SimTime,
-    gaps: Draws,
+    gaps: Sampler,
 }
 
 /// An arrival process of another kind.
@@ -34,8 +34,8 @@ pub(crate) enum OtherProcess {
 #[derive(Clone, Debug)]
 pub(crate) struct Paused {
     poisson: Poisson,
-    every: Draws,
-    length: Draws,
+    every: Sampler,
+    length: Sampler,
     /// The latest pause that was drawn.
     from: SimTime,
     to: SimTime,
@@ -76,7 +76,7 @@ impl ArrivalProcess {
     pub(crate) fn new(arrivals: &Arrivals, streams: &Streams, producer: &str) -> Self {
         let end = |until: &Option<SimTime>| until.unwrap_or(SimTime::MAX);
         let draws = |mean: &SimDuration, purpose| {
-            Draws::new(Distribution::Exponential { mean: *mean }, streams, producer, purpose)
+            Sampler::new(Distribution::Exponential { mean: *mean }, streams, producer, purpose)
         };
         let other = match arrivals {
             Arrivals::Constant { first, interval, until } => {
@@ -127,7 +127,7 @@ impl ArrivalProcess {
                 (at < *until).then_some(Arrival { at, records: None })
             }
             ArrivalProcess::Poisson(poisson) => {
-                poisson.last += poisson.gaps.next();
+                poisson.last += poisson.gaps.sample();
                 (poisson.last < poisson.until).then_some(Arrival { at: poisson.last, records: None })
             }
             ArrivalProcess::Other(other) => other.next(),
@@ -154,11 +154,11 @@ impl OtherProcess {
 
 impl Paused {
     fn next(&mut self) -> SimTime {
-        self.poisson.last += self.poisson.gaps.next();
+        self.poisson.last += self.poisson.gaps.sample();
         let at = self.poisson.last;
         while self.to <= at {
-            self.from = self.to + self.every.next();
-            self.to = self.from + self.length.next();
+            self.from = self.to + self.every.sample();
+            self.to = self.from + self.length.sample();
         }
         if at < self.from { at } else { self.to }
     }

@@ -10,9 +10,7 @@ use super::network::{Network, Peer};
 use super::observe::observer::{NoObserver, Observer};
 use super::producer::Producer;
 use super::spec::validate::SpecError;
-use super::spec::{
-    Arrivals, ClusterSpec, EarlierTerms, FaultKind, PartitionSpec, PartitionStart, REPLICAS_MAX,
-};
+use super::spec::{ClusterSpec, EarlierTerms, FaultKind, PartitionSpec, PartitionStart, REPLICAS_MAX};
 use super::timestamps::Timestamps;
 use super::world::{Cluster, view};
 use crate::engine::{Distribution, Scheduler, SimDuration, SimTime, Streams};
@@ -90,7 +88,7 @@ impl Cluster {
             .map(|(id, own)| Broker::running(BrokerId(id), own, &epochs, offset))
             .collect();
         let environment = Environment {
-            scheduler: Scheduler::with_frequent_delays(frequent_delays(spec)),
+            scheduler: Scheduler::new(),
             network,
             machines: spec
                 .brokers
@@ -98,6 +96,7 @@ impl Cluster {
                 .map(|broker| Machine::new(broker, check_period, &streams))
                 .collect(),
             monitor: Monitor::new(spec, &config, &brokers, &producers),
+            races: streams.stream("controller", "races"),
             timestamps: Timestamps::new(spec),
             notifications: Default::default(),
         };
@@ -196,8 +195,8 @@ impl Cluster {
             FaultKind::SlowDisk { extra, .. } | FaultKind::LinkDelay { extra, .. } => Some(extra),
             _ => None,
         });
-        let socket = SimDuration::from_millis(spec.profile.defaults.replica_socket_timeout_ms as u64);
-        let timeouts = [self.config.settings.session_timeout, spec.replication.replica_lag_time_max, socket];
+        let fetch = self.config.settings.request_timeout;
+        let timeouts = [self.config.settings.session_timeout, spec.replication.replica_lag_time_max, fetch];
         let quiet_time = requests.chain(delays).chain(timeouts).max().unwrap_or_default() * 2;
         Promises {
             duration: spec.duration,
@@ -246,12 +245,19 @@ fn config(spec: &ClusterSpec) -> Config {
         true => (own.zookeeper_session_timeout, own.zookeeper_session_timeout / 3),
         false => (own.broker_session_timeout, own.broker_heartbeat_interval),
     };
+    let timeout = own.request_timeout;
     let settings = Settings {
         replica_fetch_wait_max: own.replica_fetch_wait_max,
         replica_fetch_min_bytes: own.replica_fetch_min_bytes,
         replica_fetch_max_bytes: own.replica_fetch_max_bytes,
         replica_fetch_response_max_bytes: own.replica_fetch_response_max_bytes,
         replica_fetch_backoff: own.replica_fetch_backoff,
+        // A fetch that only waits for data must not time out.
+        request_timeout: if timeout > own.replica_fetch_wait_max {
+            timeout
+        } else {
+            timeout + own.replica_fetch_wait_max
+        },
         high_watermark_checkpoint_interval: own.high_watermark_checkpoint_interval,
         unclean_leader_election: own.unclean_leader_election,
         heartbeat_interval,
@@ -355,18 +361,4 @@ fn first_states(spec: &PartitionSpec, config: &PartitionConfig, records: &mut Re
         leader.follower_slots().for_each(|slot| leader.set_follower(slot, caught_up));
     }
     states
-}
-
-/// The most frequent constant delays between events.
-fn frequent_delays(spec: &ClusterSpec) -> impl Iterator<Item = SimDuration> {
-    let latencies = [spec.links.follower, spec.links.producer]
-        .into_iter()
-        .flat_map(|link| [link.request_latency, link.response_latency]);
-    let latencies = latencies
-        .filter_map(|latency| if let Distribution::Constant(own) = latency { Some(own) } else { None });
-    let intervals = spec.producers.iter().filter_map(|producer| match producer.arrivals {
-        Arrivals::Constant { interval, .. } => Some(interval),
-        _ => None,
-    });
-    latencies.chain([spec.replication.replica_fetch_wait_max]).chain(intervals)
 }

@@ -6,7 +6,7 @@ use super::monitor::Monitor;
 use super::network::{Envelope, Network, Peer};
 use super::observe::observer::Observer;
 use super::timestamps::Timestamps;
-use crate::engine::{Scheduler, SimDuration, SimTime};
+use crate::engine::{Scheduler, SimDuration, SimTime, Stream};
 use crate::protocol::controller::BrokerId;
 use crate::protocol::controller::kraft::ControllerError;
 use crate::protocol::node::{
@@ -24,6 +24,7 @@ pub(super) struct Environment {
     /// By broker.
     pub machines: Vec<Machine>,
     pub monitor: Monitor,
+    pub races: Stream,
     /// Only if a topic has a policy for them.
     pub timestamps: Option<Box<Timestamps>>,
     /// Messages that are delivered as soon as the current handler returns.
@@ -152,8 +153,22 @@ impl Effects for NodeEffects<'_> {
         self.environment.network.connect(self.broker(), leader, number)
     }
 
-    fn may_fetch(&mut self, connection: ConnectionId) -> bool {
-        self.environment.network.may_fetch(connection, self.now())
+    fn fetch_time(&mut self, connection: ConnectionId) -> Option<SimTime> {
+        self.environment.network.fetch_time(connection, self.now())
+    }
+
+    fn write_to_disk(&mut self) -> Option<SimTime> {
+        let delay = self.machine().disk_delay;
+        (!delay.is_zero()).then(|| self.now() + delay)
+    }
+
+    fn zookeeper_blocks_until(&mut self) -> Option<SimTime> {
+        let (broker, now) = (self.broker(), self.now());
+        self.environment.network.stalled_until(broker).filter(|&until| until > now)
+    }
+
+    fn race(&mut self, count: usize) -> usize {
+        self.environment.races.below(count as u64) as usize
     }
 
     fn occupy_handler(&mut self) -> Option<SimTime> {

@@ -9,9 +9,9 @@ use super::world::{Cluster, view};
 use crate::engine::{Distribution, Scheduler, SimDuration, SimTime, Stream, Streams};
 use crate::history::HistoryEvent;
 use crate::protocol::Offset;
-use crate::protocol::controller::{BrokerId, Controller};
+use crate::protocol::controller::BrokerId;
 use crate::protocol::node::broker::Disk;
-use crate::protocol::node::{Body, Broker, ConnectionId, Event as NodeEvent, Host};
+use crate::protocol::node::{Broker, ConnectionId, Event as NodeEvent, Host};
 use std::collections::VecDeque;
 
 /// A fault and its turns.
@@ -112,10 +112,10 @@ impl Cluster {
         (id, end): (BrokerId, SimTime),
         observer: &mut dyn Observer,
     ) -> bool {
-        let now = self.environment.scheduler.now();
         match spec.kind {
+            FaultKind::Pause { .. } if !self.brokers[id].is_running() => return false,
             FaultKind::Pause { .. } => {
-                if self.environment.machines[id].pause(now) {
+                if self.environment.machines[id].pause(index) {
                     self.report(id, BrokerChangeKind::Paused, observer);
                 }
             }
@@ -186,7 +186,7 @@ impl Cluster {
         observer.history(now, &HistoryEvent::FaultEnded);
         let (id, _) = fault.turns.pop_front().expect("the fault has started");
         match fault.spec.kind {
-            FaultKind::Pause { .. } => self.resume(id, observer),
+            FaultKind::Pause { .. } => self.resume(index, id, observer),
             FaultKind::SlowDisk { extra, .. } => self.environment.machines[id].disk_delay -= extra,
             FaultKind::MetadataDelay { .. } => self.release_metadata(index, id, observer),
             FaultKind::ShareWrites { group, fault, .. } => self.lag.set_write_fault(group, fault, false),
@@ -197,7 +197,12 @@ impl Cluster {
                 self.environment.monitor.on_network_fault(&fault.spec.kind);
                 self.environment.network.end_fault(&fault.spec);
             }
-            FaultKind::ControllerFailover { .. } => self.controller(observer, |node, cx| node.start(cx)),
+            FaultKind::ControllerFailover { .. } => {
+                let mut active = self.faults.iter().filter(|other| !other.turns.is_empty());
+                if !active.any(|other| matches!(other.spec.kind, FaultKind::ControllerFailover { .. })) {
+                    self.controller(observer, |node, cx| node.start(cx));
+                }
+            }
             _ => {}
         }
     }
@@ -219,21 +224,12 @@ impl Cluster {
         self.brokers[id].is_serving() && !self.environment.machines[id].is_paused()
     }
 
-    fn resume(&mut self, id: BrokerId, observer: &mut dyn Observer) {
-        if !self.environment.machines[id].resume() {
+    fn resume(&mut self, fault: u32, id: BrokerId, observer: &mut dyn Observer) {
+        if !self.environment.machines[id].resume(fault) {
             return;
         }
         self.report(id, BrokerChangeKind::Resumed, observer);
-        let paused_for = self.environment.scheduler.now() - self.environment.machines[id].paused_at;
-        let have_timed_out =
-            paused_for.as_millis() >= self.spec.profile.defaults.replica_socket_timeout_ms as u64;
         while let Some(event) = self.environment.machines[id].deferred.pop_front() {
-            if let (Event::Deliver(message), true) = (event, have_timed_out) {
-                let body = &mut self.environment.network.peek_mut(message).message.body;
-                if matches!(body, Body::FetchResponse(_)) {
-                    *body = Body::Closed;
-                }
-            }
             self.dispatch(event, observer);
         }
     }
@@ -276,18 +272,22 @@ impl Cluster {
                 observer,
             );
         }
-        self.controller(observer, |node, cx| node.administer(cx, |_| ()));
+        self.controller(observer, |node, cx| node.administer(cx, |_| true));
     }
 
     /// Fixes the time of one protocol step. Saved counterexamples consist of these.
     fn take_step(&mut self, id: BrokerId, step: ScriptedStep, observer: &mut dyn Observer) -> bool {
         match step {
-            ScriptedStep::IsrRemoval => self.controller(observer, |node, cx| {
-                node.administer(cx, |own| match own {
-                    Controller::ZooKeeper(own) => Some(own.leave_isrs(id)).is_some(),
-                    Controller::Kraft(_) => false,
-                })
-            }),
+            ScriptedStep::IsrRemoval => {
+                let leads = self.brokers[id].replicas().iter().any(|replica| replica.state().is_leading());
+                let is_removed =
+                    self.controller(observer, |node, cx| node.administer(cx, |own| own.remove_from_isrs(id)));
+                // Nobody is elected in its place, so this fault has no end.
+                if is_removed && leads {
+                    observer.history(self.environment.scheduler.now(), &HistoryEvent::FaultStarted);
+                }
+                is_removed
+            }
             _ if !self.is_awake(id) => false,
             ScriptedStep::Fetch { response_lost } => {
                 let awake: Vec<_> =

@@ -13,9 +13,8 @@ const ZOOKEEPER_RECONNECT: Distribution =
 
 #[derive(Clone, Debug)]
 pub(super) struct Machine {
-    /// Pauses can overlap.
-    pauses: u32,
-    pub paused_at: SimTime,
+    /// The faults that pause the current process.
+    pauses: Vec<u32>,
     /// What came or became due in a pause, in the order in which it will be handled.
     pub deferred: VecDeque<Event>,
     service_time: Sampler,
@@ -33,8 +32,7 @@ impl Machine {
     pub fn new(spec: &BrokerSpec, check_period: SimDuration, streams: &Streams) -> Self {
         let sampler = |time, purpose| Sampler::new(time, streams, &format!("broker {}", spec.id), purpose);
         Machine {
-            pauses: 0,
-            paused_at: SimTime::ZERO,
+            pauses: Vec::new(),
             deferred: VecDeque::new(),
             service_time: sampler(spec.service_time, "service time"),
             disk_delay: SimDuration::ZERO,
@@ -62,28 +60,26 @@ impl Machine {
     }
 
     pub fn is_paused(&self) -> bool {
-        self.pauses > 0
+        !self.pauses.is_empty()
     }
 
     /// Begins a pause. Returns whether it was running.
-    pub fn pause(&mut self, now: SimTime) -> bool {
-        self.pauses += 1;
-        if self.pauses == 1 {
-            self.paused_at = now;
-        }
-        self.pauses == 1
+    pub fn pause(&mut self, fault: u32) -> bool {
+        self.pauses.push(fault);
+        self.pauses.len() == 1
     }
 
-    /// Ends a pause. Returns whether that was the last one.
-    pub fn resume(&mut self) -> bool {
-        let was_last = self.pauses == 1;
-        self.pauses = self.pauses.saturating_sub(1);
+    /// Ends a pause. Returns whether that was the last one of the current process.
+    pub fn resume(&mut self, fault: u32) -> bool {
+        let was_last = self.pauses == [fault];
+        self.pauses.retain(|&other| other != fault);
         was_last
     }
 
-    /// The process ends, and its pauses with it. Returns the deferred events.
+    /// The process ends, and its pauses and handlers with it. Returns the deferred events.
     pub fn stop(&mut self) -> VecDeque<Event> {
-        self.pauses = 0;
+        self.pauses.clear();
+        self.handlers.fill(SimTime::ZERO);
         std::mem::take(&mut self.deferred)
     }
 
@@ -128,8 +124,8 @@ mod tests {
     #[test]
     fn pauses_nest() {
         let mut machine = machine(0);
-        assert!(machine.pause(SimTime::ZERO) && !machine.pause(SimTime::ZERO));
-        assert!(!machine.resume() && machine.is_paused());
-        assert!(machine.resume() && !machine.is_paused() && !machine.resume());
+        assert!(machine.pause(0) && !machine.pause(1));
+        assert!(!machine.resume(0) && machine.is_paused());
+        assert!(machine.resume(1) && !machine.is_paused() && !machine.resume(1));
     }
 }

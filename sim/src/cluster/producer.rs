@@ -237,9 +237,8 @@ impl ProducerWorld for World<'_, '_> {
         self.cx.environment.send(self.envelope(broker, Body::Connect), now, self.cx.observer);
     }
 
-    fn abandoned(&mut self, requests: &RequestTable, batch: u32, copy: u32, now: SimTime) {
-        let again = self.cx.environment.monitor.request_number(self.sockets.producer, copy);
-        self.trace(requests, batch, now, |request| Happening::RequestTimedOut { request, again });
+    fn abandoned(&mut self, requests: &RequestTable, batch: u32, now: SimTime) {
+        self.trace(requests, batch, now, |request| Happening::RequestTimedOut { request });
     }
 
     fn close(&mut self, requests: &mut RequestTable, broker: u32, in_flight: &[u32], _: SimTime) {

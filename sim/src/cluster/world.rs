@@ -12,7 +12,7 @@ use super::producer::{Producer, ProducerContext};
 use super::spec::ClusterSpec;
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::controller::BrokerId;
-use crate::protocol::node::{Arena, Broker, Config, Consumer, Context, ControllerNode, Timer};
+use crate::protocol::node::{Arena, Body, Broker, Config, Consumer, Context, ControllerNode, Timer};
 
 /// A cluster that is built from a specification and a seed, and runs once. A clone continues as the original does.
 #[derive(Clone)]
@@ -81,7 +81,7 @@ impl Cluster {
             // A sample comes before the events of its time.
             let limit =
                 next_sample.map_or(Some(end), |at| at.as_nanos().checked_sub(1).map(SimTime::from_nanos));
-            let now = if let Some(&event) =
+            let now = if let Some(event) =
                 limit.and_then(|limit| self.environment.scheduler.pop_before(limit.min(end)))
             {
                 let (now, stats) = (self.environment.scheduler.now(), &mut self.environment.monitor.stats);
@@ -169,7 +169,14 @@ impl Cluster {
     /// Delivers the notifications of the last handler, and lets the monitor look at what has changed.
     pub(super) fn settle(&mut self, observer: &mut dyn Observer) {
         while let Some(envelope) = self.environment.notifications.pop_front() {
-            self.deliver(envelope, observer);
+            let Environment { machines, network, .. } = &mut self.environment;
+            let machine = &mut machines[network.link(envelope.connection).broker];
+            // It can complete a fetch, which a paused leader must not do.
+            if matches!(envelope.message.body, Body::Withdraw { .. }) && machine.is_paused() {
+                machine.defer(Event::Deliver(network.store(envelope)));
+            } else {
+                self.deliver(envelope, observer);
+            }
         }
         self.environment.monitor.flush(view!(self), self.environment.scheduler.now(), observer);
     }

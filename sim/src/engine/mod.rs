@@ -24,13 +24,10 @@
 //! ```
 
 mod distribution;
-mod lane;
-mod queue;
 mod random;
 mod scheduler;
 
 pub use distribution::{Distribution, DistributionError};
 pub use isrlab_protocol::time::{ParseDurationError, SimDuration, SimTime};
-pub use queue::EventQueue;
 pub use random::{Stream, Streams};
 pub use scheduler::Scheduler;

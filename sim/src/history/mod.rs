@@ -8,6 +8,7 @@
 //! reported with the cause "unknown".
 
 mod cause;
+mod deque;
 mod event;
 mod findings;
 mod finish;

@@ -1,5 +1,6 @@
 //! The records of one producer for one partition, from `send` to their outcome.
 
+use super::deque::InlineDeque;
 use super::log::{Log, Span};
 use super::{Batch, Contradiction};
 use crate::engine::SimTime;
@@ -42,17 +43,25 @@ pub(super) struct Irregularity {
     pub is_out_of_order: bool,
 }
 
+/// The parts of a stream that are empty in a healthy cluster.
+#[derive(Clone, Debug, Default)]
+struct Trouble {
+    blocked: VecDeque<Offer>,
+    /// Batches with an outcome, other than those that were appended once and acknowledged.
+    irregular: BTreeMap<u64, Copies>,
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct StreamHistory {
     /// The number of the next record that gets memory.
     next: u64,
     /// Records with memory and without an outcome, by the number of the first one.
-    buffered: VecDeque<(u64, Offer)>,
-    blocked: VecDeque<Offer>,
+    buffered: InlineDeque<(u64, Offer)>,
     /// Batches without an outcome that were appended, or may be.
-    open: VecDeque<Copies>,
-    /// Batches with an outcome, other than those that were appended once and acknowledged.
-    irregular: BTreeMap<u64, Copies>,
+    open: InlineDeque<Copies>,
+    trouble: Option<Box<Trouble>>,
+    /// No irregular batch begins with this record or a later one.
+    irregular_end: u64,
     /// The latest append that was in order, by the number of its first record.
     newest: Option<(u64, Span)>,
 }
@@ -65,16 +74,16 @@ impl StreamHistory {
     }
 
     pub fn block(&mut self, offer: Offer) {
-        self.blocked.push_back(offer);
+        self.trouble.get_or_insert_default().blocked.push_back(offer);
     }
 
     /// Removes records from the oldest blocked offer.
     pub fn unblock(&mut self, records: u32) -> Result<Offer, Contradiction> {
-        let oldest =
-            self.blocked.front_mut().filter(|oldest| oldest.records >= records).ok_or(Contradiction)?;
+        let blocked = &mut self.trouble.as_mut().ok_or(Contradiction)?.blocked;
+        let oldest = blocked.front_mut().filter(|oldest| oldest.records >= records).ok_or(Contradiction)?;
         oldest.records -= records;
         let offer = Offer { records, ..*oldest };
-        self.blocked.pop_front_if(|oldest| oldest.records == 0);
+        blocked.pop_front_if(|oldest| oldest.records == 0);
         Ok(offer)
     }
 
@@ -83,14 +92,10 @@ impl StreamHistory {
     pub fn complete(&mut self, batch: Batch, mut each: impl FnMut(Offer)) -> Result<(), Contradiction> {
         let (mut next, end) = (batch.first, batch.first + u64::from(batch.records));
         let is_before = |(first, offer): &(u64, Offer)| first + u64::from(offer.records) <= batch.first;
-        let mut index = if self.buffered.front().is_some_and(is_before) {
-            self.buffered.partition_point(is_before)
-        } else {
-            0
-        };
+        let mut index = self.buffered.partition_point(is_before);
         while next < end {
             let (first, offer) =
-                *self.buffered.get(index).filter(|(first, _)| *first <= next).ok_or(Contradiction)?;
+                *self.buffered.get_mut(index).filter(|(first, _)| *first <= next).ok_or(Contradiction)?;
             let (before, offer_end) = ((next - first) as u32, first + u64::from(offer.records));
             let until = end.min(offer_end);
             each(Offer { records: (until - next) as u32, ..offer });
@@ -110,14 +115,16 @@ impl StreamHistory {
 
     #[inline]
     fn copies(&mut self, batch: Batch) -> &mut Copies {
-        if let Some(known) = self.irregular.get_mut(&batch.first) {
+        let trouble = self.trouble.as_mut().filter(|_| batch.first < self.irregular_end);
+        if let Some(known) = trouble.and_then(|own| own.irregular.get_mut(&batch.first)) {
             return known;
         }
-        let index = self.open.iter().rposition(|open| open.first == batch.first).unwrap_or_else(|| {
+        let known = self.open.iter().position(|open| open.first == batch.first);
+        let index = known.unwrap_or(self.open.len());
+        if known.is_none() {
             self.open.push_back(Copies::of(batch));
-            self.open.len() - 1
-        });
-        &mut self.open[index]
+        }
+        self.open.get_mut(index).expect("it was found or added")
     }
 
     pub fn mark_uncertain(&mut self, batch: Batch) {
@@ -146,18 +153,22 @@ impl StreamHistory {
         let index = self.open.iter().position(|open| open.first == batch.first);
         let copies = index.and_then(|index| self.open.remove(index)).unwrap_or_else(|| Copies::of(batch));
         if copies.is_uncertain || copies.spans.len() != usize::from(outcome == Outcome::Acknowledged) {
-            self.irregular.insert(batch.first, Copies { outcome, ..copies });
+            self.irregular_end = self.irregular_end.max(batch.first + 1);
+            self.trouble.get_or_insert_default().irregular.insert(batch.first, Copies { outcome, ..copies });
         }
     }
 
     /// The batches for which "appended" does not mean "acknowledged, and appended only there".
     pub fn special_batches(&self) -> impl Iterator<Item = &Copies> {
-        self.open.iter().chain(self.irregular.values())
+        self.open.iter().chain(self.trouble.iter().flat_map(|own| own.irregular.values()))
     }
 
     /// The records without an outcome.
     pub fn pending(&self) -> impl Iterator<Item = Offer> + '_ {
-        self.buffered.iter().map(|(_, offer)| *offer).chain(self.blocked.iter().copied())
+        self.buffered
+            .iter()
+            .map(|(_, offer)| *offer)
+            .chain(self.trouble.iter().flat_map(|own| &own.blocked).copied())
     }
 }
 

@@ -7,9 +7,9 @@ mod consumers;
 mod controller_scale;
 mod controller_vectors;
 mod defects;
-mod engine_memory;
-mod engine_queue;
+
 mod engine_random;
+mod engine_scheduler;
 mod failover;
 mod faults;
 mod fetch;

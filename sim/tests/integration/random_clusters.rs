@@ -226,10 +226,10 @@ pub fn quiet_cluster() -> impl Strategy<Value = ClusterSpec> {
     )
 }
 
-/// Records a run. Without `allows_shortcuts` the simulator takes its general paths.
+/// Records a run. With `is_traced` it asks for every event, also of partitions that a fetch does not change.
 #[derive(Default)]
 struct Witness {
-    allows_shortcuts: bool,
+    is_traced: bool,
     event_times: Vec<SimTime>,
     seen: Vec<String>,
     steps: u64,
@@ -237,11 +237,11 @@ struct Witness {
 
 impl Observer for Witness {
     fn wants_idle_steps(&self) -> bool {
-        !self.allows_shortcuts
+        self.is_traced
     }
 
     fn wants_happenings(&self) -> bool {
-        !self.allows_shortcuts
+        self.is_traced
     }
 
     fn event(&mut self, at: SimTime, _: u64) {
@@ -267,35 +267,35 @@ impl Observer for Witness {
     }
 }
 
-/// Asserts that shortcuts change nothing. Returns the steps of leaders without and with them.
-fn compare_shortcuts(cluster: &Simulation) -> (u64, u64) {
-    let [(general, expected), (short, found)] = [false, true].map(|allows_shortcuts| {
-        let mut witness = Witness { allows_shortcuts, ..Witness::default() };
+/// Asserts that a trace changes nothing. Returns the steps of leaders with and without it.
+fn compare_with_trace(cluster: &Simulation) -> (u64, u64) {
+    let [(traced, expected), (plain, found)] = [true, false].map(|is_traced| {
+        let mut witness = Witness { is_traced, ..Witness::default() };
         let end =
             cluster.clone().run(&RunOptions { sample_every: Some(ms(3_333)) }, &mut witness, &mut |_| true);
         (witness, end)
     });
-    general.seen.iter().zip(&short.seen).for_each(|(expected, found)| assert_eq!(expected, found));
+    traced.seen.iter().zip(&plain.seen).for_each(|(expected, found)| assert_eq!(expected, found));
     assert_eq!(expected, found);
-    assert!(general.event_times == short.event_times);
-    (general.steps, short.steps)
+    assert!(traced.event_times == plain.event_times);
+    (traced.steps, plain.steps)
 }
 
 #[test]
-fn leaders_skip_idle_fetches() {
+fn fetches_skip_partitions_that_do_not_change() {
     let mut spec = one_partition("kafka-4.4", 3, 100_000);
     spec.producers[0].arrivals = every_ms(5, 30_000);
-    let (general, short) = compare_shortcuts(&Simulation::new(&spec, 1).unwrap());
-    assert!(short * 5 < general, "{short} of {general} steps");
+    let (traced, plain) = compare_with_trace(&Simulation::new(&spec, 1).unwrap());
+    assert!(plain * 5 < traced, "{plain} of {traced} steps");
 }
 
 proptest! {
     #[test]
-    fn shortcuts_change_nothing(spec in prop_oneof![4 => quiet_cluster(), 1 => cluster()], seed in any::<u64>()) {
+    fn a_trace_changes_nothing(spec in prop_oneof![4 => quiet_cluster(), 1 => cluster()], seed in any::<u64>()) {
         // Some versions refuse some faults.
         let cluster = Simulation::new(&spec, seed);
         prop_assume!(cluster.is_ok());
-        compare_shortcuts(&cluster.unwrap());
+        compare_with_trace(&cluster.unwrap());
     }
 }
 

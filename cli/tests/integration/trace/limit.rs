@@ -9,7 +9,7 @@ fn what_is_left_out_is_counted_and_told() {
     let got = lab.run(&["trace", "kafka-4485-stall"]).code(3);
     let got = got.err_has("note: only the first 10,000 of 75,767 lines, up to ").err_has("--limit none");
     assert_eq!(got.out.lines().count(), 10_000 + 6);
-    got.out_has("10,000 lines of 30,824 events; 65,767 lines more left out\n");
+    got.out_has("10,000 lines of 30,828 events; 65,767 lines more left out\n");
     let few = ["trace", "kafka-4485-stall", "--format", "jsonl", "--limit", "3"];
     let got = lab.run(&few).code(3).out_has("\"lines\":3,\"left_out_lines\":75764");
     assert_eq!(got.out.lines().count(), 5, "{}", got.shown());

@@ -76,12 +76,12 @@ impl Chrome {
             }
         }
         if let Some(request) = request_of(happening)
-            && let Some(open) = state.request(request).filter(|open| !open.given_up)
+            && let Some(open) = state.request(request).filter(|open| !open.is_complete)
         {
             let over = match line.kind.name {
                 "produce-answered" => request.error.is_none(),
                 "request-failed" => true,
-                "request-answered" => line.departs.is_none(),
+                "request-answered" => request.acks == isrlab_sim::protocol::Acks::None,
                 _ => false,
             };
             if over {

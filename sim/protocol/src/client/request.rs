@@ -1,7 +1,7 @@
 //! Requests of clients, and the table that holds them.
 
+use crate::ProduceError;
 use crate::time::SimTime;
-use crate::{Offset, ProduceError, TermId};
 
 /// In place of a number: no request, partition, broker or connection.
 pub const NONE: u32 = u32::MAX;
@@ -25,8 +25,6 @@ pub struct Request {
     pub created: SimTime,
     /// When it was last sent or, while it waits for its next attempt, when the last one failed.
     pub sent: SimTime,
-    /// Set by the broker when it appends the batch: the offset after the last record.
-    pub end: Offset,
     /// The number of its first record among those of its producer for the partition. Unlike `sequence`, it never changes.
     pub first_record: u64,
     pub partition: u32,
@@ -36,8 +34,6 @@ pub struct Request {
     pub bytes: u32,
     /// Number of its first record among those that its producer sent to the partition.
     pub sequence: u32,
-    /// Set by the broker when it appends the batch: the term of its records.
-    pub term: TermId,
     /// The next batch of the same request.
     pub more: u32,
     /// The next in the queue it is in. In an answer, the number of the broker's metadata.
@@ -60,14 +56,12 @@ impl Request {
         Request {
             created: now,
             sent: now,
-            end: 0,
             first_record: 0,
             partition,
             connection: NONE,
             records,
             bytes,
             sequence: 0,
-            term: TermId::EMPTY,
             more: NONE,
             next: NONE,
             older: NONE,

@@ -3,7 +3,7 @@
 use crate::node::ProduceBatch;
 use crate::records::Records;
 use crate::{Offset, TermId};
-use std::collections::VecDeque;
+use smallvec::SmallVec;
 
 /// A leader recognises this many batches of a producer (`ProducerStateEntry.NUM_BATCHES_TO_RETAIN`).
 const REMEMBERED: usize = 5;
@@ -19,11 +19,35 @@ struct Header {
 }
 
 /// The latest batches of one producer in one term: all uncommitted ones, and five before them.
-#[derive(Clone, Debug)]
-pub(crate) struct Sequences {
-    producer: u32,
-    headers: VecDeque<Header>,
+#[derive(Clone, Debug, Default)]
+struct Headers {
+    latest: SmallVec<[Header; REMEMBERED + 2]>,
     has_older: bool,
+}
+
+/// The producers that have written in one term. Their numbers are close together, so a lookup touches only one entry.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Sequences {
+    first_producer: u32,
+    producers: Vec<Headers>,
+}
+
+impl Sequences {
+    fn get(&self, producer: u32) -> Option<&Headers> {
+        self.producers.get(producer.checked_sub(self.first_producer)? as usize)
+    }
+
+    fn entry(&mut self, producer: u32) -> &mut Headers {
+        if self.producers.is_empty() {
+            self.first_producer = producer;
+        } else if producer < self.first_producer {
+            self.producers.splice(..0, (producer..self.first_producer).map(|_| Headers::default()));
+            self.first_producer = producer;
+        }
+        let index = (producer - self.first_producer) as usize;
+        self.producers.resize_with(self.producers.len().max(index + 1), Headers::default);
+        &mut self.producers[index]
+    }
 }
 
 /// What a leader does with a batch.
@@ -44,25 +68,27 @@ impl Records {
     /// Any number is accepted if the log has no remembered batch of the producer.
     pub fn check_sequence(&self, (term, end): (TermId, Offset), batch: &ProduceBatch) -> Verdict {
         let Some(sequence) = batch.sequence else { return Verdict::Append };
-        let mut seen = 0;
+        let (mut seen, mut is_new_epoch) = (0, batch.is_first_of_epoch);
         for run in self.history.runs(term, end) {
-            let of_term = self.sequences.get(run.term.index()).into_iter().flatten();
-            let Some(own) = of_term.into_iter().find(|own| own.producer == batch.producer) else { continue };
+            let of_term = self.sequences.get(run.term.index());
+            let Some(own) = of_term.and_then(|all| all.get(batch.producer)) else { continue };
             let held =
-                own.headers.iter().rev().filter(|header| run.start < header.end && header.end <= run.end);
+                own.latest.iter().rev().filter(|header| run.start < header.end && header.end <= run.end);
             for header in held.take(REMEMBERED - seen) {
                 if header.from == sequence {
                     return Verdict::Appended { end: header.end };
                 } else if seen == 0 && header.to == sequence {
                     return Verdict::Append;
                 }
+                // Sequence numbers continue across producer epochs here. A late copy from an older epoch is fenced.
+                is_new_epoch &= sequence.wrapping_sub(header.to).cast_signed() >= 0;
                 seen += 1;
             }
             if own.has_older || seen == REMEMBERED {
                 break;
             }
         }
-        if seen == 0 || batch.is_first_of_epoch { Verdict::Append } else { Verdict::OutOfOrder }
+        if seen == 0 || is_new_epoch { Verdict::Append } else { Verdict::OutOfOrder }
     }
 
     /// The leader of `term` appends a batch that ends at `end`.
@@ -73,17 +99,12 @@ impl Records {
         batch: &ProduceBatch,
     ) {
         let Some(from) = batch.sequence else { return };
-        self.sequences.resize(self.sequences.len().max(term.index() + 1), Vec::new());
-        let all = &mut self.sequences[term.index()];
-        let index = all.iter().position(|own| own.producer == batch.producer).unwrap_or_else(|| {
-            all.push(Sequences { producer: batch.producer, headers: VecDeque::new(), has_older: false });
-            all.len() - 1
-        });
-        let Sequences { headers, has_older, .. } = &mut all[index];
-        while headers.get(REMEMBERED).is_some_and(|header| header.end <= high_watermark) {
-            *has_older |= headers.pop_front().is_some();
-        }
-        headers.push_back(Header { from, to: from.wrapping_add(batch.records), end });
+        self.sequences.resize_with(self.sequences.len().max(term.index() + 1), Sequences::default);
+        let Headers { latest, has_older } = self.sequences[term.index()].entry(batch.producer);
+        let old = latest.iter().skip(REMEMBERED).take_while(|header| header.end <= high_watermark).count();
+        *has_older |= old > 0;
+        latest.drain(..old);
+        latest.push(Header { from, to: from.wrapping_add(batch.records), end });
     }
 }
 

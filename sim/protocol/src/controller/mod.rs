@@ -129,9 +129,19 @@ impl Controller {
         }
     }
 
+    /// With ZooKeeper: removes a running broker from all ISRs, and elects nobody. Returns `false` with KRaft.
+    pub fn remove_from_isrs(&mut self, broker: BrokerId) -> bool {
+        let Controller::ZooKeeper(controller) = self else { return false };
+        controller.leave_isrs(broker);
+        true
+    }
+
     /// Moves leadership as an operator does: puts the broker first in the assignment, and then asks for
-    /// a preferred election. Returns whether it became leader.
+    /// a preferred election. Returns whether it became leader. A replica that is being removed does not.
     pub fn prefer_leader(&mut self, partition: PartitionIndex, leader: BrokerId) -> bool {
+        if self.partition(partition).is_some_and(|state| state.removing.contains(&leader)) {
+            return false;
+        }
         match self {
             Controller::Kraft(controller) => {
                 let Some(state) = controller.partition(partition) else { return false };

@@ -23,6 +23,7 @@ pub struct Settings {
     pub replica_fetch_max_bytes: u64,
     pub replica_fetch_response_max_bytes: u64,
     pub replica_fetch_backoff: SimDuration,
+    pub request_timeout: SimDuration,
     pub high_watermark_checkpoint_interval: SimDuration,
     pub unclean_leader_election: bool,
     /// With ZooKeeper: the time between two pings.

@@ -1,12 +1,13 @@
 //! A consumer. It reads a range of partitions up to the high watermark, from the leaders that it believes in.
 
 use super::{
-    Body, ConnectionId, Context, Event, FetchClient, FetchError, FetchOutcome, FetchPosition, FetchRequest,
-    FetchResult, Generation, Message, Timer,
+    Body, ConnectionId, Context, Event, FetchClient, FetchOutcome, FetchPosition, FetchRequest, FetchResult,
+    Generation, Message, Timer,
 };
 use crate::client::Leader;
 use crate::client::timer::Deadline;
 use crate::controller::{BrokerId, PartitionIndex};
+use crate::partition::FetchError;
 use crate::profile::{ClientProfile, OffsetReset};
 use crate::time::{SimDuration, SimTime};
 use crate::{Offset, TermId};

@@ -19,6 +19,8 @@ use std::collections::{BTreeSet, VecDeque};
 /// The metadata log is pruned when it has this many records, or has doubled.
 const RECORDS_KEPT: usize = 1024;
 
+type Inbox = Vec<(BrokerId, Message)>;
+
 #[derive(Clone, Debug)]
 pub struct ControllerNode {
     state: Controller,
@@ -33,9 +35,9 @@ pub struct ControllerNode {
     /// One that paused was replaced, and does not know it yet.
     was_replaced: bool,
     /// With KAFKA-14154 leaders stay connected to that one: its state, and their requests.
-    stale: Option<(Box<Controller>, Vec<(BrokerId, Message)>)>,
+    stale: Option<(Box<Controller>, Inbox)>,
     /// The requests that arrived during a pause.
-    inbox: Vec<(BrokerId, Message)>,
+    inbox: Inbox,
     /// The cause of the records that are written now.
     author: IsrAuthor,
 }
@@ -234,9 +236,13 @@ impl ControllerNode {
         is_earlier
     }
 
-    /// Runs an operator's command, and publishes its result.
-    pub fn administer<T>(&mut self, cx: &mut Context<'_>, command: impl FnOnce(&mut Controller) -> T) -> T {
-        let result = command(&mut self.state);
+    /// Runs an operator's command, and publishes its result. Returns whether it succeeded; it fails without a controller.
+    pub fn administer(
+        &mut self,
+        cx: &mut Context<'_>,
+        command: impl FnOnce(&mut Controller) -> bool,
+    ) -> bool {
+        let result = self.absence.is_none() && command(&mut self.state);
         self.run_tasks(cx);
         result
     }
@@ -310,7 +316,12 @@ impl ControllerNode {
         // It looks for ended sessions before it reads what has arrived.
         self.tasks_at = None;
         self.run_tasks(cx);
-        for (broker, message) in std::mem::take(&mut self.inbox) {
+        // Network threads race. Only the requests of one broker keep their order.
+        let mut inbox = std::mem::take(&mut self.inbox);
+        while !inbox.is_empty() {
+            let (winner, _) = inbox[cx.effects.race(inbox.len())];
+            let (broker, message) =
+                inbox.remove(inbox.iter().take_while(|(other, _)| *other != winner).count());
             self.on_message(broker, message, cx);
         }
     }
@@ -376,9 +387,8 @@ impl ControllerNode {
         self.prune();
         for broker in (0..self.subscribers.len() as u16).map(BrokerId) {
             let (subscriber, last) = (&self.subscribers[broker], self.last_offset_for(broker));
-            let has_news =
-                subscriber.offset.map_or(last == self.state.next_offset() - 1, |offset| offset < last);
-            if subscriber.is_waiting && has_news && self.state.informs(broker) {
+            let has_news = subscriber.offset.is_none_or(|offset| offset < last);
+            if subscriber.is_waiting && has_news && self.may_update(broker) {
                 let message = self.update_for(broker, false, cx.config);
                 self.subscribers[broker].is_waiting = false;
                 cx.respond(ConnectionId::to_controller(broker), message);
@@ -398,6 +408,12 @@ impl ControllerNode {
         self.subscribers[broker].holds.first().map_or(self.state.next_offset() - 1, |&(_, last)| last)
     }
 
+    /// A snapshot is never older than the process that asks for it, so it waits while a fault holds records back.
+    fn may_update(&self, broker: BrokerId) -> bool {
+        let is_held = self.last_offset_for(broker) < self.state.next_offset() - 1;
+        self.state.informs(broker) && (self.subscribers[broker].offset.is_some() || !is_held)
+    }
+
     /// What a broker lacks and may get. A pushed update has only the last change of each partition.
     fn update_for(&self, broker: BrokerId, is_pushed: bool, config: &Config) -> Message {
         let (subscriber, offset) = (&self.subscribers[broker], self.last_offset_for(broker));
@@ -405,13 +421,15 @@ impl ControllerNode {
         let is_own = |partition: PartitionIndex| config.partitions[partition].slot_of(broker).is_some();
         let mut update =
             MetadataUpdate { offset, is_snapshot, is_pushed, partitions: Vec::new(), brokers: Vec::new() };
-        if is_snapshot && offset == self.state.next_offset() - 1 {
+        if is_snapshot {
             let own = (0..config.partitions.len() as u32)
                 .map(PartitionIndex)
                 .filter(|&partition| is_own(partition));
             let states = own
                 .filter_map(|partition| Some((offset, partition, self.state.partition(partition)?.clone())));
             update.partitions.extend(states);
+            let all = (0..config.brokers as u16).map(BrokerId);
+            update.brokers.extend(all.map(|other| (offset, other, self.state.active_epoch(other))));
         } else {
             let [first, end] = [subscriber.offset.unwrap_or(-1), offset]
                 .map(|last| self.log.partition_point(|record| record.offset <= last));
@@ -434,10 +452,6 @@ impl ControllerNode {
                 }
             }
         }
-        if is_snapshot {
-            let all = (0..config.brokers as u16).map(BrokerId);
-            update.brokers = all.map(|other| (offset, other, self.state.active_epoch(other))).collect();
-        }
         Message { generation: subscriber.process, body: Body::MetadataUpdate(Box::new(update)) }
     }
 
@@ -455,7 +469,7 @@ impl ControllerNode {
 
     /// Everything that a broker may get now, in one message that it did not ask for.
     pub fn push_metadata(&mut self, broker: BrokerId, config: &Config) -> Option<Message> {
-        let message = self.state.informs(broker).then(|| self.update_for(broker, true, config))?;
+        let message = self.may_update(broker).then(|| self.update_for(broker, true, config))?;
         self.subscribers[broker].offset = Some(self.last_offset_for(broker));
         Some(message)
     }

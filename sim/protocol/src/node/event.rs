@@ -1,14 +1,14 @@
 //! What nodes report. Events change no state.
 
 use super::broker::Replica;
-use super::{ConnectionId, ProduceBatch, ProduceRequest};
+use super::{ConnectionId, ProduceBatch, ProduceRequest, REPLICAS_MAX};
 use crate::controller::kraft::{ControllerError, PartitionState};
 use crate::controller::{BrokerId, PartitionIndex};
 use crate::log::Span;
 use crate::profile::Defect;
 use crate::properties::Property;
 use crate::time::{SimDuration, SimTime};
-use crate::{FollowerLog, FollowerState, Offset, ReplicaSet, ReplicaSlot};
+use crate::{FollowerLog, FollowerState, Offset, PartitionLeader, ReplicaSet, ReplicaSlot};
 
 /// Each replica is in its state after the event.
 #[derive(Clone, Copy, Debug)]
@@ -74,7 +74,8 @@ pub enum Event<'a> {
     /// A leader has taken a follower's fetch into its state. `log` and `before` are from before.
     FetchRead {
         connection: ConnectionId,
-        replica: &'a Replica,
+        partition: PartitionIndex,
+        state: &'a PartitionLeader<REPLICAS_MAX>,
         slot: ReplicaSlot,
         records: Offset,
         log: FollowerLog,

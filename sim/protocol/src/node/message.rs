@@ -6,6 +6,7 @@ use crate::controller::kraft::{
     BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError, HeartbeatAnswer, PartitionState,
 };
 use crate::controller::{BrokerId, PartitionIndex};
+use crate::partition::FetchError;
 use crate::profile::ConsumerSettings;
 use crate::time::SimTime;
 use crate::truncation::EndOfEpoch;
@@ -179,18 +180,6 @@ pub enum FetchOutcome {
     /// The client's last epoch ends earlier in the leader's log.
     Diverged(EndOfEpoch),
     Error(FetchError),
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FetchError {
-    NotLeaderOrFollower,
-    /// The leader knows a newer epoch.
-    FencedLeaderEpoch,
-    /// The leader does not know that epoch yet.
-    UnknownLeaderEpoch,
-    OffsetOutOfRange,
-    /// A response that the follower cannot process (KAFKA-12996).
-    Unusable,
 }
 
 impl FetchResult {

@@ -142,8 +142,17 @@ pub trait Effects {
     /// Opens a new connection of this broker's fetcher with a number to a leader.
     fn connect(&mut self, leader: BrokerId, number: u32) -> (ConnectionId, Generation);
 
-    /// Whether a fetcher may send. A script can limit its fetches to given times.
-    fn may_fetch(&mut self, connection: ConnectionId) -> bool;
+    /// When a fetch that is ready now would leave. A script can limit fetches to given times; `None` after the last.
+    fn fetch_time(&mut self, connection: ConnectionId) -> Option<SimTime>;
+
+    /// Writes replicated records. Returns when the disk is done; `None` if that takes no time.
+    fn write_to_disk(&mut self) -> Option<SimTime>;
+
+    /// If ZooKeeper is out of reach: until when a write would block.
+    fn zookeeper_blocks_until(&mut self) -> Option<SimTime>;
+
+    /// Decides a race between `count` threads. Returns the index of the winner.
+    fn race(&mut self, count: usize) -> usize;
 
     /// Occupies one of `num.io.threads`. Returns when it is done; `None` if the request takes no time.
     fn occupy_handler(&mut self) -> Option<SimTime>;

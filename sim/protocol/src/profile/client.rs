@@ -135,7 +135,7 @@ impl ClientProfile {
     /// The clients of the same version as the brokers, or the oldest there are. Bare criteria have those of
     /// 0.11, like their other defaults.
     pub fn of_brokers(profile: &Profile) -> ClientProfile {
-        let version = version_number(profile.name).unwrap_or(vec![0, 11]);
+        let version = version_number(profile.name.trim_end_matches("-zk")).unwrap_or(vec![0, 11]);
         ClientProfile::up_to(&version).unwrap_or(OLDEST)
     }
 

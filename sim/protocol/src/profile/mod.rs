@@ -119,7 +119,7 @@ settings! {
         replica_fetch_response_max_bytes: u64,
         replica_fetch_backoff_ms: TimeMs,
         /// How long a fetcher waits for an answer before it closes the connection.
-        replica_socket_timeout_ms: TimeMs,
+        request_timeout_ms: TimeMs,
         replica_high_watermark_checkpoint_interval_ms: TimeMs,
         /// Fetcher threads per source broker.
         num_replica_fetchers: u32,

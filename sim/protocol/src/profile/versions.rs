@@ -47,7 +47,7 @@ const OLDEST: Profile = Profile {
         // Before KIP-74 nothing limited a whole answer.
         replica_fetch_response_max_bytes: u64::MAX,
         replica_fetch_backoff_ms: 1_000,
-        replica_socket_timeout_ms: 30_000,
+        request_timeout_ms: 30_000,
         replica_high_watermark_checkpoint_interval_ms: 5_000,
         num_replica_fetchers: 1,
         min_insync_replicas: 1,

@@ -1,6 +1,6 @@
 //! Broker timestamps (KIP-32, KAFKA-3026): overwrite a batch's times, or check and reject it.
 //!
-//! [`validate`] is what a leader does to a batch before it appends it: with
+//! [`validate()`] is what a leader does to a batch before it appends it: with
 //! `message.timestamp.type=LogAppendTime` it writes its own clock over the records' times, with
 //! `CreateTime` it compares them with its clock and rejects the whole batch if one is too far
 //! off. [`TimestampRules`] says whose rules: the text, Kafka 0.10, or Kafka as of 2024.

@@ -239,7 +239,8 @@ impl ShareGroup {
             }
             Step::SecondReading { read_at } => {
                 self.answer(now, end);
-                self.agenda.add(read_at + self.spec.describe_interval, Step::FirstReading);
+                // The second reading may have waited for a leader.
+                self.agenda.add(now.max(read_at + self.spec.describe_interval), Step::FirstReading);
             }
             Step::FailOver => self.take_over(),
             Step::MoveLogStart(offset) => self.move_log_start(offset),

@@ -98,6 +98,10 @@ impl Premise {
         sentence: "at least one ISR check had a follower to check",
         holds: |summary| summary.exercised.isr_checks > 0,
     };
+    pub const FOLLOWED: Premise = Premise {
+        sentence: "an ISR check had a follower to check, or a replica outside the ISR fetched",
+        holds: |summary| summary.exercised.isr_checks + summary.exercised.join_attempts > 0,
+    };
     /// A replica outside the ISR asked to be let in.
     pub const JOIN_ATTEMPTED: Premise = Premise {
         sentence: "a replica outside the ISR fetched",
@@ -256,7 +260,7 @@ const GENERAL: &[Metric] = {
             "Replicas removed from an ISR, by leaders or by the controller. Removing two replicas counts as 2."),
         metric("isr_shrinks_by_leader", Count, P::ISR_CHECKED, |s| count(s.isr_shrinks_by_leader),
             "Times a leader removed replicas from its ISR. `IsrShrinksPerSec` counts only these."),
-        metric("isr_expands", Count, P::ISR_CHECKED, |s| count(s.isr_expands),
+        metric("isr_expands", Count, P::FOLLOWED, |s| count(s.isr_expands),
             "Replicas that joined an ISR (`IsrExpandsPerSec`)."),
         metric("isr_changes_refused", Count, P::ISR_CHECKED, |s| count(s.isr_changes_refused),
             "ISR changes of leaders that the controller or ZooKeeper refused (`FailedIsrUpdatesPerSec`)."),

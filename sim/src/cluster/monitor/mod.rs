@@ -165,9 +165,14 @@ impl Monitor {
         }
         let (own_id, stats) = (self.ids[broker], &mut self.stats);
         let id = |replica: &Replica| history::Replica { partition: replica.partition().0, broker: own_id };
-        let step = |replica: &Replica, kind, observer: &mut dyn Observer| {
-            let (clock_ms, partition, leader) = (clock_ms(now), replica.partition().index(), replica.state());
-            observer.stepped(&Step { at: now, clock_ms, partition, kind, leader });
+        let step = |partition: PartitionIndex, leader: &_, kind, observer: &mut dyn Observer| {
+            observer.stepped(&Step {
+                at: now,
+                clock_ms: clock_ms(now),
+                partition: partition.index(),
+                kind,
+                leader,
+            });
         };
         match event {
             Event::Verified => stats.exercised.invariant_checks += 1,
@@ -189,7 +194,7 @@ impl Monitor {
                         batch,
                     },
                 );
-                step(replica, StepKind::Appended { records }, observer);
+                step(replica.partition(), replica.state(), StepKind::Appended { records }, observer);
             }
             Event::HighWatermark { replica, .. } => {
                 let (log, record) = (replica.log(), &mut self.partitions[replica.partition()]);
@@ -201,8 +206,7 @@ impl Monitor {
                     &HistoryEvent::HighWatermark { replica: id(replica), offset: log.high_watermark },
                 );
             }
-            Event::FetchRead { replica, slot, records, log, was_in_isr, is_unchanged, .. } => {
-                let (state, partition) = (replica.state(), replica.partition().0);
+            Event::FetchRead { partition, state, slot, records, log, was_in_isr, is_unchanged, .. } => {
                 let offset = state.follower(slot).log_end_offset;
                 stats.max_lag_messages = stats.max_lag_messages.max(log.log_end_offset - offset);
                 stats.exercised.hw_within_isr_premise +=
@@ -210,9 +214,10 @@ impl Monitor {
                 if !was_in_isr {
                     stats.exercised.join_attempts += 1;
                     let is_behind = offset < log.high_watermark.max(state.epoch_start_offset());
-                    observer.history(now, &HistoryEvent::FetchedOutsideIsr { partition, is_behind });
+                    observer
+                        .history(now, &HistoryEvent::FetchedOutsideIsr { partition: partition.0, is_behind });
                 }
-                step(replica, StepKind::Fetched { slot, offset, records }, observer);
+                step(partition, state, StepKind::Fetched { slot, offset, records }, observer);
             }
             Event::Replicated(replica, span) => {
                 observer.history(now, &HistoryEvent::Replicated { replica: id(replica), span })
@@ -255,7 +260,9 @@ impl Monitor {
             Event::IsrChecking { replica, .. } => {
                 stats.exercised.isr_checks += u64::from(replica.state().isr().len() > 1)
             }
-            Event::IsrChecked(replica) => step(replica, StepKind::Checked, observer),
+            Event::IsrChecked(replica) => {
+                step(replica.partition(), replica.state(), StepKind::Checked, observer)
+            }
             Event::IsrWritten(replica) => {
                 self.change_isr(config, replica.partition(), replica.state().isr(), IsrAuthor::Leader, now);
                 if let Some(update) = self.isr_updates.pop() {

@@ -23,14 +23,9 @@ pub(super) struct Fetch {
 }
 
 impl Monitor {
-    /// A number for a batch that no other one has at this time.
-    pub fn request_number(&self, producer: u32, number: u32) -> u32 {
-        number.wrapping_mul(self.producers as u32).wrapping_add(producer)
-    }
-
     pub fn request_view(&self, batch: &ProduceBatch, broker: Option<BrokerId>) -> RequestView {
         RequestView {
-            number: self.request_number(batch.producer, batch.number),
+            first_record: batch.first_record,
             producer: batch.producer as usize,
             partition: batch.partition.index(),
             broker: broker.map_or(-1, |broker| self.ids[broker]),
@@ -97,7 +92,7 @@ impl Monitor {
                     message: node::Message { body: Body::Produce(own) | Body::ProduceResponse(own), .. },
                     ..
                 } => request(own, view.network.link(*connection).broker),
-                envelope => fetch(envelope.connection),
+                envelope => fetch(envelope.connection).filter(|_| !view.network.is_lost(envelope)),
             },
             Event::Timer(NodeId::Broker(id), Timer::Broker(incarnation, timer)) => {
                 let broker =
@@ -257,9 +252,9 @@ impl Monitor {
                     });
                 }
             }
-            Event::FetchRead { connection, replica, slot, records, log, before, .. } => {
+            Event::FetchRead { connection, partition, state, slot, records, log, before, .. } => {
                 let Some(fetch) = self.fetch_view(connection, network) else { return };
-                let (partition, after) = (replica.partition().index(), *replica.state().follower(slot));
+                let (partition, after) = (partition.index(), *state.follower(slot));
                 let (offset, FollowerLog { log_end_offset: leo, high_watermark }) =
                     (after.log_end_offset, log);
                 emit(Happening::FetchRead {

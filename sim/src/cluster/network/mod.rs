@@ -2,11 +2,12 @@
 
 mod direction;
 
+use super::sampler::Sampler;
 use super::spec::{ClusterSpec, FaultKind, FaultSpec, LinkEnd, LinkSelector, LinkSpec, LinksSpec, Node};
 use crate::engine::{SimTime, Streams};
 use crate::protocol::controller::BrokerId;
 use crate::protocol::node::{Body, ConnectionId, Generation, Message};
-use direction::Direction;
+use direction::{Direction, Loss};
 use std::collections::{BTreeMap, VecDeque};
 
 /// Who is at the other end of a broker's link.
@@ -135,7 +136,10 @@ impl Network {
         let directions =
             [(spec.request_latency, "request latency to"), (spec.response_latency, "response latency from")]
                 .map(|(latency, what)| {
-                    Direction::new(latency, spec.bandwidth, &self.streams, actor, &format!("{what} {server}"))
+                    Direction::new(
+                        Sampler::new(latency, &self.streams, actor, &format!("{what} {server}")),
+                        spec.bandwidth,
+                    )
                 });
         let (generation, ends) = (Generation::default(), Box::new(ends));
         self.links.push_mut(Link {
@@ -189,6 +193,7 @@ impl Network {
         let link = &mut self.links[connection];
         link.generation.advance();
         link.is_reset = false;
+        link.directions.iter_mut().for_each(Direction::reconnect);
         (connection, link.generation)
     }
 
@@ -198,10 +203,10 @@ impl Network {
         (!std::mem::replace(&mut link.is_reset, true)).then_some(link.generation)
     }
 
-    pub fn may_fetch(&mut self, connection: ConnectionId, now: SimTime) -> bool {
-        self.links[connection].script.as_mut().is_none_or(|times| {
+    pub fn fetch_time(&mut self, connection: ConnectionId, now: SimTime) -> Option<SimTime> {
+        self.links[connection].script.as_mut().map_or(Some(now), |times| {
             times.drain(..times.partition_point(|&at| at < now));
-            !times.is_empty()
+            times.front().copied()
         })
     }
 
@@ -212,6 +217,16 @@ impl Network {
             link.script.as_mut().filter(|_| matches!(body, Body::Fetch(_))).and_then(VecDeque::pop_front);
         scripted
             .unwrap_or_else(|| link.directions[usize::from(!envelope.is_request)].arrival(now, body.bytes()))
+    }
+
+    /// The end of the faults that separate a broker from the controller, if there are any.
+    pub fn stalled_until(&self, broker: BrokerId) -> Option<SimTime> {
+        let ends = &self.links[ConnectionId::to_controller(broker)].ends;
+        self.faults
+            .iter()
+            .filter(|fault| affects(&fault.spec.kind, ends) != [false; 2])
+            .map(|fault| fault.end)
+            .max()
     }
 
     /// When a write of a broker would reach ZooKeeper.
@@ -232,19 +247,18 @@ impl Network {
         self.in_flight[id.0 as usize].as_ref().expect("a message is delivered once")
     }
 
-    pub fn peek_mut(&mut self, id: MessageId) -> &mut Envelope {
-        self.in_flight[id.0 as usize].as_mut().expect("a message is delivered once")
-    }
-
     /// Removes a message. Returns `None` if it was lost with its connection.
     pub fn take(&mut self, id: MessageId) -> Option<Envelope> {
         self.free.push(id);
-        self.in_flight[id.0 as usize].take().filter(|Envelope { connection, message, .. }| {
-            let link = &self.links[*connection];
-            let is_open = message.generation == link.generation
-                && (!link.is_reset || matches!(message.body, Body::Closed));
-            is_open || !matches!(link.peer, Peer::Fetcher(..))
-        })
+        self.in_flight[id.0 as usize].take().filter(|envelope| !self.is_lost(envelope))
+    }
+
+    /// Whether a message belongs to a fetcher's connection that has been closed.
+    pub fn is_lost(&self, Envelope { connection, message, .. }: &Envelope) -> bool {
+        let link = &self.links[*connection];
+        let is_open =
+            message.generation == link.generation && (!link.is_reset || matches!(message.body, Body::Closed));
+        !is_open && matches!(link.peer, Peer::Fetcher(..))
     }
 
     pub fn in_flight(&mut self) -> impl Iterator<Item = (&Link, &mut Envelope)> {
@@ -270,8 +284,8 @@ impl Network {
         for link in self.links.iter_mut().filter(|link| affects(&spec.kind, &link.ends)[0]) {
             for direction in &mut link.directions {
                 match spec.kind {
-                    FaultKind::LinkDelay { extra, .. } => direction.remove_delay(extra),
-                    FaultKind::LinkLoss { .. } => direction.lose(None),
+                    FaultKind::LinkDelay { extra, .. } => direction.delay -= extra,
+                    FaultKind::LinkLoss { .. } => direction.losses.retain(|loss| loss.fault != spec.name),
                     _ => {}
                 }
             }
@@ -308,11 +322,12 @@ impl Link {
         let affected = affects(&fault.spec.kind, &self.ends);
         for (way, direction) in self.directions.iter_mut().enumerate().filter(|&(way, _)| affected[way]) {
             match fault.spec.kind {
-                FaultKind::LinkDelay { extra, .. } => direction.add_delay(extra),
+                FaultKind::LinkDelay { extra, .. } => direction.delay += extra,
                 FaultKind::LinkLoss { one_in, .. } => {
-                    direction.lose(Some((one_in, streams.stream(&fault.spec.name, &purpose(way)))));
+                    let stream = streams.stream(&fault.spec.name, &purpose(way));
+                    direction.losses.push(Loss { fault: fault.spec.name.clone(), one_in, stream });
                 }
-                _ => direction.stall_until(fault.end),
+                _ => direction.stalled_until = direction.stalled_until.max(fault.end),
             }
         }
     }

@@ -66,8 +66,6 @@ pub enum Happening<'a> {
     RequestTimedOut {
         /// The request.
         request: RequestView,
-        /// The number under which the producer goes on with it.
-        again: u32,
     },
     /// A request is to be sent again.
     RequestRetries {
@@ -259,8 +257,8 @@ pub struct ArrivalView {
 /// A produce request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RequestView {
-    /// Its number among all requests that are somewhere now; numbers are used again.
-    pub number: u32,
+    /// The number of its first record among those of its producer for the partition. A retry has the same.
+    pub first_record: u64,
     /// The producer's index in the specification.
     pub producer: usize,
     /// Which partition, through all topics.

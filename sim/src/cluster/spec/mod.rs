@@ -96,9 +96,10 @@ pub struct ReplicationSettings {
     pub replica_fetch_max_bytes: u64,
     /// `replica.fetch.response.max.bytes`: most bytes of one answer.
     pub replica_fetch_response_max_bytes: u64,
-    /// `replica.fetch.backoff.ms`: how long a fetcher waits after an error. Nothing here makes a
-    /// fetch fail, so it has no effect.
+    /// `replica.fetch.backoff.ms`: how long a fetcher waits after an error.
     pub replica_fetch_backoff: SimDuration,
+    /// The broker's `request.timeout.ms`: how long a fetcher waits for a response.
+    pub request_timeout: SimDuration,
     /// `num.replica.fetchers`: fetchers from one broker to another; at least 1.
     pub num_replica_fetchers: u32,
     /// `min.insync.replicas`; at least 1.
@@ -134,6 +135,7 @@ impl ReplicationSettings {
             replica_fetch_min_bytes: defaults.replica_fetch_min_bytes,
             replica_fetch_max_bytes: defaults.replica_fetch_max_bytes,
             replica_fetch_response_max_bytes: defaults.replica_fetch_response_max_bytes,
+            request_timeout: millis(defaults.request_timeout_ms),
             replica_fetch_backoff: millis(defaults.replica_fetch_backoff_ms),
             num_replica_fetchers: defaults.num_replica_fetchers,
             min_insync_replicas: defaults.min_insync_replicas,

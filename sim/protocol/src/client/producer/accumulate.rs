@@ -57,12 +57,10 @@ impl Producer {
             if !self.expiry.is_pending() {
                 self.await_expiry(now + self.lifetime(), world);
             }
-            if !self.send_directly(batch, requests, world) {
-                self.free_bytes -= self.memory_of(bytes);
-                world.created(&batch, now);
-                let batch = requests.add(batch);
-                self.enqueue(self.lane_of(partition), batch, now, requests, world);
-            }
+            self.free_bytes -= self.memory_of(bytes);
+            world.created(&batch, now);
+            let batch = requests.add(batch);
+            self.enqueue(self.lane_of(partition), batch, now, requests, world);
             left -= count;
         }
         left

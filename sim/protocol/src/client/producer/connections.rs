@@ -211,7 +211,7 @@ impl Producer {
                 match batch.kind() {
                     RequestKind::Produce => {
                         let copy = requests.add(batch);
-                        world.abandoned(requests, number, copy, now);
+                        world.abandoned(requests, number, now);
                         copies.push(copy);
                     }
                     RequestKind::Metadata => self.refresh.asked = false,

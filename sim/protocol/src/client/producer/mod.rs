@@ -46,8 +46,8 @@ pub trait ProducerWorld {
     fn connect(&mut self, broker: u32, now: SimTime);
 
     /// The producer gives up on the answer to a batch and goes on with a copy of it.
-    fn abandoned(&mut self, requests: &RequestTable, batch: u32, copy: u32, now: SimTime) {
-        let _ = (requests, batch, copy, now);
+    fn abandoned(&mut self, requests: &RequestTable, batch: u32, now: SimTime) {
+        let _ = (requests, batch, now);
     }
 
     /// Closes the current connection and leaves the requests in flight on it, the oldest first, to

@@ -3,7 +3,7 @@
 use super::lane::{Line, Place};
 use super::{Producer, ProducerWorld, Timer};
 use crate::Acks;
-use crate::client::request::{NONE, Request, RequestTable};
+use crate::client::request::{NONE, RequestTable};
 use crate::time::SimTime;
 
 impl Producer {
@@ -76,45 +76,6 @@ impl Producer {
                 let other = requests.get(other);
                 other.partition == partition && other.sequence < batch.sequence
             })
-    }
-
-    /// Sends a new batch immediately if nothing is in its way, which is the usual case; returns whether it
-    /// did. All others go through the queue of their partition, with the same result.
-    #[inline(always)]
-    pub(super) fn send_directly<W: ProducerWorld>(
-        &mut self,
-        mut batch: Request,
-        requests: &mut RequestTable,
-        world: &mut W,
-    ) -> bool {
-        let memory = self.memory_of(batch.bytes);
-        let lane = &mut self.lanes.as_mut_slice()[(batch.partition - self.first_partition) as usize];
-        let (broker, now) = (lane.leader, batch.created);
-        let Some(connection) = self.connections.get_mut(broker as usize) else { return false };
-        let is_ready = !self.disturbed
-            && lane.place == Place::Idle
-            && lane.metadata == self.metadata
-            && lane.unresolved == NONE
-            && self.settings.linger.is_zero()
-            && self.settings.max_in_flight != 1
-            && connection.is_open()
-            && connection.line.len == 0
-            && connection.in_flight.len() < self.settings.max_in_flight;
-        if !is_ready {
-            return false;
-        }
-        world.created(&batch, now);
-        lane.send(&mut batch, now);
-        let number = requests.add(batch);
-        if self.settings.acks == Acks::None {
-            lane.in_flight -= 1;
-            world.acknowledged(&batch, now);
-        } else {
-            self.free_bytes -= memory;
-            connection.note_sent((broker, number), now, &self.settings, requests, world);
-        }
-        world.send(requests, number, broker, now);
-        true
     }
 
     /// Sends requests to a broker while some are ready and the connection has room.

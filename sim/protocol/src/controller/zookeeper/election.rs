@@ -95,6 +95,7 @@ impl Controller {
     /// A broker is about to stop: moves its leaderships and removes it from ISRs. Returns whether it
     /// leads nothing more that has other replicas.
     pub(super) fn move_away(&mut self, broker: BrokerId) -> bool {
+        self.finish_removals();
         let mut is_done = true;
         for partition in self.partition_numbers() {
             let state = &self.partitions[partition.0 as usize].state;

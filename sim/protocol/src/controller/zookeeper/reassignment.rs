@@ -18,6 +18,7 @@ impl Controller {
         partition: PartitionIndex,
         replicas: &[BrokerId],
     ) -> Result<(), ControllerError> {
+        self.finish_removals();
         let known = self.partition(partition).ok_or(ControllerError::UnknownTopicOrPartition)?;
         if self.reassigning.contains(&partition) && !self.rules.replaces_reassignments {
             return Err(ControllerError::ReassignmentInProgress);
@@ -37,6 +38,16 @@ impl Controller {
         self.reassigning.retain(|known| *known != partition);
         self.reassigning.push(partition);
         Ok(())
+    }
+
+    /// The controller has one thread. It ends the removal of replicas before it handles its next request.
+    pub(super) fn finish_removals(&mut self) {
+        for partition in std::mem::take(&mut self.reassigning) {
+            let is_removing = self.partitions[partition.0 as usize].removal_ms.is_some();
+            if !(is_removing && self.continue_reassignment(partition, TimeMs::MAX)) {
+                self.reassigning.push(partition);
+            }
+        }
     }
 
     /// Returns when to call again.

@@ -3,16 +3,15 @@
 use super::session::{Reader, Stage};
 use super::{Broker, BrokerTimer, Replica};
 use crate::node::{
-    Body, Config, ConnectionId, Context, Event, FetchClient, FetchError, FetchOutcome, FetchPosition,
-    FetchRequest, FetchResponse, FetchResult, Generation, Message, OffsetQuery, OffsetResult, ReplicaIndex,
-    Trust,
+    Body, Config, ConnectionId, Context, Event, FetchClient, FetchOutcome, FetchPosition, FetchRequest,
+    FetchResponse, FetchResult, Generation, Message, OffsetQuery, OffsetResult, ReplicaIndex, Trust,
 };
+use crate::partition::{FetchError, check_leader, check_position};
 use crate::profile::{Defect, FetchAnswer};
 use crate::records::{BatchSize, Records};
 use crate::time::SimDuration;
-use crate::truncation::divergence;
-use crate::{FollowerLog, FollowerTruncation, Offset, ReplicaSlot};
-use std::cmp::Ordering;
+use crate::truncation::EndOfEpoch;
+use crate::{FollowerLog, Offset, ReplicaSlot};
 
 /// The limits of one fetch, and how much of them its response has used.
 #[derive(Clone, Copy, Debug)]
@@ -86,68 +85,43 @@ impl Replica {
         FetchResult { partition, leader_epoch, outcome, term, log_end_offset, high_watermark }
     }
 
-    /// From Kafka 2.1 on a request must name the leader's own epoch (KIP-320).
     fn check_leader(&self, epoch: i32, is_fenced: bool) -> Result<(), FetchError> {
-        match epoch.cmp(&self.leader_epoch) {
-            _ if !self.state.is_leading() => Err(FetchError::NotLeaderOrFollower),
-            Ordering::Less if is_fenced => Err(FetchError::FencedLeaderEpoch),
-            Ordering::Greater if is_fenced => Err(FetchError::UnknownLeaderEpoch),
-            _ => Ok(()),
-        }
+        check_leader(self.state.is_leading(), self.leader_epoch, is_fenced.then_some(epoch))
     }
 
-    /// Returns why a follower gets no records, if it gets none.
+    /// Returns where a follower's log diverges, if it does.
     fn validate_follower(
         &self,
-        slot: ReplicaSlot,
+        slot: Option<ReplicaSlot>,
         position: FetchPosition,
         cx: &Context<'_>,
-    ) -> Option<FetchOutcome> {
-        if let Err(error) = self.check_leader(position.leader_epoch, cx.config.fences_followers()) {
-            return Some(FetchOutcome::Error(error));
-        }
+    ) -> Result<Option<EndOfEpoch>, FetchError> {
+        self.check_leader(position.leader_epoch, cx.config.fences_followers())?;
+        slot.filter(|&slot| self.state.replicas().contains(slot)).ok_or(FetchError::NotLeaderOrFollower)?;
         let history = &cx.arena.records.history;
-        let diverging = (cx.config.profile.follower_truncation >= FollowerTruncation::InFetch)
-            .then(|| {
-                divergence(
-                    &self.epochs(history),
-                    self.leader_epoch,
-                    (history.epoch(position.term), position.offset),
-                )
-            })
-            .flatten();
-        let start = self.log_start_offset();
-        Some(FetchOutcome::Error(match diverging {
-            _ if !self.state.replicas().contains(slot) => FetchError::NotLeaderOrFollower,
-            // The leader has forgotten the epochs that end before its start.
-            Some(known) if position.offset < start && known.end > start && cx.has(Defect::Kafka12996) => {
-                FetchError::Unusable
-            }
-            _ if position.offset < start => FetchError::OffsetOutOfRange,
-            Some(known) => return Some(FetchOutcome::Diverged(known)),
-            None if position.offset > self.state.log_end_offset() => FetchError::OffsetOutOfRange,
-            None => return None,
-        }))
+        check_position(
+            &cx.config.profile,
+            (&self.epochs(history), self.leader_epoch),
+            self.log_start_offset()..=self.state.log_end_offset(),
+            (history.epoch(position.term), position.offset),
+        )
     }
 
-    /// Returns why a consumer gets no records, if it gets none.
+    /// Returns where the log that a consumer has read diverges, if it does.
     fn validate_consumer(
         &self,
         position: FetchPosition,
         is_fenced: bool,
         cx: &Context<'_>,
-    ) -> Option<FetchOutcome> {
-        if let Err(error) = self.check_leader(position.leader_epoch, is_fenced) {
-            return Some(FetchOutcome::Error(error));
-        }
+    ) -> Result<Option<EndOfEpoch>, FetchError> {
+        self.check_leader(position.leader_epoch, is_fenced)?;
         let epoch =
             (is_fenced && position.term != self.term).then(|| cx.arena.records.history.epoch(position.term));
-        let diverging =
-            epoch.and_then(|epoch| self.end_of_epoch(epoch, cx)).filter(|known| known.end < position.offset);
-        let is_beyond = position.offset > self.state.log_end_offset();
-        diverging
-            .map(FetchOutcome::Diverged)
-            .or(is_beyond.then_some(FetchOutcome::Error(FetchError::OffsetOutOfRange)))
+        match epoch.and_then(|epoch| self.end_of_epoch(epoch, cx)).filter(|known| known.end < position.offset)
+        {
+            None if position.offset > self.state.log_end_offset() => Err(FetchError::OffsetOutOfRange),
+            diverging => Ok(diverging),
+        }
     }
 
     /// Validates and reads. A follower reads up to the log end, a consumer up to the high watermark.
@@ -158,18 +132,21 @@ impl Replica {
         budget: &mut Budget,
         cx: &Context<'_>,
     ) -> FetchResult {
-        let (refusal, end) = match (client, reader.slot) {
-            (FetchClient::Consumer(own), _) => {
-                (self.validate_consumer(reader.position, own.checks_epochs, cx), self.state.high_watermark())
+        let position = reader.position;
+        let (diverging, end) = match client {
+            FetchClient::Consumer(own) => {
+                (self.validate_consumer(position, own.checks_epochs, cx), self.state.high_watermark())
             }
-            (_, Some(slot)) => {
-                (self.validate_follower(slot, reader.position, cx), self.state.log_end_offset())
+            FetchClient::Follower(..) => {
+                (self.validate_follower(reader.slot, position, cx), self.state.log_end_offset())
             }
-            (_, None) => (Some(FetchOutcome::Error(FetchError::NotLeaderOrFollower)), 0),
         };
-        let read =
-            || FetchOutcome::Records(budget.take(self, (reader.position.offset, end), &cx.arena.records));
-        self.result(reader.position, refusal.unwrap_or_else(read))
+        let outcome = match diverging {
+            Ok(None) => FetchOutcome::Records(budget.take(self, (position.offset, end), &cx.arena.records)),
+            Ok(Some(known)) => FetchOutcome::Diverged(known),
+            Err(error) => FetchOutcome::Error(error),
+        };
+        self.result(position, outcome)
     }
 
     /// Whether further fetches of a reader that got this result can change nothing but its times.
@@ -221,10 +198,11 @@ impl Broker {
         if is_follower {
             cx.emit(Event::FetchServed);
         }
-        self.session(connection).served = (self.session(connection).served.0 + 1, cx.clock());
         if is_follower && cx.effects.emits_unchanged() {
             self.emit_unchanged(connection, cx);
         }
+        let session = self.session(connection);
+        session.served = (session.served.0 + 1, cx.clock());
         let (budget, is_urgent) = self.read_session(connection, client, is_follower, cx);
         if is_urgent || budget.bytes >= budget.min_bytes || budget.max_wait.is_zero() {
             return self.complete_fetch(connection, budget.bytes, cx);
@@ -284,6 +262,7 @@ impl Broker {
         result: &FetchResult,
         cx: &mut Context<'_>,
     ) -> bool {
+        self.record_unchanged_fetches(index, cx);
         let replica = &mut self.replicas[index];
         let (log, mut is_new) = (replica.log(), false);
         match result.outcome {
@@ -324,7 +303,8 @@ impl Broker {
         let (records, was_in_isr) = (result.records(), isr.contains(slot));
         cx.emit(Event::FetchRead {
             connection,
-            replica,
+            partition: replica.partition,
+            state: &replica.state,
             slot,
             records,
             log,
@@ -344,26 +324,30 @@ impl Broker {
         is_new && cx.config.profile.answers_when_high_watermark_is_new
     }
 
-    /// Reports the fetch of each inactive partition.
-    fn emit_unchanged(&mut self, connection: ConnectionId, cx: &mut Context<'_>) {
-        for member in 0..self.session(connection).members.len() {
-            let index = self.session(connection).members[member];
-            if let Reader { slot: Some(slot), recorded: Some(_), .. } = *self.reader(index, connection) {
-                let before = *self.replicas[index].state.follower(slot);
-                self.record_unchanged_fetches(index, cx);
-                let replica = &self.replicas[index];
-                let log = replica.log();
-                cx.emit(Event::FetchRead {
-                    connection,
-                    replica,
-                    slot,
-                    records: 0,
-                    log,
-                    before,
-                    was_in_isr: true,
-                    is_unchanged: true,
-                });
+    /// Reports what the current fetch means for each inactive partition.
+    fn emit_unchanged(&self, connection: ConnectionId, cx: &mut Context<'_>) {
+        for &index in self.process.sessions.get(connection).into_iter().flat_map(|session| &session.members) {
+            let replica = &self.replicas[index];
+            let reader =
+                replica.readers.iter().find(|own| own.connection == connection && own.recorded.is_some());
+            let Some(slot) = reader.and_then(|reader| reader.slot) else { continue };
+            let (partition, log, mut state) = (replica.partition, replica.log(), replica.state);
+            for other in state.follower_slots() {
+                state.set_follower(other, self.follower(index, other, cx.config));
             }
+            let before = *state.follower(slot);
+            state.set_follower(slot, replica.observe_unchanged(before, cx.clock(), cx.config));
+            cx.emit(Event::FetchRead {
+                connection,
+                partition,
+                state: &state,
+                slot,
+                records: 0,
+                log,
+                before,
+                was_in_isr: true,
+                is_unchanged: true,
+            });
         }
     }
 

@@ -4,12 +4,14 @@
 //! epoch of its last record ends. From 2.7 on fetches carry that epoch.
 
 use super::{Broker, BrokerTimer, Replica};
+use crate::client::timer::Deadline;
 use crate::controller::{BrokerId, PartitionIndex};
 use crate::log::NO_EPOCH;
 use crate::node::{
-    Body, ConnectionId, Context, Event, FetchClient, FetchError, FetchOutcome, FetchPosition, FetchRequest,
-    FetchResult, FetcherIndex, Generation, Message, OffsetQuery, OffsetResult, Removal, ReplicaIndex,
+    Body, ConnectionId, Context, Event, FetchClient, FetchOutcome, FetchPosition, FetchRequest, FetchResult,
+    FetcherIndex, Generation, Message, OffsetQuery, OffsetResult, Removal, ReplicaIndex,
 };
+use crate::partition::FetchError;
 use crate::profile::Defect;
 use crate::time::SimTime;
 use crate::truncation::{Cut, EndOfEpoch, cut};
@@ -52,6 +54,11 @@ pub(super) struct Fetcher {
     is_busy: bool,
     /// A lost request cancels its timers.
     timers: Generation,
+    /// When the request in flight times out.
+    timeout_at: Option<SimTime>,
+    timeout: Deadline,
+    /// The response that it is writing to the disk.
+    writing: Vec<FetchResult>,
     /// The number of its latest fetch.
     fetches: u64,
     /// The partitions in its fetch session.
@@ -133,6 +140,9 @@ impl Broker {
                 generation,
                 is_busy: false,
                 timers: Generation::default(),
+                timeout_at: None,
+                timeout: Deadline::NONE,
+                writing: Vec::new(),
                 fetches: 0,
                 members: Vec::new(),
                 changed: Vec::new(),
@@ -263,14 +273,57 @@ impl Broker {
             let message = Message { generation: fetcher.generation, body: Body::Offsets(queries.collect()) };
             fetcher.is_busy = true;
             cx.effects.request(fetcher.connection, message);
+            self.await_response(id, cx.now, cx);
         } else if !fetcher.members.is_empty() {
-            if cx.effects.may_fetch(fetcher.connection) {
+            if let Some(at) = cx.effects.fetch_time(fetcher.connection) {
                 let (connection, message) = self.next_fetch(id, cx);
                 cx.effects.request(connection, message);
+                self.await_response(id, at, cx);
             }
         } else if has_asked {
             self.start_fetcher(id, cx.now + cx.config.settings.replica_fetch_backoff, cx);
         }
+    }
+
+    fn await_response(&mut self, id: FetcherIndex, sent_at: SimTime, cx: &mut Context<'_>) {
+        self.process.fetchers[id].timeout_at = Some(sent_at + cx.config.settings.request_timeout);
+        self.set_timeout(id, cx);
+    }
+
+    fn set_timeout(&mut self, id: FetcherIndex, cx: &mut Context<'_>) {
+        let fetcher = &mut self.process.fetchers[id];
+        if let Some(at) = fetcher.timeout_at.filter(|&at| fetcher.timeout.needs(at)) {
+            self.set_timer(at, BrokerTimer::FetchTimeout(id), cx);
+        }
+    }
+
+    pub(super) fn on_fetch_timeout(&mut self, id: FetcherIndex, cx: &mut Context<'_>) {
+        if self.process.fetchers[id].timeout.is_due(cx.now) && !self.times_out(id, cx) {
+            self.set_timeout(id, cx);
+        }
+    }
+
+    /// A fetcher closes its connection if a response is overdue (`BrokerBlockingSender`). Returns whether it does.
+    fn times_out(&mut self, id: FetcherIndex, cx: &mut Context<'_>) -> bool {
+        let Fetcher { connection, generation, timeout_at, .. } = self.process.fetchers[id];
+        let is_overdue = timeout_at.is_some_and(|at| at <= cx.now);
+        if is_overdue {
+            cx.effects.notify(connection, Message { generation, body: Body::Closed });
+            self.on_fetcher_disconnected(connection, generation, cx);
+        }
+        is_overdue
+    }
+
+    /// The fetcher that gets a response. After a long pause it finds that the request has timed out.
+    fn receiver(
+        &mut self,
+        connection: ConnectionId,
+        generation: Generation,
+        cx: &mut Context<'_>,
+    ) -> Option<FetcherIndex> {
+        let id = self.fetcher_on(connection, generation).filter(|&id| !self.times_out(id, cx))?;
+        self.process.fetchers[id].timeout_at = None;
+        Some(id)
     }
 
     fn next_fetch(&mut self, id: FetcherIndex, cx: &mut Context<'_>) -> (ConnectionId, Message) {
@@ -312,7 +365,27 @@ impl Broker {
         results: Vec<FetchResult>,
         cx: &mut Context<'_>,
     ) {
-        let Some(id) = self.fetcher_on(connection, generation) else { return };
+        let Some(id) = self.receiver(connection, generation, cx) else { return };
+        // It appends before it fetches again (`AbstractFetcherThread.processFetchRequest`).
+        let written =
+            results.iter().any(|result| result.records() > 0).then(|| cx.effects.write_to_disk()).flatten();
+        self.process.fetchers[id].writing = results;
+        match written {
+            Some(at) => self.set_timer(at, BrokerTimer::FetchWritten(id, generation), cx),
+            None => self.on_fetch_written(id, generation, cx),
+        }
+    }
+
+    pub(super) fn on_fetch_written(
+        &mut self,
+        id: FetcherIndex,
+        generation: Generation,
+        cx: &mut Context<'_>,
+    ) {
+        if self.process.fetchers[id].generation != generation {
+            return;
+        }
+        let results = std::mem::take(&mut self.process.fetchers[id].writing);
         for result in results.iter().filter(|result| matches!(result.outcome, FetchOutcome::Records(_))) {
             let index = self.index_of(result.partition, cx);
             if self.replicas[index].is_at(id, Stage::Fetching) {
@@ -403,7 +476,7 @@ impl Broker {
         results: Vec<(OffsetQuery, Result<OffsetResult, FetchError>)>,
         cx: &mut Context<'_>,
     ) {
-        let Some(id) = self.fetcher_on(connection, generation) else { return };
+        let Some(id) = self.receiver(connection, generation, cx) else { return };
         self.process.fetchers[id].asking.clear();
         for (query, result) in results {
             let index = self.index_of(query.partition, cx);
@@ -482,7 +555,7 @@ impl Broker {
         fetcher.joining.append(&mut fetcher.asking);
         fetcher.forgotten.clear();
         fetcher.generation = cx.effects.connect(fetcher.leader, fetcher.number).1;
-        (fetcher.changed, fetcher.has_asked) = (members, false);
+        (fetcher.changed, fetcher.has_asked, fetcher.timeout_at) = (members, false, None);
         if std::mem::take(&mut fetcher.is_busy) {
             fetcher.timers.advance();
             self.start_fetcher(id, cx.now + cx.config.settings.replica_fetch_backoff * 2, cx);

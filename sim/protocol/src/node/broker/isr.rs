@@ -3,6 +3,7 @@
 use super::{Broker, BrokerTimer, Replica};
 use crate::controller::kraft::ControllerError;
 use crate::node::{AlteredPartition, Body, Context, Event, Proposal, ReplicaIndex};
+use crate::partition::{Epochs, ProposalOutcome, is_eligible};
 use crate::profile::Defect;
 use crate::time::SimDuration;
 use crate::{ReplicaSet, ReplicaSlot, UNKNOWN_OFFSET};
@@ -15,6 +16,15 @@ pub(super) struct Proposals {
     /// Leaders that want another ISR.
     unsent: Vec<ReplicaIndex>,
     is_in_flight: bool,
+}
+
+/// Up to Kafka 2.6 a leader that shrinks its ISR holds the partition's write lock until ZooKeeper responds
+/// (`Partition.maybeShrinkIsr`). Appends wait for it, and so do the checks of all other partitions.
+#[derive(Clone, Debug)]
+pub(super) struct Lock {
+    pub replica: ReplicaIndex,
+    late: ReplicaSet,
+    pub batches: Vec<super::produce::BatchId>,
 }
 
 impl Replica {
@@ -54,7 +64,9 @@ impl Broker {
     pub fn check_isrs(&mut self, cx: &mut Context<'_>) {
         for index in self.indices() {
             let state = &self.replicas[index].state;
-            if !state.is_leading() {
+            if self.process.lock.is_some() {
+                break;
+            } else if !state.is_leading() {
                 continue;
             }
             if cx.has(Defect::Kafka9672) && !state.isr().is_subset_of(state.replicas()) {
@@ -99,6 +111,10 @@ impl Broker {
                 self.propose(index, cx);
             }
             proposes && cx.has(Defect::ShrinkAtOnce)
+        } else if let Some(until) = cx.effects.zookeeper_blocks_until() {
+            self.process.lock = Some(Lock { replica: index, late, batches: Vec::new() });
+            self.set_timer(until, BrokerTimer::Unlock, cx);
+            false
         } else {
             replica.write_isr(replica.state.isr().without(late), cx)
         };
@@ -115,6 +131,15 @@ impl Broker {
         }
     }
 
+    /// ZooKeeper can be reached again, or a later fault keeps the lock held.
+    pub(super) fn unlock(&mut self, cx: &mut Context<'_>) {
+        let Some(Lock { replica, late, batches }) = self.process.lock.take() else { return };
+        if self.replicas[replica].state.is_leading() {
+            self.shrink_isr(replica, late, cx);
+        }
+        batches.into_iter().for_each(|batch| self.take_batch(batch, cx));
+    }
+
     /// The controller has written this ISR.
     pub(super) fn commit_isr(&mut self, index: ReplicaIndex, isr: ReplicaSet, cx: &mut Context<'_>) {
         self.activate_readers(index, cx);
@@ -127,16 +152,15 @@ impl Broker {
         cx.emit(Event::RoleChanged(self.replicas[index].partition));
     }
 
-    /// A replica may join the ISR if its broker is active, and has not restarted since it fetched (KIP-841, KIP-903).
+    /// Decides anew which followers may join the ISR.
     pub(super) fn update_eligible(&mut self, index: ReplicaIndex, cx: &Context<'_>) {
         let replica = &mut self.replicas[index];
         if replica.state.is_leading() && cx.config.profile.controller.checks_members() {
             let hosts =
                 cx.config.partitions[replica.partition].hosts.iter().zip(replica.tenure.registrations);
-            let eligible = hosts.enumerate().filter(|(_, (host, fetched_as))| {
-                self.process.metadata.active[host.broker]
-                    .is_some_and(|epoch| fetched_as.is_none_or(|own| own == epoch))
-            });
+            let active = &self.process.metadata.active;
+            let eligible =
+                hosts.enumerate().filter(|&(_, (host, epoch))| is_eligible(active[host.broker], epoch));
             replica.state.set_eligible(eligible.map(|(slot, _)| slot).collect());
         }
     }
@@ -173,19 +197,27 @@ impl Broker {
             let replica = &mut self.replicas[index];
             // Newer metadata may have replaced the proposal.
             let key = |own: Proposal| (own.leader_epoch, own.partition_epoch, own.isr);
-            match result {
-                _ if replica.proposal(cx).map(key) != Some(key(proposal)) => {}
-                Ok(altered)
-                    if altered.partition_epoch == proposal.partition_epoch && cx.has(Defect::Kafka12751) =>
-                {
-                    cx.emit(Event::Stalled(proposal.partition, Defect::Kafka12751));
-                }
-                Ok(altered) if altered.leader_epoch == proposal.leader_epoch => {
+            if replica.proposal(cx).map(key) != Some(key(proposal)) {
+                continue;
+            }
+            if let Err(error) = result {
+                cx.emit(Event::IsrRefused(replica, error));
+            }
+            let proposed = Epochs { leader: proposal.leader_epoch, partition: proposal.partition_epoch };
+            let response =
+                result.map(|own| Epochs { leader: own.leader_epoch, partition: own.partition_epoch });
+            match (ProposalOutcome::of(&cx.config.profile, proposed, response), result) {
+                (ProposalOutcome::Commit, Ok(altered)) => {
                     replica.partition_epoch = altered.partition_epoch;
                     self.commit_isr(index, altered.isr, cx);
                 }
-                Ok(_) => {}
-                Err(error) => backs_off |= self.on_refused(index, error, cx),
+                (ProposalOutcome::Drop, _) => replica.state.drop_proposal(),
+                (ProposalOutcome::Stall(defect), _) => cx.emit(Event::Stalled(proposal.partition, defect)),
+                (ProposalOutcome::Retry { backs_off: waits }, _) => {
+                    self.process.proposals.unsent.push(index);
+                    backs_off |= waits;
+                }
+                (ProposalOutcome::Commit | ProposalOutcome::Keep, _) => {}
             }
         }
         if backs_off {
@@ -194,29 +226,104 @@ impl Broker {
             self.send_proposals(cx);
         }
     }
+}
 
-    /// Handles an error as `Partition.handleAlterPartitionError` does. Returns whether the next request must wait.
-    fn on_refused(&mut self, index: ReplicaIndex, error: ControllerError, cx: &mut Context<'_>) -> bool {
-        use ControllerError::*;
-        let replica = &mut self.replicas[index];
-        cx.emit(Event::IsrRefused(replica, error));
-        match error {
-            IneligibleReplica | OperationNotAttempted => replica.state.drop_proposal(),
-            InvalidUpdateVersion if cx.has(Defect::Kafka14144) => {
-                cx.emit(Event::Stalled(replica.partition, Defect::Kafka14144));
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::kraft::BrokerEpoch;
+    use crate::controller::{BrokerId, PartitionIndex};
+    use crate::node::*;
+    use crate::time::SimTime;
+    use crate::{LeaderSettings, Offset, PartitionLeader, ProduceError, Profile, TermId};
+
+    /// Keeps the proposals that a broker sends. Nothing takes time.
+    #[derive(Default)]
+    struct Outbox(Vec<Proposal>);
+
+    #[rustfmt::skip]
+    impl Effects for Outbox {
+        fn request(&mut self, _: ConnectionId, message: Message) {
+            if let Body::AlterPartition { proposals, .. } = message.body {
+                self.0.extend(proposals);
             }
-            FencedLeaderEpoch if cx.has(Defect::Kafka14154) => {
-                cx.emit(Event::Stalled(replica.partition, Defect::Kafka14154));
-            }
-            // The proposal stays until new metadata arrive.
-            InvalidUpdateVersion
-            | FencedLeaderEpoch
-            | UnknownTopicOrPartition
-            | UnknownTopicId
-            | NewLeaderElected
-            | InvalidRequest => {}
-            _ => self.process.proposals.unsent.push(index),
         }
-        matches!(error, StaleBrokerEpoch | NotController)
+        fn respond(&mut self, _: ConnectionId, _: Message, _: SimTime) {}
+        fn notify(&mut self, _: ConnectionId, _: Message) {}
+        fn set_timer(&mut self, _: SimTime, _: Timer) {}
+        fn emit(&mut self, _: Event<'_>) {}
+        fn emits_unchanged(&self) -> bool { false }
+        fn occupy_handler(&mut self) -> Option<SimTime> { None }
+        fn connect(&mut self, _: BrokerId, _: u32) -> (ConnectionId, Generation) { unreachable!() }
+        fn fetch_time(&mut self, _: ConnectionId) -> Option<SimTime> { unreachable!() }
+        fn write_to_disk(&mut self) -> Option<SimTime> { unreachable!() }
+        fn zookeeper_blocks_until(&mut self) -> Option<SimTime> { unreachable!() }
+        fn race(&mut self, _: usize) -> usize { unreachable!() }
+        fn draw(&mut self, _: Delay) -> SimDuration { unreachable!() }
+        fn write_zookeeper(&mut self, _: &Proposal) -> Result<AlteredPartition, ControllerError> { unreachable!() }
+        fn check_timestamps(&mut self, _: &ProduceBatch, _: Offset) -> Result<(), ProduceError> { unreachable!() }
+    }
+
+    /// A follower outside the ISR fetches under each of `epochs`. The leader knows it under the epoch 6, and repeats its
+    /// proposal after each fetch. Returns the follower's epoch in each proposal.
+    fn proposed_epochs(profile: &str, epochs: &[BrokerEpoch]) -> Vec<Option<BrokerEpoch>> {
+        let (profile, partition): (Profile, _) = (profile.parse().unwrap(), PartitionIndex(0));
+        let second = SimDuration::from_secs(1);
+        let settings = Settings {
+            replica_fetch_wait_max: SimDuration::ZERO,
+            replica_fetch_min_bytes: 1,
+            replica_fetch_max_bytes: 1000,
+            replica_fetch_response_max_bytes: 1000,
+            replica_fetch_backoff: second,
+            request_timeout: second,
+            high_watermark_checkpoint_interval: second,
+            unclean_leader_election: false,
+            heartbeat_interval: second,
+            session_timeout: second,
+        };
+        let hosts = [0, 1].map(|id| Host { broker: BrokerId(id), replica: ReplicaIndex(0) }).to_vec();
+        let leader = LeaderSettings::with_controller(&profile);
+        let partitions = vec![PartitionConfig { hosts, leader, fetcher: 0 }];
+        let (config, mut arena) = (Config { profile, settings, brokers: 2, partitions }, Arena::default());
+        let mut state = PartitionLeader::new(2, 0, CLOCK_AT_START_MS);
+        state.become_leader(&leader, ReplicaSet::only(0), CLOCK_AT_START_MS);
+        let replica = Replica::new(partition, 0, &config, CLOCK_AT_START_MS);
+        let replica = replica.with_state((state, TermId::EMPTY), [0, 0], &mut arena.records);
+        let mut broker = Broker::running(BrokerId(0), vec![replica], &[5, 6], 0);
+        let mut outbox = Outbox::default();
+        for (number, &epoch) in (1..).zip(epochs) {
+            let refusals = outbox.0.last().map(|&last| vec![(last, Err(ControllerError::NotController))]);
+            let cx =
+                &mut Context { now: SimTime::ZERO, config: &config, arena: &mut arena, effects: &mut outbox };
+            let changed = vec![FetchPosition { partition, leader_epoch: 0, offset: 0, term: TermId::EMPTY }];
+            let client = FetchClient::Follower(BrokerId(1), Some(epoch));
+            let fetch =
+                Body::Fetch(FetchRequest { client, number, partitions: 1, forgotten: vec![], changed });
+            for body in std::iter::once(fetch).chain(refusals.map(Body::AlterPartitionResponse)) {
+                broker.on_message(ConnectionId(2), Message { generation: Generation(0), body }, cx);
+            }
+            broker.on_timer(Generation(0), BrokerTimer::AlterPartition, cx);
+        }
+        outbox.0.iter().map(|proposal| proposal.registrations[1]).collect()
+    }
+
+    /// KAFKA-14139.
+    #[test]
+    fn a_proposal_names_the_epoch_under_which_the_follower_fetched() {
+        assert_eq!(proposed_epochs("kafka-3.4", &[6]), [None]);
+        assert_eq!(proposed_epochs("kafka-3.5", &[6]), [Some(6)]);
+    }
+
+    /// KAFKA-15221.
+    #[test]
+    fn a_repeated_proposal_keeps_the_epoch_of_a_follower_that_has_restarted() {
+        assert_eq!(proposed_epochs("kafka-3.6", &[6, 7]), [Some(6), Some(7)]);
+        assert_eq!(proposed_epochs("kafka-3.7", &[6, 7]), [Some(6), Some(6)]);
+    }
+
+    #[test]
+    fn a_follower_joins_only_under_its_current_epoch() {
+        assert_eq!(proposed_epochs("kafka-3.9", &[5, 7]), []);
+        assert_eq!(proposed_epochs("kafka-3.9", &[5, 6]), [Some(6)]);
     }
 }

@@ -80,6 +80,11 @@ impl Broker {
         );
     }
 
+    /// Whether it has a process.
+    pub fn is_running(&self) -> bool {
+        self.process.lifecycle.is_running
+    }
+
     pub(super) fn start(&mut self, cx: &mut Context<'_>) {
         self.process.lifecycle.is_running = true;
         cx.emit(Event::Process(self.id, BrokerChangeKind::Started));

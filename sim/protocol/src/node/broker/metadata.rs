@@ -5,6 +5,7 @@ use super::{Broker, Replica};
 use crate::controller::kraft::{BrokerEpoch, PartitionState};
 use crate::controller::{BrokerId, PartitionIndex};
 use crate::node::{Body, Context, Event, MetadataUpdate, Removal, ReplicaIndex, Trust};
+use crate::partition::{Assignment, Epochs, RoleChange};
 use crate::profile::Defect;
 use crate::{Offset, ProduceError, ReplicaSet};
 use std::collections::BTreeMap;
@@ -92,52 +93,58 @@ impl Broker {
 
     fn apply_partition(&mut self, partition: PartitionIndex, state: &PartitionState, cx: &mut Context<'_>) {
         let index = self.index_of(partition, cx);
-        let replica = &mut self.replicas[index];
-        if state.partition_epoch < replica.partition_epoch {
-            return;
-        }
-        // With ZooKeeper a replica that is removed continues until it has also left the ISR.
-        if !state.replicas.contains(&self.id) && !state.isr.contains(&self.id) {
-            return self.delete_replica(index, cx);
-        }
-        let (is_repeated, old_epoch) =
-            (state.partition_epoch == replica.partition_epoch, replica.leader_epoch);
-        let (is_new_epoch, leads) = (state.leader_epoch > old_epoch, state.leader == Some(self.id));
-        // With ZooKeeper a leader learns of its own changes only from their responses.
-        if !is_new_epoch && cx.has_zookeeper() {
-            return self.update_eligible(index, cx);
-        }
+        let replica = &self.replicas[index];
+        let known = Epochs { leader: replica.leader_epoch, partition: replica.partition_epoch };
+        let new = Epochs { leader: state.leader_epoch, partition: state.partition_epoch };
+        let assignment = match state.leader {
+            // With ZooKeeper a replica that is removed continues until it has also left the ISR.
+            _ if !state.replicas.contains(&self.id) && !state.isr.contains(&self.id) => Assignment::None,
+            Some(leader) if leader == self.id => Assignment::Leader,
+            _ => Assignment::Follower,
+        };
         // A new leader fails if its high watermark is not in its local log.
         let high_watermark = replica.state.high_watermark().max(replica.deleted_below);
-        if leads && cx.has(Defect::Kafka16452) && high_watermark < replica.local_start_offset {
-            cx.emit(Event::Stalled(partition, Defect::Kafka16452));
-            return self.stop_fetching(index, cx);
+        let fails = cx.has(Defect::Kafka16452) && high_watermark < replica.local_start_offset;
+        let change = RoleChange::of(&cx.config.profile, known, new, assignment);
+        match change {
+            RoleChange::Stale => return,
+            RoleChange::Ignore => return self.update_eligible(index, cx),
+            RoleChange::Delete => return self.delete_replica(index, cx),
+            RoleChange::BecomeLeader | RoleChange::UpdateLeader if fails => {
+                cx.emit(Event::Stalled(partition, Defect::Kafka16452));
+                return self.stop_fetching(index, cx);
+            }
+            _ => self.activate_readers(index, cx),
         }
-        self.activate_readers(index, cx);
         let replica = &mut self.replicas[index];
-        (replica.leader_epoch, replica.partition_epoch) = (state.leader_epoch, state.partition_epoch);
+        (replica.leader_epoch, replica.partition_epoch) = (new.leader, new.partition);
         let [isr, replicas] =
             [&state.isr, &state.replicas].map(|list| cx.config.partitions[partition].slots(list));
-        if leads && is_new_epoch {
-            self.stop_fetching(index, cx);
-            self.lead(index, isr, replicas, cx);
-        } else if leads {
-            if let Some(slot) = replica.proposed_member().filter(|_| is_repeated) {
-                replica.tenure.forgotten.insert(slot);
-                let (from, trust) = (replica.state.high_watermark(), Trust::ForgottenProposal);
-                cx.emit(Event::CountedOn { replica, slot, from, to: Offset::MAX, trust });
+        match change {
+            RoleChange::BecomeLeader => {
+                self.stop_fetching(index, cx);
+                self.lead(index, isr, replicas, cx);
             }
-            replica.state.set_replicas(replicas);
-            self.update_eligible(index, cx);
-            self.commit_isr(index, isr, cx);
-        } else if is_new_epoch && !self.keeps_following(index, state.leader, old_epoch, cx) {
-            self.resign(index, cx);
-            self.stop_fetching(index, cx);
-            if let Some(leader) =
-                state.leader.filter(|&leader| self.process.metadata.active[leader].is_some())
-            {
-                self.follow(index, leader, cx);
+            RoleChange::UpdateLeader => {
+                if let Some(slot) = replica.proposed_member().filter(|_| new == known) {
+                    replica.tenure.forgotten.insert(slot);
+                    let (from, trust) = (replica.state.high_watermark(), Trust::ForgottenProposal);
+                    cx.emit(Event::CountedOn { replica, slot, from, to: Offset::MAX, trust });
+                }
+                replica.state.set_replicas(replicas);
+                self.update_eligible(index, cx);
+                self.commit_isr(index, isr, cx);
             }
+            RoleChange::BecomeFollower if !self.keeps_following(index, state.leader, known.leader, cx) => {
+                self.resign(index, cx);
+                self.stop_fetching(index, cx);
+                if let Some(leader) =
+                    state.leader.filter(|&leader| self.process.metadata.active[leader].is_some())
+                {
+                    self.follow(index, leader, cx);
+                }
+            }
+            _ => {}
         }
     }
 

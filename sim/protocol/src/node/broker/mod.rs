@@ -39,6 +39,7 @@ struct Process {
     lifecycle: lifecycle::Lifecycle,
     metadata: metadata::Metadata,
     proposals: isr::Proposals,
+    lock: Option<isr::Lock>,
     producers: produce::Connections,
     sessions: ByConnection<session::Session>,
     fetchers: Vec<fetcher::Fetcher>,
@@ -56,6 +57,8 @@ pub enum BrokerTimer {
     Checkpoint,
     /// It sends the ISR changes that the controller has not accepted yet.
     AlterPartition,
+    /// A blocked write to ZooKeeper returns.
+    Unlock,
     /// A handler has spent its time on the current request of a connection.
     ProduceHandled(ConnectionId, Generation),
     FetchHandled(ConnectionId, Generation),
@@ -63,40 +66,47 @@ pub enum BrokerTimer {
     FetchExpires(ConnectionId, Generation),
     /// A fetcher sends its first fetch, or one after a backoff.
     Fetch(FetcherIndex, Generation),
+    /// The request of a fetcher may have timed out.
+    FetchTimeout(FetcherIndex),
+    /// A fetcher has written the records of a response.
+    FetchWritten(FetcherIndex, Generation),
 }
 
 /// A value for some of the links.
 #[derive(Clone, Debug)]
-struct ByConnection<T> {
-    indices: Vec<Option<u32>>,
-    values: Vec<(ConnectionId, T)>,
-}
+struct ByConnection<T>(Vec<Option<Box<T>>>);
 
 impl<T> Default for ByConnection<T> {
     fn default() -> Self {
-        ByConnection { indices: Vec::new(), values: Vec::new() }
+        ByConnection(Vec::new())
     }
 }
 
-impl<T> ByConnection<T> {
+impl<T: Default> ByConnection<T> {
     fn get(&self, connection: ConnectionId) -> Option<&T> {
-        Some(&self.values[(*self.indices.get(connection.index())?)? as usize].1)
+        self.0.get(connection.index())?.as_deref()
     }
 
     fn get_mut(&mut self, connection: ConnectionId) -> Option<&mut T> {
-        Some(&mut self.values[(*self.indices.get(connection.index())?)? as usize].1)
+        self.0.get_mut(connection.index())?.as_deref_mut()
     }
 
-    fn entry(&mut self, connection: ConnectionId) -> &mut T
-    where
-        T: Default,
-    {
-        self.indices.resize(self.indices.len().max(connection.index() + 1), None);
-        let index = *self.indices[connection].get_or_insert_with(|| {
-            self.values.push((connection, T::default()));
-            self.values.len() as u32 - 1
-        });
-        &mut self.values[index as usize].1
+    #[inline]
+    fn entry(&mut self, connection: ConnectionId) -> &mut T {
+        if self.get(connection).is_none() {
+            self.insert(connection);
+        }
+        self.get_mut(connection).expect("it was inserted")
+    }
+
+    #[cold]
+    fn insert(&mut self, connection: ConnectionId) {
+        self.0.resize_with(self.0.len().max(connection.index() + 1), || None);
+        self.0[connection] = Some(Box::default());
+    }
+
+    fn iter(&self) -> impl Iterator<Item = (ConnectionId, &T)> {
+        (0..).map(ConnectionId).zip(&self.0).filter_map(|(link, value)| Some((link, value.as_deref()?)))
     }
 }
 
@@ -187,6 +197,9 @@ impl Broker {
                 self.set_timer(cx.now + cx.config.settings.high_watermark_checkpoint_interval, timer, cx);
             }
             BrokerTimer::AlterPartition => self.send_proposals(cx),
+            BrokerTimer::Unlock => self.unlock(cx),
+            BrokerTimer::FetchTimeout(fetcher) => self.on_fetch_timeout(fetcher, cx),
+            BrokerTimer::FetchWritten(fetcher, generation) => self.on_fetch_written(fetcher, generation, cx),
             BrokerTimer::ProduceHandled(connection, generation) => {
                 self.on_produce_handled((connection, generation), cx)
             }

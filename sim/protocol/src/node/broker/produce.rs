@@ -60,28 +60,26 @@ impl Connections {
 
     /// Messages on a link arrive in order, so no more can come on the connections before this one.
     fn forget_before(&mut self, (link, generation): Socket) {
-        let mut is_older = true;
-        self.links.entry(link).retain(|own| {
-            is_older &= own.generation != generation;
-            !is_older || own.current.is_some() || !own.queue.is_empty()
-        });
+        let Some(all) = self.links.get_mut(link) else { return };
+        if let Some(older @ 1..) = all.iter().position(|own| own.generation == generation) {
+            all.extract_if(..older, |own| own.current.is_none() && own.queue.is_empty()).for_each(drop);
+        }
     }
 
     pub fn close(&mut self, link: ConnectionId, generation: Generation) {
         if let Some(connection) = self.get((link, generation)) {
-            connection.reads_left = Some(connection.current.is_none().into());
+            connection.reads_left.get_or_insert(connection.current.is_none().into());
         }
     }
 
     /// The process ends. Its clients hear of it at `closes_at`.
-    pub fn disconnect(mut self, closes_at: SimTime, cx: &mut Context<'_>) {
-        self.links.values.sort_by_key(|(link, _)| *link);
-        for (link, connections) in self.links.values {
-            for Connection { generation, reads_left, current, queue, .. } in connections {
+    pub fn disconnect(&self, closes_at: SimTime, cx: &mut Context<'_>) {
+        for (link, connections) in self.links.iter() {
+            for &Connection { generation, reads_left, ref current, ref queue, .. } in connections {
                 if reads_left.is_none() {
                     cx.effects.respond(link, Message { generation, body: Body::Closed }, closes_at);
                 }
-                current.iter().chain(&queue).for_each(|request| cx.emit(Event::ProduceDropped(request)));
+                current.iter().chain(queue).for_each(|request| cx.emit(Event::ProduceDropped(request)));
             }
         }
     }
@@ -100,9 +98,7 @@ impl Broker {
         request: ProduceRequest,
         cx: &mut Context<'_>,
     ) {
-        if self.process.producers.get((link, generation)).is_some() {
-            self.process.producers.forget_before((link, generation));
-        }
+        self.process.producers.forget_before((link, generation));
         match self.process.producers.get((link, generation)) {
             None => cx.emit(Event::ProduceDropped(&request)),
             Some(connection) if connection.current.is_some() => {
@@ -113,6 +109,7 @@ impl Broker {
         }
     }
 
+    #[inline]
     pub(super) fn take_next_requests(&mut self, cx: &mut Context<'_>) {
         while let Some(socket) = self.process.producers.ready.pop() {
             let idle = self.process.producers.get(socket).filter(|connection| connection.current.is_none());
@@ -157,7 +154,7 @@ impl Broker {
 
     /// The number of requests that wait behind others.
     pub fn queued_requests(&self) -> usize {
-        self.process.producers.links.values.iter().flat_map(|(_, all)| all).map(|own| own.queue.len()).sum()
+        self.process.producers.links.iter().flat_map(|(_, all)| all).map(|own| own.queue.len()).sum()
     }
 
     /// The request that a handler works on.
@@ -176,14 +173,21 @@ impl Broker {
         let count = self.request(socket).batches.len();
         self.connection(socket).undecided = count;
         for index in 0..count {
-            let batch = self.request(socket).batches[index];
-            if let Err(error) = self.handle_batch(BatchId(socket, index), &batch, cx) {
-                self.complete_batch(BatchId(socket, index), Some(error), cx);
-            }
+            self.take_batch(BatchId(socket, index), cx);
         }
         if count == 0 {
             self.request(socket).metadata = self.metadata_version();
             self.complete_request(socket, cx);
+        }
+    }
+
+    pub(super) fn take_batch(&mut self, id: BatchId, cx: &mut Context<'_>) {
+        let batch = self.request(id.0).batches[id.1];
+        let index = self.index_of(batch.partition, cx);
+        if let Some(lock) = self.process.lock.as_mut().filter(|lock| lock.replica == index) {
+            lock.batches.push(id);
+        } else if let Err(error) = self.handle_batch(id, &batch, cx) {
+            self.complete_batch(id, Some(error), cx);
         }
     }
 
@@ -333,6 +337,12 @@ impl Broker {
         let connection = self.connection(socket);
         let request = connection.current.take().expect("the request is not complete");
         let is_open = connection.reads_left.is_none();
+        // With acks=0 only a closed connection can tell the client to refresh its metadata (`KafkaApis.handleProduceRequest`).
+        if is_open && !expects_response(&request) && request.batches.iter().any(|batch| batch.error.is_some())
+        {
+            connection.reads_left = Some(0);
+            cx.respond(socket.0, Message { generation: socket.1, body: Body::Closed });
+        }
         if !connection.queue.is_empty() {
             self.process.producers.ready.push(socket);
         }

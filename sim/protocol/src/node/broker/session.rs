@@ -4,7 +4,7 @@
 //! everything, and active again with any change of the replica. In between, a fetch would change only the follower's
 //! times. Those are computed when they are needed.
 
-use super::Broker;
+use super::{Broker, Replica};
 use crate::controller::PartitionIndex;
 use crate::follower_state::FetchObservation;
 use crate::node::{
@@ -56,7 +56,23 @@ pub(super) struct Session {
     pub results: Vec<FetchResult>,
 }
 
+impl Replica {
+    /// The state of a follower after a fetch at the end of a log that is fully committed.
+    pub(super) fn observe_unchanged(
+        &self,
+        mut state: FollowerState,
+        now: TimeMs,
+        config: &Config,
+    ) -> FollowerState {
+        let offset = self.state.log_end_offset();
+        let fetch = FetchObservation { offset, leader_leo: offset, high_watermark: offset, now };
+        config.partitions[self.partition].leader.rules.caught_up.observe(&mut state, fetch);
+        state
+    }
+}
+
 impl Broker {
+    #[inline]
     pub(super) fn session(&mut self, connection: ConnectionId) -> &mut Session {
         self.process.sessions.entry(connection)
     }
@@ -207,13 +223,10 @@ impl Broker {
         reader: &Reader,
         config: &Config,
     ) -> Option<(ReplicaSlot, u64, FollowerState)> {
-        let (replica, slot, recorded, offset) =
-            (&self.replicas[index], reader.slot?, reader.recorded?, reader.position.offset);
+        let (replica, slot, recorded) = (&self.replicas[index], reader.slot?, reader.recorded?);
         let (served, now) = self.process.sessions.get(reader.connection)?.served;
-        let mut state = *replica.state.follower(slot);
-        let fetch = FetchObservation { offset, leader_leo: offset, high_watermark: offset, now };
-        config.partitions[replica.partition].leader.rules.caught_up.observe(&mut state, fetch);
-        (served > recorded).then_some((slot, served, state))
+        (served > recorded)
+            .then(|| (slot, served, replica.observe_unchanged(*replica.state.follower(slot), now, config)))
     }
 
     /// What a leader knows of a follower.

@@ -1,0 +1,34 @@
+//! The order in which the scheduler runs events.
+
+use isrlab_sim::engine::{Scheduler, SimDuration, SimTime};
+use proptest::prelude::*;
+
+proptest! {
+    #[test]
+    fn events_run_by_time_and_then_in_the_order_of_scheduling(delays in prop::collection::vec(0..9u64, 0..200)) {
+        let (mut scheduler, mut expected) = (Scheduler::new(), Vec::from_iter(delays.into_iter().zip(0..)));
+        expected.iter().for_each(|&event| scheduler.schedule_in(SimDuration::from_nanos(event.0), event));
+        expected.sort();
+        prop_assert_eq!(Vec::from_iter(std::iter::from_fn(|| scheduler.pop())), expected);
+    }
+}
+
+#[test]
+fn an_event_at_the_limit_runs_and_one_after_it_stays() {
+    let mut scheduler = Scheduler::new();
+    scheduler.schedule(SimTime::from_millis(5), 'a');
+    scheduler.schedule(SimTime::from_nanos(5_000_001), 'b');
+    assert_eq!(scheduler.pop_before(SimTime::from_millis(5)), Some('a'));
+    assert_eq!(scheduler.pop_before(SimTime::from_millis(5)), None);
+    assert_eq!((scheduler.now(), scheduler.pending()), (SimTime::from_millis(5), 1));
+    assert_eq!(scheduler.pop(), Some('b'));
+}
+
+#[test]
+#[should_panic(expected = "scheduled at 0.999 s, but it is already 1.000 s")]
+fn the_past_cannot_be_scheduled() {
+    let mut scheduler = Scheduler::new();
+    scheduler.schedule(SimTime::from_secs(1), ());
+    scheduler.pop();
+    scheduler.schedule(SimTime::from_millis(999), ());
+}
