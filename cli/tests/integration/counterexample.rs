@@ -73,7 +73,8 @@ pub fn replay_all(line: &str) -> (usize, Vec<String>) {
                 if text.contains("\ndefects = ") {
                     let text = text.replace("\ndefects = ", "\nfixed = ").replace("kafka-2.0.1", "kafka-2.1");
                     let fixed = parse(&text.replace("\n\"log.ends", "\n# "));
-                    assert_eq!(replay(&fixed, &fixed.variants()[0]).len(), 1, "{text}");
+                    let violations = text.matches("\nviolates = ").count();
+                    assert_eq!(replay(&fixed, &fixed.variants()[0]).len(), violations, "{text}");
                 }
                 replayed += 1;
             }

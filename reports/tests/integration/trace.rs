@@ -114,7 +114,7 @@ fn the_traces_of_the_library_have_every_kind_of_line() {
     // The long scenarios only repeat themselves later.
     let met = check_lines(&names, SimTime::from_secs(75));
     let never: Vec<&str> = KINDS.iter().map(|kind| kind.name).filter(|name| !met.contains(*name)).collect();
-    assert_eq!(never, ["violation"], "the command line's tests have one of these");
+    assert_eq!(never, [""; 0]);
 }
 
 /// Checks the fields and times of each line up to `until`, and returns the kinds of the lines.

@@ -89,6 +89,11 @@ impl Producer {
         self.requests.len() + self.client.blocked()
     }
 
+    /// Whether this is its current connection to a broker. It ignores messages on all others.
+    pub fn is_connected(&self, broker: BrokerId, generation: Generation) -> bool {
+        self.sockets.generations[broker] == generation
+    }
+
     pub fn set_metadata(&mut self, version: u32) {
         self.client.set_metadata(version);
     }
@@ -136,7 +141,7 @@ impl Producer {
         now: SimTime,
         cx: &mut ProducerContext<'_>,
     ) {
-        if message.generation != self.sockets.generations[broker] {
+        if !self.is_connected(broker, message.generation) {
             return;
         }
         let (broker, requests, world) =

@@ -75,7 +75,7 @@ impl Monitor {
         }
     }
 
-    /// `None` for a request without records, and for the timer of a process that has ended.
+    /// `None` for a request without records, a response on a closed connection, and the timer of a process that has ended.
     fn subject(
         &self,
         event: Event,
@@ -86,14 +86,16 @@ impl Monitor {
         };
         let fetch = |connection| self.fetch_view(connection, view.network).map(Subject::Fetch);
         match event {
-            Event::Deliver(id) => match view.network.peek(id) {
-                Envelope {
-                    connection,
-                    message: node::Message { body: Body::Produce(own) | Body::ProduceResponse(own), .. },
-                    ..
-                } => request(own, view.network.link(*connection).broker),
-                envelope => fetch(envelope.connection).filter(|_| !view.network.is_lost(envelope)),
-            },
+            Event::Deliver(id) => {
+                let envelope = view.network.peek(id);
+                let (link, message) = (view.network.link(envelope.connection), &envelope.message);
+                match (&message.body, link.peer) {
+                    (Body::Produce(own), _) => request(own, link.broker),
+                    (Body::ProduceResponse(own), Peer::Producer(id)) => request(own, link.broker)
+                        .filter(|_| producers[id as usize].is_connected(link.broker, message.generation)),
+                    _ => fetch(envelope.connection).filter(|_| !view.network.is_lost(envelope)),
+                }
+            }
             Event::Timer(NodeId::Broker(id), Timer::Broker(incarnation, timer)) => {
                 let broker =
                     Some(&view.brokers[id.index()]).filter(|broker| broker.incarnation() == incarnation)?;
