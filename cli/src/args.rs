@@ -101,7 +101,7 @@ pub enum Command {
     #[command(after_help = LOGS_EXIT_CODES)]
     Logs(LogsArgs),
     /// Read a live cluster: which brokers can be restarted now, and a scenario of it
-    #[command(after_help = crate::snapshot::EXIT_CODES)]
+    #[command(after_help = crate::snapshot::AFTER_HELP)]
     Snapshot(crate::snapshot::SnapshotArgs),
     /// Break a cluster in the browser, and see what follows
     #[command(after_help = PLAY_EXIT_CODES)]

@@ -2,15 +2,23 @@
 
 use crate::args::{Format, profile};
 use crate::output;
+use isrlab_kafka::snapshot::{Error, Snapshot, Tools};
 use isrlab_reports::folder::WholeFile;
-use isrlab_reports::snapshot::{Snapshot, Source};
 use isrlab_reports::{ExitCode, ReportError, document};
 use isrlab_sim::protocol::Profile;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-pub const EXIT_CODES: &str = "\
+pub const AFTER_HELP: &str = "\
+The files can hold the output of these commands, each with --bootstrap-server. Only the first is required:
+  kafka-topics --describe
+  kafka-broker-api-versions                                             which brokers respond
+  kafka-configs --describe --all --entity-type topics                   min.insync.replicas
+  kafka-configs --describe --all --entity-type brokers --entity-name N  the settings of a broker
+  kafka-features describe                                               the version
+  kafka-get-offsets                                                     the load; twice, into two files
+
 Exit codes:
   0  the cluster was read; with --can-restart, the answer is yes
   1  with --can-restart, the answer is no
@@ -20,12 +28,18 @@ Exit codes:
 
 #[derive(Debug, clap::Args)]
 pub struct SnapshotArgs {
-    /// Brokers to connect to, separated by commas
-    #[arg(long, required = true, value_name = "HOST:PORT", value_delimiter = ',')]
-    bootstrap_server: Vec<String>,
-    /// A client.properties with TLS and SASL settings, as for Kafka's own tools
-    #[arg(long, value_name = "FILE")]
+    /// Files with the output of Kafka's tools, or a folder of them
+    #[arg(value_name = "FILE", required_unless_present = "bootstrap_server")]
+    files: Vec<PathBuf>,
+    /// Run Kafka's tools against these brokers, separated by commas
+    #[arg(long, value_name = "HOST:PORT", conflicts_with = "files")]
+    bootstrap_server: Option<String>,
+    /// A client.properties with TLS and SASL settings, which is passed to the tools
+    #[arg(long, value_name = "FILE", conflicts_with = "files")]
     command_config: Option<PathBuf>,
+    /// The folder with Kafka's tools [default: $KAFKA_HOME/bin, then the PATH]
+    #[arg(long, value_name = "DIR", conflicts_with = "files")]
+    kafka_bin: Option<PathBuf>,
     /// Only ask whether these brokers can be restarted at the same time, and answer with the exit code
     #[arg(long, value_name = "ID", value_delimiter = ',', conflicts_with_all = ["to_scenario", "topic"])]
     can_restart: Vec<i32>,
@@ -44,8 +58,8 @@ pub struct SnapshotArgs {
     /// Replace an existing scenario
     #[arg(long, requires = "to_scenario")]
     force: bool,
-    /// Longest wait for a connection or a response
-    #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = clap::value_parser!(u64).range(1..=3600))]
+    /// Longest time that one tool may run
+    #[arg(long, value_name = "SECONDS", default_value = "30", value_parser = clap::value_parser!(u64).range(1..=3600))]
     timeout: u64,
     /// Output format
     #[arg(long, value_enum, default_value = "text")]
@@ -62,11 +76,16 @@ fn try_snapshot(args: &SnapshotArgs) -> Result<ExitCode, ReportError> {
         return Err(ReportError::refused(format!("--to-scenario: {} {problem}", path.display())));
     }
     let writes = !args.no_files && args.can_restart.is_empty();
-    let mut snapshot = Snapshot::read(&Source {
-        servers: &args.bootstrap_server,
-        command_config: args.command_config.as_deref(),
+    let tools = args.bootstrap_server.clone().map(|bootstrap_server| Tools {
+        bootstrap_server,
+        command_config: args.command_config.clone(),
+        folder: args.kafka_bin.clone(),
         timeout: Duration::from_secs(args.timeout),
-        measures_load: writes,
+    });
+    let snapshot = tools.map_or_else(|| Snapshot::from_files(&args.files), |tools| tools.snapshot(writes));
+    let mut snapshot = snapshot.map_err(|error| match error {
+        Error::ToolFailed { .. } => ReportError::Incomplete(error.to_string()),
+        _ => ReportError::refused(error.to_string()),
     })?;
     snapshot.profile = args.profile.or(snapshot.profile);
     let together = Vec::from_iter(BTreeSet::from_iter(args.can_restart.iter().copied()));

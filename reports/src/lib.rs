@@ -11,7 +11,6 @@
 //! | [`figure`] | figures, one file of code per figure |
 //! | [`document`] | results as text, HTML and JSON |
 //! | [`logs`] | what the logs of real brokers say about ISRs and leaders |
-//! | [`snapshot`] | the state of a live cluster |
 //! | [`ci`] | results as JUnit XML and GitHub annotations |
 //! | [`trace`] | every event in a part of one run |
 //! | [`folder`] | the result folder, its manifest and locks |
@@ -29,7 +28,6 @@ pub mod layout;
 pub mod logs;
 pub mod recording;
 pub mod run;
-pub mod snapshot;
 pub mod stats;
 pub mod table;
 pub mod trace;

@@ -16,7 +16,7 @@ mod isr_replay;
 mod json_documents;
 mod kip_966_replay;
 mod lag_replay;
-#[cfg(feature = "snapshot")]
+#[cfg(unix)]
 mod live;
 mod logs;
 mod overrides;

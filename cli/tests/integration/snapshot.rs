@@ -1,7 +1,7 @@
 //! `isrlab snapshot`.
 
 use crate::common::*;
-use isrlab_reports::snapshot::{Answer, Broker, Partition, Snapshot, State};
+use isrlab_kafka::snapshot::{Answer, Broker, Partition, Snapshot, State};
 
 /// Brokers 1 to 3 are up, 4 is unreachable, and 5 is down. Brokers 1 and 2 share a rack.
 fn cluster(replicas: &[i32], isr: &[i32], min_insync_replicas: Option<usize>) -> Snapshot {
@@ -60,7 +60,7 @@ fn the_scenario_has_the_leader_the_load_and_the_missing_broker() {
     lab.run(&["replay", "live.toml", "--out", "out"]).code(0);
     let changes = lab.read("out/isr_changes.csv");
     assert!(changes.contains(",shrink,5,") && changes.contains(",shrink,1,"), "{changes}");
-    assert!(cluster.scenario(&["other".into()]).unwrap_err().contains("no topic \"other\""));
+    assert!(cluster.scenario(&["other".into()]).unwrap_err().to_string().contains("no topic \"other\""));
 }
 
 #[test]
@@ -70,4 +70,84 @@ fn a_file_is_not_replaced() {
     lab.run(&["snapshot", "--bootstrap-server", "127.0.0.1:1", "--to-scenario", "mine.toml"])
         .code(2)
         .err_has("--force");
+}
+
+const TOPICS: &str =
+    "Topic: orders\tTopicId: x\tPartitionCount: 2\tReplicationFactor: 3\tConfigs: min.insync.replicas=2
+\tTopic: orders\tPartition: 0\tLeader: 1\tReplicas: 1,2,3\tIsr: 1,2,3\tElr: \tLastKnownElr: \n\
+\tTopic: orders\tPartition: 1\tLeader: 3\tReplicas: 3,2,1\tIsr: 3,2,1\tElr: \tLastKnownElr: \n";
+
+/// The output of `kafka-broker-api-versions` for the brokers from 1 on.
+fn api_versions(results: &[&str]) -> String {
+    let line = |(id, result)| format!("kafka-{id}:9092 (id: {id} rack: null isFenced: false) -> {result}\n");
+    (1..).zip(results).map(line).collect()
+}
+
+#[test]
+fn a_restart_needs_evidence_that_the_other_brokers_respond() {
+    let lab = Lab::new();
+    lab.write("topics", TOPICS);
+    let ask = |brokers: &[&str]| {
+        lab.write("brokers", api_versions(brokers));
+        lab.run_line("isrlab snapshot topics brokers --can-restart 1")
+    };
+    ask(&["(", "(", "("]).code(0);
+    ask(&["(", "(", "ERROR: DisconnectException"]).code(3).out_has("Check broker 3.");
+    ask(&["(", "("]).code(3).out_has("Check broker 3.");
+    ask(&[]).code(3).out_has("Add the output of kafka-broker-api-versions");
+    lab.write("topics", TOPICS.replace("Isr: 1,2,3", "Isr: 1,2").replace('\t', "  "));
+    ask(&["(", "(", "("]).code(1).out_has("Wait for broker 3.");
+}
+
+#[test]
+fn an_incomplete_description_is_refused() {
+    let lab = Lab::new();
+    lab.write("topics", &TOPICS[..TOPICS.rfind("Leader").unwrap()]);
+    lab.run_line("isrlab snapshot topics").code(2).err_has("has 2 partitions, but only 1 are described");
+    lab.write("topics", [0xff, 0, b':', b':']);
+    lab.run_line("isrlab snapshot topics").code(2).err_has("kafka-topics --describe");
+}
+
+#[test]
+fn settings_version_and_load_come_from_a_folder() {
+    let lab = Lab::new();
+    let setting = |entity, value| {
+        format!(
+            "All configs for {entity} are:\n  min.insync.replicas={value} sensitive=false synonyms={{}}\n"
+        )
+    };
+    lab.write("configs", setting("topic orders", 1) + &setting("broker 1", 1) + &setting("broker 3", 2));
+    lab.write(
+        "features",
+        "Feature: metadata.version\tSupportedMaxVersion: 3.9-IV0\tFinalizedVersionLevel: 3.7-IV4\n",
+    );
+    lab.write("topics", TOPICS.to_owned() + &api_versions(&["("; 3]));
+    for (name, offset, second) in [("b", 100, 0), ("a", 600, 10)] {
+        lab.write(name, format!("orders:0:{offset}\n"));
+        let file = std::fs::File::options().write(true).open(lab.path(name)).unwrap();
+        file.set_modified(std::time::UNIX_EPOCH + std::time::Duration::from_secs(second)).unwrap();
+    }
+    let found = lab.run_line("isrlab snapshot . --format json").code(0).json();
+    assert_eq!(found["profile"], "kafka-3.9");
+    assert_eq!([0, 1].map(|number| &found["partitions"][number]["min_insync_replicas"]), [1, 2]);
+    assert_eq!(found["partitions"][0]["records_per_second"], 50.0);
+    lab.run_line("isrlab replay isrlab-out/snapshot-1.toml --no-files").code(0);
+}
+
+#[test]
+#[cfg(unix)]
+fn tools_that_are_missing_hang_or_fail_are_named() {
+    let lab = Lab::new();
+    let run =
+        || lab.run_line("isrlab snapshot --bootstrap-server k:1 --kafka-bin . --timeout 2 --can-restart 1");
+    run().code(2).err_has("kafka.apache.org/downloads");
+    lab.write("topics", TOPICS);
+    lab.write("brokers", api_versions(&["("; 2]));
+    for (tool, script) in [("topics", "cat topics"), ("configs", "exit 1"), ("features", "exit 1")] {
+        lab.write_script(&format!("kafka-{tool}"), script);
+    }
+    lab.write_script("kafka-broker-api-versions.sh", "cat brokers; exec sleep 60");
+    run().code(3).out_has("Check broker 3.").out_has("did not finish within 2 s");
+    lab.write_script("kafka-broker-api-versions.sh", "echo 'a.b.TimeoutException: no broker' >&2; exit 1");
+    run().code(3).err_has("`kafka-broker-api-versions` failed: a.b.TimeoutException: no broker");
 }

@@ -3,7 +3,7 @@
 use super::human::{count, listed, plural};
 use super::{Block, Cell, Document, Head, Item, Mark, Place, Section, Table, Verdict, grouped};
 use crate::ExitCode;
-use crate::snapshot::{Answer, Partition, Restart, Snapshot, State};
+use isrlab_kafka::snapshot::{Answer, Partition, Restart, Snapshot, State};
 use serde_json::{Value, json};
 
 /// Partitions that are shown as the reason for one answer; JSON has all.
@@ -187,7 +187,7 @@ fn reasons(snapshot: &Snapshot, questions: &[Question<'_>]) -> Option<Section> {
 fn reason(snapshot: &Snapshot, question: &Question<'_>, partition: &Partition) -> String {
     let Some(least) = partition.min_insync_replicas else {
         return format!(
-            "{partition}: min.insync.replicas cannot be read. The user needs DescribeConfigs on the topic."
+            "{partition}: min.insync.replicas is unknown. It comes from kafka-configs, which needs DescribeConfigs on the topic."
         );
     };
     let others = partition.replicas.iter().copied().filter(|id| !question.brokers.contains(id));

@@ -1,65 +1,38 @@
-//! `isrlab snapshot` over the network. The test with real brokers runs with `-- --include-ignored`.
+//! `isrlab snapshot` with Kafka's tools and real brokers.
 
 use crate::common::*;
 use isrlab_scenarios::Scenario;
-use isrlab_validation::proxy::Message;
 use isrlab_validation::{Action, Clients, Cluster, Kafka, Plan, Version};
 use serde_json::json;
-use std::collections::BTreeSet;
-use std::io::{Read, Write};
 use std::net::TcpListener;
 use std::process::Command;
-use std::sync::{Arc, Mutex};
 
-const SCENARIO: &str = "title = 'live'\nduration = '1m'\nbrokers = 3\n\
-    settings = { 'replica.lag.time.max.ms' = '25s' }\n\
+const SCENARIO: &str = "title = 'live'\nduration = '10m'\nbrokers = 3\n\
+    settings = { 'replica.lag.time.max.ms' = '25s', 'broker.session.timeout.ms' = '60s' }\n\
     topic = [{ name = 'orders', replicas = [[1, 2, 3], [3, 2, 1]], 'min.insync.replicas' = 2 }]\n\
     producer = [{ name = 'producer', rate = '20/s' }]";
 
 fn snapshot(lab: &Lab, server: &str, config: &str, more: &str) -> Got {
     lab.write("client.properties", config);
-    let line = format!("snapshot --bootstrap-server {server} --command-config client.properties {more}");
+    let line = format!(
+        "snapshot --bootstrap-server {server} --command-config client.properties --kafka-bin . {more}"
+    );
     let got = lab.run(&line.split_whitespace().collect::<Vec<_>>());
     assert!(!got.shown().contains("secret"), "{}", got.shown());
     got
 }
 
-#[test]
-fn bad_settings_are_named() {
-    let lab = Lab::new();
-    lab.write("cut.jks", [&[0xfe, 0xed, 0xfe, 0xed, 0, 0, 0, 2][..], &[0xff; 40]].concat());
-    for (config, wanted) in [
-        ("TLS", "accepted are PLAINTEXT, SSL"),
-        ("SASL_SSL", "sasl.mechanism is GSSAPI by default"),
-        (
-            "SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config=x required password=\"secret",
-            "no username",
-        ),
-        ("SSL\nssl.truststore.location=none", "none cannot be read"),
-        ("SSL\nssl.truststore.location=cut.jks", "not a PEM, PKCS12 or JKS file"),
-        ("SSL\nssl.truststore.certificates=secret", "no valid PEM certificate"),
+/// Writes scripts like those of a Kafka download. Maven has only the classes.
+fn write_tools(lab: &Lab, cluster: &Cluster<'_>) {
+    for (tool, class) in [
+        ("topics", "TopicCommand"),
+        ("broker-api-versions", "BrokerApiVersionsCommand"),
+        ("configs", "ConfigCommand"),
+        ("features", "FeatureCommand"),
+        ("get-offsets", "GetOffsetShell"),
     ] {
-        snapshot(&lab, "127.0.0.1:1", &format!("security.protocol={config}"), "").code(2).err_has(wanted);
-    }
-    snapshot(&lab, "localhost", "", "").code(2).err_has("is not HOST:PORT");
-}
-
-#[test]
-fn other_servers_are_noticed() {
-    for (answer, wanted) in [
-        (&b"HTTP/1.1 400 Bad Request\r\n\r\n"[..], "not in Kafka's protocol"),
-        (b"\0\0\0\x05\0\0\0\x01\0", "not in Kafka's protocol"),
-        (b"\0\0\0\x0a\0\0\0\x01\0\0\0\0\0\0", "Kafka 1.1 or later"),
-        (b"", "no answer in time"),
-    ] {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let server = listener.local_addr().unwrap().to_string();
-        std::thread::spawn(move || {
-            let mut socket = listener.accept()?.0;
-            socket.write_all(answer)?;
-            socket.read_to_end(&mut Vec::new())
-        });
-        snapshot(&Lab::new(), &server, "", "--timeout 2").code(3).err_has(wanted);
+        let java = cluster.tool(&format!("org.apache.kafka.tools.{class}"));
+        lab.write_script(&format!("kafka-{tool}.sh"), &format!("exec {java:?} \"$@\""));
     }
 }
 
@@ -71,12 +44,8 @@ fn real_brokers_are_read_and_not_changed() {
     let version: Version = "4.4.0".parse().unwrap();
     let plan = Plan::of(&Scenario::parse(SCENARIO, "snapshot").unwrap(), &version).unwrap();
     let kafka = Kafka::get(&version, env!("CARGO_TARGET_TMPDIR").as_ref()).unwrap();
-    let apis = Arc::new(Mutex::new(BTreeSet::new()));
-    let seen = apis.clone();
-    let watch = move |message: &Message| {
-        seen.lock().unwrap().extend((message.client == "isrlab-snapshot").then_some(message.api))
-    };
-    let mut cluster = Cluster::new(&kafka, &plan, Some(Arc::new(watch))).unwrap();
+    let mut cluster = Cluster::new(&kafka, &plan, None).unwrap();
+    write_tools(&lab, &cluster);
     let [tls, sasl] = start(&lab, &mut cluster);
     let _load = Clients::start(&cluster).unwrap();
 
@@ -86,9 +55,6 @@ fn real_brokers_are_read_and_not_changed() {
     check_sasl(&lab, &sasl);
     assert!(before.iter().any(|record| record.contains("orders")));
     assert_eq!(metadata_records(&cluster, plan.controller), before);
-    // ListOffsets, Metadata, ApiVersions and DescribeConfigs.
-    assert_eq!(*apis.lock().unwrap(), BTreeSet::from([2, 3, 18, 32]));
-    snapshot(&lab, &cluster.address(plan.controller), "", "").code(3).err_has("this is a controller");
     check_dead_broker(&lab, &mut cluster);
 }
 
@@ -106,10 +72,8 @@ fn make_certificates(lab: &Lab) {
         "-genkeypair -keystore own.p12 -alias own -keyalg RSA -dname CN=own -signer ca -ext san=ip:127.0.0.1",
         "-exportcert -keystore own.p12 -alias ca -rfc -file trust.pem",
         "-delete -keystore own.p12 -alias ca",
-        "-importcert -keystore trust.p12 -file trust.pem -noprompt",
         "-importcert -keystore trust.jks -storetype JKS -file trust.pem -noprompt",
         "-importkeystore -srckeystore own.p12 -srcstorepass secret -destkeystore own.jks -deststoretype JKS",
-        "-genkeypair -keystore other.p12 -keyalg EC -dname CN=ca -ext bc:c",
     ] {
         let mut keytool = Command::new("keytool");
         keytool.current_dir(lab.path(""));
@@ -133,12 +97,6 @@ fn start(lab: &Lab, cluster: &mut Cluster<'_>) -> [String; 2] {
     let common = include_str!("server.properties").replace("FOLDER", &lab.path("").to_string_lossy());
     cluster.start(|id| common.clone() + own.get(id as usize - 1).map_or("", String::as_str)).unwrap();
     let server = format!("--bootstrap-server {}", cluster.servers());
-    for bits in [256, 512] {
-        let user = format!(
-            "--entity-type users --entity-name alice --add-config SCRAM-SHA-{bits}=[password=secret]"
-        );
-        run(cluster.tool("org.apache.kafka.tools.ConfigCommand"), &format!("{server} --alter {user}"));
-    }
     let rule = "--add --allow-principal User:guest --operation Describe --topic orders";
     run(cluster.tool("org.apache.kafka.tools.AclCommand"), &format!("{server} {rule}"));
     addresses[0].clone()
@@ -170,40 +128,26 @@ fn check_healthy(lab: &Lab, server: &str, version: &Version) {
 }
 
 fn check_tls(lab: &Lab, server: &str) {
-    const GOOD: &str = "security.protocol=SSL\nssl.truststore.location=trust.p12\nssl.truststore.password=secret\n\
-                        ssl.keystore.location=own.p12\nssl.keystore.password=secret\n";
-    const ANY_NAME: &str = "ssl.endpoint.identification.algorithm=\n";
-    let with = |server: &str, change: &str| snapshot(lab, server, &format!("{GOOD}{change}"), "--no-files");
-    with(server, "").code(0).out_has("Any one broker can be restarted");
-    with(server, "ssl.truststore.location=trust.jks\nssl.keystore.location=own.jks").code(0);
-    let inline = lab.read("trust.pem").lines().collect::<Vec<_>>().join(" \\\n ");
-    with(server, &format!("ssl.truststore.location=\nssl.truststore.certificates={inline}")).code(0);
-    with(server, "ssl.truststore.password=wrong").code(2).err_has("ssl.truststore.password is wrong");
-    with(server, "ssl.keystore.location=own.jks\nssl.key.password=wrong").code(2).err_has("ssl.key.password");
-    with(server, "ssl.keystore.location=").code(3).err_has("keystore");
-    with(server, "security.protocol=PLAINTEXT").code(3).err_has("security.protocol");
-    with(server, &format!("{ANY_NAME}ssl.truststore.location=other.p12"))
-        .code(3)
-        .err_has("invalid peer certificate");
-    let other_name = server.replace("127.0.0.1", "localhost");
-    with(&other_name, "").code(3).err_has("alternative names");
-    with(&other_name, ANY_NAME).code(0);
+    let config = "security.protocol=SSL\nssl.truststore.location=trust.jks\nssl.keystore.location=own.jks\n\
+                  ssl.keystore.password=secret\n";
+    snapshot(lab, server, config, "--no-files").code(0).out_has("Any one broker can be restarted");
+    snapshot(lab, server, &format!("{config}ssl.keystore.password=wrong"), "").code(3).err_has("failed: ");
 }
 
 fn check_sasl(lab: &Lab, server: &str) {
-    let with = |mechanism: &str, user: &str, password: &str| {
+    let with = |user: &str, password: &str| {
         let config = format!(
-            "security.protocol=SASL_SSL\nssl.truststore.location=trust.pem\nsasl.mechanism={mechanism}\n\
-             sasl.jaas.config=a.LoginModule required \\\n  username=\"{user}\" \\\n  password=\"{password}\";"
+            "security.protocol=SASL_SSL\nssl.truststore.location=trust.jks\nsasl.mechanism=PLAIN\n\
+             sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required \
+             username=\"{user}\" password=\"{password}\";"
         );
         snapshot(lab, server, &config, "--can-restart 1")
     };
-    for mechanism in ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"] {
-        with(mechanism, "alice", "secret").code(0);
-        with(mechanism, "alice", "other-secret").code(3).err_has("the login failed");
-    }
-    with("PLAIN", "guest", "secret").code(3).out_has("needs DescribeConfigs");
-    with("PLAIN", "stranger", "secret").code(4).out_has("may not describe any");
+    with("alice", "secret").code(0);
+    with("alice", "other-secret").code(3).err_has("failed: ");
+    // `kafka-topics` also reads the settings of each topic.
+    with("guest", "secret").code(3).err_has("authorization failed");
+    with("stranger", "secret").code(4).out_has("may not describe any");
 }
 
 fn check_dead_broker(lab: &Lab, cluster: &mut Cluster<'_>) {

@@ -14,9 +14,9 @@ pub fn all() -> Vec<Recording> {
     recordings
 }
 
-/// The recordings of `validation/`.
+/// The recordings of `kafka/validation/`.
 pub fn of_bench() -> Vec<Recording> {
-    let folder = crate::in_repository("validation/recordings");
+    let folder = crate::in_repository("kafka/validation/recordings");
     in_folder(&folder).iter().map(|json| Recording::parse(json, true)).collect()
 }
 

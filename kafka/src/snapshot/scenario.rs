@@ -1,6 +1,6 @@
 //! A snapshot as a scenario for `isrlab replay`.
 
-use super::{Partition, Snapshot, State};
+use super::{Partition, ScenarioError, Snapshot, State};
 use isrlab_scenarios::{FILE_BYTES_MAX, Scenario};
 
 /// A faster producer sends several records at a time, so that the replay stays short.
@@ -22,10 +22,10 @@ impl Snapshot {
     ///
     /// # Errors
     /// If the simulator cannot run it.
-    pub fn scenario(&self, topics: &[String]) -> Result<String, String> {
-        let profile = self.profile.ok_or("the cluster's Kafka version is unknown; give it with --profile")?;
+    pub fn scenario(&self, topics: &[String]) -> Result<String, ScenarioError> {
+        let profile = self.profile.ok_or(ScenarioError::UnknownVersion)?;
         if let Some(name) = topics.iter().find(|name| self.topics().all(|topic| topic[0].topic != **name)) {
-            return Err(format!("--topic: the cluster has no topic {name:?}; --format json lists all"));
+            return Err(ScenarioError::UnknownTopic(name.clone()));
         }
         let mut text = format!("{HEAD}compare = \"{}\"\n\n[settings]\n", profile.name);
         for (name, value) in &self.settings {
@@ -45,12 +45,10 @@ impl Snapshot {
         }
         text += &self.faults();
         if text.len() as u64 > FILE_BYTES_MAX {
-            return Err("the cluster is too large for one scenario; choose topics with --topic".to_owned());
+            return Err(ScenarioError::TooLarge);
         }
         let spec = Scenario::parse(&text, "snapshot").and_then(|scenario| scenario.cluster_spec(&profile));
-        spec.map_err(|problems| {
-            format!("the cluster cannot be simulated; --topic leaves topics out\n{problems}")
-        })?;
+        spec.map_err(ScenarioError::Invalid)?;
         Ok(text)
     }
 

@@ -57,7 +57,7 @@ fn row(runs: &[Comparison]) -> String {
     let times = TIMES.map(|(_, time)| format!("{} · {}", spread(&recorded, time), spread(&simulated, time)));
     let bench = bench_of(&runs[0].recording);
     format!(
-        "| [{name}](../validation/scenarios/{name}.toml) | {} | {} | {} | {} · {} |\n",
+        "| [{name}](../kafka/validation/scenarios/{name}.toml) | {} | {} | {} | {} · {} |\n",
         bench.version,
         runs.len(),
         times.join(" | "),

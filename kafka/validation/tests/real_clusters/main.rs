@@ -16,7 +16,7 @@ use snapbox::{Data, assert_data_eq, file};
 use std::path::{Path, PathBuf};
 
 fn in_repository(path: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path)
 }
 
 /// The runs that differ from their simulation, and why.
@@ -34,7 +34,7 @@ const DISAGREEMENTS: &[(&[&str], &str)] = &[
 ];
 
 fn bench_scenario(name: &str) -> Scenario {
-    Scenario::from_path(in_repository(&format!("validation/scenarios/{name}.toml"))).unwrap()
+    Scenario::from_path(in_repository(&format!("kafka/validation/scenarios/{name}.toml"))).unwrap()
 }
 
 fn bench_of(recording: &Recording) -> &Bench {
@@ -96,7 +96,7 @@ fn each_recording_is_repeated() {
     assert!(all.is_empty(), "{} differences:\n{}", all.len(), all.join("\n"));
     if std::env::var_os("RECORDED_CLUSTERS").is_none() {
         let page = page::bench(bench) + &page::by_hand(&rows) + &zookeeper::table(&zookeeper);
-        assert_data_eq!(page, file!["../../../docs/validation.md"].raw());
+        assert_data_eq!(page, file!["../../../../docs/validation.md"].raw());
     }
 }
 

@@ -50,7 +50,7 @@ impl Snapshot {
             partition.isr.iter().filter(|&&id| !brokers.contains(&id) && self.state(id) == state).count()
         };
         let least = partition.min_insync_replicas;
-        if left(State::Up) + left(State::Unreachable) < least.unwrap_or(1) {
+        if left(State::Up) + left(State::Unreachable) + left(State::Unknown) < least.unwrap_or(1) {
             Answer::No
         } else if least.is_some_and(|least| left(State::Up) >= least) {
             Answer::Yes

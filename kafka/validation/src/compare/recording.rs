@@ -107,7 +107,7 @@ pub struct Described {
     pub replicas: Vec<Vec<i32>>,
 }
 
-/// `validation/` ran a scenario file.
+/// `kafka/validation/` ran a scenario file.
 pub struct Bench {
     pub scenario: String,
     /// `4.4.0`

@@ -1,0 +1,109 @@
+//! The state of a cluster: which brokers can be restarted, and a scenario of it.
+
+mod output;
+mod restart;
+mod scenario;
+mod tools;
+
+pub use restart::{Answer, Restart};
+pub use tools::Tools;
+
+use isrlab_protocol::Profile;
+use isrlab_scenarios::Diagnostics;
+use serde::Serialize;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+/// Why a cluster cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error(
+        "cannot find Kafka's tool {tool}. Download Kafka from https://kafka.apache.org/downloads, and name its bin folder \
+         with --kafka-bin. Or run the tools elsewhere, and pass their output as files; `isrlab snapshot --help` lists them"
+    )]
+    ToolMissing { tool: String },
+    #[error("`{command}` failed: {reason}")]
+    ToolFailed { command: String, reason: String },
+    #[error("failed to read {}: {source}", path.display())]
+    Read { path: PathBuf, source: std::io::Error },
+    #[error("no file describes a partition; accepted is the output of `kafka-topics --describe`")]
+    NoTopics,
+    #[error(
+        "topic {topic} has {expected} partitions, but only {found} are described; accepted is the whole output of `kafka-topics --describe`"
+    )]
+    PartitionsMissing { topic: String, found: usize, expected: usize },
+}
+
+/// Why a snapshot cannot be written as a scenario.
+#[derive(Debug, thiserror::Error)]
+pub enum ScenarioError {
+    #[error("the cluster's Kafka version is unknown; give it with --profile")]
+    UnknownVersion,
+    #[error("--topic: the cluster has no topic {0:?}; --format json lists all")]
+    UnknownTopic(String),
+    #[error("the cluster is too large for one scenario; choose topics with --topic")]
+    TooLarge,
+    #[error("the cluster cannot be simulated; --topic leaves topics out\n{0}")]
+    Invalid(Diagnostics),
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Snapshot {
+    /// `None` if the cluster does not reveal its version.
+    pub profile: Option<Profile>,
+    pub brokers: BTreeMap<i32, Broker>,
+    /// Sorted by topic and number.
+    pub partitions: Vec<Partition>,
+    /// The broker settings that isrlab simulates.
+    pub settings: BTreeMap<String, String>,
+    /// What could not be read, or differs between brokers.
+    pub warnings: Vec<String>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Broker {
+    pub address: Option<String>,
+    pub rack: Option<String>,
+    pub state: State,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum State {
+    Up,
+    /// The cluster lists it, but it did not answer. It may have died within the last session timeout.
+    Unreachable,
+    /// Nothing shows whether it responds.
+    Unknown,
+    /// It has replicas, and the cluster does not list it.
+    #[default]
+    Down,
+}
+
+impl State {
+    pub fn name(self) -> &'static str {
+        match self {
+            State::Up => "up",
+            State::Unreachable => "unreachable",
+            State::Unknown => "unknown",
+            State::Down => "down",
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Partition {
+    pub topic: String,
+    #[serde(rename = "partition")]
+    pub number: i32,
+    pub leader: Option<i32>,
+    pub replicas: Vec<i32>,
+    pub isr: Vec<i32>,
+    pub min_insync_replicas: Option<usize>,
+    pub records_per_second: Option<f64>,
+}
+
+impl std::fmt::Display for Partition {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}-{}", self.topic, self.number)
+    }
+}
