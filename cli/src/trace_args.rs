@@ -37,7 +37,7 @@ pub struct TraceArgs {
     /// Show only events of this broker; repeatable
     #[arg(long, value_name = "ID", allow_negative_numbers = true)]
     pub broker: Vec<i32>,
-    /// Show only events of this kind, such as hw-moved; repeatable. docs/trace.md lists all kinds
+    /// Show only events of this kind, such as hw-moved; repeatable. docs/reference/trace.md lists all kinds
     #[arg(long, value_name = "NAME")]
     pub kind: Vec<String>,
     /// Maximum number of lines; none: no limit [default: 10000 for text, 1000000 for jsonl, 200000

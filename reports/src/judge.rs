@@ -110,7 +110,7 @@ impl ExitCode {
     }
 }
 
-/// The rows of the table of verdicts in docs/verdicts.md, the most serious first.
+/// The rows of the table of verdicts in docs/reference/verdicts.md, the most serious first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ViolationKind {

@@ -41,7 +41,7 @@ pub fn similar_metrics<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> 
     near.sort_by(|a, b| b.0.total_cmp(&a.0));
     let near: Vec<&str> = near.iter().take(3).map(|(_, known)| *known).collect();
     let hint = if near.is_empty() { String::new() } else { format!("did you mean {}? ", near.join(" or ")) };
-    format!("{hint}docs/csv.md describes all metrics, under summary.csv")
+    format!("{hint}docs/reference/csv.md describes all metrics, under summary.csv")
 }
 
 #[cfg(test)]
@@ -69,8 +69,8 @@ mod tests {
     fn a_few_similar_metrics_are_suggested() {
         let known = ["isr_shrinks", "isr_expands", "isr_flaps", "produce_latency_p99_ms"];
         let hint = |name: &str| similar_metrics(name, known.into_iter());
-        assert!(hint("isr_shrink").starts_with("did you mean isr_shrinks? docs/csv.md"));
+        assert!(hint("isr_shrink").starts_with("did you mean isr_shrinks? docs/reference/csv.md"));
         assert!(hint("latency").starts_with("did you mean produce_latency_p99_ms? "));
-        assert!(hint("colour").starts_with("docs/csv.md"));
+        assert!(hint("colour").starts_with("docs/reference/csv.md"));
     }
 }

@@ -1,4 +1,4 @@
-"""Measures sweeps on Slurm and Dask, and simulates larger clusters. It needs an idle machine; see docs/clusters.md."""
+"""Measures sweeps on Slurm and Dask, and simulates larger clusters. It needs an idle machine; see docs/guides/clusters.md."""
 
 import heapq
 import json

@@ -62,7 +62,7 @@ export const test = base.extend({
   moduleUrl: async ({ isrlab }, use, testInfo) => {
     const module = envPath("ISRLAB_PLAY_MODULE");
     if (!module)
-      throw new Error("ISRLAB_PLAY_MODULE is not set; docs/play.md explains how to build the module");
+      throw new Error("ISRLAB_PLAY_MODULE is not set; docs/guides/play.md explains how to build the module");
     isrlab(["play", "--export", "site", "--module", module]);
     const files = {
       "/": ["index.html", "text/html"],

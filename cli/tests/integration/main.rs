@@ -16,6 +16,7 @@ mod isr_replay;
 mod json_documents;
 mod kip_966_replay;
 mod lag_replay;
+mod links;
 #[cfg(unix)]
 mod live;
 mod logs;

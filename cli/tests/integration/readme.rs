@@ -34,10 +34,10 @@ fn the_readme_shows_what_the_main_command_prints() {
     let failure = lab.run_line("isrlab check isr --rule pre-4485 --junit isr.xml").code(1).out;
     let guarantees = survey.split("\nProbes").next().unwrap();
     assert_shows("README.md", &[&output, guarantees, failure.lines().nth(2).unwrap()]);
-    assert_shows("docs/isr.md", &[&survey]);
+    assert_shows("docs/findings/isr.md", &[&survey]);
     assert_data_eq!(
         lab.read("isrlab-out/kafka-4485/timeline.svg"),
-        file!["../../../docs/kafka-4485.svg"].raw()
+        file!["../../../docs/findings/kafka-4485.svg"].raw()
     );
 }
 
@@ -50,13 +50,13 @@ fn a_changed_setting_gives_the_full_report() {
 
 #[test]
 fn the_page_about_lags_shows_what_its_command_draws() {
-    let page = include_str!("../../../docs/lag.md");
+    let page = include_str!("../../../docs/findings/lag.md");
     assert!(page.contains("](mirror-lag.svg)") && page.contains("isrlab replay mirror-lag-idle`"));
     let lab = Lab::new();
     lab.run(&["replay", "mirror-lag-idle"]).code(0);
     assert_data_eq!(
         lab.read("isrlab-out/mirror-lag-idle/lag.svg"),
-        file!["../../../docs/mirror-lag.svg"].raw()
+        file!["../../../docs/findings/mirror-lag.svg"].raw()
     );
 }
 
@@ -69,7 +69,7 @@ fn first_removal_rate(round_trip_ms: f64) -> f64 {
 #[cfg_attr(feature = "full", ignore = "the snapshot lists the files of the default build")]
 fn the_flapping_map_follows_the_formula_and_is_in_the_page_on_sweeps() {
     let lab = Lab::new();
-    assert_shows("docs/sweep.md", &[lab.run(&["sweep", "flapping-map"]).code(0).out.trim_end()]);
+    assert_shows("docs/guides/sweep.md", &[lab.run(&["sweep", "flapping-map"]).code(0).out.trim_end()]);
     let folder = lab.path("isrlab-out/flapping-map-sweep");
     let manifest = Source::open(&folder).unwrap().manifest().unwrap();
     let report = SweepReport::read(&folder, &manifest, Vec::new()).unwrap();
@@ -101,5 +101,5 @@ fn the_flapping_map_follows_the_formula_and_is_in_the_page_on_sweeps() {
         data: figure::Data::Line { x, y, course: Course::Straight },
     });
     map.key.push(Sign { text: "formula for the first removals: ln(T / r) / r".to_owned(), look });
-    assert_data_eq!(figure::svg::draw(&map), file!["../../../docs/flapping-map.svg"].raw());
+    assert_data_eq!(figure::svg::draw(&map), file!["../../../docs/guides/flapping-map.svg"].raw());
 }

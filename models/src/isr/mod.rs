@@ -11,7 +11,7 @@
 //! - [`refutation`], [`schedule`], [`scenario`]: a counterexample as a timed schedule, and as a scenario that the
 //!   simulator replays.
 //!
-//! `docs/isr.md` describes the results.
+//! `docs/findings/isr.md` describes the results.
 
 pub mod answer;
 pub mod bound;

@@ -1,6 +1,6 @@
 //! Kafka as it was released: the simulator's own code decides for the controller and for replicas.
 //!
-//! Differences from the specification are explained in `docs/kip-966.md`. Offsets count from 0 there and from 1 here,
+//! Differences from the specification are explained in `docs/findings/kip-966.md`. Offsets count from 0 there and from 1 here,
 //! and broker `id` is replica `id - 1`.
 
 use isrlab_sim::protocol::controller::kraft::{

@@ -11,7 +11,7 @@ use snapbox::{Data, assert_data_eq};
 
 /// Compares each block whose command line is `wanted` with the output of that command.
 fn hold_up_to_date(page: &str, wanted: impl Fn(&str) -> bool) {
-    let path = format!("{}/../docs/{page}", env!("CARGO_MANIFEST_DIR"));
+    let path = format!("{}/../docs/findings/{page}", env!("CARGO_MANIFEST_DIR"));
     let text = std::fs::read_to_string(&path).expect("the page is there");
     let mut parts = text.split("<!-- check ");
     let mut updated = parts.next().expect("a beginning").to_owned();

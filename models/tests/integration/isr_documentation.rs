@@ -1,4 +1,4 @@
-//! `docs/isr.md` against the program: each row of its tables of formulas is held to the table of
+//! `docs/findings/isr.md` against the program: each row of its tables of formulas is held to the table of
 //! expectations over the whole grid.
 
 use isrlab_models::checker::Limits;
@@ -12,7 +12,7 @@ use isrlab_sim::protocol::IsrCriterion::{
 };
 use isrlab_sim::protocol::NewLeaderReset;
 
-const PAGE: &str = include_str!("../../../docs/isr.md");
+const PAGE: &str = include_str!("../../../docs/findings/isr.md");
 
 const MERGED: &[IsrCriterion] = &[Post4485, EpochStart, EqualLeo];
 
@@ -155,7 +155,7 @@ fn cells() -> Vec<Cell> {
 fn the_formulas_of_the_page_are_those_of_the_table() {
     let plain: Vec<Setting> = grid_settings().into_iter().filter(|setting| setting.reads.is_none()).collect();
     for cell in cells() {
-        assert!(PAGE.contains(cell.row), "docs/isr.md should have the row\n{}", cell.row);
+        assert!(PAGE.contains(cell.row), "docs/findings/isr.md should have the row\n{}", cell.row);
         let about = plain.iter().filter(|setting| {
             cell.criteria.contains(&setting.criterion)
                 && setting.start == cell.start
@@ -181,7 +181,7 @@ fn the_formulas_of_the_page_are_those_of_the_table() {
 
 #[test]
 fn the_claims_of_the_page_are_those_of_the_table() {
-    let says = |text: &str| assert!(PAGE.contains(text), "docs/isr.md should say: {text}");
+    let says = |text: &str| assert!(PAGE.contains(text), "docs/findings/isr.md should say: {text}");
     let value = |criterion, reset, start, behaviour, measure| {
         let setting = Setting { start, behaviour, reset, ..Setting::of(criterion) };
         (expected(&setting, measure).expect("in the table").value)(&setting)
@@ -231,5 +231,5 @@ fn the_page_names_the_smallest_and_the_largest_state_space() {
     let sizes: Vec<usize> = default_settings().iter().map(size).collect();
     let (least, most) = (sizes.iter().min().expect("some"), sizes.iter().max().expect("some"));
     let said = format!("({least} to {},{:03} states at D = 4)", most / 1_000, most % 1_000);
-    assert!(PAGE.contains(&said), "docs/isr.md should say {said}");
+    assert!(PAGE.contains(&said), "docs/findings/isr.md should say {said}");
 }

@@ -12,7 +12,7 @@ use std::fmt::Write;
 const INTRODUCTION: &str = "\
 # CSV files of a replay
 
-`isrlab replay SCENARIO --out DIR` writes these files. The files of a sweep are in [sweep.md](sweep.md).
+`isrlab replay SCENARIO --out DIR` writes these files. The files of a sweep are in [sweep.md](../guides/sweep.md).
 
 - The format is RFC 4180: comma, double quotes where needed, CR LF, UTF-8, one header line.
 - An empty field means that there is no value.
@@ -26,7 +26,7 @@ Every file begins with these columns:
 
 ";
 
-/// `docs/csv.md`.
+/// `docs/reference/csv.md`.
 pub fn csv_reference() -> String {
     let identity = identity_columns(None, true);
     let mut page = INTRODUCTION.to_owned();
@@ -41,7 +41,7 @@ pub fn csv_reference() -> String {
     page
 }
 
-/// The section about columns in `docs/sweep.md`.
+/// The section about columns in `docs/guides/sweep.md`.
 pub fn sweep_reference() -> String {
     let mut out = String::new();
     table::<Runs>(&mut out, true);
@@ -70,7 +70,7 @@ fn table<T: Table>(out: &mut String, has_seed: bool) {
         .expect("a String takes everything");
     columns(out, &all);
     if metrics {
-        out.push_str("| *metrics* | | As in `summary.csv`, see [csv.md](csv.md#summarycsv). |\n");
+        out.push_str("| *metrics* | | As in `summary.csv`, see [csv.md](../reference/csv.md#summarycsv). |\n");
     }
     out.push('\n');
 }

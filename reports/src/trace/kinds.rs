@@ -1,5 +1,5 @@
 //! The kinds of lines in a trace and the fields of each: the one table from which come the check of
-//! `--kind`, the check of each line's fields, and `docs/trace.md`.
+//! `--kind`, the check of each line's fields, and `docs/reference/trace.md`.
 
 /// A kind of line.
 #[derive(Clone, Copy, Debug)]

@@ -1,9 +1,9 @@
-//! `docs/trace.md`, made from the table of kinds.
+//! `docs/reference/trace.md`, made from the table of kinds.
 
 use super::kinds::{COMMON, FIELDS, Field, KINDS, is_frame};
 use std::fmt::Write;
 
-/// `docs/trace.md`, in Markdown.
+/// `docs/reference/trace.md`, in Markdown.
 pub fn trace_reference() -> String {
     let mut page = String::from(include_str!("trace_intro.md"));
     page.push_str("\n## Kinds of lines\n\n");

@@ -47,7 +47,7 @@ fn special_characters_survive() {
 
 #[test]
 fn the_column_reference_is_up_to_date() {
-    assert_data_eq!(csv_reference(), file!["../../../docs/csv.md"].raw());
+    assert_data_eq!(csv_reference(), file!["../../../docs/reference/csv.md"].raw());
 }
 
 #[test]

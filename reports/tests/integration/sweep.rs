@@ -630,10 +630,10 @@ fn a_key_that_makes_no_difference_is_told_of() {
 
 #[test]
 fn the_columns_in_the_documentation_are_up_to_date() {
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/sweep.md");
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/guides/sweep.md");
     let text = std::fs::read_to_string(&page).unwrap();
     let marker = "The tables below are generated. Do not edit. -->\n";
-    let (written, _) = text.split_once(marker).expect("docs/sweep.md has the marker");
+    let (written, _) = text.split_once(marker).expect("docs/guides/sweep.md has the marker");
     let updated = format!("{written}{marker}\n{}", sweep_reference().trim_end());
     snapbox::assert_data_eq!(updated, snapbox::Data::read_from(&page, None).raw());
 }

@@ -265,6 +265,6 @@ fn the_limit_counts_what_it_leaves_out() {
 #[test]
 fn documentation_follows_the_table() {
     let wanted = trace_reference();
-    assert_data_eq!(&wanted, file!["../../../docs/trace.md"].raw());
+    assert_data_eq!(&wanted, file!["../../../docs/reference/trace.md"].raw());
     assert!(FIELDS.iter().all(|field| wanted.contains(&format!("| `{}` |", field.name))));
 }

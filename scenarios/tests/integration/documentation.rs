@@ -7,12 +7,12 @@ use snapbox::{assert_data_eq, file};
 
 #[test]
 fn the_reference_is_up_to_date() {
-    assert_data_eq!(isrlab_scenarios::reference(), file!["../../../docs/scenarios.md"].raw());
+    assert_data_eq!(isrlab_scenarios::reference(), file!["../../../docs/reference/scenarios.md"].raw());
 }
 
 #[test]
 fn the_page_about_versions_is_up_to_date() {
-    assert_data_eq!(isrlab_scenarios::versions() + &failures(), file!["../../../docs/versions.md"].raw());
+    assert_data_eq!(isrlab_scenarios::versions() + &failures(), file!["../../../docs/reference/versions.md"].raw());
 }
 
 const FAILURES: &str = "
@@ -41,7 +41,7 @@ const REMARKS: &str = "
 #[test]
 fn every_property_and_cause_is_documented() {
     use isrlab_sim::{history::Cause, properties::Property};
-    let page = include_str!("../../../docs/verdicts.md");
+    let page = include_str!("../../../docs/reference/verdicts.md");
     let mut text = page[..page.find("-->").unwrap()].to_owned()
         + "-->\n\n| property | kind | statement |\n|---|---|---|\n";
     for property in Property::ALL {
@@ -50,7 +50,7 @@ fn every_property_and_cause_is_documented() {
     }
     text += "\n| cause | explanation |\n|---|---|\n";
     text.extend(Cause::GENERAL.map(Cause::describe).map(|(name, words)| format!("| `{name}` | {words} |\n")));
-    assert_data_eq!(text, file!["../../../docs/verdicts.md"].raw());
+    assert_data_eq!(text, file!["../../../docs/reference/verdicts.md"].raw());
 }
 
 /// What failures do to each generation of Kafka.
@@ -91,7 +91,7 @@ fn failures() -> String {
 #[test]
 fn the_schema_is_up_to_date() {
     let text = serde_json::to_string_pretty(&isrlab_scenarios::schema()).unwrap() + "\n";
-    assert_data_eq!(text, file!["../../../docs/scenario.schema.json"].raw());
+    assert_data_eq!(text, file!["../../../docs/reference/scenario.schema.json"].raw());
 }
 
 #[test]
@@ -109,5 +109,5 @@ fn the_page_about_the_library_is_up_to_date() {
         let title = title.strip_prefix(entry.name).map_or(title, |rest| rest.trim_start_matches([':', ' ']));
         page += &format!("| `{}` | {title} |\n", entry.name);
     }
-    assert_data_eq!(page, file!["../../../docs/library.md"].raw());
+    assert_data_eq!(page, file!["../../../docs/reference/library.md"].raw());
 }

@@ -96,7 +96,7 @@ fn each_recording_is_repeated() {
     assert!(all.is_empty(), "{} differences:\n{}", all.len(), all.join("\n"));
     if std::env::var_os("RECORDED_CLUSTERS").is_none() {
         let page = page::bench(bench) + &page::by_hand(&rows) + &zookeeper::table(&zookeeper);
-        assert_data_eq!(page, file!["../../../../docs/validation.md"].raw());
+        assert_data_eq!(page, file!["../../../../docs/findings/validation.md"].raw());
     }
 }
 

@@ -1,4 +1,4 @@
-//! docs/validation.md: what was recorded and what is simulated, side by side.
+//! docs/findings/validation.md: what was recorded and what is simulated, side by side.
 
 use crate::{DISAGREEMENTS, bench_of, bench_scenario, causes};
 use isrlab_validation::compare::Comparison;
@@ -57,7 +57,7 @@ fn row(runs: &[Comparison]) -> String {
     let times = TIMES.map(|(_, time)| format!("{} · {}", spread(&recorded, time), spread(&simulated, time)));
     let bench = bench_of(&runs[0].recording);
     format!(
-        "| [{name}](../kafka/validation/scenarios/{name}.toml) | {} | {} | {} | {} · {} |\n",
+        "| [{name}](../../kafka/validation/scenarios/{name}.toml) | {} | {} | {} | {} · {} |\n",
         bench.version,
         runs.len(),
         times.join(" | "),
@@ -138,7 +138,7 @@ pub fn by_hand(runs: &[Comparison]) -> String {
         let both = |cell: fn(&Story) -> String| format!("{} · {}", cell(observed), cell(simulated));
         writeln!(
             text,
-            "| [{name}](../scenarios/recorded/kafka-3.9/{name}.toml) | {} | {} | {} | {} | {} |",
+            "| [{name}](../../scenarios/recorded/kafka-3.9/{name}.toml) | {} | {} | {} | {} | {} |",
             both(|story| first_fenced(story).map_or_else(|| "–".to_owned(), seconds)),
             both(|story| range(story, |partition| partition.longest_gap_ms)),
             both(|story| range(story, |partition| partition.longest_gap_read_ms)),
