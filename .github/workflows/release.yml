@@ -22,11 +22,11 @@ jobs:
         if: github.ref_type == 'tag'
         run: grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
       - run: rustup toolchain install && rustup target add wasm32-unknown-unknown
-      - run: cargo build --locked -p isrlab-play --target wasm32-unknown-unknown --profile web
+      - run: cargo build --locked -p isrlab-playground --target wasm32-unknown-unknown --profile web
       - uses: actions/upload-artifact@v4
         with:
           name: playground
-          path: target/wasm32-unknown-unknown/web/isrlab_play.wasm
+          path: target/wasm32-unknown-unknown/web/isrlab_playground.wasm
 
   build:
     needs: playground

@@ -395,7 +395,7 @@ pub struct PlayArgs {
     /// serving it
     #[arg(long, value_name = "DIR")]
     pub export: Option<PathBuf>,
-    /// With --export: the simulator for browsers [default: isrlab_play.wasm beside this program]
+    /// With --export: the simulator for browsers [default: isrlab_playground.wasm beside this program]
     #[arg(long, value_name = "FILE", requires = "export")]
     pub module: Option<PathBuf>,
 }

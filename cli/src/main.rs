@@ -3,6 +3,7 @@
 mod annotate;
 mod args;
 mod check;
+mod http;
 mod interrupt;
 mod library;
 mod logs;

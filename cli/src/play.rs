@@ -1,9 +1,9 @@
 //! `isrlab play`.
 
 use crate::args::{Changes, PlayArgs};
+use crate::http::{self, Request, StatusCode};
 use crate::{output, replay};
-use isrlab_models::http::{self, Request};
-use isrlab_play::{Backend, WORKER, answer, page, percent};
+use isrlab_playground::{Backend, WORKER, answer, page, percent};
 use isrlab_reports::folder::WholeFile;
 use isrlab_reports::run::{Control, Progress};
 use isrlab_reports::{ExitCode, ReportError};
@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 const QUESTION_BYTES_MAX: usize = 8 * 1024 * 1024;
-const MODULE: &str = "isrlab_play.wasm";
+const MODULE: &str = "isrlab_playground.wasm";
 
 pub fn play(args: &PlayArgs) -> ExitCode {
     let (name, text) = match &args.scenario {
@@ -51,14 +51,14 @@ fn serve(port: u16, page: String) -> Result<ExitCode, ReportError> {
     let done = AtomicU32::new(0);
     output::result(&format!("The playground is at {url}\n"), ExitCode::Held);
     output::note("Ctrl-C stops it.");
-    http::serve(&listener, QUESTION_BYTES_MAX, move |Request { method, path, host, body }| {
-        let known = path.strip_prefix(&root).filter(|_| hosts.contains(host));
-        Ok(match (method.as_str(), known) {
-            ("GET", Some("")) => http::response("200 OK", "text/html; charset=utf-8", page.as_bytes()),
+    let handler = move |Request { method, path, host, body }| {
+        let known = path.strip_prefix(&root).filter(|_| hosts.contains(&host));
+        match (method.as_str(), known) {
+            ("GET", Some("")) => http::response(StatusCode::OK, "text/html; charset=utf-8", page.clone()),
             ("POST", Some("progress")) => http::response(
-                "200 OK",
+                StatusCode::OK,
                 "application/json",
-                done.load(Ordering::Relaxed).to_string().as_bytes(),
+                done.load(Ordering::Relaxed).to_string(),
             ),
             ("POST", Some(question @ ("answer" | "stop"))) => {
                 let stop = Arc::new(AtomicBool::new(false));
@@ -68,18 +68,20 @@ fn serve(port: u16, page: String) -> Result<ExitCode, ReportError> {
                 done.store(0, Ordering::Relaxed);
                 let progress = &|progress: &Progress| done.store(percent(progress), Ordering::Relaxed);
                 let found = match question {
-                    "answer" => answer(&String::from_utf8_lossy(body), Control { stop: &stop, progress }),
+                    "answer" => answer(&String::from_utf8_lossy(&body), Control { stop: &stop, progress }),
                     _ => "{}".to_owned(),
                 };
-                http::response("200 OK", "application/json", found.as_bytes())
+                http::response(StatusCode::OK, "application/json", found)
             }
             _ => http::response(
-                "404 Not Found",
+                StatusCode::NOT_FOUND,
                 "text/plain",
-                b"The address of the page is the one that isrlab play prints.\n",
+                "The address of the page is the one that isrlab play prints.\n",
             ),
-        })
-    });
+        }
+    };
+    http::serve(listener, QUESTION_BYTES_MAX, handler)
+        .map_err(|error| ReportError::refused(format!("cannot start the server: {error}")))?;
     Ok(ExitCode::Held)
 }
 
@@ -89,7 +91,7 @@ fn export(folder: &Path, module: Option<&Path>, page: &str) -> Result<ExitCode, 
     let module = std::fs::read(&path).map_err(|error| {
         ReportError::refused(format!(
             "cannot read the simulator for browsers, {}: {error}\nMake it from the source with\n  rustup target add \
-             wasm32-unknown-unknown\n  cargo build -p isrlab-play --target wasm32-unknown-unknown --profile web\nand name \
+             wasm32-unknown-unknown\n  cargo build -p isrlab-playground --target wasm32-unknown-unknown --profile web\nand name \
              it with --module target/wasm32-unknown-unknown/web/{MODULE}",
             path.display()
         ))

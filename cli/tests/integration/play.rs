@@ -5,7 +5,14 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::process::{Child, Stdio};
 
-struct Server(Child, String);
+/// A running `isrlab play`.
+struct Server {
+    child: Child,
+    /// Address and port.
+    host: String,
+    /// The secret path of the page.
+    path: String,
+}
 
 impl Server {
     fn start(lab: &Lab) -> Self {
@@ -13,39 +20,61 @@ impl Server {
         let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("it starts");
         let mut line = String::new();
         BufReader::new(child.stdout.take().unwrap()).read_line(&mut line).unwrap();
-        let url = line.split_whitespace().last().expect("an address").to_owned();
-        Server(child, url)
+        let (_, url) = line.trim().split_once("http://").expect("an address");
+        let (host, path) = url.split_at(url.find('/').unwrap());
+        Server { child, host: host.to_owned(), path: path.to_owned() }
+    }
+
+    /// Sends raw text and returns the status code, or `None` if the server closes without a response.
+    fn status(&self, request: &str) -> Option<u16> {
+        let mut stream = TcpStream::connect(&self.host).unwrap();
+        // The server may close the connection before it has read everything.
+        let _ = stream.write_all(request.as_bytes());
+        let mut response = String::new();
+        let _ = stream.read_to_string(&mut response);
+        response.split(' ').nth(1).map(|code| code.parse().unwrap())
+    }
+
+    fn get(&self, path: &str, host: &str) -> Option<u16> {
+        self.status(&format!("GET {path} HTTP/1.1\r\nHost: {host}\r\n\r\n"))
     }
 }
 
 impl Drop for Server {
     fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
+        let _ = self.child.kill();
+        let _ = self.child.wait();
     }
 }
 
 #[test]
-fn only_who_knows_the_address_gets_an_answer() {
+fn the_server_requires_its_own_host_and_the_secret_path() {
     let lab = Lab::new();
     let server = Server::start(&lab);
-    let (host, path) = server.1.trim_start_matches("http://").split_once('/').unwrap();
-    let status = |path: &str, host_sent: &str| {
-        let mut stream = TcpStream::connect(host).unwrap();
-        write!(stream, "GET /{path} HTTP/1.1\r\nHost: {host_sent}\r\n\r\n").unwrap();
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).unwrap();
-        answer.split(' ').nth(1).unwrap().to_owned()
+    assert_eq!(server.get(&server.path, &server.host), Some(200));
+    assert_eq!(server.get("/", &server.host), Some(404));
+    assert_eq!(server.get(&server.path, "example.org"), Some(404));
+}
+
+#[test]
+fn the_server_survives_oversized_and_unfinished_requests() {
+    let lab = Lab::new();
+    let server = Server::start(&lab);
+    let post = |length: usize, body: &str| {
+        server.status(&format!("POST / HTTP/1.1\r\nContent-Length: {length}\r\n\r\n{body}"))
     };
-    assert_eq!(status(path, host), "200");
-    assert_eq!(status("", host), "404");
-    assert_eq!(status(path, "example.org"), "404");
+    let too_long = "x".repeat(8 * 1024 * 1024 + 1);
+    assert_eq!(post(too_long.len(), &too_long), Some(413));
+    assert_eq!(post(99_999_999_999_999, ""), Some(408));
+    assert_eq!(server.get("/", &too_long[..20_000]), Some(431));
+    assert_eq!(server.status("GET / HTTP/1.1\r\nHost: loc"), None);
+    assert_eq!(server.get(&server.path, &server.host), Some(200));
 }
 
 #[test]
 fn a_missing_module_is_explained() {
     let lab = Lab::new();
     let got = lab.run(&["play", "--export", "site", "--module", "none.wasm"]).code(2);
-    assert!(got.err.contains("cargo build -p isrlab-play --target wasm32-unknown-unknown"), "{}", got.err);
+    assert!(got.err.contains("cargo build -p isrlab-playground --target wasm32-unknown-unknown"), "{}", got.err);
     assert!(!lab.path("site").exists());
 }

@@ -241,7 +241,7 @@ proptest! {
 
         let question = json!({ "ask": "run", "text": scenario, "name": "s", "profiles": [] }).to_string();
         let control = Control { stop: &false.into(), progress: &|_| {} };
-        let playground: Value = serde_json::from_str(&isrlab_play::answer(&question, control)).unwrap();
+        let playground: Value = serde_json::from_str(&isrlab_playground::answer(&question, control)).unwrap();
         let mut wanted = Vec::new();
         if lost > 0.0 {
             wanted.push(format!("{} of {} acknowledged records lost", human::count(lost), human::count(metric("records_acked"))));
