@@ -45,7 +45,7 @@ impl Observer for Eyes {
             ..Seen::default()
         };
         self.seen.push(match sample.parts {
-            LagParts::Mirror { leo, lro, truth_then } => Seen { then: truth_then, leo, lro, ..common },
+            LagParts::Mirror { leo, lro, truth_at_read } => Seen { then: truth_at_read, leo, lro, ..common },
             LagParts::Share { leader, persisted } => Seen {
                 start_offset: leader.start_offset(),
                 end_offset: leader.end_offset(),

@@ -3,7 +3,7 @@
 use crate::kafka::Version;
 use crate::network::{is_of_network, slow_links};
 use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::spec::clock::TimestampUnit;
+use isrlab_sim::cluster::clock::TimestampUnit;
 use isrlab_sim::cluster::spec::{
     Arrivals, BrokerRef, BrokerSpec, ClusterSpec, FaultKind, FaultSpec, FirstReading, Node, PartitionStart,
     Partitioner, TopicSpec,

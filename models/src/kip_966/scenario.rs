@@ -1,6 +1,6 @@
 //! A counterexample as a scenario: a simulated cluster takes the same steps.
 
-use isrlab_sim::cluster::Claims;
+use isrlab_sim::cluster::PropertyHistory;
 
 use super::action::Action;
 use super::message::{Fetch, Message};
@@ -20,7 +20,7 @@ type Step<const DONE: usize> = Taken<State<DONE>, Action>;
 
 pub(super) fn scenario<const DONE: usize>(model: &Kip966<DONE>, trace: &Trace) -> Result<String, String> {
     let claim = trace.violated.name;
-    if !Claims::NAMES.contains(&claim) {
+    if !PropertyHistory::NAMES.contains(&claim) {
         return Err(format!("a simulated cluster does not show {claim}: the claim is not about records"));
     }
     if model.variant == Variant::NoPartitionEpoch {

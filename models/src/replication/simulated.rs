@@ -1,13 +1,13 @@
 //! Random runs of the simulator, followed step by step in the model of their version.
 
 use isrlab_sim::Simulation;
-use isrlab_sim::cluster::happening::{AppendSource, Happening};
+use isrlab_sim::cluster::trace::{AppendSource, TraceEvent};
 use isrlab_sim::cluster::spec::{
     Arrivals, BrokerSpec, FaultKind, FaultSpec, LinkSpec, LinksSpec, Node, PartitionSpec, PartitionStart,
     ProducerSpec, RecordedArrival, ReplicationSettings, TopicSpec,
 };
 use isrlab_sim::cluster::{
-    Belief, BrokerChange, BrokerChangeKind, ClusterSpec, IsrChange, IsrChangeKind, LeaderChange, Observer,
+    LocalRoleChange, BrokerChange, BrokerChangeKind, ClusterSpec, IsrChange, IsrChangeKind, LeaderChange, Observer,
     RunOptions,
 };
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
@@ -115,7 +115,7 @@ impl Shadow {
 }
 
 impl Observer for Shadow {
-    fn wants_happenings(&self) -> bool {
+    fn wants_trace(&self) -> bool {
         true
     }
 
@@ -153,20 +153,20 @@ impl Observer for Shadow {
         }
     }
 
-    fn believes(&mut self, belief: &Belief) {
+    fn role_changed(&mut self, belief: &LocalRoleChange) {
         if belief.leads {
             let (replica, epoch) = (belief.broker as u8 - 1, self.epochs[belief.leader_epoch as usize]);
             self.take(Action::BecomeLeader { replica, epoch });
         }
     }
 
-    fn happened(&mut self, _: SimTime, happening: &Happening<'_>) {
+    fn traced(&mut self, _: SimTime, happening: &TraceEvent<'_>) {
         match *happening {
-            Happening::Appended { broker, source: AppendSource::Request(_), from, to, .. } => {
+            TraceEvent::Appended { broker, source: AppendSource::Request(_), from, to, .. } => {
                 (from..to).for_each(|_| self.take(Action::Write { leader: broker as u8 - 1 }));
             }
             // The response takes no time, and its high watermark is the one before this fetch.
-            Happening::FetchRead { ref fetch, offset, records, .. } => {
+            TraceEvent::FetchRead { ref fetch, offset, records, .. } => {
                 let (own, leader) = (self.replica(fetch.follower), self.replica(fetch.leader));
                 if own.leader as i32 != fetch.leader || self.is_fenced() && own.epoch != leader.epoch {
                     self.follow(fetch.follower);
@@ -174,11 +174,11 @@ impl Observer for Shadow {
                 self.compare("fetch", offset, self.replica(fetch.follower).end_offset);
                 self.fetch(fetch.follower, offset + records);
             }
-            Happening::Appended { broker, source: AppendSource::Fetch, to, .. } => {
+            TraceEvent::Appended { broker, source: AppendSource::Fetch, to, .. } => {
                 self.fetch(broker, to);
                 self.compare("log end", to, self.replica(broker).end_offset);
             }
-            Happening::Truncated { broker, to, .. } => {
+            TraceEvent::Truncated { broker, to, .. } => {
                 self.truncations += 1;
                 let is_ahead = |shadow: &Self| Offset::from(shadow.replica(broker).end_offset) > to;
                 // It may take several questions to the leader.
@@ -189,10 +189,10 @@ impl Observer for Shadow {
                     self.take(Action::Truncate { follower: broker as u8 - 1, leader: 2 - broker as u8 });
                 }
             }
-            Happening::Elected { leader, leo, .. } => {
+            TraceEvent::Elected { leader, leo, .. } => {
                 self.compare("log end", leo, self.replica(leader).end_offset)
             }
-            Happening::HighWatermark { broker, leads, to, .. } => {
+            TraceEvent::HighWatermark { broker, leads, to, .. } => {
                 while leads && Offset::from(self.replica(broker).high_watermark) < to {
                     self.take(Action::RaiseHighWatermark { leader: broker as u8 - 1 });
                 }

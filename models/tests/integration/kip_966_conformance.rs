@@ -15,7 +15,7 @@ use isrlab_sim::cluster::spec::{
     TopicSpec,
 };
 use isrlab_sim::cluster::{
-    BrokerChange, BrokerChangeKind, Happening, IsrChange, LeaderChange, Observer, RunOptions, Step, StepKind,
+    BrokerChange, BrokerChangeKind, TraceEvent, IsrChange, LeaderChange, Observer, RunOptions, Step, StepKind,
     Truncation,
 };
 use isrlab_sim::engine::{SimDuration, SimTime};
@@ -203,7 +203,7 @@ impl Recorder {
 }
 
 impl Observer for Recorder {
-    fn event(&mut self, at: SimTime, _: u64) {
+    fn event_started(&mut self, at: SimTime, _: u64) {
         self.end_event();
         self.at = at;
     }
@@ -254,12 +254,12 @@ impl Observer for Recorder {
         });
     }
 
-    fn wants_happenings(&self) -> bool {
+    fn wants_trace(&self) -> bool {
         true
     }
 
-    fn happened(&mut self, _: SimTime, happening: &Happening<'_>) {
-        if let Happening::Appended { broker, to, .. } = happening {
+    fn traced(&mut self, _: SimTime, happening: &TraceEvent<'_>) {
+        if let TraceEvent::Appended { broker, to, .. } = happening {
             self.seen.ends[*broker as usize] = *to;
         }
     }

@@ -7,8 +7,8 @@ use super::{Change, FaultRecording, Incidents, LagLimit, PartitionRecording, Run
 use crate::layout::Layout;
 use isrlab_sim::cluster::spec::{FaultKind, MirrorStep, ShareStep};
 use isrlab_sim::cluster::{
-    Belief, ClusterSpec, IsrChange, IsrChangeKind, LagSample, LeaderChange, Observer, RunSummary, Sample,
-    StampedBatch, Step, Truncation,
+    LocalRoleChange, ClusterSpec, IsrChange, IsrChangeKind, LagSample, LeaderChange, Observer, RunSummary, Sample,
+    TimestampCheck, Step, Truncation,
 };
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::IsrCriterion;
@@ -165,8 +165,8 @@ impl Observer for RunRecorder {
         self.partitions[change.partition].leader_changed(change);
     }
 
-    fn believes(&mut self, belief: &Belief) {
-        self.partitions[belief.partition].believes(belief);
+    fn role_changed(&mut self, belief: &LocalRoleChange) {
+        self.partitions[belief.partition].role_changed(belief);
     }
 
     fn isr_refused(&mut self, at: SimTime, partition: usize, leader: i32, error: ControllerError) {
@@ -205,9 +205,9 @@ impl Observer for RunRecorder {
         }
     }
 
-    fn stamped(&mut self, batch: &StampedBatch<'_>) {
+    fn timestamps_checked(&mut self, batch: &TimestampCheck<'_>) {
         if let Some(stamps) = self.stamps.iter_mut().find(|stamps| stamps.partition == batch.partition) {
-            stamps.stamped(batch);
+            stamps.timestamps_checked(batch);
         }
     }
 
@@ -267,7 +267,7 @@ fn scripted(spec: &ClusterSpec) -> Vec<FaultRecording> {
         event(&group.name, "log start moves", moves.chain(listed(&group.log_starts)).collect());
         let alterations = steps(|step| matches!(step, ShareStep::Alter(_)));
         event(&group.name, "offset altered", alterations.chain(listed(&group.alterations)).collect());
-        let lost = steps(|step| matches!(step, ShareStep::WriteLost | ShareStep::AnswerLost));
+        let lost = steps(|step| matches!(step, ShareStep::WriteLost | ShareStep::ResponseLost));
         event(&group.name, "write fails", lost.collect());
     }
     events

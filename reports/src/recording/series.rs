@@ -5,8 +5,8 @@ use super::{LagRule, LagSeries, PartitionRecording, ReplicaSeries, Samples, Stam
 use crate::table::timestamps::{fault_of, made};
 use isrlab_sim::cluster::clock::ClockSpec;
 use isrlab_sim::cluster::{
-    BatchOutcome, Belief, IsrChange, IsrChangeKind, LagSample, LeaderChange, ReplicaSample, Sample,
-    StampedBatch,
+    BatchOutcome, LocalRoleChange, IsrChange, IsrChangeKind, LagSample, LeaderChange, ReplicaSample, Sample,
+    TimestampCheck,
 };
 use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, TimestampPolicy, TimestampType};
 
@@ -72,7 +72,7 @@ impl PartitionRecorder {
         self.review_believers(change.at.as_nanos(), |broker| Some(broker) != change.to);
     }
 
-    pub fn believes(&mut self, belief: &Belief) {
+    pub fn role_changed(&mut self, belief: &LocalRoleChange) {
         let elected = self.elected;
         let goes_on = |broker| belief.leads || broker != belief.broker;
         if self.believers.iter().all(|&(broker, _)| broker != belief.broker) {
@@ -235,7 +235,7 @@ impl StampRecorder {
         StampRecorder { partition, series, points: Thinner::new(points_max) }
     }
 
-    pub fn stamped(&mut self, batch: &StampedBatch<'_>) {
+    pub fn timestamps_checked(&mut self, batch: &TimestampCheck<'_>) {
         for (index, record) in batch.batch.records.iter().enumerate() {
             let made = made(batch, index);
             let off = |time: i64| {

@@ -57,7 +57,7 @@ pub(crate) fn simulate(
     match cluster.run(&RunOptions { sample_every }, observer, keep_going) {
         Ok((RunEnd::Finished, summary)) => RunStop::Finished(summary),
         Ok((RunEnd::Interrupted, summary)) => RunStop::Interrupted(summary),
-        Ok((RunEnd::Overloaded(reason), _)) => RunStop::Refused(reason),
+        Ok((RunEnd::Overloaded(overload), _)) => RunStop::Refused(overload.to_string()),
         // The summary lists the failed self-check among its violations.
         Err(failure) => RunStop::Finished(failure.summary),
     }

@@ -6,7 +6,7 @@ use crate::recording::{IncidentRecorder, RunRecorder};
 use crate::table::RunTable;
 use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::cluster::{
-    Belief, BrokerChange, IsrChange, LagSample, LeaderChange, Observer, Sample, StampedBatch, Step,
+    LocalRoleChange, BrokerChange, IsrChange, LagSample, LeaderChange, Observer, Sample, TimestampCheck, Step,
     Truncation, Unavailable,
 };
 use isrlab_sim::engine::SimTime;
@@ -82,8 +82,8 @@ impl Observer for Watch<'_> {
         tell!(self.leader_changed(change));
     }
 
-    fn believes(&mut self, belief: &Belief) {
-        tell!(self.believes(belief));
+    fn role_changed(&mut self, belief: &LocalRoleChange) {
+        tell!(self.role_changed(belief));
     }
 
     fn isr_refused(&mut self, at: SimTime, partition: usize, leader: i32, error: ControllerError) {
@@ -110,8 +110,8 @@ impl Observer for Watch<'_> {
         tell!(self.lag_sampled(sample));
     }
 
-    fn stamped(&mut self, batch: &StampedBatch<'_>) {
-        tell!(self.stamped(batch));
+    fn timestamps_checked(&mut self, batch: &TimestampCheck<'_>) {
+        tell!(self.timestamps_checked(batch));
     }
 
     fn fault(&mut self, at: SimTime, fault: usize, started: bool) {

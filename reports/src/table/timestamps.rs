@@ -3,7 +3,7 @@
 use super::{Columns, Millis, Table, Writer};
 use crate::layout::PartitionName;
 use isrlab_sim::cluster::clock::ClockSpec;
-use isrlab_sim::cluster::{BatchOutcome, ClusterSpec, Observer, StampedBatch};
+use isrlab_sim::cluster::{BatchOutcome, ClusterSpec, Observer, TimestampCheck};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, RecordFault, TimestampError};
 
@@ -12,7 +12,7 @@ pub struct Timestamps;
 
 pub struct Row<'a> {
     name: &'a PartitionName,
-    batch: &'a StampedBatch<'a>,
+    batch: &'a TimestampCheck<'a>,
     policy: &'a str,
     /// The record's place in the batch.
     index: usize,
@@ -96,7 +96,7 @@ impl Table for Timestamps {
 }
 
 impl Observer for Writer<Timestamps> {
-    fn stamped(&mut self, batch: &StampedBatch<'_>) {
+    fn timestamps_checked(&mut self, batch: &TimestampCheck<'_>) {
         let (layout, policy) = (self.layout.clone(), batch.policy.to_string());
         let name = &layout.partitions[batch.partition];
         for index in 0..batch.batch.records.len() {
@@ -106,9 +106,9 @@ impl Observer for Writer<Timestamps> {
 }
 
 /// The true time at which a record was created.
-pub(crate) fn made(batch: &StampedBatch<'_>, index: usize) -> SimTime {
+pub(crate) fn made(batch: &TimestampCheck<'_>, index: usize) -> SimTime {
     let since_first = batch.spacing.as_nanos().saturating_mul(index as u64);
-    SimTime::from_nanos(batch.first_made.as_nanos().saturating_add(since_first))
+    SimTime::from_nanos(batch.first_created.as_nanos().saturating_add(since_first))
 }
 
 fn known(timestamp: i64) -> Option<i64> {

@@ -2,7 +2,7 @@
 
 use super::names::Names;
 use crate::run::{RunStop, simulate};
-use isrlab_sim::cluster::{ClusterSpec, Happening, IsrChange, IsrChangeKind, Observer};
+use isrlab_sim::cluster::{ClusterSpec, TraceEvent, IsrChange, IsrChangeKind, Observer};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::Violation;
 use std::cell::Cell;
@@ -127,12 +127,12 @@ impl Observer for Search<'_> {
         }
     }
 
-    fn wants_happenings(&self) -> bool {
+    fn wants_trace(&self) -> bool {
         self.sought.around == Around::Election
     }
 
-    fn happened(&mut self, at: SimTime, happening: &Happening<'_>) {
-        if let Happening::Elected { partition, leader, .. } = happening {
+    fn traced(&mut self, at: SimTime, happening: &TraceEvent<'_>) {
+        if let TraceEvent::Elected { partition, leader, .. } = happening {
             self.note(at, Around::Election, Some(*partition), &[*leader]);
         }
     }

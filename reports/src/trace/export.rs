@@ -4,7 +4,7 @@ use super::filter::{Filter, Window};
 use super::line::Line;
 use super::names::Names;
 use super::state::State;
-use isrlab_sim::cluster::{Happening, IsrChange};
+use isrlab_sim::cluster::{TraceEvent, IsrChange};
 use isrlab_sim::engine::SimTime;
 use std::io::{self, Write};
 
@@ -44,7 +44,7 @@ pub struct Footer {
 #[derive(Clone, Copy, Debug)]
 pub enum Told<'a> {
     /// Something that happened.
-    Happening(&'a Happening<'a>),
+    TraceEvent(&'a TraceEvent<'a>),
     /// An ISR change.
     IsrChange(&'a IsrChange),
     /// All else.

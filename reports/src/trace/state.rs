@@ -2,7 +2,7 @@
 //! with the cluster and what is under way, never with the run.
 
 use crate::layout::{Layout, PartitionName};
-use isrlab_sim::cluster::happening::{Happening, RequestView, Subject};
+use isrlab_sim::cluster::trace::{TraceEvent, RequestView, Subject};
 use isrlab_sim::cluster::spec::PartitionStart;
 use isrlab_sim::cluster::{ClusterSpec, IsrChange};
 use isrlab_sim::engine::SimTime;
@@ -187,9 +187,9 @@ impl State {
     }
 
     /// Takes in what a line of it needs: who has appeared, what is under way.
-    pub fn before(&mut self, at: SimTime, happening: &Happening<'_>) {
+    pub fn before(&mut self, at: SimTime, happening: &TraceEvent<'_>) {
         match happening {
-            Happening::RequestWaits(request) | Happening::RequestSent { request, .. } => {
+            TraceEvent::RequestWaits(request) | TraceEvent::RequestSent { request, .. } => {
                 let open = self.requests.entry(key(request)).or_insert_with(|| {
                     self.serials += 1;
                     OpenRequest {
@@ -201,21 +201,21 @@ impl State {
                 });
                 open.is_complete = false;
             }
-            Happening::RequestTimedOut { request } => {
+            TraceEvent::RequestTimedOut { request } => {
                 self.requests.entry(key(request)).and_modify(|open| open.has_copies = true);
             }
-            Happening::FetchSent { fetch, .. } => {
+            TraceEvent::FetchSent { fetch, .. } => {
                 let open = self.fetch_mut(fetch.fetcher);
                 open.reads.clear();
                 open.number = fetch.number;
                 (open.sent, open.read, open.answered, open.over) = (at, None, None, false);
             }
-            Happening::FetchRead { fetch, partition, offset, .. } => {
+            TraceEvent::FetchRead { fetch, partition, offset, .. } => {
                 let open = self.fetch_mut(fetch.fetcher);
                 open.read = Some(at);
                 open.reads.push(FirstRead { partition: *partition, offset: *offset });
             }
-            Happening::FetchAnswered { fetch, bytes, .. } => {
+            TraceEvent::FetchResponseSent { fetch, bytes, .. } => {
                 self.fetch_mut(fetch.fetcher).answered = Some((at, *bytes));
             }
             _ => {}
@@ -223,30 +223,30 @@ impl State {
     }
 
     /// Takes in the rest, after the line.
-    pub fn after(&mut self, happening: &Happening<'_>) {
+    pub fn after(&mut self, happening: &TraceEvent<'_>) {
         match happening {
-            Happening::Handled { kind: "produce-answered", subject: Subject::Request(request) }
+            TraceEvent::Handled { kind: "produce-answered", subject: Subject::Request(request) }
                 if request.error.is_none() =>
             {
                 self.complete(request)
             }
-            Happening::Handled { kind: "fetch-answered", subject: Subject::Fetch(fetch) } => {
+            TraceEvent::Handled { kind: "fetch-answered", subject: Subject::Fetch(fetch) } => {
                 self.fetch_mut(fetch.fetcher).over = true;
             }
-            Happening::RequestFailed(request) => self.complete(request),
-            Happening::RequestDropped(request) | Happening::RequestAnswered { request, arrives: None }
+            TraceEvent::RequestFailed(request) => self.complete(request),
+            TraceEvent::RequestDropped(request) | TraceEvent::ProduceResponseSent { request, arrives: None }
                 if request.acks == Acks::None =>
             {
                 self.complete(request)
             }
-            Happening::Appended { partition, broker, to, .. }
-            | Happening::Truncated { partition, broker, to, .. } => {
+            TraceEvent::Appended { partition, broker, to, .. }
+            | TraceEvent::Truncated { partition, broker, to, .. } => {
                 self.partitions[*partition].set_leo(*broker, *to);
             }
-            Happening::HighWatermark { partition, leads: true, to, .. } => {
+            TraceEvent::HighWatermark { partition, leads: true, to, .. } => {
                 self.partitions[*partition].high_watermark = *to;
             }
-            Happening::Elected { partition, leader, high_watermark, leo, .. } => {
+            TraceEvent::Elected { partition, leader, high_watermark, leo, .. } => {
                 let state = &mut self.partitions[*partition];
                 state.leader = *leader;
                 state.high_watermark = *high_watermark;

@@ -5,7 +5,7 @@ use super::line::Line;
 use super::state::State;
 use super::words::Teller;
 use isrlab_sim::cluster::{
-    BrokerChange, Happening, IsrChange, LagSample, LeaderChange, Observer, StampedBatch,
+    BrokerChange, TraceEvent, IsrChange, LagSample, LeaderChange, Observer, TimestampCheck,
 };
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::Violation;
@@ -110,22 +110,22 @@ impl<'a> TraceWatch<'a> {
 }
 
 impl Observer for TraceWatch<'_> {
-    fn event(&mut self, at: SimTime, number: u64) {
+    fn event_started(&mut self, at: SimTime, number: u64) {
         self.event = number;
         self.events += u64::from(self.header.window.contains(at));
     }
 
-    fn wants_happenings(&self) -> bool {
+    fn wants_trace(&self) -> bool {
         true
     }
 
-    fn happened(&mut self, at: SimTime, happening: &Happening<'_>) {
+    fn traced(&mut self, at: SimTime, happening: &TraceEvent<'_>) {
         self.state.before(at, happening);
         if self.header.window.contains(at) {
             let line = self.teller(at).line(happening);
-            self.show(&line, Told::Happening(happening));
+            self.show(&line, Told::TraceEvent(happening));
             if let Some(line) = self.teller(at).caught_up(happening) {
-                self.show(&line, Told::Happening(happening));
+                self.show(&line, Told::TraceEvent(happening));
             }
         }
         self.state.after(happening);
@@ -163,9 +163,9 @@ impl Observer for TraceWatch<'_> {
         }
     }
 
-    fn stamped(&mut self, batch: &StampedBatch<'_>) {
+    fn timestamps_checked(&mut self, batch: &TimestampCheck<'_>) {
         if self.header.window.contains(batch.at)
-            && let Some(line) = self.teller(batch.at).stamped(batch)
+            && let Some(line) = self.teller(batch.at).timestamps_checked(batch)
         {
             self.show(&line, Told::Other);
         }

@@ -93,7 +93,7 @@ pub(crate) fn evaluate(
     let applying = expectations.iter().enumerate().filter(|(_, expectation)| expectation.applies_to(profile));
     let judged = applying.map(|(index, expectation)| {
         let narrowed = match &expectation.check {
-            Check::Metric { topic: Some((_, topic)), .. } => Some(summary.narrowed_to(*topic)),
+            Check::Metric { topic: Some((_, topic)), .. } => Some(summary.for_topic(*topic)),
             _ => None,
         };
         let summary = narrowed.as_ref().unwrap_or(summary);
@@ -199,8 +199,8 @@ fn of_metric(metric: &Metric, of: &str, bounds: Bounds, summary: &RunSummary, le
     let outcome = match value {
         None if length.cut_short() => length.as_written(),
         None => Outcome::Broken,
-        Some(value) if too_small(value) && metric.only_grows() && length.cut_short() => length.as_written(),
-        Some(value) if too_large(value) && metric.only_grows() && length.drawn_out() && !never => {
+        Some(value) if too_small(value) && metric.is_monotonic() && length.cut_short() => length.as_written(),
+        Some(value) if too_large(value) && metric.is_monotonic() && length.drawn_out() && !never => {
             length.as_written()
         }
         Some(value) if too_small(value) || too_large(value) => Outcome::Broken,

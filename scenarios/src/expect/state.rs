@@ -77,7 +77,7 @@ pub(super) fn with_claims(
     summary: &RunSummary,
 ) -> State {
     let Subject::Partition { number, .. } = subject else { return seen };
-    let Some(claims) = summary.claims.get(*number) else { return seen };
+    let Some(claims) = summary.properties.get(*number) else { return seen };
     let entry = |name: &str| ("violates", Value::Name(name.to_owned()));
     let violated = claims.violated_at(at);
     seen.push(match violated.iter().find(|name| wanted.contains(&entry(name))) {
@@ -95,8 +95,8 @@ pub(super) fn of_lag(sample: &LagSample<'_>) -> State {
         ("end.age", Value::Number(sample.end_age_ms)),
     ];
     match sample.parts {
-        LagParts::Mirror { leo, lro, truth_then } => state.extend([
-            ("lag.then", Value::Number(truth_then)),
+        LagParts::Mirror { leo, lro, truth_at_read } => state.extend([
+            ("lag.then", Value::Number(truth_at_read)),
             ("leo", Value::Number(leo)),
             ("lro", Value::Number(lro)),
         ]),

@@ -94,7 +94,7 @@ variants! { FAULT for FaultKind, "[[fault]]", "A failure or an admin action.";
         "share-group": GROUP, ("the only share group"), "The share group.";
         "for": DURATION, required, "How long it lasts." => length;
         let group = group;
-        let fault = |_| Some(WriteFault::AnswerLost);
+        let fault = |_| Some(WriteFault::ResponseLost);
     }
     kind "share-write-late", "Writes to the share coordinator take longer, and later writes wait behind them."
         => FaultKind::ShareWrites {

@@ -315,7 +315,7 @@ impl Model {
         let mut spec =
             ClusterSpec { profile: profile.with_defects(&defects, &fixed), ..self.cluster.clone() };
         settings::apply(&mut spec, self.fields.table("settings"), problems);
-        spec.replication.judges_claims =
+        spec.replication.checks_properties =
             self.fields.tables("expect").any(|fields| fields.has("violates") && fields.has("when"));
         producers::apply(&mut spec, &self.fields, problems);
         consumers::apply(&mut spec, &self.fields);
@@ -323,7 +323,7 @@ impl Model {
             spec.replication.controller_link = link;
         }
         if let Err(error) = spec.check() {
-            problems.add(self.place(&error.key), error.key, error.message).accepted(error.accepted);
+            problems.add(self.place(&error.key()), error.key(), error.message()).accepted(error.accepted());
         }
         spec
     }

@@ -1,6 +1,6 @@
 //! Expectations about the state of a partition, a mirror or a share group at a time.
 
-use isrlab_sim::cluster::Claims;
+use isrlab_sim::cluster::PropertyHistory;
 use isrlab_sim::cluster::spec::REPLICAS_MAX;
 use isrlab_sim::engine::{SimDuration, SimTime};
 
@@ -100,7 +100,7 @@ pub(super) fn state(fields: &Fields, world: &World<'_>, context: &mut Context<'_
     let mut wanted: Vec<(&'static str, Value)> = Vec::new();
     for key in asked.into_iter().filter(|key| fields.has(key)) {
         let value = match key {
-            "violates" => Value::Name(one_of(fields, key, Claims::NAMES, |name| name, context)?.to_owned()),
+            "violates" => Value::Name(one_of(fields, key, PropertyHistory::NAMES, |name| name, context)?.to_owned()),
             _ => fields.get(key)?,
         };
         wanted.push((key, value));

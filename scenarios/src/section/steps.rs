@@ -13,7 +13,7 @@ variants! { MIRROR_STEP for MirrorStep, "[[mirror.step]]",
     "One step of a mirror that follows a script; `isrlab check mirror-lag --save FILE` writes such scripts. A step that \
      is not possible at its time is skipped (`lag_script_steps_skipped`).";
     "at": DURATION, required, "Time of the step; later than the previous one.";
-    kind "poll-answered", "The source answers a poll; the response contains its end offset." => MirrorStep::AnswerPoll {}
+    kind "poll-answered", "The source answers a poll; the response contains its end offset." => MirrorStep::PollServed {}
     kind "poll-returns", "The response to the poll reaches the task." => MirrorStep::PollReturns {}
     kind "callback", "A record has been written to the target, and the producer's callback runs." => MirrorStep::Callback {
         "offset": OFFSET, required, "Offset of the record in the source; the record is in flight." => 0;
@@ -25,7 +25,7 @@ variants! { MIRROR_STEP for MirrorStep, "[[mirror.step]]",
     kind "restart-written", "The task restarts; records in flight still reach the target." => MirrorStep::Restart {
         let written = |_| Some(true);
     }
-    kind "sample-answered", "The source answers a request for its end offset." => MirrorStep::AnswerSample {}
+    kind "sample-answered", "The source answers a request for its end offset." => MirrorStep::SampleServed {}
     kind "sample-returns", "The response with the end offset reaches the rule `end-offsets`." => MirrorStep::SampleReturns {}
     kind "source-recreated", "The source topic is deleted and created again; its offsets start at 0." => MirrorStep::Recreate {}
 }
@@ -52,7 +52,7 @@ variants! { SHARE_STEP for ShareStep, "[[share-group.step]]",
     kind "write-arrives", "The oldest write in flight reaches the share coordinator, and the response reaches the leader."
         => ShareStep::WriteArrives {}
     kind "write-lost", "The oldest write in flight is lost, and the leader gives up on it." => ShareStep::WriteLost {}
-    kind "write-answer-lost", "The oldest write in flight is applied, but the leader gives up on it." => ShareStep::AnswerLost {}
+    kind "write-answer-lost", "The oldest write in flight is applied, but the leader gives up on it." => ShareStep::ResponseLost {}
     kind "fail-over", "The share-partition leader fails, and another broker takes over." => ShareStep::FailOver {}
     kind "log-start-moves", "The log start offset moves." => ShareStep::MoveLogStart {
         "offset": OFFSET, required, "The new log start offset; at most the end offset." => 0;
@@ -63,7 +63,7 @@ variants! { SHARE_STEP for ShareStep, "[[share-group.step]]",
     }
     kind "read-again", "The leader reads the persisted state again." => ShareStep::ReadAgain {}
     kind "first-reading", "The group coordinator makes the first of its two reads." => ShareStep::ReadFirst {}
-    kind "answer", "The group coordinator makes the second read and answers." => ShareStep::Answer {}
+    kind "answer", "The group coordinator makes the second read and answers." => ShareStep::ReadSecond {}
 }
 
 /// Whether the steps of a script are in rising order; if not, that is reported.

@@ -27,12 +27,12 @@ fn timed<S: Copy>(steps: &[S]) -> Vec<(SimTime, S)> {
 
 fn mirror_step() -> impl Strategy<Value = MirrorStep> {
     prop_oneof![
-        3 => Just(MirrorStep::AnswerPoll),
+        3 => Just(MirrorStep::PollServed),
         3 => Just(MirrorStep::PollReturns),
         6 => (0i64..30).prop_map(MirrorStep::Callback),
         1 => Just(MirrorStep::Flush),
         1 => any::<bool>().prop_map(|written| MirrorStep::Restart { written }),
-        2 => Just(MirrorStep::AnswerSample),
+        2 => Just(MirrorStep::SampleServed),
         2 => Just(MirrorStep::SampleReturns),
         1 => Just(MirrorStep::Recreate),
     ]
@@ -48,13 +48,13 @@ fn share_step() -> impl Strategy<Value = ShareStep> {
         3 => offset().prop_map(ShareStep::LockExpires),
         3 => Just(ShareStep::WriteArrives),
         1 => Just(ShareStep::WriteLost),
-        1 => Just(ShareStep::AnswerLost),
+        1 => Just(ShareStep::ResponseLost),
         1 => Just(ShareStep::FailOver),
         1 => offset().prop_map(ShareStep::MoveLogStart),
         1 => prop_oneof![0i64..40, Just(i64::MAX / 2)].prop_map(ShareStep::Alter),
         1 => Just(ShareStep::ReadAgain),
         2 => Just(ShareStep::ReadFirst),
-        2 => Just(ShareStep::Answer),
+        2 => Just(ShareStep::ReadSecond),
     ]
 }
 
@@ -114,7 +114,7 @@ proptest! {
                 group: 0,
                 fault: match kind {
                     0 => WriteFault::Fails,
-                    1 => WriteFault::AnswerLost,
+                    1 => WriteFault::ResponseLost,
                     _ => WriteFault::Late(SimDuration::from_millis(700)),
                 },
                 length: SimDuration::from_millis(length),

@@ -4,7 +4,7 @@ use super::event::{Event, NodeId};
 use super::machine::Machine;
 use super::monitor::Monitor;
 use super::network::{Envelope, Network, Peer};
-use super::observe::observer::Observer;
+use super::observer::Observer;
 use super::timestamps::Timestamps;
 use crate::engine::{Scheduler, SimDuration, SimTime, Stream};
 use crate::protocol::controller::BrokerId;

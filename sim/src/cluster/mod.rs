@@ -12,38 +12,29 @@
 //! - Timestamps are checked by the leader's own clock, which may be off. The ISR is checked by a true clock.
 
 mod arrivals;
-mod build;
+pub mod clock;
 mod environment;
 mod event;
-mod fault;
 mod lag;
 mod machine;
-mod measure;
+pub mod metric;
 mod monitor;
 mod network;
-mod observe;
+mod observer;
 mod producer;
+mod properties;
 mod sampler;
 pub mod spec;
+mod summary;
 mod timestamps;
+pub mod trace;
 mod world;
 
-pub use lag::SHARE_RULE;
-pub use lag::summary::{LagCounts, LagSummary, ShareCounts};
-pub use measure::metric::{METRICS, Metric, MetricValue};
-pub use measure::summary::ConsumerStats;
-pub use measure::summary::{Exercised, RunSummary, TimestampStats};
-pub use measure::{metric, summary};
-pub use monitor::claims::Claims;
-pub use observe::happening::{EVENT_KINDS, Happening};
-pub(crate) use observe::observer::Tee;
-pub use observe::observer::{
-    BatchOutcome, Belief, BrokerChange, BrokerChangeKind, IsrAuthor, IsrCause, IsrChange, IsrChangeKind,
-    IsrChangeReplica, LagParts, LagSample, LeaderChange, NoObserver, Observer, ReplicaSample, Sample,
-    StampedBatch, Step, StepKind, Truncation, Unavailability, Unavailable,
-};
-pub use observe::{happening, observer};
-pub use spec::validate::SpecError;
-pub use spec::{ClusterSpec, clock};
+pub use metric::{METRICS, Metric, MetricValue};
+pub use observer::*;
+pub use properties::PropertyHistory;
+pub use spec::{ClusterSpec, SpecError};
+pub use summary::*;
+pub use trace::{EVENT_KINDS, TraceEvent};
 pub(crate) use world::Cluster;
-pub use world::{RunEnd, RunOptions};
+pub use world::{Overload, OverloadedNode, RunEnd, RunOptions};

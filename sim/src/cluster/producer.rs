@@ -4,9 +4,9 @@ use super::arrivals::ArrivalProcess;
 use super::environment::Environment;
 use super::event::Event;
 use super::network::Envelope;
-use super::observe::happening::{ArrivalView, Happening, RequestView};
-use super::observe::observer::Observer;
-use super::spec::{Partitioner, ProducerSpec};
+use super::trace::{ArrivalView, TraceEvent, RequestView};
+use super::observer::Observer;
+use super::spec::ProducerSpec;
 use crate::engine::{SimTime, Streams};
 use crate::history::{Batch, HistoryEvent, Stream};
 use crate::protocol::client::{self, Leader, NONE, ProducerWorld, Request, RequestKind, RequestTable, Timer};
@@ -48,18 +48,13 @@ pub(super) struct ProducerContext<'a> {
 }
 
 impl Producer {
-    /// `topic` has the partitions of its topic.
     pub fn new(
         spec: &ProducerSpec,
         (producer, first_link): (u32, ConnectionId),
-        topic: Range<u32>,
+        partitions: Range<u32>,
         (brokers, metadata): (usize, u32),
         streams: &Streams,
     ) -> Self {
-        let partitions = match spec.partitioner {
-            Partitioner::Partition(number) => topic.start + number as u32..topic.start + number as u32 + 1,
-            Partitioner::RoundRobin => topic,
-        };
         let (acks, is_idempotent) = (spec.settings.acks, spec.settings.enable_idempotence);
         Producer {
             arrivals: ArrivalProcess::new(&spec.arrivals, streams, &spec.name),
@@ -78,10 +73,6 @@ impl Producer {
                 generations: vec![Generation::default(); brokers],
             },
         }
-    }
-
-    pub fn partitions(&self) -> Range<u32> {
-        self.partitions.clone()
     }
 
     /// The number of its batches, and of the arrivals that wait for memory.
@@ -206,7 +197,7 @@ impl World<'_, '_> {
         requests: &RequestTable,
         number: u32,
         now: SimTime,
-        event: impl FnOnce(RequestView) -> Happening<'static>,
+        event: impl FnOnce(RequestView) -> TraceEvent<'static>,
     ) {
         let (monitor, metadata) = (&self.cx.environment.monitor, &self.cx.arena.metadata);
         if monitor.is_traced {
@@ -215,11 +206,11 @@ impl World<'_, '_> {
             let broker = Some(own.connection).filter(|&broker| broker != NONE).or_else(leader);
             let view =
                 monitor.request_view(&self.batch(number, own), broker.map(|broker| BrokerId(broker as u16)));
-            self.cx.observer.happened(now, &event(view));
+            self.cx.observer.traced(now, &event(view));
         }
     }
 
-    fn stats(&mut self) -> &mut super::RunSummary {
+    fn stats(&mut self) -> &mut super::summary::RunSummary {
         &mut self.cx.environment.monitor.stats
     }
 }
@@ -243,7 +234,7 @@ impl ProducerWorld for World<'_, '_> {
     }
 
     fn abandoned(&mut self, requests: &RequestTable, batch: u32, now: SimTime) {
-        self.trace(requests, batch, now, |request| Happening::RequestTimedOut { request });
+        self.trace(requests, batch, now, |request| TraceEvent::RequestTimedOut { request });
     }
 
     fn close(&mut self, requests: &mut RequestTable, broker: u32, in_flight: &[u32], _: SimTime) {
@@ -283,7 +274,7 @@ impl ProducerWorld for World<'_, '_> {
     }
 
     fn waits(&mut self, requests: &RequestTable, batch: u32, now: SimTime) {
-        self.trace(requests, batch, now, Happening::RequestWaits);
+        self.trace(requests, batch, now, TraceEvent::RequestWaits);
     }
 
     fn acknowledged(&mut self, batch: &Request, now: SimTime) {
@@ -315,7 +306,7 @@ impl ProducerWorld for World<'_, '_> {
 
     fn retries(&mut self, requests: &RequestTable, batch: u32, due: SimTime, now: SimTime) {
         self.stats().request_retries += 1;
-        self.trace(requests, batch, now, |request| Happening::RequestRetries { request, due });
+        self.trace(requests, batch, now, |request| TraceEvent::RequestRetries { request, due });
     }
 
     fn failed(&mut self, requests: &RequestTable, number: u32, _: ProduceError, now: SimTime) {
@@ -326,7 +317,7 @@ impl ProducerWorld for World<'_, '_> {
             now,
             &HistoryEvent::Failed { batch: self.records(batch), is_uncertain: batch.is_given_up() },
         );
-        self.trace(requests, number, now, Happening::RequestFailed);
+        self.trace(requests, number, now, TraceEvent::RequestFailed);
     }
 
     fn refused(&mut self, partition: u32, records: u32, bytes: u64, now: SimTime) {
@@ -340,7 +331,7 @@ impl ProducerWorld for World<'_, '_> {
                 records,
                 bytes,
             };
-            self.cx.observer.happened(now, &Happening::RequestRefused { arrival });
+            self.cx.observer.traced(now, &TraceEvent::RequestRefused { arrival });
         }
     }
 }

@@ -1,10 +1,9 @@
 //! Timestamps in the produce path: what producers write, what the leader does to it, and what is
 //! counted of it. There is one of these only if a topic has a timestamp policy.
 
-use crate::cluster::RunSummary;
-use crate::cluster::measure::summary::TimestampStats;
-use crate::cluster::observe::observer::{BatchOutcome, Observer, StampedBatch};
-use crate::cluster::spec::clock::ClockSpec;
+use crate::cluster::summary::{RunSummary, TimestampStats};
+use crate::cluster::observer::{BatchOutcome, Observer, TimestampCheck};
+use crate::cluster::clock::ClockSpec;
 use crate::cluster::spec::{ClusterSpec, ProducerTimestamps};
 use crate::engine::{SimDuration, SimTime};
 use crate::history::{Cause, HistoryEvent};
@@ -150,12 +149,12 @@ impl Timestamps {
                     stats.batches_rejected += 1;
                     stats.records_rejected += u64::from(request.records);
                 }
-                observer.stamped(&StampedBatch {
+                observer.timestamps_checked(&TimestampCheck {
                     at: now,
                     partition: index,
                     policy: &policy,
                     broker_clock: clock,
-                    first_made: made_at(request.created, producer.spacing, request.records, 0),
+                    first_created: made_at(request.created, producer.spacing, request.records, 0),
                     spacing: producer.spacing,
                     batch,
                     outcome: BatchOutcome::Rejected(&error),
@@ -213,12 +212,12 @@ impl Timestamps {
         for stats in summary.timestamps_of(topic) {
             stats.add(&found);
         }
-        observer.stamped(&StampedBatch {
+        observer.timestamps_checked(&TimestampCheck {
             at: now,
             partition: index,
             policy,
             broker_clock: *clock,
-            first_made: made_at(request.created, producer.spacing, request.records, 0),
+            first_created: made_at(request.created, producer.spacing, request.records, 0),
             spacing: producer.spacing,
             batch,
             outcome: BatchOutcome::Appended(stored),

@@ -47,24 +47,24 @@ const BURST: SimDuration = SimDuration::from_secs(10);
 
 /// The settings that decide what Kafka promises.
 #[derive(Clone, Debug, Default)]
-pub struct Promises {
+pub struct CheckerConfig {
     /// The planned length of the run.
     pub duration: SimDuration,
     /// The time without faults after which the cluster must be healthy.
     pub quiet_time: SimDuration,
-    pub partitions: Vec<PartitionPromises>,
-    pub producers: Vec<ProducerPromises>,
+    pub partitions: Vec<PartitionInfo>,
+    pub producers: Vec<ProducerInfo>,
 }
 
 #[derive(Clone, Debug)]
-pub struct PartitionPromises {
+pub struct PartitionInfo {
     /// The ids of all brokers that have a replica at some time.
     pub brokers: Vec<i32>,
     pub min_insync_replicas: u32,
 }
 
 #[derive(Clone, Debug)]
-pub struct ProducerPromises {
+pub struct ProducerInfo {
     /// The partitions that it writes to.
     pub partitions: Range<u32>,
     pub acks: Acks,
@@ -89,7 +89,7 @@ struct PartitionHistory {
 
 #[derive(Clone, Debug)]
 struct ProducerHistory {
-    promises: ProducerPromises,
+    promises: ProducerInfo,
     streams: Vec<StreamHistory>,
 }
 
@@ -117,7 +117,7 @@ pub struct HistoryChecker {
 
 impl HistoryChecker {
     /// All logs are empty at first, and no partition has a leader.
-    pub fn new(promises: Promises) -> Self {
+    pub fn new(promises: CheckerConfig) -> Self {
         let count = promises.partitions.len();
         let partitions = promises.partitions.iter().map(|own| PartitionHistory {
             replicas: Replicas::new(&own.brokers, own.min_insync_replicas),
@@ -295,7 +295,7 @@ impl HistoryChecker {
     fn complete(&mut self, batch: Batch, outcome: Outcome) {
         let Stream { producer, partition } = batch.stream;
         let producer = &mut self.producers[producer as usize];
-        let ProducerPromises { acks, linger, .. } = producer.promises;
+        let ProducerInfo { acks, linger, .. } = producer.promises;
         let (stream, now, records) = (producer.stream(partition), self.now, u64::from(batch.records));
         let result = stream.complete(batch, |offer| {
             self.waits.add(partition as usize, linger, offer, now);
@@ -346,7 +346,7 @@ impl HistoryChecker {
     #[inline]
     fn append(&mut self, replica: Replica, span: Span, batch: Batch) {
         let producer = &mut self.producers[batch.stream.producer as usize];
-        let ProducerPromises { acks, is_idempotent, .. } = producer.promises;
+        let ProducerInfo { acks, is_idempotent, .. } = producer.promises;
         let history = &mut self.partitions[replica.partition as usize];
         let found = (acks != Acks::None).then(|| {
             producer.stream(replica.partition).append(batch, span, history.replicas.log(replica.broker))

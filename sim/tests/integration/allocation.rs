@@ -8,7 +8,7 @@ use crate::common::*;
 use allocation_counter::{AllocationInfo, measure};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{ClusterSpec, IsrChange, Observer, RunOptions, Sample, StampedBatch, Step};
+use isrlab_sim::cluster::{ClusterSpec, IsrChange, Observer, RunOptions, Sample, TimestampCheck, Step};
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use isrlab_sim::history::HistoryEvent;
 use isrlab_sim::protocol::Acks;
@@ -42,7 +42,7 @@ impl Observer for Counts {
         self.produced += u64::from(matches!(event, HistoryEvent::Acknowledged { .. }));
     }
 
-    fn stamped(&mut self, batch: &StampedBatch<'_>) {
+    fn timestamps_checked(&mut self, batch: &TimestampCheck<'_>) {
         self.stamped += batch.batch.records.len() as u64;
     }
 }

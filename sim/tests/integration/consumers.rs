@@ -69,7 +69,7 @@ fn watch(spec: &ClusterSpec) -> (Gaps, RunSummary) {
 /// Records read again, missed, and lost after they were read; and how often an offset went back.
 fn irregular(summary: &RunSummary) -> [u64; 4] {
     let reads = summary.history.reads;
-    [reads.again, reads.missed, reads.lost, summary.consumers.went_back]
+    [reads.again, reads.missed, reads.lost, summary.consumers.rewinds]
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use crate::common::*;
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{Happening, Observer, RunOptions};
+use isrlab_sim::cluster::{TraceEvent, Observer, RunOptions};
 use isrlab_sim::engine::{Distribution, SimTime};
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
@@ -66,14 +66,14 @@ struct Falls {
 }
 
 impl Observer for Falls {
-    fn wants_happenings(&self) -> bool {
+    fn wants_trace(&self) -> bool {
         true
     }
 
-    fn happened(&mut self, at: SimTime, happening: &Happening<'_>) {
+    fn traced(&mut self, at: SimTime, happening: &TraceEvent<'_>) {
         match *happening {
-            Happening::Truncated { broker: 1, .. } => self.cuts.push(at),
-            Happening::HighWatermark { broker: 1, leads: false, from, to, .. } if to < from => {
+            TraceEvent::Truncated { broker: 1, .. } => self.cuts.push(at),
+            TraceEvent::HighWatermark { broker: 1, leads: false, from, to, .. } if to < from => {
                 self.falls.push(at);
             }
             _ => {}

@@ -4,7 +4,7 @@ use crate::common::*;
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::*;
 use isrlab_sim::cluster::{
-    Belief, BrokerChange, BrokerChangeKind, ClusterSpec, IsrAuthor, IsrChange, LeaderChange, NoObserver,
+    LocalRoleChange, BrokerChange, BrokerChangeKind, ClusterSpec, IsrAuthor, IsrChange, LeaderChange, NoObserver,
     Observer, RunEnd, RunOptions, RunSummary, Truncation, Unavailability, Unavailable,
 };
 use isrlab_sim::engine::{SimDuration, SimTime};
@@ -61,7 +61,7 @@ impl Observer for Story {
         self.leaders.push(*change);
     }
 
-    fn believes(&mut self, belief: &Belief) {
+    fn role_changed(&mut self, belief: &LocalRoleChange) {
         self.lines.push(format!("{belief:?}"));
     }
 
@@ -222,6 +222,7 @@ fn a_run_ends_before_requests_to_a_frozen_broker_fill_the_memory() {
     let mut cluster = Simulation::new(&spec, 1).unwrap();
     let (end, _) = cluster.run(&RunOptions::default(), &mut NoObserver, &mut |_| true).unwrap();
     let RunEnd::Overloaded(reason) = end else { panic!("{end:?}") };
+    let reason = reason.to_string();
     assert!(reason.contains("paused broker 1") && reason.contains("accepted: a lower rate"), "{reason}");
 }
 

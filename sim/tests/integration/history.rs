@@ -259,16 +259,16 @@ fn replica(broker: i32) -> Replica {
 impl Script {
     /// Producer 0 is idempotent and has acks=all; producer 1 has acks=1. Returns the first term, too.
     fn new() -> (Self, TermId) {
-        let producer = |acks| ProducerPromises {
+        let producer = |acks| ProducerInfo {
             partitions: 0..1,
             acks,
             is_idempotent: acks == Acks::All,
             linger: ms(0),
         };
-        let checker = HistoryChecker::new(Promises {
+        let checker = HistoryChecker::new(CheckerConfig {
             duration: ms(100_000),
             quiet_time: ms(60_000),
-            partitions: vec![PartitionPromises { brokers: vec![1, 2, 3], min_insync_replicas: 2 }],
+            partitions: vec![PartitionInfo { brokers: vec![1, 2, 3], min_insync_replicas: 2 }],
             producers: vec![producer(Acks::All), producer(Acks::Leader)],
         });
         let mut script =

@@ -240,11 +240,11 @@ impl Observer for Witness {
         self.is_traced
     }
 
-    fn wants_happenings(&self) -> bool {
+    fn wants_trace(&self) -> bool {
         self.is_traced
     }
 
-    fn event(&mut self, at: SimTime, _: u64) {
+    fn event_started(&mut self, at: SimTime, _: u64) {
         self.event_times.push(at);
     }
 
@@ -373,7 +373,7 @@ proptest! {
         let read = &summary.history.reads;
         let written: i64 = last.iter().map(|sample| sample.2).sum();
         prop_assert_eq!(read.read, 2 * written as u64);
-        prop_assert_eq!((read.again, read.missed, read.lost, summary.consumers.went_back), (0, 0, 0, 0));
+        prop_assert_eq!((read.again, read.missed, read.lost, summary.consumers.rewinds), (0, 0, 0, 0));
         for (_, _, leo, high_watermark, held) in last {
             prop_assert!(held.iter().all(|held| held == leo), "{:?} of {}", held, leo);
             prop_assert_eq!(high_watermark, leo);

@@ -4,7 +4,7 @@ use crate::common::{at_ms, every_ms, ms, one_partition};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::clock::{ClockSpec, TimestampUnit};
 use isrlab_sim::cluster::spec::{FaultKind, FaultSpec, LinkEnd, LinkSelector, LinkSpec};
-use isrlab_sim::cluster::{BatchOutcome, ClusterSpec, Observer, RunOptions, RunSummary, StampedBatch};
+use isrlab_sim::cluster::{BatchOutcome, ClusterSpec, Observer, RunOptions, RunSummary, TimestampCheck};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::timestamp::{TimestampLimits, TimestampPolicy, TimestampRules, TimestampType};
 
@@ -18,7 +18,7 @@ struct Stamps {
 }
 
 impl Observer for Stamps {
-    fn stamped(&mut self, batch: &StampedBatch<'_>) {
+    fn timestamps_checked(&mut self, batch: &TimestampCheck<'_>) {
         match batch.outcome {
             BatchOutcome::Appended(stored) => {
                 let read = stored.read(&batch.batch);

@@ -5,7 +5,7 @@ use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{
     BatchOutcome, BrokerChange, BrokerChangeKind, IsrAuthor, IsrChange, LagSample, LeaderChange, Observer,
-    RunOptions, StampedBatch, Truncation,
+    RunOptions, TimestampCheck, Truncation,
 };
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{Findings, HistoryEvent};
@@ -94,7 +94,7 @@ impl Observer for Watcher {
         }
     }
 
-    fn stamped(&mut self, stamped: &StampedBatch<'_>) {
+    fn timestamps_checked(&mut self, stamped: &TimestampCheck<'_>) {
         let timestamps = self.story.timestamps.get_or_insert_default();
         let allowed = stamped.policy.allowed(stamped.broker_clock);
         match (stamped.outcome, stamped.batch.records) {

@@ -4,7 +4,7 @@ use super::Chrome;
 use super::tracks::Process;
 use crate::trace::export::Header;
 use crate::trace::state::State;
-use isrlab_sim::cluster::happening::{Happening, virtual_ms};
+use isrlab_sim::cluster::trace::{TraceEvent, virtual_ms};
 use isrlab_sim::engine::SimTime;
 use std::io::{self, Write};
 
@@ -49,15 +49,15 @@ impl Chrome {
     /// Counters of the logs of a partition, after a line that moves one of them.
     pub(super) fn count_log(
         &mut self,
-        happening: &Happening<'_>,
+        happening: &TraceEvent<'_>,
         at: SimTime,
         header: &Header,
         state: &State,
         out: &mut dyn Write,
     ) -> io::Result<()> {
         match *happening {
-            Happening::Appended { partition, broker, to, .. }
-            | Happening::Truncated { partition, broker, to, .. } => {
+            TraceEvent::Appended { partition, broker, to, .. }
+            | TraceEvent::Truncated { partition, broker, to, .. } => {
                 let (process, known) = (Process::Partition(partition), state.partition(partition));
                 if broker != known.leader {
                     let behind = known.leo_of(known.leader) - to;
@@ -71,15 +71,15 @@ impl Chrome {
                 }
                 Ok(())
             }
-            Happening::HighWatermark { partition, leads: true, to, .. } => {
+            TraceEvent::HighWatermark { partition, leads: true, to, .. } => {
                 self.counter(Process::Partition(partition), "HW", (at, to), header, out)
             }
-            Happening::Elected { partition, leo, high_watermark, .. } => {
+            TraceEvent::Elected { partition, leo, high_watermark, .. } => {
                 let process = Process::Partition(partition);
                 self.counter(process, "LEO", (at, leo), header, out)?;
                 self.counter(process, "HW", (at, high_watermark), header, out)
             }
-            Happening::FetchRead { ref fetch, partition, before, after, .. } => {
+            TraceEvent::FetchRead { ref fetch, partition, before, after, .. } => {
                 let (process, name) = (Process::Partition(partition), lag_track(fetch.follower));
                 let moved = before.last_caught_up != after.last_caught_up;
                 for known in [before, after].into_iter().take(1 + usize::from(moved)) {
@@ -90,7 +90,7 @@ impl Chrome {
                 }
                 Ok(())
             }
-            Happening::Judged { partition, follower, lag_ms: Some(lag), .. } => {
+            TraceEvent::FollowerChecked { partition, follower, lag_ms: Some(lag), .. } => {
                 let process = Process::Partition(partition);
                 self.counter(process, &lag_track(follower), (at, lag), header, out)
             }

@@ -13,7 +13,7 @@ use super::state::{OpenFetch, State};
 use crate::VERSION;
 use arguments::Arguments;
 use isrlab_sim::cluster::IsrChangeKind;
-use isrlab_sim::cluster::happening::{FetchView, Happening, RequestView, Subject};
+use isrlab_sim::cluster::trace::{FetchView, TraceEvent, RequestView, Subject};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use tracks::{Process, Tracks};
@@ -55,7 +55,7 @@ impl Chrome {
     /// Notes who is under way, and writes what is over.
     fn follow(
         &mut self,
-        happening: &Happening<'_>,
+        happening: &TraceEvent<'_>,
         line: &Line,
         header: &Header,
         state: &State,
@@ -95,26 +95,26 @@ impl Chrome {
     }
 }
 
-fn fetch_of<'a, 'b>(happening: &'b Happening<'a>) -> Option<&'b FetchView<'a>> {
+fn fetch_of<'a, 'b>(happening: &'b TraceEvent<'a>) -> Option<&'b FetchView<'a>> {
     match happening {
-        Happening::FetchSent { fetch, .. }
-        | Happening::FetchRead { fetch, .. }
-        | Happening::FetchWaits { fetch, .. }
-        | Happening::FetchAnswered { fetch, .. }
-        | Happening::Handled { subject: Subject::Fetch(fetch), .. } => Some(fetch),
+        TraceEvent::FetchSent { fetch, .. }
+        | TraceEvent::FetchRead { fetch, .. }
+        | TraceEvent::FetchWaits { fetch, .. }
+        | TraceEvent::FetchResponseSent { fetch, .. }
+        | TraceEvent::Handled { subject: Subject::Fetch(fetch), .. } => Some(fetch),
         _ => None,
     }
 }
 
-fn request_of<'b>(happening: &'b Happening<'_>) -> Option<&'b RequestView> {
+fn request_of<'b>(happening: &'b TraceEvent<'_>) -> Option<&'b RequestView> {
     match happening {
-        Happening::RequestWaits(request)
-        | Happening::RequestSent { request, .. }
-        | Happening::RequestQueued(request)
-        | Happening::RequestAnswered { request, .. }
-        | Happening::RequestRetries { request, .. }
-        | Happening::RequestFailed(request)
-        | Happening::Handled { subject: Subject::Request(request), .. } => Some(request),
+        TraceEvent::RequestWaits(request)
+        | TraceEvent::RequestSent { request, .. }
+        | TraceEvent::RequestQueued(request)
+        | TraceEvent::ProduceResponseSent { request, .. }
+        | TraceEvent::RequestRetries { request, .. }
+        | TraceEvent::RequestFailed(request)
+        | TraceEvent::Handled { subject: Subject::Request(request), .. } => Some(request),
         _ => None,
     }
 }
@@ -170,15 +170,15 @@ impl Exporter for Chrome {
         }
         match told {
             // A caught-up time that moves comes of the same happening as the read before it.
-            Told::Happening(_) if line.kind.name == "caught-up" => Ok(()),
-            Told::Happening(happening) => {
+            Told::TraceEvent(_) if line.kind.name == "caught-up" => Ok(()),
+            Told::TraceEvent(happening) => {
                 self.follow(happening, line, header, state, out)?;
                 match happening {
-                    Happening::Handled { kind: "fault-ends", subject: Subject::Fault(fault) } => {
+                    TraceEvent::Handled { kind: "fault-ends", subject: Subject::Fault(fault) } => {
                         let since = state.faults()[*fault].unwrap_or(header.window.from);
                         self.fault(*fault, (since, line.at), header, out)
                     }
-                    Happening::Handled { kind: "fault-starts", .. } => {
+                    TraceEvent::Handled { kind: "fault-starts", .. } => {
                         self.instant((Process::Faults, "begins"), line, header, out)
                     }
                     _ => Ok(()),

@@ -6,7 +6,7 @@ use super::{Chrome, SeenFetch};
 use crate::trace::export::Header;
 use crate::trace::line::Value;
 use crate::trace::state::{FirstRead, OpenFetch};
-use isrlab_sim::cluster::happening::RequestView;
+use isrlab_sim::cluster::trace::RequestView;
 use isrlab_sim::engine::SimTime;
 use std::io::{self, Write};
 

@@ -3,7 +3,7 @@
 use super::{Teller, broker, bytes, length, records};
 use crate::trace::line::{Line, Value};
 use crate::trace::names::Actor;
-use isrlab_sim::cluster::happening::{FetchView, Happening, virtual_ms};
+use isrlab_sim::cluster::trace::{FetchView, TraceEvent, virtual_ms};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::protocol::Offset;
 
@@ -38,9 +38,9 @@ impl Teller<'_> {
     }
 
     /// The line of what happened to a fetch, between its follower and its leader.
-    pub(super) fn fetch_line(&self, happening: &Happening<'_>) -> Line {
+    pub(super) fn fetch_line(&self, happening: &TraceEvent<'_>) -> Line {
         match happening {
-            Happening::FetchSent { fetch, arrives } => self
+            TraceEvent::FetchSent { fetch, arrives } => self
                 .fetch("fetch-sent", fetch, Actor::Broker(fetch.follower))
                 .departs(Actor::Broker(fetch.leader), *arrives)
                 .field("arrives_ms", Value::time(*arrives))
@@ -50,7 +50,7 @@ impl Teller<'_> {
                     fetch.leader,
                     self.of_partitions(fetch)
                 )),
-            Happening::FetchRead {
+            TraceEvent::FetchRead {
                 fetch, partition, offset, records: found, leo, high_watermark, ..
             } => {
                 let mut line = self.begin("fetch-read", Actor::Broker(fetch.leader));
@@ -73,14 +73,14 @@ impl Teller<'_> {
                         records(*found),
                     ))
             }
-            Happening::FetchWaits { fetch, deadline } => self
+            TraceEvent::FetchWaits { fetch, deadline } => self
                 .fetch("fetch-waits", fetch, Actor::Broker(fetch.leader))
                 .field("deadline_ms", Value::time(*deadline))
                 .words(format!(
                     "fetch {} of broker {} waits until {deadline} at the most",
                     fetch.number, fetch.follower
                 )),
-            Happening::FetchAnswered { fetch, bytes: size, arrives } => {
+            TraceEvent::FetchResponseSent { fetch, bytes: size, arrives } => {
                 let read = self.state.fetch(fetch.fetcher).and_then(|open| open.read);
                 let waited = read.map_or(SimDuration::ZERO, |read| self.at - read);
                 let count = answer_records(fetch);
@@ -107,8 +107,8 @@ impl Teller<'_> {
     }
 
     /// The last caught-up time of a follower moved by a fetch, if it did.
-    pub fn caught_up(&self, happening: &Happening<'_>) -> Option<Line> {
-        let Happening::FetchRead { fetch, partition, before, after, .. } = happening else { return None };
+    pub fn caught_up(&self, happening: &TraceEvent<'_>) -> Option<Line> {
+        let TraceEvent::FetchRead { fetch, partition, before, after, .. } = happening else { return None };
         if before.last_caught_up == after.last_caught_up {
             return None;
         }

@@ -4,14 +4,14 @@ use super::{Teller, broker, grouped, records};
 use crate::table::author;
 use crate::trace::line::{Line, Value};
 use crate::trace::names::Actor;
-use isrlab_sim::cluster::happening::{AppendSource, Happening, virtual_ms};
+use isrlab_sim::cluster::trace::{AppendSource, TraceEvent, virtual_ms};
 use isrlab_sim::cluster::{BrokerChange, IsrChange, IsrChangeKind, LeaderChange};
 use isrlab_sim::protocol::ReplicaSet;
 
 impl Teller<'_> {
-    pub(super) fn log(&self, happening: &Happening<'_>) -> Line {
+    pub(super) fn log(&self, happening: &TraceEvent<'_>) -> Line {
         match happening {
-            Happening::Appended { partition, broker: id, source, from, to } => {
+            TraceEvent::Appended { partition, broker: id, source, from, to } => {
                 let (who, request) = match source {
                     AppendSource::Request(request) => ("producer", Value::Count(self.state.serial(request))),
                     AppendSource::Mirror(_) => ("mirror", Value::Null),
@@ -27,7 +27,7 @@ impl Teller<'_> {
                     .field("leo", Value::Int(*to))
                     .words(format!("{}: LEO {from} → {to}", self.names.partition(*partition)))
             }
-            Happening::HighWatermark { partition, broker: id, leads, from, to } => self
+            TraceEvent::HighWatermark { partition, broker: id, leads, from, to } => self
                 .partition_line("hw-moved", *partition, Actor::Broker(*id))
                 .field("broker", broker(*id))
                 .field("leads", Value::Bool(*leads))
@@ -38,7 +38,7 @@ impl Teller<'_> {
                     self.names.partition(*partition),
                     if *leads { "" } else { "its own " }
                 )),
-            Happening::Truncated { partition, broker: id, from, to } => self
+            TraceEvent::Truncated { partition, broker: id, from, to } => self
                 .partition_line("truncated", *partition, Actor::Broker(*id))
                 .field("broker", broker(*id))
                 .field("from_offset", Value::Int(*from))
@@ -48,9 +48,9 @@ impl Teller<'_> {
         }
     }
 
-    pub(super) fn election(&self, happening: &Happening<'_>) -> Line {
+    pub(super) fn election(&self, happening: &TraceEvent<'_>) -> Line {
         match happening {
-            Happening::Elected { partition, leader, former, leo, high_watermark } => {
+            TraceEvent::Elected { partition, leader, former, leo, high_watermark } => {
                 let how = if leader == former {
                     "is elected again".to_owned()
                 } else {
@@ -67,7 +67,7 @@ impl Teller<'_> {
                         self.names.partition(*partition)
                     ))
             }
-            Happening::ElectionRefused { partition, candidate } => self
+            TraceEvent::ElectionRefused { partition, candidate } => self
                 .partition_line("election-refused", *partition, Actor::Broker(*candidate))
                 .field("broker", broker(*candidate))
                 .words(format!(
@@ -78,8 +78,8 @@ impl Teller<'_> {
         }
     }
 
-    pub(super) fn judged(&self, happening: &Happening<'_>) -> Line {
-        let Happening::Judged {
+    pub(super) fn judged(&self, happening: &TraceEvent<'_>) -> Line {
+        let TraceEvent::FollowerChecked {
             partition,
             leader,
             follower,

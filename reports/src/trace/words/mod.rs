@@ -9,7 +9,7 @@ use super::line::{Line, Value};
 use super::names::{Actor, Names};
 use super::state::State;
 use crate::document::human;
-use isrlab_sim::cluster::happening::{Happening, Subject};
+use isrlab_sim::cluster::trace::{TraceEvent, Subject};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::protocol::Offset;
 
@@ -28,28 +28,28 @@ pub struct Teller<'a> {
 
 impl Teller<'_> {
     /// The line of what happened.
-    pub fn line(&self, happening: &Happening<'_>) -> Line {
+    pub fn line(&self, happening: &TraceEvent<'_>) -> Line {
         match happening {
-            Happening::Handled { kind, subject } => self.handled(kind, subject),
-            Happening::PutAside { kind, subject, broker } => self.put_aside(kind, subject, *broker),
-            Happening::RequestRefused { .. }
-            | Happening::RequestWaits(_)
-            | Happening::RequestSent { .. }
-            | Happening::RequestQueued(_)
-            | Happening::RequestDropped(_)
-            | Happening::RequestAnswered { .. }
-            | Happening::RequestTimedOut { .. }
-            | Happening::RequestRetries { .. }
-            | Happening::RequestFailed(_) => self.request_line(happening),
-            Happening::FetchSent { .. }
-            | Happening::FetchRead { .. }
-            | Happening::FetchWaits { .. }
-            | Happening::FetchAnswered { .. } => self.fetch_line(happening),
-            Happening::Appended { .. } | Happening::HighWatermark { .. } | Happening::Truncated { .. } => {
+            TraceEvent::Handled { kind, subject } => self.handled(kind, subject),
+            TraceEvent::Deferred { kind, subject, broker } => self.put_aside(kind, subject, *broker),
+            TraceEvent::RequestRefused { .. }
+            | TraceEvent::RequestWaits(_)
+            | TraceEvent::RequestSent { .. }
+            | TraceEvent::RequestQueued(_)
+            | TraceEvent::RequestDropped(_)
+            | TraceEvent::ProduceResponseSent { .. }
+            | TraceEvent::RequestTimedOut { .. }
+            | TraceEvent::RequestRetries { .. }
+            | TraceEvent::RequestFailed(_) => self.request_line(happening),
+            TraceEvent::FetchSent { .. }
+            | TraceEvent::FetchRead { .. }
+            | TraceEvent::FetchWaits { .. }
+            | TraceEvent::FetchResponseSent { .. } => self.fetch_line(happening),
+            TraceEvent::Appended { .. } | TraceEvent::HighWatermark { .. } | TraceEvent::Truncated { .. } => {
                 self.log(happening)
             }
-            Happening::Judged { .. } => self.judged(happening),
-            Happening::Elected { .. } | Happening::ElectionRefused { .. } => self.election(happening),
+            TraceEvent::FollowerChecked { .. } => self.judged(happening),
+            TraceEvent::Elected { .. } | TraceEvent::ElectionRefused { .. } => self.election(happening),
         }
     }
 

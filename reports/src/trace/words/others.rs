@@ -3,13 +3,13 @@
 use super::{Teller, broker, grouped};
 use crate::trace::line::{Line, Value};
 use crate::trace::names::Actor;
-use isrlab_sim::cluster::{BatchOutcome, LagSample, StampedBatch};
+use isrlab_sim::cluster::{BatchOutcome, LagSample, TimestampCheck};
 use isrlab_sim::history::Violation;
 use isrlab_sim::protocol::timestamp::RejectedRecord;
 
 impl Teller<'_> {
     /// The line of a batch that was rejected for its timestamps; none for one that was not.
-    pub fn stamped(&self, batch: &StampedBatch<'_>) -> Option<Line> {
+    pub fn timestamps_checked(&self, batch: &TimestampCheck<'_>) -> Option<Line> {
         let BatchOutcome::Rejected(error) = batch.outcome else { return None };
         let leader = self.state.partition(batch.partition).leader;
         let first: Option<&RejectedRecord> = error.records.first();

@@ -3,15 +3,15 @@
 use super::{Teller, broker, bytes, length, records};
 use crate::trace::line::{Line, Value};
 use crate::trace::names::Actor;
-use isrlab_sim::cluster::happening::{Happening, RequestView};
+use isrlab_sim::cluster::trace::{TraceEvent, RequestView};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::Acks;
 
 impl Teller<'_> {
     /// The line of what happened to a request, between its producer and its broker.
-    pub(super) fn request_line(&self, happening: &Happening<'_>) -> Line {
+    pub(super) fn request_line(&self, happening: &TraceEvent<'_>) -> Line {
         match happening {
-            Happening::RequestRefused { arrival } => self
+            TraceEvent::RequestRefused { arrival } => self
                 .producer_line("request-refused", arrival.producer, arrival.partition)
                 .field("records", Value::Count(arrival.records.into()))
                 .field("bytes", Value::Count(arrival.bytes))
@@ -20,14 +20,14 @@ impl Teller<'_> {
                     records(arrival.records.into()),
                     self.names.partition(arrival.partition)
                 )),
-            Happening::RequestWaits(request) => {
+            TraceEvent::RequestWaits(request) => {
                 self.request("request-waits", request, self.producer(request)).words(format!(
                     "{} for {} waits to be sent",
                     self.number(request),
                     self.names.partition(request.partition)
                 ))
             }
-            Happening::RequestSent { request, arrives } => self
+            TraceEvent::RequestSent { request, arrives } => self
                 .request("request-sent", request, self.producer(request))
                 .departs(Actor::Broker(request.broker), *arrives)
                 .field("arrives_ms", Value::time(*arrives))
@@ -37,22 +37,22 @@ impl Teller<'_> {
                     self.names.partition(request.partition),
                     request.broker
                 )),
-            Happening::RequestQueued(request) => self
+            TraceEvent::RequestQueued(request) => self
                 .request("request-queued", request, Actor::Broker(request.broker))
                 .words(format!("{} waits for the one before it", self.number(request))),
-            Happening::RequestDropped(request) => self
+            TraceEvent::RequestDropped(request) => self
                 .request("request-dropped", request, Actor::Broker(request.broker))
                 .words(format!("{}: its connection was closed", self.number(request))),
-            Happening::RequestAnswered { request, arrives } => self.request_answered(request, *arrives),
-            Happening::RequestTimedOut { request, .. } => self
+            TraceEvent::ProduceResponseSent { request, arrives } => self.request_answered(request, *arrives),
+            TraceEvent::RequestTimedOut { request, .. } => self
                 .request("request-timed-out", request, self.producer(request))
                 .words(format!("{} has had no answer for request.timeout.ms", self.number(request))),
-            Happening::RequestRetries { request, due } => self
+            TraceEvent::RequestRetries { request, due } => self
                 .request("request-retries", request, self.producer(request))
                 .field("error", self.error(request))
                 .field("due_ms", Value::time(*due))
                 .words(format!("{} is sent again at {due}", self.number(request))),
-            Happening::RequestFailed(request) => self
+            TraceEvent::RequestFailed(request) => self
                 .request("request-failed", request, self.producer(request))
                 .field("error", self.error(request))
                 .words(format!("{} failed for good{}", self.number(request), because(request))),

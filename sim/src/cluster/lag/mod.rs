@@ -3,33 +3,27 @@
 //! A cluster without them has none of their events; each of theirs is one small event, and what
 //! is to be done stands in the actor's own agenda.
 
-mod agenda;
 mod mirror;
-mod mirror_script;
 mod share;
-mod share_script;
-pub mod spec;
-pub mod summary;
-mod target;
-pub mod writes;
+mod timer_queue;
 
 use super::event::Event;
 use super::monitor::{Monitor, View};
-use super::observe::happening::Subject;
-use super::observe::observer::{LagParts, LagSample, Observer};
-use super::spec::ClusterSpec;
+use super::trace::Subject;
+use super::observer::{LagParts, LagSample, Observer};
+use super::spec::{ClusterSpec, WriteFault};
+use super::summary::LagSummary;
 use crate::engine::{Scheduler, SimDuration, SimTime};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::Config;
 use crate::protocol::node::broker::Replica;
 use crate::protocol::records::BatchSize;
 use crate::protocol::{History, Offset, TermId};
-use mirror::{Mirror, Then};
+use mirror::{Mirror, MirrorEffect};
 use share::ShareGroup;
-use summary::LagSummary;
 
 /// The rule's name under which a share group's lag is reported.
-pub const SHARE_RULE: &str = "kip-1226";
+const SHARE_RULE: &str = "kip-1226";
 
 /// `retry.backoff.ms`: how long a client waits before it asks again.
 const RETRY_BACKOFF: SimDuration = SimDuration::from_millis(100);
@@ -158,8 +152,8 @@ impl LagActors {
             return None;
         }
         match mirror.step(now, source.high_watermark) {
-            Then::Nothing => {}
-            Then::Append(records, write) => {
+            MirrorEffect::Nothing => {}
+            MirrorEffect::Append(records, write) => {
                 let size = BatchSize { record_bytes: mirror.spec.record_bytes, records: records as u32 };
                 return Some(Append {
                     leader: target.broker,
@@ -168,7 +162,7 @@ impl LagActors {
                     write,
                 });
             }
-            Then::Watch => {
+            MirrorEffect::Watch => {
                 mirror.agenda.add(now + self.watch_interval, mirror::Step::Watch);
                 mirror.report(source.high_watermark, now, &mut monitor.stats.lag, observer);
                 self.count(&mut monitor.stats.lag);
@@ -216,7 +210,7 @@ impl LagActors {
     }
 
     /// A fault of a share group's writes to its share coordinator begins or ends.
-    pub fn set_write_fault(&mut self, group: usize, fault: writes::WriteFault, lasts: bool) {
+    pub fn set_write_fault(&mut self, group: usize, fault: WriteFault, lasts: bool) {
         self.share_groups[group].set_write_fault(fault, lasts);
     }
 }
@@ -279,7 +273,7 @@ impl Mirror {
                 parts: LagParts::Mirror {
                     leo: state.leo.map(|leo| leo.offset),
                     lro: state.lro.map(|lro| lro.offset),
-                    truth_then: self.truth_then(rule),
+                    truth_at_read: self.truth_at_read(rule),
                 },
             });
         }

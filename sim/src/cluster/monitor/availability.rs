@@ -1,7 +1,7 @@
 //! When a partition cannot be written with `acks=all`, and why.
 
 use super::{Monitor, View};
-use crate::cluster::observe::observer::{BrokerChangeKind, Observer, Unavailability, Unavailable};
+use crate::cluster::observer::{BrokerChangeKind, Observer, Unavailability, Unavailable};
 use crate::cluster::spec::FaultKind;
 use crate::engine::SimTime;
 use crate::history::{DELAY_THRESHOLD, HistoryEvent, Status};

@@ -3,18 +3,16 @@
 //! The monitor may look at every broker through a [`View`], but it changes none. No node can read it.
 
 mod availability;
-pub(crate) mod claims;
 mod partition;
 mod trace;
 
 use super::event::EventKind;
 use super::machine::Machine;
-use super::measure::summary::RunSummary;
+use super::summary::RunSummary;
 use super::network::{Envelope, Network, Peer};
-use super::observe::observer::{
-    Belief, BrokerChange, BrokerChangeKind, IsrAuthor, Observer, Step, StepKind, Truncation,
+use super::observer::{
+    LocalRoleChange, BrokerChange, BrokerChangeKind, IsrAuthor, Observer, Step, StepKind, Truncation,
 };
-use super::producer::Producer;
 use super::spec::ClusterSpec;
 use crate::engine::SimTime;
 use crate::history::{self, Batch, Cause, HistoryEvent, Span, Stream};
@@ -53,9 +51,9 @@ pub(super) struct Monitor {
     /// What the observer wants.
     pub is_traced: bool,
     pub wants_unchanged: bool,
-    judges_claims: bool,
+    checks_properties: bool,
     /// Each `broker.id`.
-    ids: Vec<i32>,
+    pub ids: Vec<i32>,
     producers: usize,
     partitions: Vec<PartitionRecord>,
     /// What [`Self::flush`] has to look at.
@@ -86,24 +84,23 @@ fn records_of(batch: &ProduceBatch) -> Batch {
 }
 
 impl Monitor {
-    pub fn new(spec: &ClusterSpec, config: &Config, brokers: &[Broker], producers: &[Producer]) -> Self {
+    pub fn new(spec: &ClusterSpec, config: &Config, brokers: &[Broker]) -> Self {
         let leaders = config
             .partitions
             .iter()
             .map(|own| brokers[own.hosts[0].broker.index()].replica(own.hosts[0].replica));
         let mut partitions: Vec<_> = leaders.map(PartitionRecord::new).collect();
-        for (producer, _) in
-            producers.iter().zip(&spec.producers).filter(|(_, own)| own.settings.acks == Acks::All)
-        {
-            producer.partitions().for_each(|partition| partitions[partition as usize].has_acks_all = true);
+        let acks_all = spec.producers.iter().filter(|producer| producer.settings.acks == Acks::All);
+        for partition in acks_all.flat_map(|producer| spec.partitions_written_by(producer)) {
+            partitions[partition as usize].has_acks_all = true;
         }
         Monitor {
             stats: RunSummary::default(),
             is_traced: false,
             wants_unchanged: false,
-            judges_claims: spec.replication.judges_claims,
+            checks_properties: spec.replication.checks_properties,
             ids: spec.brokers.iter().map(|broker| broker.id).collect(),
-            producers: producers.len(),
+            producers: spec.producers.len(),
             partitions,
             isr_updates: Vec::new(),
             changed_partitions: Vec::new(),
@@ -117,7 +114,7 @@ impl Monitor {
 
     pub fn begin(&mut self, observer: &dyn Observer) {
         self.stats.events = 0;
-        self.is_traced = observer.wants_happenings();
+        self.is_traced = observer.wants_trace();
         self.wants_unchanged = self.is_traced || observer.wants_idle_steps();
     }
 
@@ -302,7 +299,7 @@ impl Monitor {
                 stats.consumers.lag_max = stats.consumers.lag_max.max(lag);
                 stats.consumers.gap_max_ns = stats.consumers.gap_max_ns.max(gap.as_nanos());
             }
-            Event::ConsumerRewound => stats.consumers.went_back += 1,
+            Event::ConsumerRewound => stats.consumers.rewinds += 1,
             Event::Stalled(partition, defect) => {
                 observer.history(
                     now,
@@ -341,7 +338,7 @@ impl Monitor {
             observer.history(now, &HistoryEvent::Resigned { replica });
         }
         let leader_epoch = record.epochs[slot];
-        observer.believes(&Belief {
+        observer.role_changed(&LocalRoleChange {
             at: now,
             partition: partition.index(),
             broker: replica.broker,

@@ -2,11 +2,12 @@
 
 use super::availability::Outage;
 use super::{Monitor, View};
-use crate::cluster::measure::summary::{HW_STALL_THRESHOLD_MS, RunSummary};
-use crate::cluster::observe::observer::{
+use crate::cluster::summary::{HW_STALL_THRESHOLD_MS, RunSummary};
+use crate::cluster::observer::{
     IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, LeaderChange, Observer, ReplicaSample,
     Sample,
 };
+use crate::cluster::properties::{self, ReplicaState};
 use crate::engine::SimTime;
 use crate::history::{HistoryEvent, Status};
 use crate::protocol::controller::kraft::{LeaderRecovery, PartitionState};
@@ -242,11 +243,37 @@ impl Monitor {
         self.stats.at_min_isr_ns += length * u64::from(size == minimum);
     }
 
+    fn check_properties(&mut self, view: &View<'_>, partition: PartitionIndex, at: SimTime) {
+        let record = &self.partitions[partition];
+        let replicas = view.config.partitions[partition].hosts.iter().map(|host| {
+            let broker = &view.brokers[host.broker.index()];
+            let replica = broker.replica(host.replica);
+            ReplicaState {
+                log: (replica.term(), replica.log().log_end_offset),
+                high_watermark: replica.log().high_watermark,
+                is_serving: broker.is_serving(),
+                leader: Some(replica.state()).filter(|state| state.is_leading()),
+            }
+        });
+        let is_current = |&slot: &ReplicaSlot| view.replica(partition, slot).leader_epoch() == record.leader_epoch;
+        let state = properties::PartitionState {
+            history: view.history,
+            replicas: replicas.collect(),
+            committed: Vec::new(),
+            isr: record.isr,
+            candidates: record.isr.union(record.elr),
+            elected: record.leader.into_iter().collect(),
+            true_leader: record.leader.into_iter().filter(is_current).collect(),
+        };
+        self.stats.properties.resize_with(self.partitions.len(), Default::default);
+        self.stats.properties[partition].record(at, state);
+    }
+
     pub fn sample(&mut self, view: &View<'_>, at: SimTime, observer: &mut dyn Observer) {
         let mut replicas = smallvec::SmallVec::<[ReplicaSample; REPLICAS_MAX]>::new();
         for partition in view.partitions() {
-            if self.judges_claims {
-                self.judge_claims(view, partition, at);
+            if self.checks_properties {
+                self.check_properties(view, partition, at);
             }
             let (record, (leader, log)) = (&self.partitions[partition], self.latest_leader(view, partition));
             let (leo, high_watermark) = (log.log_end_offset, log.high_watermark);

@@ -1,17 +1,14 @@
 //! The events of a trace. They are only built if the observer asks for them.
 
 use super::partition::lag_ms;
-use super::{Monitor, View};
-use crate::cluster::event::{Event, EventKind, NodeId};
-use crate::cluster::lag::LagActors;
+use super::Monitor;
 use crate::cluster::network::{Envelope, Network, Peer};
-use crate::cluster::observe::happening::{AppendSource, FetchView, Happening, RequestView, Subject};
-use crate::cluster::observe::observer::Observer;
-use crate::cluster::producer::Producer;
+use crate::cluster::trace::{AppendSource, FetchView, TraceEvent, RequestView};
+use crate::cluster::observer::Observer;
 use crate::engine::SimTime;
 use crate::protocol::controller::BrokerId;
-use crate::protocol::node::broker::{BrokerTimer, Replica};
-use crate::protocol::node::{self, Body, Config, ConnectionId, ProduceBatch, ProduceRequest, Timer};
+use crate::protocol::node::broker::Replica;
+use crate::protocol::node::{self, Body, Config, ConnectionId, ProduceBatch};
 use crate::protocol::{FollowerLog, Offset, OutOfSyncRule};
 
 /// The latest fetch of a fetcher.
@@ -39,7 +36,7 @@ impl Monitor {
     }
 
     /// `None` for the link of a consumer.
-    fn fetch_view(&self, connection: ConnectionId, network: &Network) -> Option<FetchView<'_>> {
+    pub fn fetch_view(&self, connection: ConnectionId, network: &Network) -> Option<FetchView<'_>> {
         let link = network.link(connection);
         let Peer::Fetcher(follower, index) = link.peer else { return None };
         let (number, entries) =
@@ -51,73 +48,6 @@ impl Monitor {
             leader: self.ids[link.broker],
             entries,
         })
-    }
-
-    /// An event is next, or is deferred by a paused broker.
-    pub fn trace_event(
-        &self,
-        event: Event,
-        paused: Option<BrokerId>,
-        nodes: (&View<'_>, &[Producer], &LagActors),
-        now: SimTime,
-        observer: &mut dyn Observer,
-    ) {
-        let kind = EventKind::of(event, nodes.0.network) as usize;
-        let Some(subject) = (kind < EventKind::TRACED).then(|| self.subject(event, nodes)).flatten() else {
-            return;
-        };
-        let kind = EventKind::NAMES[kind];
-        match paused {
-            Some(broker) => {
-                observer.happened(now, &Happening::PutAside { kind, subject, broker: self.ids[broker] })
-            }
-            None => observer.happened(now, &Happening::Handled { kind, subject }),
-        }
-    }
-
-    /// `None` for a request without records, a response on a closed connection, and the timer of a process that has ended.
-    fn subject(
-        &self,
-        event: Event,
-        (view, producers, lag): (&View<'_>, &[Producer], &LagActors),
-    ) -> Option<Subject<'_>> {
-        let request = |request: &ProduceRequest, broker| {
-            Some(Subject::Request(self.request_view(request.batches.first()?, Some(broker))))
-        };
-        let fetch = |connection| self.fetch_view(connection, view.network).map(Subject::Fetch);
-        match event {
-            Event::Deliver(id) => {
-                let envelope = view.network.peek(id);
-                let (link, message) = (view.network.link(envelope.connection), &envelope.message);
-                match (&message.body, link.peer) {
-                    (Body::Produce(own), _) => request(own, link.broker),
-                    (Body::ProduceResponse(own), Peer::Producer(id)) => request(own, link.broker)
-                        .filter(|_| producers[id as usize].is_connected(link.broker, message.generation)),
-                    _ => fetch(envelope.connection).filter(|_| !view.network.is_lost(envelope)),
-                }
-            }
-            Event::Timer(NodeId::Broker(id), Timer::Broker(incarnation, timer)) => {
-                let broker =
-                    Some(&view.brokers[id.index()]).filter(|broker| broker.incarnation() == incarnation)?;
-                match timer {
-                    BrokerTimer::ProduceHandled(link, generation) => {
-                        request(broker.current_request(link, generation)?, id)
-                    }
-                    BrokerTimer::FetchHandled(link, _) | BrokerTimer::FetchExpires(link, _) => fetch(link),
-                    BrokerTimer::Fetch(fetcher, _) => fetch(broker.fetcher_link(fetcher)?),
-                    _ => None,
-                }
-            }
-            Event::Arrival(producer) => Some(Subject::Arrival(producers[producer as usize].next_arrival())),
-            Event::ProducerTimer(producer, broker, _) => {
-                Some(Subject::Connection { producer: producer as usize, broker: self.ids[broker] })
-            }
-            Event::IsrCheck(broker) => Some(Subject::Broker(self.ids[broker])),
-            Event::FaultStarts(fault) | Event::FaultEnds(fault) => Some(Subject::Fault(fault as usize)),
-            Event::MirrorStep(mirror) => Some(lag.next_mirror_step(mirror as usize)),
-            Event::ShareStep(group) => Some(lag.next_share_step(group as usize)),
-            Event::Timer(..) | Event::Flush(_) => None,
-        }
     }
 
     pub(super) fn trace_sent(
@@ -138,23 +68,23 @@ impl Monitor {
                     .map_or(0, |own| own.records());
             }
         }
-        let mut emit = |happening: Happening<'_>| observer.happened(now, &happening);
+        let mut emit = |happening: TraceEvent<'_>| observer.traced(now, &happening);
         let view = |batch| self.request_view(batch, Some(network.link(connection).broker));
         match (body, self.fetch_view(connection, network)) {
             (Body::Produce(own), _) => own
                 .batches
                 .iter()
                 .map(view)
-                .for_each(|request| emit(Happening::RequestSent { request, arrives })),
+                .for_each(|request| emit(TraceEvent::RequestSent { request, arrives })),
             (Body::ProduceResponse(own), _) => {
                 own.batches
                     .iter()
                     .map(view)
-                    .for_each(|request| emit(Happening::RequestAnswered { request, arrives: Some(arrives) }));
+                    .for_each(|request| emit(TraceEvent::ProduceResponseSent { request, arrives: Some(arrives) }));
             }
-            (Body::Fetch(_), Some(fetch)) => emit(Happening::FetchSent { fetch, arrives }),
+            (Body::Fetch(_), Some(fetch)) => emit(TraceEvent::FetchSent { fetch, arrives }),
             (Body::FetchResponse(own), Some(fetch)) => {
-                emit(Happening::FetchAnswered { fetch, bytes: own.bytes, arrives })
+                emit(TraceEvent::FetchResponseSent { fetch, bytes: own.bytes, arrives })
             }
             _ => {}
         }
@@ -174,25 +104,25 @@ impl Monitor {
             (fetch.number, fetch.partitions) =
                 (fetch.number + 1, partitions.iter().map(|own| (own.index(), 0)).collect());
         }
-        let mut emit = |happening: Happening<'_>| observer.happened(now, &happening);
+        let mut emit = |happening: TraceEvent<'_>| observer.traced(now, &happening);
         let (broker, view) = (self.ids[id], |batch| self.request_view(batch, Some(id)));
         let high_watermark = |replica: &Replica, from| {
             let (partition, leads, to) =
                 (replica.partition().index(), replica.state().is_leading(), replica.log().high_watermark);
-            (from != to).then_some(Happening::HighWatermark { partition, broker, leads, from, to })
+            (from != to).then_some(TraceEvent::HighWatermark { partition, broker, leads, from, to })
         };
         match event {
             Event::ProduceQueued(own) => {
-                own.batches.iter().take(1).map(view).map(Happening::RequestQueued).for_each(emit)
+                own.batches.iter().take(1).map(view).map(TraceEvent::RequestQueued).for_each(emit)
             }
             Event::ProduceDropped(own) => {
-                own.batches.iter().take(1).map(view).map(Happening::RequestDropped).for_each(emit)
+                own.batches.iter().take(1).map(view).map(TraceEvent::RequestDropped).for_each(emit)
             }
             Event::ProduceUnanswered(own) => {
                 own.batches
                     .iter()
                     .map(view)
-                    .for_each(|request| emit(Happening::RequestAnswered { request, arrives: None }));
+                    .for_each(|request| emit(TraceEvent::ProduceResponseSent { request, arrives: None }));
             }
             Event::Appended { replica, records, source, .. } => {
                 let source = match source {
@@ -200,7 +130,7 @@ impl Monitor {
                     node::AppendSource::Mirror(mirror) => AppendSource::Mirror(mirror),
                 };
                 let to = replica.log().log_end_offset;
-                emit(Happening::Appended {
+                emit(TraceEvent::Appended {
                     partition: replica.partition().index(),
                     broker,
                     source,
@@ -216,10 +146,10 @@ impl Monitor {
                     (replica.partition().index(), before.log_end_offset, replica.log().log_end_offset);
                 match from.cmp(&to) {
                     std::cmp::Ordering::Less => {
-                        emit(Happening::Appended { partition, broker, source: AppendSource::Fetch, from, to })
+                        emit(TraceEvent::Appended { partition, broker, source: AppendSource::Fetch, from, to })
                     }
                     std::cmp::Ordering::Equal => {}
-                    std::cmp::Ordering::Greater => emit(Happening::Truncated { partition, broker, from, to }),
+                    std::cmp::Ordering::Greater => emit(TraceEvent::Truncated { partition, broker, from, to }),
                 }
                 high_watermark(replica, before.high_watermark).into_iter().for_each(emit);
             }
@@ -227,7 +157,7 @@ impl Monitor {
                 let (partition, FollowerLog { log_end_offset: leo, high_watermark }) =
                     (replica.partition(), replica.log());
                 let former = self.id_of(config, partition, self.partitions[partition].latest).broker;
-                emit(Happening::Elected {
+                emit(TraceEvent::Elected {
                     partition: partition.index(),
                     leader: broker,
                     former,
@@ -241,7 +171,7 @@ impl Monitor {
                 let counts_messages = settings.rules.out_of_sync == OutOfSyncRule::StuckOrSlow;
                 for slot in state.follower_slots().filter(|&slot| state.isr().contains(slot)) {
                     let known = *state.follower(slot);
-                    emit(Happening::Judged {
+                    emit(TraceEvent::FollowerChecked {
                         partition: partition.index(),
                         leader: broker,
                         follower: self.id_of(config, partition, slot).broker,
@@ -259,7 +189,7 @@ impl Monitor {
                 let (partition, after) = (partition.index(), *state.follower(slot));
                 let (offset, FollowerLog { log_end_offset: leo, high_watermark }) =
                     (after.log_end_offset, log);
-                emit(Happening::FetchRead {
+                emit(TraceEvent::FetchRead {
                     fetch,
                     partition,
                     slot,
@@ -274,7 +204,7 @@ impl Monitor {
             Event::FetchWaits { connection, deadline } => {
                 self.fetch_view(connection, network)
                     .into_iter()
-                    .for_each(|fetch| emit(Happening::FetchWaits { fetch, deadline }));
+                    .for_each(|fetch| emit(TraceEvent::FetchWaits { fetch, deadline }));
             }
             _ => {}
         }

@@ -1,19 +1,18 @@
 //! What a cluster is made of, as plain data with every default filled in.
 
-pub mod clock;
-pub(crate) mod validate;
+mod lag;
+mod validate;
 
-pub use crate::cluster::lag::spec::{
-    FirstReading, LagSpec, MirrorSpec, MirrorStep, PartitionRef, ShareGroupSpec, ShareStep,
-};
-pub use crate::cluster::lag::writes::WriteFault;
+pub use lag::*;
+pub use validate::SpecError;
+
+use super::clock::{ClockSpec, TimestampUnit};
 use crate::engine::{Distribution, SimDuration, SimTime};
 use crate::protocol::client::ProducerSettings;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::profile::ClientProfile;
 use crate::protocol::timestamp::{Compression, TimestampPolicy};
 use crate::protocol::{Acks, Offset, Profile, ReplicaSet};
-use clock::{ClockSpec, TimestampUnit};
 
 /// Everything that a run needs but the seed.
 #[derive(Clone, Debug, PartialEq)]
@@ -52,6 +51,19 @@ impl ClusterSpec {
         first as u32..(first + self.topics[topic].partitions.len()) as u32
     }
 
+    /// Returns the index of partition `only` of a topic, or else the indices of all its partitions.
+    pub(crate) fn select_partitions(&self, topic: usize, only: Option<usize>) -> std::ops::Range<u32> {
+        let all = self.partitions_of(topic);
+        only.map(|number| all.start + number as u32).map_or(all, |index| index..index + 1)
+    }
+
+    pub(crate) fn partitions_written_by(&self, producer: &ProducerSpec) -> std::ops::Range<u32> {
+        match producer.partitioner {
+            Partitioner::Partition(number) => self.select_partitions(producer.topic, Some(number)),
+            Partitioner::RoundRobin => self.partitions_of(producer.topic),
+        }
+    }
+
     pub(crate) fn partition_index(&self, (topic, number): PartitionRef) -> PartitionIndex {
         PartitionIndex(self.partitions_of(topic).start + number as u32)
     }
@@ -82,7 +94,7 @@ pub fn replicas_ever(partition: &PartitionSpec, faults: &[FaultSpec], place: Par
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ReplicationSettings {
     /// Judges the claims of the model checks at each sampling time.
-    pub judges_claims: bool,
+    pub checks_properties: bool,
     /// `replica.lag.time.max.ms`, whole milliseconds.
     pub replica_lag_time_max: SimDuration,
     /// `replica.lag.max.messages`, records; only `max-messages` reads it.
@@ -128,7 +140,7 @@ impl ReplicationSettings {
         let defaults = &profile.defaults;
         let millis = |value: i64| SimDuration::from_millis(value as u64);
         ReplicationSettings {
-            judges_claims: false,
+            checks_properties: false,
             replica_lag_time_max: millis(defaults.replica_lag_time_max_ms),
             replica_lag_max_messages: defaults.replica_lag_max_messages,
             replica_fetch_wait_max: millis(defaults.replica_fetch_wait_max_ms),

@@ -7,22 +7,57 @@ use crate::cluster::spec::{ClusterSpec, FaultKind, LinkEnd, LinkSpec, REPLICAS_M
 use crate::engine::Distribution;
 use crate::protocol::profile::FetchAnswer;
 
-/// Why a specification makes no cluster.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SpecError {
-    /// The scenario key to blame, such as `fault.gc`.
-    pub key: String,
-    pub message: String,
-    pub accepted: &'static str,
+/// A specification that the simulator cannot run.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}: {}; accepted: {}", self.key(), self.message(), self.accepted())]
+pub enum SpecError {
+    /// Reassignments give one partition more than [`REPLICAS_MAX`] different replicas.
+    TooManyReplicas { fault: String },
+    /// The broker setting of this name is 0, so a fetch takes no virtual time.
+    FetchNeverWaits { setting: &'static str },
+    /// Followers can never fetch some record, and a fetch takes no virtual time.
+    RecordTooLarge,
 }
 
-impl std::fmt::Display for SpecError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}: {}; accepted: {}", self.key, self.message, self.accepted)
+impl SpecError {
+    /// Returns the scenario key that causes the error, such as `fault.gc`.
+    pub fn key(&self) -> String {
+        match self {
+            Self::TooManyReplicas { fault } => format!("fault.{fault}"),
+            Self::FetchNeverWaits { setting } => format!("settings.{setting}"),
+            Self::RecordTooLarge => "settings.replica.fetch.max.bytes".to_owned(),
+        }
+    }
+
+    /// Describes the problem, as a phrase that follows the key.
+    pub fn message(&self) -> String {
+        let cause = match self {
+            Self::TooManyReplicas { .. } => {
+                return format!("gives a partition replicas on more than {REPLICAS_MAX} brokers in all");
+            }
+            Self::FetchNeverWaits { .. } => "answers every fetch immediately",
+            Self::RecordTooLarge => "is smaller than a record, which no follower then gets",
+        };
+        format!(
+            "{cause}, and neither the followers' links nor the brokers take any time: fetches would repeat \
+             forever without time passing"
+        )
+    }
+
+    /// Describes the values that would be accepted.
+    pub fn accepted(&self) -> &'static str {
+        match self {
+            Self::TooManyReplicas { .. } => "reassignments to fewer different brokers",
+            Self::FetchNeverWaits { .. } => {
+                "1 or more, or else a latency in [link.follower] or a service.time of the brokers"
+            }
+            Self::RecordTooLarge => {
+                "at least the size of the largest record, or else a latency in [link.follower] or a service.time of \
+                 the brokers"
+            }
+        }
     }
 }
-
-impl std::error::Error for SpecError {}
 
 impl ClusterSpec {
     /// # Errors
@@ -33,21 +68,18 @@ impl ClusterSpec {
                 && partition < self.topics[topic].partitions.len()
                 && self.replicas_ever((topic, partition)).len() > REPLICAS_MAX
             {
-                let message =
-                    format!("gives a partition replicas on more than {REPLICAS_MAX} brokers in all");
-                let accepted = "reassignments to fewer different brokers";
-                return Err(SpecError { key: format!("fault.{}", fault.name), message, accepted });
+                return Err(SpecError::TooManyReplicas { fault: fault.name.clone() });
             }
         }
         // Where neither a follower's link nor the broker takes any time, fetches that bring nothing new
         // must wait, or they would repeat forever without time passing.
         let settings = &self.replication;
-        let key = if settings.replica_fetch_min_bytes == 0 {
-            "replica.fetch.min.bytes"
+        let error = if settings.replica_fetch_min_bytes == 0 {
+            SpecError::FetchNeverWaits { setting: "replica.fetch.min.bytes" }
         } else if settings.replica_fetch_wait_max.is_zero() {
-            "replica.fetch.wait.max.ms"
+            SpecError::FetchNeverWaits { setting: "replica.fetch.wait.max.ms" }
         } else if self.has_records_that_block_followers() {
-            "replica.fetch.max.bytes"
+            SpecError::RecordTooLarge
         } else {
             return Ok(());
         };
@@ -57,26 +89,7 @@ impl ClusterSpec {
         if !links.any(is_free) || !self.brokers.iter().any(|broker| is_zero(&broker.service_time)) {
             return Ok(());
         }
-        let (what, accepted) = if key == "replica.fetch.max.bytes" {
-            (
-                "is smaller than a record, which no follower then gets",
-                "at least the size of the largest record, or else a latency in [link.follower] or a service.time of \
-                 the brokers",
-            )
-        } else {
-            (
-                "answers every fetch immediately",
-                "1 or more, or else a latency in [link.follower] or a service.time of the brokers",
-            )
-        };
-        Err(SpecError {
-            key: format!("settings.{key}"),
-            message: format!(
-                "{what}, and neither the followers' links nor the brokers take any time: fetches would repeat \
-                 forever without time passing"
-            ),
-            accepted,
-        })
+        Err(error)
     }
 
     /// Whether there are records that a follower can never fetch, so that it asks for them again and

@@ -5,16 +5,16 @@ use std::collections::BTreeMap;
 
 /// Steps by time, and at equal times in the order in which they were put down.
 #[derive(Clone, Debug)]
-pub(crate) struct Agenda<S> {
+pub(crate) struct TimerQueue<S> {
     steps: BTreeMap<(SimTime, u64), S>,
     made: u64,
     /// Times of steps that the cluster's queue does not know yet.
     pub(crate) fresh: Vec<SimTime>,
 }
 
-impl<S> Agenda<S> {
+impl<S> TimerQueue<S> {
     pub(crate) fn new() -> Self {
-        Agenda { steps: BTreeMap::new(), made: 0, fresh: Vec::new() }
+        TimerQueue { steps: BTreeMap::new(), made: 0, fresh: Vec::new() }
     }
 
     pub(crate) fn add(&mut self, at: SimTime, step: S) {

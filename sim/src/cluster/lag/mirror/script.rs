@@ -1,8 +1,7 @@
 //! A mirror that goes by a script: what the models do step by step, so that their counterexamples
 //! can be seen here.
 
-use super::millis;
-use super::mirror::{Mirror, Then};
+use super::{millis, Mirror, MirrorEffect};
 use crate::cluster::spec::MirrorStep;
 use crate::engine::SimTime;
 use crate::protocol::Offset;
@@ -16,7 +15,7 @@ impl Mirror {
         now: SimTime,
         high_watermark: Offset,
         end: Offset,
-    ) -> Then {
+    ) -> MirrorEffect {
         match self.try_step(step, now, high_watermark, end) {
             Some(then) => {
                 self.script_steps += 1;
@@ -24,7 +23,7 @@ impl Mirror {
             }
             None => {
                 self.script_steps_skipped += 1;
-                Then::Nothing
+                MirrorEffect::Nothing
             }
         }
     }
@@ -36,9 +35,9 @@ impl Mirror {
         now: SimTime,
         high_watermark: Offset,
         end: Offset,
-    ) -> Option<Then> {
+    ) -> Option<MirrorEffect> {
         match step {
-            MirrorStep::AnswerPoll => self.poll = Some((end, now)),
+            MirrorStep::PollServed => self.poll = Some((end, now)),
             MirrorStep::PollReturns => {
                 let (end, read_at) = self.poll.take()?;
                 self.check_position(end);
@@ -49,7 +48,7 @@ impl Mirror {
                 self.task.acknowledged(offset);
                 self.in_target.add(offset);
                 self.meters.iter_mut().for_each(|meter| meter.replicated(offset, millis(now)));
-                return Some(Then::Append(1, None));
+                return Some(MirrorEffect::Append(1, None));
             }
             MirrorStep::Flush => self.stored = self.task.committable(),
             MirrorStep::Restart { written } => {
@@ -59,10 +58,10 @@ impl Mirror {
                 self.begin(now);
                 if written && !waiting.is_empty() {
                     waiting.iter().for_each(|&offset| self.in_target.add(offset));
-                    return Some(Then::Append(waiting.len() as Offset, None));
+                    return Some(MirrorEffect::Append(waiting.len() as Offset, None));
                 }
             }
-            MirrorStep::AnswerSample => self.sample = Some((end, now)),
+            MirrorStep::SampleServed => self.sample = Some((end, now)),
             MirrorStep::SampleReturns => {
                 let (end, read_at) = self.sample.take()?;
                 self.tell_sampled(Reading { offset: end, at: millis(read_at) }, now);
@@ -72,6 +71,6 @@ impl Mirror {
                 self.recreate(high_watermark);
             }
         }
-        Some(Then::Nothing)
+        Some(MirrorEffect::Nothing)
     }
 }

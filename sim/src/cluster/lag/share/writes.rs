@@ -1,24 +1,14 @@
 //! What goes wrong with writes to the share coordinator.
 
+use crate::cluster::spec::WriteFault;
 use crate::engine::SimDuration;
-
-/// What a fault does to the writes that are sent while it lasts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum WriteFault {
-    /// They are not applied, and the leader learns that they failed.
-    Fails,
-    /// They are applied, but their answers are lost: the leader gives them up as failed.
-    AnswerLost,
-    /// They are under way so much longer, above 0; writes sent after them wait behind them.
-    Late(SimDuration),
-}
 
 /// What becomes of one write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum WriteOutcome {
     Arrives,
     Lost,
-    AnswerLost,
+    ResponseLost,
 }
 
 /// The faults that last at the same time.
@@ -38,12 +28,12 @@ impl WriteFaults {
     }
 
     /// What becomes of a write that is sent now: one that fails has no answer to be lost.
-    pub(crate) fn fate(&self) -> Fate {
+    pub(crate) fn fate(&self) -> WriteOutcome {
         let has = |fault| self.lasting.contains(&fault);
-        match (has(WriteFault::Fails), has(WriteFault::AnswerLost)) {
-            (true, _) => Fate::Lost,
-            (false, true) => Fate::AnswerLost,
-            (false, false) => Fate::Arrives,
+        match (has(WriteFault::Fails), has(WriteFault::ResponseLost)) {
+            (true, _) => WriteOutcome::Lost,
+            (false, true) => WriteOutcome::ResponseLost,
+            (false, false) => WriteOutcome::Arrives,
         }
     }
 
@@ -65,14 +55,14 @@ mod tests {
     fn faults_add_up_and_end_one_by_one() {
         let mut faults = WriteFaults::default();
         let late = WriteFault::Late(SimDuration::from_millis(3));
-        for fault in [WriteFault::AnswerLost, late, late, WriteFault::Fails] {
+        for fault in [WriteFault::ResponseLost, late, late, WriteFault::Fails] {
             faults.set(fault, true);
         }
-        assert_eq!((faults.fate(), faults.extra()), (Fate::Lost, SimDuration::from_millis(6)));
+        assert_eq!((faults.fate(), faults.extra()), (WriteOutcome::Lost, SimDuration::from_millis(6)));
         faults.set(WriteFault::Fails, false);
         faults.set(late, false);
-        assert_eq!((faults.fate(), faults.extra()), (Fate::AnswerLost, SimDuration::from_millis(3)));
-        faults.set(WriteFault::AnswerLost, false);
-        assert_eq!(faults.fate(), Fate::Arrives);
+        assert_eq!((faults.fate(), faults.extra()), (WriteOutcome::ResponseLost, SimDuration::from_millis(3)));
+        faults.set(WriteFault::ResponseLost, false);
+        assert_eq!(faults.fate(), WriteOutcome::Arrives);
     }
 }

@@ -60,7 +60,7 @@ pub struct MirrorSpec {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum MirrorStep {
     /// The source answers a poll: the answer tells its end offset.
-    AnswerPoll,
+    PollServed,
     /// That answer reaches the task; not possible while none is under way.
     PollReturns,
     /// The record of that source offset is in the target, and its callback runs; not possible
@@ -75,7 +75,7 @@ pub enum MirrorStep {
         written: bool,
     },
     /// The source answers a sample of its end offset.
-    AnswerSample,
+    SampleServed,
     /// That answer reaches the rule `end-offsets`; not possible while none is under way.
     SampleReturns,
     /// The source topic is deleted and made again; answers under way are lost.
@@ -159,7 +159,7 @@ pub enum ShareStep {
     /// The oldest write under way is lost, and its leader gives it up.
     WriteLost,
     /// The oldest write under way is applied, but its answer is lost, and its leader gives it up.
-    AnswerLost,
+    ResponseLost,
     /// The share-partition leader fails, and another takes over.
     FailOver,
     /// The log start moves to this offset.
@@ -171,5 +171,16 @@ pub enum ShareStep {
     /// The group coordinator makes the first of its two readings.
     ReadFirst,
     /// It makes the second and answers.
-    Answer,
+    ReadSecond,
+}
+
+/// What a fault does to the writes that are sent while it lasts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WriteFault {
+    /// They are not applied, and the leader learns that they failed.
+    Fails,
+    /// They are applied, but their answers are lost: the leader gives them up as failed.
+    ResponseLost,
+    /// They are under way so much longer, above 0; writes sent after them wait behind them.
+    Late(SimDuration),
 }

@@ -1,11 +1,11 @@
 //! Faults: when they begin and end, and which node or link they strike.
 
-use super::event::Event;
-use super::network::{Envelope, Peer};
-use super::observe::happening::Happening;
-use super::observe::observer::{BrokerChangeKind, Observer};
-use super::spec::{BrokerRef, FaultKind, FaultSpec, PartitionRef, ScriptedStep};
-use super::world::{Cluster, view};
+use crate::cluster::event::Event;
+use crate::cluster::network::{Envelope, Peer};
+use crate::cluster::trace::TraceEvent;
+use crate::cluster::observer::{BrokerChangeKind, Observer};
+use crate::cluster::spec::{BrokerRef, FaultKind, FaultSpec, PartitionRef, ScriptedStep};
+use super::{Cluster, view};
 use crate::engine::{Distribution, Scheduler, SimDuration, SimTime, Stream, Streams};
 use crate::history::HistoryEvent;
 use crate::protocol::Offset;
@@ -252,8 +252,8 @@ impl Cluster {
         let is_elected = self
             .controller(observer, |node, cx| node.administer(cx, |own| own.prefer_leader(partition, broker)));
         if !is_elected && self.environment.monitor.is_traced {
-            let refused = Happening::ElectionRefused { partition: partition.index(), candidate };
-            observer.happened(self.environment.scheduler.now(), &refused);
+            let refused = TraceEvent::ElectionRefused { partition: partition.index(), candidate };
+            observer.traced(self.environment.scheduler.now(), &refused);
         }
         is_elected
     }

@@ -7,7 +7,7 @@ mod lag;
 
 use std::fmt;
 
-use crate::cluster::measure::summary::RunSummary;
+use crate::cluster::summary::RunSummary;
 use crate::engine::SimTime;
 use crate::history::LatencyQuantiles;
 use crate::protocol::ProduceError;
@@ -174,7 +174,7 @@ impl Metric {
 
     /// Whether its value can only grow as a run goes on: true of counts, of sums of time and of
     /// the largest of something.
-    pub fn only_grows(&self) -> bool {
+    pub fn is_monotonic(&self) -> bool {
         let is_quantile = self.name.starts_with("produce_latency_") && self.name != "produce_latency_max_ms";
         let is_lag =
             self.name.contains("_lag") && (self.name.ends_with("_last") || self.name.ends_with("_min"));
@@ -380,7 +380,7 @@ const GENERAL: &[Metric] = {
             "Records that a consumer had read and that are not in the final log."),
         metric("records_missed", Count, P::CONSUMED, |s| count(s.history.reads.missed),
             "Records that a consumer skipped after its offset became invalid."),
-        metric("consumer_offsets_back", Count, P::CONSUMED, |s| count(s.consumers.went_back),
+        metric("consumer_offsets_back", Count, P::CONSUMED, |s| count(s.consumers.rewinds),
             "Times a consumer had to continue at an earlier offset."),
         metric("consumer_lag_max", Count, P::CONSUMED, |s| Some(MetricValue::Count(s.consumers.lag_max)),
             "Largest lag of a consumer in a partition: committed records that it had not read yet (`records-lag-max`)."),
@@ -426,7 +426,7 @@ mod tests {
     #[test]
     fn most_numbers_only_grow() {
         let others: Vec<&str> =
-            METRICS.iter().filter(|metric| !metric.only_grows()).map(|metric| metric.name).collect();
+            METRICS.iter().filter(|metric| !metric.is_monotonic()).map(|metric| metric.name).collect();
         let wanted = [
             "isr_shrink_first_ms",
             "recovery_ms",

@@ -1,8 +1,7 @@
 //! A share group that goes by a script: what the models do step by step, so that their
 //! counterexamples can be seen here.
 
-use super::millis;
-use super::share::{ACCEPT, REJECT, RELEASE, ShareGroup};
+use super::{millis, ACCEPT, REJECT, RELEASE, ShareGroup};
 use crate::cluster::spec::ShareStep;
 use crate::engine::SimTime;
 use crate::protocol::Offset;
@@ -42,7 +41,7 @@ impl ShareGroup {
             }
             ShareStep::WriteArrives => self.end_write(true, true),
             ShareStep::WriteLost => self.end_write(false, false),
-            ShareStep::AnswerLost => self.end_write(true, false),
+            ShareStep::ResponseLost => self.end_write(true, false),
             ShareStep::FailOver => {
                 self.take_over();
                 Some(())
@@ -64,7 +63,7 @@ impl ShareGroup {
                 self.read_first(now, end);
                 Some(())
             }
-            ShareStep::Answer => self.answer(now, end).then_some(()),
+            ShareStep::ReadSecond => self.answer(now, end).then_some(()),
         }
     }
 

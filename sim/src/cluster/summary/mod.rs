@@ -1,6 +1,11 @@
 //! What a run comes to, in numbers.
 
-use crate::cluster::lag::summary::LagSummary;
+mod lag;
+
+pub use lag::{LagCounts, LagSummary, ShareCounts};
+
+
+use super::properties::PropertyHistory;
 use crate::engine::SimTime;
 use crate::history::Findings;
 use crate::protocol::ProduceError;
@@ -12,7 +17,7 @@ pub struct RunSummary {
     /// The outcomes of records, the waits of clients and the violated properties.
     pub history: Findings,
     /// By partition; empty unless the run judges claims.
-    pub claims: Vec<crate::cluster::monitor::claims::Claims>,
+    pub properties: Vec<PropertyHistory>,
     /// Virtual time that the run covered, nanoseconds.
     pub duration_ns: u64,
     /// Events handled.
@@ -185,7 +190,7 @@ impl RunSummary {
     }
 
     /// The same summary as if the topic's timestamps were all; for metrics of one topic.
-    pub fn narrowed_to(&self, topic: usize) -> RunSummary {
+    pub fn for_topic(&self, topic: usize) -> RunSummary {
         let timestamps = self.topic_timestamps.get(topic).copied().unwrap_or_default();
         RunSummary { timestamps, ..self.clone() }
     }
@@ -217,7 +222,7 @@ pub struct Exercised {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct ConsumerStats {
     /// Times a consumer had to go on at an earlier offset.
-    pub went_back: u64,
+    pub rewinds: u64,
     /// The most committed records that a consumer found unread.
     pub lag_max: i64,
     /// The longest time without records though there were new ones, nanoseconds.

@@ -1,7 +1,7 @@
 //! Everything that happens in a run, one step finer than its events: what an observer is told
-//! that asks for it with [`Observer::wants_happenings`](crate::cluster::Observer::wants_happenings).
+//! that asks for it with [`Observer::wants_trace`](crate::cluster::Observer::wants_trace).
 //!
-//! An event of the queue is first told of as [`Happening::Handled`]; what comes of it follows, at
+//! An event of the queue is first told of as [`TraceEvent::Handled`]; what comes of it follows, at
 //! the same time, in the order in which it comes about.
 
 use crate::cluster::event::EventKind;
@@ -20,7 +20,7 @@ pub fn virtual_ms(clock: TimeMs) -> Option<TimeMs> {
 
 /// One thing that happens.
 #[derive(Clone, Debug)]
-pub enum Happening<'a> {
+pub enum TraceEvent<'a> {
     /// An event is about to be handled: one of [`EVENT_KINDS`].
     Handled {
         /// Its kind.
@@ -29,7 +29,7 @@ pub enum Happening<'a> {
         subject: Subject<'a>,
     },
     /// An event came while its broker was in a pause: it is handled when that ends.
-    PutAside {
+    Deferred {
         /// The event's kind.
         kind: &'static str,
         /// Whom it is about.
@@ -56,7 +56,7 @@ pub enum Happening<'a> {
     /// The broker finds that the connection was closed before it got to a request: it does nothing.
     RequestDropped(RequestView),
     /// The broker sends its answer to a request.
-    RequestAnswered {
+    ProduceResponseSent {
         /// The request, with the error that it is answered with.
         request: RequestView,
         /// When the answer reaches the producer; none: nobody waits for it.
@@ -112,7 +112,7 @@ pub enum Happening<'a> {
         deadline: SimTime,
     },
     /// A leader sends its answer to a fetch.
-    FetchAnswered {
+    FetchResponseSent {
         /// The fetch.
         fetch: FetchView<'a>,
         /// Bytes of records in it.
@@ -147,7 +147,7 @@ pub enum Happening<'a> {
         to: Offset,
     },
     /// The ISR check looked at a follower in the ISR.
-    Judged {
+    FollowerChecked {
         /// Which partition, through all topics.
         partition: usize,
         /// The leader's broker.

@@ -1,10 +1,13 @@
 //! A share group at work on one partition: members, leader, share coordinator, group coordinator.
 
-use super::agenda::Agenda;
-use super::summary::ShareCounts;
-use super::writes::{Fate, WriteFault, WriteFaults};
+mod script;
+mod writes;
+
+use self::writes::{WriteFaults, WriteOutcome};
+use super::timer_queue::TimerQueue;
 use super::{is_each, millis};
-use crate::cluster::spec::{FirstReading, ShareGroupSpec, ShareStep};
+use crate::cluster::spec::{FirstReading, ShareGroupSpec, ShareStep, WriteFault};
+use crate::cluster::summary::ShareCounts;
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::Offset;
 use crate::protocol::share::{
@@ -18,7 +21,7 @@ use std::collections::VecDeque;
 pub(crate) enum Step {
     Fetch { member: MemberId },
     Acknowledge { member: MemberId, range: OffsetRange, first_delivery: bool },
-    WriteArrives { write: StateWrite, fate: Fate },
+    WriteArrives { write: StateWrite, fate: WriteOutcome },
     WriteAnswered { write: StateWrite, error: Option<PersisterError> },
     Locks,
     FirstReading,
@@ -52,13 +55,13 @@ impl Step {
                 ShareStep::LockExpires(_) => "scripted-lock-timeout",
                 ShareStep::WriteArrives => "scripted-write-arrives",
                 ShareStep::WriteLost => "scripted-write-lost",
-                ShareStep::AnswerLost => "scripted-answer-lost",
+                ShareStep::ResponseLost => "scripted-answer-lost",
                 ShareStep::FailOver => "scripted-fail-over",
                 ShareStep::MoveLogStart(_) => "scripted-log-start-moves",
                 ShareStep::Alter(_) => "scripted-offset-altered",
                 ShareStep::ReadAgain => "scripted-state-read-again",
                 ShareStep::ReadFirst => "scripted-first-reading",
-                ShareStep::Answer => "scripted-second-reading",
+                ShareStep::ReadSecond => "scripted-second-reading",
             },
             Step::Watch => "lag-looked-at",
         }
@@ -86,7 +89,7 @@ pub(crate) struct ShareGroup {
     pub(crate) spec: ShareGroupSpec,
     /// Number of the partition through all topics.
     pub(crate) partition: usize,
-    pub(crate) agenda: Agenda<Step>,
+    pub(crate) agenda: TimerQueue<Step>,
     pub(crate) leader: SharePartition,
     leader_epoch: i32,
     /// The broker that leads the partition, and which process of it.
@@ -129,7 +132,7 @@ impl ShareGroup {
         let mut group = ShareGroup {
             spec: spec.clone(),
             partition,
-            agenda: Agenda::new(),
+            agenda: TimerQueue::new(),
             leader: SharePartition::new(spec.settings, 0),
             leader_epoch: -1,
             led_by: (broker, 0),
@@ -219,9 +222,9 @@ impl ShareGroup {
             }
             Step::WriteArrives { write, fate } => {
                 let error = match fate {
-                    Fate::Lost => Some(PersisterError::CoordinatorNotAvailable),
-                    Fate::Arrives => self.apply(&write),
-                    Fate::AnswerLost => self.apply(&write).or(Some(PersisterError::CoordinatorNotAvailable)),
+                    WriteOutcome::Lost => Some(PersisterError::CoordinatorNotAvailable),
+                    WriteOutcome::Arrives => self.apply(&write),
+                    WriteOutcome::ResponseLost => self.apply(&write).or(Some(PersisterError::CoordinatorNotAvailable)),
                 };
                 self.agenda.add(now + self.spec.write_latency, Step::WriteAnswered { write, error });
             }
@@ -381,7 +384,7 @@ impl ShareGroup {
             return;
         }
         let (fate, extra) = (self.faults.fate(), self.faults.extra());
-        self.counts.writes_failed += u64::from(fate != Fate::Arrives);
+        self.counts.writes_failed += u64::from(fate != WriteOutcome::Arrives);
         self.counts.writes_late += u64::from(!extra.is_zero());
         // No write overtakes another.
         let arrives = self.last_arrival.max(now + self.spec.write_latency + extra);

@@ -1,15 +1,18 @@
 //! The cluster: it pops an event and hands it to one node.
 
-use super::environment::{Environment, NodeEffects};
-use super::event::{Event, EventKind, NodeId};
-use super::fault::Fault;
-use super::lag::LagActors;
-use super::measure::summary::RunSummary;
-use super::monitor::View;
-use super::network::{Envelope, Peer};
-use super::observe::observer::Observer;
-use super::producer::{Producer, ProducerContext};
-use super::spec::ClusterSpec;
+mod build;
+mod fault;
+mod trace;
+
+use self::fault::Fault;
+use crate::cluster::environment::{Environment, NodeEffects};
+use crate::cluster::event::{Event, EventKind, NodeId};
+use crate::cluster::lag::LagActors;
+use crate::cluster::summary::RunSummary;
+use crate::cluster::network::{Envelope, Peer};
+use crate::cluster::observer::Observer;
+use crate::cluster::producer::{Producer, ProducerContext};
+use crate::cluster::spec::ClusterSpec;
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::controller::BrokerId;
 use crate::protocol::node::{Arena, Body, Broker, Config, Consumer, Context, ControllerNode, Timer};
@@ -17,16 +20,16 @@ use crate::protocol::node::{Arena, Body, Broker, Config, Consumer, Context, Cont
 /// A cluster that is built from a specification and a seed, and runs once. A clone continues as the original does.
 #[derive(Clone)]
 pub(crate) struct Cluster {
-    pub(super) spec: ClusterSpec,
-    pub(super) config: Config,
-    pub(super) arena: Arena,
-    pub(super) brokers: Vec<Broker>,
-    pub(super) controller: ControllerNode,
-    pub(super) producers: Vec<Producer>,
-    pub(super) consumers: Vec<Consumer>,
-    pub(super) lag: LagActors,
-    pub(super) faults: Vec<Fault>,
-    pub(super) environment: Environment,
+    spec: ClusterSpec,
+    config: Config,
+    arena: Arena,
+    brokers: Vec<Broker>,
+    controller: ControllerNode,
+    producers: Vec<Producer>,
+    consumers: Vec<Consumer>,
+    lag: LagActors,
+    faults: Vec<Fault>,
+    environment: Environment,
 }
 
 /// How a run is done.
@@ -43,8 +46,30 @@ pub enum RunEnd {
     Finished,
     /// It was told to stop before.
     Interrupted,
-    /// More waits for brokers than fits into memory: when and where, and what would be accepted.
-    Overloaded(String),
+    /// It stopped because the backlog would exhaust memory.
+    Overloaded(Overload),
+}
+
+/// Too many requests and events are waiting for the run to continue.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "at {at} more than {BACKLOG_MAX} requests and events wait, most of them {node}; accepted: a lower rate, fewer \
+     producers, larger batches, shorter faults, or acks=1 or all in place of 0"
+)]
+pub struct Overload {
+    pub at: SimTime,
+    pub node: OverloadedNode,
+}
+
+/// The node with the largest backlog.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum OverloadedNode {
+    #[error("for broker {0}")]
+    Broker(i32),
+    #[error("for paused broker {0}")]
+    PausedBroker(i32),
+    #[error("in producer {0}")]
+    Producer(String),
 }
 
 /// Events, or samples of a partition, between cancellation checks.
@@ -52,7 +77,7 @@ const WORK_PER_CHECK: u64 = 1 << 15;
 /// The most requests and events that may wait. Each takes up to 400 bytes.
 const BACKLOG_MAX: usize = 2_500_000;
 
-/// Borrows the fields of a [`View`], so that the monitor stays mutable.
+/// Borrows the fields of a [`View`](crate::cluster::monitor::View), so that the monitor stays mutable.
 macro_rules! view {
     ($cluster:expr) => {
         &$crate::cluster::monitor::View {
@@ -64,7 +89,7 @@ macro_rules! view {
         }
     };
 }
-pub(super) use view;
+use view;
 
 impl Cluster {
     /// See [`crate::Simulation::run`].
@@ -86,7 +111,7 @@ impl Cluster {
             {
                 let (now, stats) = (self.environment.scheduler.now(), &mut self.environment.monitor.stats);
                 (stats.events, work) = (stats.events + 1, work + 1);
-                observer.event(now, stats.events);
+                observer.event_started(now, stats.events);
                 self.dispatch(event, observer);
                 now
             } else if let Some(at) = next_sample.filter(|&at| at <= end && at != SimTime::MAX) {
@@ -113,7 +138,7 @@ impl Cluster {
     }
 
     /// Handles an event, or defers it while its broker is paused.
-    pub(super) fn dispatch(&mut self, event: Event, observer: &mut dyn Observer) {
+    fn dispatch(&mut self, event: Event, observer: &mut dyn Observer) {
         let Environment { scheduler, machines, network, monitor, .. } = &mut self.environment;
         let (now, kind) = (scheduler.now(), EventKind::of(event, network));
         if let Event::IsrCheck(broker) = event
@@ -123,14 +148,7 @@ impl Cluster {
         }
         let paused = event.process(network).filter(|&broker| machines[broker].is_paused());
         if monitor.is_traced {
-            let view: &View<'_> = view!(self);
-            self.environment.monitor.trace_event(
-                event,
-                paused,
-                (view, &self.producers, &self.lag),
-                now,
-                observer,
-            );
+            self.trace_event(event, paused, observer);
         }
         if let Some(broker) = paused {
             return self.environment.machines[broker].defer(event);
@@ -167,7 +185,7 @@ impl Cluster {
     }
 
     /// Delivers the notifications of the last handler, and lets the monitor look at what has changed.
-    pub(super) fn settle(&mut self, observer: &mut dyn Observer) {
+    fn settle(&mut self, observer: &mut dyn Observer) {
         while let Some(envelope) = self.environment.notifications.pop_front() {
             let Environment { machines, network, .. } = &mut self.environment;
             let machine = &mut machines[network.link(envelope.connection).broker];
@@ -181,7 +199,7 @@ impl Cluster {
         self.environment.monitor.flush(view!(self), self.environment.scheduler.now(), observer);
     }
 
-    pub(super) fn deliver(&mut self, envelope: Envelope, observer: &mut dyn Observer) {
+    fn deliver(&mut self, envelope: Envelope, observer: &mut dyn Observer) {
         let Envelope { connection, is_request, message } = envelope;
         let (link, now) = (self.environment.network.link(connection), self.environment.scheduler.now());
         match (link.peer, is_request, link.broker) {
@@ -201,7 +219,7 @@ impl Cluster {
     }
 
     /// Calls a handler of a broker.
-    pub(super) fn broker<T>(
+    fn broker<T>(
         &mut self,
         id: BrokerId,
         observer: &mut dyn Observer,
@@ -218,7 +236,7 @@ impl Cluster {
         effects.call(arena, |cx| handler(&mut brokers[id], cx))
     }
 
-    pub(super) fn controller<T>(
+    fn controller<T>(
         &mut self,
         observer: &mut dyn Observer,
         handler: impl FnOnce(&mut ControllerNode, &mut Context<'_>) -> T,
@@ -241,7 +259,7 @@ impl Cluster {
         effects.call(arena, |cx| handler(&mut consumers[id as usize], cx));
     }
 
-    pub(super) fn producer(
+    fn producer(
         &mut self,
         id: u32,
         observer: &mut dyn Observer,
@@ -263,8 +281,7 @@ impl Cluster {
         self.lag.schedule(&mut self.environment.scheduler);
     }
 
-    /// If too much waits: when and where, and what would be accepted.
-    fn overload(&self, now: SimTime) -> Option<String> {
+    fn overload(&self, now: SimTime) -> Option<Overload> {
         let machines = &self.environment.machines;
         let brokers = self
             .brokers
@@ -276,16 +293,11 @@ impl Cluster {
             return None;
         }
         let (index, _) = counts.enumerate().max_by_key(|&(_, count)| count)?;
-        let place = match machines.get(index) {
-            Some(machine) if machine.is_paused() => {
-                format!("for paused broker {}", self.spec.brokers[index].id)
-            }
-            Some(_) => format!("for broker {}", self.spec.brokers[index].id),
-            None => format!("in producer {}", self.spec.producers[index - machines.len()].name),
+        let node = match machines.get(index) {
+            Some(machine) if machine.is_paused() => OverloadedNode::PausedBroker(self.spec.brokers[index].id),
+            Some(_) => OverloadedNode::Broker(self.spec.brokers[index].id),
+            None => OverloadedNode::Producer(self.spec.producers[index - machines.len()].name.clone()),
         };
-        Some(format!(
-            "at {now} more than {BACKLOG_MAX} requests and events wait, most of them {place}; accepted: a lower rate, fewer \
-             producers, larger batches, shorter faults, or acks=1 or all in place of 0"
-        ))
+        Some(Overload { at: now, node })
     }
 }

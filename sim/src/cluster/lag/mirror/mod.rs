@@ -1,7 +1,10 @@
 //! A source task of MirrorMaker 2 at work, and the four rules that watch it.
 
-use super::agenda::Agenda;
-use super::target::Target;
+mod script;
+mod target;
+
+use super::timer_queue::TimerQueue;
+use self::target::Target;
 use super::{is_each, millis};
 use crate::cluster::spec::{MirrorSpec, MirrorStep};
 use crate::engine::{SimDuration, SimTime};
@@ -74,12 +77,12 @@ impl Step {
             Step::Restart => "restart",
             Step::Recreate => "source-recreated",
             Step::Scripted(step) => match step {
-                MirrorStep::AnswerPoll => "scripted-poll-answered",
+                MirrorStep::PollServed => "scripted-poll-answered",
                 MirrorStep::PollReturns => "scripted-poll-returns",
                 MirrorStep::Callback(_) => "scripted-producer-callback",
                 MirrorStep::Flush => "scripted-offset-flush",
                 MirrorStep::Restart { .. } => "scripted-restart",
-                MirrorStep::AnswerSample => "scripted-end-offset-read",
+                MirrorStep::SampleServed => "scripted-end-offset-read",
                 MirrorStep::SampleReturns => "scripted-end-offset-returns",
                 MirrorStep::Recreate => "scripted-source-recreated",
             },
@@ -95,7 +98,7 @@ pub(crate) struct Mirror {
     /// Numbers of the partitions through all topics.
     pub(crate) source: usize,
     pub(crate) target: usize,
-    pub(crate) agenda: Agenda<Step>,
+    pub(crate) agenda: TimerQueue<Step>,
     pub(crate) task: SourceTask,
     /// Which start of the task this is; what belongs to an earlier one is ignored.
     life: u32,
@@ -117,7 +120,7 @@ pub(crate) struct Mirror {
 }
 
 /// What the cluster is to do after a step.
-pub(crate) enum Then {
+pub(crate) enum MirrorEffect {
     /// Nothing.
     Nothing,
     /// This number of records is appended to the target; a write is then acknowledged.
@@ -133,7 +136,7 @@ impl Mirror {
             spec: spec.clone(),
             source,
             target,
-            agenda: Agenda::new(),
+            agenda: TimerQueue::new(),
             task: SourceTask::start(None, 0),
             life: 0,
             stored: None,
@@ -222,7 +225,7 @@ impl Mirror {
 
     /// Of the records that were below the end offset that a rule goes by when it was read, those
     /// that are still to be replicated; none: it knows no end offset of the topic that is there.
-    pub(crate) fn truth_then(&self, rule: usize) -> Option<Offset> {
+    pub(crate) fn truth_at_read(&self, rule: usize) -> Option<Offset> {
         let leo = self.meters[rule].state().leo.filter(|_| self.of_this_topic[rule])?;
         // `last-polled` takes the last record's own offset: nothing else was below the end.
         let past = Offset::from(LagRule::ALL[rule] == LagRule::LastPolled);
@@ -250,8 +253,8 @@ impl Mirror {
     }
 
     /// Takes the next step; `high_watermark` is the source's.
-    pub(crate) fn step(&mut self, now: SimTime, high_watermark: Offset) -> Then {
-        let Some(step) = self.agenda.next() else { return Then::Nothing };
+    pub(crate) fn step(&mut self, now: SimTime, high_watermark: Offset) -> MirrorEffect {
+        let Some(step) = self.agenda.next() else { return MirrorEffect::Nothing };
         let end = self.end_of(high_watermark);
         let spec = &self.spec;
         let (source_latency, target_latency) = (spec.source_latency, spec.target_latency);
@@ -267,7 +270,7 @@ impl Mirror {
                 if base == self.base {
                     self.in_target.below = self.in_target.below.max(to);
                 }
-                return Then::Append(self.records_below(to) - self.records_below(from), Some(write));
+                return MirrorEffect::Append(self.records_below(to) - self.records_below(from), Some(write));
             }
             Step::Written { write: Write { life, from, to, .. }, .. } => {
                 self.agenda.add(now + target_latency, Step::Callback { life, from, to });
@@ -296,14 +299,14 @@ impl Mirror {
             Step::Restart => self.start(now),
             Step::Recreate => self.recreate(high_watermark),
             Step::Scripted(step) => return self.scripted(step, now, high_watermark, end),
-            Step::Watch => return Then::Watch,
+            Step::Watch => return MirrorEffect::Watch,
             // Of an earlier life of the task.
             Step::PollArrives { .. }
             | Step::PollReturns { .. }
             | Step::Callback { .. }
             | Step::Flush { .. } => {}
         }
-        Then::Nothing
+        MirrorEffect::Nothing
     }
 
     /// The source's log is another one from this offset of the simulator on: its leader was not in the ISR.

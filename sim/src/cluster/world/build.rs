@@ -1,20 +1,20 @@
 //! From the specification to a cluster that has run for long without a failure.
 
-use super::environment::{Environment, NodeEffects};
-use super::event::{Event, NodeId};
+use crate::cluster::environment::{Environment, NodeEffects};
+use crate::cluster::event::{Event, NodeId};
 use super::fault::Fault;
-use super::lag::LagActors;
-use super::machine::Machine;
-use super::monitor::Monitor;
-use super::network::{Network, Peer};
-use super::observe::observer::{NoObserver, Observer};
-use super::producer::Producer;
-use super::spec::validate::SpecError;
-use super::spec::{ClusterSpec, EarlierTerms, FaultKind, PartitionSpec, PartitionStart, REPLICAS_MAX};
-use super::timestamps::Timestamps;
-use super::world::{Cluster, view};
+use crate::cluster::lag::LagActors;
+use crate::cluster::machine::Machine;
+use crate::cluster::monitor::Monitor;
+use crate::cluster::network::{Network, Peer};
+use crate::cluster::observer::{NoObserver, Observer};
+use crate::cluster::producer::Producer;
+use crate::cluster::spec::SpecError;
+use crate::cluster::spec::{ClusterSpec, EarlierTerms, FaultKind, PartitionSpec, PartitionStart, REPLICAS_MAX};
+use crate::cluster::timestamps::Timestamps;
+use super::{Cluster, view};
 use crate::engine::{Distribution, Scheduler, SimDuration, SimTime, Streams};
-use crate::history::{HistoryEvent, PartitionPromises, ProducerPromises, Promises};
+use crate::history::{HistoryEvent, PartitionInfo, ProducerInfo, CheckerConfig};
 use crate::protocol::client::{Leader, Leaders};
 use crate::protocol::controller::kraft::{
     BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerSettings, TopicSettings,
@@ -79,7 +79,7 @@ impl Cluster {
         let producers: Vec<_> = (0..)
             .zip(&spec.producers)
             .map(|(id, own)| {
-                let (link, topic) = (network.first_link(id as usize), spec.partitions_of(own.topic));
+                let (link, topic) = (network.first_link(id as usize), spec.partitions_written_by(own));
                 Producer::new(own, (id, link), topic, (config.brokers, arena.metadata.newest()), &streams)
             })
             .collect();
@@ -95,7 +95,7 @@ impl Cluster {
                 .iter()
                 .map(|broker| Machine::new(broker, check_period, &streams))
                 .collect(),
-            monitor: Monitor::new(spec, &config, &brokers, &producers),
+            monitor: Monitor::new(spec, &config, &brokers),
             races: streams.stream("controller", "races"),
             timestamps: Timestamps::new(spec),
             notifications: Default::default(),
@@ -138,10 +138,7 @@ impl Cluster {
         }
         (0..self.producers.len() as u32).for_each(|id| self.producer(id, observer, Producer::start));
         for (id, own) in (0..).zip(&spec.consumers) {
-            let topic = spec.partitions_of(own.topic);
-            let partitions = own
-                .partition
-                .map_or(topic.clone(), |number| topic.start + number as u32..topic.start + number as u32 + 1);
+            let partitions = spec.select_partitions(own.topic, own.partition);
             let leaders =
                 partitions.clone().map(|partition| view!(self).replica(PartitionIndex(partition), 0));
             let logs: Vec<_> = leaders.map(|leader| (leader.term(), leader.log().high_watermark)).collect();
@@ -177,14 +174,14 @@ impl Cluster {
     }
 
     /// The settings that decide what Kafka promises.
-    pub(crate) fn promises(&self) -> Promises {
+    pub(crate) fn promises(&self) -> CheckerConfig {
         let spec = &self.spec;
-        let partitions = self.config.partitions.iter().map(|own| PartitionPromises {
+        let partitions = self.config.partitions.iter().map(|own| PartitionInfo {
             brokers: own.hosts.iter().map(|host| spec.brokers[host.broker].id).collect(),
             min_insync_replicas: own.leader.min_insync_replicas,
         });
-        let producers = self.producers.iter().zip(&spec.producers).map(|(producer, own)| ProducerPromises {
-            partitions: producer.partitions(),
+        let producers = spec.producers.iter().map(|own| ProducerInfo {
+            partitions: spec.partitions_written_by(own),
             acks: own.settings.acks,
             is_idempotent: own.settings.enable_idempotence,
             linger: own.settings.linger,
@@ -198,7 +195,7 @@ impl Cluster {
         let fetch = self.config.settings.request_timeout;
         let timeouts = [self.config.settings.session_timeout, spec.replication.replica_lag_time_max, fetch];
         let quiet_time = requests.chain(delays).chain(timeouts).max().unwrap_or_default() * 2;
-        Promises {
+        CheckerConfig {
             duration: spec.duration,
             quiet_time,
             partitions: partitions.collect(),

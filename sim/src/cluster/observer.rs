@@ -1,6 +1,6 @@
 //! Who is told what happens in a run.
 
-use crate::cluster::observe::happening::Happening;
+use crate::cluster::trace::TraceEvent;
 use crate::cluster::spec::REPLICAS_MAX;
 use crate::engine::{SimDuration, SimTime};
 use crate::history::{HistoryChecker, HistoryEvent};
@@ -26,7 +26,7 @@ pub trait Observer {
     }
 
     /// A broker begins or ceases to act as a partition's leader.
-    fn believes(&mut self, belief: &Belief) {
+    fn role_changed(&mut self, belief: &LocalRoleChange) {
         let _ = belief;
     }
 
@@ -90,7 +90,7 @@ pub trait Observer {
 
     /// The leader has checked the timestamps of a batch on a topic with a policy for them, and
     /// appended or rejected it.
-    fn stamped(&mut self, batch: &StampedBatch<'_>) {
+    fn timestamps_checked(&mut self, batch: &TimestampCheck<'_>) {
         let _ = batch;
     }
 
@@ -101,7 +101,7 @@ pub trait Observer {
 
     /// An event is next, the `number`th of the run, from 1.
     #[inline]
-    fn event(&mut self, at: SimTime, number: u64) {
+    fn event_started(&mut self, at: SimTime, number: u64) {
         let _ = (at, number);
     }
 
@@ -112,15 +112,15 @@ pub trait Observer {
         true
     }
 
-    /// Whether [`Observer::happened`] is to be called. The answer must always be the same.
+    /// Whether [`Observer::traced`] is to be called. The answer must always be the same.
     #[inline]
-    fn wants_happenings(&self) -> bool {
+    fn wants_trace(&self) -> bool {
         false
     }
 
     /// Something happened, finer than all of the above.
     #[inline]
-    fn happened(&mut self, at: SimTime, happening: &Happening<'_>) {
+    fn traced(&mut self, at: SimTime, happening: &TraceEvent<'_>) {
         let _ = (at, happening);
     }
 }
@@ -155,14 +155,14 @@ impl Observer for Tee<'_> {
         self.observer.wants_idle_steps()
     }
 
-    fn wants_happenings(&self) -> bool {
-        self.observer.wants_happenings()
+    fn wants_trace(&self) -> bool {
+        self.observer.wants_trace()
     }
 
     forward! {
         isr_changed(change: &IsrChange);
         leader_changed(change: &LeaderChange);
-        believes(belief: &Belief);
+        role_changed(belief: &LocalRoleChange);
         broker_changed(change: &BrokerChange);
         checkpointed(broker: i32);
         isr_refused(at: SimTime, partition: usize, leader: i32, error: ControllerError);
@@ -173,10 +173,10 @@ impl Observer for Tee<'_> {
         lag_sampled(sample: &LagSample<'_>);
         produce_error(at: SimTime, partition: usize, kind: &'static str, age_ns: u64);
         produce_failed(at: SimTime, partition: usize, latency_ns: u64);
-        stamped(batch: &StampedBatch<'_>);
+        timestamps_checked(batch: &TimestampCheck<'_>);
         fault(at: SimTime, fault: usize, started: bool);
-        event(at: SimTime, number: u64);
-        happened(at: SimTime, happening: &Happening<'_>);
+        event_started(at: SimTime, number: u64);
+        traced(at: SimTime, happening: &TraceEvent<'_>);
     }
 }
 
@@ -198,7 +198,7 @@ pub struct LeaderChange {
 /// A broker takes itself for a partition's leader, or no longer does. Two brokers may do so at the
 /// same time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Belief {
+pub struct LocalRoleChange {
     pub at: SimTime,
     pub partition: usize,
     pub broker: i32,
@@ -301,7 +301,7 @@ pub enum LagParts<'a> {
         lro: Option<Offset>,
         /// Of the records that were in the source when that end offset was read, those that are
         /// still to be replicated; none: it was not read of the topic that is there now.
-        truth_then: Option<i64>,
+        truth_at_read: Option<i64>,
     },
     /// Of a share group.
     Share {
@@ -484,7 +484,7 @@ pub struct ReplicaSample {
 
 /// A batch whose timestamps were checked.
 #[derive(Clone, Copy, Debug)]
-pub struct StampedBatch<'a> {
+pub struct TimestampCheck<'a> {
     /// When.
     pub at: SimTime,
     /// Which partition.
@@ -494,7 +494,7 @@ pub struct StampedBatch<'a> {
     /// What the leader's clock read.
     pub broker_clock: TimeMs,
     /// When its first record was made.
-    pub first_made: SimTime,
+    pub first_created: SimTime,
     /// Time from one record to the next.
     pub spacing: SimDuration,
     /// The batch as sent.

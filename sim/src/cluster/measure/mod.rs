@@ -1,4 +1,0 @@
-//! The numbers of a run.
-
-pub mod metric;
-pub mod summary;

@@ -1,4 +1,0 @@
-//! The interface of an observer, and the events of a trace.
-
-pub mod happening;
-pub mod observer;

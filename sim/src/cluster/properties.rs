@@ -1,0 +1,140 @@
+//! The properties of the KIP-966 model, evaluated on a simulated partition.
+//!
+//! A saved counterexample uses them to check that the simulator reaches the same violation as the model.
+
+use crate::cluster::spec::REPLICAS_MAX;
+use crate::engine::SimTime;
+use crate::protocol::{History, Offset, PartitionLeader, ReplicaSet, TermId};
+
+type IsViolated = fn(&PartitionState<'_>) -> bool;
+
+const PROPERTIES: [(&str, IsViolated); 11] = [
+    ("weak-isr", |all| all.leaders().any(|(own, leader)| all.any_lacks(leader.isr(), own.committed()))),
+    ("strong-isr", |all| all.isr_is_incomplete()),
+    ("valid-high-watermark", |all| all.isr_is_incomplete()),
+    ("no-divergence", |all| all.diverge()),
+    ("log-match", |all| all.diverge()),
+    ("committed-is-forever", |all| all.any_incomplete(all.true_leader)),
+    ("read-consistent", |all| all.any_incomplete(all.true_leader)),
+    ("leader-complete", |all| all.any_incomplete(all.elected)),
+    ("candidates-complete", |all| all.any_incomplete(all.candidates)),
+    ("not-lost-globally", |all| {
+        all.committed.iter().any(|&record| all.replicas.iter().all(|own| all.lacks(own, record)))
+    }),
+    ("quorum-superset", |all| {
+        let mut leaders = all.true_leader.iter().filter_map(|slot| all.replicas[slot].leader);
+        leaders.any(|leader| !all.isr.is_subset_of(leader.maximal_isr()))
+    }),
+];
+
+/// A log up to an end offset. It stands for the last record below that offset.
+type Prefix = (TermId, Offset);
+
+/// The properties that a partition violated at each sampling time.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct PropertyHistory {
+    /// The last committed record of each term.
+    committed: Vec<Prefix>,
+    changes: Vec<(SimTime, Vec<&'static str>)>,
+}
+
+impl PropertyHistory {
+    /// The names of the properties, followed by `nothing` for "none is violated".
+    pub const NAMES: [&str; PROPERTIES.len() + 1] = {
+        let mut names = ["nothing"; PROPERTIES.len() + 1];
+        let mut index = 0;
+        while index < PROPERTIES.len() {
+            names[index] = PROPERTIES[index].0;
+            index += 1;
+        }
+        names
+    };
+
+    /// Returns the names of the properties that were violated at the last sampling time up to `at`.
+    pub fn violated_at(&self, at: SimTime) -> &[&'static str] {
+        self.changes.iter().rfind(|change| change.0 <= at).map_or(&[], |change| &change.1)
+    }
+
+    /// Evaluates every property at a sampling time.
+    pub(super) fn record(&mut self, at: SimTime, mut state: PartitionState<'_>) {
+        for (replica, _) in state.leaders().filter(|(replica, _)| replica.high_watermark > 0) {
+            let end = replica.high_watermark;
+            let term = state.history.at(replica.log.0, end);
+            match self.committed.iter_mut().find(|known| known.0 == term) {
+                Some(known) => known.1 = known.1.max(end),
+                None => self.committed.push((term, end)),
+            }
+        }
+        state.committed.clone_from(&self.committed);
+        let violated = PROPERTIES.iter().filter(|(_, is_violated)| is_violated(&state));
+        let violated: Vec<_> = violated.map(|&(name, _)| name).collect();
+        if violated != self.violated_at(at) {
+            self.changes.push((at, violated));
+        }
+    }
+}
+
+pub(super) struct ReplicaState<'a> {
+    pub log: Prefix,
+    pub high_watermark: Offset,
+    pub is_serving: bool,
+    /// `None` unless the replica acts as the leader.
+    pub leader: Option<&'a PartitionLeader<REPLICAS_MAX>>,
+}
+
+impl ReplicaState<'_> {
+    fn committed(&self) -> Prefix {
+        (self.log.0, self.high_watermark)
+    }
+}
+
+/// One partition at a sampling time.
+pub(super) struct PartitionState<'a> {
+    pub history: &'a History,
+    pub replicas: Vec<ReplicaState<'a>>,
+    /// The last committed record of each term. [`PropertyHistory::record`] fills it in.
+    pub committed: Vec<Prefix>,
+    pub isr: ReplicaSet,
+    /// The ISR and the eligible leader replicas.
+    pub candidates: ReplicaSet,
+    /// The leader that the controller has elected, if any.
+    pub elected: ReplicaSet,
+    /// The elected leader, once it has received the latest epoch.
+    pub true_leader: ReplicaSet,
+}
+
+impl PartitionState<'_> {
+    fn leaders(&self) -> impl Iterator<Item = (&ReplicaState<'_>, &PartitionLeader<REPLICAS_MAX>)> {
+        self.replicas.iter().filter_map(|own| Some((own, own.leader?)))
+    }
+
+    fn lacks(&self, own: &ReplicaState<'_>, (log, end): Prefix) -> bool {
+        let written_as = || self.history.written_as(self.history.at(log, end));
+        end > 0 && !self.history.contains(own.log.0, own.log.1, written_as(), end - 1)
+    }
+
+    fn any_lacks(&self, members: ReplicaSet, record: Prefix) -> bool {
+        members.iter().any(|slot| self.lacks(&self.replicas[slot], record))
+    }
+
+    fn any_incomplete(&self, members: ReplicaSet) -> bool {
+        let running = members.iter().filter(|&slot| self.replicas[slot].is_serving).collect();
+        self.committed.iter().any(|&record| self.any_lacks(running, record))
+    }
+
+    fn isr_is_incomplete(&self) -> bool {
+        self.leaders().any(|(own, _)| self.any_lacks(self.isr, own.committed()))
+    }
+
+    fn diverge(&self) -> bool {
+        let mut pairs = self.replicas.iter().flat_map(|one| self.replicas.iter().map(move |other| (one, other)));
+        pairs.any(|(one, other)| {
+            let mut end = one.high_watermark.min(other.high_watermark);
+            // A follower can append its leader's records after others, so each term is compared.
+            while end > 0 && !self.lacks(other, (one.log.0, end)) {
+                end = self.history.start(self.history.at(one.log.0, end));
+            }
+            end > 0
+        })
+    }
+}
