@@ -19,7 +19,7 @@ pub enum AsyncIsrVariant {
     Kip497,
     /// It stops counting the replica immediately.
     #[strum(serialize = "kip-497-shrink-at-once")]
-    ShrinkAtOnce,
+    ShrinkImmediately,
 }
 
 /// Replicas are numbered from 0 here, and from 1 in words.
@@ -100,7 +100,7 @@ impl AsyncIsr {
 
     fn leader_asks_to_shrink(&self, state: &AsyncIsrState, isr: u8) -> AsyncIsrState {
         let mut next = Self::leader_asks(state, isr);
-        if self.variant == AsyncIsrVariant::ShrinkAtOnce {
+        if self.variant == AsyncIsrVariant::ShrinkImmediately {
             next.leader_isr = isr;
         }
         next

@@ -27,7 +27,7 @@ pub(super) fn scenario(model: &AsyncIsr, trace: &Trace) -> Result<String, String
     let brokers = model.constants.replicas;
     let stage = Stage {
         profile: "kafka-2.7",
-        defect: (model.variant == AsyncIsrVariant::ShrinkAtOnce).then_some(model.variant.into()),
+        defect: (model.variant == AsyncIsrVariant::ShrinkImmediately).then_some(model.variant.into()),
         fixed_in: None,
         brokers,
         replicas: (1..=brokers as u8).collect(),

@@ -86,7 +86,7 @@ fn with_starts_and_behaviours(base: Setting, with_any: bool) -> Vec<Setting> {
 pub(super) fn resets(criterion: IsrCriterion, start: Start) -> Vec<NewLeaderReset> {
     match (criterion, start) {
         (IsrCriterion::Post4485, Start::Election) => vec![NewLeaderReset::ForgetAll, NewLeaderReset::IsrNow],
-        _ => vec![criterion.reset_as_recorded()],
+        _ => vec![criterion.original_leader_reset()],
     }
 }
 

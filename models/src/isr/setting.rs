@@ -98,7 +98,7 @@ impl Setting {
     pub fn of(criterion: IsrCriterion) -> Self {
         let setting = Setting {
             criterion,
-            reset: criterion.reset_as_recorded(),
+            reset: criterion.original_leader_reset(),
             followers: 1,
             lag: 4,
             period: 2,

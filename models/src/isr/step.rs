@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use isrlab_sim::properties::{Property, StepMemory, check_step};
+use isrlab_sim::properties::{Property, InvariantState, check_step};
 use isrlab_sim::protocol::{Acks, FollowerLog, IsrCriterion, Offset, PartitionLeader, ReplicaSet};
 use strum::{EnumDiscriminants, VariantNames};
 
@@ -78,7 +78,7 @@ impl Rule {
     /// All of them, in the order of [`State::broken`].
     pub fn all() -> impl Iterator<Item = Rule> {
         let own = [Rule::AcknowledgedOnEveryMember, Rule::LagRisesByAppendsOnly, Rule::AgeRisesByTimeOnly];
-        Property::OF_A_LEADER.into_iter().map(Rule::Shared).chain(own)
+        Property::LEADER_PROPERTIES.into_iter().map(Rule::Shared).chain(own)
     }
 
     pub fn sentence(self) -> &'static str {
@@ -373,12 +373,12 @@ fn would_join(setting: &Setting, leader: &PartitionLeader<3>, offset: Offset) ->
 
 /// The number of the first [`Rule`] that a step broke.
 fn broken_rule(setting: &Setting, before: &Expanded, after: &Expanded, action: Action) -> Option<u8> {
-    let mut memory = StepMemory {
+    let mut memory = InvariantState {
         log_end_offset: before.leader.log_end_offset(),
         high_watermark: before.leader.high_watermark(),
         acknowledged_end: before.leader.high_watermark(),
         lost_below: before.leader.high_watermark(),
-        ..StepMemory::default()
+        ..InvariantState::default()
     };
     let holds = |rule: Rule| match rule {
         Rule::Shared(_) => true,
@@ -402,7 +402,7 @@ fn broken_rule(setting: &Setting, before: &Expanded, after: &Expanded, action: A
         }),
     };
     if let Err(invariant) = check_step(&after.leader, &mut memory) {
-        return Property::OF_A_LEADER.iter().position(|&one| one == invariant).map(|at| at as u8);
+        return Property::LEADER_PROPERTIES.iter().position(|&one| one == invariant).map(|at| at as u8);
     }
     Rule::all().position(|rule| !holds(rule)).map(|at| at as u8)
 }
@@ -432,12 +432,12 @@ mod tests {
             for high_watermark in 3..=10 {
                 for isr in [0b01, 0b11, 0b10, 0b101] {
                     let (before, after) = into(log_end_offset, high_watermark, isr);
-                    let mut memory = StepMemory {
+                    let mut memory = InvariantState {
                         log_end_offset: 9,
                         high_watermark: 5,
                         acknowledged_end: 5,
                         lost_below: 5,
-                        ..StepMemory::default()
+                        ..InvariantState::default()
                     };
                     let simulators = check_step(&after.leader, &mut memory).err();
                     let number = broken_rule(&setting, &before, &after, Action::Append(1));
@@ -451,9 +451,9 @@ mod tests {
             }
         }
         for invariant in [
-            Property::HighWatermarkNeverBack,
+            Property::HighWatermarkMonotonic,
             Property::HighWatermarkWithinIsr,
-            Property::LogEndNeverBack,
+            Property::LogEndMonotonic,
             Property::IsrContainsLeader,
             Property::IsrWithinReplicas,
         ] {

@@ -13,7 +13,7 @@ use isrlab_sim::protocol::log::NO_EPOCH;
 use isrlab_sim::protocol::partition::{
     Assignment, Epochs, FetchError, ProposalOutcome, RoleChange, check_leader, check_position,
 };
-use isrlab_sim::protocol::truncation::{EndOfEpoch, EpochLog, cut};
+use isrlab_sim::protocol::truncation::{EndOfEpoch, EpochLog, truncation_step};
 use isrlab_sim::protocol::{
     Acks, FollowerLog, FollowerState, LeaderSettings, Offset, PartitionLeader, Profile, ReplicaSet,
     ReplicaSlot, TimeMs, UNKNOWN_OFFSET,
@@ -467,7 +467,7 @@ impl<const DONE: usize> Kip966<DONE> {
             let known =
                 EndOfEpoch { epoch: epoch(reply.diverging_epoch), end: offset(reply.diverging_offset) };
             ends.truncate_to(
-                cut(rules.profile.follower_truncation, &follower.log, high_watermark, Some(known)).to,
+                truncation_step(rules.profile.follower_truncation, &follower.log, high_watermark, Some(known)).to,
             );
             follower.log.truncate(compact(ends.log_end_offset));
         } else if reply.record == Record::default() {

@@ -99,7 +99,7 @@ impl ShareLagState {
                 state: state_of(kept.states[at]),
                 delivery_count: u16::from(kept.deliveries[at]),
             });
-        ShareState::found(
+        ShareState::restored(
             i32::from(kept.state_epoch),
             i32::from(kept.leader_epoch),
             Offset::from(kept.start_offset),
@@ -165,7 +165,7 @@ impl ShareLagState {
         }
         if write.leader_epoch == next.leader_epoch && write.state_epoch == next.state_epoch {
             let mut partition = next.partition(variant);
-            partition.write_ended(number_of(write.offset, write.awaited), written);
+            partition.complete_write(number_of(write.offset, write.awaited), written);
             next.done |= u8::from(written && state_of(write.state).is_terminal()) << write.offset;
             next.set_partition(&partition);
             next.write_failed = !written;

@@ -1,6 +1,6 @@
 //! The properties. They read the history that each record carries.
 
-use isrlab_sim::properties::timestamps::{create_time_within_limits, log_append_time_not_back};
+use isrlab_sim::properties::timestamps::{create_time_within_limits, log_append_time_is_monotonic};
 use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, TimeIndex, TimestampRules};
 
 use super::model::Timestamps;
@@ -114,7 +114,7 @@ fn neighbours(state: &TimestampState, same_epoch: bool) -> impl Iterator<Item = 
 }
 
 fn rises(pair: &[Entry]) -> bool {
-    log_append_time_not_back(pair[0].stored, pair[1].stored)
+    log_append_time_is_monotonic(pair[0].stored, pair[1].stored)
 }
 
 /// Batches follow one another, each from its first record to its last.

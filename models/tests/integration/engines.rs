@@ -150,7 +150,7 @@ fn engines_agree_on_timestamps() {
 #[test]
 fn packing_is_undone_by_unpacking_in_every_reachable_state() {
     let states =
-        |constants| reachable(&AsyncIsr::new(AsyncIsrVariant::ShrinkAtOnce, constants).expect("valid"));
+        |constants| reachable(&AsyncIsr::new(AsyncIsrVariant::ShrinkImmediately, constants).expect("valid"));
     assert_eq!(states(AsyncIsrConstants::new(2, 3, 3)), 1100);
     for variant in TimestampVariant::ALL {
         let model = Timestamps::new(variant, TimestampConstants::new(1, 2, 1)).expect("valid");

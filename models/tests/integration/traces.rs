@@ -66,7 +66,7 @@ fn counterexamples_of_three_replicas_are_paths_of_the_model() {
 
 #[test]
 fn a_shrink_at_once_loses_a_record_of_an_electable_follower() {
-    let model = AsyncIsr::new(AsyncIsrVariant::ShrinkAtOnce, AsyncIsrConstants::new(2, 2, 2)).expect("valid");
+    let model = AsyncIsr::new(AsyncIsrVariant::ShrinkImmediately, AsyncIsrConstants::new(2, 2, 2)).expect("valid");
     let traces = counterexamples(&model, &Options::default());
     assert_is_a_path(&model, &traces[0]);
     assert_eq!(

@@ -58,7 +58,7 @@ fn a_violated_invariant_comes_with_the_command_that_repeats_it() {
         if seed == 1 {
             return RunStop::Finished(short_run(observer));
         }
-        violating(Property::HighWatermarkNeverBack)
+        violating(Property::HighWatermarkMonotonic)
     });
     let folder = tempfile::tempdir().unwrap();
     let report = run(&plan(&["kafka-0.10.1"], 15, 2, Some(folder.path().to_owned())), &simulator).unwrap();

@@ -361,7 +361,7 @@ fn a_failing_run_is_kept_with_its_command_and_the_rest_goes_on() {
     let plan = of_text(&text, lab.path().join("s"), &["replica.lag.time.max.ms=5s,6s"], 3);
     let failing = script(|spec, seed, _, _| match seed {
         6 if spec.replication.replica_lag_time_max.as_secs() == 6 => {
-            violating(Property::HighWatermarkNeverBack)
+            violating(Property::HighWatermarkMonotonic)
         }
         7 => {
             let mut summary = summary();
@@ -504,7 +504,7 @@ fn a_shard_says_nothing_of_criteria_that_it_did_not_run() {
 fn a_sweep_with_a_broken_invariant_says_so_in_its_manifest() {
     let lab = tempfile::tempdir().unwrap();
     let plan = plan(lab.path().join("s"), &[], 2);
-    let report = run_by(&plan, &script(|_, _, _, _| violating(Property::LogEndNeverBack))).unwrap();
+    let report = run_by(&plan, &script(|_, _, _, _| violating(Property::LogEndMonotonic))).unwrap();
     assert_eq!(report.exit_code(), ExitCode::Bug);
     let manifest = std::fs::read_to_string(out(&plan).join("manifest.json")).unwrap();
     assert!(manifest.contains("\"state\": \"violated\""), "{manifest}");

@@ -26,7 +26,7 @@ pub struct LeaderSettings {
     /// `min.insync.replicas` counts as the number of replicas if it is larger.
     pub min_isr_capped_by_replicas: bool,
     /// An ISR change is proposed to a controller and takes effect with its consent (KIP-497).
-    pub asks_controller: bool,
+    pub uses_alter_partition: bool,
     /// KAFKA-13091: the high watermark is not evaluated when the controller has approved an ISR change.
     pub approval_keeps_high_watermark: bool,
     /// KAFKA-15021: the high watermark also waits for replicas that may not join.
@@ -49,7 +49,7 @@ impl LeaderSettings {
             high_watermark_on_fetch: profile.high_watermark_on_fetch,
             high_watermark_frozen_below_min_isr: profile.high_watermark_frozen_below_min_isr,
             min_isr_capped_by_replicas: profile.min_isr_capped_by_replicas,
-            asks_controller: false,
+            uses_alter_partition: false,
             approval_keeps_high_watermark: false,
             waits_for_ineligible: false,
             joins_caught_up_below_min_isr: false,
@@ -72,7 +72,7 @@ impl LeaderSettings {
             rules,
             high_watermark_frozen_below_min_isr: profile.high_watermark_frozen_below_min_isr
                 && !defects.contains(Defect::NoMinIsrGuard),
-            asks_controller: controller.alter_partition_version().is_some(),
+            uses_alter_partition: controller.alter_partition_version().is_some(),
             approval_keeps_high_watermark: defects.contains(Defect::Kafka13091),
             waits_for_ineligible: defects.contains(Defect::Kafka15021) || !controller.checks_members(),
             joins_caught_up_below_min_isr: !defects.contains(Defect::Kafka19996),
@@ -414,7 +414,7 @@ impl<const R: usize> PartitionLeader<R> {
             epoch_start_offset: self.epoch_start_offset,
             caught_up,
         });
-        if settings.asks_controller {
+        if settings.uses_alter_partition {
             return (false, may_join && self.propose_join(settings, slot, now));
         }
         if may_join {

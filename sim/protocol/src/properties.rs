@@ -44,38 +44,38 @@ properties! {
     NoReordering, false, "no-reordering", "the records of an idempotent producer are appended in order";
     LogsAgree, false, "no-divergence", "two replicas have the same records below the high watermarks of both";
     Recovers, false, "recovers", "every partition has a leader and a full ISR again after the last fault";
-    HighWatermarkNeverBack, false, "high-watermark-holds", "the high watermark never falls under one leader";
+    HighWatermarkMonotonic, false, "high-watermark-holds", "the high watermark never falls under one leader";
     HighWatermarkWithinIsr, false, "high-watermark-within-isr",
         "the high watermark does not pass an ISR member, and no replica joins below it, as far as the leader knows";
     IsrContainsLeader, false, "isr-contains-leader", "the ISR contains the leader";
     IsrWithinReplicas, false, "isr-within-replicas", "only replicas of the partition join its ISR";
     OneLeaderPerEpoch, false, "one-leader-per-epoch", "only one broker leads a partition in each leader epoch";
     FencedNotInIsr, false, "fenced-not-in-isr", "no fenced broker is in the ISR, unless it is the last member";
-    IsrAndElrApart, false, "isr-and-elr-apart",
+    IsrAndElrDisjoint, false, "isr-and-elr-apart",
         "no broker is both in the ISR and among the eligible leader replicas";
     CreateTimeWithinLimits, false, "create-time-within-limits",
         "every stored CreateTime is within the limits of the leader's clock at its append";
-    LogAppendTimeNotBack, false, "log-append-time-holds", "LogAppendTime never falls under one leader";
-    LogEndNeverBack, true, "log-end-holds", "the log end offset never falls under one leader";
+    LogAppendTimeMonotonic, false, "log-append-time-holds", "LogAppendTime never falls under one leader";
+    LogEndMonotonic, true, "log-end-holds", "the log end offset never falls under one leader";
     AcknowledgedIsCommitted, true, "acked-by-isr",
         "no record acknowledged with acks=all is at or above the high watermark";
-    TimeNeverBack, true, "time-moves-forward", "events happen in the order of their times";
+    TimeMonotonic, true, "time-moves-forward", "events happen in the order of their times";
     HistoryIsConsistent, true, "history-adds-up",
         "every record has exactly one outcome, and the final logs match the events";
 }
 
 impl Property {
     /// The properties that a single leader can violate.
-    pub const OF_A_LEADER: [Property; 9] = [
-        Property::HighWatermarkNeverBack,
+    pub const LEADER_PROPERTIES: [Property; 9] = [
+        Property::HighWatermarkMonotonic,
         Property::HighWatermarkWithinIsr,
-        Property::LogEndNeverBack,
+        Property::LogEndMonotonic,
         Property::IsrContainsLeader,
         Property::IsrWithinReplicas,
         Property::AcknowledgedIsCommitted,
         Property::AcknowledgedIsKept,
         Property::CreateTimeWithinLimits,
-        Property::LogAppendTimeNotBack,
+        Property::LogAppendTimeMonotonic,
     ];
 }
 
@@ -87,7 +87,7 @@ impl std::fmt::Display for Property {
 
 /// What a partition's observer remembers from one step to the next, under one leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
-pub struct StepMemory {
+pub struct InvariantState {
     /// The log end offset after the previous step.
     pub log_end_offset: Offset,
     /// The high watermark after the previous step.
@@ -104,7 +104,7 @@ pub struct StepMemory {
     pub members: ReplicaSet,
 }
 
-impl StepMemory {
+impl InvariantState {
     /// A request whose last record is at `end` − 1 is acknowledged with acks=all.
     #[inline]
     pub fn acknowledge(&mut self, end: Offset) {
@@ -116,11 +116,11 @@ impl StepMemory {
 /// Checks every [`Property`] of a leader's offsets after a step, and remembers its ends for the next one.
 ///
 /// # Errors
-/// The first invariant that does not hold, in the order of [`Property::OF_A_LEADER`].
+/// The first invariant that does not hold, in the order of [`Property::LEADER_PROPERTIES`].
 #[inline(always)]
 pub fn check_step<const R: usize>(
     leader: &PartitionLeader<R>,
-    memory: &mut StepMemory,
+    memory: &mut InvariantState,
 ) -> Result<(), Property> {
     let checked = first_broken(leader, memory).map_or(Ok(()), Err);
     memory.log_end_offset = leader.log_end_offset();
@@ -131,15 +131,15 @@ pub fn check_step<const R: usize>(
 
 /// The first invariant that does not hold, of those in [`check_step`].
 #[inline(always)]
-fn first_broken<const R: usize>(leader: &PartitionLeader<R>, memory: &StepMemory) -> Option<Property> {
+fn first_broken<const R: usize>(leader: &PartitionLeader<R>, memory: &InvariantState) -> Option<Property> {
     let joined = leader.maximal_isr().without(memory.members);
     let has_risen = leader.high_watermark() > memory.high_watermark;
     let broken = if leader.high_watermark() < memory.high_watermark {
-        Property::HighWatermarkNeverBack
+        Property::HighWatermarkMonotonic
     } else if !high_watermark_within(leader, if has_risen { leader.isr() } else { joined }) {
         Property::HighWatermarkWithinIsr
     } else if leader.log_end_offset() < memory.log_end_offset {
-        Property::LogEndNeverBack
+        Property::LogEndMonotonic
     } else if !leader.isr().contains(leader.slot()) {
         Property::IsrContainsLeader
     } else if !joined.is_subset_of(leader.replicas()) {
@@ -178,19 +178,19 @@ mod tests {
         leader
     }
 
-    fn memory(log_end_offset: i64, high_watermark: i64, acknowledged_end: i64) -> StepMemory {
-        StepMemory { log_end_offset, high_watermark, acknowledged_end, ..StepMemory::default() }
+    fn memory(log_end_offset: i64, high_watermark: i64, acknowledged_end: i64) -> InvariantState {
+        InvariantState { log_end_offset, high_watermark, acknowledged_end, ..InvariantState::default() }
     }
 
     #[test]
     fn each_invariant_can_fail_and_is_named() {
         let cases = [
             (leader(9, 5, 0b111), memory(9, 5, 5), Ok(())),
-            (leader(9, 4, 0b111), memory(9, 5, 0), Err(Property::HighWatermarkNeverBack)),
+            (leader(9, 4, 0b111), memory(9, 5, 0), Err(Property::HighWatermarkMonotonic)),
             (leader(9, 6, 0b111), memory(9, 5, 0), Err(Property::HighWatermarkWithinIsr)),
             (leader(9, 10, 0b001), memory(9, 5, 0), Err(Property::HighWatermarkWithinIsr)),
             (leader(9, 6, 0b101), memory(9, 5, 0), Ok(())),
-            (leader(8, 5, 0b111), memory(9, 5, 0), Err(Property::LogEndNeverBack)),
+            (leader(8, 5, 0b111), memory(9, 5, 0), Err(Property::LogEndMonotonic)),
             (leader(9, 5, 0b110), memory(9, 5, 0), Err(Property::IsrContainsLeader)),
             (leader(9, 5, 0b1001), memory(9, 5, 0), Err(Property::IsrWithinReplicas)),
             (leader(9, 5, 0b111), memory(9, 5, 6), Err(Property::AcknowledgedIsCommitted)),
@@ -211,7 +211,7 @@ mod tests {
 
     #[test]
     fn a_member_may_fall_behind_but_the_high_watermark_may_not_pass_it() {
-        let mut seen = StepMemory { members: ReplicaSet::first(3), ..memory(9, 6, 0) };
+        let mut seen = InvariantState { members: ReplicaSet::first(3), ..memory(9, 6, 0) };
         assert_eq!(check_step(&leader(9, 6, 0b111), &mut seen), Ok(()));
         assert_eq!(check_step(&leader(9, 7, 0b111), &mut seen), Err(Property::HighWatermarkWithinIsr));
         assert_eq!(check_step(&leader(9, 7, 0b101), &mut seen), Ok(()));
@@ -220,10 +220,10 @@ mod tests {
 
     #[test]
     fn a_lost_acknowledged_record_is_found_under_a_later_leader() {
-        let mut seen = StepMemory::default();
+        let mut seen = InvariantState::default();
         seen.acknowledge(10);
         assert_eq!((seen.acknowledged_end, seen.lost_below), (10, 10));
-        let mut later = StepMemory { lost_below: seen.lost_below, ..StepMemory::default() };
+        let mut later = InvariantState { lost_below: seen.lost_below, ..InvariantState::default() };
         assert_eq!(check_step(&leader(9, 5, 0b111), &mut later), Err(Property::AcknowledgedIsKept));
         assert_eq!(check_step(&leader(10, 5, 0b111), &mut later), Ok(()));
     }
@@ -232,6 +232,6 @@ mod tests {
     fn the_memory_moves_on() {
         let mut seen = memory(0, 0, 0);
         check_step(&leader(9, 5, 0b111), &mut seen).unwrap();
-        assert_eq!(seen, StepMemory { members: ReplicaSet::first(3), ..memory(9, 5, 0) });
+        assert_eq!(seen, InvariantState { members: ReplicaSet::first(3), ..memory(9, 5, 0) });
     }
 }

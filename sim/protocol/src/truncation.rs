@@ -32,13 +32,13 @@ pub trait EpochLog {
 
 /// A log of the simulator.
 #[derive(Clone, Copy, Debug)]
-pub struct LogOf<'a> {
+pub struct LogView<'a> {
     pub history: &'a History,
     pub term: TermId,
     pub end: Offset,
 }
 
-impl EpochLog for LogOf<'_> {
+impl EpochLog for LogView<'_> {
     #[inline]
     fn end_of_epoch(&self, epoch: i32) -> EndOfEpoch {
         self.history.end_of_epoch(self.term, self.end, epoch)
@@ -50,7 +50,7 @@ impl EpochLog for LogOf<'_> {
 /// `None` (unknown) if it knows no epoch that late. `current_epoch` is the one that it leads in, or
 /// [`NO_EPOCH`] if it does not count before its first record.
 #[inline]
-pub fn answer<L: EpochLog>(leader: &L, current_epoch: i32, epoch: i32) -> Option<EndOfEpoch> {
+pub fn offset_for_leader_epoch<L: EpochLog>(leader: &L, current_epoch: i32, epoch: i32) -> Option<EndOfEpoch> {
     let is_known = epoch != NO_EPOCH && (epoch <= current_epoch || epoch <= leader.latest_epoch());
     is_known.then(|| leader.end_of_epoch(epoch))
 }
@@ -63,27 +63,27 @@ pub fn divergence<L: EpochLog>(
     current_epoch: i32,
     (epoch, offset): (i32, Offset),
 ) -> Option<EndOfEpoch> {
-    answer(leader, current_epoch, epoch).filter(|known| known.epoch < epoch || known.end < offset)
+    offset_for_leader_epoch(leader, current_epoch, epoch).filter(|known| known.epoch < epoch || known.end < offset)
 }
 
 /// What a follower does with an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Cut {
+pub struct TruncationStep {
     /// The new end of its log, if that is longer.
     pub to: Offset,
     /// The epoch that it has to ask for next; `None`: it is done.
-    pub ask_next: Option<i32>,
+    pub next_epoch: Option<i32>,
 }
 
 /// The follower's side of each generation. `high_watermark` is its own.
 #[inline]
-pub fn cut<F: EpochLog>(
+pub fn truncation_step<F: EpochLog>(
     rule: FollowerTruncation,
     follower: &F,
     high_watermark: Offset,
     answer: Option<EndOfEpoch>,
-) -> Cut {
-    let done = |to| Cut { to, ask_next: None };
+) -> TruncationStep {
+    let done = |to| TruncationStep { to, next_epoch: None };
     match (rule, answer) {
         (FollowerTruncation::ToHighWatermark, _) | (_, None) => done(high_watermark),
         (FollowerTruncation::EpochEnd, Some(leader)) => done(leader.end),
@@ -92,7 +92,7 @@ pub fn cut<F: EpochLog>(
             if own.epoch == leader.epoch {
                 done(own.end.min(leader.end))
             } else {
-                Cut { to: own.end, ask_next: Some(own.epoch) }
+                TruncationStep { to: own.end, next_epoch: Some(own.epoch) }
             }
         }
     }
@@ -109,8 +109,8 @@ pub fn truncation_offset<F: EpochLog, L: EpochLog>(
 ) -> Offset {
     let mut epoch = follower.latest_epoch();
     loop {
-        let cut = cut(rule, follower, high_watermark, answer(leader, current_epoch, epoch));
-        match cut.ask_next {
+        let cut = truncation_step(rule, follower, high_watermark, offset_for_leader_epoch(leader, current_epoch, epoch));
+        match cut.next_epoch {
             Some(NO_EPOCH) | None => return cut.to,
             Some(earlier) => epoch = earlier,
         }
@@ -157,11 +157,11 @@ mod tests {
     #[test]
     fn an_epoch_that_the_leader_does_not_know_leads_to_the_high_watermark() {
         let leader = Log(&[0, 2]);
-        assert_eq!(answer(&leader, NO_EPOCH, 3), None);
-        assert_eq!(answer(&leader, 4, 3), Some(EndOfEpoch { epoch: 2, end: 2 }));
-        assert_eq!(answer(&leader, 4, NO_EPOCH), None);
+        assert_eq!(offset_for_leader_epoch(&leader, NO_EPOCH, 3), None);
+        assert_eq!(offset_for_leader_epoch(&leader, 4, 3), Some(EndOfEpoch { epoch: 2, end: 2 }));
+        assert_eq!(offset_for_leader_epoch(&leader, 4, NO_EPOCH), None);
         for rule in [EpochEnd, SharedEpochEnd] {
-            assert_eq!(cut(rule, &Log(&[0, 3]), 1, None), Cut { to: 1, ask_next: None });
+            assert_eq!(truncation_step(rule, &Log(&[0, 3]), 1, None), TruncationStep { to: 1, next_epoch: None });
         }
     }
 

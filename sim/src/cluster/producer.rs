@@ -9,7 +9,7 @@ use super::observer::Observer;
 use super::spec::ProducerSpec;
 use crate::engine::{SimTime, Streams};
 use crate::history::{Batch, HistoryEvent, Stream};
-use crate::protocol::client::{self, Leader, NONE, ProducerWorld, Request, RequestKind, RequestTable, Timer};
+use crate::protocol::client::{self, Leader, NONE, ProducerEffects, Request, RequestKind, RequestTable, Timer};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{Arena, Body, ConnectionId, Generation, Message, ProduceBatch, ProduceRequest};
 use crate::protocol::{Acks, ProduceError};
@@ -215,7 +215,7 @@ impl World<'_, '_> {
     }
 }
 
-impl ProducerWorld for World<'_, '_> {
+impl ProducerEffects for World<'_, '_> {
     fn send(&mut self, requests: &mut RequestTable, request: u32, broker: u32, now: SimTime) {
         let (kind, mut batches) = (requests.get(request).kind(), self.cx.arena.batches.take());
         if kind == RequestKind::Produce {

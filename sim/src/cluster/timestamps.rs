@@ -8,7 +8,7 @@ use crate::cluster::spec::{ClusterSpec, ProducerTimestamps};
 use crate::engine::{SimDuration, SimTime};
 use crate::history::{Cause, HistoryEvent};
 use crate::properties::Property;
-use crate::properties::timestamps::{create_time_within_limits, log_append_time_not_back};
+use crate::properties::timestamps::{create_time_within_limits, log_append_time_is_monotonic};
 use crate::protocol::controller::BrokerId;
 use crate::protocol::node::ProduceBatch;
 use crate::protocol::timestamp::{
@@ -194,14 +194,14 @@ impl Timestamps {
         let mut not_back = true;
         let appends = policy.timestamp_type == TimestampType::LogAppendTime;
         if let (true, Some((last, epoch))) = (appends, before.and_then(|mark| mark.appended)) {
-            not_back = epoch != times.epoch || log_append_time_not_back(last, *clock);
+            not_back = epoch != times.epoch || log_append_time_is_monotonic(last, *clock);
             found.add_step(last, *clock, epoch == times.epoch);
         }
         let appended = if appends { Some((*clock, times.epoch)) } else { None };
         times.push(Mark { end_offset: stored.end_offset, running_max, appended }, high_watermark);
         let broken = match (within_limits, not_back) {
             (false, _) => Some(Property::CreateTimeWithinLimits),
-            (_, false) => Some(Property::LogAppendTimeNotBack),
+            (_, false) => Some(Property::LogAppendTimeMonotonic),
             _ => None,
         };
         if let Some(property) = broken {

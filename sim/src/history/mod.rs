@@ -149,7 +149,7 @@ impl HistoryChecker {
     /// If the event names a producer, partition or replica that the promises do not have.
     pub fn record(&mut self, at: SimTime, event: &HistoryEvent) {
         if at < self.now {
-            self.violate(Property::TimeNeverBack, 0, 0);
+            self.violate(Property::TimeMonotonic, 0, 0);
         }
         self.now = self.now.max(at);
         self.findings.overview.advance(self.now, self.health.counts);

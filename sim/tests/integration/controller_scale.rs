@@ -7,7 +7,7 @@ use isrlab_sim::protocol::controller::kraft::*;
 const BROKERS: u16 = 100;
 const PARTITIONS: u16 = 10_000;
 
-fn heartbeat(controller: &mut Controller, now_ms: i64, broker: u16) -> HeartbeatAnswer {
+fn heartbeat(controller: &mut Controller, now_ms: i64, broker: u16) -> HeartbeatResponse {
     let broker = BrokerId(broker);
     let heartbeat = BrokerHeartbeat {
         broker,

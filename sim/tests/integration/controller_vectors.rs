@@ -109,9 +109,9 @@ fn recorded_rules(sequence: &Sequence) -> ControllerRules {
         },
         "4.0-IV1" | "4.0-IV2" | "4.0-IV3" => rules,
         version if version < "3.6" => {
-            ControllerRules { restart: RestartRule::KeepsPlaces, shrink: ShrinkRule::RaisesEpoch, ..rules }
+            ControllerRules { restart: RestartRule::KeepsMembership, shrink: ShrinkRule::RaisesEpoch, ..rules }
         }
-        _ => ControllerRules { restart: RestartRule::KeepsPlaces, ..rules },
+        _ => ControllerRules { restart: RestartRule::KeepsMembership, ..rules },
     }
 }
 

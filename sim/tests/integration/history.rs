@@ -469,7 +469,7 @@ fn a_history_that_contradicts_itself_is_a_bug() {
         ),
         (
             |script, _| script.checker.record(SimTime::ZERO, &HistoryEvent::FaultStarted),
-            Property::TimeNeverBack,
+            Property::TimeMonotonic,
         ),
     ];
     for (steps, property) in cases {

@@ -1,6 +1,6 @@
 //! Properties of a leader under any sequence of inputs that a cluster could produce.
 
-use isrlab_sim::properties::{StepMemory, check_step};
+use isrlab_sim::properties::{InvariantState, check_step};
 use isrlab_sim::protocol::{
     Acks, FollowerLog, IsrCriterion, LeaderSettings, PartitionLeader, ProduceError, Profile, ReplicaSet,
 };
@@ -42,7 +42,7 @@ struct World {
     leader: PartitionLeader<REPLICAS>,
     followers: [FollowerLog; REPLICAS],
     answers: [(i64, i64); REPLICAS],
-    memory: StepMemory,
+    memory: InvariantState,
     now: i64,
 }
 
@@ -59,7 +59,7 @@ impl World {
             leader,
             followers: Default::default(),
             answers: Default::default(),
-            memory: StepMemory::default(),
+            memory: InvariantState::default(),
             now: START,
         }
     }

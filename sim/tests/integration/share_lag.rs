@@ -44,7 +44,7 @@ impl Bench {
 
     fn take(&mut self, write: StateWrite) {
         let result = self.persisted.write(&write);
-        self.partition.write_ended(write.number, result.is_ok());
+        self.partition.complete_write(write.number, result.is_ok());
         result.expect("nobody fences it");
     }
 
@@ -139,7 +139,7 @@ fn restored(start: i64, batches: &[(i64, i64, RecordState)]) -> (i64, i64, i64) 
         state,
         delivery_count: 1,
     };
-    let state = ShareState::found(0, 0, start, 0, batches.iter().map(batch).collect());
+    let state = ShareState::restored(0, 0, start, 0, batches.iter().map(batch).collect());
     Bench::new(state, 5).figures()
 }
 
@@ -185,7 +185,7 @@ fn a_group_that_starts_at_the_latest_and_one_that_is_altered() {
 
 #[test]
 fn a_summary_that_fails_is_its_own_partitions_affair() {
-    let state = ShareState::found(0, 0, 10, 3, Vec::new());
+    let state = ShareState::restored(0, 0, 10, 3, Vec::new());
     let answers = [Ok(state.summary()), Err(PersisterError::CoordinatorNotAvailable), Ok(state.summary())]
         .map(|summary| share_offset(summary, Some(20)));
     assert_eq!(answers.map(|answer| answer.lag), [7, UNKNOWN_LAG, 7]);
@@ -196,7 +196,7 @@ fn a_summary_that_fails_is_its_own_partitions_affair() {
 #[test]
 fn unknown_is_minus_one() {
     let uninitialized = ShareState::initialized(0, UNINITIALIZED_OFFSET).summary();
-    let before_upgrade = ShareState::found(0, 0, 10, UNKNOWN_COUNT, Vec::new()).summary();
+    let before_upgrade = ShareState::restored(0, 0, 10, UNKNOWN_COUNT, Vec::new()).summary();
     for summary in [uninitialized, before_upgrade] {
         assert_eq!(share_offset(Ok(summary), Some(20)).lag, UNKNOWN_LAG);
     }
@@ -214,7 +214,7 @@ fn unknown_is_minus_one() {
 fn the_first_write_after_an_upgrade_brings_the_count() {
     let batches =
         vec![StateBatch { range: OffsetRange::new(2, 3), state: RecordState::Archived, delivery_count: 1 }];
-    let mut bench = Bench::new(ShareState::found(0, 0, 0, UNKNOWN_COUNT, batches), 5);
+    let mut bench = Bench::new(ShareState::restored(0, 0, 0, UNKNOWN_COUNT, batches), 5);
     assert_eq!(bench.lag(6), UNKNOWN_LAG);
     bench.acquire(0, 1);
     assert_eq!(bench.lag(6), UNKNOWN_LAG, "an acquisition writes nothing");
@@ -246,7 +246,7 @@ fn a_write_under_way_keeps_its_records_apart() {
     let release = [AcknowledgeBatch::all(1, 4, RELEASE)];
     let write = bench.partition.acknowledge(MEMBER, &release).unwrap().unwrap();
     assert!(bench.partition.acquire(2, 500, &[OffsetRange::new(1, 4)], bench.now).is_empty());
-    bench.partition.write_ended(write.number, false);
+    bench.partition.complete_write(write.number, false);
     assert_eq!(bench.partition.record(1).unwrap().member, MEMBER);
     bench.expire();
     assert_eq!(bench.partition.record(1).unwrap().state, RecordState::Available);
@@ -267,7 +267,7 @@ fn a_record_is_released_if_its_lock_expires_before_its_write_fails() {
         let write = bench.partition.acknowledge(MEMBER, &accept).unwrap().unwrap();
         bench.now += settings.record_lock_duration_ms;
         assert_eq!(bench.partition.expire_lock(bench.now), None);
-        bench.partition.write_ended(write.number, false);
+        bench.partition.complete_write(write.number, false);
         assert_eq!(bench.partition.record(0).unwrap().state, state);
         assert_eq!(bench.partition.next_expiry(), None);
         let again = bench.partition.acquire(2, 500, &[OffsetRange::new(0, 4)], bench.now);
@@ -327,7 +327,7 @@ fn a_member_that_leaves_gives_back_its_own() {
 fn with_records(start_offset_moves_back: bool, start: i64, states: &[RecordState]) -> SharePartition {
     let defects = ShareDefects { start_offset_moves_back, ..ShareDefects::default() };
     let settings = ShareSettings { defects, ..ShareSettings::default() };
-    let records = (0..).zip(states.iter().map(|&state| Record::at_rest(state, 0)));
+    let records = (0..).zip(states.iter().map(|&state| Record::unowned(state, 0)));
     SharePartition::restored(settings, (1, 2), (start, states.len() as i64), records)
 }
 
@@ -353,7 +353,7 @@ fn only_the_defect_keeps_available_records_below_the_start_offset() {
         (true, 0, [Archived, Archived, Available], &[2]),
     ] {
         let mut partition = with_records(defect, start, &states);
-        partition.write_ended(1, true);
+        partition.complete_write(1, true);
         assert_eq!(partition.runs().map(|(run, _)| run.first).collect::<Vec<_>>(), kept, "{case:?}");
     }
 }
@@ -371,7 +371,7 @@ fn a_log_start_inside_a_batch_archives_only_the_records_below_it() {
 fn the_last_expiry_moves_the_start_offset_even_if_its_write_fails() {
     let mut bench = Bench::five(1);
     let write = bench.partition.expire_lock(LOCK_MS).unwrap();
-    bench.partition.write_ended(write.number, false);
+    bench.partition.complete_write(write.number, false);
     assert_eq!(bench.figures(), (1, 5, 0));
 }
 

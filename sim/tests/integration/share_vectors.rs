@@ -148,7 +148,7 @@ impl Bench {
         let Some(write) = write else { return Ok(()) };
         let result =
             if fails { Err(PersisterError::CoordinatorNotAvailable) } else { self.persisted.write(&write) };
-        self.partition.write_ended(write.number, result.is_ok());
+        self.partition.complete_write(write.number, result.is_ok());
         self.writes.push(write);
         result.map_err(ShareError::Persister)
     }
@@ -160,7 +160,7 @@ impl Bench {
             "initialize" => {
                 let epoch = op.state_epoch.unwrap();
                 let batches: Vec<StateBatch> = op.state_batches.iter().map(state_batch).collect();
-                self.persisted = ShareState::found(epoch, 0, op.start_offset.unwrap(), 0, batches);
+                self.persisted = ShareState::restored(epoch, 0, op.start_offset.unwrap(), 0, batches);
                 self.partition = SharePartition::new(settings, 0);
                 let read = match &op.error {
                     Some(name) => Err(persister_error(name)),

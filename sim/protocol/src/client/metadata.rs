@@ -23,18 +23,18 @@ struct Change {
 /// The metadata of all partitions, in every state it has been in. States are numbered: a broker or
 /// client that is behind remembers only a number, and nobody copies a table of leaders.
 #[derive(Clone, Debug, Default)]
-pub struct Leaders {
+pub struct VersionedLeaders {
     number: u32,
     current: Vec<Change>,
     previous: Vec<Change>,
 }
 
-impl Leaders {
+impl VersionedLeaders {
     /// The metadata with this number, at least 1, in which these brokers lead partitions 0, 1, … under
     /// epoch 0. [`NONE`]: nobody does.
     pub fn new(number: u32, leaders: impl IntoIterator<Item = u32>) -> Self {
         let change = |broker| Change { leader: Leader { broker, epoch: 0 }, number, previous: NONE };
-        Leaders { number, current: leaders.into_iter().map(change).collect(), previous: Vec::new() }
+        VersionedLeaders { number, current: leaders.into_iter().map(change).collect(), previous: Vec::new() }
     }
 
     /// The number of the newest metadata.
@@ -83,7 +83,7 @@ mod tests {
 
     #[test]
     fn old_metadata_still_names_old_leaders() {
-        let mut leaders = Leaders::new(1, [5, 6]);
+        let mut leaders = VersionedLeaders::new(1, [5, 6]);
         let to = |broker, epoch| Leader { broker, epoch };
         assert_eq!(leaders.change(0, to(7, 1)), 2);
         assert_eq!(leaders.change(1, to(NONE, 1)), 3);

@@ -11,8 +11,8 @@ pub mod sequence;
 pub mod settings;
 pub mod timer;
 
-pub use metadata::{Leader, Leaders};
-pub use producer::{Producer, ProducerWorld, Timer};
+pub use metadata::{Leader, VersionedLeaders};
+pub use producer::{Producer, ProducerEffects, Timer};
 pub use request::{InFlight, NONE, Request, RequestKind, RequestQueue, RequestTable};
-pub use sequence::Verdict;
+pub use sequence::SequenceCheck;
 pub use settings::{ClientRules, ProducerSettings};

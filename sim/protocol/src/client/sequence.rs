@@ -52,7 +52,7 @@ impl Sequences {
 
 /// What a leader does with a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum SequenceCheck {
     Append,
     /// The batch is in the log already, up to this offset.
     Appended {
@@ -66,8 +66,8 @@ impl Records {
     /// Checks the sequence number of a batch against a log, which is given by its term and its end.
     ///
     /// Any number is accepted if the log has no remembered batch of the producer.
-    pub fn check_sequence(&self, (term, end): (TermId, Offset), batch: &ProduceBatch) -> Verdict {
-        let Some(sequence) = batch.sequence else { return Verdict::Append };
+    pub fn check_sequence(&self, (term, end): (TermId, Offset), batch: &ProduceBatch) -> SequenceCheck {
+        let Some(sequence) = batch.sequence else { return SequenceCheck::Append };
         let (mut seen, mut is_new_epoch) = (0, batch.is_first_of_epoch);
         for run in self.history.runs(term, end) {
             let of_term = self.sequences.get(run.term.index());
@@ -76,9 +76,9 @@ impl Records {
                 own.latest.iter().rev().filter(|header| run.start < header.end && header.end <= run.end);
             for header in held.take(REMEMBERED - seen) {
                 if header.from == sequence {
-                    return Verdict::Appended { end: header.end };
+                    return SequenceCheck::Appended { end: header.end };
                 } else if seen == 0 && header.to == sequence {
-                    return Verdict::Append;
+                    return SequenceCheck::Append;
                 }
                 // Sequence numbers continue across producer epochs here. A late copy from an older epoch is fenced.
                 is_new_epoch &= sequence.wrapping_sub(header.to).cast_signed() >= 0;
@@ -88,7 +88,7 @@ impl Records {
                 break;
             }
         }
-        if seen == 0 || is_new_epoch { Verdict::Append } else { Verdict::OutOfOrder }
+        if seen == 0 || is_new_epoch { SequenceCheck::Append } else { SequenceCheck::OutOfOrder }
     }
 
     /// The leader of `term` appends a batch that ends at `end`.
@@ -139,7 +139,7 @@ mod tests {
         let term = records.begin(TermId::EMPTY, 0, 0);
         for number in 0..12 {
             let base = Offset::from(2 * number);
-            assert_eq!(records.check_sequence((term, base), &batch(number)), Verdict::Append);
+            assert_eq!(records.check_sequence((term, base), &batch(number)), SequenceCheck::Append);
             records.add_sequence((term, base + 2), 0, &batch(number));
         }
         (records, term)
@@ -149,10 +149,10 @@ mod tests {
     fn a_retry_of_the_last_five_batches_is_appended_once() {
         let (records, term) = twelve_batches();
         let check = |number| records.check_sequence((term, 24), &batch(number));
-        assert_eq!([check(11), check(7)], [24, 16].map(|end| Verdict::Appended { end }));
+        assert_eq!([check(11), check(7)], [24, 16].map(|end| SequenceCheck::Appended { end }));
         assert_eq!(
             [check(6), check(12), check(13)],
-            [Verdict::OutOfOrder, Verdict::Append, Verdict::OutOfOrder]
+            [SequenceCheck::OutOfOrder, SequenceCheck::Append, SequenceCheck::OutOfOrder]
         );
     }
 
@@ -163,15 +163,15 @@ mod tests {
         let check = |number| records.check_sequence((shorter, 8), &batch(number));
         assert_eq!(
             [check(3), check(4), check(5)],
-            [Verdict::Appended { end: 8 }, Verdict::Append, Verdict::OutOfOrder]
+            [SequenceCheck::Appended { end: 8 }, SequenceCheck::Append, SequenceCheck::OutOfOrder]
         );
     }
 
     #[test]
     fn an_empty_log_or_a_new_epoch_takes_any_number() {
         let (records, term) = twelve_batches();
-        assert_eq!(records.check_sequence((term, 0), &batch(40)), Verdict::Append);
+        assert_eq!(records.check_sequence((term, 0), &batch(40)), SequenceCheck::Append);
         let first = ProduceBatch { is_first_of_epoch: true, ..batch(40) };
-        assert_eq!(records.check_sequence((term, 24), &first), Verdict::Append);
+        assert_eq!(records.check_sequence((term, 24), &first), SequenceCheck::Append);
     }
 }

@@ -6,7 +6,7 @@ pub mod zookeeper;
 use super::{Offset, TimeMs};
 use crate::properties::Property;
 use kraft::{
-    BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError, ControllerSettings, HeartbeatAnswer,
+    BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError, ControllerSettings, HeartbeatResponse,
     IsrChange, ManualElection, MetadataRecord, PartitionState, TopicSettings,
 };
 
@@ -104,7 +104,7 @@ impl Controller {
         &mut self,
         now_ms: TimeMs,
         heartbeat: &BrokerHeartbeat,
-    ) -> Result<HeartbeatAnswer, ControllerError> {
+    ) -> Result<HeartbeatResponse, ControllerError> {
         either!(self, controller => controller.heartbeat(now_ms, heartbeat))
     }
 
@@ -180,8 +180,8 @@ impl Controller {
         either!(self, controller => controller.partition(partition))
     }
 
-    pub fn broken_invariant(&self, partition: PartitionIndex) -> Option<Property> {
-        either!(self, controller => controller.broken_invariant(partition))
+    pub fn violated_invariant(&self, partition: PartitionIndex) -> Option<Property> {
+        either!(self, controller => controller.violated_invariant(partition))
     }
 
     /// The registration of a broker that may join ISRs and lead.

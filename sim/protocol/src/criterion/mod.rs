@@ -117,7 +117,7 @@ impl IsrCriterion {
     /// `post-4485` is KAFKA-4485 as it was merged, which forgot everything; that was mended
     /// (KAFKA-4441) before the first release that contained it, so the profiles of released
     /// versions differ from the bare criterion here.
-    pub const fn reset_as_recorded(self) -> NewLeaderReset {
+    pub const fn original_leader_reset(self) -> NewLeaderReset {
         match self {
             IsrCriterion::MaxMessages => NewLeaderReset::FetchTimeNow,
             IsrCriterion::Pre4485 | IsrCriterion::Proposed4485 => NewLeaderReset::KeepTimes,

@@ -2,7 +2,7 @@
 
 use super::{
     AlteredPartition, Body, BrokerChangeKind, Config, ConnectionId, Context, Event, Generation, IsrAuthor,
-    Message, MetadataUpdate, Proposal, Timer, Trust,
+    Message, MetadataUpdate, Proposal, Timer, KnownCause,
 };
 use crate::client::{Leader, NONE};
 use crate::controller::kraft::{
@@ -223,7 +223,7 @@ impl ControllerNode {
         let old = self.state.partition(proposal.partition).map(|state| state.isr.clone());
         let written = Self::alter(&mut self.state, (broker, 0), proposal, config);
         if let (Controller::ZooKeeper(controller), Some(old), Ok(_)) = (&mut self.state, old, &written) {
-            controller.note_isr_write(now.as_millis() as i64, broker, proposal.partition, old);
+            controller.record_isr_write(now.as_millis() as i64, broker, proposal.partition, old);
         }
         (written, self.state.watches_isrs() && self.needs_timer(now))
     }
@@ -376,13 +376,13 @@ impl ControllerNode {
             self.log.push_back(record);
         }
         for (partition, is_unclean) in changed {
-            let Some(property) = self.state.broken_invariant(partition) else { continue };
+            let Some(property) = self.state.violated_invariant(partition) else { continue };
             let suspects = [(is_unclean, Defect::Kafka19522), (fenced > 1, Defect::Kafka13173)];
             let defect = suspects.into_iter().find(|&(applies, defect)| applies && cx.has(defect));
-            let trust = defect
+            let known_cause = defect
                 .filter(|_| property == Property::FencedNotInIsr)
-                .map(|(_, defect)| Trust::Defect(defect));
-            cx.emit(Event::Violated { partition, property, trust });
+                .map(|(_, defect)| KnownCause::Defect(defect));
+            cx.emit(Event::Violated { partition, property, known_cause });
         }
         self.prune();
         for broker in (0..self.subscribers.len() as u16).map(BrokerId) {

@@ -25,7 +25,7 @@ pub enum Event<'a> {
     /// The connection was closed before the broker got to a request.
     ProduceDropped(&'a ProduceRequest),
     /// A request is complete, and nobody waits for its response.
-    ProduceUnanswered(&'a ProduceRequest),
+    ProduceResponseSkipped(&'a ProduceRequest),
     BatchRejected(&'a ProduceBatch),
     /// The high watermark has passed a batch with `acks=all`.
     BatchCommitted,
@@ -57,12 +57,12 @@ pub enum Event<'a> {
     IsrWritten(&'a Replica),
     IsrRefused(&'a Replica, ControllerError),
     /// A leader counts on a follower for offsets that it may lack.
-    CountedOn {
+    AssumedReplicated {
         replica: &'a Replica,
         slot: ReplicaSlot,
         from: Offset,
         to: Offset,
-        trust: Trust,
+        known_cause: KnownCause,
     },
 
     /// A follower is about to send a fetch for these partitions.
@@ -136,7 +136,7 @@ pub enum Event<'a> {
     Violated {
         partition: PartitionIndex,
         property: Property,
-        trust: Option<Trust>,
+        known_cause: Option<KnownCause>,
     },
 }
 
@@ -148,7 +148,7 @@ pub enum AppendSource<'a> {
 
 /// Why a node relied on something that was not true.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Trust {
+pub enum KnownCause {
     Defect(Defect),
     /// A follower joined the ISR below the start of the leader's epoch.
     JoinedEarly,

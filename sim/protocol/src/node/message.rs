@@ -3,7 +3,7 @@
 use super::{Generation, REPLICAS_MAX};
 use crate::client::RequestKind;
 use crate::controller::kraft::{
-    BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError, HeartbeatAnswer, PartitionState,
+    BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError, HeartbeatResponse, PartitionState,
 };
 use crate::controller::{BrokerId, PartitionIndex};
 use crate::partition::FetchError;
@@ -52,7 +52,7 @@ pub enum Body {
     },
     HeartbeatResponse {
         number: u32,
-        response: Result<HeartbeatAnswer, ControllerError>,
+        response: Result<HeartbeatResponse, ControllerError>,
     },
     AlterPartition {
         epoch: BrokerEpoch,

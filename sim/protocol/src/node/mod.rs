@@ -18,10 +18,10 @@ pub use broker::Broker;
 pub use config::{Config, Host, PartitionConfig, Settings, fetcher_number};
 pub use consumer::{Consumer, ConsumerTimer};
 pub use controller::ControllerNode;
-pub use event::{AppendSource, BrokerChangeKind, Event, IsrAuthor, Removal, Trust};
+pub use event::{AppendSource, BrokerChangeKind, Event, IsrAuthor, Removal, KnownCause};
 pub use message::*;
 
-use crate::client::Leaders;
+use crate::client::VersionedLeaders;
 use crate::controller::kraft::ControllerError;
 use crate::controller::{BrokerId, PartitionIndex};
 use crate::profile::Defect;
@@ -193,7 +193,7 @@ impl<T> Pool<T> {
 pub struct Arena {
     pub records: Records,
     /// The leaders in each version of the metadata.
-    pub metadata: Leaders,
+    pub metadata: VersionedLeaders,
     pub batches: Pool<ProduceBatch>,
     pub positions: Pool<FetchPosition>,
     pub results: Pool<FetchResult>,

@@ -113,7 +113,7 @@ defects! {
     // Variants of the model checks come last.
     Kip320FirstTry, "kip-320-first-try",
         "Fetches show a follower where to truncate, but carry no leader epoch. Never released.";
-    ShrinkAtOnce, "kip-497-shrink-at-once",
+    ShrinkImmediately, "kip-497-shrink-at-once",
         "A leader stops waiting for a follower as soon as it asks to remove it. Never released.";
     NoMinIsrGuard, "no-min-isr-guard",
         "The high watermark advances below min.insync.replicas, even with an ELR. Never released.";
@@ -147,7 +147,7 @@ impl Defect {
                 matches!(profile.criterion.rules().high_watermark, HighWatermarkRule::IsrAndCaughtUp)
             }
             Defect::Kip320FirstTry => profile.controller.alter_partition_version().is_none(),
-            Defect::ShrinkAtOnce => profile.controller.alter_partition_version().is_some(),
+            Defect::ShrinkImmediately => profile.controller.alter_partition_version().is_some(),
             Defect::Kafka9672 => profile.controller.has_zookeeper(),
             Defect::Kafka2729 => {
                 matches!(profile.controller, ControllerRules::ZooKeeper(rules) if !rules.removes_dead_at_start)

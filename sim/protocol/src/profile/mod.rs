@@ -77,7 +77,7 @@ pub enum FollowerTruncation {
 
 /// What limits the answer to a follower's fetch, and in which order partitions are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum FetchAnswer {
+pub enum FetchSizeRule {
     /// Kafka up to 0.10.0: up to `replica.fetch.max.bytes` of each partition, always in the same
     /// order. A larger record is never sent, so the follower is stuck.
     PartitionLimit,
@@ -152,9 +152,9 @@ pub struct Profile {
     pub high_watermark_on_fetch: HighWatermarkOnFetch,
     /// A fetch that finds no data is answered immediately if the follower does not know the
     /// leader's high watermark yet (Kafka 2.4 and 2.5 only).
-    pub answers_when_high_watermark_is_new: bool,
+    pub responds_on_new_high_watermark: bool,
     pub follower_truncation: FollowerTruncation,
-    pub fetch_answer: FetchAnswer,
+    pub fetch_size_rule: FetchSizeRule,
     /// The high watermark does not move while the ISR is smaller than the minimum
     /// (KAFKA-15583, 3.7 and later).
     pub high_watermark_frozen_below_min_isr: bool,
@@ -166,7 +166,7 @@ pub struct Profile {
     pub opens_ports_when_unfenced: bool,
     /// A broker that refuses a request as NOT_LEADER_OR_FOLLOWER names the new leader (KIP-951, 3.7 and
     /// later). Clients from 3.7 on understand it.
-    pub names_new_leaders: bool,
+    pub sends_leader_hints: bool,
     pub defects: Defects,
     pub defaults: ReplicationDefaults,
 }
@@ -180,13 +180,13 @@ impl Profile {
             name: criterion.name(),
             changes: "",
             criterion,
-            new_leader_reset: criterion.reset_as_recorded(),
+            new_leader_reset: criterion.original_leader_reset(),
             high_watermark_on_fetch: match criterion {
                 IsrCriterion::EqualLeo => HighWatermarkOnFetch::WhenChanged,
                 _ => HighWatermarkOnFetch::Always,
             },
             // The models' fetches end anywhere, not only at the end of a batch.
-            fetch_answer: FetchAnswer::FirstRecordAlways,
+            fetch_size_rule: FetchSizeRule::FirstRecordAlways,
             ..Profile::version("kafka-0.11.0")
         }
     }
@@ -217,7 +217,7 @@ impl Profile {
                 rules.elects_dead_last_known_leader = defects.contains(Defect::Kafka19522);
                 rules.fences_by_old_state = defects.contains(Defect::Kafka13173);
                 if defects.contains(Defect::NoUncleanCheck) {
-                    rules.restart = RestartRule::KeepsPlaces;
+                    rules.restart = RestartRule::KeepsMembership;
                 }
             }
             ControllerRules::ZooKeeper(rules) => {
@@ -354,14 +354,14 @@ mod tests {
     #[test]
     fn a_bare_criterion_has_no_release_notes_and_may_cut_batches() {
         let profile = Profile::of_criterion(IsrCriterion::Post4485);
-        assert_eq!((profile.changes, profile.fetch_answer), ("", FetchAnswer::FirstRecordAlways));
+        assert_eq!((profile.changes, profile.fetch_size_rule), ("", FetchSizeRule::FirstRecordAlways));
     }
 
     #[test]
     fn only_the_elr_preview_treats_every_restart_as_unclean() {
         for (name, on, restart) in [
             ("kafka-3.9", true, RestartRule::AlwaysUnclean),
-            ("kafka-3.9", false, RestartRule::KeepsPlaces),
+            ("kafka-3.9", false, RestartRule::KeepsMembership),
             ("kafka-4.0", true, RestartRule::ByPreviousEpoch),
         ] {
             let controller = Profile::version(name).with_elr(on).unwrap().controller;

@@ -2,7 +2,7 @@
 
 use super::Defect::*;
 use super::{
-    Defects, FetchAnswer, FollowerTruncation, HighWatermarkOnFetch, NewLeaderReset, Profile,
+    Defects, FetchSizeRule, FollowerTruncation, HighWatermarkOnFetch, NewLeaderReset, Profile,
     ReplicationDefaults, table,
 };
 use crate::controller::{ControllerRules, kraft, zookeeper};
@@ -28,13 +28,13 @@ const OLDEST: Profile = Profile {
     controller: zookeeper(0, 8),
     new_leader_reset: NewLeaderReset::FetchTimeNow,
     high_watermark_on_fetch: HighWatermarkOnFetch::Always,
-    answers_when_high_watermark_is_new: false,
+    responds_on_new_high_watermark: false,
     follower_truncation: FollowerTruncation::ToHighWatermark,
-    fetch_answer: FetchAnswer::PartitionLimit,
+    fetch_size_rule: FetchSizeRule::PartitionLimit,
     high_watermark_frozen_below_min_isr: false,
     min_isr_capped_by_replicas: false,
     opens_ports_when_unfenced: false,
-    names_new_leaders: false,
+    sends_leader_hints: false,
     defects: Defects::NONE.with(&[
         Kafka1211, Kafka2143, Kafka2729, Kafka3410, Kafka6361, Kafka7164, Kafka7395, Kafka7415, Kafka8733,
     ]),
@@ -80,7 +80,7 @@ impl Profile {
             }
             "kafka-0.10.1", "A record larger than replica.fetch.max.bytes no longer blocks a follower, and \
                              partitions take turns in a fetch (KIP-74).", {
-                fetch_answer = FetchAnswer::FirstRecordAlways;
+                fetch_size_rule = FetchSizeRule::FirstRecordAlways;
                 defaults.replica_fetch_response_max_bytes = 10 * 1024 * 1024;
             }
             "kafka-0.10.2", "A follower is caught up when it reaches the log end that the leader had at the fetch \
@@ -95,7 +95,7 @@ impl Profile {
                              default.", {
                 follower_truncation = FollowerTruncation::EpochEnd;
                 defects = profile.defects.without(&[Kafka1211]);
-                fetch_answer = FetchAnswer::WholeBatches;
+                fetch_size_rule = FetchSizeRule::WholeBatches;
                 defaults.unclean_leader_election_enable = false;
             }
             "kafka-1.0", "No change to replication.", {}
@@ -131,7 +131,7 @@ impl Profile {
             "kafka-2.4", "The leader updates the high watermark only when a fetch changed something, and answers \
                           immediately when the follower does not know the high watermark yet.", {
                 high_watermark_on_fetch = HighWatermarkOnFetch::WhenChanged;
-                answers_when_high_watermark_is_new = true;
+                responds_on_new_high_watermark = true;
                 controller = zookeeper(2, 4);
                 defects = profile.defects.with(&[Kafka9672]);
             }
@@ -143,7 +143,7 @@ impl Profile {
             "kafka-2.6", "A follower that does not know the high watermark waits for data again. Leadership returns to \
                           the preferred replica only after the controller was notified that it is in the ISR.", {
                 controller = zookeeper(2, 6);
-                answers_when_high_watermark_is_new = false;
+                responds_on_new_high_watermark = false;
             }
             "kafka-2.7", "A follower learns from the answer to a fetch where to truncate, and no longer asks first. The \
                           controller approves ISR changes (KIP-497).", {
@@ -190,7 +190,7 @@ impl Profile {
                 controller = kraft(3, 7);
                 high_watermark_frozen_below_min_isr = true;
                 min_isr_capped_by_replicas = true;
-                names_new_leaders = true;
+                sends_leader_hints = true;
                 defects = profile.defects.with(&[Kafka19996]).without(&[Kafka15221]);
             }
             "kafka-3.8", "A reassignment ends only when all replicas that stay are in the ISR. With tiered storage a \

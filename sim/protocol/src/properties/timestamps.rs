@@ -15,7 +15,7 @@ pub fn create_time_within_limits(policy: &TimestampPolicy, timestamp: TimeMs, no
 }
 
 /// Whether a LogAppendTime is not below the one before it, under one leader.
-pub fn log_append_time_not_back(previous: TimeMs, timestamp: TimeMs) -> bool {
+pub fn log_append_time_is_monotonic(previous: TimeMs, timestamp: TimeMs) -> bool {
     previous <= timestamp
 }
 
@@ -39,7 +39,7 @@ mod tests {
 
     #[test]
     fn equal_times_are_no_step_back() {
-        assert!(log_append_time_not_back(5, 5) && log_append_time_not_back(5, 6));
-        assert!(!log_append_time_not_back(5, 4));
+        assert!(log_append_time_is_monotonic(5, 5) && log_append_time_is_monotonic(5, 6));
+        assert!(!log_append_time_is_monotonic(5, 4));
     }
 }

@@ -38,7 +38,7 @@ fn entry(range: OffsetRange, record: &Record) -> StateBatch {
 
 impl SharePartition {
     /// `member` acknowledges records: all of them or, on an error, none. The states count as
-    /// given when the write has succeeded ([`SharePartition::write_ended`]). Nothing is to be
+    /// given when the write has succeeded ([`SharePartition::complete_write`]). Nothing is to be
     /// written if all is below the start offset.
     ///
     /// # Errors
@@ -200,7 +200,7 @@ impl SharePartition {
 
     /// The write with this number has ended: its states are final now, or undone if it failed. The start
     /// offset then moves over terminal records.
-    pub fn write_ended(&mut self, number: u64, written: bool) {
+    pub fn complete_write(&mut self, number: u64, written: bool) {
         let changed = self.end_pending(number, written);
         if written || !changed {
             self.advance_start();

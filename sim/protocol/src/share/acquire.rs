@@ -127,7 +127,7 @@ impl SharePartition {
         if first > self.end_offset {
             if self.end_offset > self.start_offset {
                 let absent = OffsetRange::new(self.end_offset, first - 1);
-                self.insert(absent, Record::at_rest(RecordState::Archived, 0));
+                self.insert(absent, Record::unowned(RecordState::Archived, 0));
             } else {
                 self.start_offset = first;
             }

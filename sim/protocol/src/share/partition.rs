@@ -188,13 +188,13 @@ impl SharePartition {
         let first = batch.range.first;
         if first > self.end_offset && !self.settings.defects.loses_acquired_at_failover {
             let unknown = OffsetRange::new(self.end_offset, first - 1);
-            self.insert(unknown, Record::at_rest(RecordState::Available, 0));
+            self.insert(unknown, Record::unowned(RecordState::Available, 0));
         }
         let state = match batch.state {
             RecordState::Acquired => RecordState::Available,
             other => other,
         };
-        self.insert(batch.range, Record::at_rest(state, batch.delivery_count));
+        self.insert(batch.range, Record::unowned(state, batch.delivery_count));
         self.end_offset = batch.range.last + 1;
     }
 

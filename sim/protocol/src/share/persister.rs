@@ -100,7 +100,7 @@ impl ShareState {
 
     /// State as found: batches in rising order that do not overlap, and the count that goes with
     /// them or [`UNKNOWN_COUNT`] if it was written before the upgrade.
-    pub fn found(
+    pub fn restored(
         state_epoch: i32,
         leader_epoch: i32,
         start_offset: Offset,

@@ -118,7 +118,7 @@ pub struct Record {
 
 impl Record {
     /// A record in `state` that nobody holds.
-    pub fn at_rest(state: RecordState, delivery_count: u16) -> Record {
+    pub fn unowned(state: RecordState, delivery_count: u16) -> Record {
         Record { state, delivery_count, member: NO_MEMBER, lock: None, pending: None }
     }
 

@@ -20,7 +20,7 @@ use crate::properties::Property;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::broker::Replica;
 use crate::protocol::node::{
-    AppendSource, Body, Broker, Config, Consumer, Event, ProduceBatch, Trust, clock_ms,
+    AppendSource, Body, Broker, Config, Consumer, Event, ProduceBatch, KnownCause, clock_ms,
 };
 use crate::protocol::{Acks, History, ReplicaSlot};
 use partition::{IsrUpdate, PartitionRecord};
@@ -68,12 +68,12 @@ pub(super) struct Monitor {
     fetches: Vec<trace::Fetch>,
 }
 
-impl From<Trust> for Cause {
-    fn from(trust: Trust) -> Self {
-        match trust {
-            Trust::Defect(defect) => Cause::Defect(defect),
-            Trust::JoinedEarly => Cause::JoinedEarly,
-            Trust::ForgottenProposal => Cause::ForgottenProposal,
+impl From<KnownCause> for Cause {
+    fn from(known_cause: KnownCause) -> Self {
+        match known_cause {
+            KnownCause::Defect(defect) => Cause::Defect(defect),
+            KnownCause::JoinedEarly => Cause::JoinedEarly,
+            KnownCause::ForgottenProposal => Cause::ForgottenProposal,
         }
     }
 }
@@ -271,10 +271,10 @@ impl Monitor {
                 stats.isr_changes_refused += 1;
                 observer.isr_refused(now, replica.partition().index(), own_id, error);
             }
-            Event::CountedOn { replica, slot, from, to, trust } => {
+            Event::AssumedReplicated { replica, slot, from, to, known_cause } => {
                 let span = Span { term: replica.term(), start: from, end: to };
                 let replica = self.id_of(config, replica.partition(), slot);
-                observer.history(now, &HistoryEvent::CountedOn { replica, span, cause: trust.into() });
+                observer.history(now, &HistoryEvent::CountedOn { replica, span, cause: known_cause.into() });
             }
             Event::PartitionChanged { partition, state, author } => {
                 self.on_partition_changed(config, (partition, state), author, now, observer);
@@ -306,11 +306,11 @@ impl Monitor {
                     &HistoryEvent::Stalled { partition: partition.0, cause: Cause::Defect(defect) },
                 );
             }
-            Event::Violated { partition, property, trust } => {
-                let cause = trust.map_or(Cause::Unknown, Cause::from);
+            Event::Violated { partition, property, known_cause } => {
+                let cause = known_cause.map_or(Cause::Unknown, Cause::from);
                 observer.history(now, &HistoryEvent::Violated { partition: partition.0, property, cause });
             }
-            Event::ProduceQueued(_) | Event::ProduceUnanswered(_) | Event::Fetching { .. } => {}
+            Event::ProduceQueued(_) | Event::ProduceResponseSkipped(_) | Event::Fetching { .. } => {}
         }
     }
 

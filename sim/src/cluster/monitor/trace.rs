@@ -118,7 +118,7 @@ impl Monitor {
             Event::ProduceDropped(own) => {
                 own.batches.iter().take(1).map(view).map(TraceEvent::RequestDropped).for_each(emit)
             }
-            Event::ProduceUnanswered(own) => {
+            Event::ProduceResponseSkipped(own) => {
                 own.batches
                     .iter()
                     .map(view)

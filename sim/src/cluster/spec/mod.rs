@@ -104,7 +104,7 @@ pub struct ReplicationSettings {
     /// `replica.fetch.min.bytes`; 0 answers every fetch at once.
     pub replica_fetch_min_bytes: u64,
     /// `replica.fetch.max.bytes`: most bytes of one partition in one answer, see
-    /// [`FetchAnswer`](crate::protocol::profile::FetchAnswer).
+    /// [`FetchSizeRule`](crate::protocol::profile::FetchSizeRule).
     pub replica_fetch_max_bytes: u64,
     /// `replica.fetch.response.max.bytes`: most bytes of one answer.
     pub replica_fetch_response_max_bytes: u64,

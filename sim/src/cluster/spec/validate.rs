@@ -5,7 +5,7 @@
 
 use crate::cluster::spec::{ClusterSpec, FaultKind, LinkEnd, LinkSpec, REPLICAS_MAX};
 use crate::engine::Distribution;
-use crate::protocol::profile::FetchAnswer;
+use crate::protocol::profile::FetchSizeRule;
 
 /// A specification that the simulator cannot run.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -98,7 +98,7 @@ impl ClusterSpec {
         let of_producers = self.producers.iter().map(|producer| producer.record_bytes);
         let of_mirrors = self.lag.mirrors.iter().map(|mirror| mirror.record_bytes);
         let largest = of_producers.chain(of_mirrors).max().unwrap_or(0);
-        self.profile.fetch_answer == FetchAnswer::PartitionLimit
+        self.profile.fetch_size_rule == FetchSizeRule::PartitionLimit
             && u64::from(largest) > self.replication.replica_fetch_max_bytes
     }
 }

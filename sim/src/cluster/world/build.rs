@@ -15,7 +15,7 @@ use crate::cluster::timestamps::Timestamps;
 use super::{Cluster, view};
 use crate::engine::{Distribution, Scheduler, SimDuration, SimTime, Streams};
 use crate::history::{HistoryEvent, PartitionInfo, ProducerInfo, CheckerConfig};
-use crate::protocol::client::{Leader, Leaders};
+use crate::protocol::client::{Leader, VersionedLeaders};
 use crate::protocol::controller::kraft::{
     BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerSettings, TopicSettings,
 };
@@ -66,7 +66,7 @@ impl Cluster {
         controller.run_tasks(-(phase(period, &streams, "controller", "check phase").as_millis() as i64));
         controller.take_records();
         let offset = controller.next_offset() - 1;
-        arena.metadata = Leaders::new(offset.max(1) as u32, leaders.iter().map(|leader| leader.broker));
+        arena.metadata = VersionedLeaders::new(offset.max(1) as u32, leaders.iter().map(|leader| leader.broker));
         (0..).zip(leaders).for_each(|(partition, leader)| {
             arena.metadata.change_at(offset.max(1) as u32, partition, leader)
         });

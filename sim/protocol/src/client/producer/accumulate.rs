@@ -1,7 +1,7 @@
 //! Records become batches.
 
 use super::lane::Place;
-use super::{Blocked, Producer, ProducerWorld, Timer};
+use super::{Blocked, Producer, ProducerEffects, Timer};
 use crate::client::request::{Request, RequestTable};
 use crate::time::SimTime;
 
@@ -13,7 +13,7 @@ impl Producer {
 
     /// The application hands over records for one partition.
     #[inline]
-    pub fn append<W: ProducerWorld>(
+    pub fn append<W: ProducerEffects>(
         &mut self,
         partition: u32,
         (records, record_bytes): (u32, u32),
@@ -33,7 +33,7 @@ impl Producer {
 
     /// Puts records into batches as long as there is memory; returns how many are left.
     #[inline(always)]
-    fn accept<W: ProducerWorld>(
+    fn accept<W: ProducerEffects>(
         &mut self,
         partition: u32,
         (records, record_bytes): (u32, u32),
@@ -68,7 +68,7 @@ impl Producer {
 
     /// Counts records that go into a batch; returns the number of the first one.
     #[inline]
-    fn number_records<W: ProducerWorld>(
+    fn number_records<W: ProducerEffects>(
         &mut self,
         partition: u32,
         records: u32,
@@ -82,7 +82,7 @@ impl Producer {
 
     /// Adds records to the newest batch of a partition if it has room; returns how many.
     #[inline]
-    fn fill_last_batch<W: ProducerWorld>(
+    fn fill_last_batch<W: ProducerEffects>(
         &mut self,
         partition: u32,
         (records, record_bytes): (u32, u32),
@@ -110,7 +110,7 @@ impl Producer {
 
     /// The first batch of a partition gets no more records.
     #[inline]
-    fn stop_lingering<W: ProducerWorld>(
+    fn stop_lingering<W: ProducerEffects>(
         &mut self,
         number: u32,
         now: SimTime,
@@ -129,7 +129,7 @@ impl Producer {
 
     /// A new batch joins the queue of its partition, and is sent if nothing holds it back.
     #[inline(never)]
-    fn enqueue<W: ProducerWorld>(
+    fn enqueue<W: ProducerEffects>(
         &mut self,
         number: u32,
         batch: u32,
@@ -160,7 +160,7 @@ impl Producer {
 
     /// Records wait for memory. While they do, no batch lingers.
     #[cold]
-    fn block<W: ProducerWorld>(
+    fn block<W: ProducerEffects>(
         &mut self,
         records: Blocked,
         now: SimTime,
@@ -184,7 +184,7 @@ impl Producer {
 
     /// Memory is free again.
     #[cold]
-    pub(super) fn accept_blocked<W: ProducerWorld>(
+    pub(super) fn accept_blocked<W: ProducerEffects>(
         &mut self,
         now: SimTime,
         requests: &mut RequestTable,
@@ -205,7 +205,7 @@ impl Producer {
     }
 
     /// Gives up records that have waited for memory for `max.block.ms`.
-    pub(super) fn refuse_blocked<W: ProducerWorld>(&mut self, now: SimTime, world: &mut W) {
+    pub(super) fn refuse_blocked<W: ProducerEffects>(&mut self, now: SimTime, world: &mut W) {
         while let Some(first) = self.blocked.front().copied() {
             let due = first.since + self.settings.max_block;
             if due > now {
@@ -218,7 +218,7 @@ impl Producer {
         self.is_full = false;
     }
 
-    pub(super) fn await_retry<W: ProducerWorld>(&mut self, at: SimTime, world: &mut W) {
+    pub(super) fn await_retry<W: ProducerEffects>(&mut self, at: SimTime, world: &mut W) {
         if self.retry.needs(at) {
             world.schedule(Timer::Retry, 0, at);
         }

@@ -1,7 +1,7 @@
 //! Connections to brokers, and the metadata that comes through them.
 
 use super::lane::{Line, Place};
-use super::{Producer, ProducerSettings, ProducerWorld, Timer};
+use super::{Producer, ProducerSettings, ProducerEffects, Timer};
 use crate::ProduceError;
 use crate::client::request::{InFlight, NONE, Request, RequestKind, RequestTable};
 use crate::client::timer::Deadline;
@@ -51,7 +51,7 @@ impl Connection {
 
     /// Notes a request as in flight, which may time out.
     #[inline(always)]
-    pub(super) fn note_sent<W: ProducerWorld>(
+    pub(super) fn note_sent<W: ProducerEffects>(
         &mut self,
         (broker, number): (u32, u32),
         now: SimTime,
@@ -90,7 +90,7 @@ impl Default for Refresh {
 }
 
 impl Producer {
-    fn await_connection<W: ProducerWorld>(&mut self, broker: u32, at: SimTime, world: &mut W) {
+    fn await_connection<W: ProducerEffects>(&mut self, broker: u32, at: SimTime, world: &mut W) {
         if self.connections[broker as usize].deadline.needs(at) {
             world.schedule(Timer::Connection, broker, at);
         }
@@ -106,7 +106,7 @@ impl Producer {
 
     /// Connects to a broker, now or when its backoff ends.
     #[cold]
-    pub(super) fn reconnect<W: ProducerWorld>(&mut self, broker: u32, now: SimTime, world: &mut W) {
+    pub(super) fn reconnect<W: ProducerEffects>(&mut self, broker: u32, now: SimTime, world: &mut W) {
         let connection = &mut self.connections[broker as usize];
         if connection.state != State::Closed {
             return;
@@ -122,7 +122,7 @@ impl Producer {
     }
 
     /// The network has connected the producer to a broker.
-    pub fn connected<W: ProducerWorld>(
+    pub fn connected<W: ProducerEffects>(
         &mut self,
         broker: u32,
         now: SimTime,
@@ -135,7 +135,7 @@ impl Producer {
         self.send_control(RequestKind::Versions, broker, now, requests, world);
     }
 
-    fn send_control<W: ProducerWorld>(
+    fn send_control<W: ProducerEffects>(
         &mut self,
         kind: RequestKind,
         broker: u32,
@@ -149,7 +149,7 @@ impl Producer {
     }
 
     /// A broker has closed the connection, or refuses a new one.
-    pub fn disconnected<W: ProducerWorld>(
+    pub fn disconnected<W: ProducerEffects>(
         &mut self,
         broker: u32,
         now: SimTime,
@@ -161,7 +161,7 @@ impl Producer {
     }
 
     /// A connection's timer is due: its oldest request has timed out, or it is time to try again.
-    pub(super) fn connection_due<W: ProducerWorld>(
+    pub(super) fn connection_due<W: ProducerEffects>(
         &mut self,
         broker: u32,
         now: SimTime,
@@ -187,7 +187,7 @@ impl Producer {
     /// Closes a connection. Every request in flight on it has failed; what the broker still does with
     /// them, the producer never learns.
     #[cold]
-    fn close<W: ProducerWorld>(
+    fn close<W: ProducerEffects>(
         &mut self,
         broker: u32,
         error: ProduceError,
@@ -231,7 +231,7 @@ impl Producer {
 
     /// Asks the least loaded broker for metadata, or waits until that is allowed and possible.
     #[cold]
-    pub(super) fn ask_for_metadata<W: ProducerWorld>(
+    pub(super) fn ask_for_metadata<W: ProducerEffects>(
         &mut self,
         now: SimTime,
         requests: &mut RequestTable,
@@ -292,19 +292,19 @@ impl Producer {
         self.disturbed = true;
     }
 
-    fn await_metadata<W: ProducerWorld>(&mut self, at: SimTime, world: &mut W) {
+    fn await_metadata<W: ProducerEffects>(&mut self, at: SimTime, world: &mut W) {
         if self.refresh.timer.needs(at) {
             world.schedule(Timer::Metadata, 0, at);
         }
     }
 
-    pub(super) fn await_metadata_age<W: ProducerWorld>(&mut self, now: SimTime, world: &mut W) {
+    pub(super) fn await_metadata_age<W: ProducerEffects>(&mut self, now: SimTime, world: &mut W) {
         self.await_metadata(now + self.settings.metadata_max_age, world);
     }
 
     /// A broker has answered a request without records.
     #[cold]
-    pub(super) fn control_answered<W: ProducerWorld>(
+    pub(super) fn control_answered<W: ProducerEffects>(
         &mut self,
         broker: u32,
         number: u32,
@@ -337,7 +337,7 @@ impl Producer {
 
     /// Looks up who leads a partition in the metadata with this number.
     #[inline]
-    pub(super) fn learn_leader<W: ProducerWorld>(
+    pub(super) fn learn_leader<W: ProducerEffects>(
         &mut self,
         lane: u32,
         metadata: u32,

@@ -1,6 +1,6 @@
 //! Batches that are too old.
 
-use super::{Producer, ProducerWorld, Timer};
+use super::{Producer, ProducerEffects, Timer};
 use crate::ProduceError;
 use crate::client::request::{NONE, Request, RequestTable};
 use crate::time::{SimDuration, SimTime};
@@ -16,7 +16,7 @@ impl Producer {
     }
 
     #[inline]
-    pub(super) fn await_expiry<W: ProducerWorld>(&mut self, at: SimTime, world: &mut W) {
+    pub(super) fn await_expiry<W: ProducerEffects>(&mut self, at: SimTime, world: &mut W) {
         if self.expiry.needs(at) {
             world.schedule(Timer::Expiry, 0, at);
         }
@@ -29,7 +29,7 @@ impl Producer {
 
     /// Fails all batches that are too old, and sets the timer for the next one.
     #[cold]
-    pub(super) fn expire<W: ProducerWorld>(
+    pub(super) fn expire<W: ProducerEffects>(
         &mut self,
         now: SimTime,
         requests: &mut RequestTable,

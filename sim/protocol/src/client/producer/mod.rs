@@ -36,7 +36,7 @@ pub enum Timer {
 }
 
 /// What a producer does to the world around it.
-pub trait ProducerWorld {
+pub trait ProducerEffects {
     /// Sends a request on the current connection to a broker, and notes in it which that is. With
     /// acks=0 nobody waits for an answer, and the request belongs to the world from now on.
     fn send(&mut self, requests: &mut RequestTable, request: u32, broker: u32, now: SimTime);
@@ -102,7 +102,7 @@ struct Blocked {
 }
 
 impl Blocked {
-    fn refuse<W: ProducerWorld>(&self, now: SimTime, world: &mut W) {
+    fn refuse<W: ProducerEffects>(&self, now: SimTime, world: &mut W) {
         let bytes = u64::from(self.records) * u64::from(self.record_bytes);
         world.refused(self.partition, self.records, bytes, now);
     }
@@ -176,7 +176,7 @@ impl Producer {
     }
 
     /// Starts the clock of `metadata.max.age.ms`.
-    pub fn start<W: ProducerWorld>(&mut self, now: SimTime, world: &mut W) {
+    pub fn start<W: ProducerEffects>(&mut self, now: SimTime, world: &mut W) {
         self.await_metadata_age(now, world);
     }
 
@@ -186,7 +186,7 @@ impl Producer {
     }
 
     /// A timer that this producer has scheduled is due.
-    pub fn timer<W: ProducerWorld>(
+    pub fn timer<W: ProducerEffects>(
         &mut self,
         (timer, broker): (Timer, u32),
         now: SimTime,
@@ -226,7 +226,7 @@ impl Producer {
 
     /// Finishes what an input has left to do. Usually nothing.
     #[inline]
-    fn settle<W: ProducerWorld>(&mut self, now: SimTime, requests: &mut RequestTable, world: &mut W) {
+    fn settle<W: ProducerEffects>(&mut self, now: SimTime, requests: &mut RequestTable, world: &mut W) {
         if self.disturbed {
             self.rearrange(now, requests, world);
             self.accept_blocked(now, requests, world);

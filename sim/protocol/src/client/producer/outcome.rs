@@ -1,14 +1,14 @@
 //! What becomes of batches that were sent.
 
 use super::lane::Place;
-use super::{Producer, ProducerWorld};
+use super::{Producer, ProducerEffects};
 use crate::ProduceError;
 use crate::client::request::{NONE, Request, RequestKind, RequestTable};
 use crate::time::SimTime;
 
 impl Producer {
     #[inline(always)]
-    fn succeeded<W: ProducerWorld>(&mut self, batch: &Request, now: SimTime, world: &mut W) {
+    fn succeeded<W: ProducerEffects>(&mut self, batch: &Request, now: SimTime, world: &mut W) {
         let lane = &mut self.lanes.as_mut_slice()[(batch.partition - self.first_partition) as usize];
         lane.in_flight -= 1;
         lane.acked_sequence = lane.acked_sequence.max(batch.sequence + batch.records);
@@ -20,7 +20,7 @@ impl Producer {
 
     /// A broker has answered a request. Its batches belong to the producer again.
     #[inline(always)]
-    pub fn answered<W: ProducerWorld>(
+    pub fn answered<W: ProducerEffects>(
         &mut self,
         broker: u32,
         request: u32,
@@ -52,7 +52,7 @@ impl Producer {
     }
 
     #[inline(always)]
-    fn batch_answered<W: ProducerWorld>(
+    fn batch_answered<W: ProducerEffects>(
         &mut self,
         number: u32,
         now: SimTime,
@@ -81,7 +81,7 @@ impl Producer {
 
     /// An attempt to send a batch has failed: it is tried again, or its records fail.
     #[cold]
-    pub(super) fn attempt_failed<W: ProducerWorld>(
+    pub(super) fn attempt_failed<W: ProducerEffects>(
         &mut self,
         number: u32,
         error: ProduceError,
@@ -139,7 +139,7 @@ impl Producer {
         }
     }
 
-    pub(super) fn fail<W: ProducerWorld>(
+    pub(super) fn fail<W: ProducerEffects>(
         &mut self,
         batch: u32,
         error: ProduceError,

@@ -1,7 +1,7 @@
 //! Batches become requests.
 
 use super::lane::{Line, Place};
-use super::{Producer, ProducerWorld, Timer};
+use super::{Producer, ProducerEffects, Timer};
 use crate::Acks;
 use crate::client::request::{NONE, RequestTable};
 use crate::time::SimTime;
@@ -9,7 +9,7 @@ use crate::time::SimTime;
 impl Producer {
     /// Puts a partition in line for its leader if its first batch may be sent; returns that broker.
     #[inline]
-    pub(super) fn put_in_line<W: ProducerWorld>(
+    pub(super) fn put_in_line<W: ProducerEffects>(
         &mut self,
         number: u32,
         now: SimTime,
@@ -80,7 +80,7 @@ impl Producer {
 
     /// Sends requests to a broker while some are ready and the connection has room.
     #[inline(always)]
-    pub(super) fn send_ready<W: ProducerWorld>(
+    pub(super) fn send_ready<W: ProducerEffects>(
         &mut self,
         broker: u32,
         now: SimTime,
@@ -93,7 +93,7 @@ impl Producer {
     }
 
     #[inline(never)]
-    fn send_in_line<W: ProducerWorld>(
+    fn send_in_line<W: ProducerEffects>(
         &mut self,
         broker: u32,
         now: SimTime,
@@ -127,7 +127,7 @@ impl Producer {
 
     /// Sends the first batch of each partition in line, as many as one request may have.
     #[inline]
-    fn send_request<W: ProducerWorld>(
+    fn send_request<W: ProducerEffects>(
         &mut self,
         broker: u32,
         now: SimTime,
@@ -175,7 +175,7 @@ impl Producer {
     }
 
     /// With acks=0 a request is complete as soon as it is sent.
-    fn complete_unacknowledged<W: ProducerWorld>(
+    fn complete_unacknowledged<W: ProducerEffects>(
         &mut self,
         first: u32,
         now: SimTime,
@@ -194,7 +194,7 @@ impl Producer {
 
     /// Puts all partitions in line anew, after leaders or batches have changed places.
     #[cold]
-    pub(super) fn rearrange<W: ProducerWorld>(
+    pub(super) fn rearrange<W: ProducerEffects>(
         &mut self,
         now: SimTime,
         requests: &mut RequestTable,

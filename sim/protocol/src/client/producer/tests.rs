@@ -1,9 +1,9 @@
 //! Each rule of the producer, against brokers that the test plays.
 
-use super::{Producer, ProducerWorld, Timer};
+use super::{Producer, ProducerEffects, Timer};
 use crate::Acks;
 use crate::ProduceError::{self, *};
-use crate::client::metadata::{Leader, Leaders};
+use crate::client::metadata::{Leader, VersionedLeaders};
 use crate::client::request::{NONE, Request, RequestKind, RequestTable};
 use crate::client::settings::{ClientRules, ProducerSettings};
 use crate::time::{SimDuration, SimTime};
@@ -36,7 +36,7 @@ enum Did {
 
 #[derive(Default)]
 struct World {
-    leaders: Leaders,
+    leaders: VersionedLeaders,
     timers: Vec<(SimTime, Timer, u32)>,
     did: Vec<(u64, Did)>,
     /// Requests that no broker has answered, with their broker.
@@ -53,7 +53,7 @@ impl World {
     }
 }
 
-impl ProducerWorld for World {
+impl ProducerEffects for World {
     fn send(&mut self, requests: &mut RequestTable, request: u32, broker: u32, now: SimTime) {
         let kind = requests.get(request).kind();
         let mut batches = vec![];
@@ -137,7 +137,7 @@ impl Test {
         let mut settings =
             ProducerSettings { linger: SimDuration::ZERO, batch_size: 1000, ..ProducerSettings::default() };
         change(&mut settings);
-        let leaders = Leaders::new(1, leaders.iter().copied());
+        let leaders = VersionedLeaders::new(1, leaders.iter().copied());
         let partitions = FIRST..FIRST + leaders.partitions();
         let producer = Producer::new(settings, partitions, 3, leaders.newest());
         let world = World { leaders, ..World::default() };

@@ -26,7 +26,7 @@ pub struct BrokerHeartbeat {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct HeartbeatAnswer {
+pub struct HeartbeatResponse {
     /// The broker has applied its own registration.
     pub is_caught_up: bool,
     pub is_fenced: bool,
@@ -130,7 +130,7 @@ impl Controller {
 
     fn replace_process(&mut self, broker: BrokerId, was_clean: bool) {
         let is_clean = match self.rules.restart {
-            RestartRule::KeepsPlaces => return,
+            RestartRule::KeepsMembership => return,
             RestartRule::AlwaysUnclean => false,
             RestartRule::ByPreviousEpoch => was_clean,
         };
@@ -156,7 +156,7 @@ impl Controller {
         &mut self,
         now_ms: TimeMs,
         heartbeat: &BrokerHeartbeat,
-    ) -> Result<HeartbeatAnswer, ControllerError> {
+    ) -> Result<HeartbeatResponse, ControllerError> {
         let broker = heartbeat.broker;
         let state = self.check_epoch(broker, heartbeat.epoch)?;
         let is_caught_up = heartbeat.metadata_offset >= state.registered_at;
@@ -178,7 +178,7 @@ impl Controller {
             let last_offset = self.next_offset - 1;
             self.state_mut(broker).shutdown_offset.get_or_insert(last_offset);
         }
-        Ok(HeartbeatAnswer {
+        Ok(HeartbeatResponse {
             is_caught_up,
             is_fenced: matches!(phase, Phase::Fenced | Phase::Stopped),
             in_controlled_shutdown: phase == Phase::ShuttingDown,

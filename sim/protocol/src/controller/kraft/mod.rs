@@ -20,7 +20,7 @@ mod topic;
 mod tests;
 
 pub use alter_partition::{IsrChange, IsrMember};
-pub use broker::{BrokerEpoch, BrokerHeartbeat, BrokerRegistration, BrokerState, HeartbeatAnswer};
+pub use broker::{BrokerEpoch, BrokerHeartbeat, BrokerRegistration, BrokerState, HeartbeatResponse};
 pub use election::ManualElection;
 pub use error::ControllerError;
 pub use partition::{BrokerList, LastKnownLeader, LeaderRecovery, PartitionState};
@@ -144,7 +144,7 @@ impl Controller {
     }
 
     /// The rule that the state of a partition breaks, if there is one.
-    pub fn broken_invariant(&self, partition: PartitionIndex) -> Option<Property> {
+    pub fn violated_invariant(&self, partition: PartitionIndex) -> Option<Property> {
         let state = self.partition(partition)?;
         let is_fenced = |member: &BrokerId| self.broker(*member).is_none_or(|broker| broker.fenced);
         let has_elr = self.rules.eligible_leader_replicas;
@@ -154,7 +154,7 @@ impl Controller {
         } else if state.leader.is_some_and(|leader| !state.isr.contains(&leader)) {
             Some(Property::IsrContainsLeader)
         } else if state.isr.iter().any(|member| state.elr.contains(member)) {
-            Some(Property::IsrAndElrApart)
+            Some(Property::IsrAndElrDisjoint)
         } else if !is_last_member && state.isr.iter().any(is_fenced) {
             Some(Property::FencedNotInIsr)
         } else {

@@ -3,7 +3,7 @@
 pub enum RestartRule {
     /// It keeps them (3.3 to 3.9). If it died before its session ended, it also keeps its
     /// leaderships while it is fenced.
-    KeepsPlaces,
+    KeepsMembership,
     /// It loses all of them, however it stopped (the preview of ELR in 3.9).
     AlwaysUnclean,
     /// It leaves the ISRs, as when it is fenced, so it may enter the ELR. With ELR, a broker that
@@ -93,7 +93,7 @@ impl ControllerRules {
 
 const V3_3: ControllerRules = ControllerRules {
     eligible_leader_replicas: false,
-    restart: RestartRule::KeepsPlaces,
+    restart: RestartRule::KeepsMembership,
     elects_dead_last_known_leader: false,
     keeps_last_known_leader: false,
     min_isr_change_clears_elr: false,

@@ -161,7 +161,7 @@ impl Cluster {
         let elr_is_on = controller.rules.eligible_leader_replicas;
         for (at, state) in (0..).map(PartitionIndex).zip(self.partitions()) {
             let is_active = |broker: &BrokerId| controller.is_active(*broker);
-            let broken = controller.broken_invariant(at);
+            let broken = controller.violated_invariant(at);
             let is_allowed = self.has_cancelled && broken == Some(Property::FencedNotInIsr);
             assert!(broken.is_none() || is_allowed, "{broken:?}: {state:?}");
             assert!(
@@ -347,7 +347,7 @@ fn a_broken_partition_is_reported() {
     use Property::*;
     for case @ (minor, leader, isr, elr, broken) in [
         (1, Some(0), &[1][..], &[][..], Some(IsrContainsLeader)),
-        (1, Some(0), &[0, 1], &[1], Some(IsrAndElrApart)),
+        (1, Some(0), &[0, 1], &[1], Some(IsrAndElrDisjoint)),
         (1, None, &[2], &[], Some(FencedNotInIsr)),
         // Without an ELR, the last member of a leaderless partition may be fenced.
         (0, None, &[2], &[], None),
@@ -355,7 +355,7 @@ fn a_broken_partition_is_reported() {
         (0, Some(2), &[2], &[], Some(FencedNotInIsr)),
     ] {
         let controller = restored(ControllerRules::of(4, minor).unwrap(), leader, isr, elr);
-        assert_eq!(controller.broken_invariant(PartitionIndex(0)), broken, "{case:?}");
+        assert_eq!(controller.violated_invariant(PartitionIndex(0)), broken, "{case:?}");
     }
 }
 

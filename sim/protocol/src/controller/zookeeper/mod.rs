@@ -15,7 +15,7 @@ pub use rules::ControllerRules;
 
 use super::kraft::{
     BrokerEpoch, BrokerHeartbeat, BrokerList, BrokerRegistration, ControllerError, ControllerSettings,
-    HeartbeatAnswer, IsrChange, MetadataChange, MetadataRecord, PartitionState,
+    HeartbeatResponse, IsrChange, MetadataChange, MetadataRecord, PartitionState,
 };
 use super::{BrokerId, PartitionIndex};
 use crate::properties::Property;
@@ -143,7 +143,7 @@ impl Controller {
     }
 
     /// The rule that the state of a partition breaks, if there is one.
-    pub fn broken_invariant(&self, partition: PartitionIndex) -> Option<Property> {
+    pub fn violated_invariant(&self, partition: PartitionIndex) -> Option<Property> {
         let state = self.partition(partition)?;
         if !state.isr.iter().all(|id| state.replicas.contains(id) || state.removing.contains(id)) {
             Some(Property::IsrWithinReplicas)
@@ -185,13 +185,13 @@ impl Controller {
         &mut self,
         now_ms: TimeMs,
         heartbeat: &BrokerHeartbeat,
-    ) -> Result<HeartbeatAnswer, ControllerError> {
+    ) -> Result<HeartbeatResponse, ControllerError> {
         self.end_sessions(now_ms);
         let broker = self.brokers.get_mut(usize::from(heartbeat.broker.0));
         let broker = broker.filter(|broker| broker.has_session && broker.epoch == heartbeat.epoch);
         broker.ok_or(ControllerError::StaleBrokerEpoch)?.last_ping_ms = now_ms;
         let stops = heartbeat.want_shut_down && self.shut_down(now_ms, heartbeat.broker);
-        Ok(HeartbeatAnswer {
+        Ok(HeartbeatResponse {
             is_caught_up: !heartbeat.want_fence,
             is_fenced: false,
             in_controlled_shutdown: heartbeat.want_shut_down && !stops,

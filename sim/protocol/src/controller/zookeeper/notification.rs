@@ -36,7 +36,7 @@ impl Notifier {
 
 impl Controller {
     /// A leader has replaced the ISR `old` in ZooKeeper.
-    pub fn note_isr_write(
+    pub fn record_isr_write(
         &mut self,
         now_ms: TimeMs,
         leader: BrokerId,

@@ -37,7 +37,7 @@ fn ping(
     now_ms: TimeMs,
     broker: u16,
     want_shut_down: bool,
-) -> Result<HeartbeatAnswer, ControllerError> {
+) -> Result<HeartbeatResponse, ControllerError> {
     let epoch = controller.brokers[usize::from(broker)].epoch;
     let heartbeat = BrokerHeartbeat {
         broker: BrokerId(broker),
@@ -313,7 +313,7 @@ fn a_broken_isr_is_reported() {
     for (isr, broken) in [([0, 3], Property::IsrWithinReplicas), ([1, 2], Property::IsrContainsLeader)] {
         let mut controller = controller((2, 6), false);
         alter(&mut controller, 0, (0, 0), &isr).unwrap();
-        assert_eq!(ZooKeeper(controller).broken_invariant(FIRST), Some(broken));
+        assert_eq!(ZooKeeper(controller).violated_invariant(FIRST), Some(broken));
     }
 }
 
@@ -346,7 +346,7 @@ fn an_isr_write_is_reported_at_the_first_check_after_five_quiet_seconds() {
     let mut controller = controller((2, 6), false);
     // The broker checks every 2.5 s from its start.
     register(&mut controller, 100, 0, 0).unwrap();
-    controller.note_isr_write(1_000, BrokerId(0), FIRST, ids(&[0]));
+    controller.record_isr_write(1_000, BrokerId(0), FIRST, ids(&[0]));
     for (now_ms, is_stale) in [(7_599, true), (7_600, false)] {
         controller.receive_notifications(now_ms);
         assert_eq!(controller.partitions[0].cached_isr.is_some(), is_stale);

@@ -4,10 +4,10 @@ use super::session::{Reader, Stage};
 use super::{Broker, BrokerTimer, Replica};
 use crate::node::{
     Body, Config, ConnectionId, Context, Event, FetchClient, FetchOutcome, FetchPosition, FetchRequest,
-    FetchResponse, FetchResult, Generation, Message, OffsetQuery, OffsetResult, ReplicaIndex, Trust,
+    FetchResponse, FetchResult, Generation, Message, OffsetQuery, OffsetResult, ReplicaIndex, KnownCause,
 };
 use crate::partition::{FetchError, check_leader, check_position};
-use crate::profile::{Defect, FetchAnswer};
+use crate::profile::{Defect, FetchSizeRule};
 use crate::records::{BatchSize, Records};
 use crate::time::SimDuration;
 use crate::truncation::EndOfEpoch;
@@ -21,12 +21,12 @@ struct Budget {
     partition_max: u64,
     min_bytes: u64,
     max_wait: SimDuration,
-    rule: FetchAnswer,
+    rule: FetchSizeRule,
 }
 
 impl Budget {
     fn of(client: FetchClient, config: &Config) -> Self {
-        let (own, rule) = (config.settings, config.profile.fetch_answer);
+        let (own, rule) = (config.settings, config.profile.fetch_size_rule);
         match client {
             FetchClient::Follower(..) => Budget {
                 bytes: 0,
@@ -42,7 +42,7 @@ impl Budget {
                 partition_max: own.max_partition_fetch_bytes,
                 min_bytes: own.fetch_min_bytes,
                 max_wait: own.fetch_max_wait,
-                rule: rule.max(FetchAnswer::FirstRecordAlways),
+                rule: rule.max(FetchSizeRule::FirstRecordAlways),
             },
         }
     }
@@ -57,7 +57,7 @@ impl Budget {
         let max = self.partition_max.min(self.left);
         let (count, bytes) = match (replica.fit((offset, end), max, records), self.rule) {
             ((count, bytes), _) if count == end - offset => (count, bytes),
-            ((count @ 1.., _), _) | ((count, _), FetchAnswer::PartitionLimit) => (count, max),
+            ((count @ 1.., _), _) | ((count, _), FetchSizeRule::PartitionLimit) => (count, max),
             _ if self.bytes > 0 => (0, 0),
             _ => {
                 let first: BatchSize = records.batch_at(replica.term, (offset, end));
@@ -277,8 +277,8 @@ impl Broker {
                 }
             }
             FetchOutcome::Diverged(_) if cx.has(Defect::Kafka13141) => {
-                let trust = Trust::Defect(Defect::Kafka13141);
-                cx.emit(Event::CountedOn { replica, slot, from: log.high_watermark, to: offset, trust });
+                let known_cause = KnownCause::Defect(Defect::Kafka13141);
+                cx.emit(Event::AssumedReplicated { replica, slot, from: log.high_watermark, to: offset, known_cause });
             }
             _ => return false,
         }
@@ -288,12 +288,12 @@ impl Broker {
         let effect = replica.state.fetch(settings, slot, offset, cx.clock());
         let epoch_start = replica.state.epoch_start_offset();
         if (effect.joined || effect.proposed) && offset < epoch_start {
-            cx.emit(Event::CountedOn {
+            cx.emit(Event::AssumedReplicated {
                 replica,
                 slot,
                 from: offset,
                 to: epoch_start,
-                trust: Trust::JoinedEarly,
+                known_cause: KnownCause::JoinedEarly,
             });
         }
         let has_joined = effect.joined && replica.write_isr(replica.state.isr(), cx);
@@ -321,7 +321,7 @@ impl Broker {
             self.on_high_watermark(index, log.high_watermark, cx);
         }
         self.replicas[index].verify(cx);
-        is_new && cx.config.profile.answers_when_high_watermark_is_new
+        is_new && cx.config.profile.responds_on_new_high_watermark
     }
 
     /// Reports what the current fetch means for each inactive partition.
@@ -431,7 +431,7 @@ impl Broker {
         let session = self.process.sessions.entry(connection);
         session.stage = Stage::Idle;
         let is_follower = matches!(session.client, Some(FetchClient::Follower(..)));
-        let rotates = is_follower && cx.config.profile.fetch_answer > FetchAnswer::PartitionLimit;
+        let rotates = is_follower && cx.config.profile.fetch_size_rule > FetchSizeRule::PartitionLimit;
         let results = std::mem::replace(&mut session.results, cx.arena.results.take());
         let mut each = results.iter();
         session.active.retain_mut(|(order, index)| {

@@ -14,7 +14,7 @@ use crate::node::{
 use crate::partition::FetchError;
 use crate::profile::Defect;
 use crate::time::SimTime;
-use crate::truncation::{Cut, EndOfEpoch, cut};
+use crate::truncation::{TruncationStep, EndOfEpoch, truncation_step};
 use crate::{FollowerLog, FollowerTruncation, Offset, TermId};
 
 /// What a follower asks its leader before it fetches.
@@ -113,9 +113,9 @@ impl Replica {
         }
     }
 
-    fn cut_for(&self, known: Option<EndOfEpoch>, cx: &Context<'_>) -> Cut {
+    fn cut_for(&self, known: Option<EndOfEpoch>, cx: &Context<'_>) -> TruncationStep {
         let rule = cx.config.profile.follower_truncation;
-        cut(rule, &self.epochs(&cx.arena.records.history), self.state.high_watermark(), known)
+        truncation_step(rule, &self.epochs(&cx.arena.records.history), self.state.high_watermark(), known)
     }
 }
 
@@ -502,8 +502,8 @@ impl Broker {
     ) -> bool {
         let replica = &self.replicas[index];
         let asked_for_epoch = replica.query() == Some(Query::EndOfEpoch);
-        let done = |to| Cut { to, ask_next: None };
-        let Cut { to, ask_next } = match result.log_end_offset {
+        let done = |to| TruncationStep { to, next_epoch: None };
+        let TruncationStep { to, next_epoch } = match result.log_end_offset {
             _ if asked_for_epoch => replica.cut_for(result.end_of_epoch, cx),
             // The leader's log has grown past the follower's since the error.
             end if end >= replica.state.log_end_offset() => {
@@ -522,7 +522,7 @@ impl Broker {
         };
         self.truncate(index, to, Removal::Truncation(defect), cx);
         let (replica, fetcher) = (&mut self.replicas[index], &mut self.process.fetchers[id]);
-        let asks_again = ask_next.is_some_and(|epoch| epoch != NO_EPOCH);
+        let asks_again = next_epoch.is_some_and(|epoch| epoch != NO_EPOCH);
         replica.set_stage(Stage::Joining, asks_again.then_some(Query::EndOfEpoch));
         fetcher.joining.push(index);
         if !asks_again {

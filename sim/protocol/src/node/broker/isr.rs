@@ -105,12 +105,12 @@ impl Broker {
         self.activate_readers(index, cx);
         let replica = &mut self.replicas[index];
         let (settings, from) = (replica.settings(cx), replica.state.high_watermark());
-        let applies_now = if settings.asks_controller {
+        let applies_now = if settings.uses_alter_partition {
             let proposes = replica.state.propose_shrink(late);
             if proposes {
                 self.propose(index, cx);
             }
-            proposes && cx.has(Defect::ShrinkAtOnce)
+            proposes && cx.has(Defect::ShrinkImmediately)
         } else if let Some(until) = cx.effects.zookeeper_blocks_until() {
             self.process.lock = Some(Lock { replica: index, late, batches: Vec::new() });
             self.set_timer(until, BrokerTimer::Unlock, cx);
@@ -121,7 +121,7 @@ impl Broker {
         if applies_now {
             let replica = &mut self.replicas[index];
             replica.state.remove_from_isr(settings, late, cx.clock());
-            if !settings.asks_controller {
+            if !settings.uses_alter_partition {
                 cx.emit(Event::IsrWritten(replica));
             }
             if replica.state.high_watermark() > from {

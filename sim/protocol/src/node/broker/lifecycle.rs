@@ -3,7 +3,7 @@
 use super::{Broker, BrokerTimer, Process, Replica};
 use crate::controller::ControllerRules;
 use crate::controller::kraft::{
-    BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError, HeartbeatAnswer,
+    BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError, HeartbeatResponse,
 };
 use crate::node::{Body, BrokerChangeKind, ConnectionId, Context, Delay, Event, Message, Removal};
 use crate::profile::Defect;
@@ -180,7 +180,7 @@ impl Broker {
     pub(super) fn on_heartbeat_response(
         &mut self,
         number: u32,
-        response: Result<HeartbeatAnswer, ControllerError>,
+        response: Result<HeartbeatResponse, ControllerError>,
         cx: &mut Context<'_>,
     ) {
         let is_ready = self.has_roles();

@@ -4,7 +4,7 @@ use super::replica::Tenure;
 use super::{Broker, Replica};
 use crate::controller::kraft::{BrokerEpoch, PartitionState};
 use crate::controller::{BrokerId, PartitionIndex};
-use crate::node::{Body, Context, Event, MetadataUpdate, Removal, ReplicaIndex, Trust};
+use crate::node::{Body, Context, Event, MetadataUpdate, Removal, ReplicaIndex, KnownCause};
 use crate::partition::{Assignment, Epochs, RoleChange};
 use crate::profile::Defect;
 use crate::{Offset, ProduceError, ReplicaSet};
@@ -128,8 +128,8 @@ impl Broker {
             RoleChange::UpdateLeader => {
                 if let Some(slot) = replica.proposed_member().filter(|_| new == known) {
                     replica.tenure.forgotten.insert(slot);
-                    let (from, trust) = (replica.state.high_watermark(), Trust::ForgottenProposal);
-                    cx.emit(Event::CountedOn { replica, slot, from, to: Offset::MAX, trust });
+                    let (from, known_cause) = (replica.state.high_watermark(), KnownCause::ForgottenProposal);
+                    cx.emit(Event::AssumedReplicated { replica, slot, from, to: Offset::MAX, known_cause });
                 }
                 replica.state.set_replicas(replicas);
                 self.update_eligible(index, cx);

@@ -3,13 +3,13 @@
 //! It handles one request of a connection at a time, and reads the next when it has responded.
 
 use super::{Broker, BrokerTimer, ByConnection};
-use crate::client::{RequestKind, Verdict};
+use crate::client::{RequestKind, SequenceCheck};
 use crate::controller::PartitionIndex;
 use crate::node::{
     AppendSource, Body, ConnectionId, Context, Event, Generation, Message, ProduceBatch, ProduceRequest,
     ReplicaIndex,
 };
-use crate::profile::FetchAnswer;
+use crate::profile::FetchSizeRule;
 use crate::records::BatchSize;
 use crate::time::SimTime;
 use crate::{Acks, Offset, ProduceError, TermId};
@@ -202,9 +202,9 @@ impl Broker {
         replica.state.check_append(replica.settings(cx), batch.acks)?;
         let base = replica.state.log_end_offset();
         match cx.arena.records.check_sequence((replica.term, base), batch) {
-            Verdict::Append => {}
-            Verdict::OutOfOrder => return Err(ProduceError::OutOfOrderSequenceNumber),
-            Verdict::Appended { end } => {
+            SequenceCheck::Append => {}
+            SequenceCheck::OutOfOrder => return Err(ProduceError::OutOfOrderSequenceNumber),
+            SequenceCheck::Appended { end } => {
                 self.await_duplicate(index, Waiter { batch: id, end }, cx);
                 return Ok(());
             }
@@ -267,7 +267,7 @@ impl Broker {
         let (before, records) = (replica.log(), Offset::from(size.records));
         let has_risen = replica.state.append(replica.settings(cx), records, acks, cx.clock()) == Ok(true);
         // Up to Kafka 0.10.2 a fetch can end between any two records.
-        let is_whole = cx.config.profile.fetch_answer == FetchAnswer::WholeBatches;
+        let is_whole = cx.config.profile.fetch_size_rule == FetchSizeRule::WholeBatches;
         let unit = BatchSize { records: if is_whole { size.records } else { 1 }, ..size };
         if replica.batches != unit {
             let (state, base) = (&replica.state, before.log_end_offset);
@@ -320,7 +320,7 @@ impl Broker {
         let request = self.request(socket);
         request.batches[index].error = error;
         // The error names the new leader (KIP-951).
-        if error == Some(ProduceError::NotLeaderOrFollower) && cx.config.profile.names_new_leaders {
+        if error == Some(ProduceError::NotLeaderOrFollower) && cx.config.profile.sends_leader_hints {
             request.metadata = version;
         }
         if error.is_some() {
@@ -349,7 +349,7 @@ impl Broker {
         if is_open && expects_response(&request) {
             cx.respond(socket.0, Message { generation: socket.1, body: Body::ProduceResponse(request) });
         } else {
-            cx.emit(Event::ProduceUnanswered(&request));
+            cx.emit(Event::ProduceResponseSkipped(&request));
             cx.arena.batches.put(request.batches);
         }
     }

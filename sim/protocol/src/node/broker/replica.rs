@@ -6,11 +6,11 @@ use super::session::Reader;
 use crate::controller::PartitionIndex;
 use crate::controller::kraft::BrokerEpoch;
 use crate::log::NO_EPOCH;
-use crate::node::{Config, Context, Event, REPLICAS_MAX, Registrations, Trust};
+use crate::node::{Config, Context, Event, REPLICAS_MAX, Registrations, KnownCause};
 use crate::profile::Defect;
-use crate::properties::{Property, StepMemory, check_step};
+use crate::properties::{Property, InvariantState, check_step};
 use crate::records::{BatchSize, Records};
-use crate::truncation::{EndOfEpoch, LogOf, answer};
+use crate::truncation::{EndOfEpoch, LogView, offset_for_leader_epoch};
 use crate::{
     FollowerLog, History, LeaderSettings, Offset, PartitionLeader, ReplicaSet, ReplicaSlot, TermId, TimeMs,
 };
@@ -47,7 +47,7 @@ pub struct Replica {
 /// What a leader forgets when it resigns.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Tenure {
-    pub memory: StepMemory,
+    pub memory: InvariantState,
     /// Followers whose proposal it has forgotten.
     pub forgotten: ReplicaSet,
     /// The high watermark at each follower's latest read. A response after a wait does not move it.
@@ -131,8 +131,8 @@ impl Replica {
         &cx.config.partitions[self.partition].leader
     }
 
-    pub(super) fn epochs<'a>(&self, history: &'a History) -> LogOf<'a> {
-        LogOf { history, term: self.term, end: self.state.log_end_offset() }
+    pub(super) fn epochs<'a>(&self, history: &'a History) -> LogView<'a> {
+        LogView { history, term: self.term, end: self.state.log_end_offset() }
     }
 
     /// A log that ends before the deleted records never heard of the deletion.
@@ -144,10 +144,10 @@ impl Replica {
     pub(super) fn end_of_epoch(&self, epoch: i32, cx: &Context<'_>) -> Option<EndOfEpoch> {
         let mut log = self.epochs(&cx.arena.records.history);
         if !cx.has(Defect::Kafka7415) {
-            return answer(&log, self.leader_epoch, epoch);
+            return offset_for_leader_epoch(&log, self.leader_epoch, epoch);
         }
         log.term = log.history.at(log.term, log.end);
-        answer(&log, NO_EPOCH, epoch).filter(|known| known.epoch != NO_EPOCH)
+        offset_for_leader_epoch(&log, NO_EPOCH, epoch).filter(|known| known.epoch != NO_EPOCH)
     }
 
     pub(super) fn begin_term(&mut self, epoch: i32, records: &mut Records) {
@@ -164,8 +164,8 @@ impl Replica {
             let joined = self.state.maximal_isr().without(members);
             let was_forgotten = !joined.intersection(self.tenure.forgotten).is_empty();
             let is_explained = was_forgotten && property == Property::HighWatermarkWithinIsr;
-            let trust = is_explained.then_some(Trust::ForgottenProposal);
-            cx.emit(Event::Violated { partition: self.partition, property, trust });
+            let known_cause = is_explained.then_some(KnownCause::ForgottenProposal);
+            cx.emit(Event::Violated { partition: self.partition, property, known_cause });
         }
     }
 }

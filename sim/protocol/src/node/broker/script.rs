@@ -40,7 +40,7 @@ impl Broker {
     /// Makes a leader ask the controller for the ISR that it has.
     pub fn propose_same_isr(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) -> bool {
         let replica = &mut self.replicas[index];
-        let asks = replica.settings(cx).asks_controller && replica.state.propose_same_isr();
+        let asks = replica.settings(cx).uses_alter_partition && replica.state.propose_same_isr();
         if asks {
             self.propose(index, cx);
         }
@@ -75,7 +75,7 @@ impl Broker {
         for (index, slot) in self.followed_by(follower, cx) {
             let replica = &mut self.replicas[index];
             let (settings, offset) = (replica.settings(cx), replica.state.follower(slot).log_end_offset);
-            if settings.asks_controller
+            if settings.uses_alter_partition
                 && offset >= 0
                 && replica.state.fetch(settings, slot, offset, cx.clock()).proposed
             {

@@ -127,7 +127,7 @@ impl ShareGroup {
     ) -> ShareGroup {
         let mut persisted = ShareState::initialized(0, 0);
         if spec.written_before_upgrade {
-            persisted = ShareState::found(0, 0, 0, UNKNOWN_COUNT, Vec::new());
+            persisted = ShareState::restored(0, 0, 0, UNKNOWN_COUNT, Vec::new());
         }
         let mut group = ShareGroup {
             spec: spec.clone(),
@@ -272,7 +272,7 @@ impl ShareGroup {
     pub(crate) fn write_answered(&mut self, write: &StateWrite, written: bool) -> bool {
         let own = (write.leader_epoch, write.state_epoch) == self.leader.epochs();
         if own {
-            self.leader.write_ended(write.number, written);
+            self.leader.complete_write(write.number, written);
         }
         own
     }
