@@ -12,7 +12,7 @@ pub fn slow_links(spec: &ClusterSpec) -> Vec<(&str, &LinkSpec)> {
     let defaults = [
         ("follower", &spec.links.follower, 500),
         ("producer", &spec.links.producer, 500),
-        ("controller", &spec.replication.controller_link, 1_000),
+        ("controller", &spec.controller_link, 1_000),
     ];
     let changed = defaults
         .into_iter()
@@ -77,7 +77,7 @@ fn link_between<'a>(spec: &'a ClusterSpec, ends: [&Node; 2]) -> &'a LinkSpec {
     let other = spec.links.overrides.iter().find(|other| fits(Some(&other.client), other.broker, ends));
     match (other, ends) {
         (Some(other), _) => &other.link,
-        (_, [_, Node::Controller]) => &spec.replication.controller_link,
+        (_, [_, Node::Controller]) => &spec.controller_link,
         (_, [Node::Broker(_), _]) => &spec.links.follower,
         _ => &spec.links.producer,
     }

@@ -257,6 +257,8 @@ fn cluster(profile: &str, size: Size, mut random: impl FnMut(u64) -> u64) -> Clu
     let partition =
         PartitionSpec { replicas: vec![1, 2], start: PartitionStart::Established, min_insync_replicas: None };
     ClusterSpec {
+        controller_link: LinkSpec::constant(SimDuration::from_millis(1)),
+        checks_properties: false,
         profile,
         replication: ReplicationSettings {
             replica_lag_time_max: HOUR,

@@ -89,6 +89,8 @@ impl Shape {
             Start::Election => PartitionStart::Elected,
         };
         ClusterSpec {
+            controller_link: LinkSpec::constant(SimDuration::from_millis(1)),
+            checks_properties: false,
             lag: LagSpec::default(),
             profile,
             replication,

@@ -301,6 +301,8 @@ impl Shape {
             until: None,
         });
         ClusterSpec {
+            controller_link: LinkSpec::constant(SimDuration::from_millis(1)),
+            checks_properties: false,
             profile,
             replication,
             duration: SimDuration::from_secs(90),

@@ -284,6 +284,8 @@ pub(crate) fn model(top: &Fields, context: &mut Context<'_>) -> Option<Model> {
         sample_every,
         fields: top.clone(),
         cluster: ClusterSpec {
+            controller_link: isrlab_sim::cluster::spec::LinkSpec::constant(SimDuration::from_millis(1)),
+            checks_properties: false,
             profile,
             replication: ReplicationSettings::of_profile(&profile),
             duration: duration?,
@@ -315,12 +317,12 @@ impl Model {
         let mut spec =
             ClusterSpec { profile: profile.with_defects(&defects, &fixed), ..self.cluster.clone() };
         settings::apply(&mut spec, self.fields.table("settings"), problems);
-        spec.replication.checks_properties =
+        spec.checks_properties =
             self.fields.tables("expect").any(|fields| fields.has("violates") && fields.has("when"));
         producers::apply(&mut spec, &self.fields, problems);
         consumers::apply(&mut spec, &self.fields);
         if let Some(link) = links::controller(&self.fields) {
-            spec.replication.controller_link = link;
+            spec.controller_link = link;
         }
         if let Err(error) = spec.check() {
             problems.add(self.place(&error.key()), error.key(), error.message()).accepted(error.accepted());

@@ -72,10 +72,11 @@ fn expectations_name_the_leaders() {
 #[test]
 fn settings_of_brokers_and_controller_are_read() {
     let scenario = Scenario::parse(KILLED, "s.toml").unwrap();
-    let settings = scenario.cluster_spec(&scenario.variants()[0]).unwrap().replication;
+    let spec = scenario.cluster_spec(&scenario.variants()[0]).unwrap();
+    let settings = spec.replication;
     assert_eq!(settings.broker_session_timeout, SimDuration::from_secs(6));
     assert_eq!((settings.unclean_leader_election, settings.leader_imbalance_check_interval), (true, None));
-    assert_eq!(settings.controller_link, LinkSpec::constant(SimDuration::from_millis(2)));
+    assert_eq!(spec.controller_link, LinkSpec::constant(SimDuration::from_millis(2)));
 }
 
 #[test]

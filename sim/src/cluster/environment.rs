@@ -183,7 +183,7 @@ impl Effects for NodeEffects<'_> {
     fn write_zookeeper(&mut self, proposal: &Proposal) -> Result<AlteredPartition, ControllerError> {
         let (broker, now) = (self.broker(), self.now());
         let is_reachable = self.environment.network.zookeeper_arrival(broker, now)
-            <= now + self.config.settings.heartbeat_interval;
+            <= now + self.config.heartbeat_interval();
         let zookeeper =
             self.zookeeper.as_mut().filter(|_| is_reachable).ok_or(ControllerError::NotController)?;
         let (written, needs_timer) = zookeeper.write_isr(broker, proposal, now, self.config);

@@ -116,7 +116,7 @@ fn what_a_new_leader_remembers_depends_on_the_version() {
         let mut spec = one_partition(profile, 3, 20_000);
         spec.replication.replica_lag_time_max = SimDuration::from_secs(10);
         spec.replication.isr_check_period = Some(SimDuration::from_secs(5));
-        spec.replication.controller_link = LinkSpec::constant(SimDuration::ZERO);
+        spec.controller_link = LinkSpec::constant(SimDuration::ZERO);
         spec.producers[0].arrivals = every_ms(60_000, 10);
         for broker in [1, 3] {
             spec = with_round_trip(spec, broker, 20);

@@ -4,32 +4,83 @@ use super::ReplicaIndex;
 use crate::controller::BrokerId;
 use crate::profile::Defect;
 use crate::time::SimDuration;
-use crate::{FollowerTruncation, LeaderSettings, Profile, ReplicaSet, ReplicaSlot};
+use crate::{FollowerTruncation, LeaderSettings, Offset, Profile, ReplicaSet, ReplicaSlot};
 
 #[derive(Clone, Debug)]
 pub struct Config {
     pub profile: Profile,
-    pub settings: Settings,
+    pub settings: ReplicationSettings,
     pub brokers: usize,
     /// By [`PartitionIndex`](crate::controller::PartitionIndex).
     pub partitions: Vec<PartitionConfig>,
 }
 
-/// The settings of all brokers, named after Kafka's keys. Sizes are bytes.
-#[derive(Clone, Copy, Debug)]
-pub struct Settings {
+/// The broker settings that replication depends on. Each field is named after its Kafka key.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct ReplicationSettings {
+    /// Whole milliseconds.
+    pub replica_lag_time_max: SimDuration,
+    /// Only the criterion `max-messages` reads it.
+    pub replica_lag_max_messages: Offset,
     pub replica_fetch_wait_max: SimDuration,
+    /// With 0, the leader responds to every fetch immediately.
     pub replica_fetch_min_bytes: u64,
+    /// Limit per partition and response. See [`FetchSizeRule`](crate::profile::FetchSizeRule).
     pub replica_fetch_max_bytes: u64,
+    /// Limit per response.
     pub replica_fetch_response_max_bytes: u64,
+    /// Wait of a fetcher after an error.
     pub replica_fetch_backoff: SimDuration,
+    /// The broker's `request.timeout.ms`, which applies to its fetchers.
     pub request_timeout: SimDuration,
+    /// Fetchers per source broker; at least 1.
+    pub num_replica_fetchers: u32,
+    /// At least 1.
+    pub min_insync_replicas: u32,
+    /// Overrides the criterion's period of the ISR check. Kafka has no such setting.
+    pub isr_check_period: Option<SimDuration>,
+    /// `replica.high.watermark.checkpoint.interval.ms`.
     pub high_watermark_checkpoint_interval: SimDuration,
     pub unclean_leader_election: bool,
-    /// With ZooKeeper: the time between two pings.
-    pub heartbeat_interval: SimDuration,
-    /// The session with the KRaft controller, or with ZooKeeper.
-    pub session_timeout: SimDuration,
+    /// `None` if `auto.leader.rebalance.enable` is false.
+    pub leader_imbalance_check_interval: Option<SimDuration>,
+    /// KRaft only.
+    pub broker_heartbeat_interval: SimDuration,
+    /// KRaft only; whole milliseconds.
+    pub broker_session_timeout: SimDuration,
+    /// Whole milliseconds.
+    pub zookeeper_session_timeout: SimDuration,
+}
+
+impl ReplicationSettings {
+    /// Returns the defaults of a profile.
+    pub fn of_profile(profile: &Profile) -> Self {
+        let defaults = &profile.defaults;
+        let millis = |value: i64| SimDuration::from_millis(value as u64);
+        ReplicationSettings {
+            replica_lag_time_max: millis(defaults.replica_lag_time_max_ms),
+            replica_lag_max_messages: defaults.replica_lag_max_messages,
+            replica_fetch_wait_max: millis(defaults.replica_fetch_wait_max_ms),
+            replica_fetch_min_bytes: defaults.replica_fetch_min_bytes,
+            replica_fetch_max_bytes: defaults.replica_fetch_max_bytes,
+            replica_fetch_response_max_bytes: defaults.replica_fetch_response_max_bytes,
+            request_timeout: millis(defaults.request_timeout_ms),
+            replica_fetch_backoff: millis(defaults.replica_fetch_backoff_ms),
+            num_replica_fetchers: defaults.num_replica_fetchers,
+            min_insync_replicas: defaults.min_insync_replicas,
+            isr_check_period: None,
+            high_watermark_checkpoint_interval: millis(
+                defaults.replica_high_watermark_checkpoint_interval_ms,
+            ),
+            unclean_leader_election: defaults.unclean_leader_election_enable,
+            leader_imbalance_check_interval: defaults
+                .auto_leader_rebalance_enable
+                .then(|| SimDuration::from_secs(defaults.leader_imbalance_check_interval_seconds.into())),
+            broker_heartbeat_interval: millis(defaults.broker_heartbeat_interval_ms),
+            broker_session_timeout: millis(defaults.broker_session_timeout_ms),
+            zookeeper_session_timeout: millis(defaults.zookeeper_session_timeout_ms),
+        }
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -63,6 +114,28 @@ impl PartitionConfig {
 }
 
 impl Config {
+    /// Returns the timeout of a broker's session with the KRaft controller or with ZooKeeper.
+    pub fn session_timeout(&self) -> SimDuration {
+        match self.profile.controller.has_zookeeper() {
+            true => self.settings.zookeeper_session_timeout,
+            false => self.settings.broker_session_timeout,
+        }
+    }
+
+    /// Returns the time between two heartbeats. A ZooKeeper client pings three times per session timeout.
+    pub fn heartbeat_interval(&self) -> SimDuration {
+        match self.profile.controller.has_zookeeper() {
+            true => self.settings.zookeeper_session_timeout / 3,
+            false => self.settings.broker_heartbeat_interval,
+        }
+    }
+
+    /// Returns the timeout of a fetcher's request. A fetch that only waits for data must not time out.
+    pub fn fetch_timeout(&self) -> SimDuration {
+        let (timeout, wait) = (self.settings.request_timeout, self.settings.replica_fetch_wait_max);
+        if timeout > wait { timeout } else { timeout + wait }
+    }
+
     /// Whether the leader epoch fences requests of followers (KIP-320).
     pub(super) fn fences_followers(&self) -> bool {
         self.profile.follower_truncation >= FollowerTruncation::SharedEpochEndFenced

@@ -271,7 +271,7 @@ impl ControllerNode {
         }
         self.absence = Some(if pauses { Absence::Paused } else { Absence::Dead });
         if cx.has_zookeeper() && pauses {
-            let at = cx.now + cx.config.settings.session_timeout;
+            let at = cx.now + cx.config.session_timeout();
             self.replaced_at = Some(at);
             cx.effects.set_timer(at, Timer::Controller);
         } else if cx.has_zookeeper() {

@@ -15,7 +15,7 @@ mod event;
 mod message;
 
 pub use broker::Broker;
-pub use config::{Config, Host, PartitionConfig, Settings, fetcher_number};
+pub use config::{Config, Host, PartitionConfig, ReplicationSettings, fetcher_number};
 pub use consumer::{Consumer, ConsumerTimer};
 pub use controller::ControllerNode;
 pub use event::{AppendSource, BrokerChangeKind, Event, IsrAuthor, Removal, KnownCause};

@@ -98,7 +98,7 @@ impl Monitor {
             stats: RunSummary::default(),
             is_traced: false,
             wants_unchanged: false,
-            checks_properties: spec.replication.checks_properties,
+            checks_properties: spec.checks_properties,
             ids: spec.brokers.iter().map(|broker| broker.id).collect(),
             producers: spec.producers.len(),
             partitions,

@@ -88,7 +88,7 @@ impl Network {
                 Peer::Controller,
                 broker,
                 ends,
-                spec.replication.controller_link,
+                spec.controller_link,
                 &format!("broker {id}"),
             );
         }

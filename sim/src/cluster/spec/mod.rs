@@ -10,6 +10,7 @@ use super::clock::{ClockSpec, TimestampUnit};
 use crate::engine::{Distribution, SimDuration, SimTime};
 use crate::protocol::client::ProducerSettings;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
+pub use crate::protocol::node::ReplicationSettings;
 use crate::protocol::profile::ClientProfile;
 use crate::protocol::timestamp::{Compression, TimestampPolicy};
 use crate::protocol::{Acks, Offset, Profile, ReplicaSet};
@@ -37,6 +38,10 @@ pub struct ClusterSpec {
     pub faults: Vec<FaultSpec>,
     /// Mirrors and share groups.
     pub lag: LagSpec,
+    /// The link between each broker and the controller.
+    pub controller_link: LinkSpec,
+    /// Evaluates the properties of the model checks at each sampling time.
+    pub checks_properties: bool,
 }
 
 impl ClusterSpec {
@@ -88,83 +93,6 @@ pub fn replicas_ever(partition: &PartitionSpec, faults: &[FaultSpec], place: Par
         }
     }
     ids
-}
-
-/// The broker settings that replication depends on, by Kafka's names.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct ReplicationSettings {
-    /// Judges the claims of the model checks at each sampling time.
-    pub checks_properties: bool,
-    /// `replica.lag.time.max.ms`, whole milliseconds.
-    pub replica_lag_time_max: SimDuration,
-    /// `replica.lag.max.messages`, records; only `max-messages` reads it.
-    pub replica_lag_max_messages: Offset,
-    /// `replica.fetch.wait.max.ms`.
-    pub replica_fetch_wait_max: SimDuration,
-    /// `replica.fetch.min.bytes`; 0 answers every fetch at once.
-    pub replica_fetch_min_bytes: u64,
-    /// `replica.fetch.max.bytes`: most bytes of one partition in one answer, see
-    /// [`FetchSizeRule`](crate::protocol::profile::FetchSizeRule).
-    pub replica_fetch_max_bytes: u64,
-    /// `replica.fetch.response.max.bytes`: most bytes of one answer.
-    pub replica_fetch_response_max_bytes: u64,
-    /// `replica.fetch.backoff.ms`: how long a fetcher waits after an error.
-    pub replica_fetch_backoff: SimDuration,
-    /// The broker's `request.timeout.ms`: how long a fetcher waits for a response.
-    pub request_timeout: SimDuration,
-    /// `num.replica.fetchers`: fetchers from one broker to another; at least 1.
-    pub num_replica_fetchers: u32,
-    /// `min.insync.replicas`; at least 1.
-    pub min_insync_replicas: u32,
-    /// How often the ISR check runs, when not as the criterion says.
-    pub isr_check_period: Option<SimDuration>,
-    /// `replica.high.watermark.checkpoint.interval.ms`.
-    pub high_watermark_checkpoint_interval: SimDuration,
-    /// `unclean.leader.election.enable`.
-    pub unclean_leader_election: bool,
-    /// `leader.imbalance.check.interval.seconds`; none if `auto.leader.rebalance.enable` is false.
-    pub leader_imbalance_check_interval: Option<SimDuration>,
-    /// `broker.heartbeat.interval.ms`; KRaft only, as is the next one.
-    pub broker_heartbeat_interval: SimDuration,
-    /// `broker.session.timeout.ms`, whole milliseconds.
-    pub broker_session_timeout: SimDuration,
-    /// `zookeeper.session.timeout.ms`, whole milliseconds.
-    pub zookeeper_session_timeout: SimDuration,
-    /// Between each broker and the controller.
-    pub controller_link: LinkSpec,
-}
-
-impl ReplicationSettings {
-    /// The defaults of a profile.
-    pub fn of_profile(profile: &Profile) -> Self {
-        let defaults = &profile.defaults;
-        let millis = |value: i64| SimDuration::from_millis(value as u64);
-        ReplicationSettings {
-            checks_properties: false,
-            replica_lag_time_max: millis(defaults.replica_lag_time_max_ms),
-            replica_lag_max_messages: defaults.replica_lag_max_messages,
-            replica_fetch_wait_max: millis(defaults.replica_fetch_wait_max_ms),
-            replica_fetch_min_bytes: defaults.replica_fetch_min_bytes,
-            replica_fetch_max_bytes: defaults.replica_fetch_max_bytes,
-            replica_fetch_response_max_bytes: defaults.replica_fetch_response_max_bytes,
-            request_timeout: millis(defaults.request_timeout_ms),
-            replica_fetch_backoff: millis(defaults.replica_fetch_backoff_ms),
-            num_replica_fetchers: defaults.num_replica_fetchers,
-            min_insync_replicas: defaults.min_insync_replicas,
-            isr_check_period: None,
-            high_watermark_checkpoint_interval: millis(
-                defaults.replica_high_watermark_checkpoint_interval_ms,
-            ),
-            unclean_leader_election: defaults.unclean_leader_election_enable,
-            leader_imbalance_check_interval: defaults
-                .auto_leader_rebalance_enable
-                .then(|| SimDuration::from_secs(defaults.leader_imbalance_check_interval_seconds.into())),
-            broker_heartbeat_interval: millis(defaults.broker_heartbeat_interval_ms),
-            broker_session_timeout: millis(defaults.broker_session_timeout_ms),
-            zookeeper_session_timeout: millis(defaults.zookeeper_session_timeout_ms),
-            controller_link: LinkSpec::constant(SimDuration::from_millis(1)),
-        }
-    }
 }
 
 /// One broker.

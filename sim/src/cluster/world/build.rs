@@ -24,7 +24,7 @@ use crate::protocol::criterion::LagLimits;
 use crate::protocol::node::broker::Replica;
 use crate::protocol::node::{
     Arena, Broker, CLOCK_AT_START_MS, Config, Consumer, ControllerNode, Host, PartitionConfig, Proposal,
-    ReplicaIndex, Settings, fetcher_number,
+    ReplicaIndex, fetcher_number,
 };
 use crate::protocol::records::Records;
 use crate::protocol::{
@@ -62,7 +62,7 @@ impl Cluster {
         }
         // The controller has been running, so its periodic checks are not aligned with the start.
         let period =
-            config.settings.session_timeout / if spec.profile.controller.has_zookeeper() { 2 } else { 8 };
+            config.session_timeout() / if spec.profile.controller.has_zookeeper() { 2 } else { 8 };
         controller.run_tasks(-(phase(period, &streams, "controller", "check phase").as_millis() as i64));
         controller.take_records();
         let offset = controller.next_offset() - 1;
@@ -127,7 +127,7 @@ impl Cluster {
         for (id, own) in (0..).map(BrokerId).zip(&spec.brokers) {
             let drawn = || {
                 phase(
-                    self.config.settings.heartbeat_interval,
+                    self.config.heartbeat_interval(),
                     streams,
                     &format!("broker {}", own.id),
                     "heartbeat phase",
@@ -192,8 +192,8 @@ impl Cluster {
             FaultKind::SlowDisk { extra, .. } | FaultKind::LinkDelay { extra, .. } => Some(extra),
             _ => None,
         });
-        let fetch = self.config.settings.request_timeout;
-        let timeouts = [self.config.settings.session_timeout, spec.replication.replica_lag_time_max, fetch];
+        let fetch = self.config.fetch_timeout();
+        let timeouts = [self.config.session_timeout(), spec.replication.replica_lag_time_max, fetch];
         let quiet_time = requests.chain(delays).chain(timeouts).max().unwrap_or_default() * 2;
         CheckerConfig {
             duration: spec.duration,
@@ -238,35 +238,13 @@ fn config(spec: &ClusterSpec) -> Config {
             partitions.push(PartitionConfig { hosts: hosts.collect(), leader, fetcher });
         }
     }
-    let (session_timeout, heartbeat_interval) = match spec.profile.controller.has_zookeeper() {
-        true => (own.zookeeper_session_timeout, own.zookeeper_session_timeout / 3),
-        false => (own.broker_session_timeout, own.broker_heartbeat_interval),
-    };
-    let timeout = own.request_timeout;
-    let settings = Settings {
-        replica_fetch_wait_max: own.replica_fetch_wait_max,
-        replica_fetch_min_bytes: own.replica_fetch_min_bytes,
-        replica_fetch_max_bytes: own.replica_fetch_max_bytes,
-        replica_fetch_response_max_bytes: own.replica_fetch_response_max_bytes,
-        replica_fetch_backoff: own.replica_fetch_backoff,
-        // A fetch that only waits for data must not time out.
-        request_timeout: if timeout > own.replica_fetch_wait_max {
-            timeout
-        } else {
-            timeout + own.replica_fetch_wait_max
-        },
-        high_watermark_checkpoint_interval: own.high_watermark_checkpoint_interval,
-        unclean_leader_election: own.unclean_leader_election,
-        heartbeat_interval,
-        session_timeout,
-    };
-    Config { profile: spec.profile, settings, brokers: spec.brokers.len(), partitions }
+    Config { profile: spec.profile, settings: spec.replication, brokers: spec.brokers.len(), partitions }
 }
 
 /// A controller that knows all brokers and partitions, and the epochs of the brokers.
 fn controller(spec: &ClusterSpec, config: &Config) -> (Controller, Vec<BrokerEpoch>) {
     let settings = ControllerSettings {
-        session_timeout_ms: config.settings.session_timeout.as_millis() as i64,
+        session_timeout_ms: config.session_timeout().as_millis() as i64,
         leader_balance_interval_ms: spec
             .replication
             .leader_imbalance_check_interval

@@ -49,6 +49,8 @@ pub fn one_partition(profile: &str, replicas: i32, duration_ms: u64) -> ClusterS
     let profile: Profile = profile.parse().unwrap();
     let brokers: Vec<i32> = (1..=replicas).collect();
     ClusterSpec {
+        controller_link: LinkSpec::constant(SimDuration::from_millis(1)),
+        checks_properties: false,
         profile,
         replication: ReplicationSettings::of_profile(&profile),
         duration: ms(duration_ms),

@@ -26,7 +26,7 @@ struct Budget {
 
 impl Budget {
     fn of(client: FetchClient, config: &Config) -> Self {
-        let (own, rule) = (config.settings, config.profile.fetch_size_rule);
+        let (own, rule) = (&config.settings, config.profile.fetch_size_rule);
         match client {
             FetchClient::Follower(..) => Budget {
                 bytes: 0,

@@ -268,18 +268,9 @@ mod tests {
     /// proposal after each fetch. Returns the follower's epoch in each proposal.
     fn proposed_epochs(profile: &str, epochs: &[BrokerEpoch]) -> Vec<Option<BrokerEpoch>> {
         let (profile, partition): (Profile, _) = (profile.parse().unwrap(), PartitionIndex(0));
-        let second = SimDuration::from_secs(1);
-        let settings = Settings {
+        let settings = ReplicationSettings {
             replica_fetch_wait_max: SimDuration::ZERO,
-            replica_fetch_min_bytes: 1,
-            replica_fetch_max_bytes: 1000,
-            replica_fetch_response_max_bytes: 1000,
-            replica_fetch_backoff: second,
-            request_timeout: second,
-            high_watermark_checkpoint_interval: second,
-            unclean_leader_election: false,
-            heartbeat_interval: second,
-            session_timeout: second,
+            ..ReplicationSettings::of_profile(&profile)
         };
         let hosts = [0, 1].map(|id| Host { broker: BrokerId(id), replica: ReplicaIndex(0) }).to_vec();
         let leader = LeaderSettings::with_controller(&profile);

@@ -65,7 +65,7 @@ impl Lifecycle {
     fn backoff(&mut self, cx: &Context<'_>) -> SimDuration {
         let wait = SimDuration::from_millis(FIRST_BACKOFF_MS << self.failures.min(16));
         self.failures += 1;
-        wait.min(cx.config.settings.session_timeout)
+        wait.min(cx.config.session_timeout())
     }
 }
 
@@ -134,7 +134,7 @@ impl Broker {
             let wait = match cx.config.profile.controller {
                 ControllerRules::Kraft(_) => lifecycle.backoff(cx),
                 ControllerRules::ZooKeeper(rules) if rules.waits_for_old_session => {
-                    cx.config.settings.session_timeout
+                    cx.config.session_timeout()
                 }
                 // The process ends, and is started again.
                 ControllerRules::ZooKeeper(_) => cx.effects.draw(Delay::Startup),
@@ -157,7 +157,7 @@ impl Broker {
         let Some(epoch) = lifecycle.epoch.filter(|_| !lifecycle.awaits_heartbeat) else { return };
         // A ZooKeeper client looks for another connection after two of the three pings of a session.
         let gives_up =
-            cx.has_zookeeper() && cx.now > lifecycle.heard_at + cx.config.settings.heartbeat_interval * 2;
+            cx.has_zookeeper() && cx.now > lifecycle.heard_at + cx.config.heartbeat_interval() * 2;
         if gives_up && !std::mem::replace(&mut lifecycle.is_reconnecting, true) {
             return self.set_timer(cx.now + cx.effects.draw(Delay::Reconnect), BrokerTimer::Heartbeat, cx);
         }
@@ -166,7 +166,7 @@ impl Broker {
         let heartbeat =
             BrokerHeartbeat { broker: self.id, epoch, metadata_offset, want_fence, want_shut_down };
         self.send_to_controller(Body::Heartbeat { number, heartbeat }, cx);
-        self.set_timer(cx.now + cx.config.settings.session_timeout / 2, BrokerTimer::HeartbeatTimeout, cx);
+        self.set_timer(cx.now + cx.config.session_timeout() / 2, BrokerTimer::HeartbeatTimeout, cx);
     }
 
     pub(super) fn on_heartbeat_timeout(&mut self, cx: &mut Context<'_>) {
@@ -206,7 +206,7 @@ impl Broker {
         } else if lifecycle.is_stopping && !std::mem::replace(&mut lifecycle.was_told_to_wait, true) {
             SHUTDOWN_HEARTBEAT
         } else {
-            cx.config.settings.heartbeat_interval
+            cx.config.heartbeat_interval()
         };
         let opens_early = !cx.config.profile.opens_ports_when_unfenced && is_ready;
         if (!response.is_fenced || opens_early) && !lifecycle.is_serving {
