@@ -28,6 +28,7 @@
 mod diagnostic;
 mod expect;
 mod fields;
+pub mod file;
 mod kafka;
 mod key;
 mod library;

@@ -44,6 +44,17 @@ pub fn similar_metrics<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> 
     format!("{hint}docs/reference/csv.md describes all metrics, under summary.csv")
 }
 
+/// Shortens user input for one line of a message, and replaces control characters.
+pub(crate) fn excerpt(text: &str) -> String {
+    const CHARS_MAX: usize = 60;
+    let printable = |c: char| if c.is_control() { char::REPLACEMENT_CHARACTER } else { c };
+    let mut short: String = text.chars().take(CHARS_MAX).map(printable).collect();
+    if text.chars().nth(CHARS_MAX).is_some() {
+        short.push('…');
+    }
+    short
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,0 +1,197 @@
+//! The `[[fault]]` tables.
+
+use isrlab_sim::cluster::spec::REPLICAS_MAX;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{BrokerRef, Duration, NAME_PATTERN, Node, NonZeroDuration};
+
+/// A failure or an admin action. Its `kind` decides which other keys it has.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(title = "[[fault]]")]
+pub struct Fault {
+    /// Unique name of the fault in reports.
+    #[schemars(pattern(NAME_PATTERN))]
+    pub name: String,
+    /// The type of failure or action.
+    pub kind: FaultKind,
+    /// Time of the first occurrence; before the end of the run.
+    pub at: Duration,
+    /// The fault begins up to this much later, at random; other seeds give other times. Default:
+    /// `"0s"`.
+    pub spread: Option<Duration>,
+    /// Repeat interval, counted from `at`; longer than `spread` and the fault together. Default:
+    /// once.
+    pub every: Option<NonZeroDuration>,
+    /// The fault does not happen at this time or later. Default: the end of the run.
+    pub until: Option<NonZeroDuration>,
+    /// The affected broker. The `link-` kinds affect only the links to this broker, and need an id.
+    /// Default: any broker, for the `link-` kinds.
+    pub broker: Option<BrokerRef>,
+    /// Only links over which the fetchers of this broker send requests. Default: any client.
+    #[serde(rename = "client.broker")]
+    pub client_broker: Option<i32>,
+    /// Only links over which this producer sends requests. Default: any client.
+    #[serde(rename = "client.producer")]
+    pub client_producer: Option<String>,
+    /// One side of a network partition: ids of brokers, names of producers and consumers, or
+    /// `controller`. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("x-one-or-many" = true))]
+    pub from: Vec<Node>,
+    /// The other side of the network partition. Default: all other nodes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("x-one-or-many" = true))]
+    pub to: Vec<Node>,
+    /// Whether messages from `to` to `from` are held back, too. Default: `true`.
+    #[serde(rename = "both.ways")]
+    pub both_ways: Option<bool>,
+    /// The share group whose writes are affected. Default: the only share group.
+    #[serde(rename = "share-group")]
+    pub share_group: Option<String>,
+    /// The topic of the affected partition. Default: the only topic.
+    pub topic: Option<String>,
+    /// The affected partition. Default: `0`.
+    pub partition: Option<usize>,
+    /// The new leader; it must have a replica of the partition. Default: none.
+    pub leader: Option<i32>,
+    /// The follower that sent the late fetch, or that times out. Default: none.
+    pub follower: Option<i32>,
+    /// The brokers that are to have a replica, the preferred leader first. Default: none.
+    #[schemars(length(min = 1, max = REPLICAS_MAX))]
+    pub replicas: Option<Vec<i32>>,
+    /// How long the fault lasts. Default: none.
+    #[serde(rename = "for")]
+    pub length: Option<NonZeroDuration>,
+    /// Time until the process starts again. It counts from the fault; for `shutdown`, from the end
+    /// of the shutdown. Default: never.
+    #[serde(rename = "restart.after")]
+    pub restart_after: Option<NonZeroDuration>,
+    /// Records that were appended this long before the power loss, or later, are lost. Default:
+    /// `"30s"`.
+    pub unflushed: Option<Duration>,
+    /// Additional time for each request, message or write. Default: none.
+    pub extra: Option<NonZeroDuration>,
+    /// 100 means that 1 in 100 messages is lost, at random. Default: `100`.
+    #[serde(rename = "one.in")]
+    #[schemars(range(min = 1, max = 1_000_000))]
+    pub one_in: Option<u32>,
+    /// Whether the controller dies, or only pauses and then continues. Default: `"crash"`.
+    pub how: Option<FailoverCause>,
+    /// Whether the connection breaks before the response arrives. Default: `false`.
+    #[serde(rename = "response.lost")]
+    pub response_lost: Option<bool>,
+}
+
+/// The type of a fault.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum FaultKind {
+    /// A broker freezes for a while, as in a garbage collection pause. Then it handles everything
+    /// that has arrived, in order.
+    #[default]
+    #[schemars(extend("x-requires" = ["broker", "for"]))]
+    Pause,
+    /// The process of a broker is killed. Its connections close, its logs keep all records, and its
+    /// high watermarks fall back to their last checkpoint.
+    #[schemars(extend("x-requires" = ["broker"], "x-allows" = ["restart.after"]))]
+    Crash,
+    /// Like `crash`, but the logs also lose the latest records, which were not on disk yet.
+    #[schemars(extend("x-requires" = ["broker"], "x-allows" = ["restart.after", "unflushed"]))]
+    PowerLoss,
+    /// Like `crash`, but the broker starts again with empty logs.
+    #[schemars(extend("x-requires" = ["broker"], "x-allows" = ["restart.after"]))]
+    DiskLoss,
+    /// A broker hands over leadership of its partitions and stops (a controlled shutdown).
+    #[schemars(extend("x-requires" = ["broker"], "x-allows" = ["restart.after"]))]
+    Shutdown,
+    /// A broker needs more time for each request, and for each write of replicated records.
+    #[schemars(extend("x-requires" = ["broker", "for", "extra"]))]
+    SlowDisk,
+    /// The active controller fails, and another one takes over when the fault ends.
+    #[schemars(extend("x-requires" = ["for"], "x-allows" = ["how"]))]
+    ControllerFailover,
+    /// Two groups of nodes cannot reach each other. Messages between them arrive when the fault
+    /// ends.
+    #[schemars(extend("x-requires" = ["for", "from"], "x-allows" = ["to", "both.ways"]))]
+    Partition,
+    /// Messages sent over the links are held back until the fault ends, and then arrive in order.
+    #[schemars(extend("x-requires" = ["for"], "x-allows" = ["client.broker", "client.producer", "broker"]))]
+    LinkStall,
+    /// Messages sent over the links take longer.
+    #[schemars(extend("x-requires" = ["for", "extra"], "x-allows" = ["client.broker", "client.producer", "broker"]))]
+    LinkDelay,
+    /// Some messages sent over the links are lost. TCP sends them again after 200 ms.
+    #[schemars(extend("x-requires" = ["for"], "x-allows" = ["one.in", "client.broker", "client.producer", "broker"]))]
+    LinkLoss,
+    /// Writes of a share-partition leader to the share coordinator (`WriteShareGroupState`) are not
+    /// applied, and the leader gets the error `COORDINATOR_NOT_AVAILABLE`.
+    #[schemars(extend("x-requires" = ["for"], "x-allows" = ["share-group"]))]
+    ShareWriteFails,
+    /// Writes to the share coordinator are applied, but the responses are lost. The leader assumes
+    /// that the writes failed.
+    #[schemars(extend("x-requires" = ["for"], "x-allows" = ["share-group"]))]
+    ShareWriteAnswerLost,
+    /// Writes to the share coordinator take longer, and later writes wait behind them.
+    #[schemars(extend("x-requires" = ["for", "extra"], "x-allows" = ["share-group"]))]
+    ShareWriteLate,
+    /// The controller moves leadership to another broker, or elects the current leader again. All
+    /// replicas learn of it immediately. Nothing happens if the broker is not in the ISR.
+    #[schemars(extend("x-requires" = ["leader"], "x-allows" = ["topic", "partition"]))]
+    Election,
+    /// An operator deletes all committed records of a partition, as `kafka-delete-records` does. A
+    /// follower whose log ends earlier starts anew. Consumers are not affected.
+    #[schemars(extend("x-allows" = ["topic", "partition"]))]
+    DeleteRecords,
+    /// The replicas of a partition move the records below their last checkpoint to tiered storage.
+    /// Followers and consumers can still read them. This matters only for KAFKA-16452.
+    #[schemars(extend("x-allows" = ["topic", "partition"]))]
+    OffloadRecords,
+    /// A broker loses the file with its high watermarks. A running broker soon writes it again. A
+    /// stopped broker starts with high watermarks of 0.
+    #[schemars(extend("x-requires" = ["broker"]))]
+    DeleteCheckpoints,
+    /// The leader asks the controller for the current ISR (Kafka 2.7 and later). This matters only
+    /// for KAFKA-12751.
+    #[schemars(extend("x-allows" = ["topic", "partition"]))]
+    EmptyIsrChange,
+    /// A broker learns of later decisions of the controller only when the fault ends. It then skips
+    /// to the last one that no other delay holds back. A broker that restarts gets nothing until
+    /// all delays end.
+    #[schemars(extend("x-requires" = ["broker", "for"]))]
+    MetadataDelay,
+    /// Producers that have not sent anything yet take the metadata of one broker, even if they are
+    /// old.
+    #[schemars(extend("x-requires" = ["broker"]))]
+    MetadataRefresh,
+    /// One fetch of a broker with `fetches = []` reaches each of its leaders.
+    #[schemars(extend("x-requires" = ["broker"], "x-allows" = ["response.lost"]))]
+    Fetch,
+    /// A leader handles a delayed copy of a follower's last fetch, and may propose the follower for
+    /// the ISR (Kafka 2.7 and later). `broker` is the leader. The follower may have restarted
+    /// since.
+    #[schemars(extend("x-requires" = ["broker", "follower"]))]
+    LateFetch,
+    /// A leader checks its ISRs as if `replica.lag.time.max.ms` had passed for one follower.
+    /// `broker` is the leader.
+    #[schemars(extend("x-requires" = ["broker", "follower"]))]
+    LagTimeout,
+    /// A ZooKeeper controller removes a running broker from all ISRs, and elects nobody in its
+    /// place. A partition that it leads has no leader until the next election, and recovery is not
+    /// tested. Nothing happens with KRaft.
+    #[schemars(extend("x-requires" = ["broker"]))]
+    IsrRemoval,
+    /// An operator moves a partition to other brokers. New replicas fetch the whole log. The old
+    /// ones leave when the new ones are in the ISR.
+    #[schemars(extend("x-requires" = ["replicas"], "x-allows" = ["topic", "partition"]))]
+    Reassignment,
+}
+
+/// The reason for a controller failover.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum FailoverCause {
+    Crash,
+    Pause,
+}

@@ -1,0 +1,38 @@
+//! The `[link.NAME]` tables.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{Bandwidth, Delay};
+
+/// Network links. `[link.follower]` is the default for the links over which followers fetch,
+/// `[link.producer]` for those of producers and consumers, and `[link.controller]` for those
+/// between brokers and the controller. A table with any other name describes links that differ from
+/// the default; it needs `client.broker` or `client.producer`, which may name a producer with
+/// clones. If several tables match a link, the first one in the file applies. Each connection keeps
+/// its order: no message overtakes another.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(title = "[link.NAME]")]
+pub struct Link {
+    /// One-way latency, both for requests and for responses. Default: 500 us, or 1 ms to the
+    /// controller; in other tables, as the default link.
+    pub latency: Option<Delay>,
+    /// Latency of requests alone. Default: `latency`.
+    #[serde(rename = "request.latency")]
+    pub request_latency: Option<Delay>,
+    /// Latency of responses alone. Default: `latency`.
+    #[serde(rename = "response.latency")]
+    pub response_latency: Option<Delay>,
+    /// Bytes per second of each connection and direction. A message starts when the one before it
+    /// has been sent. Default: no limit; in other tables, as the default link.
+    pub bandwidth: Option<Bandwidth>,
+    /// Only links over which the fetchers of this broker send requests. Default: any client.
+    #[serde(rename = "client.broker")]
+    pub client_broker: Option<i32>,
+    /// Only links over which this producer sends requests. Default: any client.
+    #[serde(rename = "client.producer")]
+    pub client_producer: Option<String>,
+    /// Only links to this broker. Default: any broker.
+    pub broker: Option<i32>,
+}

@@ -1,0 +1,112 @@
+//! The `[[mirror]]` tables.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{Bytes, Duration, Millis, NAME_PATTERN, NonZeroDuration, TABLES_MAX};
+
+/// A source task of MirrorMaker 2: it reads one partition and writes to another. Its replication
+/// offset lag is computed by four rules side by side.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(title = "[[mirror]]")]
+pub struct Mirror {
+    /// Unique name of the mirror.
+    #[schemars(pattern(NAME_PATTERN))]
+    pub name: String,
+    /// The topic that it reads.
+    pub source: String,
+    /// The partition that it reads. Default: `0`.
+    #[serde(rename = "source.partition")]
+    pub source_partition: Option<usize>,
+    /// The topic that it writes to.
+    pub target: String,
+    /// The partition that it writes to. Default: `0`.
+    #[serde(rename = "target.partition")]
+    pub target_partition: Option<usize>,
+    /// One-way latency between the task and the source. Default: `"0s"`.
+    #[serde(rename = "source.latency")]
+    pub source_latency: Option<Duration>,
+    /// One-way latency between the task and the target. Default: `"0s"`.
+    #[serde(rename = "target.latency")]
+    pub target_latency: Option<Duration>,
+    /// Time from the end of a poll to the next one. Default: `"100ms"`.
+    #[serde(rename = "poll.interval")]
+    pub poll_interval: Option<NonZeroDuration>,
+    /// How often the offsets of the task are flushed. A restarted task continues from there.
+    /// Default: `"1m"`.
+    #[serde(rename = "offset.flush.interval.ms")]
+    pub offset_flush_interval_ms: Option<Millis>,
+    /// How often the rule `end-offsets` asks for the end offset (KIP-971). Default: `"15s"`.
+    #[serde(rename = "replication.record.lag.metric.refresh.interval")]
+    pub lag_refresh_interval: Option<NonZeroDuration>,
+    /// How long the rule `end-offsets` keeps the last replicated offset (KIP-971). Default:
+    /// forever, like -1 in Kafka.
+    #[serde(rename = "replication.record.lag.metric.last-replicated-offset-ttl")]
+    pub last_replicated_offset_ttl: Option<NonZeroDuration>,
+    /// When the task restarts, in rising order. Default: never.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = TABLES_MAX))]
+    pub restarts: Vec<NonZeroDuration>,
+    /// When the source topic is deleted and created again; its offsets start at 0. Default: never.
+    #[serde(rename = "source.recreated")]
+    pub source_recreated: Option<NonZeroDuration>,
+    /// Every Nth offset of the source has no record, like a transaction marker or a compacted
+    /// record. Default: every offset has a record.
+    #[serde(rename = "gap.every")]
+    #[schemars(range(min = 2))]
+    pub gap_every: Option<u32>,
+    /// More offsets of the source without a record, in rising order. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = TABLES_MAX))]
+    pub gaps: Vec<i64>,
+    /// A script, one table for each step. The mirror then does only these steps, and the keys about
+    /// its timing have no effect. Default: no script.
+    #[serde(rename = "step", default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = TABLES_MAX))]
+    pub steps: Vec<MirrorStep>,
+    /// Size of a record in the target. Default: `100`.
+    #[serde(rename = "record.bytes")]
+    pub record_bytes: Option<Bytes>,
+}
+
+/// One step of a mirror that follows a script; `isrlab check mirror-lag --save FILE` writes such
+/// scripts. A step that is not possible at its time is skipped (`lag_script_steps_skipped`).
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(title = "[[mirror.step]]")]
+pub struct MirrorStep {
+    /// Time of the step; later than the previous one.
+    pub at: NonZeroDuration,
+    /// The action.
+    pub kind: MirrorStepKind,
+    /// Offset in the source of a record that is in flight. Default: none.
+    #[schemars(range(max = i64::MAX / 2))]
+    pub offset: Option<i64>,
+}
+
+/// The action of a step.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum MirrorStepKind {
+    /// The source answers a poll; the response contains its end offset.
+    #[default]
+    PollAnswered,
+    /// The response to the poll reaches the task.
+    PollReturns,
+    /// A record has been written to the target, and the producer's callback runs.
+    #[schemars(extend("x-requires" = ["offset"]))]
+    Callback,
+    /// The offsets of the task are flushed.
+    Flush,
+    /// The task restarts; records and responses in flight are lost.
+    Restart,
+    /// The task restarts; records in flight still reach the target.
+    RestartWritten,
+    /// The source answers a request for its end offset.
+    SampleAnswered,
+    /// The response with the end offset reaches the rule `end-offsets`.
+    SampleReturns,
+    /// The source topic is deleted and created again; its offsets start at 0.
+    SourceRecreated,
+}

@@ -1,0 +1,191 @@
+//! The scenario file format as serde types. [`ScenarioFile`] is the root.
+//!
+//! Each field is a key, and `None` or an empty list leaves the key out. The doc comments and the
+//! `schemars` attributes of these types become the JSON Schema, the reference page and the
+//! `accepted:` line of error messages. A field's comment ends with its default.
+//!
+//! Integers are 0 or more unless the field has a `range`. They are at most 2<sup>31</sup> - 1,
+//! like Kafka's INT settings; an `i64` is an offset, and at most 2<sup>53</sup>.
+//!
+//! The schema has four keywords of its own:
+//!
+//! - `x-accepts` describes the accepted values for messages.
+//! - `x-one-or-many` lets a single value stand for an array with one element.
+//! - `x-requires` and `x-allows` list the keys that belong to one `kind` of a table. These tables
+//!   are flat structs, because serde loses the key of an error inside a tagged enum.
+//!
+//! ```
+//! use isrlab_scenarios::Scenario;
+//! use isrlab_scenarios::file::{Duration, ScenarioFile, Topic};
+//!
+//! let file = ScenarioFile {
+//!     title: "Three idle brokers".into(),
+//!     duration: Duration::from_millis(5_000),
+//!     broker_count: Some(3),
+//!     topics: vec![Topic { name: "orders".into(), replication_factor: Some(3), ..Topic::default() }],
+//!     ..ScenarioFile::default()
+//! };
+//! assert!(Scenario::parse(&file.to_toml(), "idle.toml").is_ok());
+//! ```
+
+mod broker;
+mod consumer;
+mod delay;
+mod expect;
+mod fault;
+mod link;
+mod mirror;
+mod producer;
+mod settings;
+mod share_group;
+mod topic;
+mod value;
+mod write;
+
+pub use broker::*;
+pub use consumer::*;
+pub use delay::*;
+pub use expect::*;
+pub use fault::*;
+pub use link::*;
+pub use mirror::*;
+pub use producer::*;
+pub use settings::*;
+pub use share_group::*;
+pub use topic::*;
+pub use value::*;
+pub use write::*;
+
+use std::collections::BTreeMap;
+
+use indexmap::IndexMap;
+use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::profile::Defect;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+const BROKERS_MAX: u32 = 1_000;
+
+/// Maximum length of an array of tables, and of the event lists of mirrors and share groups.
+const TABLES_MAX: u32 = 10_000;
+
+/// The subject of the scenario, its length, and the versions that it compares.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(title = "the top level")]
+pub struct ScenarioFile {
+    /// One line that says what the scenario shows.
+    pub title: String,
+    /// A few lines that explain the results. With it, `isrlab replay` prints a short report: these
+    /// lines, the table of results and the files. It prints the full report if a check does not
+    /// pass or a setting is changed. Default: nothing.
+    pub summary: Option<String>,
+    /// The background, in several lines, for a reader who does not know Kafka's code. Default:
+    /// nothing.
+    pub about: Option<String>,
+    /// Length of the run in virtual time. Events at exactly this time still count.
+    pub duration: NonZeroDuration,
+    /// Seed of all random draws. Default: `1`.
+    #[schemars(range(max = i64::MAX))]
+    pub seed: Option<u64>,
+    /// The profiles and ISR rules to run the scenario under, in this order. A profile such as
+    /// `kafka-2.5` has the rules and the defaults of a Kafka version. An ISR rule such as
+    /// `post-4485` runs with the defaults of Kafka 0.11. Default: "pre-4485", "post-4485" and
+    /// "equal-leo"; the newest version if a fault stops a broker or the controller.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("x-one-or-many" = true))]
+    pub compare: Vec<Named<Profile>>,
+    /// The runs that an `[[expect]]` table applies to if it has no `under` or no `cells`.
+    /// `every-run`: every profile and every cell of a sweep, also with `--profile` and `--set`.
+    /// `as-written`: only the profiles in this file's `compare`, and only while the cluster is the
+    /// same as in this file; another `seed`, `sample.every` or `duration` is not a change. An
+    /// expectation that applies to no run is listed as skipped. Default: `"every-run"`.
+    #[serde(rename = "expectations.scope")]
+    pub expectations_scope: Option<ExpectationScope>,
+    /// Known defects of Kafka to add to every compared profile; [versions.md](versions.md)
+    /// describes them. Default: those of each compared version.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("x-one-or-many" = true))]
+    pub defects: Vec<Named<Defect>>,
+    /// Known defects to remove from every compared profile. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("x-one-or-many" = true))]
+    pub fixed: Vec<Named<Defect>>,
+    /// How often the state is recorded. With more than 30 partitions and no `when` in an
+    /// expectation, the default is longer: about 30,000 samples of all partitions together.
+    /// Default: a thousandth of the duration, rounded up to 1, 2 or 5 times a power of ten.
+    #[serde(rename = "sample.every")]
+    pub sample_every: Option<NonZeroDuration>,
+    /// Number of brokers. Their ids are 1, 2, …; a `[[broker]]` table changes one of them. Default:
+    /// the `[[broker]]` tables.
+    #[serde(rename = "brokers")]
+    #[schemars(range(min = 1, max = BROKERS_MAX))]
+    pub broker_count: Option<i32>,
+    /// Broker settings, the same on all brokers. Default: the defaults of each compared profile.
+    pub settings: Option<Settings>,
+    /// One table for each broker. Default: set by `brokers`.
+    #[serde(rename = "broker", default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = BROKERS_MAX))]
+    pub brokers: Vec<Broker>,
+    /// One table for each topic; at least one.
+    #[serde(rename = "topic")]
+    #[schemars(length(min = 1, max = TABLES_MAX))]
+    pub topics: Vec<Topic>,
+    /// One table for each producer. Default: no producer.
+    #[serde(rename = "producer", default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = TABLES_MAX))]
+    pub producers: Vec<Producer>,
+    /// One table for each consumer. Default: no consumer.
+    #[serde(rename = "consumer", default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 1_000))]
+    pub consumers: Vec<Consumer>,
+    /// The network. Default: the defaults of `[link.follower]` and `[link.producer]`.
+    #[serde(rename = "link", default, skip_serializing_if = "IndexMap::is_empty")]
+    #[schemars(with = "BTreeMap<String, Link>")]
+    pub links: IndexMap<String, Link>,
+    /// One table for each failure or admin action. Default: no fault.
+    #[serde(rename = "fault", default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = TABLES_MAX))]
+    pub faults: Vec<Fault>,
+    /// One table for each source task of MirrorMaker 2. Default: no mirror.
+    #[serde(rename = "mirror", default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = TABLES_MAX))]
+    pub mirrors: Vec<Mirror>,
+    /// One table for each share group. Default: no share group.
+    #[serde(rename = "share-group", default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = TABLES_MAX))]
+    pub share_groups: Vec<ShareGroup>,
+    /// One table for each thing that must hold. Default: no expectation.
+    #[serde(rename = "expect", default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = TABLES_MAX))]
+    pub expectations: Vec<Expect>,
+    /// The default axes and seeds of `isrlab sweep`. Default: set on the command line.
+    pub sweep: Option<Sweep>,
+}
+
+/// The runs that an expectation applies to by default.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum ExpectationScope {
+    EveryRun,
+    AsWritten,
+}
+
+/// The default axes and seeds of `isrlab sweep`. The command line can replace them, and `isrlab replay`
+/// ignores them. Every combination of the values runs under every compared profile and with every
+/// seed.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(title = "[sweep]")]
+pub struct Sweep {
+    /// The keys to vary and their values, each written as for `--vary`: `KEY=V1,V2,…`. A value may
+    /// be a range `FIRST..LAST/COUNT`, evenly spaced, or `FIRST..LAST/COUNT/log`, with equal ratios
+    /// (rounded to three digits). The key is one that `--set` accepts. Default: nothing: a sweep
+    /// over seeds alone.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 8))]
+    pub vary: Vec<String>,
+    /// Number of consecutive seeds, starting with `seed`. Default: `1`.
+    #[schemars(range(min = 1, max = 1_000_000))]
+    pub seeds: Option<u32>,
+}

@@ -1,0 +1,204 @@
+//! The `[[producer]]` tables.
+
+use isrlab_sim::cluster::clock::{ClockSpec, TimestampUnit};
+use isrlab_sim::protocol::Acks;
+use isrlab_sim::protocol::timestamp::Compression;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{Bytes, ClientVersion, Duration, Millis, NAME_PATTERN, Named, NonZeroDuration, Partitioner, Rate, SignedDuration};
+
+/// Maximum number of producers, clones included.
+pub(crate) const PRODUCERS_MAX: usize = 100_000;
+
+/// One producer, or `count` clones of it. It gathers records into batches as Kafka's producer does.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(title = "[[producer]]")]
+pub struct Producer {
+    /// Unique name of the producer. Clones are called `NAME-0`, `NAME-1`, ….
+    #[schemars(pattern(NAME_PATTERN))]
+    pub name: String,
+    /// Number of clones. Each has its own random numbers. Default: one producer called `NAME`.
+    #[schemars(range(min = 1, max = PRODUCERS_MAX))]
+    pub count: Option<usize>,
+    /// The topic that it writes to. Default: the only topic.
+    pub topic: Option<String>,
+    /// A number: always this partition. `round-robin`: each partition in turn, starting with 0.
+    /// `by-clone`: clone i always writes to partition i, starting again at 0 if there are more
+    /// clones. Default: `"round-robin"`.
+    pub partition: Option<Partitioner>,
+    /// When it sends records. Give this or `rate`. Default: set by `rate`.
+    pub arrivals: Option<Arrivals>,
+    /// How many times per second it sends records, at fixed intervals, such as `"5000/s"`; short
+    /// for `arrivals = { rate = "5000/s" }`. Default: set by `arrivals`.
+    pub rate: Option<Rate>,
+    /// Number of records that it sends each time. Default: `1`.
+    #[schemars(range(min = 1))]
+    pub records: Option<u32>,
+    /// Each time, it sends exactly one request with this many records, however large. Use it when a
+    /// test must count requests. Kafka's producer has no such mode. Default: records are batched as
+    /// in Kafka's producer.
+    #[serde(rename = "records.per.request")]
+    #[schemars(range(min = 1))]
+    pub records_per_request: Option<u32>,
+    /// Size of one record, including all overhead. Default: `100`.
+    #[serde(rename = "record.bytes")]
+    pub record_bytes: Option<Bytes>,
+    /// The version of the producer, which may differ from the brokers'. It decides all defaults
+    /// below and how the producer behaves; [versions.md](versions.md) lists the changes. Default:
+    /// that of the brokers; `0.11` if an ISR rule is compared.
+    #[serde(rename = "client.version")]
+    pub client_version: Option<ClientVersion>,
+    /// Which response it waits for. `0`: none; `1`: the leader has appended the records; `all` or
+    /// `-1`: the high watermark has passed them. Default: `1`; `all` from client 3.0 on.
+    pub acks: Option<Named<Acks>>,
+    /// Leaders append a batch only once, even if it is sent again, and keep the order of batches.
+    /// It needs `acks` = `all`. Default: `false`; `true` from client 3.0 on, if the other settings
+    /// allow it.
+    #[serde(rename = "enable.idempotence")]
+    pub enable_idempotence: Option<bool>,
+    /// How long a batch waits for more records. Default: 0 ms; 5 ms from client 4.0 on.
+    #[serde(rename = "linger.ms")]
+    pub linger_ms: Option<Millis<0>>,
+    /// Maximum size of a batch. A larger record gets a batch of its own. Default: `16384`.
+    #[serde(rename = "batch.size")]
+    pub batch_size: Option<Bytes<0>>,
+    /// Maximum size of a request with several batches. Default: `1048576`.
+    #[serde(rename = "max.request.size")]
+    pub max_request_size: Option<Bytes>,
+    /// Maximum number of requests without a response on one connection. Default: `5`.
+    #[serde(rename = "max.in.flight.requests.per.connection")]
+    #[schemars(range(min = 1))]
+    pub max_in_flight_requests_per_connection: Option<u32>,
+    /// If a response takes longer than this, the producer closes the connection, opens a new one,
+    /// and sends all requests of the old one again. Before client 2.1 a batch also fails if it
+    /// waits in the producer for this long. Default: 30 s.
+    #[serde(rename = "request.timeout.ms")]
+    pub request_timeout_ms: Option<Millis>,
+    /// How many times a batch is sent again. Default: 0; no limit from client 2.1 on.
+    pub retries: Option<u32>,
+    /// How long it waits before it sends a batch again; from client 3.7 on twice as long after each
+    /// further failure. 0 is not allowed here. Default: 100 ms.
+    #[serde(rename = "retry.backoff.ms")]
+    pub retry_backoff_ms: Option<Millis>,
+    /// Maximum retry backoff. Default: 1 s.
+    #[serde(rename = "retry.backoff.max.ms")]
+    pub retry_backoff_max_ms: Option<Millis>,
+    /// From client 2.1 on a record fails if it is not acknowledged within this time. At least
+    /// `linger.ms` + `request.timeout.ms`. Default: 2 minutes.
+    #[serde(rename = "delivery.timeout.ms")]
+    pub delivery_timeout_ms: Option<Millis>,
+    /// Memory for records that wait or are in flight, in bytes. Default: `33554432`.
+    #[serde(rename = "buffer.memory")]
+    pub buffer_memory: Option<Bytes<1, { i64::MAX }>>,
+    /// How long a record waits for free buffer memory before it fails. Default: 1 minute.
+    #[serde(rename = "max.block.ms")]
+    pub max_block_ms: Option<Millis<0>>,
+    /// How often it asks for the leaders, even if nothing fails. Default: 5 minutes.
+    #[serde(rename = "metadata.max.age.ms")]
+    pub metadata_max_age_ms: Option<Millis>,
+    /// The unit of the timestamps that it writes; `none` writes -1. Only topics with timestamps
+    /// look at them. Default: `"ms"`.
+    #[serde(rename = "timestamp.unit")]
+    pub timestamp_unit: Option<Named<TimestampUnit>>,
+    /// Time between the creation of two records of a request. The last one is created when the
+    /// request is sent. Default: `"0s"`.
+    #[serde(rename = "record.spacing")]
+    pub record_spacing: Option<Duration>,
+    /// The codec of its batches. Here it only affects how timestamps are stored. Default: `"none"`.
+    #[serde(rename = "compression.type")]
+    pub compression_type: Option<Named<Compression>>,
+    /// How far its clock is ahead at the start of the run; negative if it is behind. Only
+    /// timestamps use this clock. Default: `"0s"`.
+    #[serde(rename = "clock.offset")]
+    pub clock_offset: Option<SignedDuration>,
+    /// Clock drift in parts per million; negative if the clock is slow. 100 is 8.64 s a day.
+    /// Default: `0`.
+    #[serde(rename = "clock.drift.ppm")]
+    #[schemars(range(min = ClockSpec::DRIFT_PPM_MIN, max = ClockSpec::DRIFT_PPM_MAX))]
+    pub clock_drift_ppm: Option<i64>,
+}
+
+/// The times at which a producer sends.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(title = "arrivals")]
+pub struct Arrivals {
+    /// The arrival process. Default: `"constant"`.
+    pub kind: Option<ArrivalKind>,
+    /// Requests per second, such as `"5000/s"`. For `poisson` and `paused` it is the mean; for
+    /// `on-off` it applies during a burst. Default: set by `interval` or `mean`.
+    pub rate: Option<Rate>,
+    /// Time from one request to the next. Default: set by `rate`.
+    pub interval: Option<NonZeroDuration>,
+    /// Mean time from one request to the next. Default: set by `rate`.
+    pub mean: Option<NonZeroDuration>,
+    /// Time of the first request. For `on-off` it counts from the beginning of each burst, and must
+    /// be less than `on`. Default: `"0s"`.
+    pub first: Option<Duration>,
+    /// Start of the ramp or of the random process. A random process sends its first request one
+    /// random gap later. Default: `"0s"`.
+    pub start: Option<Duration>,
+    /// No request is sent at this time or later. Default: the end of the run.
+    pub until: Option<NonZeroDuration>,
+    /// Mean time from one pause to the next. Default: `"250ms"`.
+    #[serde(rename = "pause.every")]
+    pub pause_every: Option<NonZeroDuration>,
+    /// Mean length of a pause; lengths are distributed exponentially. Default: `"30ms"`.
+    #[serde(rename = "pause.mean")]
+    pub pause_mean: Option<NonZeroDuration>,
+    /// Length of a burst. Default: none.
+    pub on: Option<NonZeroDuration>,
+    /// Length of the pause between bursts. Default: none.
+    pub off: Option<Duration>,
+    /// Requests per second at the start of the ramp. Default: none.
+    #[schemars(range(min = 1e-9, max = 1e9))]
+    pub from: Option<f64>,
+    /// Requests per second at the end of the ramp, and from then on. Default: none.
+    #[schemars(range(min = 1e-9, max = 1e9))]
+    pub to: Option<f64>,
+    /// Length of the ramp. Default: none.
+    pub over: Option<NonZeroDuration>,
+    /// Times of the requests, in rising order; equal times may follow each other. Default: those in
+    /// `file`.
+    #[schemars(length(min = 1))]
+    pub times: Option<Vec<Duration>>,
+    /// Number of records in the request at each of the `times`. Default: `records.per.request`.
+    #[schemars(length(min = 1), inner(range(min = 1)))]
+    pub records: Option<Vec<u32>>,
+    /// A CSV file with a header, relative to the scenario's folder. Column `time_ns`, `time_us`,
+    /// `time_ms` or `time_s`: when a request is sent, as a plain decimal number, in rising order;
+    /// equal times may follow each other. Optional column `records`: number of records in the
+    /// request, from 1 to 2147483647; `records.per.request` if empty. No other columns. Default:
+    /// `times`.
+    pub file: Option<String>,
+}
+
+/// The process that decides when a producer sends.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum ArrivalKind {
+    /// At fixed intervals. This is the default `kind`. Give `rate` or `interval`.
+    #[default]
+    #[schemars(extend("x-allows" = ["rate", "interval", "first", "until"]))]
+    Constant,
+    /// At random, independently of each other (a Poisson process). Give `rate` or `mean`.
+    #[schemars(extend("x-allows" = ["rate", "mean", "start", "until"]))]
+    Poisson,
+    /// At random like `poisson`, but the producer pauses now and then, as real ones do. Requests of
+    /// a pause are sent at its end. The defaults are those of Kafka's own producer on a busy
+    /// machine. Give `rate` or `mean`.
+    #[schemars(extend("x-allows" = ["rate", "mean", "pause.every", "pause.mean", "start", "until"]))]
+    Paused,
+    /// In bursts, beginning at time 0: a burst, a pause, a burst, and so on. Give `rate` or
+    /// `interval`.
+    #[schemars(extend("x-requires" = ["on", "off"], "x-allows" = ["rate", "interval", "first", "until"]))]
+    OnOff,
+    /// The rate changes linearly from one value to another, and then stays there.
+    #[schemars(extend("x-requires" = ["from", "to", "over"], "x-allows" = ["start", "until"]))]
+    Ramp,
+    /// At recorded times: those of a `file`, or `times`.
+    #[schemars(extend("x-allows" = ["times", "records", "file"]))]
+    Recorded,
+}

@@ -1,0 +1,111 @@
+//! The `[settings]` table.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{Bytes, MILLIS_MAX, Millis, NonZeroDuration};
+
+/// Broker settings by Kafka's own names, the same on all brokers. A setting that is absent has the
+/// default of the compared version.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(title = "[settings]")]
+pub struct Settings {
+    /// A follower leaves the ISR if it has not been caught up for longer than this. At least
+    /// `replica.fetch.wait.max.ms`. Default: 10 s; 30 s from Kafka 2.5 on.
+    #[serde(rename = "replica.lag.time.max.ms")]
+    pub replica_lag_time_max_ms: Option<Millis<1, MILLIS_MAX>>,
+    /// A follower leaves the ISR if it is more than this many records behind. Only the ISR rule
+    /// `max-messages` (Kafka 0.8.2 and earlier) uses it. Default: `4000`.
+    #[serde(rename = "replica.lag.max.messages")]
+    pub replica_lag_max_messages: Option<i64>,
+    /// Longest time that the leader holds back a follower's fetch while there is too little to
+    /// send. Kafka refuses to start if it is more than `replica.lag.time.max.ms`. Default: 500 ms.
+    #[serde(rename = "replica.fetch.wait.max.ms")]
+    pub replica_fetch_wait_max_ms: Option<Millis<0>>,
+    /// The leader holds back a fetch until it has this many bytes to send, or until
+    /// `replica.fetch.wait.max.ms` has passed. With 0 it responds immediately. Each partition adds
+    /// at most `replica.fetch.max.bytes` to this. Default: `1`.
+    #[serde(rename = "replica.fetch.min.bytes")]
+    pub replica_fetch_min_bytes: Option<Bytes<0>>,
+    /// Maximum size of one partition in a response. The first record (from Kafka 0.10.1 on) or the
+    /// first batch (from 0.11 on) is sent even if it is larger. Before 0.10.1 a larger record stops
+    /// replication permanently. Default: 1 MiB.
+    #[serde(rename = "replica.fetch.max.bytes")]
+    pub replica_fetch_max_bytes: Option<Bytes<0>>,
+    /// Maximum size of a response with all its partitions. Default: no limit; 10 MiB from Kafka
+    /// 0.10.1 on.
+    #[serde(rename = "replica.fetch.response.max.bytes")]
+    pub replica_fetch_response_max_bytes: Option<Bytes<0>>,
+    /// How long a fetcher waits after an error. It waits twice if its whole fetch failed. Default:
+    /// 1 s.
+    #[serde(rename = "replica.fetch.backoff.ms")]
+    pub replica_fetch_backoff_ms: Option<Millis>,
+    /// How long a fetcher waits for a response. Then it closes its connection, and asks for the
+    /// same records again. Default: 30 s.
+    #[serde(rename = "request.timeout.ms")]
+    pub request_timeout_ms: Option<Millis>,
+    /// Number of fetchers from one broker to another. Each partition belongs to one of them.
+    /// Default: `1`.
+    #[serde(rename = "num.replica.fetchers")]
+    #[schemars(range(min = 1, max = 1024))]
+    pub num_replica_fetchers: Option<u32>,
+    /// The leader refuses produce requests with acks=all while the ISR is smaller than this.
+    /// Default: `1`.
+    #[serde(rename = "min.insync.replicas")]
+    #[schemars(range(min = 1))]
+    pub min_insync_replicas: Option<u32>,
+    /// How often a broker saves its high watermarks. After a crash it starts with the saved ones.
+    /// Default: 5 s.
+    #[serde(rename = "replica.high.watermark.checkpoint.interval.ms")]
+    pub replica_high_watermark_checkpoint_interval_ms: Option<Millis<1, MILLIS_MAX>>,
+    /// Whether a replica that may lack committed records can become leader if no other replica can.
+    /// Default: `false`; `true` before Kafka 0.11.
+    #[serde(rename = "unclean.leader.election.enable")]
+    pub unclean_leader_election_enable: Option<bool>,
+    /// 1: replicas that left the ISR while it was below `min.insync.replicas` may still be elected
+    /// (ELR, KIP-966). This is the feature level that `kafka-features.sh` sets. Kafka 3.9 has a
+    /// preview. Default: `0`; `1` from Kafka 4.1 on, as in new clusters.
+    #[serde(rename = "eligible.leader.replicas.version")]
+    #[schemars(range(max = 1))]
+    pub eligible_leader_replicas_version: Option<u32>,
+    /// Whether the controller moves leadership back to the preferred replica, the first one of each
+    /// partition. Default: `true`.
+    #[serde(rename = "auto.leader.rebalance.enable")]
+    pub auto_leader_rebalance_enable: Option<bool>,
+    /// How often the controller looks for partitions that are not led by their preferred replica.
+    /// Default: `300`.
+    #[serde(rename = "leader.imbalance.check.interval.seconds")]
+    #[schemars(range(min = 1))]
+    pub leader_imbalance_check_interval_seconds: Option<u32>,
+    /// How often a broker sends a heartbeat to the KRaft controller. Default: 2 s.
+    #[serde(rename = "broker.heartbeat.interval.ms")]
+    pub broker_heartbeat_interval_ms: Option<Millis<1, MILLIS_MAX>>,
+    /// The controller fences a broker, and moves leadership of its partitions, if it gets no
+    /// heartbeat for this long. Default: 9 s.
+    #[serde(rename = "broker.session.timeout.ms")]
+    pub broker_session_timeout_ms: Option<Millis<1, MILLIS_MAX>>,
+    /// ZooKeeper ends the session of a broker that is silent for this long, rounded up to the next
+    /// tick of 3 s. The controller then moves its leaderships. Brokers send a ping every third of
+    /// it. Default: 6 s; 18 s from Kafka 2.5 on.
+    #[serde(rename = "zookeeper.session.timeout.ms")]
+    pub zookeeper_session_timeout_ms: Option<Millis<1, MILLIS_MAX>>,
+    /// How often a broker looks for followers that are out of sync. Not a setting of Kafka.
+    /// Default: `replica.lag.time.max.ms`; half of it from KAFKA-4485 (Kafka 0.10.2) on.
+    #[serde(rename = "isr.check.period")]
+    pub isr_check_period: Option<NonZeroDuration>,
+}
+
+impl Settings {
+    /// Parses names and values as they appear in a `server.properties` file.
+    ///
+    /// # Errors
+    /// If a name is not a key of `[settings]`, or if a value has the wrong type.
+    pub fn from_properties(
+        entries: impl IntoIterator<Item = (impl Into<String>, impl AsRef<str>)>,
+    ) -> Result<Self, toml::de::Error> {
+        let value = |text: &str| text.parse().unwrap_or_else(|_| toml::Value::from(text));
+        let entries = entries.into_iter().map(|(name, text)| (name.into(), value(text.as_ref())));
+        entries.collect::<toml::Table>().try_into()
+    }
+}

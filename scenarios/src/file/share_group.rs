@@ -1,0 +1,188 @@
+//! The `[[share-group]]` tables.
+
+use isrlab_sim::cluster::spec::FirstReading;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{Duration, Millis, NAME_PATTERN, Named, NonZeroDuration, TABLES_MAX};
+
+/// A share group (KIP-932) on one partition, and the lag that the group coordinator reports
+/// (KIP-1226).
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(title = "[[share-group]]")]
+pub struct ShareGroup {
+    /// Unique name of the share group.
+    #[schemars(pattern(NAME_PATTERN))]
+    pub name: String,
+    /// The topic that it reads. Default: the only topic.
+    pub topic: Option<String>,
+    /// The partition that it reads. Default: `0`.
+    pub partition: Option<usize>,
+    /// Number of members. Default: `1`.
+    #[schemars(range(min = 1, max = 1_000))]
+    pub members: Option<u32>,
+    /// Time from a member's acknowledgement, or from a fetch without records, to its next fetch.
+    /// Default: `"10ms"`.
+    #[serde(rename = "fetch.interval")]
+    pub fetch_interval: Option<NonZeroDuration>,
+    /// Maximum number of records that a member acquires with one fetch. Default: `500`.
+    #[serde(rename = "max.poll.records")]
+    #[schemars(range(min = 1))]
+    pub max_poll_records: Option<u32>,
+    /// How long a member works on the records of one fetch. Default: `"0s"`.
+    #[serde(rename = "process.time")]
+    pub process_time: Option<Duration>,
+    /// Release every Nth record on its first delivery. Default: no record.
+    #[serde(rename = "release.every")]
+    #[schemars(range(min = 1))]
+    pub release_every: Option<u32>,
+    /// Reject every Nth record. Default: no record.
+    #[serde(rename = "reject.every")]
+    #[schemars(range(min = 1))]
+    pub reject_every: Option<u32>,
+    /// Never acknowledge every Nth record; its lock expires. Default: no record.
+    #[serde(rename = "forget.every")]
+    #[schemars(range(min = 1))]
+    pub forget_every: Option<u32>,
+    /// A record is archived after this many deliveries. Default: `5`.
+    #[serde(rename = "group.share.delivery.count.limit")]
+    #[schemars(range(min = 1, max = 1_000))]
+    pub delivery_count_limit: Option<u16>,
+    /// Maximum number of records in flight. Default: `200`.
+    #[serde(rename = "group.share.partition.max.record.locks")]
+    #[schemars(range(min = 1))]
+    pub max_record_locks: Option<u32>,
+    /// How long a member may hold a record. Default: `"30s"`.
+    #[serde(rename = "group.share.record.lock.duration.ms")]
+    pub record_lock_duration_ms: Option<Millis>,
+    /// One-way latency between the leader and the share coordinator. Default: `"0s"`.
+    #[serde(rename = "write.latency")]
+    pub write_latency: Option<Duration>,
+    /// Time between two lag reports of the group coordinator. Default: `"1s"`.
+    #[serde(rename = "describe.interval")]
+    pub describe_interval: Option<NonZeroDuration>,
+    /// Time between its reads of the summary and of the end offset; less than `describe.interval`.
+    /// Default: `"0s"`.
+    #[serde(rename = "describe.gap")]
+    pub describe_gap: Option<Duration>,
+    /// Which of the two it reads first. KIP-1226 reads the summary first; in the other order the
+    /// lag can be negative. Default: `"summary"`.
+    #[serde(rename = "describe.first")]
+    pub describe_first: Option<Named<FirstReading>>,
+    /// Whether the share coordinator refuses writes of leaders with an older epoch or older state,
+    /// as Kafka does. Default: `"on"`.
+    pub fencing: Option<Fencing>,
+    /// 0: the persisted state at the start was written before the delivery complete count existed.
+    /// Default: `1`.
+    #[serde(rename = "state.version")]
+    #[schemars(range(max = 1))]
+    pub state_version: Option<u32>,
+    /// When the share-partition leader fails and another one takes over, in rising order. Default:
+    /// never.
+    #[serde(rename = "fail.overs", default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = TABLES_MAX))]
+    pub fail_overs: Vec<NonZeroDuration>,
+    /// When the log start offset moves, in rising order. Default: never.
+    #[serde(rename = "log.start.at", default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = TABLES_MAX))]
+    pub log_start_at: Vec<NonZeroDuration>,
+    /// The new log start offset for each of these times. Default: none.
+    #[serde(rename = "log.start.to", default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = TABLES_MAX))]
+    pub log_start_to: Vec<i64>,
+    /// When the offset of the group is altered, in rising order. Default: never.
+    #[serde(rename = "alter.at", default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = TABLES_MAX))]
+    pub alter_at: Vec<NonZeroDuration>,
+    /// The new offset for each of these times. Default: none.
+    #[serde(rename = "alter.to", default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = TABLES_MAX))]
+    pub alter_to: Vec<i64>,
+    /// A script, one table for each step. The group then has one member and does only these steps,
+    /// and the keys about its timing have no effect. Default: no script.
+    #[serde(rename = "step", default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = TABLES_MAX))]
+    pub steps: Vec<ShareStep>,
+    /// A bug in Kafka's code of October 2024. `start-offset-moves-back`: the start offset moves
+    /// back after the log start has passed acquired records. `loses-acquired`: acquired records are
+    /// lost when another leader takes over. Default: `"none"`.
+    pub defect: Option<ShareDefect>,
+}
+
+/// Whether the share coordinator refuses stale writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Fencing {
+    On,
+    Off,
+}
+
+/// A bug in Kafka's share-partition leader of October 2024.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum ShareDefect {
+    None,
+    StartOffsetMovesBack,
+    LosesAcquired,
+}
+
+/// One step of a share group that follows a script; `isrlab check share-lag --save FILE` writes
+/// such scripts. A step that is not possible at its time is skipped (`lag_script_steps_skipped`).
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(title = "[[share-group.step]]")]
+pub struct ShareStep {
+    /// Time of the step; later than the previous one.
+    pub at: NonZeroDuration,
+    /// The action.
+    pub kind: ShareStepKind,
+    /// For `acquire`, the next record to be delivered. For `log-start-moves`, the new log start
+    /// offset; at most the end offset. For `alter`, the new offset of the group. Otherwise a record
+    /// that the member holds. Default: none.
+    #[schemars(range(max = i64::MAX / 2))]
+    pub offset: Option<i64>,
+}
+
+/// The action of a step.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum ShareStepKind {
+    /// The member acquires a record.
+    #[default]
+    #[schemars(extend("x-requires" = ["offset"]))]
+    Acquire,
+    /// The member accepts a record, and the leader sends a write.
+    #[schemars(extend("x-requires" = ["offset"]))]
+    Accept,
+    /// The member releases a record, and the leader sends a write.
+    #[schemars(extend("x-requires" = ["offset"]))]
+    Release,
+    /// The member rejects a record, and the leader sends a write.
+    #[schemars(extend("x-requires" = ["offset"]))]
+    Reject,
+    /// The member's lock on a record expires, and the leader sends a write.
+    #[schemars(extend("x-requires" = ["offset"]))]
+    LockExpires,
+    /// The oldest write in flight reaches the share coordinator, and the response reaches the
+    /// leader.
+    WriteArrives,
+    /// The oldest write in flight is lost, and the leader gives up on it.
+    WriteLost,
+    /// The oldest write in flight is applied, but the leader gives up on it.
+    WriteAnswerLost,
+    /// The share-partition leader fails, and another broker takes over.
+    FailOver,
+    /// The log start offset moves.
+    #[schemars(extend("x-requires" = ["offset"]))]
+    LogStartMoves,
+    /// The offset of the group is altered; the leader only notices when it reads the state again.
+    #[schemars(extend("x-requires" = ["offset"]))]
+    Alter,
+    /// The leader reads the persisted state again.
+    ReadAgain,
+    /// The group coordinator makes the first of its two reads.
+    FirstReading,
+    /// The group coordinator makes the second read and answers.
+    Answer,
+}

@@ -1,0 +1,110 @@
+//! The `[[topic]]` tables.
+
+use isrlab_sim::cluster::spec::REPLICAS_MAX;
+use isrlab_sim::protocol::timestamp::{Compression, TimestampRules, TimestampType};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{Duration, Millis, NAME_PATTERN, Named};
+
+/// Maximum number of partitions in all topics together.
+pub(crate) const PARTITIONS_MAX: usize = 100_000;
+
+/// One topic. `replication.factor` spreads its partitions over all brokers as Kafka does, and
+/// `replicas` places them by hand; give one of the two.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(title = "[[topic]]")]
+pub struct Topic {
+    /// Unique name of the topic.
+    #[schemars(pattern(NAME_PATTERN))]
+    pub name: String,
+    /// Number of partitions; at most 100000 in all topics together. Default: 1, or as many as
+    /// `replicas` has lists.
+    #[schemars(range(min = 1, max = PARTITIONS_MAX))]
+    pub partitions: Option<usize>,
+    /// Number of replicas of each partition. Leaders are assigned round-robin by broker id. The
+    /// followers are the brokers after the leader, shifted by one in each round. Default: set by
+    /// `replicas`.
+    #[serde(rename = "replication.factor")]
+    #[schemars(range(min = 1, max = REPLICAS_MAX))]
+    pub replication_factor: Option<usize>,
+    /// Broker ids of the replicas, the leader first. One list applies to every partition: its first
+    /// broker leads partition 0, its second partition 1, and so on. A list of lists gives each
+    /// partition its own. Default: set by `replication.factor`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("x-one-or-many" = true), inner(length(min = 1, max = REPLICAS_MAX)))]
+    pub replicas: Vec<Vec<i32>>,
+    /// The state at time 0. `established`: the leader has led for a long time, and every replica is
+    /// in the ISR and caught up. `elected`: the leader has just been elected, with every replica in
+    /// the ISR. It keeps the follower state that this Kafka version keeps after an election.
+    /// Default: `"established"`.
+    pub start: Option<TopicStart>,
+    /// With `start = "elected"` and one partition: the ISR with which the leader is elected.
+    /// Default: all replicas.
+    #[serde(rename = "earlier.isr")]
+    #[schemars(length(min = 1, max = REPLICAS_MAX))]
+    pub earlier_isr: Option<Vec<i32>>,
+    /// With `start = "elected"` and one partition: the log end offset of each replica, in the order
+    /// of `replicas`; none above the leader's. These records have 1 byte each. Default: all logs
+    /// are empty.
+    #[serde(rename = "earlier.log.ends")]
+    #[schemars(length(min = 1, max = REPLICAS_MAX))]
+    pub earlier_log_ends: Option<Vec<i64>>,
+    /// With `start = "elected"` and one partition: the new leader's high watermark. At most the
+    /// lowest log end offset in the ISR. Default: the lowest log end in the ISR.
+    #[serde(rename = "earlier.high.watermark")]
+    pub earlier_high_watermark: Option<i64>,
+    /// With `start = "elected"` and one partition: how long before the start each follower was last
+    /// caught up, in whole milliseconds and in the order of `replicas`. The leader knows it from an
+    /// earlier term; most versions forget it. Default: 0 s.
+    #[serde(rename = "earlier.caught.up.before")]
+    #[schemars(length(min = 1, max = REPLICAS_MAX))]
+    pub earlier_caught_up_before: Option<Vec<Duration>>,
+    /// With `start = "elected"` and one partition: for each follower, the leader's log end offset
+    /// at its last fetch in an earlier term; -1 if unknown. Most versions forget it. Default:
+    /// unknown.
+    #[serde(rename = "earlier.fetched.at.log.ends")]
+    #[schemars(length(min = 1, max = REPLICAS_MAX), inner(range(min = -1)))]
+    pub earlier_fetched_at_log_ends: Option<Vec<i64>>,
+    /// Replaces the brokers' setting for this topic. Default: the brokers' setting.
+    #[serde(rename = "min.insync.replicas")]
+    #[schemars(range(min = 1))]
+    pub min_insync_replicas: Option<u32>,
+    /// Whose clock gives a record its time: the producer's, or the leader's, which overwrites it.
+    /// Default: CreateTime if another key about timestamps is given; otherwise the topic has no
+    /// timestamps.
+    #[serde(rename = "message.timestamp.type")]
+    pub message_timestamp_type: Option<Named<TimestampType>>,
+    /// Which rules apply: the text of KAFKA-3026, Kafka 0.10 with message format 1, or Kafka as of
+    /// 2024. Not a setting of Kafka. Default: 2024 if another key about timestamps is given.
+    #[serde(rename = "timestamp.rules")]
+    pub timestamp_rules: Option<Named<TimestampRules>>,
+    /// How far a CreateTime may be from the leader's clock, in both directions; rules `0.10`, and
+    /// `2024` as Kafka had it until 4.0. Default: no limit.
+    #[serde(rename = "message.timestamp.difference.max.ms")]
+    pub message_timestamp_difference_max_ms: Option<Millis<0, { i64::MAX }>>,
+    /// The same limit under its name in KAFKA-3026; rules `kafka-3026`. Default: no limit.
+    #[serde(rename = "max.message.time.difference.ms")]
+    pub max_message_time_difference_ms: Option<Millis<0, { i64::MAX }>>,
+    /// How far a CreateTime may be behind the leader's clock (Kafka 3.6); rules `2024`. Default: no
+    /// limit.
+    #[serde(rename = "message.timestamp.before.max.ms")]
+    pub message_timestamp_before_max_ms: Option<Millis<0, { i64::MAX }>>,
+    /// How far a CreateTime may be ahead of the leader's clock (Kafka 3.6); rules `2024`. Default:
+    /// no limit; in Kafka an hour from 4.0 on.
+    #[serde(rename = "message.timestamp.after.max.ms")]
+    pub message_timestamp_after_max_ms: Option<Millis<0, { i64::MAX }>>,
+    /// The codec with which batches are stored. If it is not the producer's, the leader rebuilds
+    /// them. Here it only affects how timestamps are stored. Default: the producer's.
+    #[serde(rename = "compression.type")]
+    pub compression_type: Option<Named<Option<Compression>>>,
+}
+
+/// The state of a topic at time 0.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum TopicStart {
+    Established,
+    Elected,
+}

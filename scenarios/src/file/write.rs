@@ -1,0 +1,155 @@
+//! Writes a scenario as TOML, laid out like the files of the library.
+
+use std::fmt;
+
+use toml_edit::{DocumentMut, Item, Table, Value};
+
+use super::ScenarioFile;
+
+/// A scenario as TOML to which comments can be added. `to_string` returns the text.
+#[derive(Clone, Debug)]
+pub struct TomlDocument(DocumentMut);
+
+impl ScenarioFile {
+    /// Returns the text of the file. It is not checked; [`Scenario::parse`](crate::Scenario::parse) does that.
+    ///
+    /// # Panics
+    /// If `seed` is above `i64::MAX`, which TOML cannot hold.
+    pub fn to_toml(&self) -> String {
+        self.to_document().to_string()
+    }
+
+    /// Like [`ScenarioFile::to_toml`], for writers that add comments.
+    pub fn to_document(&self) -> TomlDocument {
+        let mut document = toml_edit::ser::to_document(self).expect("TOML can hold every value of a scenario");
+        lay_out(&mut document, true);
+        if let Some(links) = document.get_mut("link").and_then(Item::as_table_mut) {
+            lay_out(links, true);
+            links.set_implicit(true);
+        }
+        TomlDocument(document)
+    }
+}
+
+/// Turns arrays of inline tables into `[[key]]` sections, and with `sections` inline tables into
+/// `[key]` sections. Each element of a list of lists gets its own line.
+fn lay_out(table: &mut Table, sections: bool) {
+    for (_, item) in table.iter_mut() {
+        *item = match std::mem::take(item).into_array_of_tables() {
+            Ok(mut tables) => {
+                tables.iter_mut().for_each(|table| lay_out(table, false));
+                Item::ArrayOfTables(tables)
+            }
+            Err(other) if sections => other.into_table().map_or_else(|other| other, Item::Table),
+            Err(other) => other,
+        };
+        if let Some(lists) = item.as_array_mut().filter(|lists| lists.get(1).is_some_and(Value::is_array)) {
+            lists.iter_mut().for_each(|list| list.decor_mut().set_prefix("\n  "));
+            lists.set_trailing_comma(true);
+            lists.set_trailing("\n");
+        }
+    }
+}
+
+impl TomlDocument {
+    /// Puts a comment above a table, a key or an array element. `text` may have several lines.
+    ///
+    /// `path` has the keys and the indexes from 0, separated by slashes: `fault/2`,
+    /// `settings/min.insync.replicas`, `topic/0/replicas/3`. Nothing happens if the path does not exist.
+    pub fn comment(&mut self, path: &str, text: &str) {
+        let printable = |line: &str| line.replace(char::is_control, " ");
+        let lines: Vec<String> = text.lines().map(|line| format!("# {}\n", printable(line))).collect();
+        add_comment(self.0.as_item_mut(), path, &lines);
+    }
+}
+
+fn add_comment(parent: &mut Item, path: &str, lines: &[String]) -> Option<()> {
+    let (first, rest) = path.split_once('/').unwrap_or((path, ""));
+    let item = match first.parse::<usize>() {
+        Ok(index) if !parent.is_table() => parent.get_mut(index)?,
+        _ => parent.as_table_mut()?.get_mut(first)?,
+    };
+    if !rest.is_empty() {
+        return add_comment(item, rest, lines);
+    }
+    if let Some(table) = item.as_table_mut() {
+        table.decor_mut().set_prefix(format!("\n{}", lines.concat()));
+    } else if let Some(table) = parent.as_table_mut() {
+        table.key_mut(first)?.leaf_decor_mut().set_prefix(lines.concat());
+    } else {
+        let element = parent.as_array_mut()?.get_mut(first.parse().ok()?)?;
+        element.decor_mut().set_prefix(format!("\n  {}  ", lines.join("  ")));
+    }
+    Some(())
+}
+
+impl fmt::Display for TomlDocument {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::file::*;
+
+    #[test]
+    fn tables_become_sections_with_comments() {
+        let link = Link { latency: Some(<Duration>::from_millis(2).0.into()), ..Link::default() };
+        let step = MirrorStep { at: Duration::from_millis(1), ..MirrorStep::default() };
+        let arrivals = Arrivals { rate: Some(Rate(0.5)), ..Arrivals::default() };
+        let file = ScenarioFile {
+            title: "T".into(),
+            about: Some("One\ntwo\n".into()),
+            duration: Duration::from_millis(1_500),
+            settings: Some(Settings::from_properties([("replica.lag.time.max.ms", "5000")]).unwrap()),
+            topics: vec![Topic { name: "t".into(), replicas: vec![vec![1, 2], vec![2, 1]], ..Topic::default() }],
+            producers: vec![Producer { name: "p".into(), arrivals: Some(arrivals), ..Producer::default() }],
+            links: [("follower".to_owned(), link)].into(),
+            mirrors: vec![Mirror { steps: vec![step], ..Mirror::default() }],
+            ..ScenarioFile::default()
+        };
+        let mut document = file.to_document();
+        for path in ["settings/replica.lag.time.max.ms", "topic/0/replicas/1", "producer/0", "link/follower", "fault/0"] {
+            document.comment(path, path);
+        }
+        let expected = r#"title = "T"
+about = """
+One
+two
+"""
+duration = "1.5s"
+
+[settings]
+# settings/replica.lag.time.max.ms
+"replica.lag.time.max.ms" = "5s"
+
+[[topic]]
+name = "t"
+replicas = [
+  [1, 2],
+  # topic/0/replicas/1
+  [2, 1],
+]
+
+# producer/0
+[[producer]]
+name = "p"
+arrivals = { rate = "0.5/s" }
+
+# link/follower
+[link.follower]
+latency = "2ms"
+
+[[mirror]]
+name = ""
+source = ""
+target = ""
+
+[[mirror.step]]
+at = "1ms"
+kind = "poll-answered"
+"#;
+        assert_eq!(document.to_string(), expected);
+    }
+}
