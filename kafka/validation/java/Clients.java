@@ -16,13 +16,14 @@ import org.apache.kafka.common.serialization.*;
  * Writes to the partitions of a topic in turn, and reads them. Works with clients from Kafka 0.10 on.
  * Prints `ready` when each partition has acknowledged a record. The scenario starts with the first byte on standard
  * input, and ends with the input. Prints each record as `ack`, `failed` or `read`, followed by `PARTITION NUMBER MS`.
+ * `first` marks the first record after the warm-up, and `kept` each record that a new consumer finds at the end.
  *
  * The argument is the folder with `load.properties`, `producer.properties` and `consumer.properties`.
  */
 public class Clients {
     static final PrintStream OUT = System.out;
     static final CountDownLatch started = new CountDownLatch(1);
-    static volatile boolean starts, stops;
+    static volatile boolean startRequested, stopRequested;
     /** The number of the scenario's first record. Earlier ones warm up the brokers. */
     static volatile long firstNumber = Long.MAX_VALUE;
     static String folder;
@@ -46,9 +47,9 @@ public class Clients {
             othersReady.await();
             OUT.println("ready");
             while (System.in.read() >= 0) {
-                starts = true;
+                startRequested = true;
             }
-            return stops = true;
+            return stopRequested = true;
         });
         thread(() -> write(acknowledged)).join();
         reader.join();
@@ -60,12 +61,12 @@ public class Clients {
 
     static Void write(CountDownLatch acknowledged) throws IOException {
         byte[] padding = new byte[(int) number("record.bytes")];
-        Set<Integer> answered = Collections.synchronizedSet(new HashSet<>());
+        Set<Integer> acknowledgedPartitions = Collections.synchronizedSet(new HashSet<>());
         try (var producer = new KafkaProducer<>(settings("producer"), new LongSerializer(), new ByteArraySerializer())) {
             long next = System.nanoTime(), start = 0;
             Random random = new Random();
-            for (long number = 0; !stops; number++, next += gapNs(random)) {
-                if (starts && number < firstNumber) {
+            for (long number = 0; !stopRequested; number++, next += gapNs(random)) {
+                if (startRequested && number < firstNumber) {
                     firstNumber = number;
                     print("first", 0, number, "");
                     start = next;
@@ -87,7 +88,7 @@ public class Clients {
                 var record = new ProducerRecord<>(load.getProperty("topic"), partition, timestamp, id, padding);
                 producer.send(record, (metadata, error) -> {
                     print(error == null ? "ack" : "failed", partition, id, error == null ? "" : " " + error);
-                    if (error == null && answered.add(partition)) {
+                    if (error == null && acknowledgedPartitions.add(partition)) {
                         acknowledged.countDown();
                     }
                 });
@@ -108,8 +109,8 @@ public class Clients {
             consumer.assign(partitions.mapToObj(id -> new TopicPartition(load.getProperty("topic"), id)).toList());
             consumer.seekToBeginning(consumer.assignment());
             long quietSince = System.currentTimeMillis();
-            // After the last record of the producer, nothing comes for a while.
-            while (!stops || System.currentTimeMillis() - quietSince < 3_000) {
+            // Stop once the producer has stopped and no record has arrived for 3 s.
+            while (!stopRequested || System.currentTimeMillis() - quietSince < 3_000) {
                 for (var record : poll(consumer)) {
                     print(event, record.partition(), (Long) record.key(), "");
                     quietSince = System.currentTimeMillis();

@@ -12,54 +12,54 @@ import org.apache.kafka.tools.consumer.group.ShareGroupCommandOptions;
 public class ShareClients extends Clients {
     public static void main(String[] args) throws Exception {
         configure(args[0]);
-        CountDownLatch receives = new CountDownLatch(1);
+        CountDownLatch firstReceived = new CountDownLatch(1);
         for (int member = 0; member < number("members"); member++) {
-            thread(() -> work(receives));
+            thread(() -> work(firstReceived));
         }
-        thread(() -> describe(receives));
-        run(receives);
+        thread(() -> describe(firstReceived));
+        run(firstReceived);
     }
 
-    static Void work(CountDownLatch receives) {
+    static Void work(CountDownLatch firstReceived) {
         Map<String, Object> settings = new HashMap<>();
         List.of("bootstrap.servers", "group.id", "max.poll.records").forEach(name -> settings.put(name, load.get(name)));
         settings.put("share.acknowledgement.mode", "explicit");
         settings.put("share.acquire.mode", "record_limit");
         try (var member = new KafkaShareConsumer<>(settings, new LongDeserializer(), new ByteArrayDeserializer())) {
             member.subscribe(List.of(load.getProperty("topic")));
-            while (!stops) {
-                boolean isOfScenario = false;
+            while (!stopRequested) {
+                boolean isAfterWarmUp = false;
                 for (var record : member.poll(Duration.ofMillis(200))) {
-                    receives.countDown();
-                    isOfScenario |= record.key() >= firstNumber;
+                    firstReceived.countDown();
+                    isAfterWarmUp |= record.key() >= firstNumber;
                     member.acknowledge(record, outcome(record));
                 }
-                sleepUntil(System.nanoTime() + (isOfScenario ? number("process.ns") : 0));
+                sleepUntil(System.nanoTime() + (isAfterWarmUp ? number("process.ns") : 0));
                 member.commitSync();
-                sleepUntil(System.nanoTime() + (isOfScenario ? number("fetch.interval.ns") : 0));
+                sleepUntil(System.nanoTime() + (isAfterWarmUp ? number("fetch.interval.ns") : 0));
             }
         }
         return null;
     }
 
     static AcknowledgeType outcome(ConsumerRecord<Long, ?> record) {
-        if (isEach("reject.every", record)) {
+        if (isNth("reject.every", record)) {
             return AcknowledgeType.REJECT;
         }
         boolean isFirstDelivery = record.deliveryCount().orElseThrow() == 1;
-        return isFirstDelivery && isEach("release.every", record) ? AcknowledgeType.RELEASE : AcknowledgeType.ACCEPT;
+        return isFirstDelivery && isNth("release.every", record) ? AcknowledgeType.RELEASE : AcknowledgeType.ACCEPT;
     }
 
-    static boolean isEach(String every, ConsumerRecord<Long, ?> record) {
+    static boolean isNth(String every, ConsumerRecord<Long, ?> record) {
         return number(every) > 0 && record.key() >= firstNumber && (record.key() - firstNumber + 1) % number(every) == 0;
     }
 
-    static Void describe(CountDownLatch receives) throws InterruptedException {
-        receives.await();
+    static Void describe(CountDownLatch firstReceived) throws InterruptedException {
+        firstReceived.await();
         // The first call loads the tool's classes.
         printLag();
         started.await();
-        for (long next = System.nanoTime(); !stops; printLag()) {
+        for (long next = System.nanoTime(); !stopRequested; printLag()) {
             sleepUntil(next += number("describe.interval.ns"));
         }
         return null;

@@ -1,112 +1,111 @@
-//! Kafka's own producer and consumers, in the programs of the folder `java`.
+//! Runs Kafka's own producer and consumers, through the programs in the `java` folder.
 
-use crate::cluster::Cluster;
-use crate::write;
+use crate::{Cluster, Error, Result, write};
 use std::collections::BTreeSet;
+use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
+use std::path::PathBuf;
 use std::process::{Child, Stdio};
 use std::sync::mpsc::{Receiver, channel};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-/// A line that the clients printed.
-pub(crate) struct Event<'a> {
-    pub what: &'a str,
+/// One line of the clients' output.
+pub(crate) struct ClientEvent<'a> {
+    /// `first`, `ack`, `failed`, `read`, `kept` or `lag`, as described in `Clients.java` and `ShareClients.java`.
+    pub kind: &'a str,
     pub partition: usize,
-    /// The number of a record, or a lag.
+    /// The sequence number of a record, or a lag.
     pub number: i64,
+    /// Milliseconds since 1970.
     pub at: i64,
     pub error: &'a str,
 }
 
+/// The Java process with the clients. Dropping this kills it.
 pub struct Clients {
     process: Child,
-    lines: Receiver<String>,
-    /// What they printed so far.
-    seen: Vec<String>,
+    stdout: Receiver<String>,
+    stderr_path: PathBuf,
+    lines: Vec<String>,
 }
 
 impl Clients {
     /// Starts the load, and waits until each partition has acknowledged a record.
-    pub fn start(cluster: &Cluster<'_>) -> Result<Clients, String> {
+    ///
+    /// # Errors
+    /// If the clients cannot be started, exit, or are not ready within 90 s.
+    pub fn start(cluster: &Cluster<'_>) -> Result<Clients> {
         for (name, settings) in &cluster.plan.client_properties {
             let text = format!("bootstrap.servers={}\n{settings}", cluster.servers());
             write(&cluster.folder.join(format!("{name}.properties")), &text)?;
         }
         let class = if cluster.plan.spec.lag.share_groups.is_empty() { "Clients" } else { "ShareClients" };
+        let stderr_path = cluster.folder.join("clients.err");
+        let stderr = File::create(&stderr_path).map_err(Error::file(&stderr_path))?;
         let mut java = cluster.kafka.java(class, &cluster.client_log());
-        let path = cluster.folder.join("clients.err");
-        let errors = std::fs::File::create(&path).map_err(|error| format!("{}: {error}", path.display()))?;
-        java.arg(&cluster.folder).stderr(errors);
-        let mut process = java
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()
-            .map_err(|error| format!("the clients cannot be started: {error}"))?;
-        let output = process.stdout.take().expect("it is piped");
-        let (sender, lines) = channel();
-        std::thread::spawn(move || {
-            BufReader::new(output).lines().map_while(Result::ok).try_for_each(|line| sender.send(line))
-        });
-        let mut clients = Clients { process, lines, seen: Vec::new() };
-        clients
-            .wait_for("ready", Duration::from_secs(90))
-            .map_err(|problem| format!("{problem}, see {}", path.display()))?;
+        java.arg(&cluster.folder).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(stderr);
+        let mut process = java.spawn().map_err(Error::spawn("java"))?;
+        let output = BufReader::new(process.stdout.take().expect("stdout is piped"));
+        let (sender, stdout) = channel();
+        std::thread::spawn(move || output.lines().map_while(Result::ok).try_for_each(|line| sender.send(line)));
+        let mut clients = Clients { process, stdout, stderr_path, lines: Vec::new() };
+        clients.wait_for("ready", Duration::from_secs(90))?;
         Ok(clients)
     }
 
     /// Ends the warm-up.
-    pub(crate) fn begin_scenario(&mut self) -> Result<(), String> {
-        let input = self.process.stdin.as_mut().expect("it is piped");
-        input.write_all(b"\n").map_err(|error| format!("the clients have ended: {error}"))
+    pub(crate) fn begin_scenario(&mut self) -> Result<()> {
+        let stdin = self.process.stdin.as_mut().expect("stdin is piped");
+        stdin.write_all(b"\n").map_err(|_| self.failure())
+    }
+
+    /// Stops the load, and waits until the consumers have read all records.
+    ///
+    /// # Errors
+    /// If the clients exit early, or need more than 150 s.
+    pub fn finish(&mut self) -> Result<()> {
+        drop(self.process.stdin.take());
+        self.wait_for("done", Duration::from_secs(150))
     }
 
     /// Counts the acknowledged records that a new consumer did not find at the end.
     pub fn lost(&self) -> usize {
-        let numbers = |what: &str| -> BTreeSet<i64> {
-            self.events().filter(|event| event.what == what).map(|event| event.number).collect()
-        };
-        numbers("ack").difference(&numbers("kept")).count()
+        self.records("ack").difference(&self.records("kept")).count()
     }
 
-    pub(crate) fn events(&self) -> impl Iterator<Item = Event<'_>> {
-        self.seen.iter().filter_map(|line| {
-            let mut words = line.splitn(5, ' ');
-            Some(Event {
-                what: words.next()?,
-                partition: words.next()?.parse().ok()?,
-                number: words.next()?.parse().ok()?,
-                at: words.next()?.parse().ok()?,
-                error: words.next().unwrap_or_default(),
+    /// Returns the sequence numbers in the events of one kind.
+    pub(crate) fn records(&self, kind: &str) -> BTreeSet<i64> {
+        self.events(kind).map(|event| event.number).collect()
+    }
+
+    pub(crate) fn events(&self, kind: &str) -> impl Iterator<Item = ClientEvent<'_>> {
+        let events = self.lines.iter().filter_map(|line| {
+            let mut fields = line.splitn(5, ' ');
+            Some(ClientEvent {
+                kind: fields.next()?,
+                partition: fields.next()?.parse().ok()?,
+                number: fields.next()?.parse().ok()?,
+                at: fields.next()?.parse().ok()?,
+                error: fields.next().unwrap_or_default(),
             })
-        })
+        });
+        events.filter(move |event| event.kind == kind)
     }
 
-    /// Waits for a line.
-    ///
-    /// # Errors
-    /// If it does not come in time.
-    fn wait_for(&mut self, word: &str, most: Duration) -> Result<(), String> {
-        let end = std::time::Instant::now() + most;
-        loop {
-            let left = end.saturating_duration_since(std::time::Instant::now());
-            let line = self
-                .lines
-                .recv_timeout(left)
-                .map_err(|_| format!("the clients did not say \"{word}\" within {} s", most.as_secs()))?;
-            if line == word {
+    /// Collects the output up to the line `expected`.
+    fn wait_for(&mut self, expected: &str, timeout: Duration) -> Result<()> {
+        let start = Instant::now();
+        while let Ok(line) = self.stdout.recv_timeout(timeout.saturating_sub(start.elapsed())) {
+            if line == expected {
                 return Ok(());
             }
-            self.seen.push(line);
+            self.lines.push(line);
         }
+        Err(self.failure())
     }
 
-    /// Ends the load, and waits until everything was read.
-    ///
-    /// # Errors
-    /// If that takes too long.
-    pub fn finish(&mut self) -> Result<(), String> {
-        drop(self.process.stdin.take());
-        self.wait_for("done", Duration::from_secs(150))
+    fn failure(&self) -> Error {
+        Error::ClientsFailed { log: self.stderr_path.clone() }
     }
 }
 

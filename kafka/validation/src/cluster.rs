@@ -1,17 +1,15 @@
 //! A cluster of released Kafka brokers on this machine.
 
-use crate::kafka::{Kafka, output};
-use crate::plan::{Action, Plan};
+use crate::kafka::{Kafka, run_tool};
 use crate::proxy::{Gate, Proxy};
-use crate::{read, write};
+use crate::{Action, Error, Plan, Result, read, write};
 use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// Longest wait for a line in a log.
-const PATIENCE: Duration = Duration::from_secs(120);
+const LOG_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// One controller or ZooKeeper server, and the scenario's brokers. Their processes are killed when it is dropped.
 pub struct Cluster<'a> {
@@ -24,15 +22,18 @@ pub struct Cluster<'a> {
 }
 
 impl<'a> Cluster<'a> {
-    /// Chooses the ports. With a gate, all messages of Kafka's protocol pass through it.
-    pub fn new(kafka: &'a Kafka, plan: &'a Plan, gate: Option<Gate>) -> Result<Cluster<'a>, String> {
+    /// Chooses the ports and deletes the files of the previous run. If there is a `gate`, all Kafka traffic passes through it.
+    ///
+    /// # Errors
+    /// If the files cannot be deleted, or a port cannot be opened.
+    pub fn new(kafka: &'a Kafka, plan: &'a Plan, gate: Option<Gate>) -> Result<Cluster<'a>> {
         let folder = kafka.folder.join("runs").join(format!("{}.run", plan.name));
         if folder.exists() {
-            std::fs::remove_dir_all(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
+            std::fs::remove_dir_all(&folder).map_err(Error::file(&folder))?;
         }
         let (ports, proxies, processes) = Default::default();
         let mut cluster = Cluster { kafka, plan, folder, ports, proxies, processes };
-        cluster.choose_ports(gate).map_err(|error| format!("failed to open a port: {error}"))?;
+        cluster.choose_ports(gate).map_err(Error::Port)?;
         Ok(cluster)
     }
 
@@ -50,14 +51,17 @@ impl<'a> Cluster<'a> {
         Ok(())
     }
 
-    /// Starts all processes and creates the topic. `more` gives further settings for a node; they win.
-    pub fn start(&mut self, more: impl Fn(i32) -> String) -> Result<(), String> {
+    /// Starts all processes and creates the topic. `overrides` returns extra lines for a node's properties file.
+    ///
+    /// # Errors
+    /// If a broker does not start, or one of Kafka's tools fails.
+    pub fn start(&mut self, overrides: impl Fn(i32) -> String) -> Result<()> {
         for id in self.plan.nodes() {
-            write(&self.properties(id), &(self.settings(id) + &more(id)))?;
+            write(&self.properties(id), &(self.settings(id) + &overrides(id)))?;
             if !self.plan.has_zookeeper() {
                 let mut format = self.tool("kafka.tools.StorageTool");
                 format.args(["format", "-t", "AAAAAAAAAAAAAAAAAAAAAQ", "-c"]).arg(self.properties(id));
-                output("kafka-storage", &mut format)?;
+                run_tool("kafka-storage", &mut format)?;
             }
         }
         self.plan.nodes().try_for_each(|id| self.launch(id))?;
@@ -65,7 +69,7 @@ impl<'a> Cluster<'a> {
         self.create_topic()
     }
 
-    fn create_topic(&self) -> Result<(), String> {
+    fn create_topic(&self) -> Result<()> {
         let version = &self.kafka.version;
         let package = if version.is_at_least(3, 7) { "org.apache.kafka.tools" } else { "kafka.admin" };
         let mut create = self.tool(&format!("{package}.TopicCommand"));
@@ -79,45 +83,49 @@ impl<'a> Cluster<'a> {
             "--topic",
             &self.plan.topic().name,
             "--replica-assignment",
-            &self.plan.replicas(),
+            &self.plan.replica_assignment(),
         ]);
         create.args(self.plan.topic_properties.lines().flat_map(|setting| ["--config", setting]));
-        output("kafka-topics", &mut create).map(drop)
+        run_tool("kafka-topics", &mut create)
     }
 
-    /// A command that runs one of Kafka's tools.
+    /// Returns a command that runs one of Kafka's tools.
     pub fn tool(&self, class: &str) -> Command {
         self.kafka.java(class, &self.folder.join("tools.log"))
     }
 
-    /// Waits until the log of a node has these words.
-    pub fn wait_for(&mut self, id: i32, words: &str) -> Result<(), String> {
+    /// Waits until the log of a node contains `text`.
+    ///
+    /// # Errors
+    /// If the node exits first, or 120 s pass.
+    pub fn wait_for(&mut self, id: i32, text: &str) -> Result<()> {
         let start = Instant::now();
-        while !read(&self.log(id)).is_ok_and(|log| log.contains(words)) {
-            let has_ended = !matches!(self.process(id).try_wait(), Ok(None));
-            if has_ended || start.elapsed() > PATIENCE {
-                return Err(format!("node {id} did not log {words:?}, see {}", self.log(id).display()));
+        while !read(&self.log(id)).is_ok_and(|log| log.contains(text)) {
+            let has_exited = !matches!(self.process(id).try_wait(), Ok(None));
+            if has_exited || start.elapsed() > LOG_TIMEOUT {
+                return Err(Error::MissingLogLine { node: id, text: text.to_owned(), log: self.log(id) });
             }
             std::thread::sleep(Duration::from_millis(50));
         }
         Ok(())
     }
 
-    /// Where a node listens.
+    /// Returns the port on which a node listens, behind its proxy.
     pub fn port(&self, id: i32) -> u16 {
         self.ports[&id]
     }
 
-    /// Where others reach a node.
+    /// Returns a node's advertised address: that of its proxy, if it has one.
     pub fn address(&self, id: i32) -> String {
         format!("127.0.0.1:{}", self.proxies.get(&id).map_or(self.ports[&id], |proxy| proxy.port))
     }
 
+    /// Returns the value for `bootstrap.servers`.
     pub fn servers(&self) -> String {
         self.plan.brokers().map(|id| self.address(id)).collect::<Vec<_>>().join(",")
     }
 
-    pub fn log(&self, id: i32) -> PathBuf {
+    pub(crate) fn log(&self, id: i32) -> PathBuf {
         self.folder.join(format!("{id}.log"))
     }
 
@@ -161,11 +169,11 @@ impl<'a> Cluster<'a> {
                  controller.quorum.voters={controller}@{address}\n"
             )
         };
-        let small = include_str!("../server.properties");
-        format!("{small}{}{membership}listeners={listeners}log.dirs={data}\n", self.plan.server_properties)
+        let common = include_str!("../server.properties");
+        format!("{common}{}{membership}listeners={listeners}log.dirs={data}\n", self.plan.server_properties)
     }
 
-    fn launch(&mut self, id: i32) -> Result<(), String> {
+    fn launch(&mut self, id: i32) -> Result<()> {
         let class = if self.is_zookeeper(id) {
             "org.apache.zookeeper.server.ZooKeeperServerMain"
         } else {
@@ -173,13 +181,15 @@ impl<'a> Cluster<'a> {
         };
         let mut java = self.kafka.java(class, &self.log(id));
         java.arg(self.properties(id)).stdout(Stdio::null()).stderr(Stdio::null());
-        self.processes.insert(id, java.spawn().map_err(|error| error.to_string())?);
+        self.processes.insert(id, java.spawn().map_err(Error::spawn("java"))?);
         Ok(())
     }
 
+    /// Sends a signal to a node's process, or starts the process again.
+    ///
     /// # Errors
-    /// If the process is gone, or cannot be started.
-    pub fn act(&mut self, action: Action, id: i32) -> Result<(), String> {
+    /// If the process has exited unexpectedly, or cannot be started.
+    pub fn act(&mut self, action: Action, id: i32) -> Result<()> {
         let process = self.process(id);
         let signal = match action {
             Action::Pause => "-STOP",
@@ -187,14 +197,14 @@ impl<'a> Cluster<'a> {
             Action::Kill => "-KILL",
             Action::Terminate => "-TERM",
             Action::Start => {
-                process.wait().map_err(|error| error.to_string())?;
+                process.wait().map_err(Error::spawn("java"))?;
                 return self.launch(id);
             }
         };
         let sent = Command::new("kill").args([signal, &process.id().to_string()]).status();
         match sent {
             Ok(status) if status.success() => Ok(()),
-            _ => Err(format!("node {id} ended by itself, see {}", self.log(id).display())),
+            _ => Err(Error::NodeExited { node: id, log: self.log(id) }),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The released jars of a Kafka version.
 
-use crate::{read, write};
+use crate::{Error, Result, read, write};
 use isrlab_sim::protocol::Profile;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -8,15 +8,16 @@ use std::process::Command;
 /// A release of Kafka, and the profile that simulates it.
 #[derive(Clone)]
 pub struct Version {
+    /// For example `4.0.2`.
     pub name: String,
     pub profile: Profile,
     numbers: Vec<u32>,
 }
 
 impl std::str::FromStr for Version {
-    type Err = String;
+    type Err = Error;
 
-    fn from_str(name: &str) -> Result<Version, String> {
+    fn from_str(name: &str) -> Result<Version> {
         let numbers: Vec<u32> = name.split('.').map(str::parse).collect::<Result<_, _>>().unwrap_or_default();
         let minor = name.rsplit_once('.').map_or("", |(minor, _)| minor);
         let profile = [name, minor].into_iter().find_map(|name| format!("kafka-{name}").parse().ok());
@@ -24,10 +25,7 @@ impl std::str::FromStr for Version {
             (Some(profile), [0, 10 | 11, _, _] | [1..=u32::MAX, _, _]) => {
                 Ok(Version { name: name.to_owned(), profile, numbers })
             }
-            _ => {
-                Err("expected a release from 0.10 on that isrlab simulates, such as 4.0.2 or 0.10.1.1"
-                    .to_owned())
-            }
+            _ => Err(Error::UnknownVersion),
         }
     }
 }
@@ -38,7 +36,7 @@ impl Version {
     }
 }
 
-/// What runs Java programs with the jars of one Kafka version.
+/// The jars of one Kafka release, and the clients compiled against them.
 pub struct Kafka {
     classpath: String,
     pub(crate) folder: PathBuf,
@@ -48,41 +46,26 @@ pub struct Kafka {
 const SOURCES: &str = env!("CARGO_MANIFEST_DIR");
 
 impl Kafka {
-    /// Gets the jars of a version with Maven, unless `folder` says where they are.
+    /// Downloads the jars of a release with Maven, unless `folder` lists them already, and compiles the clients.
     ///
     /// # Errors
-    /// If Java, Maven or the jars are missing.
-    pub fn get(release: &Version, folder: &Path) -> Result<Kafka, String> {
+    /// If Java or Maven is missing or fails.
+    pub fn install(release: &Version, folder: &Path) -> Result<Kafka> {
         check_java()?;
         let version = &release.name;
-        let folder = std::path::absolute(folder.join(version)).map_err(|error| error.to_string())?;
+        let folder = std::path::absolute(folder.join(version)).map_err(Error::file(folder))?;
         let scala = if release.is_at_least(2, 4) { "2.13" } else { "2.11" };
         let pom =
             include_str!("../pom.xml").replace("KAFKA_VERSION", version).replace("SCALA_VERSION", scala);
-        let file = folder.join("classpath");
-        let known = std::fs::read_to_string(&file).unwrap_or_default();
-        let is_there = |classpath: &str| {
-            !classpath.is_empty() && std::env::split_paths(classpath).all(|jar| jar.exists())
-        };
-        if !is_there(&known) || read(&folder.join("pom.xml")).as_ref() != Ok(&pom) {
-            eprintln!("Getting Kafka {version} with Maven");
-            write(&folder.join("pom.xml"), &pom)?;
+        let (pom_file, file) = (folder.join("pom.xml"), folder.join("classpath"));
+        let cached = read(&file).unwrap_or_default();
+        let has_jars = !cached.is_empty() && std::env::split_paths(&cached).all(|jar| jar.exists());
+        if !has_jars || read(&pom_file).unwrap_or_default() != pom {
+            eprintln!("Downloading Kafka {version} with Maven");
+            write(&pom_file, &pom)?;
             let mut maven = Command::new("mvn");
-            maven.args([
-                "-q",
-                "-B",
-                "-Dstyle.color=never",
-                "dependency:build-classpath",
-                "-Dmdep.outputFile=classpath",
-            ]);
-            let output = maven.current_dir(&folder).output().map_err(|error| {
-                format!("Maven cannot be run ({error}): install it, so that `mvn` gets Kafka's jars")
-            })?;
-            if !output.status.success() {
-                let text = String::from_utf8_lossy(&output.stdout).into_owned();
-                let reason = text.lines().find(|line| line.contains("ERROR")).unwrap_or("no reason given");
-                return Err(format!("Maven found no Kafka {version}: {reason}"));
-            }
+            maven.args(["-q", "-B", "-Dstyle.color=never", "dependency:build-classpath", "-Dmdep.outputFile=classpath"]);
+            run_tool("Maven", maven.current_dir(&folder))?;
         }
         let classpath = format!("{}:{}", read(&file)?, folder.join("classes").display());
         let kafka = Kafka { classpath, folder, version: release.clone() };
@@ -90,12 +73,12 @@ impl Kafka {
         Ok(kafka)
     }
 
-    fn compile_clients(&self) -> Result<(), String> {
+    fn compile_clients(&self) -> Result<()> {
         let mut javac = Command::new("javac");
         javac.args(["-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", &self.classpath, "-d"]);
         javac.arg(self.folder.join("classes")).current_dir(format!("{SOURCES}/java")).arg("Clients.java");
         javac.args(self.version.is_at_least(4, 2).then_some("ShareClients.java"));
-        output("javac, the compiler of the Java Development Kit,", &mut javac).map(drop)
+        run_tool("javac", &mut javac)
     }
 
     pub(crate) fn java(&self, class: &str, log: &Path) -> Command {
@@ -108,19 +91,17 @@ impl Kafka {
     }
 }
 
-fn check_java() -> Result<(), String> {
-    const WANTED: &str = "install Java 17 or later, so that `java` runs Kafka";
-    let output = Command::new("java").arg("-version").output();
-    let output = output.map_err(|error| format!("Java cannot be run ({error}): {WANTED}"))?;
+fn check_java() -> Result<()> {
+    let output = Command::new("java").arg("-version").output().map_err(Error::spawn("java"))?;
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
     let version = text.split('"').nth(1).unwrap_or_default();
     let major: u32 = version.split(['.', '-']).next().and_then(|major| major.parse().ok()).unwrap_or(0);
-    if major >= 17 { Ok(()) } else { Err(format!("Java {version} is too old: {WANTED}")) }
+    if major >= 17 { Ok(()) } else { Err(Error::JavaTooOld { version: version.to_owned() }) }
 }
 
-/// Runs a command, and returns what it printed.
-pub(crate) fn output(name: &str, command: &mut Command) -> Result<String, String> {
-    let output = command.output().map_err(|error| format!("{name} cannot be run: {error}"))?;
-    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    if output.status.success() { Ok(text) } else { Err(format!("{name} failed: {text}")) }
+/// Runs a command to its end. `tool` names it in the error.
+pub(crate) fn run_tool(tool: &'static str, command: &mut Command) -> Result<()> {
+    let result = command.output().map_err(Error::spawn(&command.get_program().to_string_lossy()))?;
+    let output = String::from_utf8_lossy(&[result.stdout, result.stderr].concat()).into_owned();
+    if result.status.success() { Ok(()) } else { Err(Error::ToolFailed { tool, output }) }
 }

@@ -1,30 +1,40 @@
-//! Runs scenarios on real Kafka clusters, and compares what happened with the simulator.
+//! A test harness that runs scenarios on real Kafka clusters, and compares them with the simulator.
+//!
+//! [`Plan`] translates a scenario into Kafka's settings and a schedule of signals. [`record`] runs the plan on a local
+//! [`Cluster`] and returns a [`Recording`](recording::Recording). [`compare::Comparison`] simulates the same scenario and
+//! lists the differences. Only recording needs Java.
 
 mod clients;
 mod cluster;
 pub mod compare;
+mod error;
+mod faults;
 mod kafka;
 mod network;
 mod plan;
 pub mod proxy;
+pub mod recording;
 mod run;
 
 pub use clients::Clients;
 pub use cluster::Cluster;
+pub use error::{Error, Result};
 pub use kafka::{Kafka, Version};
-pub use plan::{Action, Plan};
+pub use plan::Plan;
+pub use recording::Action;
 pub use run::record;
 
 use std::path::Path;
 
-fn read(path: &Path) -> Result<String, String> {
-    std::fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))
+fn read(path: &Path) -> Result<String> {
+    std::fs::read_to_string(path).map_err(Error::file(path))
 }
 
-/// Writes a file, and creates its folder.
-pub fn write(path: &Path, text: &str) -> Result<(), String> {
+/// Writes a file, and creates its folder if needed.
+///
+/// # Errors
+/// [`Error::File`] if either event fails.
+pub fn write(path: &Path, text: &str) -> Result<()> {
     let folder = path.parent().unwrap_or(Path::new("."));
-    std::fs::create_dir_all(folder)
-        .and_then(|()| std::fs::write(path, text))
-        .map_err(|error| format!("{}: {error}", path.display()))
+    std::fs::create_dir_all(folder).and_then(|()| std::fs::write(path, text)).map_err(Error::file(path))
 }

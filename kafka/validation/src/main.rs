@@ -1,9 +1,9 @@
-//! The command line of the bench.
+//! The command line of the test harness.
 
 use clap::Parser;
 use isrlab_scenarios::Scenario;
-use isrlab_validation::compare::{Comparison, recording::Recording};
-use isrlab_validation::{Kafka, Plan, Version, record, write};
+use isrlab_validation::compare::Comparison;
+use isrlab_validation::{Error, Kafka, Plan, Result, Version, record, write};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -34,36 +34,35 @@ fn main() -> ExitCode {
     match run(&Args::parse()) {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
-        Err(problem) => {
-            eprintln!("error: {problem}");
+        Err(error) => {
+            eprintln!("error: {error}");
             ExitCode::from(2)
         }
     }
 }
 
 /// Returns whether all runs agree with the simulator.
-fn run(args: &Args) -> Result<bool, String> {
-    // Everything is checked before anything starts.
-    let plan = |path: &PathBuf| {
-        let scenario = Scenario::from_path(path).map_err(|problems| problems.to_string())?;
-        let plan =
-            Plan::of(&scenario, &args.kafka).map_err(|problem| format!("{}: {problem}", path.display()))?;
-        Ok((scenario, plan))
-    };
-    let plans = args.scenarios.iter().map(plan).collect::<Result<Vec<_>, String>>()?;
-    std::fs::create_dir_all(&args.out).map_err(|error| format!("{}: {error}", args.out.display()))?;
-    let kafka = Kafka::get(&args.kafka, &args.work)?;
+fn run(args: &Args) -> Result<bool> {
+    // Check all scenarios before the first cluster starts.
+    let mut scenarios = Vec::new();
+    for path in &args.scenarios {
+        let scenario = Scenario::from_path(path)?;
+        Plan::new(&scenario, &args.kafka).inspect_err(|_| eprintln!("Cannot run {}", path.display()))?;
+        scenarios.push(scenario);
+    }
+    std::fs::create_dir_all(&args.out).map_err(|source| Error::File { path: args.out.clone(), source })?;
+    let kafka = Kafka::install(&args.kafka, &args.work)?;
     let mut agree = true;
-    for (scenario, plan) in &plans {
+    for scenario in &scenarios {
         let path =
-            |repetition: u32| args.out.join(format!("{}-{}-{repetition}.json", plan.name, args.kafka.name));
+            |repetition: u32| args.out.join(format!("{}-{}-{repetition}.json", scenario.name(), args.kafka.name));
         for repetition in (1..).filter(|&number| !path(number).exists()).take(args.repeat as usize) {
-            eprintln!("Running {} on Kafka {}", plan.name, args.kafka.name);
+            eprintln!("Running {} on Kafka {}", scenario.name(), args.kafka.name);
             let seed = ("seed".to_owned(), (scenario.seed() + u64::from(repetition - 1)).to_string());
-            let seeded = scenario.with_overrides(&[seed]).map_err(|problems| problems.to_string())?;
-            let recording = record(&kafka, &Plan::of(&seeded, &args.kafka)?, repetition)?;
-            write(&path(repetition), &format!("{recording:#}\n"))?;
-            let comparison = Comparison::of(Recording::parse(&recording, false), scenario)?;
+            let seeded = scenario.with_overrides(&[seed])?;
+            let recording = record(&kafka, &Plan::new(&seeded, &args.kafka)?, repetition)?;
+            write(&path(repetition), &format!("{:#}\n", serde_json::json!(recording)))?;
+            let comparison = Comparison::new(recording, scenario)?;
             println!("{}\n\n{comparison}", path(repetition).display());
             agree &= comparison.differences.is_empty();
         }

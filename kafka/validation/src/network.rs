@@ -1,14 +1,14 @@
-//! The links of a scenario and their faults, as delays in the proxies.
+//! Applies a scenario's link latencies and network faults as delays in the proxies.
 
-use crate::plan::{Plan, turns};
+use crate::faults::{is_network_fault, start_times};
 use crate::proxy::{Gate, Message};
 use isrlab_sim::cluster::spec::{ClusterSpec, FaultKind, LinkEnd, LinkSelector, LinkSpec, Node};
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-/// The links that differ from the defaults, with their names. The loopback interface stands for the defaults.
-pub fn slow_links(spec: &ClusterSpec) -> Vec<(&str, &LinkSpec)> {
+/// Returns the links that differ from the defaults, with their names. Default links get no extra delay.
+pub fn custom_links(spec: &ClusterSpec) -> Vec<(&str, &LinkSpec)> {
     let defaults = [
         ("follower", &spec.links.follower, 500),
         ("producer", &spec.links.producer, 500),
@@ -21,20 +21,15 @@ pub fn slow_links(spec: &ClusterSpec) -> Vec<(&str, &LinkSpec)> {
     changed.map(|(name, link, _)| (name, link)).chain(others).collect()
 }
 
-pub fn is_of_network(fault: &FaultKind) -> bool {
-    matches!(fault, FaultKind::LinkDelay { .. } | FaultKind::LinkStall { .. } | FaultKind::Partition { .. })
-}
-
-/// Delays messages from `start` until the scenario ends; `None` if the scenario needs no proxy.
-pub fn gate(plan: &Plan, start: Arc<OnceLock<Instant>>) -> Option<Gate> {
-    let (spec, controller) = (plan.spec.clone(), plan.controller);
-    if slow_links(&spec).is_empty() && !spec.faults.iter().any(|fault| is_of_network(&fault.kind)) {
+/// Returns a gate that delays messages from `start` until the scenario ends, or `None` if no proxy is needed.
+pub fn gate(spec: ClusterSpec, controller: i32, start: Arc<OnceLock<Instant>>) -> Option<Gate> {
+    if custom_links(&spec).is_empty() && !spec.faults.iter().any(|fault| is_network_fault(&fault.kind)) {
         return None;
     }
     Some(Arc::new(move |message: &Message| {
         let Some(&start) = start.get() else { return };
         let (broker, server) = if message.server == controller {
-            (message.controlled_broker(), Node::Controller)
+            (message.controller_client(), Node::Controller)
         } else {
             (message.follower(), Node::Broker(message.server))
         };
@@ -46,18 +41,19 @@ pub fn gate(plan: &Plan, start: Arc<OnceLock<Instant>>) -> Option<Gate> {
     }))
 }
 
+/// Returns the time at which a message arrives. `ends` are the client and the server of its connection.
 fn arrival(spec: &ClusterSpec, ends: [&Node; 2], is_response: bool, sent: SimTime) -> SimTime {
     let link = link_between(spec, ends);
     let (latency, [sender, receiver]) =
         if is_response { (link.response_latency, [ends[1], ends[0]]) } else { (link.request_latency, ends) };
     let Distribution::Constant(mut latency) = latency else {
-        unreachable!("the plan refuses other latencies")
+        unreachable!("the plan rejects other latencies")
     };
     let mut held_until = sent;
     for fault in &spec.faults {
-        let begun = turns(fault, spec).take_while(|at| *at <= sent).last();
-        let Some(end) = begun.map(|at| at + fault.kind.length()).filter(|end| sent < *end) else { continue };
-        let selects = |link: &LinkSelector| fits(link.client.as_ref(), link.broker, ends);
+        let last_start = start_times(fault, spec).take_while(|at| *at <= sent).last();
+        let Some(end) = last_start.map(|at| at + fault.kind.length()).filter(|end| sent < *end) else { continue };
+        let selects = |link: &LinkSelector| selector_matches(link.client.as_ref(), link.broker, ends);
         let crosses = |from: &[Node], to: &[Node]| from.contains(sender) && to.contains(receiver);
         match &fault.kind {
             FaultKind::LinkDelay { link, extra, .. } if selects(link) => latency += *extra,
@@ -74,7 +70,7 @@ fn arrival(spec: &ClusterSpec, ends: [&Node; 2], is_response: bool, sent: SimTim
 }
 
 fn link_between<'a>(spec: &'a ClusterSpec, ends: [&Node; 2]) -> &'a LinkSpec {
-    let other = spec.links.overrides.iter().find(|other| fits(Some(&other.client), other.broker, ends));
+    let other = spec.links.overrides.iter().find(|other| selector_matches(Some(&other.client), other.broker, ends));
     match (other, ends) {
         (Some(other), _) => &other.link,
         (_, [_, Node::Controller]) => &spec.controller_link,
@@ -83,7 +79,7 @@ fn link_between<'a>(spec: &'a ClusterSpec, ends: [&Node; 2]) -> &'a LinkSpec {
     }
 }
 
-fn fits(client: Option<&LinkEnd>, broker: Option<i32>, ends: [&Node; 2]) -> bool {
+fn selector_matches(client: Option<&LinkEnd>, broker: Option<i32>, ends: [&Node; 2]) -> bool {
     let is_client = client.is_none_or(|client| match (client, ends[0]) {
         (LinkEnd::Broker(one), Node::Broker(other)) => one == other,
         (LinkEnd::Client(one), Node::Client(other)) => one == other,

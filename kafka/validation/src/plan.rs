@@ -1,62 +1,49 @@
-//! What a scenario asks of a real cluster, or the first thing in it that cannot be done there.
+//! Translates a scenario for a real cluster, and rejects the features that cannot be applied there.
 
-use crate::kafka::Version;
-use crate::network::{is_of_network, slow_links};
+use crate::faults::{is_network_fault, start_times};
+use crate::network::custom_links;
+use crate::{Action, Error, Result, Version};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::cluster::clock::TimestampUnit;
 use isrlab_sim::cluster::spec::{
-    Arrivals, BrokerRef, BrokerSpec, ClusterSpec, FaultKind, FaultSpec, FirstReading, Node, PartitionStart,
+    Arrivals, BrokerRef, BrokerSpec, ClusterSpec, FaultKind, FirstReading, Node, PartitionStart,
     Partitioner, TopicSpec,
 };
 use isrlab_sim::engine::{Distribution, SimTime};
 use isrlab_sim::protocol::timestamp::TimestampRules;
 
-/// Something that is done to the process of a broker or of the controller.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Action {
-    Pause,
-    Resume,
-    Kill,
-    Terminate,
-    Start,
+pub(crate) struct ScheduledAction {
+    /// Milliseconds since the start of the scenario.
+    pub at_ms: u64,
+    pub action: Action,
+    pub node: i32,
 }
 
-impl Action {
-    /// As recordings call it.
-    pub fn name(self) -> &'static str {
-        match self {
-            Action::Pause => "pause",
-            Action::Resume => "resume",
-            Action::Kill => "kill",
-            Action::Terminate => "term",
-            Action::Start => "start",
-        }
-    }
-}
-
+/// The settings of a real cluster and its clients, and the schedule of its faults.
 pub struct Plan {
-    pub name: String,
+    /// The name of the scenario.
+    pub(crate) name: String,
     /// The id of the controller, or of the ZooKeeper server.
     pub controller: i32,
     pub(crate) spec: ClusterSpec,
-    /// In order of time.
-    pub(crate) actions: Vec<(u64, Action, i32)>,
+    /// Sorted by time.
+    pub(crate) actions: Vec<ScheduledAction>,
     pub(crate) server_properties: String,
     pub(crate) topic_properties: String,
-    /// The files that `Clients.java` reads.
+    /// The name and content of each properties file that `Clients.java` reads.
     pub(crate) client_properties: [(&'static str, String); 3],
 }
 
 impl Plan {
     /// # Errors
-    /// What the scenario has that cannot be applied to a real cluster.
-    pub fn of(scenario: &Scenario, version: &Version) -> Result<Plan, String> {
-        let spec = scenario.cluster_spec(&version.profile).map_err(|problems| problems.to_string())?;
+    /// [`Error::Unsupported`] names the first feature that cannot be applied to a real cluster.
+    pub fn new(scenario: &Scenario, version: &Version) -> Result<Plan> {
+        let spec = scenario.cluster_spec(&version.profile)?;
         check_cluster(&spec, version)?;
         check_links(&spec)?;
         let mut server_properties = scenario.server_properties();
         if let Some(other) = server_properties.lines().find_map(|line| line.strip_prefix("# ")) {
-            return Err(format!("{other}, and cannot be applied"));
+            return unsupported(format!("{other}, and"));
         }
         let (share_load, share_settings) = share_group(&spec, version)?;
         server_properties += &share_settings;
@@ -74,7 +61,7 @@ impl Plan {
             server_properties,
             topic_properties: scenario.properties_of("topic", &spec.topics[0].name),
             client_properties: [
-                ("load", load(&spec, scenario.seed())? + &share_load),
+                ("load", load_properties(&spec, scenario.seed())? + &share_load),
                 ("producer", client("producer", &spec.producers[0].name) + batching),
                 ("consumer", format!("enable.auto.commit=false\n{consumer}")),
             ],
@@ -82,7 +69,7 @@ impl Plan {
         })
     }
 
-    pub fn brokers(&self) -> impl Iterator<Item = i32> {
+    pub(crate) fn brokers(&self) -> impl Iterator<Item = i32> {
         self.spec.brokers.iter().map(|broker| broker.id)
     }
 
@@ -98,30 +85,34 @@ impl Plan {
         &self.spec.topics[0]
     }
 
-    /// `1:2:3,2:3:1`: the replicas of each partition.
-    pub(crate) fn replicas(&self) -> String {
-        let of_one = |ids: &[i32]| ids.iter().map(i32::to_string).collect::<Vec<_>>().join(":");
+    /// Returns the value for `--replica-assignment`, such as `1:2:3,2:3:1`.
+    pub(crate) fn replica_assignment(&self) -> String {
+        let join = |ids: &[i32]| ids.iter().map(i32::to_string).collect::<Vec<_>>().join(":");
         self.topic()
             .partitions
             .iter()
-            .map(|partition| of_one(&partition.replicas))
+            .map(|partition| join(&partition.replicas))
             .collect::<Vec<_>>()
             .join(",")
     }
 }
 
-/// Refuses the first of these things that the scenario has.
-fn refuse(place: &str, things: &[(&str, bool)]) -> Result<(), String> {
-    let found = things.iter().find(|(_, is_there)| *is_there);
-    found.map_or(Ok(()), |(thing, _)| Err(format!("{place}{thing} cannot be applied to a real cluster")))
+/// Fails with the first feature that is marked as used. The error names it with `prefix` in front.
+fn reject(prefix: &str, features: &[(&str, bool)]) -> Result<()> {
+    let found = features.iter().find(|(_, is_used)| *is_used);
+    found.map_or(Ok(()), |(feature, _)| unsupported(format!("{prefix}{feature}")))
 }
 
-fn check_cluster(spec: &ClusterSpec, version: &Version) -> Result<(), String> {
-    refuse(
+fn unsupported<T>(feature: String) -> Result<T> {
+    Err(Error::Unsupported { feature })
+}
+
+fn check_cluster(spec: &ClusterSpec, version: &Version) -> Result<()> {
+    reject(
         "",
         &[
             ("more than one [[topic]]", spec.topics.len() > 1),
-            ("more or less than one [[producer]]", spec.producers.len() != 1),
+            ("more or fewer than one [[producer]]", spec.producers.len() != 1),
             ("more than one [[consumer]]", spec.consumers.len() > 1),
             ("more than one [[share-group]]", spec.lag.share_groups.len() > 1),
             ("[[mirror]]", !spec.lag.mirrors.is_empty()),
@@ -129,15 +120,15 @@ fn check_cluster(spec: &ClusterSpec, version: &Version) -> Result<(), String> {
         ],
     )?;
     if let Some(broker) = spec.brokers.iter().find(|broker| **broker != BrokerSpec::new(broker.id)) {
-        return Err(format!("broker.{}: real brokers have speeds and clocks of their own", broker.id));
+        return unsupported(format!("broker.{}: a simulated speed, clock or timer", broker.id));
     }
     for consumer in &spec.consumers {
         let keys = [("rate", !consumer.record_time.is_zero()), ("partition", consumer.partition.is_some())];
-        refuse(&format!("consumer.{}.", consumer.name), &keys)?;
+        reject(&format!("consumer.{}.", consumer.name), &keys)?;
     }
     let topic = &spec.topics[0];
     let rules = if version.is_at_least(0, 11) { TimestampRules::V2024 } else { TimestampRules::V0_10 };
-    refuse(
+    reject(
         &format!("topic.{}.", topic.name),
         &[
             (
@@ -152,10 +143,10 @@ fn check_cluster(spec: &ClusterSpec, version: &Version) -> Result<(), String> {
     )
 }
 
-fn check_links(spec: &ClusterSpec) -> Result<(), String> {
-    slow_links(spec).into_iter().try_for_each(|(name, link)| {
+fn check_links(spec: &ClusterSpec) -> Result<()> {
+    custom_links(spec).into_iter().try_for_each(|(name, link)| {
         let is_random = |latency| !matches!(latency, Distribution::Constant(_));
-        refuse(
+        reject(
             &format!("link.{name}"),
             &[
                 (".bandwidth", link.bandwidth.is_some()),
@@ -166,19 +157,15 @@ fn check_links(spec: &ClusterSpec) -> Result<(), String> {
     })
 }
 
-fn load(spec: &ClusterSpec, seed: u64) -> Result<String, String> {
+/// Returns the content of `load.properties`.
+fn load_properties(spec: &ClusterSpec, seed: u64) -> Result<String> {
     let (topic, producer) = (&spec.topics[0], &spec.producers[0]);
     let (first, interval, until, is_poisson) = match producer.arrivals {
         Arrivals::Constant { first, interval, until } => (first, interval, until, false),
         Arrivals::Poisson { start, mean, until } => (start, mean, until, true),
-        _ => {
-            return Err(format!(
-                "producer.{}.arrivals: only constant and poisson can be applied",
-                producer.name
-            ));
-        }
+        _ => return unsupported(format!("producer.{}.arrivals other than constant and poisson", producer.name)),
     };
-    refuse(
+    reject(
         &format!("producer.{}.", producer.name),
         &[
             ("partition", producer.partitioner != Partitioner::RoundRobin),
@@ -204,10 +191,10 @@ fn load(spec: &ClusterSpec, seed: u64) -> Result<String, String> {
     ))
 }
 
-/// The settings for `ShareClients.java`, and those for the brokers.
-fn share_group(spec: &ClusterSpec, version: &Version) -> Result<(String, String), String> {
+/// Returns the properties for `ShareClients.java`, and those for the brokers.
+fn share_group(spec: &ClusterSpec, version: &Version) -> Result<(String, String)> {
     let Some(group) = spec.lag.share_groups.first() else { return Ok(Default::default()) };
-    refuse(
+    reject(
         &format!("share-group.{}", group.name),
         &[
             (" before Kafka 4.2", !version.is_at_least(4, 2)),
@@ -246,29 +233,22 @@ fn share_group(spec: &ClusterSpec, version: &Version) -> Result<(String, String)
     Ok((load, settings))
 }
 
-/// The times at which a fault begins.
-pub(crate) fn turns(fault: &FaultSpec, spec: &ClusterSpec) -> impl Iterator<Item = SimTime> {
-    let end = SimTime::ZERO + spec.duration;
-    let all = std::iter::successors(Some(fault.at), |at| fault.every.map(|every| *at + every));
-    all.take_while(move |at| *at < fault.until.unwrap_or(end).min(end))
-}
-
-fn actions(spec: &ClusterSpec, controller: i32) -> Result<Vec<(u64, Action, i32)>, String> {
+fn actions(spec: &ClusterSpec, controller: i32) -> Result<Vec<ScheduledAction>> {
     let mut actions = Vec::new();
     for fault in &spec.faults {
-        let strikes_controller = match &fault.kind {
+        let affects_controller = match &fault.kind {
             FaultKind::Partition { from, to, .. } => {
                 from.iter().chain(to).any(|node| *node == Node::Controller)
             }
             kind => matches!(kind, FaultKind::ControllerFailover { .. }),
         };
-        refuse(
+        reject(
             &format!("fault.{}", fault.name),
             &[
                 (".spread", !fault.spread.is_zero()),
                 (
                     ": a fault of a controller with ZooKeeper",
-                    strikes_controller && spec.profile.controller.has_zookeeper(),
+                    affects_controller && spec.profile.controller.has_zookeeper(),
                 ),
             ],
         )?;
@@ -279,24 +259,24 @@ fn actions(spec: &ClusterSpec, controller: i32) -> Result<Vec<(u64, Action, i32)
             FaultKind::ControllerFailover { length, .. } => (Action::Kill, Action::Start, Some(length)),
             FaultKind::Crash { restart_after, .. } => (Action::Kill, Action::Start, restart_after),
             FaultKind::Shutdown { restart_after, .. } => (Action::Terminate, Action::Start, restart_after),
-            _ if is_of_network(&fault.kind) => continue,
+            _ if is_network_fault(&fault.kind) => continue,
             _ => {
-                return Err(format!(
-                    "fault.{}: only the kinds pause, crash, shutdown, controller-failover, partition, link-delay and \
-                     link-stall can be applied",
+                return unsupported(format!(
+                    "fault.{}: a kind other than pause, crash, shutdown, controller-failover, partition, link-delay \
+                     and link-stall",
                     fault.name
                 ));
             }
         };
         let BrokerRef::Id(node) = fault.kind.broker().unwrap_or(controller.into()) else {
-            return Err(format!("fault.{}.broker: only the id of a broker can be applied", fault.name));
+            return unsupported(format!("fault.{}.broker: a role instead of an id", fault.name));
         };
-        for at in turns(fault, spec) {
-            actions.push((at.as_millis(), begin, node));
-            actions.extend(after.map(|after| ((at + after).as_millis(), end, node)));
+        for at in start_times(fault, spec) {
+            actions.push(ScheduledAction { at_ms: at.as_millis(), action: begin, node });
+            actions.extend(after.map(|after| ScheduledAction { at_ms: (at + after).as_millis(), action: end, node }));
         }
     }
-    actions.sort_by_key(|action| action.0);
-    actions.retain(|action| action.0 < spec.duration.as_millis());
+    actions.sort_by_key(|action| action.at_ms);
+    actions.retain(|action| action.at_ms < spec.duration.as_millis());
     Ok(actions)
 }

@@ -7,9 +7,10 @@ use std::sync::{Arc, Mutex, mpsc};
 use std::thread::spawn;
 use std::time::Instant;
 
-/// The API key of fetches, also those of metadata.
+/// The API key of `Fetch`. Brokers also fetch the metadata log with it.
 pub const FETCH: i16 = 1;
 
+/// Describes a request or response that passes through a proxy.
 #[derive(Clone, Debug)]
 pub struct Message {
     /// The `client.id` of the connection's latest request.
@@ -23,13 +24,13 @@ pub struct Message {
 }
 
 impl Message {
-    /// The broker whose fetcher uses the connection.
+    /// Returns the broker whose replica fetcher opened the connection.
     pub fn follower(&self) -> Option<i32> {
         self.client.strip_prefix("broker-")?.split_once("-fetcher-")?.0.parse().ok()
     }
 
-    /// The broker that talks to the controller over the connection.
-    pub fn controlled_broker(&self) -> Option<i32> {
+    /// Returns the broker that opened this connection to the controller.
+    pub fn controller_client(&self) -> Option<i32> {
         self.client.trim_start_matches("raft-client-").parse().ok()
     }
 }
@@ -39,20 +40,20 @@ pub type Gate = Arc<dyn Fn(&Message) + Send + Sync>;
 
 pub(crate) struct Proxy {
     pub port: u16,
-    stops: Arc<AtomicBool>,
+    is_stopped: Arc<AtomicBool>,
 }
 
 impl Proxy {
     pub fn start(server: i32, server_port: u16, gate: Gate) -> io::Result<Proxy> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
-        let proxy = Proxy { port: listener.local_addr()?.port(), stops: Arc::default() };
-        let stops = proxy.stops.clone();
+        let proxy = Proxy { port: listener.local_addr()?.port(), is_stopped: Arc::default() };
+        let is_stopped = proxy.is_stopped.clone();
         spawn(move || {
-            for client in listener.incoming().flatten().take_while(|_| !stops.load(Ordering::Relaxed)) {
+            for client in listener.incoming().flatten().take_while(|_| !is_stopped.load(Ordering::Relaxed)) {
                 let Ok(node) = TcpStream::connect(("127.0.0.1", server_port)) else { continue };
                 let (client, node, header) = (Arc::new(client), Arc::new(node), Header::default());
-                forward([client.clone(), node.clone()], (server, false), header.clone(), gate.clone());
-                forward([node, client], (server, true), header, gate.clone());
+                forward(client.clone(), node.clone(), server, false, header.clone(), gate.clone());
+                forward(node, client, server, true, header, gate.clone());
             }
         });
         Ok(proxy)
@@ -61,7 +62,7 @@ impl Proxy {
 
 impl Drop for Proxy {
     fn drop(&mut self) {
-        self.stops.store(true, Ordering::Relaxed);
+        self.is_stopped.store(true, Ordering::Relaxed);
         // Wakes the listener.
         let _ = TcpStream::connect(("127.0.0.1", self.port));
     }
@@ -71,13 +72,13 @@ impl Drop for Proxy {
 type Header = Arc<Mutex<(i16, String)>>;
 
 /// Reads in one thread and writes in another, so that the delays of messages overlap as on a real link.
-fn forward([from, to]: [Arc<TcpStream>; 2], (server, is_response): (i32, bool), header: Header, gate: Gate) {
-    let (sender, under_way) = mpsc::channel();
+fn forward(from: Arc<TcpStream>, to: Arc<TcpStream>, server: i32, is_response: bool, header: Header, gate: Gate) {
+    let (sender, in_flight) = mpsc::channel();
     spawn(move || {
         while let Ok(frame) = read_frame(&from) {
             let mut header = header.lock().expect("no thread panics with the lock");
             if !is_response {
-                *header = header_of(&frame).unwrap_or_default();
+                *header = parse_header(&frame).unwrap_or_default();
             }
             let (api, client) = header.clone();
             let _ = sender.send((Message { client, api, server, is_response, sent: Instant::now() }, frame));
@@ -85,7 +86,7 @@ fn forward([from, to]: [Arc<TcpStream>; 2], (server, is_response): (i32, bool), 
     });
     spawn(move || {
         let _ = to.set_nodelay(true);
-        let _ = under_way.iter().try_for_each(|(message, frame)| {
+        let _ = in_flight.iter().try_for_each(|(message, frame)| {
             gate(&message);
             (&*to).write_all(&frame)
         });
@@ -101,13 +102,14 @@ fn read_frame(mut stream: &TcpStream) -> io::Result<Vec<u8>> {
     Ok(frame)
 }
 
-fn header_of(frame: &[u8]) -> Option<(i16, String)> {
-    let short = |at: usize| Some(i16::from_be_bytes(*frame.get(at..)?.first_chunk()?));
-    let client = frame.get(14..14 + usize::try_from(short(12)?).ok()?)?;
+/// Returns the API key (at byte 4) and the client id (length at byte 12) of a request.
+fn parse_header(frame: &[u8]) -> Option<(i16, String)> {
+    let read_i16 = |at: usize| Some(i16::from_be_bytes(*frame.get(at..)?.first_chunk()?));
+    let client = frame.get(14..14 + usize::try_from(read_i16(12)?).ok()?)?;
     // Old fetchers do not name their broker. The first field of a fetch does.
-    if client.starts_with(b"ReplicaFetcherThread") && short(4)? == FETCH {
+    if client.starts_with(b"ReplicaFetcherThread") && read_i16(4)? == FETCH {
         let broker = i32::from_be_bytes(*frame[14 + client.len()..].first_chunk()?);
         return Some((FETCH, format!("broker-{broker}-fetcher-0")));
     }
-    Some((short(4)?, String::from_utf8_lossy(client).into_owned()))
+    Some((read_i16(4)?, String::from_utf8_lossy(client).into_owned()))
 }

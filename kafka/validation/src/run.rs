@@ -1,255 +1,218 @@
 //! Runs a plan on a real cluster, and records what happened.
 
-use crate::clients::Event;
-use crate::compare::recording::Timestamps;
-use crate::{Action, Clients, Cluster, Kafka, Plan, network, read};
+use crate::clients::ClientEvent;
+use crate::faults::is_network_fault;
+use crate::recording::{ClientStats, Event, EventKind, RecordCounts, RecordedAction, Recording, TimestampStats};
+use crate::{Clients, Cluster, Kafka, Plan, Result, network, read};
 use isrlab_reports::logs::{Author, Change, Logs, time};
-use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 use std::thread::sleep;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-/// From the first acknowledgement in each partition to the beginning of the scenario: Java is slow at first.
+/// The time from the first acknowledgements to the start of the scenario. A JVM is slow at first.
 const WARM_UP: Duration = Duration::from_secs(8);
 
-/// Returns the recording that [`compare`](crate::compare) reads.
-pub fn record(kafka: &Kafka, plan: &Plan, repetition: u32) -> Result<Value, String> {
-    let began = Arc::new(OnceLock::new());
-    let mut cluster = Cluster::new(kafka, plan, network::gate(plan, began.clone()))?;
+/// Starts a cluster and its clients, applies the plan in real time, and returns the recording.
+///
+/// # Errors
+/// If a process cannot be started, exits unexpectedly or times out, or its log cannot be read.
+pub fn record(kafka: &Kafka, plan: &Plan, repetition: u32) -> Result<Recording> {
+    let started = Arc::new(OnceLock::new());
+    let mut cluster = Cluster::new(kafka, plan, network::gate(plan.spec.clone(), plan.controller, started.clone()))?;
     cluster.start(|_| String::new())?;
     let mut clients = Clients::start(&cluster)?;
     sleep(WARM_UP);
     clients.begin_scenario()?;
-    let (start, began) = (now(), began.get_or_init(Instant::now));
-    let sleep_until = |at_ms| sleep(Duration::from_millis(at_ms).saturating_sub(began.elapsed()));
-    let mut actions = Vec::new();
-    for &(at_ms, action, node) in &plan.actions {
-        sleep_until(at_ms);
-        actions.push((now(), action, node));
+    let (start, started) = (unix_ms(), started.get_or_init(Instant::now));
+    let sleep_until = |at_ms| sleep(Duration::from_millis(at_ms).saturating_sub(started.elapsed()));
+    let mut recording =
+        Recording { name: plan.name.clone(), kafka: Some(kafka.version.name.clone()), repetition, ..Recording::default() };
+    for scheduled in &plan.actions {
+        sleep_until(scheduled.at_ms);
+        let (action, node) = (scheduled.action, scheduled.node);
+        let target = if node == plan.controller { "controller".to_owned() } else { format!("broker {node}") };
+        recording.actions.push(RecordedAction { at_ms: unix_ms() - start, action, target });
         cluster.act(action, node)?;
     }
     sleep_until(plan.spec.duration.as_millis());
-    let end = now();
+    let mut recorder = Recorder { plan, window: start..unix_ms(), recording };
     clients.finish()?;
-    let (logs, client_log) = (plan.nodes().map(|id| cluster.log(id)).collect(), cluster.client_log());
+    let (paths, client_log) = (Vec::from_iter(plan.nodes().map(|id| cluster.log(id))), cluster.client_log());
     drop(cluster);
-    Run { plan, start, end, actions, logs, client_log, clients }.recording(&kafka.version.name, repetition)
+
+    recorder.add_partition_changes(&Logs::read(&paths)?);
+    for (node, path) in plan.nodes().zip(&paths) {
+        recorder.add_node_log(node, &read(path)?);
+    }
+    recorder.add_client_events(&clients);
+    recorder.add_retried_errors(&read(&client_log)?);
+    recorder.recording.events.sort_by_key(|event| event.at_ms);
+    Ok(recorder.recording)
 }
 
-fn now() -> i64 {
+fn unix_ms() -> i64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_millis() as i64)
 }
 
-struct Run<'a> {
+/// Fills a recording from the logs and the clients' output.
+struct Recorder<'a> {
     plan: &'a Plan,
-    /// The beginning of the scenario, milliseconds since 1970.
-    start: i64,
-    end: i64,
-    actions: Vec<(i64, Action, i32)>,
-    /// Logs of the controller and the brokers.
-    logs: Vec<PathBuf>,
-    client_log: PathBuf,
-    clients: Clients,
+    /// The start and end of the scenario, in milliseconds since 1970.
+    window: Range<i64>,
+    recording: Recording,
 }
 
-/// How the controller logs what happens to a broker. The id follows "broker ".
-const BROKER_LINES: [(&str, &str); 5] = [
-    (", fenced=1,", "fenced"),
-    (", fenced=-1,", "unfenced"),
-    (", inControlledShutdown=1,", "controlled-shutdown"),
-    ("Replayed RegisterBrokerRecord ", "registered"),
-    ("returned error DUPLICATE_BROKER_REGISTRATION", "registration-refused"),
-];
+/// Parses a line in which the controller logs a change of a broker's registration.
+fn broker_event(line: &str) -> Option<EventKind> {
+    let broker = number_after(line, "broker ")? as i32;
+    let patterns = [
+        (", fenced=1,", EventKind::Fenced { broker }),
+        (", fenced=-1,", EventKind::Unfenced { broker }),
+        (", inControlledShutdown=1,", EventKind::ControlledShutdown { broker }),
+        ("Replayed RegisterBrokerRecord ", EventKind::Registered { broker }),
+        ("returned error DUPLICATE_BROKER_REGISTRATION", EventKind::RegistrationRefused { broker }),
+    ];
+    patterns.into_iter().find(|(pattern, _)| line.contains(pattern)).map(|(_, event)| event)
+}
 
-impl Run<'_> {
-    fn recording(&self, version: &str, repetition: u32) -> Result<Value, String> {
-        let logs = Logs::read(&self.logs).map_err(|error| error.to_string())?;
-        let mut events = self.changes(&logs);
-        let (mut checks, mut heartbeats) = (Map::new(), Map::new());
-        let cuts = self.plan.spec.faults.iter().filter(|fault| network::is_of_network(&fault.kind));
-        let cut_off = cuts.map(|fault| self.start + fault.at.as_millis() as i64).min().unwrap_or(self.end);
-        for path in &self.logs {
-            let broker = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-            let mut own = self
-                .actions
-                .iter()
-                .filter(|action| action.2.to_string() == broker || action.2 == self.plan.controller);
-            let struck = own.next().map_or(self.end, |action| action.0).min(cut_off);
-            // A controller that starts again replays its whole log before it becomes active.
-            let mut replays = false;
-            for line in read(path)?.lines() {
-                let Some(at) = time(line, 0) else { continue };
-                let becomes_active = line.contains("Becoming the active controller");
-                replays = (replays || line.contains("Creating new QuorumController")) && !becomes_active;
-                let step = BROKER_LINES.iter().find(|(words, _)| line.contains(words));
-                if let Some((_, event)) = step.filter(|_| !replays)
-                    && let Some(broker) = number_after(line, "broker ")
-                    && (self.start..self.end).contains(&at)
-                {
-                    events.push(json!({ "atMs": at - self.start, "event": event, "broker": broker }));
-                }
-                if becomes_active && at >= self.start {
-                    events.push(json!({ "atMs": at - self.start, "event": "controller-leader" }));
-                }
-                if line.contains("Scheduling task isr-expiration ")
-                    && at < self.start
-                    && let Some(period) = number_after(line, "period ")
-                {
-                    checks.insert(broker.clone(), (at - self.start).rem_euclid(period).into());
-                }
-                if line.contains("Sending broker heartbeat ") && at < struck {
-                    heartbeats.insert(broker.clone(), (at - self.start).into());
-                }
-            }
+impl Recorder<'_> {
+    /// Ignores an event outside the scenario. `at` is in milliseconds since 1970.
+    fn add_event(&mut self, at: i64, kind: EventKind) {
+        if self.window.contains(&at) {
+            self.recording.events.push(Event { at_ms: at - self.window.start, kind });
         }
-        events.sort_by_key(|event| event["atMs"].as_i64());
-        let actions = self.actions.iter().map(|(at, action, broker)| {
-            let target = if *broker == self.plan.controller {
-                "controller".to_owned()
-            } else {
-                format!("broker {broker}")
-            };
-            json!({ "atMs": at - self.start, "action": action.name(), "target": target })
-        });
-        let lines = logs.entries.all.iter().filter(|entry| entry.at < self.end).map(|entry| &*entry.text);
-        let (produce, check) = self.clients()?;
-        Ok(json!({
-            "name": self.plan.name,
-            "kafka": version,
-            "repetition": repetition,
-            "actions": actions.collect::<Vec<_>>(),
-            "isrChecksMs": checks,
-            "lastHeartbeatsMs": heartbeats,
-            "events": events,
-            "produce": produce,
-            "check": check,
-            "shareLag": self.of_scenario("lag").map(|lag| [lag.at - self.start, lag.number]).collect::<Vec<_>>(),
-            "timestamps": self.plan.topic().timestamps.map(|_| self.timestamps()),
-            "log": lines.collect::<Vec<_>>(),
-        }))
     }
 
-    fn of_scenario(&self, what: &str) -> impl Iterator<Item = Event<'_>> {
-        self.clients
-            .events()
-            .filter(move |event| event.what == what && (self.start..self.end).contains(&event.at))
-    }
-
-    /// Kafka's error names the timestamp and the allowed range. That gives the distance from the limit by the broker's clock.
-    fn timestamps(&self) -> Value {
-        let mut found =
-            Timestamps { accepted: self.of_scenario("ack").count() as i64, ..Timestamps::default() };
-        for Event { error, .. } in self.of_scenario("failed") {
-            if let [Some(timestamp), Some(from), Some(to)] =
-                ["Timestamp ", "within [", ", "].map(|words| number_after(error, words))
-            {
-                found.note_refused(timestamp, from, to);
-            }
-        }
-        json!({ "accepted": found.accepted, "nearestRefusedMs": found.nearest_refused_ms })
-    }
-
-    /// Changes of ISRs and leaders. Those that were the same in several partitions are one.
-    fn changes(&self, logs: &Logs) -> Vec<Value> {
-        let mut isrs: BTreeMap<_, BTreeSet<u32>> = BTreeMap::new();
-        let number = |partition: usize| logs.history.partitions[partition].number;
-        let is_own = |partition: usize| logs.history.partitions[partition].topic == self.plan.topic().name;
-        for change in logs.history.changes.iter().filter(|change| is_own(change.partition)) {
+    /// Adds the changes of ISRs and leaders. Equal changes in several partitions become one event.
+    fn add_partition_changes(&mut self, logs: &Logs) {
+        let (history, topic) = (&logs.history, &self.plan.topic().name);
+        let number = |partition: usize| history.partitions[partition].number as usize;
+        let is_own = |partition: usize| history.partitions[partition].topic == *topic;
+        let mut isrs: BTreeMap<_, BTreeSet<usize>> = BTreeMap::new();
+        for change in history.changes.iter().filter(|change| is_own(change.partition)) {
             let by = match change.by {
                 Author::Leader(leader) => format!("leader {leader}"),
                 Author::Controller | Author::Unknown => "controller".to_owned(),
             };
-            isrs.entry((decided_at(logs, change), &change.new_isr, by))
-                .or_default()
-                .insert(number(change.partition));
+            isrs.entry((decided_at(logs, change), &change.new_isr, by)).or_default().insert(number(change.partition));
         }
-        let mut leaders: BTreeMap<_, BTreeSet<u32>> = BTreeMap::new();
-        for election in logs.history.elections.iter().filter(|election| is_own(election.partition)) {
+        for ((at, isr, by), partitions) in isrs {
+            self.add_event(at, EventKind::Isr { partitions, to: isr.iter().copied().collect(), by });
+        }
+        let mut leaders: BTreeMap<_, BTreeSet<usize>> = BTreeMap::new();
+        for election in history.elections.iter().filter(|election| is_own(election.partition)) {
             let key = (election.at, election.to.unwrap_or(-1), election.epoch);
             leaders.entry(key).or_default().insert(number(election.partition));
         }
-        let isrs = isrs.iter().map(|((at, isr, by), partitions)| {
-            (*at, json!({ "atMs": at - self.start, "event": "isr", "partitions": partitions, "to": isr, "by": by }))
-        });
-        let leaders = leaders.iter().map(|((at, leader, epoch), partitions)| {
-            let event = json!({
-                "atMs": at - self.start, "event": "leader", "partitions": partitions, "to": leader, "leaderEpoch": epoch
-            });
-            (*at, event)
-        });
-        let all = isrs.chain(leaders).filter(|(at, _)| (self.start..self.end).contains(at));
-        all.map(|(_, event)| event).collect()
+        for ((at, to, leader_epoch), partitions) in leaders {
+            self.add_event(at, EventKind::Leader { partitions, to, leader_epoch });
+        }
+        let entries = logs.entries.all.iter().filter(|entry| entry.at < self.window.end);
+        self.recording.log = entries.map(|entry| entry.text.to_string()).collect();
     }
 
-    /// For each partition the longest times without a record, and the errors after which the producer tried again;
-    /// then what was lost and read twice.
-    fn clients(&self) -> Result<(Value, Value), String> {
-        let count = self.plan.topic().partitions.len();
-        let mut last = vec![[None, Some(self.start)]; count];
-        let mut longest = vec![[0; 2]; count];
-        let (mut acknowledged, mut read_once) = (BTreeSet::new(), BTreeSet::new());
-        let (mut failed, mut twice) = (0, 0);
-        let first = self.clients.events().find(|event| event.what == "first").map_or(0, |event| event.number);
-        for Event { what, partition, number, at, .. } in self.clients.events() {
-            let kind = match what {
-                "ack" => {
-                    acknowledged.insert(number);
-                    0
-                }
-                "read" => {
-                    twice += u32::from(!read_once.insert(number));
-                    1
-                }
-                _ => {
-                    failed += u32::from(what == "failed");
-                    continue;
-                }
-            };
-            if number >= first && at < self.end {
-                let before = last[partition][kind].replace(at).unwrap_or(at);
-                longest[partition][kind] = (at - before).max(longest[partition][kind]);
+    /// Adds the broker events and timer phases in the log of one node.
+    fn add_node_log(&mut self, node: i32, log: &str) {
+        let actions = self.recording.actions.iter().filter(|action| action.broker().is_none_or(|id| id == node));
+        let network_faults = self.plan.spec.faults.iter().filter(|fault| is_network_fault(&fault.kind));
+        let fault_times = actions.map(|action| action.at_ms).chain(network_faults.map(|fault| fault.at.as_millis() as i64));
+        let first_fault_ms = fault_times.min().unwrap_or(self.window.end - self.window.start);
+        // A restarted controller replays its whole log before it becomes active.
+        let mut is_replaying = false;
+        for line in log.lines() {
+            let Some(at) = time(line, 0) else { continue };
+            let at_ms = at - self.window.start;
+            if line.contains("Creating new QuorumController") {
+                is_replaying = true;
+            } else if line.contains("Becoming the active controller") {
+                is_replaying = false;
+                self.add_event(at, EventKind::ControllerLeader);
+            }
+            if !is_replaying && let Some(event) = broker_event(line) {
+                self.add_event(at, event);
+            }
+            if line.contains("Scheduling task isr-expiration ")
+                && at_ms < 0
+                && let Some(period) = number_after(line, "period ")
+            {
+                self.recording.isr_checks_ms.insert(node, at_ms.rem_euclid(period));
+            }
+            if line.contains("Sending broker heartbeat ") && at_ms < first_fault_ms {
+                self.recording.last_heartbeats_ms.insert(node, at_ms);
             }
         }
-        let log = read(&self.client_log)?;
-        let mut errors = vec![BTreeMap::<&str, u32>::new(); count];
-        for line in log.lines().filter(|line| line.contains("Got error produce response")) {
+    }
+
+    fn add_client_events(&mut self, clients: &Clients) {
+        let (window, recording) = (&self.window, &mut self.recording);
+        let first = clients.events("first").next().map_or(0, |event| event.number);
+        for partition in 0..self.plan.topic().partitions.len() {
+            let is_measured =
+                |event: &ClientEvent| event.partition == partition && event.number >= first && event.at < window.end;
+            let times = |kind| clients.events(kind).filter(is_measured).map(|event| event.at);
+            let stats = ClientStats {
+                longest_gap_ms: longest_gap(times("ack").collect()),
+                consumer_longest_gap_ms: longest_gap([window.start].into_iter().chain(times("read")).collect()),
+                ..ClientStats::default()
+            };
+            recording.produce.insert(partition, stats);
+        }
+        let (acknowledged, consumed) = (clients.records("ack"), clients.records("read"));
+        recording.check = RecordCounts {
+            acknowledged: acknowledged.len(),
+            failed: clients.events("failed").count(),
+            acknowledged_but_not_consumed: acknowledged.difference(&consumed).count(),
+            missing_at_end: clients.lost(),
+            consumed_twice: clients.events("read").count() - consumed.len(),
+        };
+        let in_window = |kind| clients.events(kind).filter(|event| window.contains(&event.at));
+        recording.share_lag = in_window("lag").map(|lag| (lag.at - window.start, lag.number)).collect();
+        if self.plan.topic().timestamps.is_some() {
+            let mut stats = TimestampStats { accepted: in_window("ack").count() as i64, ..TimestampStats::default() };
+            // Kafka's error message gives the timestamp, and the allowed range by the broker's clock.
+            for ClientEvent { error, .. } in in_window("failed") {
+                if let [Some(timestamp), Some(from), Some(to)] =
+                    ["Timestamp ", "within [", ", "].map(|prefix| number_after(error, prefix))
+                {
+                    stats.record_rejection(timestamp, from, to);
+                }
+            }
+            recording.timestamps = Some(stats);
+        }
+    }
+
+    fn add_retried_errors(&mut self, client_log: &str) {
+        for line in client_log.lines().filter(|line| line.contains("Got error produce response")) {
             let partition = line.split(" on topic-partition ").nth(1).and_then(|rest| rest.split(',').next());
-            let partition = partition.and_then(|name| name.rsplit('-').next()?.parse::<usize>().ok());
+            let partition = partition.and_then(|name| name.rsplit('-').next()?.parse().ok());
             let error = line.split("Error: ").nth(1).and_then(|rest| rest.split(['.', ' ']).next());
             if let (Some(partition), Some(error), Some(at)) = (partition, error, time(line, 0))
-                && (self.start..self.end).contains(&at)
+                && self.window.contains(&at)
             {
-                *errors[partition].entry(error).or_insert(0) += 1;
+                let stats = self.recording.produce.entry(partition).or_default();
+                *stats.retried_errors.entry(error.to_owned()).or_default() += 1;
             }
         }
-        let partitions = longest.iter().zip(&errors).enumerate().map(|(number, (longest, errors))| {
-            let produce = json!({
-                "longestGapMs": longest[0], "consumerLongestGapMs": longest[1], "retriedErrors": errors
-            });
-            (number.to_string(), produce)
-        });
-        let check = json!({
-            "acknowledged": acknowledged.len(),
-            "failed": failed,
-            "acknowledgedButNotConsumed": acknowledged.difference(&read_once).count(),
-            "missingAtEnd": self.clients.lost(),
-            "consumedTwice": twice,
-        });
-        Ok((Value::Object(partitions.collect()), check))
     }
 }
 
-/// A leader logs a shrink when it asks for it. The ISR changes when the controller answers, which can be much later.
-fn decided_at(logs: &Logs, change: &Change) -> i64 {
-    let words = format!(" has altered ISR for {}.", logs.history.partitions[change.partition]);
-    let entries = &logs.entries.all[change.entry..];
-    let answer = entries.iter().find(|entry| entry.text.contains(&words));
-    answer.filter(|_| entries[0].text.contains("Shrinking ISR")).map_or(change.at, |entry| entry.at)
+fn longest_gap(times: Vec<i64>) -> i64 {
+    times.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or(0)
 }
 
-fn number_after(line: &str, words: &str) -> Option<i64> {
-    let rest = line.split(words).nth(1)?;
+/// Returns the time at which an ISR change took effect.
+///
+/// A leader logs a shrink when it sends the request. The controller may accept it much later.
+fn decided_at(logs: &Logs, change: &Change) -> i64 {
+    let pattern = format!(" has altered ISR for {}.", logs.history.partitions[change.partition]);
+    let entries = &logs.entries.all[change.entry..];
+    let accepted = entries.iter().find(|entry| entry.text.contains(&pattern));
+    accepted.filter(|_| entries[0].text.contains("Shrinking ISR")).map_or(change.at, |entry| entry.at)
+}
+
+fn number_after(line: &str, prefix: &str) -> Option<i64> {
+    let rest = line.split(prefix).nth(1)?;
     rest.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
 }

@@ -42,8 +42,8 @@ fn real_brokers_are_read_and_not_changed() {
     let lab = Lab::new();
     make_certificates(&lab);
     let version: Version = "4.4.0".parse().unwrap();
-    let plan = Plan::of(&Scenario::parse(SCENARIO, "snapshot").unwrap(), &version).unwrap();
-    let kafka = Kafka::get(&version, env!("CARGO_TARGET_TMPDIR").as_ref()).unwrap();
+    let plan = Plan::new(&Scenario::parse(SCENARIO, "snapshot").unwrap(), &version).unwrap();
+    let kafka = Kafka::install(&version, env!("CARGO_TARGET_TMPDIR").as_ref()).unwrap();
     let mut cluster = Cluster::new(&kafka, &plan, None).unwrap();
     write_tools(&lab, &cluster);
     let [tls, sasl] = start(&lab, &mut cluster);

@@ -1,39 +1,45 @@
 //! Repeats a recorded run in the simulator, and compares the two.
 
-pub mod recording;
+pub mod calibrate;
 mod report;
-pub mod scenario;
 pub mod simulate;
 pub mod spread;
+pub mod timeline;
 pub mod tolerance;
 
+use crate::Result;
+use crate::recording::Recording;
 use isrlab_scenarios::Scenario;
-use recording::{Recording, Setup, Story};
 use spread::Spread;
+use timeline::Timeline;
 
+/// A recorded run and its simulation. `Display` prints them side by side.
 pub struct Comparison {
     pub recording: Recording,
-    pub simulated: Story,
-    /// Only for a scenario with Poisson arrivals, whose single events cannot be predicted.
+    pub observed: Timeline,
+    pub simulated: Timeline,
+    /// Present only for a scenario with Poisson arrivals, whose single events cannot be predicted.
     pub spread: Option<Spread>,
-    /// Everything that differs by more than its tolerance.
+    /// One message for each difference that exceeds its tolerance.
     pub differences: Vec<String>,
 }
 
 impl Comparison {
-    /// For a run of the bench, the scenario first gets the recorded phases of timers and start-up times.
-    pub fn of(recording: Recording, scenario: &Scenario) -> Result<Comparison, String> {
-        let scenario = match &recording.setup {
-            Setup::Described(_) => scenario,
-            Setup::Bench(bench) => {
-                &scenario::of_bench(&recording, bench, scenario).map_err(|problems| problems.to_string())?
-            }
+    /// Simulates `scenario`. If the harness made the recording, the scenario is [calibrated](calibrate) first.
+    ///
+    /// # Errors
+    /// If the scenario is invalid for the recorded release, or the simulator fails a self-check.
+    pub fn new(recording: Recording, scenario: &Scenario) -> Result<Comparison> {
+        let observed = Timeline::from(&recording);
+        let scenario = match &recording.kafka {
+            Some(version) => &calibrate::calibrate(scenario, &version.parse()?, &recording, &observed)?,
+            None => scenario,
         };
         let simulated = simulate::simulate(scenario, scenario.seed())?;
-        let spread = Spread::of(&recording.story, scenario)?;
+        let spread = Spread::new(&observed, scenario)?;
         let differences = spread
             .as_ref()
-            .map_or_else(|| tolerance::differences(&recording, &simulated), Spread::differences);
-        Ok(Comparison { recording, simulated, spread, differences })
+            .map_or_else(|| tolerance::differences(&recording.actions, &observed, &simulated), Spread::differences);
+        Ok(Comparison { recording, observed, simulated, spread, differences })
     }
 }

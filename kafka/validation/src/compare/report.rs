@@ -1,67 +1,72 @@
-//! A comparison as a table, with one row for each event.
+//! Formats a comparison as a table, with one row for each event.
 
 use super::Comparison;
-use super::recording::{BrokerStep, By, Story};
+use super::timeline::{BrokerEvent, BrokerEventKind, ChangedBy, Timeline};
 use std::fmt;
 
-/// Smaller differences get no reason: real brokers need this long to act and to log it.
+/// No reason is shown for a smaller difference. Real brokers need this long to act and to log it.
 const NOISE_MS: i64 = 150;
 
 const SESSION_TIMER: &str = "phase of heartbeats and of the session check";
 const START_UP: &str = "start-up, phase of heartbeats";
 
-/// What happened, its time or length in milliseconds, and what usually shifts it.
-type Event = (String, i64, &'static str);
+#[derive(Clone)]
+struct Event {
+    label: String,
+    at_ms: i64,
+    /// The usual reason why the real event comes at another time.
+    reason: &'static str,
+}
 
-fn events(story: &Story) -> Vec<Event> {
+fn events(timeline: &Timeline) -> Vec<Event> {
     let mut events = Vec::new();
-    for &(at_ms, broker, step) in &story.brokers {
-        let (what, reason) = match step {
-            BrokerStep::Fenced => ("is fenced", SESSION_TIMER),
-            BrokerStep::Unfenced => ("is unfenced", START_UP),
-            BrokerStep::Registered => ("registers", START_UP),
-            BrokerStep::RegistrationRefused => ("may not register", START_UP),
-            BrokerStep::ShuttingDown => ("shuts down", ""),
+    for &BrokerEvent { at_ms, broker, kind } in &timeline.brokers {
+        let (label, reason) = match kind {
+            BrokerEventKind::Fenced => ("is fenced", SESSION_TIMER),
+            BrokerEventKind::Unfenced => ("is unfenced", START_UP),
+            BrokerEventKind::Registered => ("registers", START_UP),
+            BrokerEventKind::RegistrationRefused => ("may not register", START_UP),
+            BrokerEventKind::ShuttingDown => ("shuts down", ""),
         };
-        events.push((format!("broker {broker} {what}"), at_ms, reason));
+        events.push(Event { label: format!("broker {broker} {label}"), at_ms, reason });
     }
-    // A change by the controller shifts with the broker's step that caused it.
-    let steps = events.clone();
+    // A change by the controller shifts with the broker's event that caused it.
+    let broker_events = events.clone();
     let cause =
-        |at_ms: i64| steps.iter().find(|step| (step.1 - at_ms).abs() < NOISE_MS).map_or("", |step| step.2);
-    for (number, partition) in story.partitions.iter().enumerate() {
+        |at_ms: i64| broker_events.iter().find(|event| (event.at_ms - at_ms).abs() < NOISE_MS).map_or("", |event| event.reason);
+    for (number, partition) in timeline.partitions.iter().enumerate() {
         let mut members = usize::MAX;
-        for step in &partition.isr {
-            let shrinks = std::mem::replace(&mut members, step.isr.len()) > step.isr.len();
-            let reason = match step.by {
-                By::Controller => cause(step.at_ms),
-                By::Leader(_) if shrinks => "phase of the ISR check",
-                By::Leader(_) => "time to start and to catch up",
+        for event in &partition.isr {
+            let shrinks = std::mem::replace(&mut members, event.isr.len()) > event.isr.len();
+            let reason = match event.by {
+                ChangedBy::Controller => cause(event.at_ms),
+                ChangedBy::Leader(_) if shrinks => "phase of the ISR check",
+                ChangedBy::Leader(_) => "time to start and to catch up",
             };
-            events.push((format!("partition {number}: ISR {:?}", step.isr), step.at_ms, reason));
+            events.push(Event { label: format!("partition {number}: ISR {:?}", event.isr), at_ms: event.at_ms, reason });
         }
-        for step in &partition.leaders {
-            let leader = step.leader.map_or("no leader".to_owned(), |id| format!("leader {id}"));
-            events.push((format!("partition {number}: {leader}"), step.at_ms, cause(step.at_ms)));
+        for event in &partition.leaders {
+            let leader = event.leader.map_or("no leader".to_owned(), |id| format!("leader {id}"));
+            events.push(Event { label: format!("partition {number}: {leader}"), at_ms: event.at_ms, reason: cause(event.at_ms) });
         }
     }
-    let lags = story.share_lags.chunk_by(|one, next| one.1 == next.1);
+    let lags = timeline.share_lags.chunk_by(|one, next| one.1 == next.1);
     events.extend(
-        lags.map(|same| (format!("share group: lag {}", same[0].1), same[0].0, "phase of the tool's calls")),
+        lags.map(|same| Event { label: format!("share group: lag {}", same[0].1), at_ms: same[0].0, reason: "phase of the tool's calls" }),
     );
     events
 }
 
-fn row(f: &mut fmt::Formatter<'_>, what: &str, times: [Option<i64>; 2], reason: &str) -> fmt::Result {
+fn row(f: &mut fmt::Formatter<'_>, label: &str, times: [Option<i64>; 2], reason: &str) -> fmt::Result {
     let difference = times[0].zip(times[1]).map(|(predicted, observed)| observed - predicted);
     let reason = if difference.is_some_and(|ms| ms.abs() > NOISE_MS) { reason } else { "" };
     let seconds = |ms: Option<i64>| ms.map_or("–".to_owned(), |ms| format!("{:.2} s", ms as f64 / 1_000.0));
-    line(f, what, [times[0], times[1], difference].map(seconds), reason)
+    line(f, label, [times[0], times[1], difference].map(seconds), reason)
 }
 
-fn line(f: &mut fmt::Formatter<'_>, what: &str, cells: [impl fmt::Display; 3], reason: &str) -> fmt::Result {
+fn line(f: &mut fmt::Formatter<'_>, label: &str, cells: [impl fmt::Display; 3], reason: &str) -> fmt::Result {
     let [predicted, observed, difference] = cells;
-    writeln!(f, "{}", format!("{what:<34}{predicted:>10}{observed:>10}{difference:>12}  {reason}").trim_end())
+    writeln!(f, "{}", format!("{label:<34}{predicted:>10}{observed:>10}{difference:>12}  {reason}").trim_end())
 }
 
 impl fmt::Display for Comparison {
@@ -79,18 +84,18 @@ impl fmt::Display for Comparison {
 
 impl Comparison {
     fn write_events(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (predicted, observed) = (&self.simulated, &self.recording.story);
+        let (predicted, observed) = (&self.simulated, &self.observed);
         let mut unmatched = events(predicted);
         let mut rows = Vec::new();
-        for (what, at_ms, reason) in events(observed) {
+        for Event { label, at_ms, reason } in events(observed) {
             let same =
-                unmatched.iter().position(|event| event.0 == what).map(|index| unmatched.remove(index).1);
-            rows.push((what, [same, Some(at_ms)], reason));
+                unmatched.iter().position(|event| event.label == label).map(|index| unmatched.remove(index).at_ms);
+            rows.push((label, [same, Some(at_ms)], reason));
         }
-        rows.extend(unmatched.into_iter().map(|(what, at_ms, reason)| (what, [Some(at_ms), None], reason)));
+        rows.extend(unmatched.into_iter().map(|Event { label, at_ms, reason }| (label, [Some(at_ms), None], reason)));
         rows.sort_by_key(|(_, times, _)| times[1].or(times[0]));
         line(f, "event", ["predicted", "observed", "difference"], "usual reason")?;
-        rows.iter().try_for_each(|(what, times, reason)| row(f, what, *times, reason))?;
+        rows.iter().try_for_each(|(label, times, reason)| row(f, label, *times, reason))?;
         for (number, (predicted, observed)) in
             predicted.partitions.iter().zip(&observed.partitions).enumerate()
         {

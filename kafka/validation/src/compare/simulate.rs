@@ -1,6 +1,7 @@
-//! Runs a scenario and keeps what a recording has.
+//! Simulates a scenario, and collects the events that a recording also has.
 
-use super::recording::{BrokerStep, By, IsrStep, LeaderStep, PartitionStory, Story};
+use crate::{Error, Result};
+use super::timeline::{BrokerEvent, BrokerEventKind, ChangedBy, IsrEvent, LeaderEvent, PartitionTimeline, Timeline};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{
@@ -10,98 +11,101 @@ use isrlab_sim::cluster::{
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{Findings, HistoryEvent};
 
-struct Watcher {
-    story: Story,
+struct TimelineBuilder {
+    timeline: Timeline,
     /// Replicas of each partition, in the order of their slots.
     replicas: Vec<Vec<i32>>,
     leaders: Vec<i32>,
-    last_answer_ms: Vec<i64>,
+    last_ack_ms: Vec<i64>,
     last_read_ms: Vec<i64>,
 }
 
-pub fn simulate(scenario: &Scenario, seed: u64) -> Result<Story, String> {
-    let name = scenario.name();
+/// Simulates the first profile of a scenario.
+///
+/// # Errors
+/// If the scenario is invalid, or the simulator fails a self-check.
+pub fn simulate(scenario: &Scenario, seed: u64) -> Result<Timeline> {
     let profile = scenario.variants()[0];
-    let spec = scenario.cluster_spec(&profile).map_err(|problem| format!("{name}: {problem}"))?;
+    let spec = scenario.cluster_spec(&profile)?;
     let replicas: Vec<Vec<i32>> = spec
         .topics
         .iter()
         .flat_map(|topic| &topic.partitions)
         .map(|partition| partition.replicas.clone())
         .collect();
-    let mut watcher = Watcher {
-        story: Story { partitions: vec![PartitionStory::default(); replicas.len()], ..Story::default() },
+    let mut builder = TimelineBuilder {
+        timeline: Timeline { partitions: vec![PartitionTimeline::default(); replicas.len()], ..Timeline::default() },
         leaders: replicas.iter().map(|replicas| replicas[0]).collect(),
-        last_answer_ms: vec![0; replicas.len()],
+        last_ack_ms: vec![0; replicas.len()],
         last_read_ms: vec![0; replicas.len()],
         replicas,
     };
-    let mut cluster = Simulation::new(&spec, seed).map_err(|problem| format!("{name}: {problem}"))?;
+    let mut cluster = Simulation::new(&spec, seed)?;
     // Lags are only reported with samples.
     let options = RunOptions { sample_every: spec.lag.share_groups.first().map(|_| spec.lag.watch_interval) };
-    let ended = cluster.run(&options, &mut watcher, &mut |_| true);
-    let (_, summary) = ended.map_err(|violation| format!("{name}: {violation}"))?;
+    let ended = cluster.run(&options, &mut builder, &mut |_| true);
+    let (_, summary) = ended.map_err(Error::SelfCheck)?;
     let Findings { records, reads, .. } = summary.history;
-    watcher.story.lost = records.lost + reads.missed;
-    watcher.story.duplicated = records.duplicated + reads.again;
-    Ok(watcher.story)
+    builder.timeline.lost = records.lost + reads.missed;
+    builder.timeline.duplicated = records.duplicated + reads.again;
+    Ok(builder.timeline)
 }
 
 fn millis(at: SimTime) -> i64 {
     at.as_millis() as i64
 }
 
-impl Observer for Watcher {
+impl Observer for TimelineBuilder {
     fn isr_changed(&mut self, change: &IsrChange) {
         let by = match change.by {
-            IsrAuthor::Leader => By::Leader(self.leaders[change.partition]),
-            IsrAuthor::Controller(_) => By::Controller,
+            IsrAuthor::Leader => ChangedBy::Leader(self.leaders[change.partition]),
+            IsrAuthor::Controller(_) => ChangedBy::Controller,
         };
         let isr = change.new_isr.iter().map(|slot| self.replicas[change.partition][slot]).collect();
-        self.story.partitions[change.partition].isr.push(IsrStep { at_ms: millis(change.at), isr, by });
+        self.timeline.partitions[change.partition].isr.push(IsrEvent { at_ms: millis(change.at), isr, by });
     }
 
     fn leader_changed(&mut self, change: &LeaderChange) {
         self.leaders[change.partition] = change.to.unwrap_or(-1);
-        let step = LeaderStep { at_ms: millis(change.at), leader: change.to, epoch: change.leader_epoch };
-        self.story.partitions[change.partition].leaders.push(step);
+        let event = LeaderEvent { at_ms: millis(change.at), leader: change.to, epoch: change.leader_epoch };
+        self.timeline.partitions[change.partition].leaders.push(event);
     }
 
     fn broker_changed(&mut self, change: &BrokerChange) {
-        let step = match change.kind {
-            BrokerChangeKind::Fenced => BrokerStep::Fenced,
-            BrokerChangeKind::Unfenced => BrokerStep::Unfenced,
-            BrokerChangeKind::Registered => BrokerStep::Registered,
-            BrokerChangeKind::RegistrationRefused => BrokerStep::RegistrationRefused,
-            BrokerChangeKind::ShuttingDown => BrokerStep::ShuttingDown,
+        let kind = match change.kind {
+            BrokerChangeKind::Fenced => BrokerEventKind::Fenced,
+            BrokerChangeKind::Unfenced => BrokerEventKind::Unfenced,
+            BrokerChangeKind::Registered => BrokerEventKind::Registered,
+            BrokerChangeKind::RegistrationRefused => BrokerEventKind::RegistrationRefused,
+            BrokerChangeKind::ShuttingDown => BrokerEventKind::ShuttingDown,
             _ => return,
         };
-        self.story.brokers.push((millis(change.at), change.broker, step));
+        self.timeline.brokers.push(BrokerEvent { at_ms: millis(change.at), broker: change.broker, kind });
     }
 
     fn truncated(&mut self, truncation: &Truncation) {
-        self.story.truncated_records += truncation.from - truncation.to;
+        self.timeline.truncated_records += truncation.from - truncation.to;
     }
 
     fn produce_error(&mut self, _: SimTime, partition: usize, kind: &'static str, _: u64) {
-        self.story.partitions[partition].errors.insert(kind.to_owned());
+        self.timeline.partitions[partition].errors.insert(kind.to_owned());
     }
 
     fn lag_sampled(&mut self, sample: &LagSample<'_>) {
         if let (Some(lag), Some(age_ms)) = (sample.reported, sample.end_age_ms) {
-            self.story.share_lags.push((millis(sample.at) - age_ms, lag));
-            self.story.share_lags.dedup();
+            self.timeline.share_lags.push((millis(sample.at) - age_ms, lag));
+            self.timeline.share_lags.dedup();
         }
     }
 
-    fn timestamps_checked(&mut self, stamped: &TimestampCheck<'_>) {
-        let timestamps = self.story.timestamps.get_or_insert_default();
-        let allowed = stamped.policy.allowed(stamped.broker_clock);
-        match (stamped.outcome, stamped.batch.records) {
+    fn timestamps_checked(&mut self, check: &TimestampCheck<'_>) {
+        let timestamps = self.timeline.timestamps.get_or_insert_default();
+        let allowed = check.policy.allowed(check.broker_clock);
+        match (check.outcome, check.batch.records) {
             (BatchOutcome::Appended(_), records) => timestamps.accepted += records.len() as i64,
-            // A batch of several records can be refused because of another one.
+            // A batch of several records can be rejected because of another one.
             (BatchOutcome::Rejected(_), [record]) => {
-                timestamps.note_refused(record.timestamp, allowed.from, allowed.to)
+                timestamps.record_rejection(record.timestamp, allowed.from, allowed.to)
             }
             _ => {}
         }
@@ -116,18 +120,18 @@ impl Observer for Watcher {
     }
 }
 
-impl Watcher {
+impl TimelineBuilder {
     fn produced(&mut self, at: SimTime, partition: usize) {
-        let last = std::mem::replace(&mut self.last_answer_ms[partition], millis(at));
+        let last = std::mem::replace(&mut self.last_ack_ms[partition], millis(at));
         if last > 0 {
-            let longest = &mut self.story.partitions[partition].longest_gap_ms;
+            let longest = &mut self.timeline.partitions[partition].longest_gap_ms;
             *longest = (millis(at) - last).max(*longest);
         }
     }
 
     fn consumed(&mut self, at: SimTime, partition: usize) {
         let gap = millis(at) - self.last_read_ms[partition];
-        let longest = &mut self.story.partitions[partition].longest_gap_read_ms;
+        let longest = &mut self.timeline.partitions[partition].consumer_longest_gap_ms;
         *longest = gap.max(*longest);
         self.last_read_ms[partition] = millis(at);
     }

@@ -1,22 +1,25 @@
 //! Compares a run with random arrivals: its totals must lie within the range of the simulated seeds.
 
-use super::recording::Story;
 use super::simulate::simulate;
+use super::timeline::Timeline;
+use crate::Result;
 use isrlab_scenarios::Scenario;
 use isrlab_sim::cluster::spec::{Arrivals, ClusterSpec};
 use std::fmt;
 
-/// If the simulator is right, a recorded total is outside the range of N seeds in at most 2 of N + 1 runs.
+/// The number of simulated runs. If the simulator is right, a recorded total is outside the range of N seeds in at most 2 of N + 1 runs.
 pub const SEEDS: u64 = 50;
 
 const TOTALS: [&str; 4] =
     ["ISR shrinks", "ISR expands", "seconds under-replicated", "records lost or read twice"];
 
+/// The recorded totals beside their ranges over [`SEEDS`] simulated runs.
 pub struct Spread {
     pub rows: Vec<Row>,
 }
 
 pub struct Row {
+    /// The name of the total.
     pub total: &'static str,
     pub recorded: i64,
     /// The lowest, the median and the highest value of the seeds.
@@ -25,13 +28,13 @@ pub struct Row {
 
 impl Spread {
     /// Returns `None` unless a producer has Poisson arrivals.
-    pub(super) fn of(recorded: &Story, scenario: &Scenario) -> Result<Option<Spread>, String> {
-        let spec = scenario.cluster_spec(&scenario.variants()[0]).map_err(|problems| problems.to_string())?;
+    pub(super) fn new(recorded: &Timeline, scenario: &Scenario) -> Result<Option<Spread>> {
+        let spec = scenario.cluster_spec(&scenario.variants()[0])?;
         if !spec.producers.iter().any(|producer| matches!(producer.arrivals, Arrivals::Poisson { .. })) {
             return Ok(None);
         }
         let runs = (1..=SEEDS).map(|seed| Ok(totals(&simulate(scenario, seed)?, &spec)));
-        let runs = runs.collect::<Result<Vec<_>, String>>()?;
+        let runs = runs.collect::<Result<Vec<_>>>()?;
         let rows =
             TOTALS.into_iter().zip(totals(recorded, &spec)).enumerate().map(|(index, (total, recorded))| {
                 let mut values: Vec<i64> = runs.iter().map(|run| run[index]).collect();
@@ -58,21 +61,21 @@ impl fmt::Display for Row {
     }
 }
 
-/// The values of [`TOTALS`], summed over partitions. Removing two replicas together counts as two shrinks.
-fn totals(story: &Story, spec: &ClusterSpec) -> [i64; 4] {
+/// Returns the values of [`TOTALS`], summed over partitions. Removing two replicas together counts as two shrinks.
+fn totals(timeline: &Timeline, spec: &ClusterSpec) -> [i64; 4] {
     let (mut shrinks, mut expands, mut under_replicated_ms) = (0, 0, 0);
-    for (partition, assigned) in story.partitions.iter().zip(&spec.topics[0].partitions) {
+    for (partition, assigned) in timeline.partitions.iter().zip(&spec.topics[0].partitions) {
         let mut before = assigned.replicas.len();
         let ends =
-            partition.isr.iter().skip(1).map(|step| step.at_ms).chain([spec.duration.as_millis() as i64]);
-        for (step, end_ms) in partition.isr.iter().zip(ends) {
-            shrinks += before.saturating_sub(step.isr.len()) as i64;
-            expands += step.isr.len().saturating_sub(before) as i64;
-            before = step.isr.len();
+            partition.isr.iter().skip(1).map(|event| event.at_ms).chain([spec.duration.as_millis() as i64]);
+        for (event, end_ms) in partition.isr.iter().zip(ends) {
+            shrinks += before.saturating_sub(event.isr.len()) as i64;
+            expands += event.isr.len().saturating_sub(before) as i64;
+            before = event.isr.len();
             if before < assigned.replicas.len() {
-                under_replicated_ms += end_ms - step.at_ms;
+                under_replicated_ms += end_ms - event.at_ms;
             }
         }
     }
-    [shrinks, expands, under_replicated_ms / 1_000, (story.lost + story.duplicated) as i64]
+    [shrinks, expands, under_replicated_ms / 1_000, (timeline.lost + timeline.duplicated) as i64]
 }

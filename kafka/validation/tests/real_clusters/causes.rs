@@ -1,25 +1,26 @@
-//! `isrlab logs` names the faults that the bench injected.
+//! `isrlab logs` names the faults that the harness injected.
 
 use isrlab_reports::logs::Logs;
-use isrlab_validation::compare::recording::Bench;
+use isrlab_validation::compare::timeline::Timeline;
+use isrlab_validation::recording::Recording;
 use std::collections::BTreeSet;
 
-/// The causes in the logs of a run, each with its broker.
-pub fn named(bench: &Bench) -> BTreeSet<(&'static str, i32)> {
+/// Returns the causes in the logs of a run, each with its broker.
+pub fn named(recording: &Recording) -> BTreeSet<(&'static str, i32)> {
     let file = tempfile::NamedTempFile::new().unwrap();
-    std::fs::write(&file, bench.log.join("\n")).unwrap();
+    std::fs::write(&file, recording.log.join("\n")).unwrap();
     let logs = Logs::read(&[file.path().to_owned()]).unwrap();
-    assert_eq!(logs.entries.unreadable, 0, "{}", bench.scenario);
+    assert_eq!(logs.entries.unreadable, 0, "{}", recording.name);
     logs.findings.iter().map(|finding| (finding.cause.name(), finding.broker.unwrap())).collect()
 }
 
 #[test]
 fn each_broker_that_left_an_isr_has_the_injected_cause() {
-    for recording in crate::files::of_bench() {
-        let bench = crate::bench_of(&recording);
-        let fenced: Vec<i32> = recording.story.brokers.iter().map(|step| step.1).collect();
-        let (cause, brokers): (_, &[i32]) = match bench.scenario.as_str() {
-            _ if recording.story.partitions.iter().all(|partition| partition.isr.is_empty()) => ("", &[]),
+    for recording in crate::files::harness_recordings() {
+        let observed = Timeline::from(&recording);
+        let fenced: Vec<i32> = observed.brokers.iter().map(|event| event.broker).collect();
+        let (cause, brokers): (_, &[i32]) = match recording.name.as_str() {
+            _ if observed.partitions.iter().all(|partition| partition.isr.is_empty()) => ("", &[]),
             "controlled-shutdown" => ("shutdown", &[3]),
             "rolling-restart" => ("shutdown", &[1, 2, 3]),
             "all-killed" => ("session-timed-out", &[1, 2, 3]),
@@ -27,21 +28,21 @@ fn each_broker_that_left_an_isr_has_the_injected_cause() {
             "controller-paused-10s" => ("controller-or-broker-paused", &fenced),
             _ if !fenced.is_empty() => ("session-timed-out", &[3]),
             // Only a line about a return to the ISR reveals that version.
-            "link-delayed" if bench.version.starts_with("0.10.1") => ("follower-or-kafka-4485", &[3]),
+            "link-delayed" if crate::version(&recording).starts_with("0.10.1") => ("follower-or-kafka-4485", &[3]),
             "small-requests" => {
-                let named = named(bench);
+                let named = named(&recording);
                 let is_named = |id| {
                     ["kafka-4485", "follower-or-kafka-4485"].iter().any(|cause| named.contains(&(cause, id)))
                 };
                 // Not checked, because it is a known mistake: if both followers leave together, the leader may be blamed.
-                assert!(is_named(2) && is_named(3), "{}: {named:?}", recording.name);
+                assert!(is_named(2) && is_named(3), "{}: {named:?}", recording.id());
                 continue;
             }
             _ => ("follower-or-network", &[3]),
         };
-        let named = named(bench);
+        let named = named(&recording);
         let is_named = brokers.iter().all(|&broker| named.contains(&(cause, broker)));
         let blames_others = named.iter().any(|(_, broker)| !brokers.contains(broker));
-        assert!(is_named && !blames_others, "{}: {named:?}", recording.name);
+        assert!(is_named && !blames_others, "{}: {named:?}", recording.id());
     }
 }

@@ -1,27 +1,18 @@
 //! Finds and reads the recordings.
 
-use isrlab_validation::compare::recording::Recording;
+use isrlab_validation::recording::Recording;
 use serde_json::Value;
 use std::io::Read;
 use std::path::Path;
 
-/// The recordings in the repository, then those of the same kind in the folders that `RECORDED_CLUSTERS` names.
-pub fn all() -> Vec<Recording> {
-    let own = read(include_bytes!("kafka-3.9.jsonl.gz"));
-    let mut recordings: Vec<Recording> =
-        own.lines().map(|line| Recording::parse(&json(line), true)).collect();
-    recordings.extend(further("events").iter().map(|json| Recording::parse(json, false)));
-    recordings
-}
-
-/// The recordings of `kafka/validation/`.
-pub fn of_bench() -> Vec<Recording> {
+/// Returns the recordings that the harness made.
+pub fn harness_recordings() -> Vec<Recording> {
     let folder = crate::in_repository("kafka/validation/recordings");
-    in_folder(&folder).iter().map(|json| Recording::parse(json, true)).collect()
+    in_folder(&folder).into_iter().map(|json| serde_json::from_value(json).unwrap()).collect()
 }
 
-/// The recordings with this key in the folders that `RECORDED_CLUSTERS` names (separated by `:`).
-pub fn further(key: &str) -> Vec<Value> {
+/// Returns the recordings that have `key`, from the folders in `RECORDED_CLUSTERS` (separated by `:`).
+pub fn external(key: &str) -> Vec<Value> {
     let mut found = Vec::new();
     for folder in std::env::var("RECORDED_CLUSTERS").iter().flat_map(|folders| folders.split(':')) {
         found.extend(in_folder(Path::new(folder)));
@@ -42,8 +33,19 @@ pub fn json(text: &str) -> Value {
     serde_json::from_str(text).expect("a recording is JSON")
 }
 
-/// Decompresses recordings.
-pub fn read(bytes: &[u8]) -> String {
+pub fn text(value: &Value) -> &str {
+    value.as_str().expect("a string")
+}
+
+pub fn number(value: &Value) -> i64 {
+    value.as_i64().expect("an integer")
+}
+
+pub fn ids(value: &Value) -> Vec<i32> {
+    value.as_array().expect("an array").iter().map(|id| number(id) as i32).collect()
+}
+
+pub fn decompress(bytes: &[u8]) -> String {
     let mut text = String::new();
     flate2::read::GzDecoder::new(bytes).read_to_string(&mut text).expect("the recordings are UTF-8");
     text

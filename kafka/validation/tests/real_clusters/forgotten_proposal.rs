@@ -5,7 +5,7 @@
 
 use isrlab_scenarios::Scenario;
 use isrlab_validation::proxy::{FETCH, Message};
-use isrlab_validation::{Clients, Cluster, Kafka, Plan, Version};
+use isrlab_validation::{Clients, Cluster, Kafka, Plan, Result, Version};
 use std::sync::{Arc, Condvar, Mutex};
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ enum Kind {
     MetadataFetch,
     Metadata,
     IsrRequest,
-    IsrAnswer,
+    IsrResponse,
     Heartbeat,
 }
 use Kind::*;
@@ -40,11 +40,11 @@ impl Network {
     }
 
     fn pass(&self, message: &Message) {
-        let kind = match (message.controlled_broker(), message.api, message.is_response) {
+        let kind = match (message.controller_client(), message.api, message.is_response) {
             (Some(LEADER), FETCH, false) => MetadataFetch,
             (Some(LEADER), FETCH, true) => Metadata,
             (Some(LEADER), ALTER_PARTITION, false) => IsrRequest,
-            (Some(LEADER), ALTER_PARTITION, true) => IsrAnswer,
+            (Some(LEADER), ALTER_PARTITION, true) => IsrResponse,
             (Some(LEADER), HEARTBEAT, false) => Heartbeat,
             (_, FETCH, false) if message.follower() == Some(FOLLOWER) => FollowerFetch,
             _ => return,
@@ -54,9 +54,9 @@ impl Network {
 }
 
 /// Returns how many acknowledged records are missing at the end.
-fn lost_records(replicas: usize, old_metadata_arrive: bool) -> Result<usize, String> {
+fn lost_records(replicas: usize, old_metadata_arrives: bool) -> Result<usize> {
     let version: Version = std::env::var("ISRLAB_KAFKA").as_deref().unwrap_or("4.4.0").parse()?;
-    let name = format!("forgotten-proposal-{replicas}-{old_metadata_arrive}");
+    let name = format!("forgotten-proposal-{replicas}-{old_metadata_arrives}");
     // The leader checks its high watermark again with the next append. Here that is a retry after a timeout.
     let text = format!(
         "title = '{name}'\nduration = '1m'\nbrokers = {replicas}\n\
@@ -65,8 +65,8 @@ fn lost_records(replicas: usize, old_metadata_arrive: bool) -> Result<usize, Str
          producer = [{{ name = 'producer', acks = 'all', rate = '10/s', 'request.timeout.ms' = '3s' }}]\n",
         replicas - 1
     );
-    let plan = Plan::of(&Scenario::parse(&text, &name).map_err(|problems| problems.to_string())?, &version)?;
-    let kafka = Kafka::get(&version, env!("CARGO_TARGET_TMPDIR").as_ref())?;
+    let plan = Plan::new(&Scenario::parse(&text, &name)?, &version)?;
+    let kafka = Kafka::install(&version, env!("CARGO_TARGET_TMPDIR").as_ref())?;
     let network = Arc::new(Network::default());
     let gate = network.clone();
     let mut cluster = Cluster::new(&kafka, &plan, Some(Arc::new(move |message| gate.pass(message))))?;
@@ -75,23 +75,23 @@ fn lost_records(replicas: usize, old_metadata_arrive: bool) -> Result<usize, Str
     let wait = |ms| std::thread::sleep(Duration::from_millis(ms));
     wait(3_000);
 
-    // The leader removes the follower, and learns from the controller's answer that this is accepted.
+    // The leader removes the follower, and learns from the controller's response that this is accepted.
     network.hold(&[FollowerFetch, IsrRequest]);
     cluster.wait_for(LEADER, "Shrinking ISR")?;
-    // A fetch of metadata waits at the controller for up to 500 ms. The leader gives it up after 2 s.
+    // A fetch of metadata waits at the controller for up to 500 ms. The leader times out after 2 s.
     network.hold(&[FollowerFetch, IsrRequest, MetadataFetch]);
     wait(600);
     network.hold(&[FollowerFetch, MetadataFetch]);
     cluster.wait_for(LEADER, "and version updated to 1")?;
-    // The controller sends the metadata of that change. They are still under way when the follower joins again.
+    // The controller sends the metadata of that change. The response is still in flight when the follower joins again.
     network.hold(&[FollowerFetch, Metadata]);
     wait(200);
-    network.hold(&[MetadataFetch, Metadata, IsrAnswer]);
+    network.hold(&[MetadataFetch, Metadata, IsrResponse]);
     cluster.wait_for(plan.controller, "partitionEpoch: 1 -> 2")?;
-    // They are the last thing that the leader hears from the controller, and the follower falls behind.
-    let cut = [Metadata, FollowerFetch, MetadataFetch, IsrAnswer, Heartbeat];
-    network.hold(&cut[usize::from(old_metadata_arrive)..]);
-    if old_metadata_arrive {
+    // That response is the last message that the leader receives from the controller, and the follower falls behind.
+    let cut = [Metadata, FollowerFetch, MetadataFetch, IsrResponse, Heartbeat];
+    network.hold(&cut[usize::from(old_metadata_arrives)..]);
+    if old_metadata_arrives {
         cluster.wait_for(LEADER, "Skipped the become-leader state change")?;
     }
     cluster.wait_for(plan.controller, "leader: 1 -> 2")?;
@@ -123,6 +123,6 @@ fn records_are_lost_with_three_replicas_and_min_isr_2() {
 
 #[test]
 #[ignore = "needs Java and Maven: .ci/full brokers"]
-fn nothing_is_lost_if_the_old_metadata_do_not_arrive() {
+fn nothing_is_lost_if_the_old_metadata_does_not_arrive() {
     assert_eq!(lost_records(3, false).unwrap(), 0);
 }

@@ -1,18 +1,19 @@
-//! The simulator does what real Kafka clusters did: every recording is repeated and compared.
+//! Repeats every recording of a real cluster in the simulator, and compares the two.
 //!
-//! `RECORDED_CLUSTERS` may name further folders with recordings.
+//! `RECORDED_CLUSTERS` may name more folders with recordings.
 
 mod causes;
 mod files;
 mod forgotten_proposal;
+mod kraft;
 mod page;
 mod plans;
 mod zookeeper;
 
 use isrlab_scenarios::Scenario;
-use isrlab_validation::compare::recording::{Bench, Recording, Setup};
-use isrlab_validation::compare::{Comparison, scenario};
-use snapbox::{Data, assert_data_eq, file};
+use isrlab_validation::compare::Comparison;
+use isrlab_validation::recording::{EventKind, Recording};
+use snapbox::{assert_data_eq, file};
 use std::path::{Path, PathBuf};
 
 fn in_repository(path: &str) -> PathBuf {
@@ -23,8 +24,8 @@ fn in_repository(path: &str) -> PathBuf {
 const DISAGREEMENTS: &[(&[&str], &str)] = &[
     (
         &["controller-paused-10s-4.4.0-1", "controller-paused-10s-4.4.0-3"],
-        "The controller woke from a pause longer than the session timeout, and fenced nobody. In Kafka 4, one thread notes the \
-     waiting heartbeats while another one looks for ended sessions. The simulator always lets the second one win, and \
+        "The controller resumed after a pause longer than the session timeout, and fenced no broker. In Kafka 4, one thread records the \
+     queued heartbeats while another checks for expired sessions. The simulator always lets the second thread win this race, and \
      fences one broker. The real controller did that in the other run.",
     ),
     (
@@ -33,32 +34,25 @@ const DISAGREEMENTS: &[(&[&str], &str)] = &[
     ),
 ];
 
-fn bench_scenario(name: &str) -> Scenario {
+fn harness_scenario(name: &str) -> Scenario {
     Scenario::from_path(in_repository(&format!("kafka/validation/scenarios/{name}.toml"))).unwrap()
 }
 
-fn bench_of(recording: &Recording) -> &Bench {
-    let Setup::Bench(bench) = &recording.setup else {
-        panic!("{} is not a run of the bench", recording.name)
-    };
-    bench
+fn version(recording: &Recording) -> &str {
+    recording.kafka.as_deref().expect("the harness records the release")
 }
 
 fn compare(recording: Recording) -> Comparison {
-    let scenario = match &recording.setup {
-        Setup::Described(described) => {
-            Scenario::parse(&scenario::text(&recording, described), &recording.name).unwrap()
-        }
-        Setup::Bench(bench) => bench_scenario(&bench.scenario),
-    };
-    Comparison::of(recording, &scenario).unwrap()
+    let scenario = harness_scenario(&recording.name);
+    Comparison::new(recording, &scenario).unwrap()
 }
 
 #[test]
 fn the_report_shows_an_event_that_came_late() {
     let mut recording =
-        files::of_bench().into_iter().find(|run| run.name == "leader-killed-4.4.0-1").unwrap();
-    recording.story.partitions[0].isr[0].at_ms += 700;
+        files::harness_recordings().into_iter().find(|run| run.id() == "leader-killed-4.4.0-1").unwrap();
+    let changes_isr = |kind: &EventKind| matches!(kind, EventKind::Isr { partitions, .. } if partitions.contains(&0));
+    recording.events.iter_mut().find(|event| changes_isr(&event.kind)).unwrap().at_ms += 700;
     let report = compare(recording).to_string().split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(
         report.contains("partition 0: ISR {1, 2} 10.81 s 11.52 s 0.70 s phase of the ISR check"),
@@ -70,24 +64,24 @@ fn the_report_shows_an_event_that_came_late() {
 #[test]
 fn with_jitter_the_simulated_isr_flaps_as_often_as_the_real_one() {
     let recording =
-        files::of_bench().into_iter().find(|run| run.name == "small-requests-0.10.1.1-2").unwrap();
+        files::harness_recordings().into_iter().find(|run| run.id() == "small-requests-0.10.1.1-2").unwrap();
     let jitter = "{ kind = \"log-normal\", median = \"100ms\", sigma = 0.01 }";
     let scenario =
-        bench_scenario("small-requests").with_overrides(&[("link.follower.latency".into(), jitter.into())]);
-    let run = Comparison::of(recording, &scenario.unwrap()).unwrap();
+        harness_scenario("small-requests").with_overrides(&[("link.follower.latency".into(), jitter.into())]);
+    let run = Comparison::new(recording, &scenario.unwrap()).unwrap();
     assert!(run.differences.is_empty(), "{run}");
 }
 
 #[test]
 fn each_recording_is_repeated() {
     let zookeeper = zookeeper::runs();
-    let [rows, bench] =
-        [files::all(), files::of_bench()].map(|all| Vec::from_iter(all.into_iter().map(compare)));
+    let kraft = kraft::runs();
+    let harness = Vec::from_iter(files::harness_recordings().into_iter().map(compare));
     let mut all = Vec::new();
-    for run in rows.iter().chain(&bench) {
-        let must_differ = DISAGREEMENTS.iter().any(|(names, _)| names.contains(&run.recording.name.as_str()));
+    for run in kraft.iter().chain(&harness) {
+        let must_differ = DISAGREEMENTS.iter().any(|(names, _)| names.contains(&run.recording.id().as_str()));
         if run.differences.is_empty() == must_differ {
-            all.push(format!("{}:\n{run}", run.recording.name));
+            all.push(format!("{}:\n{run}", run.recording.id()));
         }
     }
     for run in &zookeeper {
@@ -95,20 +89,7 @@ fn each_recording_is_repeated() {
     }
     assert!(all.is_empty(), "{} differences:\n{}", all.len(), all.join("\n"));
     if std::env::var_os("RECORDED_CLUSTERS").is_none() {
-        let page = page::bench(bench) + &page::by_hand(&rows) + &zookeeper::table(&zookeeper);
+        let page = page::harness_section(harness) + &page::kraft_section(&kraft) + &zookeeper::table(&zookeeper);
         assert_data_eq!(page, file!["../../../../docs/findings/validation.md"].raw());
-    }
-}
-
-#[test]
-fn each_recording_has_its_scenario() {
-    for recording in &files::all() {
-        if let Setup::Described(described) = &recording.setup
-            && described.in_repository
-        {
-            let name = format!("scenarios/recorded/kafka-3.9/{}.toml", recording.name);
-            let file = Data::read_from(&in_repository(&name), None);
-            assert_data_eq!(scenario::text(recording, described), file.raw());
-        }
     }
 }

@@ -1,41 +1,41 @@
-//! docs/findings/validation.md: what was recorded and what is simulated, side by side.
+//! Generates `docs/findings/validation.md`, which shows recorded and simulated runs side by side.
 
-use crate::{DISAGREEMENTS, bench_of, bench_scenario, causes};
+use crate::{DISAGREEMENTS, causes, harness_scenario, version};
 use isrlab_validation::compare::Comparison;
-use isrlab_validation::compare::recording::{BrokerStep, PartitionStory, Story, errors};
+use isrlab_validation::compare::timeline::{BrokerEventKind, PartitionTimeline, Timeline};
 use isrlab_validation::compare::spread::SEEDS;
 use isrlab_validation::compare::tolerance::falling_lags;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
-type Time = fn(&Story) -> Option<i64>;
+type Time = fn(&Timeline) -> Option<i64>;
 
 const TIMES: [(&str, Time); 4] = [
-    ("first broker out of an ISR", |story| {
-        first(story, |partition| partition.isr.first().map(|step| step.at_ms))
+    ("first broker out of an ISR", |timeline| {
+        first(timeline, |partition| partition.isr.first().map(|event| event.at_ms))
     }),
-    ("first new leader", |story| first(story, |partition| partition.leaders.first().map(|step| step.at_ms))),
+    ("first new leader", |timeline| first(timeline, |partition| partition.leaders.first().map(|event| event.at_ms))),
     ("first broker fenced", first_fenced),
-    ("longest time without an acknowledgement", |story| {
-        story.partitions.iter().map(|partition| partition.longest_gap_ms).max()
+    ("longest time without an acknowledgement", |timeline| {
+        timeline.partitions.iter().map(|partition| partition.longest_gap_ms).max()
     }),
 ];
 
-/// The beginning of the page, and the runs of the bench.
-pub fn bench(all: Vec<Comparison>) -> String {
+/// Returns the introduction and the runs of the harness.
+pub fn harness_section(all: Vec<Comparison>) -> String {
     let agreeing = all.iter().filter(|run| run.differences.is_empty()).count();
     let count = format!("{agreeing} of {} runs agree. These do not:\n\n", all.len());
     let causes = named_causes(&all);
     let (random, runs): (Vec<_>, Vec<_>) = all.into_iter().partition(|run| run.spread.is_some());
     let runs = &runs;
     let repeats = runs.chunk_by(|one, next| {
-        let (one, next) = (bench_of(&one.recording), bench_of(&next.recording));
-        (&one.scenario, &one.version) == (&next.scenario, &next.version)
+        let (one, next) = (&one.recording, &next.recording);
+        (&one.name, &one.kafka) == (&next.name, &next.kafka)
     });
     let disagreements = DISAGREEMENTS.iter().map(|(names, why)| format!("- {}: {why}\n", names.join(", ")));
     include_str!("page.md")
         .replace("{runs}", &String::from_iter(repeats.map(row)))
-        .replace("{differences}", &TIMES.map(|time| differences(runs, time)).concat())
+        .replace("{differences}", &TIMES.map(|(what, time)| differences(runs, what, time)).concat())
         .replace("{disagreements}", &(count + &String::from_iter(disagreements)))
         .replace("{others}", &String::from_iter(runs.iter().map(lags_and_timestamps)))
         .replace("{causes}\n", &causes)
@@ -48,63 +48,63 @@ fn spread_row(run: &Comparison) -> String {
         [lowest, _, highest] if lowest == highest => format!(" {} · {lowest} |", row.recorded),
         [lowest, median, highest] => format!(" {} · {lowest}–{highest} (median {median}) |", row.recorded),
     });
-    format!("| {} |{}\n", bench_of(&run.recording).version, String::from_iter(cells))
+    format!("| {} |{}\n", version(&run.recording), String::from_iter(cells))
 }
 
 fn row(runs: &[Comparison]) -> String {
     let (recorded, simulated): (Vec<_>, Vec<_>) =
-        runs.iter().map(|run| (&run.recording.story, &run.simulated)).unzip();
+        runs.iter().map(|run| (&run.observed, &run.simulated)).unzip();
     let times = TIMES.map(|(_, time)| format!("{} · {}", spread(&recorded, time), spread(&simulated, time)));
-    let bench = bench_of(&runs[0].recording);
+    let recording = &runs[0].recording;
     format!(
         "| [{name}](../../kafka/validation/scenarios/{name}.toml) | {} | {} | {} | {} · {} |\n",
-        bench.version,
+        version(recording),
         runs.len(),
         times.join(" | "),
         error_names(&recorded),
         error_names(&simulated),
-        name = bench.scenario,
+        name = recording.name,
     )
 }
 
-fn spread(stories: &[&Story], time: Time) -> String {
-    let times: Vec<i64> = stories.iter().copied().filter_map(time).collect();
+fn spread(timelines: &[&Timeline], time: Time) -> String {
+    let times: Vec<i64> = timelines.iter().copied().filter_map(time).collect();
     let (Some(&lowest), Some(&highest)) = (times.iter().min(), times.iter().max()) else {
         return "–".to_owned();
     };
     let mut ends = vec![seconds(lowest), seconds(highest)];
     ends.dedup();
-    ends.join("–") + &if times.len() < stories.len() { format!(" ({})", times.len()) } else { String::new() }
+    ends.join("–") + &if times.len() < timelines.len() { format!(" ({})", times.len()) } else { String::new() }
 }
 
-fn differences(runs: &[Comparison], (what, time): (&str, Time)) -> String {
+fn differences(runs: &[Comparison], what: &str, time: Time) -> String {
     let all = runs
         .iter()
-        .filter_map(|run| Some((time(&run.recording.story)? - time(&run.simulated)?, &run.recording.name)));
+        .filter_map(|run| Some((time(&run.observed)? - time(&run.simulated)?, run.recording.id())));
     let all = Vec::from_iter(BTreeSet::from_iter(all));
     let quartiles = [0, 1, 2, 3, 4]
         .map(|quarter| format!("{:.2}", all[(all.len() - 1) * quarter / 4].0 as f64 / 1_000.0));
-    let worst = all.iter().max_by_key(|(ms, _)| ms.abs()).unwrap().1;
+    let worst = &all.iter().max_by_key(|(ms, _)| ms.abs()).unwrap().1;
     format!("| {what} | {} | {} | {worst} |\n", all.len(), quartiles.join(" | "))
 }
 
 fn lags_and_timestamps(run: &Comparison) -> String {
-    let row = |what: &str, cell: fn(&Story) -> Option<String>| {
+    let row = |what: &str, cell: fn(&Timeline) -> Option<String>| {
         Some(format!(
             "| {} | {what} | {} · {} |\n",
-            run.recording.name,
-            cell(&run.recording.story)?,
+            run.recording.id(),
+            cell(&run.observed)?,
             cell(&run.simulated)?
         ))
     };
     let rows = [
-        row("lag", |story| story.share_lags.first().map(|_| format!("{:?}", falling_lags(story)))),
-        row("accepted records", |story| Some(story.timestamps?.accepted.to_string())),
-        row("refused records were too old by at least", |story| {
-            Some(format!("{} ms", story.timestamps?.nearest_refused_ms[0]?))
+        row("lag", |timeline| timeline.share_lags.first().map(|_| format!("{:?}", falling_lags(timeline)))),
+        row("accepted records", |timeline| Some(timeline.timestamps?.accepted.to_string())),
+        row("rejected records were too old by at least", |timeline| {
+            Some(format!("{} ms", timeline.timestamps?.nearest_refused_ms[0]?))
         }),
-        row("refused records were too new by at least", |story| {
-            Some(format!("{} ms", story.timestamps?.nearest_refused_ms[1]?))
+        row("rejected records were too new by at least", |timeline| {
+            Some(format!("{} ms", timeline.timestamps?.nearest_refused_ms[1]?))
         }),
     ];
     rows.into_iter().flatten().collect()
@@ -112,41 +112,40 @@ fn lags_and_timestamps(run: &Comparison) -> String {
 
 fn named_causes(runs: &[Comparison]) -> String {
     let mut counts = BTreeMap::new();
-    for bench in runs.iter().map(|run| bench_of(&run.recording)) {
-        *counts.entry((&bench.scenario, causes::named(bench))).or_insert(0) += 1;
+    for recording in runs.iter().map(|run| &run.recording) {
+        *counts.entry((&recording.name, causes::named(recording))).or_insert(0) += 1;
     }
     let rows = counts.iter().map(|((name, named), count)| {
         let named: Vec<String> =
             named.iter().map(|(cause, broker)| format!("broker {broker} `{cause}`")).collect();
         let named = if named.is_empty() { "–".to_owned() } else { named.join(", ") };
-        format!("| {name} | {} | {named} | {count} |\n", bench_scenario(name).title())
+        format!("| {name} | {} | {named} | {count} |\n", harness_scenario(name).title())
     });
     rows.collect()
 }
 
-/// The runs that were recorded by hand.
-pub fn by_hand(runs: &[Comparison]) -> String {
+/// Returns the longer runs of Kafka 3.9.
+pub fn kraft_section(runs: &[Comparison]) -> String {
     let mut text = String::from(
         "\n## Kafka 3.9, longer runs\n\n\
          These runs have Kafka's default timeouts. The producer wrote with acks=all to six partitions. The runs called \"elr\" had the preview of eligible leader \
-         replicas switched on. A range gives the lowest and the highest value of all partitions.\n\n\
+         replicas enabled. A range gives the lowest and the highest value of all partitions.\n\n\
          | run | first broker fenced at | longest time without an acknowledgement | longest time without a record for the consumer | producer errors | records truncated |\n\
          | --- | --- | --- | --- | --- | --- |\n",
     );
-    for Comparison { recording, simulated, .. } in runs {
-        let observed = &recording.story;
-        let both = |cell: fn(&Story) -> String| format!("{} · {}", cell(observed), cell(simulated));
+    for Comparison { recording, observed, simulated, .. } in runs {
+        let both = |cell: fn(&Timeline) -> String| format!("{} · {}", cell(observed), cell(simulated));
         writeln!(
             text,
             "| [{name}](../../scenarios/recorded/kafka-3.9/{name}.toml) | {} | {} | {} | {} | {} |",
-            both(|story| first_fenced(story).map_or_else(|| "–".to_owned(), seconds)),
-            both(|story| range(story, |partition| partition.longest_gap_ms)),
-            both(|story| range(story, |partition| partition.longest_gap_read_ms)),
-            both(|story| error_names(&[story])),
-            both(|story| story.truncated_records.to_string()),
-            name = recording.name,
+            both(|timeline| first_fenced(timeline).map_or_else(|| "–".to_owned(), seconds)),
+            both(|timeline| range(timeline, |partition| partition.longest_gap_ms)),
+            both(|timeline| range(timeline, |partition| partition.consumer_longest_gap_ms)),
+            both(|timeline| error_names(&[timeline])),
+            both(|timeline| timeline.truncated_records.to_string()),
+            name = recording.id(),
         )
-        .expect("a String takes everything");
+        .expect("writing to a String cannot fail");
     }
     text.push_str(
         "\nThe scenarios take two things from the recordings: when each broker sent its heartbeats, which decides the \
@@ -162,22 +161,22 @@ pub fn seconds(ms: i64) -> String {
     format!("{:.1}", ms as f64 / 1_000.0)
 }
 
-fn first(story: &Story, at: fn(&PartitionStory) -> Option<i64>) -> Option<i64> {
-    story.partitions.iter().filter_map(at).min()
+fn first(timeline: &Timeline, at: fn(&PartitionTimeline) -> Option<i64>) -> Option<i64> {
+    timeline.partitions.iter().filter_map(at).min()
 }
 
-fn first_fenced(story: &Story) -> Option<i64> {
-    story.brokers.iter().filter(|(_, _, step)| *step == BrokerStep::Fenced).map(|step| step.0).min()
+fn first_fenced(timeline: &Timeline) -> Option<i64> {
+    timeline.broker_events(BrokerEventKind::Fenced).map(|event| event.at_ms).min()
 }
 
-fn range(story: &Story, gap: fn(&PartitionStory) -> i64) -> String {
-    let gaps = || story.partitions.iter().map(gap);
+fn range(timeline: &Timeline, gap: fn(&PartitionTimeline) -> i64) -> String {
+    let gaps = || timeline.partitions.iter().map(gap);
     let (shortest, longest) = (gaps().min().unwrap_or(0), gaps().max().unwrap_or(0));
     format!("{}–{}", seconds(shortest), seconds(longest))
 }
 
-fn error_names(stories: &[&Story]) -> String {
+fn error_names(timelines: &[&Timeline]) -> String {
     let errors =
-        Vec::from_iter(BTreeSet::from_iter(stories.iter().flat_map(|story| errors(story).into_keys())));
+        Vec::from_iter(BTreeSet::from_iter(timelines.iter().flat_map(|timeline| timeline.errors())));
     if errors.is_empty() { "none".to_owned() } else { errors.join(", ") }
 }

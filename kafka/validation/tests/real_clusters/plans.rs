@@ -1,10 +1,10 @@
-//! The bench refuses by name what it cannot apply.
+//! The harness rejects the features that it cannot apply, and names them.
 
 use isrlab_scenarios::Scenario;
 use isrlab_validation::{Plan, Version};
 
 #[test]
-fn what_cannot_be_applied_is_named() {
+fn unsupported_features_are_named() {
     for (name, version, (key, value), wanted) in [
         ("slow-link", "4.4.0", ("link.far.bandwidth", "1MiB"), "link.far.bandwidth"),
         ("slow-link", "4.4.0", ("consumer.consumer.rate", "5/s"), "consumer.consumer.rate"),
@@ -15,10 +15,10 @@ fn what_cannot_be_applied_is_named() {
         ("timestamps", "4.4.0", ("producer.producer.timestamp.unit", "s"), "producer.timestamp.unit"),
     ] {
         let (scenario, version): (Scenario, Version) =
-            (crate::bench_scenario(name), version.parse().unwrap());
-        assert_eq!(Plan::of(&scenario, &version).err(), None);
+            (crate::harness_scenario(name), version.parse().unwrap());
+        Plan::new(&scenario, &version).unwrap();
         let changed = scenario.with_overrides(&[(key.into(), value.into())]).unwrap();
-        let problem = Plan::of(&changed, &version).err().unwrap_or_default();
+        let problem = Plan::new(&changed, &version).err().expect(key).to_string();
         assert!(problem.contains(wanted), "{key}: {problem}");
     }
 }

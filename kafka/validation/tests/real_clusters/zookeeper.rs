@@ -1,9 +1,9 @@
-//! Recordings of Kafka 0.10 clusters with ZooKeeper: the scenario that repeats one, and what must agree.
+//! Recordings of Kafka 0.10 clusters with ZooKeeper: their scenarios and tolerances.
 
-use crate::files::{further, json, read};
+use crate::files::{decompress, external, ids, json, number, text};
 use crate::page::seconds;
 use isrlab_scenarios::Scenario;
-use isrlab_validation::compare::recording::{By, IsrStep, PartitionStory, ids, number, text};
+use isrlab_validation::compare::timeline::{ChangedBy, IsrEvent, PartitionTimeline};
 use isrlab_validation::compare::simulate::simulate;
 use isrlab_validation::compare::tolerance::isr_changes;
 use serde_json::Value;
@@ -12,58 +12,58 @@ use std::fmt::Write;
 /// The load begins after the cluster has been idle for a while. Recorded times count from there.
 const START_MS: i64 = 2_000;
 /// A leader removes a follower at a check whose time is taken from the recording.
-const CHECKED_MS: i64 = 250;
+const ISR_CHECK_TOLERANCE_MS: i64 = 250;
 /// ZooKeeper ends a session 6 to 9 s after the last ping, and the time of the pings is not recorded.
-const SESSION_MS: i64 = 3_500;
+const SESSION_TOLERANCE_MS: i64 = 3_500;
 /// A follower returns as soon as it has caught up. A recorded broker that had just started needed several seconds for
-/// that, and in which gap of the load a distant follower catches up is a matter of milliseconds.
-const BACK_MS: i64 = 1_000;
-const BACK_LATE_MS: i64 = 10_000;
-/// If sessions end again and again, how often they do depends on the time of the pings, too.
-const SESSIONS_ENDED: usize = 2;
+/// that. For a distant follower it is a race in which gap of the load it catches up.
+const REJOIN_TOLERANCE_MS: i64 = 1_000;
+const SLOW_REJOIN_TOLERANCE_MS: i64 = 10_000;
+/// The number of expired sessions also depends on the times of the pings.
+const EXPIRED_SESSIONS_TOLERANCE: usize = 2;
 
-/// The longest time without an answer depends on the end of a session, too.
-const GAP_MS: u64 = 3_500;
+/// The longest time without a response depends on the end of a session, too.
+const GAP_TOLERANCE_MS: u64 = 3_500;
 
 pub struct Run {
     pub name: String,
-    pub what: String,
-    pub recorded: Vec<IsrStep>,
-    pub simulated: Vec<IsrStep>,
-    /// The longest time without an answer for the producers, recorded and simulated; `None` if it was not recorded.
+    pub description: String,
+    pub recorded: Vec<IsrEvent>,
+    pub simulated: Vec<IsrEvent>,
+    /// The longest time without a produce response, recorded and simulated; `None` if it was not recorded.
     pub gaps_ms: Option<(i64, i64)>,
     pub differences: Vec<String>,
 }
 
 /// Repeats all recordings.
 pub fn runs() -> Vec<Run> {
-    let own = read(include_bytes!("kafka-0.10.jsonl.gz"));
-    let recordings: Vec<Value> = own.lines().map(json).chain(further("isr_changes")).collect();
-    recordings.iter().map(Run::of).collect()
+    let own = decompress(include_bytes!("kafka-0.10.jsonl.gz"));
+    let recordings: Vec<Value> = own.lines().map(json).chain(external("isr_changes")).collect();
+    recordings.iter().map(Run::new).collect()
 }
 
 impl Run {
-    fn of(json: &Value) -> Run {
+    fn new(json: &Value) -> Run {
         let name = format!("{}-{}-{}", text(&json["scenario"]), text(&json["version"]), json["repetition"]);
         let changes = json["isr_changes"].as_array().expect("changes").iter();
-        let recorded: Vec<IsrStep> = changes
-            .map(|change| IsrStep {
+        let recorded: Vec<IsrEvent> = changes
+            .map(|change| IsrEvent {
                 at_ms: number(&change["t_ms"]),
                 isr: ids(&change["isr"]).into_iter().collect(),
                 by: match text(&change["decided_by"]) {
-                    "leader" => By::Leader(number(&change["broker"]) as i32),
-                    _ => By::Controller,
+                    "leader" => ChangedBy::Leader(number(&change["broker"]) as i32),
+                    _ => ChangedBy::Controller,
                 },
             })
             .collect();
-        // When the followers sent their first fetch was not recorded: the best of four times counts.
+        // The time of a follower's first fetch was not recorded, so try four and keep the best.
         let phases =
             if json["answer_delay_ms"].as_object().is_some_and(|delays| delays.is_empty()) { 1 } else { 4 };
         let runs = (0..phases).map(|phase| {
             let scenario = scenario(json, phase, &name);
-            let mut story = simulate(&scenario, scenario.seed()).unwrap().partitions.remove(0);
-            story.isr.iter_mut().for_each(|step| step.at_ms -= START_MS);
-            (differences(json, &recorded, &story), story)
+            let mut timeline = simulate(&scenario, scenario.seed()).unwrap().partitions.remove(0);
+            timeline.isr.iter_mut().for_each(|event| event.at_ms -= START_MS);
+            (differences(json, &recorded, &timeline), timeline)
         });
         let (mut differences, simulated) =
             runs.min_by_key(|(differences, _)| differences.len()).expect("at least one");
@@ -71,13 +71,13 @@ impl Run {
         let recorded_gap = gaps.map(|gaps| gaps.iter().map(|gap| number(&gap[1])).max().unwrap_or(0));
         let gaps_ms = recorded_gap.map(|gap| (gap, simulated.longest_gap_ms));
         if let Some((recorded, simulated)) = gaps_ms
-            && recorded.abs_diff(simulated) > GAP_MS
+            && recorded.abs_diff(simulated) > GAP_TOLERANCE_MS
         {
-            differences.push(format!("no answer for {recorded} ms; simulated: {simulated} ms"));
+            differences.push(format!("no response for {recorded} ms; simulated: {simulated} ms"));
         }
         Run {
             name,
-            what: text(&json["what"]).to_owned(),
+            description: text(&json["what"]).to_owned(),
             recorded,
             simulated: simulated.isr,
             gaps_ms,
@@ -86,16 +86,16 @@ impl Run {
     }
 }
 
-fn differences(json: &Value, recorded: &[IsrStep], story: &PartitionStory) -> Vec<String> {
-    let simulated = &story.isr;
-    let by_controller = |steps: &[IsrStep]| steps.iter().filter(|step| step.by == By::Controller).count();
+fn differences(json: &Value, recorded: &[IsrEvent], timeline: &PartitionTimeline) -> Vec<String> {
+    let simulated = &timeline.isr;
+    let by_controller = |events: &[IsrEvent]| events.iter().filter(|event| event.by == ChangedBy::Controller).count();
     let (ended, predicted) = (by_controller(recorded), by_controller(simulated));
-    if ended > SESSIONS_ENDED {
+    if ended > EXPIRED_SESSIONS_TOLERANCE {
         // The leader removes only those that the lag rule of its version removes.
-        let by_leader = |steps: &[IsrStep]| {
-            steps.windows(2).any(|pair| pair[1].by != By::Controller && pair[1].isr.len() < pair[0].isr.len())
+        let by_leader = |events: &[IsrEvent]| {
+            events.windows(2).any(|pair| pair[1].by != ChangedBy::Controller && pair[1].isr.len() < pair[0].isr.len())
         };
-        if ended.abs_diff(predicted) <= SESSIONS_ENDED && by_leader(recorded) == by_leader(simulated) {
+        if ended.abs_diff(predicted) <= EXPIRED_SESSIONS_TOLERANCE && by_leader(recorded) == by_leader(simulated) {
             return vec![];
         }
     }
@@ -107,10 +107,10 @@ fn differences(json: &Value, recorded: &[IsrStep], story: &PartitionStory) -> Ve
     let mut found = Vec::new();
     for (one, other) in recorded.iter().zip(simulated) {
         let tolerance = match one.by {
-            By::Controller => SESSION_MS,
-            By::Leader(_) if one.isr.len() < 2 => CHECKED_MS,
-            By::Leader(_) if started || is_far => BACK_LATE_MS,
-            By::Leader(_) => BACK_MS,
+            ChangedBy::Controller => SESSION_TOLERANCE_MS,
+            ChangedBy::Leader(_) if one.isr.len() < 2 => ISR_CHECK_TOLERANCE_MS,
+            ChangedBy::Leader(_) if started || is_far => SLOW_REJOIN_TOLERANCE_MS,
+            ChangedBy::Leader(_) => REJOIN_TOLERANCE_MS,
         };
         if (one.at_ms - other.at_ms).abs() > tolerance {
             found.push(format!(
@@ -126,7 +126,7 @@ fn scenario(json: &Value, phase: i64, name: &str) -> Scenario {
     let mut out = String::new();
     let load = &json["load"];
     let version = text(&json["version"]).rsplit_once('.').expect("a version").0;
-    let mut put = |line: String| writeln!(out, "{line}").expect("a String takes everything");
+    let mut put = |line: String| writeln!(out, "{line}").expect("writing to a String cannot fail");
     put(format!("title = {}", json["what"]));
     put(format!("duration = \"{}ms\"\ncompare = \"kafka-{version}\"", START_MS + number(&json["end_ms"])));
     put("[settings]".to_owned());
@@ -150,7 +150,7 @@ fn scenario(json: &Value, phase: i64, name: &str) -> Scenario {
         }
     }
     put(format!("[[topic]]\nname = \"t\"\nreplicas = {brokers:?}"));
-    put(format!("[link.follower]\nlatency = \"{LINK}\"\n[link.producer]\nlatency = \"{LINK}\""));
+    put(format!("[link.follower]\nlatency = \"{LINK_LATENCY}\"\n[link.producer]\nlatency = \"{LINK_LATENCY}\""));
     for (broker, delay) in json["answer_delay_ms"].as_object().expect("delays") {
         put(format!("[link.to{broker}]\n\"client.broker\" = {broker}\n\"response.latency\" = \"{delay}ms\""));
     }
@@ -213,12 +213,12 @@ fn scenario(json: &Value, phase: i64, name: &str) -> Scenario {
     Scenario::parse(&out, name).unwrap_or_else(|problems| panic!("{problems}"))
 }
 
-/// `replica.fetch.wait.max.ms`: an idle follower sends a fetch after each such time.
+/// `replica.fetch.wait.max.ms`: an idle follower sends a fetch at this interval.
 const FETCH_WAIT_MS: i64 = 500;
 /// Latency on the recorded machine.
-const LINK: &str = "500us";
+const LINK_LATENCY: &str = "500us";
 
-/// From the start of a broker's process until the controller saw it, by the lines of the log.
+/// Returns the time from a broker's start until the controller logged its registration.
 fn startup_time(json: &Value, broker: i64) -> Option<i64> {
     let started = json["actions"].as_array()?.iter().find(|action| action["action"] == "start")?;
     let lines: Vec<&str> = json["log"].as_array()?.iter().map(text).collect();
@@ -236,40 +236,40 @@ fn time_of_day(line: &str) -> i64 {
     ((part(0, 2) * 60 + part(3, 5)) * 60 + part(6, 8)) * 1_000 + part(9, 12)
 }
 
-/// The rows of the page: who left the ISR and when it was back, as recorded and as simulated.
+/// Returns the section of the page with the recorded and simulated removals from the ISR.
 pub fn table(runs: &[Run]) -> String {
     let mut text = "\n## Kafka 0.10 with ZooKeeper\n\n\
         These runs are of Kafka 0.10.1.1, before KAFKA-4485, and 0.10.2.1, after it. They compare the changes of the \
         ISR. Each cell shows recorded · simulated: how often a replica was removed by the leader, because it lagged, and \
-        by the controller, because its session had ended or it shut down; and when the first one was removed, in seconds. \
-        The last column is the longest time in which the producers got no answer.\n\n\
-        | run | what happened | removed by the leader | removed by the controller | first removal | no answer for |\n\
+        by the controller, because its session had expired or it shut down; and when the first one was removed, in seconds. \
+        The last column is the longest time in which the producers got no response.\n\n\
+        | run | description | removed by the leader | removed by the controller | first removal | no response for |\n\
         | --- | --- | --- | --- | --- | --- |\n"
         .to_owned();
     for run in runs {
         let cell =
-            |of: &dyn Fn(&[IsrStep]) -> String| format!("{} · {}", of(&run.recorded), of(&run.simulated));
-        let removals = |steps: &[IsrStep], by_controller: bool| -> Vec<i64> {
+            |of: &dyn Fn(&[IsrEvent]) -> String| format!("{} · {}", of(&run.recorded), of(&run.simulated));
+        let removals = |events: &[IsrEvent], by_controller: bool| -> Vec<i64> {
             let mut members = usize::MAX;
-            let removals = steps.iter().filter(|step| {
-                let before = std::mem::replace(&mut members, step.isr.len());
-                step.isr.len() < before && (step.by == By::Controller) == by_controller
+            let removals = events.iter().filter(|event| {
+                let before = std::mem::replace(&mut members, event.isr.len());
+                event.isr.len() < before && (event.by == ChangedBy::Controller) == by_controller
             });
-            removals.map(|step| step.at_ms).collect()
+            removals.map(|event| event.at_ms).collect()
         };
-        let count = |by_controller| move |steps: &[IsrStep]| removals(steps, by_controller).len().to_string();
-        let first = |steps: &[IsrStep]| steps.first().map_or("–".to_owned(), |step| seconds(step.at_ms));
+        let count = |by_controller| move |events: &[IsrEvent]| removals(events, by_controller).len().to_string();
+        let first = |events: &[IsrEvent]| events.first().map_or("–".to_owned(), |event| seconds(event.at_ms));
         writeln!(
             text,
             "| {} | {} | {} | {} | {} | {} |",
             run.name,
-            run.what,
+            run.description,
             cell(&count(false)),
             cell(&count(true)),
             cell(&first),
             run.gaps_ms.map_or("–".to_owned(), |gaps| format!("{} · {}", seconds(gaps.0), seconds(gaps.1)))
         )
-        .expect("a String takes everything");
+        .expect("writing to a String cannot fail");
     }
     text
 }

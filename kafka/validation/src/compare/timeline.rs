@@ -1,0 +1,136 @@
+//! The common form in which a recorded and a simulated run are compared. Times are milliseconds since the start.
+
+use crate::recording::{EventKind, Recording, TimestampStats};
+use std::collections::BTreeSet;
+
+/// The events and totals of one run.
+#[derive(Clone, Debug, Default)]
+pub struct Timeline {
+    pub partitions: Vec<PartitionTimeline>,
+    pub brokers: Vec<BrokerEvent>,
+    pub truncated_records: i64,
+    /// The number of acknowledged records that were lost, or that the consumer never received.
+    pub lost: u64,
+    /// The number of records that the consumer received twice.
+    pub duplicated: u64,
+    /// Pairs of a time and a share group's reported lag, in records.
+    pub share_lags: Vec<(i64, i64)>,
+    pub timestamps: Option<TimestampStats>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct PartitionTimeline {
+    pub isr: Vec<IsrEvent>,
+    pub leaders: Vec<LeaderEvent>,
+    /// The longest time between two acknowledgements.
+    pub longest_gap_ms: i64,
+    /// The longest time in which the consumer received no record.
+    pub consumer_longest_gap_ms: i64,
+    /// Kafka's names of the errors that the producer received.
+    pub errors: BTreeSet<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct IsrEvent {
+    pub at_ms: i64,
+    /// The ISR after the change.
+    pub isr: BTreeSet<i32>,
+    pub by: ChangedBy,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ChangedBy {
+    Controller,
+    Leader(i32),
+}
+
+#[derive(Clone, Debug)]
+pub struct LeaderEvent {
+    pub at_ms: i64,
+    pub leader: Option<i32>,
+    pub epoch: i32,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct BrokerEvent {
+    pub at_ms: i64,
+    pub broker: i32,
+    pub kind: BrokerEventKind,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum BrokerEventKind {
+    Fenced,
+    Unfenced,
+    Registered,
+    RegistrationRefused,
+    ShuttingDown,
+}
+
+impl From<&Recording> for Timeline {
+    fn from(recording: &Recording) -> Timeline {
+        let partitions = recording.produce.values().map(|stats| PartitionTimeline {
+            longest_gap_ms: stats.longest_gap_ms,
+            consumer_longest_gap_ms: stats.consumer_longest_gap_ms,
+            errors: stats.retried_errors.keys().cloned().collect(),
+            ..PartitionTimeline::default()
+        });
+        let mut timeline = Timeline {
+            partitions: partitions.collect(),
+            lost: recording.check.acknowledged_but_not_consumed.max(recording.check.missing_at_end) as u64,
+            duplicated: recording.check.consumed_twice as u64,
+            share_lags: recording.share_lag.clone(),
+            timestamps: recording.timestamps,
+            ..Timeline::default()
+        };
+        for event in &recording.events {
+            timeline.push(event.at_ms, &event.kind);
+        }
+        timeline
+    }
+}
+
+impl Timeline {
+    fn push(&mut self, at_ms: i64, event: &EventKind) {
+        let mut push_broker = |broker, kind| self.brokers.push(BrokerEvent { at_ms, broker, kind });
+        match *event {
+            EventKind::Fenced { broker } => push_broker(broker, BrokerEventKind::Fenced),
+            EventKind::Unfenced { broker } => push_broker(broker, BrokerEventKind::Unfenced),
+            EventKind::Registered { broker } => push_broker(broker, BrokerEventKind::Registered),
+            EventKind::RegistrationRefused { broker } => push_broker(broker, BrokerEventKind::RegistrationRefused),
+            EventKind::ControlledShutdown { broker } => push_broker(broker, BrokerEventKind::ShuttingDown),
+            EventKind::Isr { ref partitions, ref to, ref by } => {
+                let leader = by.strip_prefix("leader ").and_then(|id| id.parse().ok());
+                let by = leader.map_or(ChangedBy::Controller, ChangedBy::Leader);
+                for &partition in partitions {
+                    self.partitions[partition].isr.push(IsrEvent { at_ms, isr: to.clone(), by });
+                }
+            }
+            EventKind::Leader { ref partitions, to, leader_epoch: epoch } => {
+                let leader = (to >= 0).then_some(to);
+                for &partition in partitions {
+                    self.partitions[partition].leaders.push(LeaderEvent { at_ms, leader, epoch });
+                }
+            }
+            EventKind::Truncated { ref partitions, records } => {
+                self.truncated_records += records * partitions.len() as i64;
+            }
+            EventKind::ControllerLeader | EventKind::Other => {}
+        }
+    }
+
+    pub fn broker_events(&self, kind: BrokerEventKind) -> impl Iterator<Item = &BrokerEvent> {
+        self.brokers.iter().filter(move |event| event.kind == kind)
+    }
+
+    /// Returns the time of a broker's first event of this kind at or after `from_ms`.
+    pub fn next_event_ms(&self, broker: i32, kind: BrokerEventKind, from_ms: i64) -> Option<i64> {
+        let found = self.broker_events(kind).find(|event| event.broker == broker && event.at_ms >= from_ms);
+        found.map(|event| event.at_ms)
+    }
+
+    /// Returns the producer's errors in all partitions.
+    pub fn errors(&self) -> BTreeSet<&str> {
+        self.partitions.iter().flat_map(|partition| &partition.errors).map(String::as_str).collect()
+    }
+}

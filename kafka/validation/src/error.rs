@@ -1,0 +1,54 @@
+//! The errors of this crate.
+
+use isrlab_reports::ReportError;
+use isrlab_scenarios::Diagnostics;
+use isrlab_sim::SelfCheckFailure;
+use isrlab_sim::cluster::SpecError;
+use std::io;
+use std::path::{Path, PathBuf};
+
+pub type Result<T, E = Error> = std::result::Result<T, E>;
+
+/// The reason why a scenario could not be run, recorded or compared.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("expected a release from 0.10 on that isrlab simulates, such as 4.0.2 or 0.10.1.1")]
+    UnknownVersion,
+    /// `feature` names the key or table of the scenario.
+    #[error("{feature} cannot be applied to a real cluster")]
+    Unsupported { feature: String },
+    #[error("failed to run `{program}` ({source}); real clusters need Maven and a Java Development Kit 17 or later")]
+    Spawn { program: String, source: io::Error },
+    #[error("Java {version} is too old: install Java 17 or later")]
+    JavaTooOld { version: String },
+    #[error("{tool} failed: {output}")]
+    ToolFailed { tool: &'static str, output: String },
+    #[error("failed to open a port: {0}")]
+    Port(#[source] io::Error),
+    #[error("node {node} did not log {text:?}, see {log}")]
+    MissingLogLine { node: i32, text: String, log: PathBuf },
+    #[error("node {node} exited unexpectedly, see {log}")]
+    NodeExited { node: i32, log: PathBuf },
+    #[error("the clients exited or timed out, see {log}")]
+    ClientsFailed { log: PathBuf },
+    #[error("{path}: {source}")]
+    File { path: PathBuf, source: io::Error },
+    #[error(transparent)]
+    Scenario(#[from] Diagnostics),
+    #[error(transparent)]
+    Logs(#[from] ReportError),
+    #[error(transparent)]
+    Spec(#[from] SpecError),
+    #[error("{0}")]
+    SelfCheck(Box<SelfCheckFailure>),
+}
+
+impl Error {
+    pub(crate) fn file(path: &Path) -> impl FnOnce(io::Error) -> Error {
+        move |source| Error::File { path: path.to_owned(), source }
+    }
+
+    pub(crate) fn spawn(program: &str) -> impl FnOnce(io::Error) -> Error {
+        move |source| Error::Spawn { program: program.to_owned(), source }
+    }
+}

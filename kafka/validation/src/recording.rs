@@ -1,0 +1,157 @@
+//! The JSON format of a recorded run. Times are milliseconds since the start of the scenario.
+
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// One run of a scenario on a real cluster.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Recording {
+    /// The name of the scenario.
+    pub name: String,
+    /// The Kafka release, such as `4.4.0`. `None` in the older recordings that [`record`](crate::record) did not make.
+    pub kafka: Option<String>,
+    /// Counts the runs of this scenario on this release, from 1.
+    pub repetition: u32,
+    pub actions: Vec<RecordedAction>,
+    /// The time of each broker's first ISR check.
+    #[serde(default)]
+    pub isr_checks_ms: BTreeMap<i32, i64>,
+    /// The time of each broker's last heartbeat before the first fault that affected it.
+    #[serde(default)]
+    pub last_heartbeats_ms: BTreeMap<i32, i64>,
+    /// Sorted by time.
+    pub events: Vec<Event>,
+    /// Indexed by partition.
+    pub produce: BTreeMap<usize, ClientStats>,
+    pub check: RecordCounts,
+    /// Pairs of a time and the lag that `kafka-share-groups` reported, in records.
+    #[serde(default)]
+    pub share_lag: Vec<(i64, i64)>,
+    pub timestamps: Option<TimestampStats>,
+    /// The log lines that `isrlab logs` recognises.
+    #[serde(default)]
+    pub log: Vec<String>,
+}
+
+impl Recording {
+    /// Returns a unique name such as `leader-killed-4.4.0-1`.
+    pub fn id(&self) -> String {
+        match &self.kafka {
+            Some(version) => format!("{}-{version}-{}", self.name, self.repetition),
+            None => format!("{}-{}", self.name, self.repetition),
+        }
+    }
+
+    /// Returns the first time that `action` was applied to a broker, or to the controller if `broker` is `None`.
+    pub fn action_ms(&self, action: Action, broker: Option<i32>) -> Option<i64> {
+        let found = self.actions.iter().find(|other| other.action == action && other.broker() == broker);
+        found.map(|found| found.at_ms)
+    }
+
+    /// Returns the last time that a restarted controller became active.
+    pub fn controller_active_ms(&self) -> Option<i64> {
+        self.events.iter().rfind(|event| event.kind == EventKind::ControllerLeader).map(|event| event.at_ms)
+    }
+}
+
+/// An operation on the process of a broker or of the controller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Action {
+    Pause,
+    Resume,
+    Kill,
+    #[serde(rename = "term")]
+    Terminate,
+    Start,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RecordedAction {
+    pub at_ms: i64,
+    pub action: Action,
+    /// `controller`, or `broker` and an id.
+    pub target: String,
+}
+
+impl RecordedAction {
+    /// Returns `None` if the target is the controller.
+    pub fn broker(&self) -> Option<i32> {
+        self.target.strip_prefix("broker ")?.parse().ok()
+    }
+}
+
+/// A change of the cluster's metadata.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Event {
+    pub at_ms: i64,
+    #[serde(flatten)]
+    pub kind: EventKind,
+}
+
+#[derive(PartialEq, Serialize, Deserialize)]
+#[serde(tag = "event", rename_all = "kebab-case", rename_all_fields = "camelCase")]
+pub enum EventKind {
+    Fenced { broker: i32 },
+    Unfenced { broker: i32 },
+    Registered { broker: i32 },
+    RegistrationRefused { broker: i32 },
+    ControlledShutdown { broker: i32 },
+    /// `by` is `controller`, or `leader` and an id.
+    Isr { partitions: BTreeSet<usize>, to: BTreeSet<i32>, by: String },
+    /// `to` is -1 if the partitions have no leader.
+    Leader { partitions: BTreeSet<usize>, to: i32, leader_epoch: i32 },
+    /// A follower deleted `records` from each of the partitions.
+    Truncated { partitions: BTreeSet<usize>, records: i64 },
+    /// A controller became active.
+    ControllerLeader,
+    /// An event that is not compared.
+    #[serde(other)]
+    Other,
+}
+
+/// The measurements of the producer and the consumer for one partition.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ClientStats {
+    /// The longest time between two acknowledgements.
+    pub longest_gap_ms: i64,
+    /// The longest time in which the consumer received no record.
+    pub consumer_longest_gap_ms: i64,
+    /// The number of retries for each of Kafka's error names.
+    pub retried_errors: BTreeMap<String, u32>,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RecordCounts {
+    pub acknowledged: usize,
+    pub failed: usize,
+    pub acknowledged_but_not_consumed: usize,
+    /// Acknowledged records that a new consumer did not find after the run.
+    #[serde(default)]
+    pub missing_at_end: usize,
+    pub consumed_twice: usize,
+}
+
+/// The outcome of timestamp validation, for a topic that limits timestamps.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct TimestampStats {
+    /// The number of accepted records.
+    pub accepted: i64,
+    /// The smallest margin by which a rejected record was too old, and by which one was too new.
+    pub nearest_refused_ms: [Option<i64>; 2],
+}
+
+impl TimestampStats {
+    /// Records a timestamp that was rejected because it is outside `from..=to`.
+    pub(crate) fn record_rejection(&mut self, timestamp: i64, from: i64, to: i64) {
+        let (too_old, too_new) = (from.saturating_sub(timestamp), timestamp.saturating_sub(to));
+        let nearest = &mut self.nearest_refused_ms[usize::from(too_new > too_old)];
+        *nearest = Some(too_old.max(too_new).min(nearest.unwrap_or(i64::MAX)));
+    }
+}
