@@ -21,4 +21,6 @@ jobs:
             ~/.cargo/registry
             target
           key: ${{ runner.os }}-${{ hashFiles('Cargo.lock', 'rust-toolchain.toml') }}
+      - name: micromamba, which installs cargo-deny and Ruff
+        uses: mamba-org/setup-micromamba@v2
       - run: .ci/run

@@ -1,4 +1,4 @@
-"""Kafka's replication, simulated and checked: each function runs the `isrlab` command.
+"""Simulates and model-checks Kafka's replication. Each function runs the `isrlab` command.
 
 >>> import isrlab
 >>> result = isrlab.replay("broker-killed", profile=["kafka-3.9", "kafka-4.4"])
@@ -33,13 +33,15 @@ from tqdm import tqdm
 
 __all__ = ["Diagnostic", "Failure", "Result", "check", "logs", "replay", "sweep"]
 
-Scenario = str | os.PathLike[str] | Mapping[str, Any]
+_Path = str | os.PathLike[str]
+
+Scenario = _Path | Mapping[str, Any]
 """The name of a built-in scenario, a file, TOML text with line breaks, or a dictionary."""
 
 
 @dataclass(frozen=True)
 class Diagnostic:
-    """One mistake in a scenario."""
+    """An error in a scenario. Lines and columns count from 1."""
 
     file: str
     line: int
@@ -51,7 +53,7 @@ class Diagnostic:
 
 
 class Failure(Exception):
-    """isrlab refused the input, was interrupted, or could not read or write a file."""
+    """isrlab rejected the input, was interrupted, or could not read or write a file."""
 
     def __init__(self, message: str, exit_code: int, diagnostics: tuple[Diagnostic, ...] = ()):
         super().__init__(message)
@@ -61,8 +63,10 @@ class Failure(Exception):
 
 @dataclass(frozen=True)
 class Result:
-    """What a command found. Its files stay in `folder` for as long as this object exists, or for ever if you
-    gave `out`."""
+    """The result of a command.
+
+    The files in `folder` are deleted together with this object, unless the call had `out`.
+    """
 
     data: dict[str, Any]
     """The JSON document that the command prints."""
@@ -70,7 +74,7 @@ class Result:
 
     @property
     def verdict(self) -> str:
-        """The first sentence of the result; a check is described by its claims instead."""
+        """The one-sentence summary of the result."""
         return self.data.get("verdict") or self.data["about"]
 
     @property
@@ -84,11 +88,14 @@ class Result:
 
     @property
     def tables(self) -> list[str]:
-        return sorted({file.stem for file in self.folder.iterdir() if file.suffix in (".csv", ".parquet")})
+        return sorted(
+            {file.stem for file in self.folder.iterdir() if file.suffix in (".csv", ".parquet")}
+        )
 
     def table(self, name: str, into: str = "pandas") -> Any:
-        """A table as a frame of `pandas` or `polars`, or as an `arrow` table."""
-        found = [self.folder / f"{name}{end}" for end in (".parquet", ".csv") if (self.folder / f"{name}{end}").exists()]
+        """Reads a table as a `pandas` or `polars` data frame, or as an `arrow` table."""
+        candidates = (self.folder / f"{name}{suffix}" for suffix in (".parquet", ".csv"))
+        found = [file for file in candidates if file.exists()]
         if not found:
             raise KeyError(f"there is no table {name!r}; there are {', '.join(self.tables)}")
         file, is_csv = found[0], found[0].suffix == ".csv"
@@ -108,75 +115,91 @@ class Result:
 
     @property
     def pictures(self) -> dict[str, str]:
-        """The figures, as SVG."""
+        """The SVG text of each figure, by name."""
         return {file.stem: file.read_text("utf-8") for file in sorted(self.folder.glob("*.svg"))}
 
     def _repr_html_(self) -> str:
         return f"<p><b>{html.escape(self.verdict)}</b></p>" + "".join(self.pictures.values())
 
 
-def replay(scenario: Scenario, *, out: str | os.PathLike[str] | None = None, **options: Any) -> Result:
+def replay(scenario: Scenario, *, out: _Path | None = None, **options: Any) -> Result:
     """Runs a scenario under one or more ISR rules or Kafka versions."""
     return _run("replay", scenario, out, options)
 
 
-def sweep(scenario: Scenario, *, out: str | os.PathLike[str] | None = None, **options: Any) -> Result:
-    """Runs a scenario with many combinations of settings and seeds, such as
-    `vary={"replica.lag.time.max.ms": ["10s", "30s"]}`. `on="slurm"` or `on="dask"` runs it on a cluster."""
+def sweep(scenario: Scenario, *, out: _Path | None = None, **options: Any) -> Result:
+    """Runs a scenario with many combinations of settings and seeds.
+
+    Pass the settings as in `vary={"replica.lag.time.max.ms": ["10s", "30s"]}`.
+    `on="slurm"` or `on="dask"` runs the sweep on a cluster.
+    """
     if options.get("on") == "slurm" and out is None:
         raise ValueError('on="slurm" needs out, a folder that all nodes can see')
     vary = options.pop("vary", None)
     if isinstance(vary, Mapping):
-        vary = {key: values if isinstance(values, str) else ",".join(map(str, values)) for key, values in vary.items()}
+        vary = {
+            key: values if isinstance(values, str) else ",".join(map(str, values))
+            for key, values in vary.items()
+        }
     return _run("sweep", scenario, out, {**options, "vary": vary})
 
 
-def check(model: str, *, out: str | os.PathLike[str] | None = None, **options: Any) -> Result:
+def check(model: str, *, out: _Path | None = None, **options: Any) -> Result:
     """Checks every possible run of a small cluster. `isrlab check --help` lists the models."""
     return _run("check", model, out, options)
 
 
 def logs(
-    files: str | os.PathLike[str] | Iterable[str | os.PathLike[str]],
+    files: _Path | Iterable[_Path],
     *,
-    out: str | os.PathLike[str] | None = None,
+    out: _Path | None = None,
     **options: Any,
 ) -> Result:
-    """Reads the logs of real brokers: which ISRs flapped, and why."""
+    """Reads the logs of real brokers, and reports which ISRs flapped and why."""
     files = [files] if isinstance(files, (str, os.PathLike)) else files
     return _run("logs", [os.fspath(file) for file in files], out, options)
 
 
 def _program() -> str:
-    """The program of this package; else the one that ISRLAB names, or that is on the PATH."""
-    beside = shutil.which("isrlab", path=sysconfig.get_path("scripts"))
-    program = os.environ.get("ISRLAB") or beside or shutil.which("isrlab")
+    """Finds the executable: in ISRLAB, then in this package, then on the PATH."""
+    bundled = shutil.which("isrlab", path=sysconfig.get_path("scripts"))
+    program = os.environ.get("ISRLAB") or bundled or shutil.which("isrlab")
     if program is None:
-        raise FileNotFoundError("there is no program isrlab; install this package again, or set ISRLAB to its path")
+        raise FileNotFoundError(
+            "cannot find the isrlab executable; reinstall this package, or set ISRLAB to its path"
+        )
     return program
 
 
-def _words(options: Mapping[str, Any]) -> Iterable[str]:
+def _arguments(options: Mapping[str, Any]) -> Iterable[str]:
     for name, value in options.items():
         option = "--" + name.rstrip("_").replace("_", "-")
         if isinstance(value, Mapping):
-            value = [f"{key}={_text(one)}" for key, one in value.items()]
-        for one in value if isinstance(value, (list, tuple)) else [value]:
-            if one is True:
+            value = [f"{key}={_format_value(item)}" for key, item in value.items()]
+        for item in value if isinstance(value, (list, tuple)) else [value]:
+            if item is True:
                 yield option
-            elif one is not None and one is not False:
-                yield from (option, _text(one))
+            elif item is not None and item is not False:
+                yield from (option, _format_value(item))
 
 
-def _text(value: Any) -> str:
-    return str(value).lower() if isinstance(value, bool) else os.fspath(value) if isinstance(value, os.PathLike) else str(value)
+def _format_value(value: Any) -> str:
+    if isinstance(value, bool):
+        return str(value).lower()
+    return os.fspath(value) if isinstance(value, os.PathLike) else str(value)
 
 
 def _call(command: list[str]) -> subprocess.CompletedProcess[str]:
     environment = {"ISRLAB_PYTHON": sys.executable, "ISRLAB_FREQUENT_PROGRESS": "1", **os.environ}
     with tempfile.TemporaryFile("w+", encoding="utf-8") as stdout:
-        streams: dict[str, Any] = {"stdin": subprocess.DEVNULL, "stdout": stdout, "stderr": subprocess.PIPE}
-        with subprocess.Popen(command, env=environment, encoding="utf-8", start_new_session=True, **streams) as process:
+        streams: dict[str, Any] = {
+            "stdin": subprocess.DEVNULL,
+            "stdout": stdout,
+            "stderr": subprocess.PIPE,
+        }
+        with subprocess.Popen(
+            command, env=environment, encoding="utf-8", start_new_session=True, **streams
+        ) as process:
             try:
                 stderr = "".join(_show_progress(process.stderr or ()))
             except BaseException:
@@ -189,7 +212,7 @@ def _call(command: list[str]) -> subprocess.CompletedProcess[str]:
 
 
 def _show_progress(lines: Iterable[str]) -> Iterable[str]:
-    """Draws the lines about progress as a bar, and passes on the others."""
+    """Draws the progress lines as a bar, and yields the other lines."""
     with tqdm(total=100, delay=0.5, miniters=0, leave=False) as bar:
         for line in lines:
             if runs := re.match(r"(\d+) %: (.*)", line):
@@ -203,31 +226,56 @@ def _show_progress(lines: Iterable[str]) -> Iterable[str]:
                 yield line
 
 
-def _run(verb: str, subject: Any, out: Any, options: Mapping[str, Any]) -> Result:
-    own = Path(tempfile.mkdtemp(prefix="isrlab-"))
+def _run(subcommand: str, source: Any, out: Any, options: Mapping[str, Any]) -> Result:
+    temp_dir = Path(tempfile.mkdtemp(prefix="isrlab-"))
     try:
-        result = _run_in(own, verb, subject, Path(out) if out is not None else own / "out", options)
+        result = _run_in(
+            temp_dir,
+            subcommand,
+            source,
+            Path(out) if out is not None else temp_dir / "out",
+            options,
+        )
     except BaseException:
-        shutil.rmtree(own, ignore_errors=True)
+        shutil.rmtree(temp_dir, ignore_errors=True)
         raise
-    weakref.finalize(result, shutil.rmtree, own, ignore_errors=True)
+    weakref.finalize(result, shutil.rmtree, temp_dir, ignore_errors=True)
     return result
 
 
-def _run_in(own: Path, verb: str, subject: Any, folder: Path, options: Mapping[str, Any]) -> Result:
-    if isinstance(subject, Mapping) or (isinstance(subject, str) and "\n" in subject):
-        text = tomli_w.dumps(subject) if isinstance(subject, Mapping) else subject
-        subject = own / "scenario.toml"
-        subject.write_text(text, "utf-8")
-    subjects = subject if isinstance(subject, list) else [os.fspath(subject)]
+def _run_in(
+    temp_dir: Path, subcommand: str, source: Any, folder: Path, options: Mapping[str, Any]
+) -> Result:
+    if isinstance(source, Mapping) or (isinstance(source, str) and "\n" in source):
+        text = tomli_w.dumps(source) if isinstance(source, Mapping) else source
+        source = temp_dir / "scenario.toml"
+        source.write_text(text, "utf-8")
+    sources = source if isinstance(source, list) else [os.fspath(source)]
     program = _program()
-    command = [program, verb, *subjects, "--format", "json", "--out", os.fspath(folder), *_words(options)]
-    done = _call(command)
-    if done.stdout.startswith("{"):
-        return Result(json.loads(done.stdout), folder)
+    command = [
+        program,
+        subcommand,
+        *sources,
+        "--format",
+        "json",
+        "--out",
+        os.fspath(folder),
+        *_arguments(options),
+    ]
+    process = _call(command)
+    if process.stdout.startswith("{"):
+        return Result(json.loads(process.stdout), folder)
     diagnostics: tuple[Diagnostic, ...] = ()
-    if verb in ("replay", "sweep") and done.returncode == 2:
-        judged = subprocess.run([program, "validate", "--format", "json", *subjects], capture_output=True, encoding="utf-8")
-        if judged.stdout.startswith("["):
-            diagnostics = tuple(Diagnostic(**one) for file in json.loads(judged.stdout) for one in file["diagnostics"])
-    raise Failure(done.stderr.strip().removeprefix("error: "), done.returncode, diagnostics)
+    if subcommand in ("replay", "sweep") and process.returncode == 2:
+        validation = subprocess.run(
+            [program, "validate", "--format", "json", *sources],
+            capture_output=True,
+            encoding="utf-8",
+        )
+        if validation.stdout.startswith("["):
+            diagnostics = tuple(
+                Diagnostic(**item)
+                for file in json.loads(validation.stdout)
+                for item in file["diagnostics"]
+            )
+    raise Failure(process.stderr.strip().removeprefix("error: "), process.returncode, diagnostics)

@@ -1,4 +1,4 @@
-"""Starts a real Slurm or Dask cluster on this machine. It leaves an installed Slurm alone."""
+"""Starts a real Slurm or Dask cluster on this machine. An installed Slurm is not affected."""
 
 import contextlib
 import getpass
@@ -16,20 +16,20 @@ import psutil
 NODES = ["n1", "n2"]
 PATH = os.environ["PATH"] + ":/usr/sbin"
 
-BOTH = """
+COMMON_CONF = """
 SlurmUser={user}
 AuthType=auth/munge
 AuthInfo=socket={folder}/munge,cred_expire=10
 CommunicationParameters=NoInAddrAny,NoCtldInAddrAny
 """
-ACCOUNTING = """
+ACCOUNTING_CONF = """
 DbdHost=localhost
 DbdPort={ports[0]}
 PidFile={folder}/slurmdbd.pid
 StorageType=accounting_storage/mysql
 StorageHost=localhost
 """
-CLUSTER = """
+CLUSTER_CONF = """
 ClusterName=test
 SlurmdUser={user}
 SlurmctldHost=localhost
@@ -53,11 +53,11 @@ PartitionName=short Nodes=ALL Default=YES
 """
 
 
-def wait_for(condition, what, seconds=180):
+def wait_for(condition, description, seconds=180):
     deadline = time.monotonic() + seconds
     while not (found := condition()):
         if time.monotonic() > deadline:
-            raise TimeoutError(f"waited {seconds} s for {what}")
+            raise TimeoutError(f"waited {seconds} s for {description}")
         time.sleep(0.05)
     return found
 
@@ -68,18 +68,30 @@ def output(*command):
 
 def free_ports(count):
     with contextlib.ExitStack() as stack:
-        return [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(count)]
+        return [
+            stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
+            for _ in range(count)
+        ]
 
 
 def workers_in(folder):
-    """The `isrlab worker` processes that write below a folder."""
-    commands = ((process, process.info["cmdline"] or []) for process in psutil.process_iter(["cmdline"]))
-    return [process for process, words in commands if words[1:2] == ["worker"] and Path(words[-1]).is_relative_to(folder)]
+    """Returns the `isrlab worker` processes that write below a folder."""
+    commands = (
+        (process, process.info["cmdline"] or []) for process in psutil.process_iter(["cmdline"])
+    )
+    return [
+        process
+        for process, arguments in commands
+        if arguments[1:2] == ["worker"] and Path(arguments[-1]).is_relative_to(folder)
+    ]
 
 
 @contextlib.contextmanager
 def daemon(*command):
-    with tempfile.TemporaryFile("w+") as log, subprocess.Popen(command, stdout=log, stderr=log) as process:
+    with (
+        tempfile.TemporaryFile("w+") as log,
+        subprocess.Popen(command, stdout=log, stderr=log) as process,
+    ):
         try:
             yield
         except TimeoutError:
@@ -97,7 +109,12 @@ def configure(folder):
     folder.chmod(0o755)
     (folder / "database").mkdir()
     values = {"folder": folder, "user": getpass.getuser(), "ports": free_ports(4)}
-    for name, text in {"slurm.conf": BOTH + CLUSTER, "slurmdbd.conf": BOTH + ACCOUNTING, "key": os.urandom(32).hex()}.items():
+    files = {
+        "slurm.conf": COMMON_CONF + CLUSTER_CONF,
+        "slurmdbd.conf": COMMON_CONF + ACCOUNTING_CONF,
+        "key": os.urandom(32).hex(),
+    }
+    for name, text in files.items():
         (folder / name).touch(0o600)
         (folder / name).write_text(text.format(**values))
     return {"PATH": PATH, "SLURM_CONF": f"{folder}/slurm.conf", "MYSQL_UNIX_PORT": f"{folder}/sql"}
@@ -105,28 +122,46 @@ def configure(folder):
 
 @contextlib.contextmanager
 def slurm():
-    """Two nodes with two CPUs each, and accounting."""
+    """Runs Slurm with accounting, and two nodes with two CPUs each."""
     with contextlib.ExitStack() as stack:
         enter = stack.enter_context
         folder = Path(enter(tempfile.TemporaryDirectory(ignore_cleanup_errors=True)))
         enter(mock.patch.dict(os.environ, configure(folder)))
         files = [f"--{name}-file={folder}/{name}" for name in ("key", "pid", "seed")]
         enter(daemon("munged", "--foreground", "--force", f"--socket={folder}/munge", *files))
-        private = ["--no-defaults", "--skip-networking", "--skip-grant-tables", f"--user={getpass.getuser()}"]
-        enter(daemon("mariadbd", *private, f"--datadir={folder}/database", f"--socket={folder}/sql"))
-        wait_for(lambda: (folder / "sql").exists() and (folder / "munge").exists(), "MariaDB and munge", 60)
+        local_only = [
+            "--no-defaults",
+            "--skip-networking",
+            "--skip-grant-tables",
+            f"--user={getpass.getuser()}",
+        ]
+        enter(
+            daemon(
+                "mariadbd", *local_only, f"--datadir={folder}/database", f"--socket={folder}/sql"
+            )
+        )
+        wait_for(
+            lambda: (folder / "sql").exists() and (folder / "munge").exists(),
+            "MariaDB and munge",
+            60,
+        )
         enter(daemon("slurmdbd", "-D"))
         wait_for(lambda: "Cluster" in output("sacctmgr", "list", "cluster"), "slurmdbd", 60)
         enter(daemon("slurmctld", "-D"))
         for node in NODES:
             enter(daemon("slurmd", "-D", "-N", node))
-        wait_for(lambda: output("sinfo", "--noheader", "--format=%D %T") == "2 idle\n", "the nodes", 60)
+        wait_for(
+            lambda: output("sinfo", "--noheader", "--format=%D %T") == "2 idle\n", "the nodes", 60
+        )
         stack.callback(cancel_jobs)
         yield
 
 
 def cancel_jobs():
-    wait_for(lambda: not output("scancel", "--partition=short") + output("squeue", "--noheader"), "the end of all jobs")
+    wait_for(
+        lambda: not output("scancel", "--partition=short") + output("squeue", "--noheader"),
+        "the end of all jobs",
+    )
 
 
 def dask(folder, workers=4):
@@ -134,5 +169,11 @@ def dask(folder, workers=4):
 
     # The scheduler logs every client and worker that a test ends.
     logging.disable()
-    private = {"host": "127.0.0.1", "dashboard_address": "127.0.0.1:0", "silence_logs": logging.CRITICAL}
-    return LocalCluster(n_workers=workers, threads_per_worker=1, local_directory=str(folder), **private)
+    local_only = {
+        "host": "127.0.0.1",
+        "dashboard_address": "127.0.0.1:0",
+        "silence_logs": logging.CRITICAL,
+    }
+    return LocalCluster(
+        n_workers=workers, threads_per_worker=1, local_directory=str(folder), **local_only
+    )

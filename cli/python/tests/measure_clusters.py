@@ -1,6 +1,10 @@
-"""Measures sweeps on Slurm and Dask, and simulates larger clusters. It needs an idle machine; see docs/guides/clusters.md."""
+"""Measures sweeps on Slurm and Dask, and simulates larger clusters.
+
+It needs an idle machine; see docs/guides/clusters.md.
+"""
 
 import heapq
+import itertools
 import json
 import os
 import subprocess
@@ -24,7 +28,16 @@ TINY_SHARDS = CELLS
 
 
 def sweep(seeds, *options):
-    return [PROGRAM, "sweep", "flapping-map", f"--seeds={seeds}", "--out=out", "--restart", "--quiet", *options]
+    return [
+        PROGRAM,
+        "sweep",
+        "flapping-map",
+        f"--seeds={seeds}",
+        "--out=out",
+        "--restart",
+        "--quiet",
+        *options,
+    ]
 
 
 def timed(command, watch=lambda: None):
@@ -49,24 +62,29 @@ def cost_of_worker(folder):
 
 
 def new_round(seeds, *options, size=None):
-    """A round that no job works on. `size` replaces its shards with shards of equal length."""
+    """Creates a round without jobs. With `size`, every shard has that many runs."""
     timed(sweep(seeds, "--on=slurm", "--sbatch=--hold", "--detach", *options))
     clusters.cancel_jobs()
     (file,) = Path("out").glob("*/*/order.json")
     order = json.loads(file.read_text())
     if size:
-        order["shards"] = [{"start": start, "end": start + size} for start in range(0, CELLS * seeds, size)]
+        order["shards"] = [
+            {"start": start, "end": start + size} for start in range(0, CELLS * seeds, size)
+        ]
         file.write_text(json.dumps(order))
     return file.parent, order["shards"]
 
 
 def cost_of_cells(seeds=4):
-    """CPU seconds per run in each cell, measured apart from isrlab's own estimate."""
+    """CPU seconds per run in each cell, measured independently of isrlab's own estimate."""
     folder, shards = new_round(seeds, size=seeds)
     ends = [time.time()]
     total_s = cost_of_worker(folder)
     ends += [(folder / f"{shard['start']}.jsonl").stat().st_mtime for shard in shards]
-    return [(end - start) / (ends[-1] - ends[0]) * total_s / seeds for start, end in zip(ends, ends[1:])]
+    return [
+        (end - start) / (ends[-1] - ends[0]) * total_s / seeds
+        for start, end in itertools.pairwise(ends)
+    ]
 
 
 def cost_of_steps(seeds, size):
@@ -84,7 +102,9 @@ def cost_of_dask_shard(cluster):
     folder, shards = new_round(TINY_SHARDS // CELLS, SHORT, "--dataset", size=1)
     settings = json.dumps({"scheduler": cluster.scheduler_address, "tasks": 1, "program": PROGRAM})
     command = [sys.executable, "-c", CLIENT.read_text(), settings]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as client:
+    with subprocess.Popen(
+        command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+    ) as client:
         client.stdout.readline()
         started = time.monotonic()
         print(json.dumps(str(folder)), file=client.stdin, flush=True)
@@ -115,43 +135,63 @@ def on_dask(seeds, count, cluster):
 
 
 def print_efficiency(seeds, cluster):
-    plain_s = timed(sweep(seeds, "--threads=1"))
-    print(f"\n{CELLS * seeds} runs take {plain_s:.1f} s on one thread. This machine has {os.cpu_count()} cores.\n")
-    print("| engine | workers | time | efficiency | longest wait at the end |\n|---|---|---|---|---|")
+    single_thread_s = timed(sweep(seeds, "--threads=1"))
+    print(
+        f"\n{CELLS * seeds} runs take {single_thread_s:.1f} s on one thread. This machine has {os.cpu_count()} cores.\n"
+    )
+    print(
+        "| engine | workers | time | efficiency | longest wait at the end |\n|---|---|---|---|---|"
+    )
     for engine in ("Slurm", "Dask"):
         for count in (1, 2, 4):
-            seconds, ends = on_slurm(seeds, count) if engine == "Slurm" else on_dask(seeds, count, cluster)
-            efficiency = plain_s / seconds / min(count, os.cpu_count())
-            print(f"| {engine} | {count} | {seconds:.1f} s | {efficiency:.2f} | {(max(ends) - min(ends)) / seconds:.1%} |")
+            seconds, ends = (
+                on_slurm(seeds, count) if engine == "Slurm" else on_dask(seeds, count, cluster)
+            )
+            efficiency = single_thread_s / seconds / min(count, os.cpu_count())
+            print(
+                f"| {engine} | {count} | {seconds:.1f} s | {efficiency:.2f} | {(max(ends) - min(ends)) / seconds:.1%} |"
+            )
 
 
 def print_simulation(run_s, shard_s, publish_s, merge_s):
-    """Each free worker takes the next of the shards that isrlab really cuts."""
+    """Simulates large clusters with isrlab's real shards. Each idle worker takes the next one."""
     total_s = sum(run_s) * LARGE_SEEDS
     print(f"\nSimulated: {CELLS * LARGE_SEEDS} runs, {total_s:.0f} s on one core.")
     print(f"The merge takes as long as the runs with {total_s / merge_s:.0f} workers.\n")
-    print("| workers | shards | runs | longest wait at the end | then the merge | or the data set |\n|---|---|---|---|---|---|")
+    print(
+        "| workers | shards | runs | longest wait at the end | then the merge | or the data set |\n|---|---|---|---|---|---|"
+    )
     for count in (100, 1000):
         shards, free = new_round(LARGE_SEEDS, f"--tasks={count}")[1], [0.0] * count
         for shard in shards:
             seconds = sum(run_s[run // LARGE_SEEDS] for run in range(shard["start"], shard["end"]))
             heapq.heapreplace(free, free[0] + shard_s + seconds)
         end, dataset_s = max(free), publish_s * len(shards)
-        print(f"| {count} | {len(shards)} | {end:.1f} s | {1 - free[0] / end:.1%} | {merge_s:.1f} s | {dataset_s:.1f} s |")
+        print(
+            f"| {count} | {len(shards)} | {end:.1f} s | {1 - free[0] / end:.1%} | {merge_s:.1f} s | {dataset_s:.1f} s |"
+        )
 
 
 def main(cluster):
     run_s = cost_of_cells()
-    work_s, publish_s, few_s = cost_of_steps(10, size=1)
+    work_s, publish_s, small_merge_s = cost_of_steps(10, size=1)
     shard_s, publish_s = work_s / (10 * CELLS), publish_s / (10 * CELLS)
-    merge_s = (cost_of_steps(510, size=510)[2] - few_s) / (500 * CELLS)
-    print(f"A run takes {min(run_s) * 1e3:.1f} to {max(run_s) * 1e3:.1f} ms, and merging it {merge_s * 1e6:.0f} µs.")
-    print(f"Overhead per shard: Slurm {shard_s * 1e3:.1f} ms, Dask {cost_of_dask_shard(cluster) * 1e3:.1f} ms.")
-    print_simulation(run_s, shard_s, publish_s, few_s + merge_s * CELLS * LARGE_SEEDS)
+    merge_s = (cost_of_steps(510, size=510)[2] - small_merge_s) / (500 * CELLS)
+    print(
+        f"A run takes {min(run_s) * 1e3:.1f} to {max(run_s) * 1e3:.1f} ms, and merging it {merge_s * 1e6:.0f} µs."
+    )
+    print(
+        f"Overhead per shard: Slurm {shard_s * 1e3:.1f} ms, Dask {cost_of_dask_shard(cluster) * 1e3:.1f} ms."
+    )
+    print_simulation(run_s, shard_s, publish_s, small_merge_s + merge_s * CELLS * LARGE_SEEDS)
     print_efficiency(round(WORK_S / sum(run_s)), cluster)
 
 
 if __name__ == "__main__":
-    with tempfile.TemporaryDirectory() as lab, clusters.slurm(), clusters.dask(lab, workers=1) as one_worker:
-        os.chdir(lab)
+    with (
+        tempfile.TemporaryDirectory() as work_dir,
+        clusters.slurm(),
+        clusters.dask(work_dir, workers=1) as one_worker,
+    ):
+        os.chdir(work_dir)
         main(one_worker)

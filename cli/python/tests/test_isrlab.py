@@ -1,4 +1,4 @@
-"""`python -m unittest` in this folder, with the package installed."""
+"""Tests the Python package. Install it, and run `python -m unittest` in this folder."""
 
 import contextlib
 import io
@@ -32,17 +32,19 @@ class Package(unittest.TestCase):
             result.table("none")
 
     def test_a_longer_session_makes_the_outage_longer(self):
-        result = isrlab.sweep(CLUSTER, vary={"broker.session.timeout.ms": ["6s", "12s"]}, plot="unavailable_ms_max")
+        result = isrlab.sweep(
+            CLUSTER, vary={"broker.session.timeout.ms": ["6s", "12s"]}, plot="unavailable_ms_max"
+        )
         cells = result.table("cells")
         outage = cells[cells["metric"] == "unavailable_ms_max"]["mean"].tolist()
         self.assertLess(outage[0] + 5_000, outage[1])
 
-    def test_a_mistake_has_file_line_and_key(self):
+    def test_a_diagnostic_has_file_line_and_key(self):
         with self.assertRaises(isrlab.Failure) as caught:
             isrlab.replay('title = "x"\ndurration = "3s"\n')
-        mistakes = {mistake.key: mistake for mistake in caught.exception.diagnostics}
-        self.assertEqual((mistakes["durration"].line, caught.exception.exit_code), (2, 2))
-        self.assertIn("duration", mistakes["durration"].help)
+        diagnostics = {diagnostic.key: diagnostic for diagnostic in caught.exception.diagnostics}
+        self.assertEqual((diagnostics["durration"].line, caught.exception.exit_code), (2, 2))
+        self.assertIn("duration", diagnostics["durration"].help)
 
     def test_logs_are_read(self):
         result = isrlab.logs(Path(__file__).parents[3] / "reports/tests/logs/recorded.log.gz")
@@ -61,7 +63,7 @@ class Package(unittest.TestCase):
     def test_models_are_checked(self):
         result = isrlab.check("timestamps")
         self.assertTrue(result.held)
-        self.assertIn("rejected-leaves-log", {answer["claim"] for answer in result.data["matrix"]})
+        self.assertIn("rejected-leaves-log", {cell["claim"] for cell in result.data["matrix"]})
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
-"""`isrlab mcp`, through the official Python client. The client checks each result against its schema."""
+"""Tests `isrlab mcp` with the official client, which checks each result against its schema."""
 
 import contextlib
+import functools
 import shutil
 import tempfile
 import unittest
@@ -15,6 +16,10 @@ from mcp.client.stdio import stdio_client
 LOG = Path(__file__).parents[3] / "reports/tests/logs/recorded.log.gz"
 
 
+def is_idle(server):
+    return all(child.status() == psutil.STATUS_ZOMBIE for child in server.children())
+
+
 class Server(unittest.IsolatedAsyncioTestCase):
     def setUp(self):
         self.outside = Path(self.enterContext(tempfile.TemporaryDirectory())).resolve()
@@ -23,7 +28,9 @@ class Server(unittest.IsolatedAsyncioTestCase):
 
     @contextlib.asynccontextmanager
     async def serve(self, *options):
-        server = StdioServerParameters(command=isrlab._program(), args=["mcp", *options], cwd=self.root)
+        server = StdioServerParameters(
+            command=isrlab._program(), args=["mcp", *options], cwd=self.root
+        )
         async with stdio_client(server) as streams, ClientSession(*streams) as self.session:
             await self.session.initialize()
             yield
@@ -34,7 +41,7 @@ class Server(unittest.IsolatedAsyncioTestCase):
         self.assertLess(len(self.last.content[0].text), 12_000)
         return self.last.structured_content or self.last.content[0].text
 
-    async def refused(self, reason, tool, **arguments):
+    async def assert_rejected(self, reason, tool, **arguments):
         result = await self.session.call_tool(tool, arguments)
         self.assertTrue(result.is_error, result)
         self.assertIn(reason, result.content[0].text)
@@ -46,14 +53,22 @@ class Server(unittest.IsolatedAsyncioTestCase):
             self.assertTrue((await self.call("validate", scenario=text))["valid"])
             (mistake,) = (await self.call("validate", scenario="sead = 1\n" + text))["mistakes"]
             self.assertEqual((mistake["line"], mistake["key"]), (1, "sead"))
-            replay = await self.call("replay", scenario=text.replace("equals = 2", "equals = 3"), profiles=["kafka-4.4"])
+            replay = await self.call(
+                "replay", scenario=text.replace("equals = 2", "equals = 3"), profiles=["kafka-4.4"]
+            )
             self.assertEqual(replay["status"], "violated")
             self.assertIn("verdict: violated", replay["findings"][-1])
             files = {file.as_uri() for file in (self.root / replay["folder"]).iterdir()}
             self.assertEqual({str(link.uri) for link in self.last.content[1:]}, files)
-            sweep = await self.call("sweep", scenario="broker-killed", vary={"min.insync.replicas": [1, 2]})
-            self.assertEqual(len((self.root / sweep["folder"] / "runs.csv").read_text().splitlines()), 5)
-            await self.refused("did you mean", "replay", scenario="healthy", set={"durration": "1s"})
+            sweep = await self.call(
+                "sweep", scenario="broker-killed", vary={"min.insync.replicas": [1, 2]}
+            )
+            self.assertEqual(
+                len((self.root / sweep["folder"] / "runs.csv").read_text().splitlines()), 5
+            )
+            await self.assert_rejected(
+                "did you mean", "replay", scenario="healthy", set={"durration": "1s"}
+            )
 
     async def test_models_and_logs(self):
         shutil.copy(LOG, self.root / "--follow")
@@ -62,8 +77,8 @@ class Server(unittest.IsolatedAsyncioTestCase):
             self.assertEqual(check["status"], "as-expected")
             self.assertIn("No guarantee is violated", check["verdict"])
             self.assertIn("verdict: violated", check["findings"][0])
-            cut = await self.call("check", model="timestamps", options={"max-states": 10})
-            self.assertEqual(cut["status"], "inconclusive")
+            limited = await self.call("check", model="timestamps", options={"max-states": 10})
+            self.assertEqual(limited["status"], "inconclusive")
             self.assertIn("22 of 23", (await self.call("logs", files=["--follow"]))["verdict"])
 
     async def test_nothing_outside_the_folder_is_read_or_written(self):
@@ -72,23 +87,28 @@ class Server(unittest.IsolatedAsyncioTestCase):
         (self.root / "link").symlink_to(secret)
         async with self.serve():
             for path in ["../secret", str(secret), "link", "-", "--out=../x"]:
-                await self.refused("is not a file inside", "validate", scenario=path)
-                await self.refused("is not a file inside", "logs", files=[path])
+                await self.assert_rejected("is not a file inside", "validate", scenario=path)
+                await self.assert_rejected("is not a file inside", "logs", files=[path])
             for option in ["save", "traces", "junit", "out", "max-memory", "save=../x"]:
-                await self.refused("has no option", "check", model="isr", options={option: "../x"})
+                await self.assert_rejected(
+                    "has no option", "check", model="isr", options={option: "../x"}
+                )
             text = await self.call("show", scenario="broker-killed")
             text += f'[[producer]]\nname = "spy"\narrivals = {{ kind = "recorded", file = "{secret}" }}\n'
-            await self.refused("is outside", "replay", scenario=text)
+            await self.assert_rejected("is outside", "replay", scenario=text)
             shutil.rmtree(self.root / "isrlab-out")
             (self.root / "isrlab-out").symlink_to(self.outside)
-            await self.refused("is a link", "replay", scenario="healthy")
+            await self.assert_rejected("is a link", "replay", scenario="healthy")
         self.assertEqual(set(self.outside.iterdir()), {secret, self.root})
 
     async def test_limits_stop_a_call_and_not_the_server(self):
         for limit in ["--max-seconds", "--max-megabytes"]:
             async with self.serve(limit, "1"):
-                await self.refused(limit, "sweep", scenario="healthy", seeds=1_000_000, set={"duration": "1s"})
+                await self.assert_rejected(
+                    limit, "sweep", scenario="healthy", seeds=1_000_000, set={"duration": "1s"}
+                )
                 await self.call("list")
-                (server,) = [child for child in psutil.Process().children() if child.name() == "isrlab"]
-                is_idle = lambda: all(child.status() == psutil.STATUS_ZOMBIE for child in server.children())
-                wait_for(is_idle, "the end of the sweep", 10)
+                (server,) = [
+                    child for child in psutil.Process().children() if child.name() == "isrlab"
+                ]
+                wait_for(functools.partial(is_idle, server), "the end of the sweep", 10)

@@ -2,9 +2,10 @@
 
 import sys
 
-# Files in the user's folder must not replace modules.
+# Files in the user's folder must not shadow modules.
 sys.path = [folder for folder in sys.path if folder]
 
+# ruff: noqa: E402
 import contextlib
 import json
 import logging
@@ -28,38 +29,59 @@ def run_shard(shard, order, program):
     from distributed import get_worker
 
     worker = get_worker()
-    places = [os.environ.get("ISRLAB", ""), program, os.path.join(sysconfig.get_path("scripts"), "isrlab"), "isrlab"]
-    program = next(filter(None, map(shutil.which, places)), None)
+    candidates = [
+        os.environ.get("ISRLAB", ""),
+        program,
+        os.path.join(sysconfig.get_path("scripts"), "isrlab"),
+        "isrlab",
+    ]
+    program = next(filter(None, map(shutil.which, candidates)), None)
     if program is None:
         time.sleep(PAUSE_AFTER_FAILURE_S)
-        return 3, worker.address, "isrlab is not installed; install it there, or set ISRLAB to its path"
+        return (
+            3,
+            worker.address,
+            "isrlab is not installed; install it there, or set ISRLAB to its path",
+        )
     task = worker.state.tasks[worker.get_current_task()]
     with tempfile.TemporaryDirectory(dir=worker.local_directory) as folder:
         Path(folder, "order.json").write_text(json.dumps({**order, "shards": [shard]}))
         code, error = run_until_cancelled([program, "worker", "--until-eof", folder], task)
         if code != 0:
             time.sleep(PAUSE_AFTER_FAILURE_S)
-            return code, worker.address, error.strip().removeprefix("error: ") or f"isrlab ended with status {code}"
+            return (
+                code,
+                worker.address,
+                error.strip().removeprefix("error: ") or f"isrlab ended with status {code}",
+            )
         files = [file for file in Path(folder).rglob("*") if file.suffix in (".jsonl", ".parquet")]
-        return 0, worker.address, {file.relative_to(folder).parts: zlib.compress(file.read_bytes(), 1) for file in files}
+        return (
+            0,
+            worker.address,
+            {file.relative_to(folder).parts: zlib.compress(file.read_bytes(), 1) for file in files},
+        )
 
 
 def run_until_cancelled(command, task):
     # The pipe closes if this worker dies, and that ends the process.
     read, write = os.pipe()
-    with open(read), open(write, "w"), subprocess.Popen(command, stdin=read, stderr=subprocess.PIPE) as process:
+    with (
+        open(read),
+        open(write, "w"),
+        subprocess.Popen(command, stdin=read, stderr=subprocess.PIPE) as process,
+    ):
         while True:
             try:
                 error = process.communicate(timeout=0.2)[1]
                 return process.returncode, error.decode(errors="replace")
             except subprocess.TimeoutExpired:
-                # Dask does not stop a task that has begun.
+                # Dask does not stop a task that has started.
                 if task.state == "cancelled":
                     process.kill()
 
 
 def save(folder, files):
-    # The journal comes last: only then does the shard count as done.
+    # Write the journal last, because it marks the shard as done.
     for parts in sorted(files, key=len, reverse=True):
         path = folder.joinpath(*parts)
         if not path.resolve().is_relative_to(folder.resolve()):
@@ -79,8 +101,17 @@ def run_round(client, folder, program):
     running, attempts, suspects = as_completed(), {}, set()
 
     def submit(index, failures=0, others=()):
-        where = {"workers": others, "allow_other_workers": True} if others else {}
-        future = client.submit(run_shard, shards[index], order, program, pure=False, priority=-index, retries=2, **where)
+        placement = {"workers": others, "allow_other_workers": True} if others else {}
+        future = client.submit(
+            run_shard,
+            shards[index],
+            order,
+            program,
+            pure=False,
+            priority=-index,
+            retries=2,
+            **placement,
+        )
         attempts[future.key] = index, failures
         running.add(future)
 
@@ -93,16 +124,18 @@ def run_round(client, folder, program):
         if code == 0:
             suspects.discard(worker)
             save(folder, result)
-            say(count=shards[index]["end"] - shards[index]["start"])
+            emit(count=shards[index]["end"] - shards[index]["start"])
         elif code == 2:
-            return say(refused=f"{result} (worker {worker})")
+            return emit(refused=f"{result} (worker {worker})")
         else:
             others = list(set(client.nthreads()) - suspects - {worker})
             # Dask also gives shards to idle suspects. That must not use up the attempts of a shard.
             if worker not in suspects or not others:
                 failures += 1
                 if failures == ATTEMPTS:
-                    return say(failed=f"a shard failed {ATTEMPTS} times, the last time on {worker}: {result}")
+                    return emit(
+                        failed=f"a shard failed {ATTEMPTS} times, the last time on {worker}: {result}"
+                    )
                 print(f"note: a shard failed on {worker} and runs again: {result}", file=sys.stderr)
             suspects.add(worker)
             submit(index, failures, others)
@@ -113,8 +146,17 @@ def connect(stack, scheduler, tasks):
     from distributed import Client, LocalCluster
 
     if scheduler is None:
-        private = {"host": "127.0.0.1", "dashboard_address": "127.0.0.1:0", "scheduler_kwargs": {"dashboard": False}}
-        cluster = LocalCluster(n_workers=tasks or CPU_COUNT, threads_per_worker=1, silence_logs=logging.CRITICAL, **private)
+        local_only = {
+            "host": "127.0.0.1",
+            "dashboard_address": "127.0.0.1:0",
+            "scheduler_kwargs": {"dashboard": False},
+        }
+        cluster = LocalCluster(
+            n_workers=tasks or CPU_COUNT,
+            threads_per_worker=1,
+            silence_logs=logging.CRITICAL,
+            **local_only,
+        )
         scheduler = stack.enter_context(cluster)
     return stack.enter_context(Client(scheduler))
 
@@ -124,18 +166,25 @@ def main(scheduler, tasks, program):
         try:
             client = connect(stack, scheduler, tasks)
         except ImportError:
-            say(refused=f'--on dask: {sys.executable} has no Dask; run pip install "dask[distributed]", or set ISRLAB_PYTHON')
+            emit(
+                refused=f'--on dask: {sys.executable} has no Dask; run pip install "dask[distributed]", or set ISRLAB_PYTHON'
+            )
             return
         except Exception as error:
-            say(refused=f"--on dask: cannot use {scheduler or 'a local cluster'}: {error}")
+            emit(refused=f"--on dask: cannot use {scheduler or 'a local cluster'}: {error}")
             return
         threads = sum(client.nthreads().values())
         if threads == 0:
-            print("note: the Dask scheduler has no workers yet; the sweep waits for them", file=sys.stderr)
-        say(count=tasks or threads)
+            print(
+                "note: the Dask scheduler has no workers yet; the sweep waits for them",
+                file=sys.stderr,
+            )
+        emit(count=tasks or threads)
         # The only line of input names the round. At the end of the input the client closes, which cancels its tasks.
         for line in sys.stdin.buffer:
-            threading.Thread(target=try_round, args=[client, Path(json.loads(line)), program], daemon=True).start()
+            threading.Thread(
+                target=try_round, args=[client, Path(json.loads(line)), program], daemon=True
+            ).start()
         logging.disable()
 
 
@@ -143,10 +192,10 @@ def try_round(client, folder, program):
     try:
         run_round(client, folder, program)
     except BaseException as error:
-        say(failed=f"--on dask: {type(error).__name__}: {error}")
+        emit(failed=f"--on dask: {type(error).__name__}: {error}")
 
 
-def say(**message):
+def emit(**message):
     with contextlib.suppress(BrokenPipeError):
         os.write(1, json.dumps(message).encode() + b"\n")
 
