@@ -1,14 +1,15 @@
-//! Kafka's replication protocol as pure state machines, and the simulator that drives them.
+//! A deterministic simulator of a Kafka cluster.
 //!
-//! - [`protocol`] holds the protocol: no clock, no randomness, no input or output. Time comes in
-//!   as an argument, so that a simulator, a model checker, a property test and a recorded
-//!   sequence can all drive the same code.
-//! - [`engine`] is a discrete-event engine that knows nothing of Kafka.
-//! - [`cluster`] is the cluster that the engine drives: producers, brokers, links and faults.
-//! - [`history`] judges a run from its events: which records survive, and how long clients waited.
-//! - [`properties`] names what must hold, and has the checks that the simulator and the models both call.
+//! [`Simulation`] is the entry point. It takes a [`cluster::ClusterSpec`] and a seed, reports
+//! events to a [`cluster::Observer`], and returns a [`cluster::RunSummary`]. The same specification
+//! and seed give the same run on every machine.
 //!
-//! [`Simulation`] is the entry point: it runs a cluster and checks its history.
+//! - [`engine`] is a discrete-event engine that knows nothing about Kafka.
+//! - [`cluster`] connects the nodes with a simulated network, injects faults and measures.
+//! - [`history`] checks a run from its events: which records survive, and how long clients waited.
+//! - [`protocol`] and [`properties`] are re-exports of the crate that holds Kafka's rules.
+//!
+//! This crate reads and writes no files, and does not know which Kafka version has which rule.
 
 pub mod cluster;
 pub mod engine;

@@ -12,17 +12,12 @@ pub struct Simulation {
 }
 
 /// isrlab contradicted itself, so the results of the run cannot be trusted.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
+#[error("this is a bug in isrlab: {violation}")]
 pub struct SelfCheckFailure {
-    /// The first one.
+    /// The first self-check that failed.
     pub violation: Violation,
     pub summary: RunSummary,
-}
-
-impl std::fmt::Display for SelfCheckFailure {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "this is a bug in isrlab: {}", self.violation)
-    }
 }
 
 impl Simulation {
@@ -32,15 +27,16 @@ impl Simulation {
     /// If the specification is not valid. Everything that the scenario loader accepts is valid.
     pub fn new(spec: &ClusterSpec, seed: u64) -> Result<Self, SpecError> {
         let mut cluster = Cluster::new(spec, seed)?;
-        let mut checker = HistoryChecker::new(cluster.promises());
+        let mut checker = HistoryChecker::new(cluster.checker_config());
         cluster.emit_initial_state(&mut checker);
         Ok(Simulation { cluster, checker })
     }
 
     /// Runs to the end of the duration, including the events at that time.
     ///
-    /// `keep_going` is called regularly with the virtual time; `false` interrupts the run. A violated guarantee of
-    /// Kafka does not: it is in [`RunSummary::history`].
+    /// `keep_going` is called regularly with the virtual time; `false` interrupts the run. A
+    /// violated guarantee of Kafka does not stop the run. It is reported in
+    /// [`RunSummary::history`].
     ///
     /// # Errors
     /// If a self-check of isrlab failed.

@@ -1,38 +1,29 @@
-//! When the next request of a producer arises.
+//! Generates the times at which an application passes records to its producer.
 
 use crate::cluster::sampler::Sampler;
 use crate::cluster::spec::{Arrivals, RecordedArrival};
 use crate::engine::{Distribution, SimDuration, SimTime, Streams};
 
-/// An arrival process under way. The usual one is kept small: with thousands of producers, each
-/// cache line of them counts.
+/// The state of [`Arrivals`]. Large variants are boxed, because thousands of producers compete for
+/// the cache.
 #[derive(Clone, Debug)]
-pub(crate) enum ArrivalProcess {
-    Constant { next: SimTime, interval: SimDuration, until: SimTime },
+enum Process {
+    Constant { next: SimTime, interval: SimDuration },
     Poisson(Box<Poisson>),
-    Other(Box<OtherProcess>),
+    Paused(Box<Paused>),
+    OnOff(Box<OnOff>),
+    Ramp(Box<Ramp>),
+    Recorded(Box<std::vec::IntoIter<RecordedArrival>>),
 }
 
-/// A Poisson process under way.
 #[derive(Clone, Debug)]
-pub(crate) struct Poisson {
+struct Poisson {
     last: SimTime,
-    until: SimTime,
     gaps: Sampler,
 }
 
-/// An arrival process of another kind.
 #[derive(Clone, Debug)]
-pub(crate) enum OtherProcess {
-    Paused(Box<Paused>),
-    OnOff(OnOff),
-    Ramp(Ramp),
-    Recorded { arrivals: Vec<RecordedArrival>, next: usize },
-}
-
-/// A Poisson process with pauses under way.
-#[derive(Clone, Debug)]
-pub(crate) struct Paused {
+struct Paused {
     poisson: Poisson,
     every: Sampler,
     length: Sampler,
@@ -41,121 +32,97 @@ pub(crate) struct Paused {
     to: SimTime,
 }
 
-/// Bursts under way.
 #[derive(Clone, Debug)]
-pub(crate) struct OnOff {
+struct OnOff {
     on: SimDuration,
     cycle: SimDuration,
     first: SimDuration,
     interval: SimDuration,
-    until: SimTime,
     cycle_start: SimTime,
+    /// The time of the next arrival within its cycle.
     within: SimDuration,
 }
 
-/// A ramp under way: arrival k comes when the rate's integral over time reaches k.
+/// Arrival k happens when the integral of the rate over time reaches k.
 #[derive(Clone, Debug)]
-pub(crate) struct Ramp {
+struct Ramp {
     start: SimTime,
     over_s: f64,
     from_per_s: f64,
     to_per_s: f64,
-    until: SimTime,
     count: u64,
 }
 
-/// A request that arises.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Arrival {
-    pub(crate) at: SimTime,
-    /// Records in it, when not as the producer says.
-    pub(crate) records: Option<u32>,
+/// Yields the arrivals of one producer in order of time.
+#[derive(Clone, Debug)]
+pub(crate) struct ArrivalSchedule {
+    process: Process,
+    until: SimTime,
 }
 
-impl ArrivalProcess {
+impl ArrivalSchedule {
     pub(crate) fn new(arrivals: &Arrivals, streams: &Streams, producer: &str) -> Self {
-        let end = |until: &Option<SimTime>| until.unwrap_or(SimTime::MAX);
-        let draws = |mean: &SimDuration, purpose| {
-            Sampler::new(Distribution::Exponential { mean: *mean }, streams, producer, purpose)
-        };
-        let other = match arrivals {
+        let exponential =
+            |mean, purpose| Sampler::new(Distribution::Exponential { mean }, streams, producer, purpose);
+        let poisson = |last, mean| Poisson { last, gaps: exponential(mean, "arrivals") };
+        let (process, until) = match *arrivals {
             Arrivals::Constant { first, interval, until } => {
-                return ArrivalProcess::Constant { next: *first, interval: *interval, until: end(until) };
+                (Process::Constant { next: first, interval }, until)
             }
             Arrivals::Poisson { start, mean, until } => {
-                let poisson = Poisson { last: *start, until: end(until), gaps: draws(mean, "arrivals") };
-                return ArrivalProcess::Poisson(Box::new(poisson));
+                (Process::Poisson(Box::new(poisson(start, mean))), until)
             }
             Arrivals::Paused { start, mean, pause_every, pause_mean, until } => {
-                OtherProcess::Paused(Box::new(Paused {
-                    poisson: Poisson { last: *start, until: end(until), gaps: draws(mean, "arrivals") },
-                    every: draws(pause_every, "time to the next pause"),
-                    length: draws(pause_mean, "length of a pause"),
-                    from: *start,
-                    to: *start,
-                }))
+                let paused = Paused {
+                    poisson: poisson(start, mean),
+                    every: exponential(pause_every, "time to the next pause"),
+                    length: exponential(pause_mean, "length of a pause"),
+                    from: start,
+                    to: start,
+                };
+                (Process::Paused(Box::new(paused)), until)
             }
-            Arrivals::OnOff { on, off, first, interval, until } => OtherProcess::OnOff(OnOff {
-                on: *on,
-                cycle: *on + *off,
-                first: *first,
-                interval: *interval,
-                until: end(until),
-                cycle_start: SimTime::ZERO,
-                within: *first,
-            }),
-            Arrivals::Ramp { start, over, from_per_s, to_per_s, until } => OtherProcess::Ramp(Ramp {
-                start: *start,
-                over_s: over.as_nanos() as f64 / 1e9,
-                from_per_s: *from_per_s,
-                to_per_s: *to_per_s,
-                until: end(until),
-                count: 0,
-            }),
-            Arrivals::Recorded { arrivals } => OtherProcess::Recorded { arrivals: arrivals.clone(), next: 0 },
+            Arrivals::OnOff { on, off, first, interval, until } => {
+                let bursts =
+                    OnOff { on, cycle: on + off, first, interval, cycle_start: SimTime::ZERO, within: first };
+                (Process::OnOff(Box::new(bursts)), until)
+            }
+            Arrivals::Ramp { start, over, from_per_s, to_per_s, until } => {
+                let ramp = Ramp { start, over_s: over.as_nanos() as f64 / 1e9, from_per_s, to_per_s, count: 0 };
+                (Process::Ramp(Box::new(ramp)), until)
+            }
+            Arrivals::Recorded { ref arrivals } => {
+                (Process::Recorded(Box::new(arrivals.clone().into_iter())), None)
+            }
         };
-        ArrivalProcess::Other(Box::new(other))
+        ArrivalSchedule { process, until: until.unwrap_or(SimTime::MAX) }
     }
 
-    /// The next arrival, if there is one.
     #[inline]
-    pub(crate) fn next(&mut self) -> Option<Arrival> {
-        match self {
-            ArrivalProcess::Constant { next, interval, until } => {
-                let at = *next;
-                *next = at + *interval;
-                (at < *until).then_some(Arrival { at, records: None })
-            }
-            ArrivalProcess::Poisson(poisson) => {
-                poisson.last += poisson.gaps.sample();
-                (poisson.last < poisson.until).then_some(Arrival { at: poisson.last, records: None })
-            }
-            ArrivalProcess::Other(other) => other.next(),
-        }
+    pub(crate) fn next(&mut self) -> Option<RecordedArrival> {
+        let at = match &mut self.process {
+            Process::Constant { next, interval } => std::mem::replace(next, *next + *interval),
+            Process::Poisson(poisson) => poisson.next(),
+            Process::Paused(paused) => paused.next(),
+            Process::OnOff(bursts) => bursts.next(),
+            Process::Ramp(ramp) => ramp.next(),
+            Process::Recorded(arrivals) => return arrivals.next(),
+        };
+        (at < self.until).then_some(RecordedArrival { at, records: None })
     }
 }
 
-impl OtherProcess {
-    #[inline(never)]
-    fn next(&mut self) -> Option<Arrival> {
-        let (at, until) = match self {
-            OtherProcess::Paused(paused) => (paused.next(), paused.poisson.until),
-            OtherProcess::OnOff(bursts) => (bursts.next(), bursts.until),
-            OtherProcess::Ramp(ramp) => (ramp.next(), ramp.until),
-            OtherProcess::Recorded { arrivals, next } => {
-                let arrival = *arrivals.get(*next)?;
-                *next += 1;
-                return Some(Arrival { at: arrival.at, records: arrival.records });
-            }
-        };
-        (at < until).then_some(Arrival { at, records: None })
+impl Poisson {
+    #[inline]
+    fn next(&mut self) -> SimTime {
+        self.last += self.gaps.sample();
+        self.last
     }
 }
 
 impl Paused {
     fn next(&mut self) -> SimTime {
-        self.poisson.last += self.poisson.gaps.sample();
-        let at = self.poisson.last;
+        let at = self.poisson.next();
         while self.to <= at {
             self.from = self.to + self.every.sample();
             self.to = self.from + self.length.sample();
@@ -198,12 +165,12 @@ mod tests {
     use super::*;
 
     fn millis(arrivals: &Arrivals, count: usize) -> Vec<u64> {
-        let mut process = ArrivalProcess::new(arrivals, &Streams::new(7), "producer");
+        let mut process = ArrivalSchedule::new(arrivals, &Streams::new(7), "producer");
         std::iter::from_fn(|| process.next()).take(count).map(|arrival| arrival.at.as_millis()).collect()
     }
 
     #[test]
-    fn constant_counts_from_its_first_and_stops() {
+    fn constant_arrivals_start_at_first_and_stop_before_until() {
         let arrivals = Arrivals::Constant {
             first: SimTime::from_millis(5),
             interval: SimDuration::from_millis(10),
@@ -213,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn bursts_start_anew_in_each_cycle() {
+    fn bursts_restart_in_each_cycle() {
         let arrivals = Arrivals::OnOff {
             on: SimDuration::from_millis(25),
             off: SimDuration::from_millis(10),
@@ -225,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ramp_doubles_its_rate_and_keeps_it() {
+    fn a_ramp_raises_its_rate_and_keeps_it() {
         let arrivals = Arrivals::Ramp {
             start: SimTime::from_secs(1),
             over: SimDuration::from_secs(10),
@@ -262,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn poisson_has_its_mean_and_recorded_its_times() {
+    fn poisson_arrivals_have_their_mean_and_recorded_ones_their_times() {
         let mean = SimDuration::from_millis(10);
         let poisson = Arrivals::Poisson { start: SimTime::ZERO, mean, until: None };
         let last = *millis(&poisson, 10_000).last().unwrap();

@@ -1,4 +1,4 @@
-//! Clocks that are not quite right.
+//! Skewed clocks, and the units in which producers write timestamps.
 
 use crate::engine::SimTime;
 use crate::protocol::TimeMs;
@@ -6,54 +6,47 @@ use crate::protocol::node::CLOCK_AT_START_MS;
 use crate::protocol::timestamp::NO_TIMESTAMP;
 use std::str::FromStr;
 
-/// How a clock differs from the true one. It never steps back.
+/// The offset and drift of a clock. The clock never runs backwards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
 pub struct ClockSpec {
-    /// What it shows beyond the true time at the start of the run, nanoseconds; negative: it is
-    /// slow.
+    /// Nanoseconds by which it is ahead at the start of the run; negative if it is behind.
     pub offset_ns: i64,
-    /// What it gains, millionths of the time that goes by; above −1,000,000, at which it would
-    /// stand still.
+    /// Drift in parts per million, from [`Self::DRIFT_PPM_MIN`] to [`Self::DRIFT_PPM_MAX`].
     pub drift_ppm: i64,
 }
 
 impl ClockSpec {
-    /// The slowest drift that is still a clock.
+    /// The lowest drift at which the clock still advances.
     pub const DRIFT_PPM_MIN: i64 = -999_999;
-    /// The fastest: twice the true speed. Even so, no reading of a run overflows.
+    /// Twice the true speed. Readings do not overflow up to this drift.
     pub const DRIFT_PPM_MAX: i64 = 1_000_000;
 
-    /// What it reads at `now`: nanoseconds since the epoch of all clocks here.
+    /// Reads the clock at `now`, in nanoseconds since the Unix epoch.
     pub fn read_ns(self, now: SimTime) -> i128 {
         let elapsed = i128::from(now.as_nanos());
         let gained = (elapsed * i128::from(self.drift_ppm)).div_euclid(1_000_000);
         i128::from(CLOCK_AT_START_MS) * 1_000_000 + i128::from(self.offset_ns) + elapsed + gained
     }
 
-    /// The same in whole milliseconds, as brokers read it.
+    /// Reads the clock in whole milliseconds, as brokers do.
     pub fn read_ms(self, now: SimTime) -> TimeMs {
         clamped(self.read_ns(now).div_euclid(1_000_000))
     }
 }
 
-/// In which unit a producer writes times, where milliseconds are meant.
+/// The unit in which a producer writes timestamps. Kafka expects milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
 pub enum TimestampUnit {
-    /// It writes none: −1.
+    /// The producer writes no timestamp (−1).
     None,
-    /// Seconds.
     Seconds,
-    /// Milliseconds: as it should.
     #[default]
     Milliseconds,
-    /// Microseconds.
     Microseconds,
-    /// Nanoseconds.
     Nanoseconds,
 }
 
 impl TimestampUnit {
-    /// All of them.
     pub const ALL: [TimestampUnit; 5] = [
         TimestampUnit::None,
         TimestampUnit::Seconds,
@@ -73,8 +66,7 @@ impl TimestampUnit {
         }
     }
 
-    /// The timestamp that is written for a reading in nanoseconds; at the ends of 64 bits it
-    /// stays there.
+    /// Converts a clock reading in nanoseconds to this unit. The result saturates.
     pub fn timestamp(self, reading_ns: i128) -> TimeMs {
         let unit_ns = match self {
             TimestampUnit::None => return NO_TIMESTAMP,
@@ -107,14 +99,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clocks_are_off_and_gain() {
+    fn clocks_have_an_offset_and_drift() {
         let clock = |offset_ns, drift_ppm| ClockSpec { offset_ns, drift_ppm };
         let read = |clock: ClockSpec, s| clock.read_ms(SimTime::from_secs(s)) - CLOCK_AT_START_MS;
         assert_eq!(read(clock(0, 0), 7), 7_000);
         assert_eq!(read(clock(-2_500_000_000, 0), 7), 4_500);
         assert_eq!(read(clock(0, 200), 10), 10_002);
         assert_eq!(read(clock(0, -200), 10), 9_998);
-        // A half of a millisecond slow: it still shows the one before.
+        // Readings round down.
         assert_eq!(read(clock(-500_000, 0), 1), 999);
         let slowest = clock(0, ClockSpec::DRIFT_PPM_MIN);
         assert!(slowest.read_ns(SimTime::MAX) > slowest.read_ns(SimTime::ZERO));
@@ -122,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn units_come_back_by_name_and_scale() {
+    fn units_parse_by_name_and_scale_readings() {
         for unit in TimestampUnit::ALL {
             assert_eq!(unit.name().parse(), Ok(unit));
         }

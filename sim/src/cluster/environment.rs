@@ -1,8 +1,8 @@
-//! What lies between the nodes, and how their [`Effects`] act on it.
+//! Everything outside the nodes, and how their [`Effects`] change it.
 
 use super::event::{Event, NodeId};
 use super::machine::Machine;
-use super::monitor::Monitor;
+use super::monitor::{Monitor, Reporter};
 use super::network::{Envelope, Network, Peer};
 use super::observer::Observer;
 use super::timestamps::Timestamps;
@@ -16,7 +16,7 @@ use crate::protocol::node::{
 use crate::protocol::{Offset, ProduceError};
 use std::collections::VecDeque;
 
-/// It holds no node.
+/// The event queue, the network, the machines and the monitor.
 #[derive(Clone)]
 pub(super) struct Environment {
     pub scheduler: Scheduler<Event>,
@@ -24,8 +24,9 @@ pub(super) struct Environment {
     /// By broker.
     pub machines: Vec<Machine>,
     pub monitor: Monitor,
+    /// Decides the races between threads.
     pub races: Stream,
-    /// Only if a topic has a policy for them.
+    /// `None` unless a topic has a timestamp policy.
     pub timestamps: Option<Box<Timestamps>>,
     /// Messages that are delivered as soon as the current handler returns.
     pub notifications: VecDeque<Envelope>,
@@ -34,7 +35,7 @@ pub(super) struct Environment {
 impl Environment {
     pub fn send(&mut self, envelope: Envelope, at: SimTime, observer: &mut dyn Observer) {
         let arrives = self.network.arrival(&envelope, at);
-        self.monitor.on_sent(&envelope, &self.network, [at, arrives], observer);
+        self.monitor.on_sent(&envelope, &self.network, at, arrives, observer);
         self.scheduler.schedule(arrives, Event::Deliver(self.network.store(envelope)));
     }
 
@@ -42,12 +43,13 @@ impl Environment {
         self.notifications.push_back(Envelope { connection, is_request: true, message });
     }
 
-    /// Ends the connection of a fetcher. Both ends learn of it.
-    pub fn reset(&mut self, connection: ConnectionId, tells_client: bool, observer: &mut dyn Observer) {
+    /// Closes the connection of a fetcher. The leader is notified immediately, and the follower
+    /// over the network if `notifies_client`.
+    pub fn reset(&mut self, connection: ConnectionId, notifies_client: bool, observer: &mut dyn Observer) {
         let Some(generation) = self.network.reset(connection) else { return };
         let message = Message { generation, body: Body::Closed };
         self.notify(connection, message.clone());
-        if tells_client {
+        if notifies_client {
             self.send(Envelope { connection, is_request: false, message }, self.scheduler.now(), observer);
         }
     }
@@ -60,8 +62,8 @@ impl Environment {
             }
             _ => None,
         });
-        for (connection, tells_client) in fetchers.collect::<Vec<_>>() {
-            self.reset(connection, tells_client, observer);
+        for (connection, notifies_client) in fetchers.collect::<Vec<_>>() {
+            self.reset(connection, notifies_client, observer);
         }
         for event in self.machines[broker].stop() {
             self.scheduler.schedule(self.scheduler.now(), event);
@@ -124,7 +126,7 @@ impl Effects for NodeEffects<'_> {
     fn emit(&mut self, event: node::Event<'_>) {
         let (now, Environment { monitor, timestamps, network, .. }) = (self.now(), &mut *self.environment);
         let broker = if let NodeId::Broker(broker) = self.node { broker } else { BrokerId(0) };
-        monitor.on_event(event, (broker, now), (self.config, network), self.observer);
+        monitor.on_event(event, broker, network, &mut Reporter { config: self.config, now, observer: self.observer });
         match (event, timestamps) {
             (node::Event::Process(broker, BrokerChangeKind::Stopped), _) => {
                 self.environment.on_stopped(broker, self.observer)
@@ -194,10 +196,8 @@ impl Effects for NodeEffects<'_> {
     }
 
     fn check_timestamps(&mut self, batch: &ProduceBatch, base: Offset) -> Result<(), ProduceError> {
-        let (at, Environment { timestamps, monitor, .. }) =
-            ((self.broker(), self.now()), &mut *self.environment);
-        timestamps
-            .as_mut()
-            .map_or(Ok(()), |own| own.check(batch, base, at, &mut monitor.stats, self.observer))
+        let (broker, now) = (self.broker(), self.now());
+        let Environment { timestamps: Some(timestamps), monitor, .. } = self.environment else { return Ok(()) };
+        timestamps.check(batch, base, broker, now, &mut monitor.stats, self.observer)
     }
 }

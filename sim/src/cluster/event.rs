@@ -32,7 +32,7 @@ pub(crate) enum NodeId {
 
 macro_rules! event_kinds {
     ($($variant:ident $name:literal,)*) => {
-        /// Events as traces and statistics tell them apart.
+        /// The kind of an event, for traces and statistics.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub(crate) enum EventKind {
             $($variant,)*
@@ -45,16 +45,16 @@ macro_rules! event_kinds {
 }
 
 event_kinds! {
-    RequestArises "request-arises",
+    Arrival "request-arises",
     ProduceArrives "produce-arrives",
     ProduceServed "produce-served",
-    ProduceAnswered "produce-answered",
+    ProduceResponseArrives "produce-answered",
     RequestTimeoutCheck "request-timeout-check",
     FetcherStarts "fetcher-starts",
     FetchArrives "fetch-arrives",
     FetchServed "fetch-served",
     FetchWaitCheck "fetch-wait-check",
-    FetchAnswered "fetch-answered",
+    FetchResponseArrives "fetch-answered",
     IsrCheck "isr-check",
     FaultStarts "fault-starts",
     FaultEnds "fault-ends",
@@ -69,12 +69,12 @@ event_kinds! {
     ProducerTimer "producer-timer",
     ConnectionStep "connection-step",
     ConsumerStep "consumer-step",
-    QuestionArrives "question-arrives",
-    QuestionAnswered "question-answered",
+    OffsetRequestArrives "question-arrives",
+    OffsetResponseArrives "question-answered",
 }
 
 impl EventKind {
-    /// Traces show the events of the first kinds. Of the others they only show the effects.
+    /// The number of kinds that traces show. For later kinds they show only the effects.
     pub const TRACED: usize = EventKind::ShareStep as usize + 1;
 }
 
@@ -108,12 +108,12 @@ impl EventKind {
                     (Peer::Controller, _) if envelope.is_request => Self::ControllerReceives,
                     (Peer::Controller, _) => Self::BrokerReceives,
                     (_, Body::Produce(_)) => Self::ProduceArrives,
-                    (_, Body::ProduceResponse(_)) => Self::ProduceAnswered,
+                    (_, Body::ProduceResponse(_)) => Self::ProduceResponseArrives,
                     (Peer::Producer(_), _) => Self::ConnectionStep,
                     (_, Body::Fetch(_)) => Self::FetchArrives,
-                    (_, Body::FetchResponse(_)) => Self::FetchAnswered,
-                    (_, Body::Offsets(_)) => Self::QuestionArrives,
-                    (_, Body::OffsetsResponse(_)) => Self::QuestionAnswered,
+                    (_, Body::FetchResponse(_)) => Self::FetchResponseArrives,
+                    (_, Body::Offsets(_)) => Self::OffsetRequestArrives,
+                    (_, Body::OffsetsResponse(_)) => Self::OffsetResponseArrives,
                     _ => Self::FetcherDisconnected,
                 }
             }
@@ -131,7 +131,7 @@ impl EventKind {
             },
             Event::Timer(_, Timer::Consumer(..)) => Self::ConsumerStep,
             Event::Timer(_, Timer::Controller) => Self::ControllerTasks,
-            Event::Arrival(_) => Self::RequestArises,
+            Event::Arrival(_) => Self::Arrival,
             Event::ProducerTimer(.., client::Timer::Connection) => Self::RequestTimeoutCheck,
             Event::ProducerTimer(..) => Self::ProducerTimer,
             Event::IsrCheck(_) => Self::IsrCheck,

@@ -7,7 +7,7 @@ use crate::engine::{Distribution, SimDuration, SimTime, Streams};
 use crate::protocol::node::Delay;
 use std::collections::VecDeque;
 
-/// From giving up a connection to ZooKeeper until the next one. Fitted: recorded brokers took 1 to 2 s.
+/// The time to reconnect to ZooKeeper. Recorded brokers took 1 to 2 s.
 const ZOOKEEPER_RECONNECT: Distribution =
     Distribution::Uniform { min: SimDuration::from_secs(1), max: SimDuration::from_secs(2) };
 
@@ -15,10 +15,10 @@ const ZOOKEEPER_RECONNECT: Distribution =
 pub(super) struct Machine {
     /// The faults that pause the current process.
     pauses: Vec<u32>,
-    /// What came or became due in a pause, in the order in which it will be handled.
+    /// Events that became due during a pause, in the order in which they will be handled.
     pub deferred: VecDeque<Event>,
     service_time: Sampler,
-    /// What slow disks add to each request.
+    /// The time that slow-disk faults add to each request.
     pub disk_delay: SimDuration,
     /// When each request handler is free.
     handlers: Vec<SimTime>,
@@ -51,7 +51,7 @@ impl Machine {
         self.delays[delay as usize].sample()
     }
 
-    /// Returns the time of the next ISR check, if the one that was due is over.
+    /// If an ISR check is due, advances the timer and returns the time of the next check.
     pub fn advance_check(&mut self, now: SimTime) -> Option<SimTime> {
         (self.next_check <= now).then(|| {
             self.next_check += self.check_period;
@@ -63,7 +63,7 @@ impl Machine {
         !self.pauses.is_empty()
     }
 
-    /// Begins a pause. Returns whether it was running.
+    /// Starts a pause. Returns whether the process was running.
     pub fn pause(&mut self, fault: u32) -> bool {
         self.pauses.push(fault);
         self.pauses.len() == 1
@@ -83,7 +83,8 @@ impl Machine {
         std::mem::take(&mut self.deferred)
     }
 
-    /// A broker that wakes runs its overdue ISR check before it reads what has arrived.
+    /// Keeps an event until the pause ends. A broker runs its overdue ISR check before it reads
+    /// messages.
     pub fn defer(&mut self, event: Event) {
         match event {
             Event::IsrCheck(_) => self.deferred.push_front(event),

@@ -1,15 +1,16 @@
 //! The simulated cluster: producers, brokers, links and faults on the virtual clock.
 //!
-//! [`ClusterSpec`] says what there is; [`Observer`] is told what happens; [`RunSummary`] counts
-//! it.
+//! [`ClusterSpec`] describes a cluster, an [`Observer`] receives its events, and [`RunSummary`]
+//! holds the totals of a run.
 //!
-//! The nodes are in [`crate::protocol::node`]. `Cluster` builds them (`build`), hands each event to one of them
-//! (`world`), and applies faults (`fault`). Their effects act on the `environment`: the `network`, each broker's
-//! `machine`, and the `monitor`, which measures.
+//! The nodes are in [`crate::protocol::node`]. The module `world` builds them, passes each event to
+//! one of them, and applies faults. Their effects act on the `environment`: the `network`, each
+//! broker's `machine`, and the `monitor`, which measures.
 //!
 //! - Brokers' clocks read whole milliseconds, as Kafka's do. Events have nanoseconds.
-//! - A paused broker handles nothing. What came or became due is handled at the end of the pause, in order.
-//! - Timestamps are checked by the leader's own clock, which may be off. The ISR is checked by a true clock.
+//! - A paused broker handles nothing. It handles messages and timers in order when the pause ends.
+//! - The leader checks timestamps by its own clock, which can be skewed. The ISR check uses the
+//!   true time.
 
 mod arrivals;
 pub mod clock;

@@ -1,4 +1,4 @@
-//! Who is told what happens in a run.
+//! Callbacks for the events of a run.
 
 use crate::cluster::trace::TraceEvent;
 use crate::cluster::spec::REPLICAS_MAX;
@@ -10,119 +10,78 @@ use crate::protocol::share::{SharePartition, StateSummary};
 use crate::protocol::timestamp::{SentBatch, StoredBatch, TimestampError, TimestampPolicy};
 use crate::protocol::{Offset, PartitionLeader, ReplicaSet, ReplicaSlot, TimeMs};
 
-/// Is told what happens in a run, as it happens. Every method does nothing unless overridden.
+/// Receives the events of a run in order. Every callback does nothing by default.
 ///
-/// Partitions are numbered through all topics, in the order of the specification; replicas by
-/// their slot in the partition's assignment.
+/// Brokers are identified by `broker.id`, and replicas by their slot in the partition's assignment.
+/// Partitions are numbered across all topics, in the order of the specification.
+#[expect(unused_variables, reason = "the names document the callbacks")]
 pub trait Observer {
     /// The ISR of a partition changed. One change of several members is one call.
-    fn isr_changed(&mut self, change: &IsrChange) {
-        let _ = change;
-    }
+    fn isr_changed(&mut self, change: &IsrChange) {}
 
     /// The controller gave a partition another leader, or none.
-    fn leader_changed(&mut self, change: &LeaderChange) {
-        let _ = change;
-    }
+    fn leader_changed(&mut self, change: &LeaderChange) {}
 
-    /// A broker begins or ceases to act as a partition's leader.
-    fn role_changed(&mut self, belief: &LocalRoleChange) {
-        let _ = belief;
-    }
+    /// A broker started or stopped acting as the leader of a partition.
+    fn role_changed(&mut self, change: &LocalRoleChange) {}
 
-    fn broker_changed(&mut self, change: &BrokerChange) {
-        let _ = change;
-    }
+    fn broker_changed(&mut self, change: &BrokerChange) {}
 
     /// A broker writes its high watermarks to its disk.
-    fn checkpointed(&mut self, broker: i32) {
-        let _ = broker;
-    }
+    fn checkpointed(&mut self, broker: i32) {}
 
-    /// The controller refused the ISR that a leader asked for.
-    fn isr_refused(&mut self, at: SimTime, partition: usize, leader: i32, error: ControllerError) {
-        let _ = (at, partition, leader, error);
-    }
+    /// The controller rejected the ISR that a leader proposed.
+    fn isr_refused(&mut self, at: SimTime, partition: usize, leader: i32, error: ControllerError) {}
 
-    /// A time ends in which a partition could not be written with acks=all.
-    fn unavailable(&mut self, time: &Unavailable) {
-        let _ = time;
-    }
+    /// A period ended in which a partition could not be written with acks=all.
+    fn unavailable(&mut self, period: &Unavailable) {}
 
-    /// A log lost its last records: in a power loss, or because its leader does not have them.
-    fn truncated(&mut self, truncation: &Truncation) {
-        let _ = truncation;
-    }
+    /// A log was truncated, by a fault or to match its leader.
+    fn truncated(&mut self, truncation: &Truncation) {}
 
     /// An event that the history checker consumes. The state at time 0 is not reported.
-    #[inline]
-    fn history(&mut self, at: SimTime, event: &HistoryEvent) {
-        let _ = (at, event);
-    }
+    fn history(&mut self, at: SimTime, event: &HistoryEvent) {}
 
-    /// The leader of a partition took a step.
-    #[inline]
-    fn stepped(&mut self, step: &Step<'_>) {
-        let _ = step;
-    }
+    /// A leader handled an append, a fetch or an ISR check.
+    fn stepped(&mut self, step: &Step<'_>) {}
 
-    /// The state of one partition at a sampling time: as it is before any event of that very
-    /// time. Partitions come in rising order.
-    fn sampled(&mut self, sample: &Sample<'_>) {
-        let _ = sample;
-    }
+    /// Reports one partition at a sampling time, before any event at that time. Partitions come in
+    /// ascending order.
+    fn sampled(&mut self, sample: &Sample<'_>) {}
 
     /// The lag of a mirror by one rule, or of a share group, at a sampling time.
-    fn lag_sampled(&mut self, sample: &LagSample<'_>) {
-        let _ = sample;
-    }
+    fn lag_sampled(&mut self, sample: &LagSample<'_>) {}
 
-    /// An attempt of a producer to send a batch failed; it may try again. `kind` is Kafka's name for
-    /// the error, such as `NOT_LEADER_OR_FOLLOWER`; the batch arose `age_ns` before.
-    fn produce_error(&mut self, at: SimTime, partition: usize, kind: &'static str, age_ns: u64) {
-        let _ = (at, partition, kind, age_ns);
-    }
+    /// An attempt to send a batch failed; the producer may retry. `kind` is Kafka's name for the
+    /// error, such as `NOT_LEADER_OR_FOLLOWER`. `age_ns` is the time since the batch was created.
+    fn produce_error(&mut self, at: SimTime, partition: usize, kind: &'static str, age_ns: u64) {}
 
-    /// A producer gave up a request, `latency_ns` after it arose.
-    fn produce_failed(&mut self, at: SimTime, partition: usize, latency_ns: u64) {
-        let _ = (at, partition, latency_ns);
-    }
+    /// A batch failed permanently, `latency_ns` after it was created.
+    fn produce_failed(&mut self, at: SimTime, partition: usize, latency_ns: u64) {}
 
-    /// The leader has checked the timestamps of a batch on a topic with a policy for them, and
-    /// appended or rejected it.
-    fn timestamps_checked(&mut self, batch: &TimestampCheck<'_>) {
-        let _ = batch;
-    }
+    /// A leader checked the timestamps of a batch, and appended or rejected it. This is called only
+    /// for topics with a timestamp policy.
+    fn timestamps_checked(&mut self, batch: &TimestampCheck<'_>) {}
 
     /// A fault began (`started`) or ended; `fault` is its index in the specification.
-    fn fault(&mut self, at: SimTime, fault: usize, started: bool) {
-        let _ = (at, fault, started);
-    }
+    fn fault(&mut self, at: SimTime, fault: usize, started: bool) {}
 
-    /// An event is next, the `number`th of the run, from 1.
-    #[inline]
-    fn event_started(&mut self, at: SimTime, number: u64) {
-        let _ = (at, number);
-    }
+    /// The scheduler runs its next event. Events are numbered from 1.
+    fn event_started(&mut self, at: SimTime, number: u64) {}
 
-    /// Whether [`Observer::stepped`] also needs the fetches that change no offset. Large clusters run much faster
-    /// without them. The answer must always be the same.
-    #[inline]
+    /// Whether [`Observer::stepped`] also needs the fetches that change no offset. Large clusters
+    /// run much faster without them. The result must not change during a run.
     fn wants_idle_steps(&self) -> bool {
         true
     }
 
-    /// Whether [`Observer::traced`] is to be called. The answer must always be the same.
-    #[inline]
+    /// Whether [`Observer::traced`] is called. The result must not change during a run.
     fn wants_trace(&self) -> bool {
         false
     }
 
-    /// Something happened, finer than all of the above.
-    #[inline]
-    fn traced(&mut self, at: SimTime, happening: &TraceEvent<'_>) {
-        let _ = (at, happening);
-    }
+    /// Receives each entry of the trace, if [`Observer::wants_trace`] is true.
+    fn traced(&mut self, at: SimTime, happening: &TraceEvent<'_>) {}
 }
 
 impl Observer for HistoryChecker {
@@ -162,11 +121,11 @@ impl Observer for Tee<'_> {
     forward! {
         isr_changed(change: &IsrChange);
         leader_changed(change: &LeaderChange);
-        role_changed(belief: &LocalRoleChange);
+        role_changed(change: &LocalRoleChange);
         broker_changed(change: &BrokerChange);
         checkpointed(broker: i32);
         isr_refused(at: SimTime, partition: usize, leader: i32, error: ControllerError);
-        unavailable(time: &Unavailable);
+        unavailable(period: &Unavailable);
         truncated(truncation: &Truncation);
         stepped(step: &Step<'_>);
         sampled(sample: &Sample<'_>);
@@ -180,12 +139,12 @@ impl Observer for Tee<'_> {
     }
 }
 
-/// Another leader of a partition, by decision of the controller.
+/// The controller changed the leader of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaderChange {
     pub at: SimTime,
     pub partition: usize,
-    /// The former leader's broker; none: the partition had no leader.
+    /// The former leader; `None` if the partition had none.
     pub from: Option<i32>,
     pub to: Option<i32>,
     pub leader_epoch: i32,
@@ -195,8 +154,8 @@ pub struct LeaderChange {
     pub by: IsrAuthor,
 }
 
-/// A broker takes itself for a partition's leader, or no longer does. Two brokers may do so at the
-/// same time.
+/// A broker starts or stops acting as the leader of a partition. Two brokers can do so at the same
+/// time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LocalRoleChange {
     pub at: SimTime,
@@ -206,6 +165,7 @@ pub struct LocalRoleChange {
     pub leader_epoch: i32,
 }
 
+/// A step in the lifecycle of a broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BrokerChange {
     pub at: SimTime,
@@ -213,6 +173,7 @@ pub struct BrokerChange {
     pub kind: BrokerChangeKind,
 }
 
+/// A period in which a partition could not be written with acks=all, for one reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Unavailable {
     pub partition: usize,
@@ -224,14 +185,14 @@ pub struct Unavailable {
 /// Why a partition cannot be written with acks=all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Unavailability {
-    /// The controller finds nobody who may lead.
+    /// The controller found no replica that may lead.
     NoLeader,
     /// The leader's process has stopped, or has not finished starting.
     LeaderStopped,
     LeaderPaused,
     /// No producer reaches the leader's broker over the network.
     LeaderCutOff,
-    /// The new leader does not know yet that it leads.
+    /// The new leader has not received its election yet.
     LeaderNotReady,
     /// The leader takes more than a second to handle a produce request.
     LeaderSlow,
@@ -256,6 +217,7 @@ impl std::fmt::Display for Unavailability {
     }
 }
 
+/// A log lost its last records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Truncation {
     pub at: SimTime,
@@ -267,47 +229,44 @@ pub struct Truncation {
     pub to: Offset,
 }
 
-/// A lag at a sampling time.
+/// The lag of a mirror or share group at a sampling time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LagSample<'a> {
-    /// The sampling time.
     pub at: SimTime,
-    /// Which partition: a mirror's source, or the share group's.
+    /// The partition that the mirror or share group reads.
     pub partition: usize,
     /// The mirror's or group's name.
     pub actor: &'a str,
-    /// The rule's name.
     pub rule: &'a str,
-    /// What it reports; none: unknown.
+    /// The reported lag in records; `None` if it is unknown.
     pub reported: Option<i64>,
-    /// The true number of records.
+    /// The true lag in records.
     pub truth: i64,
-    /// Milliseconds since the end offset that it goes by was read at the partition.
+    /// The age of the end offset that the rule uses, in milliseconds.
     pub end_age_ms: Option<i64>,
-    /// Milliseconds since the other constituent was read: a mirror's LRO, a share group's summary.
+    /// The age of the mirror's LRO or of the share group's state summary, in milliseconds.
     pub progress_age_ms: Option<i64>,
-    /// What the lag is made of.
     pub parts: LagParts<'a>,
 }
 
-/// What a lag is made of, and what else can be seen of its actor.
+/// The inputs of a lag calculation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LagParts<'a> {
-    /// Of one rule of a mirror.
+    /// One lag rule of a mirror.
     Mirror {
-        /// The end offset that the rule goes by (`last-polled`: the last polled offset).
+        /// The end offset that the rule uses. For `last-polled` it is the last polled offset.
         leo: Option<Offset>,
         /// The last replicated offset.
         lro: Option<Offset>,
-        /// Of the records that were in the source when that end offset was read, those that are
-        /// still to be replicated; none: it was not read of the topic that is there now.
+        /// The number of unreplicated records below that end offset. `None` if the offset was read
+        /// before the topic was recreated.
         truth_at_read: Option<i64>,
     },
-    /// Of a share group.
+    /// A share group.
     Share {
         /// The share partition on its leader.
         leader: &'a SharePartition,
-        /// What the share coordinator has.
+        /// The state that the share coordinator has persisted.
         persisted: StateSummary,
     },
 }
@@ -317,13 +276,11 @@ pub enum LagParts<'a> {
 pub struct NoObserver;
 
 impl Observer for NoObserver {
-    #[inline]
     fn wants_idle_steps(&self) -> bool {
         false
     }
 }
 
-/// Which way an ISR changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum IsrChangeKind {
     /// Members were removed.
@@ -349,9 +306,9 @@ pub enum IsrCause {
     LagTime,
     /// The check found it more than `replica.lag.max.messages` behind (`max-messages`).
     LagMessages,
-    /// Its fetch met the join test.
+    /// Its fetch met the condition to join.
     Fetch,
-    /// The controller decided it alone.
+    /// The controller made the change without a request from the leader.
     Controller,
 }
 
@@ -370,29 +327,22 @@ impl IsrCause {
 /// One replica that left or joined in an ISR change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IsrChangeReplica {
-    /// Its slot in the assignment.
     pub slot: usize,
-    /// Its broker.
     pub broker: i32,
-    /// Why.
     pub cause: IsrCause,
-    /// Its log end offset as the leader knows it; −1: unknown.
+    /// Its log end offset in the leader's state; −1 if unknown.
     pub known_leo: Offset,
-    /// Milliseconds since it was last caught up as the leader knows (for `max-messages`: since
-    /// its last fetch); none: never under this leader.
+    /// Milliseconds since it was last caught up (with `max-messages`: since its last fetch). `None`
+    /// if it never was under this leader.
     pub since_caught_up_ms: Option<i64>,
 }
 
 /// One ISR change of one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IsrChange {
-    /// When.
     pub at: SimTime,
-    /// Which partition.
     pub partition: usize,
-    /// Which way.
     pub kind: IsrChangeKind,
-    /// Who left or joined.
     pub replicas: Vec<IsrChangeReplica>,
     /// The ISR before, as slots.
     pub old_isr: ReplicaSet,
@@ -405,37 +355,31 @@ pub struct IsrChange {
     pub by: IsrAuthor,
 }
 
-/// What a leader did in one step.
+/// The input that a leader handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StepKind {
-    /// It appended so many records.
+    /// It appended records.
     Appended {
-        /// How many.
         records: Offset,
     },
-    /// It took a fetch into its state.
+    /// It updated its state of a follower from a fetch.
     Fetched {
-        /// The follower's slot.
         slot: ReplicaSlot,
-        /// The fetch offset.
         offset: Offset,
         /// Records that the first read found.
         records: Offset,
     },
-    /// It looked for followers that are out of sync.
+    /// It ran the ISR check.
     Checked,
 }
 
 /// One step of a partition's leader.
 #[derive(Clone, Copy, Debug)]
 pub struct Step<'a> {
-    /// When.
     pub at: SimTime,
-    /// What the broker's clock read.
+    /// The broker's clock, in milliseconds since the Unix epoch.
     pub clock_ms: TimeMs,
-    /// Which partition.
     pub partition: usize,
-    /// What it did.
     pub kind: StepKind,
     /// The leader after the step.
     pub leader: &'a PartitionLeader<REPLICAS_MAX>,
@@ -444,17 +388,13 @@ pub struct Step<'a> {
 /// One partition at a sampling time.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Sample<'a> {
-    /// The sampling time.
     pub at: SimTime,
-    /// Which partition.
     pub partition: usize,
-    /// The leader's broker.
     pub leader: i32,
     /// The leader's log end offset.
     pub leo: Offset,
     /// The leader's high watermark.
     pub high_watermark: Offset,
-    /// Number of ISR members.
     pub isr_size: usize,
     /// Each replica in the order of the assignment, the leader included.
     pub replicas: &'a [ReplicaSample],
@@ -463,20 +403,18 @@ pub struct Sample<'a> {
 /// One replica at a sampling time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplicaSample {
-    /// Its broker.
     pub broker: i32,
-    /// The log end offset of its own log: what it holds.
+    /// The log end offset of its own log.
     pub leo: Offset,
     /// The high watermark of its own log.
     pub high_watermark: Offset,
-    /// Its log end offset as the leader knows it; −1: unknown. The leader's own is its LEO.
+    /// Its log end offset in the leader's state; −1 if unknown. For the leader it equals `leo`.
     pub known_leo: Offset,
-    /// Records that the leader has and the replica does not hold.
+    /// The number of records by which its log is behind the leader's.
     pub lag_messages: Offset,
-    /// Milliseconds since it was last caught up as the leader knows; 0 for the leader; none:
-    /// never under this leader.
+    /// Milliseconds since it was last caught up; 0 for the leader. `None` if it never was under
+    /// this leader.
     pub lag_ms: Option<i64>,
-    /// Whether it is in the ISR.
     pub in_isr: bool,
     /// False while the broker has no replica: before a reassignment has added it, or after one has removed it.
     pub is_assigned: bool,
@@ -485,29 +423,26 @@ pub struct ReplicaSample {
 /// A batch whose timestamps were checked.
 #[derive(Clone, Copy, Debug)]
 pub struct TimestampCheck<'a> {
-    /// When.
     pub at: SimTime,
-    /// Which partition.
     pub partition: usize,
-    /// How its topic treats timestamps.
+    /// The policy of its topic.
     pub policy: &'a TimestampPolicy,
-    /// What the leader's clock read.
+    /// The leader's clock, in milliseconds since the Unix epoch.
     pub broker_clock: TimeMs,
-    /// When its first record was made.
+    /// When its first record was created.
     pub first_created: SimTime,
     /// Time from one record to the next.
     pub spacing: SimDuration,
     /// The batch as sent.
     pub batch: SentBatch<'a>,
-    /// What became of it.
     pub outcome: BatchOutcome<'a>,
 }
 
-/// What became of a batch.
+/// The result of a timestamp check.
 #[derive(Clone, Copy, Debug)]
 pub enum BatchOutcome<'a> {
-    /// It was appended, as this says.
+    /// The batch was appended in this form.
     Appended(&'a StoredBatch),
-    /// It was rejected: nothing of it was appended.
+    /// The whole batch was rejected.
     Rejected(&'a TimestampError),
 }

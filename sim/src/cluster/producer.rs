@@ -1,12 +1,12 @@
-//! A producer: when its records arise, and how its client reaches the network.
+//! A producer: it generates records, and connects the protocol's client to the network.
 
-use super::arrivals::ArrivalProcess;
+use super::arrivals::ArrivalSchedule;
 use super::environment::Environment;
 use super::event::Event;
 use super::network::Envelope;
 use super::trace::{ArrivalView, TraceEvent, RequestView};
 use super::observer::Observer;
-use super::spec::ProducerSpec;
+use super::spec::ClusterSpec;
 use crate::engine::{SimTime, Streams};
 use crate::history::{Batch, HistoryEvent, Stream};
 use crate::protocol::client::{self, Leader, NONE, ProducerEffects, Request, RequestKind, RequestTable, Timer};
@@ -17,10 +17,10 @@ use std::ops::Range;
 
 #[derive(Clone, Debug)]
 pub(super) struct Producer {
-    arrivals: ArrivalProcess,
+    arrivals: ArrivalSchedule,
     records_per_arrival: u32,
     record_bytes: u32,
-    /// The partitions take turns.
+    /// The partitions that it writes to, round-robin.
     partitions: Range<u32>,
     next_partition: u32,
     next_records: u32,
@@ -40,7 +40,7 @@ struct Sockets {
     generations: Vec<Generation>,
 }
 
-/// What a producer's handlers get beside their input.
+/// The parts of the cluster that a producer's handlers use.
 pub(super) struct ProducerContext<'a> {
     pub environment: &'a mut Environment,
     pub arena: &'a mut Arena,
@@ -48,16 +48,13 @@ pub(super) struct ProducerContext<'a> {
 }
 
 impl Producer {
-    pub fn new(
-        spec: &ProducerSpec,
-        (producer, first_link): (u32, ConnectionId),
-        partitions: Range<u32>,
-        (brokers, metadata): (usize, u32),
-        streams: &Streams,
-    ) -> Self {
+    /// Builds the producer with index `producer`. `metadata` is the version of its first metadata.
+    pub fn new(cluster: &ClusterSpec, producer: u32, first_link: ConnectionId, metadata: u32, streams: &Streams) -> Self {
+        let spec = &cluster.producers[producer as usize];
+        let (partitions, brokers) = (cluster.partitions_written_by(spec), cluster.brokers.len());
         let (acks, is_idempotent) = (spec.settings.acks, spec.settings.enable_idempotence);
         Producer {
-            arrivals: ArrivalProcess::new(&spec.arrivals, streams, &spec.name),
+            arrivals: ArrivalSchedule::new(&spec.arrivals, streams, &spec.name),
             records_per_arrival: spec.records_per_arrival,
             record_bytes: spec.record_bytes,
             next_partition: partitions.start,
@@ -104,15 +101,15 @@ impl Producer {
 
     pub fn start(&mut self, cx: &mut ProducerContext<'_>) {
         self.schedule_arrival(cx);
-        self.client.start(SimTime::ZERO, &mut World { sockets: &mut self.sockets, cx });
+        self.client.start(SimTime::ZERO, &mut ClientEffects { sockets: &mut self.sockets, cx });
     }
 
     pub fn on_arrival(&mut self, now: SimTime, cx: &mut ProducerContext<'_>) {
         let partition = self.next_partition;
         self.next_partition =
             if partition + 1 == self.partitions.end { self.partitions.start } else { partition + 1 };
-        let world = &mut World { sockets: &mut self.sockets, cx };
-        self.client.append(partition, (self.next_records, self.record_bytes), now, &mut self.requests, world);
+        let effects = &mut ClientEffects { sockets: &mut self.sockets, cx };
+        self.client.append(partition, (self.next_records, self.record_bytes), now, &mut self.requests, effects);
         self.schedule_arrival(cx);
     }
 
@@ -121,7 +118,7 @@ impl Producer {
             (timer, broker.0.into()),
             now,
             &mut self.requests,
-            &mut World { sockets: &mut self.sockets, cx },
+            &mut ClientEffects { sockets: &mut self.sockets, cx },
         );
     }
 
@@ -135,51 +132,51 @@ impl Producer {
         if !self.is_connected(broker, message.generation) {
             return;
         }
-        let (broker, requests, world) =
-            (broker.0.into(), &mut self.requests, &mut World { sockets: &mut self.sockets, cx });
+        let (broker, requests, effects) =
+            (broker.0.into(), &mut self.requests, &mut ClientEffects { sockets: &mut self.sockets, cx });
         match message.body {
-            Body::Connected => self.client.connected(broker, now, requests, world),
+            Body::Connected => self.client.connected(broker, now, requests, effects),
             Body::ProduceResponse(response) => {
                 requests.get_mut(response.correlation).set_metadata(response.metadata);
                 for batch in &response.batches {
-                    let own = requests.get_mut(batch.number);
-                    own.error = batch.error;
-                    own.set_metadata(response.metadata);
+                    let pending = requests.get_mut(batch.number);
+                    pending.error = batch.error;
+                    pending.set_metadata(response.metadata);
                 }
-                world.cx.arena.batches.put(response.batches);
-                self.client.answered(broker, response.correlation, now, requests, world);
+                effects.cx.arena.batches.put(response.batches);
+                self.client.answered(broker, response.correlation, now, requests, effects);
             }
-            _ => self.client.disconnected(broker, now, requests, world),
+            _ => self.client.disconnected(broker, now, requests, effects),
         }
     }
 }
 
 /// The effects of a producer's client.
-struct World<'a, 'b> {
+struct ClientEffects<'a, 'b> {
     sockets: &'a mut Sockets,
     cx: &'a mut ProducerContext<'b>,
 }
 
-impl World<'_, '_> {
+impl ClientEffects<'_, '_> {
     fn envelope(&self, broker: u32, body: Body) -> Envelope {
         let message = Message { generation: self.sockets.generations[broker as usize], body };
         Envelope { connection: ConnectionId(self.sockets.first_link.0 + broker), is_request: true, message }
     }
 
-    fn batch(&self, number: u32, own: &Request) -> ProduceBatch {
+    fn batch(&self, number: u32, batch: &Request) -> ProduceBatch {
         ProduceBatch {
             producer: self.sockets.producer,
             number,
-            partition: PartitionIndex(own.partition),
-            records: own.records,
-            bytes: own.bytes,
+            partition: PartitionIndex(batch.partition),
+            records: batch.records,
+            bytes: batch.bytes,
             acks: self.sockets.acks,
-            sequence: self.sockets.is_idempotent.then_some(own.sequence),
-            is_first_of_epoch: own.is_first_of_epoch(),
-            first_record: own.first_record,
-            created: own.created,
-            attempts: own.attempts,
-            error: own.error,
+            sequence: self.sockets.is_idempotent.then_some(batch.sequence),
+            is_first_of_epoch: batch.is_first_of_epoch(),
+            first_record: batch.first_record,
+            created: batch.created,
+            attempts: batch.attempts,
+            error: batch.error,
         }
     }
 
@@ -201,11 +198,11 @@ impl World<'_, '_> {
     ) {
         let (monitor, metadata) = (&self.cx.environment.monitor, &self.cx.arena.metadata);
         if monitor.is_traced {
-            let own = requests.get(number);
-            let leader = || metadata.leader(metadata.newest(), own.partition).map(|leader| leader.broker);
-            let broker = Some(own.connection).filter(|&broker| broker != NONE).or_else(leader);
+            let batch = requests.get(number);
+            let leader = || metadata.leader(metadata.newest(), batch.partition).map(|leader| leader.broker);
+            let broker = Some(batch.connection).filter(|&broker| broker != NONE).or_else(leader);
             let view =
-                monitor.request_view(&self.batch(number, own), broker.map(|broker| BrokerId(broker as u16)));
+                monitor.request_view(&self.batch(number, batch), broker.map(|broker| BrokerId(broker as u16)));
             self.cx.observer.traced(now, &event(view));
         }
     }
@@ -215,7 +212,7 @@ impl World<'_, '_> {
     }
 }
 
-impl ProducerEffects for World<'_, '_> {
+impl ProducerEffects for ClientEffects<'_, '_> {
     fn send(&mut self, requests: &mut RequestTable, request: u32, broker: u32, now: SimTime) {
         let (kind, mut batches) = (requests.get(request).kind(), self.cx.arena.batches.take());
         if kind == RequestKind::Produce {

@@ -9,25 +9,25 @@ use crate::protocol::{History, Offset, PartitionLeader, ReplicaSet, TermId};
 type IsViolated = fn(&PartitionState<'_>) -> bool;
 
 const PROPERTIES: [(&str, IsViolated); 11] = [
-    ("weak-isr", |all| all.leaders().any(|(own, leader)| all.any_lacks(leader.isr(), own.committed()))),
-    ("strong-isr", |all| all.isr_is_incomplete()),
-    ("valid-high-watermark", |all| all.isr_is_incomplete()),
-    ("no-divergence", |all| all.diverge()),
-    ("log-match", |all| all.diverge()),
-    ("committed-is-forever", |all| all.any_incomplete(all.true_leader)),
-    ("read-consistent", |all| all.any_incomplete(all.true_leader)),
-    ("leader-complete", |all| all.any_incomplete(all.elected)),
-    ("candidates-complete", |all| all.any_incomplete(all.candidates)),
-    ("not-lost-globally", |all| {
-        all.committed.iter().any(|&record| all.replicas.iter().all(|own| all.lacks(own, record)))
+    ("weak-isr", |state| state.leaders().any(|(replica, leader)| state.any_lacks(leader.isr(), replica.committed()))),
+    ("strong-isr", |state| state.isr_is_incomplete()),
+    ("valid-high-watermark", |state| state.isr_is_incomplete()),
+    ("no-divergence", |state| state.diverge()),
+    ("log-match", |state| state.diverge()),
+    ("committed-is-forever", |state| state.any_incomplete(state.true_leader)),
+    ("read-consistent", |state| state.any_incomplete(state.true_leader)),
+    ("leader-complete", |state| state.any_incomplete(state.elected)),
+    ("candidates-complete", |state| state.any_incomplete(state.candidates)),
+    ("not-lost-globally", |state| {
+        state.committed.iter().any(|&record| state.replicas.iter().all(|replica| state.lacks(replica, record)))
     }),
-    ("quorum-superset", |all| {
-        let mut leaders = all.true_leader.iter().filter_map(|slot| all.replicas[slot].leader);
-        leaders.any(|leader| !all.isr.is_subset_of(leader.maximal_isr()))
+    ("quorum-superset", |state| {
+        let mut leaders = state.true_leader.iter().filter_map(|slot| state.replicas[slot].leader);
+        leaders.any(|leader| !state.isr.is_subset_of(leader.maximal_isr()))
     }),
 ];
 
-/// A log up to an end offset. It stands for the last record below that offset.
+/// A log up to an end offset. It identifies the last record below that offset.
 type Prefix = (TermId, Offset);
 
 /// The properties that a partition violated at each sampling time.
@@ -105,12 +105,12 @@ pub(super) struct PartitionState<'a> {
 
 impl PartitionState<'_> {
     fn leaders(&self) -> impl Iterator<Item = (&ReplicaState<'_>, &PartitionLeader<REPLICAS_MAX>)> {
-        self.replicas.iter().filter_map(|own| Some((own, own.leader?)))
+        self.replicas.iter().filter_map(|replica| Some((replica, replica.leader?)))
     }
 
-    fn lacks(&self, own: &ReplicaState<'_>, (log, end): Prefix) -> bool {
+    fn lacks(&self, replica: &ReplicaState<'_>, (log, end): Prefix) -> bool {
         let written_as = || self.history.written_as(self.history.at(log, end));
-        end > 0 && !self.history.contains(own.log.0, own.log.1, written_as(), end - 1)
+        end > 0 && !self.history.contains(replica.log.0, replica.log.1, written_as(), end - 1)
     }
 
     fn any_lacks(&self, members: ReplicaSet, record: Prefix) -> bool {
@@ -123,7 +123,7 @@ impl PartitionState<'_> {
     }
 
     fn isr_is_incomplete(&self) -> bool {
-        self.leaders().any(|(own, _)| self.any_lacks(self.isr, own.committed()))
+        self.leaders().any(|(replica, _)| self.any_lacks(self.isr, replica.committed()))
     }
 
     fn diverge(&self) -> bool {

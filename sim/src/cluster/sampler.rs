@@ -2,18 +2,24 @@
 
 use crate::engine::{Distribution, SimDuration, Stream, Streams};
 
-/// Draws durations; a constant one keeps no stream.
+/// Draws durations. A constant distribution needs no stream.
 #[derive(Clone, Debug)]
 pub(crate) enum Sampler {
     Constant(SimDuration),
-    Random(Box<(Distribution, Stream)>),
+    Random(Box<Random>),
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Random {
+    distribution: Distribution,
+    stream: Stream,
 }
 
 impl Sampler {
     pub(crate) fn new(distribution: Distribution, streams: &Streams, actor: &str, purpose: &str) -> Self {
         match distribution {
             Distribution::Constant(duration) => Sampler::Constant(duration),
-            random => Sampler::Random(Box::new((random, streams.stream(actor, purpose)))),
+            _ => Sampler::Random(Box::new(Random { distribution, stream: streams.stream(actor, purpose) })),
         }
     }
 
@@ -21,7 +27,7 @@ impl Sampler {
     pub(crate) fn sample(&mut self) -> SimDuration {
         match self {
             Sampler::Constant(duration) => *duration,
-            Sampler::Random(own) => own.0.sample(&mut own.1),
+            Sampler::Random(random) => random.distribution.sample(&mut random.stream),
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Timestamps in the produce path: what producers write, what the leader does to it, and what is
-//! counted of it. There is one of these only if a topic has a timestamp policy.
+//! Timestamps in the produce path: producers write them, leaders validate them, and this module
+//! counts the results.
 
 use crate::cluster::summary::{RunSummary, TimestampStats};
 use crate::cluster::observer::{BatchOutcome, Observer, TimestampCheck};
@@ -17,27 +17,29 @@ use crate::protocol::timestamp::{
 use crate::protocol::{Offset, ProduceError, TimeMs};
 use std::collections::VecDeque;
 
-/// What the log's end looked like after a batch.
+/// The timestamps at the end of the log after one batch.
 #[derive(Clone, Copy, Debug)]
 struct Mark {
     end_offset: Offset,
-    /// The largest time up to there.
+    /// The largest timestamp up to `end_offset`.
     running_max: TimeMs,
     /// The last LogAppendTime, and the leader epoch that it is from.
     appended: Option<(TimeMs, u32)>,
 }
 
-/// The times of one partition, in memory that does not grow with it: a mark for each batch above
-/// the high watermark, which an election may cut off, and one for all below.
+/// The timestamps of one partition, in bounded memory.
+///
+/// Each batch above the high watermark has a mark, because an election can truncate it. One mark
+/// covers all earlier batches.
 #[derive(Clone, Debug, Default)]
-struct PartitionTimes {
+struct PartitionTimestamps {
     topic: usize,
-    /// Elections so far.
+    /// The number of elections so far.
     epoch: u32,
     marks: VecDeque<Mark>,
 }
 
-impl PartitionTimes {
+impl PartitionTimestamps {
     fn push(&mut self, mark: Mark, high_watermark: Offset) {
         self.marks.push_back(mark);
         while self.marks.get(1).is_some_and(|second| second.end_offset <= high_watermark) {
@@ -54,30 +56,30 @@ impl PartitionTimes {
     }
 }
 
-/// All that timestamps need.
+/// The timestamp state of a cluster. It exists only if a topic has a timestamp policy.
 #[derive(Clone, Debug)]
 pub(crate) struct Timestamps {
     /// By topic.
     policies: Vec<Option<TimestampPolicy>>,
     broker_clocks: Vec<ClockSpec>,
     producers: Vec<ProducerTimestamps>,
-    partitions: Vec<PartitionTimes>,
-    /// The records of the batch in hand.
+    partitions: Vec<PartitionTimestamps>,
+    /// The records of the current batch.
     sent: Vec<SentRecord>,
-    /// The batch in hand, found acceptable.
-    accepted: Option<Stamped>,
+    /// The current batch, if it passed validation.
+    accepted: Option<Accepted>,
 }
 
-/// A batch that the leader has found acceptable.
+/// A batch that passed validation.
 #[derive(Clone, Copy, Debug)]
-struct Stamped {
+struct Accepted {
     stored: StoredBatch,
     policy: TimestampPolicy,
     clock: TimeMs,
 }
 
 impl Timestamps {
-    /// None if no topic has a policy.
+    /// Returns `None` if no topic has a policy.
     pub(crate) fn new(spec: &ClusterSpec) -> Option<Box<Self>> {
         let policies: Vec<_> = spec.topics.iter().map(|topic| topic.timestamps).collect();
         policies.iter().any(Option::is_some).then(|| {
@@ -87,7 +89,7 @@ impl Timestamps {
                 producers: spec.producers.iter().map(|producer| producer.timestamps).collect(),
                 partitions: (0..spec.topics.len())
                     .flat_map(|topic| {
-                        spec.partitions_of(topic).map(move |_| PartitionTimes { topic, ..Default::default() })
+                        spec.partitions_of(topic).map(move |_| PartitionTimestamps { topic, ..Default::default() })
                     })
                     .collect(),
                 sent: Vec::new(),
@@ -101,20 +103,21 @@ impl Timestamps {
         self.partitions[partition].elect(end_offset);
     }
 
-    /// The records of a request as its producer wrote them.
+    /// Fills `self.sent` with the records of a batch, as its producer wrote them.
     fn write_records(&mut self, producer: u32, records: u32, created: SimTime) {
         let ProducerTimestamps { clock, unit, spacing, .. } = self.producers[producer as usize];
         self.sent.clear();
         self.sent.extend((0..records).map(|index| {
-            let made = made_at(created, spacing, records, index as usize);
-            SentRecord::at(index as usize, unit.timestamp(clock.read_ns(made)))
+            let created_at = record_created_at(created, spacing, records, index as usize);
+            SentRecord::at(index as usize, unit.timestamp(clock.read_ns(created_at)))
         }));
     }
 }
 
-/// When record `index` of a request was made: the last one when the request arose, the others
-/// `spacing` apart before, the start of the run at the earliest.
-fn made_at(created: SimTime, spacing: SimDuration, records: u32, index: usize) -> SimTime {
+/// Returns when record `index` of a batch was created, but no time before the start of the run.
+///
+/// The last record is created with the batch, and the others `spacing` apart before it.
+fn record_created_at(created: SimTime, spacing: SimDuration, records: u32, index: usize) -> SimTime {
     let before = spacing.as_nanos().saturating_mul(u64::from(records) - 1 - index as u64);
     SimTime::from_nanos(created.as_nanos().saturating_sub(before))
 }
@@ -128,7 +131,8 @@ impl Timestamps {
         &mut self,
         request: &ProduceBatch,
         base: Offset,
-        (broker, now): (BrokerId, SimTime),
+        broker: BrokerId,
+        now: SimTime,
         summary: &mut RunSummary,
         observer: &mut dyn Observer,
     ) -> Result<(), ProduceError> {
@@ -141,31 +145,21 @@ impl Timestamps {
         let batch = SentBatch::new(producer.compression, &self.sent);
         match validate(&policy, &batch, base, clock) {
             Ok(stored) => {
-                self.accepted = Some(Stamped { stored, policy, clock });
+                self.accepted = Some(Accepted { stored, policy, clock });
                 Ok(())
             }
             Err(error) => {
-                for stats in summary.timestamps_of(topic) {
-                    stats.batches_rejected += 1;
-                    stats.records_rejected += u64::from(request.records);
-                }
-                observer.timestamps_checked(&TimestampCheck {
-                    at: now,
-                    partition: index,
-                    policy: &policy,
-                    broker_clock: clock,
-                    first_created: made_at(request.created, producer.spacing, request.records, 0),
-                    spacing: producer.spacing,
-                    batch,
-                    outcome: BatchOutcome::Rejected(&error),
-                });
+                let records_rejected = request.records.into();
+                let stats = TimestampStats { batches_rejected: 1, records_rejected, ..TimestampStats::default() };
+                summary.add_timestamps(topic, &stats);
+                self.report(request, &policy, clock, BatchOutcome::Rejected(&error), now, observer);
                 Err(error.produce_error())
             }
         }
     }
 
-    /// A request has been appended: if its timestamps were checked, counts it, checks what must
-    /// hold of it, and tells the observer.
+    /// Counts an appended batch, checks the timestamp properties and calls the observer. Does
+    /// nothing if the topic has no policy.
     pub(crate) fn appended(
         &mut self,
         request: &ProduceBatch,
@@ -174,53 +168,62 @@ impl Timestamps {
         summary: &mut RunSummary,
         observer: &mut dyn Observer,
     ) {
-        let Some(Stamped { stored, policy, clock }) = &self.accepted.take() else { return };
+        let Some(Accepted { stored, policy, clock }) = &self.accepted.take() else { return };
         let (index, producer) = (request.partition.index(), request.producer);
         let producer = self.producers[producer as usize];
-        let batch = SentBatch::new(producer.compression, &self.sent);
         let times = &mut self.partitions[index];
         let before = times.marks.back().copied();
         let mut running_max = before.map_or(NO_TIMESTAMP, |mark| mark.running_max);
-        let mut found = TimestampStats { batches_accepted: 1, ..TimestampStats::default() };
+        let mut stats = TimestampStats { batches_accepted: 1, ..TimestampStats::default() };
         let mut within_limits = true;
-        for (record_index, record) in batch.records.iter().enumerate() {
+        for (record_index, record) in self.sent.iter().enumerate() {
             let timestamp = stored.timestamp(record);
             within_limits &= stored.timestamp_type(record) == TimestampType::LogAppendTime
                 || create_time_within_limits(policy, timestamp, *clock);
-            let made = made_at(request.created, producer.spacing, request.records, record_index);
-            found.add_record(timestamp, ClockSpec::default().read_ms(made), running_max);
+            let created_at = record_created_at(request.created, producer.spacing, request.records, record_index);
+            stats.add_record(timestamp, ClockSpec::default().read_ms(created_at), running_max);
             running_max = running_max.max(timestamp);
         }
-        let mut not_back = true;
+        let mut is_monotonic = true;
         let appends = policy.timestamp_type == TimestampType::LogAppendTime;
         if let (true, Some((last, epoch))) = (appends, before.and_then(|mark| mark.appended)) {
-            not_back = epoch != times.epoch || log_append_time_is_monotonic(last, *clock);
-            found.add_step(last, *clock, epoch == times.epoch);
+            is_monotonic = epoch != times.epoch || log_append_time_is_monotonic(last, *clock);
+            stats.add_step(last, *clock, epoch == times.epoch);
         }
         let appended = if appends { Some((*clock, times.epoch)) } else { None };
         times.push(Mark { end_offset: stored.end_offset, running_max, appended }, high_watermark);
-        let broken = match (within_limits, not_back) {
+        let violated = match (within_limits, is_monotonic) {
             (false, _) => Some(Property::CreateTimeWithinLimits),
             (_, false) => Some(Property::LogAppendTimeMonotonic),
             _ => None,
         };
-        if let Some(property) = broken {
+        if let Some(property) = violated {
             let (partition, cause) = (request.partition.0, Cause::Unknown);
             observer.history(now, &HistoryEvent::Violated { partition, property, cause });
         }
-        let topic = self.partitions[index].topic;
-        for stats in summary.timestamps_of(topic) {
-            stats.add(&found);
-        }
+        summary.add_timestamps(times.topic, &stats);
+        self.report(request, policy, *clock, BatchOutcome::Appended(stored), now, observer);
+    }
+
+    fn report(
+        &self,
+        request: &ProduceBatch,
+        policy: &TimestampPolicy,
+        broker_clock: TimeMs,
+        outcome: BatchOutcome<'_>,
+        at: SimTime,
+        observer: &mut dyn Observer,
+    ) {
+        let ProducerTimestamps { spacing, compression, .. } = self.producers[request.producer as usize];
         observer.timestamps_checked(&TimestampCheck {
-            at: now,
-            partition: index,
+            at,
+            partition: request.partition.index(),
             policy,
-            broker_clock: *clock,
-            first_created: made_at(request.created, producer.spacing, request.records, 0),
-            spacing: producer.spacing,
-            batch,
-            outcome: BatchOutcome::Appended(stored),
+            broker_clock,
+            first_created: record_created_at(request.created, spacing, request.records, 0),
+            spacing,
+            batch: SentBatch::new(compression, &self.sent),
+            outcome,
         });
     }
 }
@@ -234,12 +237,12 @@ mod tests {
     }
 
     #[test]
-    fn marks_below_the_high_watermark_are_forgotten_and_cut_ones_are_gone() {
-        let mut times = PartitionTimes::default();
+    fn committed_and_truncated_marks_are_dropped() {
+        let mut times = PartitionTimestamps::default();
         for (end, max) in [(1, 10), (2, 20), (3, 20), (4, 30)] {
             times.push(mark(end, max), 2);
         }
-        let ends = |times: &PartitionTimes| -> Vec<Offset> {
+        let ends = |times: &PartitionTimestamps| -> Vec<Offset> {
             times.marks.iter().map(|mark| mark.end_offset).collect()
         };
         assert_eq!(ends(&times), [2, 3, 4]);
@@ -249,9 +252,9 @@ mod tests {
     }
 
     #[test]
-    fn records_are_made_before_their_request_arises() {
-        let made =
-            |index| made_at(SimTime::from_millis(25), SimDuration::from_millis(10), 4, index).as_millis();
-        assert_eq!([made(0), made(1), made(2), made(3)], [0, 5, 15, 25]);
+    fn the_last_record_is_created_with_its_batch() {
+        let created_at =
+            |index| record_created_at(SimTime::from_millis(25), SimDuration::from_millis(10), 4, index).as_millis();
+        assert_eq!([created_at(0), created_at(1), created_at(2), created_at(3)], [0, 5, 15, 25]);
     }
 }

@@ -1,313 +1,259 @@
-//! Everything that happens in a run, one step finer than its events: what an observer is told
-//! that asks for it with [`Observer::wants_trace`](crate::cluster::Observer::wants_trace).
+//! The events of a trace. An observer requests them with
+//! [`Observer::wants_trace`](crate::cluster::Observer::wants_trace).
 //!
-//! An event of the queue is first told of as [`TraceEvent::Handled`]; what comes of it follows, at
-//! the same time, in the order in which it comes about.
+//! Each event of the scheduler first appears as [`TraceEvent::Handled`]. Its effects follow in
+//! order, with the same time.
+//!
+//! Brokers are identified by `broker.id`. Partitions are numbered across all topics. Producers,
+//! mirrors, share groups and faults are identified by their index in the specification.
 
 use crate::cluster::event::EventKind;
 use crate::engine::SimTime;
 use crate::protocol::node::CLOCK_AT_START_MS;
 use crate::protocol::{Acks, FollowerState, Offset, ProduceError, ReplicaSlot, TimeMs};
 
-/// Names of the kinds of events that observers see. Of the other kinds they only see the effects.
+/// The names of the scheduler events that a trace shows. For other events it shows only the
+/// effects.
 pub const EVENT_KINDS: [&str; EventKind::TRACED] = *EventKind::NAMES.first_chunk().unwrap();
 
-/// A reading of a broker's clock, as leaders keep it of their followers, in milliseconds of virtual
-/// time: negative before the run; none: never.
+/// Converts a time in a leader's follower state to milliseconds since the start of the run.
+///
+/// The result is negative for a time before the run, and `None` for Kafka's "never" (0 or −1).
 pub fn virtual_ms(clock: TimeMs) -> Option<TimeMs> {
     (clock > 0).then(|| clock - CLOCK_AT_START_MS)
 }
 
-/// One thing that happens.
+/// One entry of a trace.
 #[derive(Clone, Debug)]
 pub enum TraceEvent<'a> {
-    /// An event is about to be handled: one of [`EVENT_KINDS`].
+    /// The scheduler runs an event. `kind` is one of [`EVENT_KINDS`].
     Handled {
-        /// Its kind.
         kind: &'static str,
-        /// Whom it is about.
         subject: Subject<'a>,
     },
-    /// An event came while its broker was in a pause: it is handled when that ends.
+    /// An event became due while `broker` was paused. It runs when the pause ends.
     Deferred {
-        /// The event's kind.
         kind: &'static str,
-        /// Whom it is about.
         subject: Subject<'a>,
-        /// The broker in the pause.
         broker: i32,
     },
-    /// A request that arose is refused: `buffer.memory` is full.
+    /// The producer rejected records because `buffer.memory` is full.
     RequestRefused {
-        /// What was to be sent.
         arrival: ArrivalView,
     },
-    /// A request waits at its producer: for room on its connection, or for a retry before it.
+    /// A request waits in its producer, for a free slot on its connection or for an earlier retry.
     RequestWaits(RequestView),
     /// A request is sent to the leader.
     RequestSent {
-        /// The request.
         request: RequestView,
         /// When it reaches the broker.
         arrives: SimTime,
     },
-    /// A request waits at the broker, which has another of the same connection in hand.
+    /// A request waits at the broker, which is handling another one from the same connection.
     RequestQueued(RequestView),
-    /// The broker finds that the connection was closed before it got to a request: it does nothing.
+    /// The broker drops a request because its connection was closed.
     RequestDropped(RequestView),
-    /// The broker sends its answer to a request.
+    /// The broker sends a produce response.
     ProduceResponseSent {
-        /// The request, with the error that it is answered with.
+        /// The request, with the error of the response.
         request: RequestView,
-        /// When the answer reaches the producer; none: nobody waits for it.
+        /// When the response reaches the producer; `None` if the producer expects none.
         arrives: Option<SimTime>,
     },
-    /// A request has had no answer for `request.timeout.ms`; the producer gives the connection up.
+    /// A request got no response within `request.timeout.ms`. The producer closes the connection.
     RequestTimedOut {
-        /// The request.
         request: RequestView,
     },
-    /// A request is to be sent again.
+    /// A request will be retried.
     RequestRetries {
-        /// The request.
         request: RequestView,
-        /// When its backoff is over.
+        /// When its backoff ends.
         due: SimTime,
     },
-    /// A request failed for good.
+    /// A request failed and will not be retried.
     RequestFailed(RequestView),
     /// A fetch is sent to the leader.
     FetchSent {
-        /// The fetch.
         fetch: FetchView<'a>,
         /// When it reaches the leader.
         arrives: SimTime,
     },
-    /// A leader has read for a fetch and taken it into its state, one partition of it.
+    /// A leader read one partition for a fetch, and updated its state of the follower.
     FetchRead {
-        /// The fetch.
         fetch: FetchView<'a>,
-        /// Which partition, through all topics.
         partition: usize,
-        /// The follower's slot.
         slot: ReplicaSlot,
-        /// The fetch offset.
         offset: Offset,
         /// Records that were read.
         records: Offset,
         /// The leader's log end offset at the read.
         leo: Offset,
-        /// Its high watermark at the read: what the answer carries, if the fetch does not wait.
+        /// The leader's high watermark at the read. The response carries it, unless the fetch
+        /// waits.
         high_watermark: Offset,
-        /// What the leader knew of the follower before.
+        /// The leader's state of the follower before the fetch.
         before: FollowerState,
-        /// What it knows now.
+        /// The same state after the fetch.
         after: FollowerState,
     },
-    /// A fetch found too little, and waits at the leader (in Kafka's purgatory).
+    /// A fetch found too little data, and waits in the leader's purgatory.
     FetchWaits {
-        /// The fetch.
         fetch: FetchView<'a>,
-        /// How long at the most.
+        /// When `replica.fetch.wait.max.ms` expires.
         deadline: SimTime,
     },
-    /// A leader sends its answer to a fetch.
+    /// A leader sends a fetch response.
     FetchResponseSent {
-        /// The fetch.
         fetch: FetchView<'a>,
         /// Bytes of records in it.
         bytes: u64,
         /// When it reaches the follower.
         arrives: SimTime,
     },
-    /// A log grew.
+    /// The end offset of a log rose from `from` to `to`.
     Appended {
-        /// Which partition, through all topics.
         partition: usize,
-        /// Whose log.
         broker: i32,
-        /// Who wrote the records.
         source: AppendSource,
-        /// The log end offset before.
         from: Offset,
-        /// The log end offset now.
         to: Offset,
     },
-    /// A high watermark moved.
+    /// The high watermark of a replica moved. On a follower it can fall.
     HighWatermark {
-        /// Which partition, through all topics.
         partition: usize,
-        /// Whose.
         broker: i32,
-        /// Whether that broker leads the partition.
         leads: bool,
-        /// The high watermark before.
         from: Offset,
-        /// The high watermark now: a follower's can be lower.
         to: Offset,
     },
-    /// The ISR check looked at a follower in the ISR.
+    /// The ISR check evaluated one follower in the ISR.
     FollowerChecked {
-        /// Which partition, through all topics.
         partition: usize,
-        /// The leader's broker.
         leader: i32,
-        /// The follower's broker.
         follower: i32,
-        /// What the leader knows of it.
+        /// The leader's state of the follower.
         known: FollowerState,
-        /// Milliseconds since it was last caught up (`max-messages`: since its last fetch); none:
-        /// never under this leader.
+        /// Milliseconds since it was last caught up (with `max-messages`: since its last fetch).
+        /// `None` if it never was under this leader.
         lag_ms: Option<TimeMs>,
         /// `replica.lag.time.max.ms`.
         limit_ms: TimeMs,
-        /// The leader's log end offset less the follower's as the leader knows it.
+        /// The leader's log end offset minus the follower's last fetch offset.
         lag_messages: Offset,
-        /// `replica.lag.max.messages`, where the rule has it.
+        /// `replica.lag.max.messages`, if the rule uses it.
         limit_messages: Option<Offset>,
         /// Whether it is out of sync, and is removed.
         out_of_sync: bool,
     },
-    /// A leader was elected, or the sitting one again.
+    /// A broker became the leader. It can be the same as the former one.
     Elected {
-        /// Which partition, through all topics.
         partition: usize,
-        /// The leader's broker.
         leader: i32,
-        /// The former leader's broker.
         former: i32,
         /// The leader's log end offset: the start of its epoch.
         leo: Offset,
-        /// Its high watermark.
         high_watermark: Offset,
     },
-    /// An election did not take place: the candidate is not in the ISR, or in a pause.
+    /// An election failed because the candidate is not in the ISR or is paused.
     ElectionRefused {
-        /// Which partition, through all topics.
         partition: usize,
-        /// The broker that was to lead.
         candidate: i32,
     },
-    /// A log was cut, for a new leader.
+    /// A log was truncated from end offset `from` to `to`.
     Truncated {
-        /// Which partition, through all topics.
         partition: usize,
-        /// Whose log.
         broker: i32,
-        /// The log end offset before.
         from: Offset,
-        /// The log end offset now.
         to: Offset,
     },
 }
 
-/// Whom an event is about.
+/// The request, node or fault that a scheduler event concerns.
 #[derive(Clone, Debug)]
 pub enum Subject<'a> {
-    /// A request that is about to arise.
+    /// Records that an application passes to a producer.
     Arrival(ArrivalView),
-    /// A produce request.
     Request(RequestView),
     /// A producer's connection to a broker.
     Connection {
-        /// The producer's index in the specification.
         producer: usize,
-        /// The broker.
         broker: i32,
     },
-    /// A fetch: the fetcher's latest.
+    /// The latest fetch of a fetcher.
     Fetch(FetchView<'a>),
-    /// A broker.
     Broker(i32),
-    /// A mirror and what it does next.
+    /// A mirror, with the name of its next step.
     Mirror {
-        /// Its index in the specification.
         mirror: usize,
-        /// What it does.
         step: &'static str,
-        /// The partition that it reads, through all topics.
+        /// The partition that it reads.
         partition: usize,
     },
-    /// A share group and what it does next.
+    /// A share group, with the name of its next step.
     ShareGroup {
-        /// Its index in the specification.
         group: usize,
-        /// What it does.
         step: &'static str,
-        /// The partition that it reads, through all topics.
+        /// The partition that it reads.
         partition: usize,
     },
-    /// A fault: its index in the specification.
     Fault(usize),
 }
 
-/// A request before there is one.
+/// Records that an application passes to a producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ArrivalView {
-    /// The producer's index in the specification.
     pub producer: usize,
-    /// Which partition it goes to, through all topics.
     pub partition: usize,
-    /// Records in it.
     pub records: u32,
-    /// Their bytes.
     pub bytes: u64,
 }
 
-/// A produce request.
+/// One batch of a produce request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RequestView {
-    /// The number of its first record among those of its producer for the partition. A retry has the same.
+    /// The number of its first record, counted for each producer and partition. A retry keeps it.
     pub first_record: u64,
-    /// The producer's index in the specification.
     pub producer: usize,
-    /// Which partition, through all topics.
     pub partition: usize,
-    /// The broker that it is sent to.
+    /// The destination; −1 if the partition has no leader.
     pub broker: i32,
-    /// Records in it.
     pub records: u32,
-    /// Their bytes.
     pub bytes: u64,
-    /// `acks`.
     pub acks: Acks,
-    /// Times it was sent before.
+    /// The number of earlier attempts.
     pub retries: u32,
-    /// When it arose.
+    /// When the producer created the batch.
     pub created: SimTime,
-    /// The error that it is answered with.
+    /// The error of the response.
     pub error: Option<ProduceError>,
 }
 
-/// A fetch, which names all partitions of its fetcher.
+/// A fetch request. It covers all partitions of its fetcher.
 #[derive(Clone, Copy, Debug)]
 pub struct FetchView<'a> {
-    /// Index of the fetcher.
+    /// The index of the fetcher among all fetchers of the cluster.
     pub fetcher: usize,
     /// Number of the fetch among those of its fetcher, from 1.
     pub number: u64,
-    /// The follower's broker.
     pub follower: i32,
-    /// The leader's broker.
     pub leader: i32,
     pub(crate) entries: &'a [(usize, Offset)],
 }
 
 impl FetchView<'_> {
-    /// The partitions that the fetch names, through all topics, each with the records that its
-    /// latest answer holds.
+    /// Returns each partition of the fetch, with the number of its records in the latest response.
     pub fn partitions(&self) -> impl Iterator<Item = (usize, Offset)> + '_ {
         self.entries.iter().copied()
     }
 }
 
-/// Who wrote records to a log.
+/// The origin of appended records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AppendSource {
     /// A producer's request, to the leader's log.
     Request(RequestView),
     /// A mirror, to the leader's log.
     Mirror(usize),
-    /// The answer to a fetch, to a follower's log.
+    /// A fetch response, to a follower's log.
     Fetch,
 }

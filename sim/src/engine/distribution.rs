@@ -4,21 +4,18 @@
 //! `libm` crate, never the platform's own mathematical library, so the same
 //! stream gives the same durations everywhere.
 
-use std::fmt;
-
 use super::SimDuration;
 use super::random::Stream;
 
 /// A distribution of durations.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Distribution {
-    /// Always the same; draws nothing from the stream.
+    /// A fixed duration. It draws nothing from the stream.
     Constant(SimDuration),
     /// Every whole number of nanoseconds from `min` to `max`, both included.
     Uniform {
-        /// The shortest.
         min: SimDuration,
-        /// The longest; where it is below `min`, `min` is meant.
+        /// A value below `min` counts as `min`.
         max: SimDuration,
     },
     /// Gaps of a Poisson process. One draw per sample.
@@ -36,37 +33,18 @@ pub enum Distribution {
     },
 }
 
-/// Why a distribution makes no sense.
-#[derive(Clone, Copy, Debug, PartialEq)]
+/// Invalid parameters of a distribution.
+#[derive(Clone, Copy, Debug, PartialEq, thiserror::Error)]
 pub enum DistributionError {
-    /// A uniform distribution whose longest is below its shortest.
-    EmptyRange {
-        /// The shortest, as given.
-        min: SimDuration,
-        /// The longest, as given.
-        max: SimDuration,
-    },
-    /// A sigma that is negative or not a finite number.
+    #[error("the maximum {max} is below the minimum {min}; expected max ≥ min")]
+    EmptyRange { min: SimDuration, max: SimDuration },
+    #[error("sigma is {0}; expected a finite number of 0 or more")]
     BadSigma(f64),
 }
 
-impl fmt::Display for DistributionError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::EmptyRange { min, max } => {
-                write!(f, "the maximum {max} is below the minimum {min}; expected max ≥ min")
-            }
-            Self::BadSigma(sigma) => {
-                write!(f, "sigma is {sigma}; expected a finite number of 0 or more")
-            }
-        }
-    }
-}
-
-impl std::error::Error for DistributionError {}
-
 impl Distribution {
-    /// Whether the parameters make sense.
+    /// # Errors
+    /// If a range is empty, or if sigma is negative or not finite.
     pub fn validate(&self) -> Result<(), DistributionError> {
         match *self {
             Self::Uniform { min, max } if max < min => Err(DistributionError::EmptyRange { min, max }),
@@ -77,8 +55,7 @@ impl Distribution {
         }
     }
 
-    /// Draws a duration, rounded to the nearest nanosecond; one that is too long
-    /// becomes [`SimDuration::MAX`].
+    /// Draws a duration, rounded to the nearest nanosecond. It saturates at [`SimDuration::MAX`].
     #[inline]
     pub fn sample(&self, stream: &mut Stream) -> SimDuration {
         match *self {
@@ -92,7 +69,7 @@ impl Distribution {
     }
 }
 
-/// A number of `0..=max`.
+/// Draws uniformly from `0..=max`.
 #[inline]
 fn up_to(stream: &mut Stream, max: u64) -> u64 {
     match max.checked_add(1) {
@@ -107,8 +84,8 @@ fn scaled(duration: SimDuration, factor: f64) -> SimDuration {
     SimDuration::from_nanos((duration.as_nanos() as f64 * factor + 0.5) as u64)
 }
 
-/// Box and Muller's method; the second number of the pair is not used, so a
-/// sample depends on nothing but its own two draws.
+/// The Box-Muller transform. It drops the second number of the pair, so that a sample depends only
+/// on its own two draws.
 #[inline]
 fn standard_normal(stream: &mut Stream) -> f64 {
     let radius = libm::sqrt(-2.0 * libm::log(stream.unit_open()));

@@ -1,13 +1,11 @@
 //! A discrete-event engine: a virtual clock, an event queue and reproducible random streams.
 //!
-//! It knows nothing of Kafka; anything that can be told as "at this time, do
-//! this" can be driven by it. The same schedule calls and the same seed give
-//! the same run on every machine: time is an integer, events at equal times run
-//! in the order in which they were scheduled, and random draws use no operation
-//! whose result depends on the platform.
+//! It knows nothing about Kafka. The same calls and the same seed give the same run on every
+//! machine: time is an integer, events at equal times run in the order in which they were
+//! scheduled, and random draws use no operation whose result depends on the platform.
 //!
 //! ```
-//! use isrlab_sim::engine::{Scheduler, SimDuration, SimTime, Streams};
+//! use isrlab_sim::engine::{Scheduler, SimTime, Streams};
 //!
 //! #[derive(Clone, Copy, Debug, PartialEq)]
 //! enum Event {
@@ -18,7 +16,7 @@
 //! let mut arrivals = Streams::new(42).stream("producer-1", "arrivals");
 //! let mut scheduler = Scheduler::new();
 //! scheduler.schedule(SimTime::from_secs(30), Event::Timeout);
-//! scheduler.schedule_in(SimDuration::from_millis(1 + arrivals.below(9)), Event::Arrival);
+//! scheduler.schedule(SimTime::from_millis(1 + arrivals.below(9)), Event::Arrival);
 //! assert_eq!(scheduler.pop(), Some(Event::Arrival));
 //! assert!(scheduler.now() < SimTime::from_millis(10));
 //! ```

@@ -8,7 +8,7 @@
 //! tell it from chance. More rounds would only buy a margin against an attacker,
 //! which a simulation does not have.
 //!
-//! # Derivation of a stream, fixed for ever
+//! # Derivation of a stream
 //!
 //! 1. Write the message: the seed (8 bytes), the length of the actor in bytes
 //!    (8 bytes), the actor, the length of the purpose (8 bytes), the purpose;
@@ -33,45 +33,39 @@ pub struct Streams {
 }
 
 impl Streams {
-    /// The streams of a seed.
     pub const fn new(seed: u64) -> Self {
         Self { seed }
     }
 
-    /// The seed, to be printed with every result.
-    pub const fn seed(&self) -> u64 {
-        self.seed
-    }
-
-    /// The stream of one actor for one purpose, from its beginning.
+    /// Returns the stream of one actor for one purpose.
     ///
-    /// Asking twice gives the same draws twice; it does not continue.
+    /// Each call starts at the beginning, so two calls give the same draws.
     pub fn stream(&self, actor: &str, purpose: &str) -> Stream {
         Stream { generator: ChaCha8Rng::from_seed(key(self.seed, actor, purpose)) }
     }
 }
 
-/// A sequence of random draws that depends on nothing but seed, actor and purpose.
+/// A sequence of random draws that depends only on seed, actor and purpose.
 #[derive(Clone, Debug)]
 pub struct Stream {
     generator: ChaCha8Rng,
 }
 
 impl Stream {
-    /// The next 64 bits.
     #[inline]
     pub fn next_u64(&mut self) -> u64 {
         self.generator.next_u64()
     }
 
-    /// A number of `0..n`, each equally likely; panics if `n` is 0.
+    /// Draws uniformly from `0..n`. `below(den) < num` has the exact probability `num / den`.
     ///
-    /// For a probability that decides something, `below(den) < num` is exact.
+    /// # Panics
+    /// If `n` is 0.
     #[inline]
     pub fn below(&mut self, n: u64) -> u64 {
         assert!(n > 0, "a number below 0 was asked for");
-        // Lemire's method: the high half of a product, with the few low halves
-        // that would make some results likelier thrown away.
+        // Lemire's method: take the high half of a product, and reject the few low halves that
+        // would bias the result.
         let mut product = u128::from(self.next_u64()) * u128::from(n);
         if (product as u64) < n {
             let excess = n.wrapping_neg() % n;
@@ -82,13 +76,13 @@ impl Stream {
         (product >> 64) as u64
     }
 
-    /// A number of [0, 1), a multiple of 2⁻⁵³.
+    /// Draws a multiple of 2⁻⁵³ from [0, 1).
     #[inline]
     pub fn unit(&mut self) -> f64 {
         (self.next_u64() >> 11) as f64 * TWO_POW_MINUS_53
     }
 
-    /// A number of (0, 1], a multiple of 2⁻⁵³; its logarithm is finite.
+    /// Draws a multiple of 2⁻⁵³ from (0, 1], so its logarithm is finite.
     #[inline]
     pub fn unit_open(&mut self) -> f64 {
         ((self.next_u64() >> 11) + 1) as f64 * TWO_POW_MINUS_53

@@ -1,13 +1,13 @@
 //! The virtual clock and the queue of future events.
 
-use super::{SimDuration, SimTime};
+use super::SimTime;
 use std::cmp::Ordering;
 use std::collections::BinaryHeap;
 
-/// A virtual clock with the events that are to come.
+/// A virtual clock and a queue of pending events.
 ///
-/// Events are small values, not closures. The owner pops one, which moves the clock to it, and acts on it. Events at
-/// equal times run in the order in which they were scheduled.
+/// Events are small values, not closures. The owner pops one, which advances the clock, and handles
+/// it. Events at equal times run in the order in which they were scheduled.
 #[derive(Clone, Debug)]
 pub struct Scheduler<E> {
     now: SimTime,
@@ -24,7 +24,7 @@ struct Entry<E> {
 }
 
 impl<E> Entry<E> {
-    /// One number compares without a branch.
+    /// Packs time and sequence number, so that a comparison needs no branch.
     fn key(&self) -> u128 {
         u128::from(self.at.as_nanos()) << 64 | u128::from(self.sequence)
     }
@@ -57,7 +57,7 @@ impl<E> Default for Scheduler<E> {
 }
 
 impl<E> Scheduler<E> {
-    /// A clock at 0, without events.
+    /// Starts at time 0, without events.
     pub fn new() -> Self {
         Scheduler { now: SimTime::ZERO, scheduled: 0, queue: BinaryHeap::new() }
     }
@@ -67,7 +67,7 @@ impl<E> Scheduler<E> {
         self.now
     }
 
-    /// The number of events that are still to come.
+    /// The number of events in the queue.
     pub fn pending(&self) -> usize {
         self.queue.len()
     }
@@ -80,17 +80,13 @@ impl<E> Scheduler<E> {
         self.queue.push(Entry { at, sequence: self.scheduled, event });
     }
 
-    /// Schedules an event `delay` from now.
-    pub fn schedule_in(&mut self, delay: SimDuration, event: E) {
-        self.schedule(self.now + delay, event);
-    }
-
     /// Takes the next event and moves the clock to its time.
     pub fn pop(&mut self) -> Option<E> {
         self.pop_before(SimTime::MAX)
     }
 
-    /// Like [`Self::pop`], but an event later than `limit` stays, and so does the clock.
+    /// Like [`Self::pop`], but returns `None` and keeps the clock if the next event is after
+    /// `limit`.
     pub fn pop_before(&mut self, limit: SimTime) -> Option<E> {
         self.now = Some(self.queue.peek()?.at).filter(|&at| at <= limit)?;
         self.queue.pop().map(|entry| entry.event)

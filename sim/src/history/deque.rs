@@ -2,8 +2,8 @@
 
 use std::collections::VecDeque;
 
-/// Most streams have at most one record on the way. With thousands of streams, following a pointer to it would be a
-/// cache miss for every event.
+/// Most streams have at most one record in flight. With thousands of streams, following a pointer
+/// to it would be a cache miss for every event.
 #[derive(Clone, Debug)]
 pub(super) struct InlineDeque<T> {
     /// `None` only if the queue is empty.
@@ -69,16 +69,16 @@ mod tests {
     proptest! {
         #[test]
         fn it_behaves_like_a_deque(steps in prop::collection::vec((any::<bool>(), 0..4usize), 0..40)) {
-            let (mut own, mut expected) = (InlineDeque::default(), VecDeque::new());
+            let (mut deque, mut expected) = (InlineDeque::default(), VecDeque::new());
             for (item, (inserts, index)) in steps.into_iter().enumerate() {
                 if inserts && index <= expected.len() {
-                    own.insert(index, item);
+                    deque.insert(index, item);
                     expected.insert(index, item);
                 } else {
-                    prop_assert_eq!(own.remove(index), expected.remove(index));
+                    prop_assert_eq!(deque.remove(index), expected.remove(index));
                 }
-                prop_assert_eq!(own.get_mut(index), expected.get_mut(index));
-                prop_assert!(own.iter().eq(&expected) && own.len() == expected.len());
+                prop_assert_eq!(deque.get_mut(index), expected.get_mut(index));
+                prop_assert!(deque.iter().eq(&expected) && deque.len() == expected.len());
             }
         }
     }

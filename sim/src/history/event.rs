@@ -6,9 +6,10 @@ use crate::protocol::Offset;
 pub use crate::protocol::node::Removal;
 use crate::protocol::profile::Defect;
 
-/// One step of a history. Each event holds only what the node that emits it knows.
+/// One step of a history. Each event holds only data that the emitting node has.
 ///
-/// Partitions are numbered through all topics, and clients in the order of the specification. Brokers are ids.
+/// Partitions are numbered across all topics, and clients in the order of the specification.
+/// Brokers are identified by `broker.id`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HistoryEvent {
     /// The application passed records to its producer, which had room for them.
@@ -112,8 +113,9 @@ pub enum HistoryEvent {
         partition: u32,
         status: Status,
     },
-    /// A leader counts on a replica for records that it may lack: those in `span`, and older ones at its offsets.
-    CountedOn {
+    /// A leader assumes that a replica has records that it may lack: those in `span`, and older
+    /// ones at the same offsets.
+    AssumedReplicated {
         replica: Replica,
         span: Span,
         cause: Cause,
@@ -158,6 +160,7 @@ pub struct Batch {
     pub records: u32,
 }
 
+/// The replica of a partition on one broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Replica {
     pub partition: u32,

@@ -24,7 +24,7 @@ pub struct Findings {
     pub wait_max: SimDuration,
     /// By partition, then by time.
     pub stalls: Vec<Stall>,
-    /// The time on the clock in which any delayed record was waiting.
+    /// The elapsed time in which any delayed record was waiting.
     pub stalled: SimDuration,
     pub health: HealthSummary,
     pub overview: Overview,
@@ -79,6 +79,13 @@ pub struct Violation {
     pub partition: usize,
     /// The number of affected records; 0 if the property is not about records.
     pub records: u64,
+}
+
+impl Violation {
+    /// Returns a violation that no setting allows and that affects no records.
+    pub(super) fn new(property: Property, cause: Cause, at: SimTime, partition: usize) -> Self {
+        Violation { property, cause, allowed_by: None, at, partition, records: 0 }
+    }
 }
 
 impl std::fmt::Display for Violation {
@@ -151,7 +158,7 @@ impl Findings {
 
     /// Adds a violation, or its records to an equal one of the same partition.
     pub(super) fn add(&mut self, violation: Violation) {
-        let key = |own: &Violation| (own.partition, own.property, own.cause, own.allowed_by);
+        let key = |violation: &Violation| (violation.partition, violation.property, violation.cause, violation.allowed_by);
         match self.violations.iter_mut().rfind(|known| key(known) == key(&violation)) {
             Some(known) => {
                 (known.at, known.records) = (known.at.min(violation.at), known.records + violation.records)

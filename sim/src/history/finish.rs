@@ -20,22 +20,21 @@ impl HistoryChecker {
         let mut findings = std::mem::take(&mut self.findings);
         findings.health = health;
         for (partition, cause) in stuck {
-            let (property, at) = (Property::Recovers, self.now);
-            findings.add(Violation { property, cause, allowed_by: None, at, partition, records: 0 });
+            findings.add(Violation::new(Property::Recovers, cause, self.now, partition));
         }
         let mut batches = vec![Vec::new(); self.partitions.len()];
         for producer in &self.producers {
-            for (partition, stream) in producer.promises.partitions.clone().zip(&producer.streams) {
-                let special = stream.special_batches().map(|batch| (producer.promises.acks, batch));
-                batches[partition as usize].extend(special);
+            for (partition, stream) in producer.info.partitions.clone().zip(&producer.streams) {
+                let irregular = stream.irregular_batches().map(|batch| (producer.info.acks, batch));
+                batches[partition as usize].extend(irregular);
             }
         }
         for (partition, (history, batches)) in self.partitions.iter_mut().zip(batches).enumerate() {
             history.replicas.compare_logs(self.now);
             let mut check = FinalCheck { partition, history, end: self.now, findings: &mut findings };
-            check.writes(&batches);
-            check.reads();
-            check.logs();
+            check.check_writes(&batches);
+            check.check_reads();
+            check.check_logs();
         }
         findings.violations.sort_by_key(|violation| violation.at);
         findings.losses.sort_by_key(|loss| loss.at);
@@ -48,7 +47,7 @@ impl HistoryChecker {
         findings.records.kept = self.acknowledged.saturating_sub(self.in_transit + findings.records.lost);
         let counts = findings.records;
         self.findings = findings;
-        self.expect(counts.offered == counts.kept + counts.lost + counts.failed + counts.pending, 0);
+        self.check_consistent(counts.offered == counts.kept + counts.lost + counts.failed + counts.pending, 0);
         self.findings
     }
 
@@ -57,11 +56,11 @@ impl HistoryChecker {
         let (findings, waits) = (&mut self.findings, &mut self.waits);
         findings.records.pending = self.in_transit;
         for producer in &self.producers {
-            for (partition, stream) in producer.promises.partitions.clone().zip(&producer.streams) {
+            for (partition, stream) in producer.info.partitions.clone().zip(&producer.streams) {
                 for offer in stream.pending() {
                     findings.records.pending += u64::from(offer.records);
                     findings.overview.add_wait(offer.at, self.now - offer.at, offer.records);
-                    waits.add(partition as usize, producer.promises.linger, offer, self.now);
+                    waits.add(partition as usize, producer.info.linger, offer, self.now);
                 }
             }
         }
@@ -84,18 +83,18 @@ struct FinalCheck<'a> {
 }
 
 impl FinalCheck<'_> {
-    fn add(&mut self, property: Property, why: Explanation, records: u64) {
-        let Explanation { at, cause, allowed_by, .. } = why;
+    fn add(&mut self, property: Property, explanation: Explanation, records: u64) {
+        let Explanation { at, cause, allowed_by, .. } = explanation;
         self.findings.add(Violation { property, cause, allowed_by, at, partition: self.partition, records });
     }
 
-    fn add_loss(&mut self, why: Explanation, acks: Acks, records: u64) {
-        self.add(Property::AcknowledgedIsKept, why, records);
-        let Explanation { at, leader, cause, allowed_by } = why;
+    fn add_loss(&mut self, explanation: Explanation, acks: Acks, records: u64) {
+        self.add(Property::AcknowledgedIsKept, explanation, records);
+        let Explanation { at, leader, cause, allowed_by } = explanation;
         let loss = Loss { at, partition: self.partition, leader, records, acks, cause, allowed_by };
-        let mut own =
+        let mut recent =
             self.findings.losses.iter_mut().rev().take_while(|known| known.partition == loss.partition);
-        match own.find(|known| Loss { records, ..**known } == loss) {
+        match recent.find(|known| Loss { records, ..**known } == loss) {
             Some(known) => known.records += records,
             None => self.findings.losses.push(loss),
         }
@@ -112,20 +111,21 @@ impl FinalCheck<'_> {
         parts.collect()
     }
 
-    /// Finds the acknowledged records that are lost. `special` has the batches that failed or were appended several times.
-    fn writes(&mut self, special: &[(Acks, &Copies)]) {
+    /// Finds the acknowledged records that are lost. `irregular` has the batches that failed or
+    /// were appended several times.
+    fn check_writes(&mut self, irregular: &[(Acks, &Copies)]) {
         let history = self.history;
-        let mut excluded: Vec<Span> = special.iter().flat_map(|(_, batch)| batch.spans.clone()).collect();
+        let mut excluded: Vec<Span> = irregular.iter().flat_map(|(_, batch)| batch.spans.clone()).collect();
         excluded.sort_unstable();
         for lost in history.written.spans().flat_map(|span| history.replicas.lost(span)) {
             for span in lost.without(excluded.iter().copied()) {
-                for (why, acks, records) in self.explain(span) {
-                    self.add_loss(why, acks, records);
+                for (explanation, acks, records) in self.explain(span) {
+                    self.add_loss(explanation, acks, records);
                 }
             }
         }
-        for &(acks, batch) in special {
-            self.special_batch(acks, batch);
+        for &(acks, batch) in irregular {
+            self.check_irregular_batch(acks, batch);
         }
         for &Loss { at, leader, cause, allowed_by, acks, records, .. } in &history.discarded {
             self.add_loss(Explanation { at, leader, cause, allowed_by }, acks, records);
@@ -133,13 +133,13 @@ impl FinalCheck<'_> {
         self.findings.duplicates.extend(&history.duplicates);
     }
 
-    /// A record of a batch that was appended several times is lost only if it is lost in every place.
-    fn special_batch(&mut self, acks: Acks, batch: &Copies) {
+    /// A record that was appended several times is lost only if every copy is lost.
+    fn check_irregular_batch(&mut self, acks: Acks, batch: &Copies) {
         let replicas = &self.history.replicas;
         let Some((&last, earlier)) = batch.spans.split_last() else {
             if batch.outcome == Outcome::Acknowledged {
-                let why = Explanation { at: self.end, leader: None, cause: Cause::Unknown, allowed_by: None };
-                self.add_loss(why, acks, batch.records.into());
+                let explanation = Explanation { at: self.end, leader: None, cause: Cause::Unknown, allowed_by: None };
+                self.add_loss(explanation, acks, batch.records.into());
             }
             return;
         };
@@ -165,21 +165,21 @@ impl FinalCheck<'_> {
                         let span = Span { start: part.start + shift, end: part.end + shift, ..*copy };
                         replicas.explain(span, acks, self.end)
                     });
-                    let why =
-                        copies.max_by_key(|why| (why.at, why.allowed_by.is_some())).expect("there is a copy");
-                    self.add_loss(why, acks, part.records());
+                    let explanation =
+                        copies.max_by_key(|explanation| (explanation.at, explanation.allowed_by.is_some())).expect("there is a copy");
+                    self.add_loss(explanation, acks, part.records());
                 }
             }
         }
     }
 
-    fn reads(&mut self) {
+    fn check_reads(&mut self) {
         let history = self.history;
         for (_, reader) in &history.readers {
             for span in reader.spans().flat_map(|span| history.replicas.lost(span)) {
                 self.findings.reads.lost += span.records();
-                for (why, _, records) in self.explain(span) {
-                    self.add(Property::ReadIsKept, why, records);
+                for (explanation, _, records) in self.explain(span) {
+                    self.add(Property::ReadIsKept, explanation, records);
                 }
             }
             let passed = history.replicas.surviving(reader.start, reader.position);
@@ -188,11 +188,11 @@ impl FinalCheck<'_> {
         }
     }
 
-    fn logs(&mut self) {
+    fn check_logs(&mut self) {
         let history = self.history;
         let acks_of = |record| history.written.count(record).next().map_or(Acks::All, |(acks, _)| acks);
-        for why in history.replicas.divergences(acks_of) {
-            self.add(Property::LogsAgree, why, 0);
+        for explanation in history.replicas.divergences(acks_of) {
+            self.add(Property::LogsAgree, explanation, 0);
         }
     }
 }

@@ -5,10 +5,10 @@ use crate::engine::{SimDuration, SimTime};
 use crate::protocol::profile::Defect;
 use std::collections::BTreeSet;
 
-/// Every election takes a moment. A healthy cluster stays healthy through shorter outages.
+/// Outages shorter than this do not count for the recovery time, because every election causes one.
 const OUTAGE_MIN: SimDuration = SimDuration::from_millis(100);
 
-/// Whether the run tested that the cluster recovers, and what it found.
+/// The result of the check that the cluster recovers after the last fault.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Recovery {
     /// Not tested: the run had no fault.
@@ -37,7 +37,7 @@ pub struct PartitionCounts {
     pub unavailable: u32,
 }
 
-/// The health of the whole cluster. Durations are on the clock, not summed over partitions.
+/// The health of the whole cluster. Durations are elapsed time, not sums over partitions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct HealthSummary {
     /// The time in which any partition was under-replicated.
@@ -46,8 +46,8 @@ pub struct HealthSummary {
     pub under_min_isr: SimDuration,
     /// Partitions that were under-replicated, offline or unavailable when the run ended.
     pub unhealthy_at_end: u32,
-    /// From the end of the last fault until all partitions were healthy for good. `None` without a fault, while one
-    /// lasts, or if they were not healthy at the end.
+    /// The time from the end of the last fault until all partitions stayed healthy. `None` without
+    /// a fault, while one is active, or if a partition was unhealthy at the end.
     pub recovery_time: Option<SimDuration>,
     pub recovery: Recovery,
 }
@@ -64,7 +64,7 @@ struct PartitionHealth {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Health {
+pub(super) struct HealthTracker {
     partitions: Vec<PartitionHealth>,
     pub counts: PartitionCounts,
     changed_at: SimTime,
@@ -80,16 +80,16 @@ pub(super) struct Health {
     last_fault_end: Option<SimTime>,
 }
 
-impl Health {
+impl HealthTracker {
     pub fn new(partitions: usize) -> Self {
-        Health { partitions: vec![PartitionHealth::default(); partitions], ..Health::default() }
+        HealthTracker { partitions: vec![PartitionHealth::default(); partitions], ..HealthTracker::default() }
     }
 
     pub fn set_status(&mut self, at: SimTime, partition: usize, status: Status) {
         [self.under_replicated, self.under_min_isr] = self.durations_until(at);
         self.changed_at = at;
-        let own = &mut self.partitions[partition];
-        let old = std::mem::replace(&mut own.status, status);
+        let health = &mut self.partitions[partition];
+        let old = std::mem::replace(&mut health.status, status);
         let update = |count: &mut u32, has: fn(Status) -> bool| {
             *count = *count + u32::from(has(status)) - u32::from(has(old));
         };
@@ -99,17 +99,17 @@ impl Health {
         update(&mut self.counts.unavailable, |status| status.is_unavailable);
         let is_unhealthy = status.missing_replicas > 0 || status.is_offline || status.is_unavailable;
         let before = self.unhealthy;
-        self.unhealthy = before + u32::from(is_unhealthy) - u32::from(own.unhealthy_since.is_some());
+        self.unhealthy = before + u32::from(is_unhealthy) - u32::from(health.unhealthy_since.is_some());
         match (before, self.unhealthy) {
             (0, 1..) => self.unhealthy_since = at,
             (1.., 0) if at - self.unhealthy_since >= OUTAGE_MIN => self.healed_at = at,
             _ => {}
         }
-        own.unhealthy_since = own.unhealthy_since.or(Some(at)).filter(|_| is_unhealthy);
-        own.caught_up_at = None;
+        health.unhealthy_since = health.unhealthy_since.or(Some(at)).filter(|_| is_unhealthy);
+        health.caught_up_at = None;
         // A halted broker stays down, although its partitions look healthy until its session ends.
-        own.stalled_by =
-            own.stalled_by.filter(|&cause| is_unhealthy || cause == Cause::Defect(Defect::Kafka3410));
+        health.stalled_by =
+            health.stalled_by.filter(|&cause| is_unhealthy || cause == Cause::Defect(Defect::Kafka3410));
     }
 
     /// The times with any under-replicated partition, and with any below `min.insync.replicas`.
@@ -122,11 +122,11 @@ impl Health {
     }
 
     pub fn fetched_outside_isr(&mut self, at: SimTime, partition: usize, is_behind: bool) {
-        let own = &mut self.partitions[partition];
+        let health = &mut self.partitions[partition];
         if is_behind {
-            own.behind_at = Some(at);
+            health.behind_at = Some(at);
         } else {
-            own.caught_up_at.get_or_insert(at);
+            health.caught_up_at.get_or_insert(at);
         }
     }
 
@@ -154,21 +154,22 @@ impl Health {
         }
     }
 
-    /// Also returns the partitions that did not recover, with the cause.
+    /// Returns the summary, and the partitions that did not recover, each with the cause.
     ///
-    /// A partition did not recover if it was unhealthy for all of the last `quiet_time`, with no fault in that time.
+    /// A partition did not recover if it was unhealthy for all of the last `quiet_time`, with no
+    /// fault in that time.
     pub fn finish(&self, end: SimTime, quiet_time: SimDuration) -> (HealthSummary, Vec<(usize, Cause)>) {
         let is_active = self.faults > 0 || !self.stopped.is_empty();
         let quiet_since = self.last_fault_end.filter(|_| !is_active);
         let is_older = |at: Option<SimTime>, age| at.is_some_and(|at| end - at >= age);
         let (mut stuck, mut is_catching_up) = (Vec::new(), false);
-        for (partition, own) in self.partitions.iter().enumerate() {
-            if is_older(quiet_since, quiet_time) && is_older(own.unhealthy_since, quiet_time) {
-                let is_fetching = own.behind_at.is_some() && !is_older(own.behind_at, quiet_time);
-                if is_fetching && !is_older(own.caught_up_at, quiet_time / 2) {
+        for (partition, health) in self.partitions.iter().enumerate() {
+            if is_older(quiet_since, quiet_time) && is_older(health.unhealthy_since, quiet_time) {
+                let is_fetching = health.behind_at.is_some() && !is_older(health.behind_at, quiet_time);
+                if is_fetching && !is_older(health.caught_up_at, quiet_time / 2) {
                     is_catching_up = true;
                 } else {
-                    stuck.push((partition, own.stalled_by.unwrap_or(Cause::Unknown)));
+                    stuck.push((partition, health.stalled_by.unwrap_or(Cause::Unknown)));
                 }
             }
         }

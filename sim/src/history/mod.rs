@@ -1,11 +1,11 @@
-//! The history checker: it judges a run from its events, as Jepsen does with a real system.
+//! The history checker: it checks a run from its events, as Jepsen does with a real system.
 //!
-//! [`HistoryChecker`] consumes [`HistoryEvent`]s and returns [`Findings`]. It cannot read or change the cluster, and
-//! no check can be turned off. It works on ranges of records: its memory grows with the number of elections,
-//! truncations and lost connections, not with the number of records.
+//! [`HistoryChecker`] consumes [`HistoryEvent`]s and returns [`Findings`]. It cannot read or change
+//! the cluster, and no check can be turned off. It works on ranges of records: its memory grows
+//! with the number of elections, truncations and lost connections, not with the number of records.
 //!
-//! Finding a violation and explaining it are separate steps. A violation whose [`Cause`] the events do not show is
-//! reported with the cause "unknown".
+//! Finding a violation and explaining it are separate steps. If the events do not show the
+//! [`Cause`] of a violation, it is reported as "unknown".
 
 mod cause;
 mod deque;
@@ -34,18 +34,18 @@ pub use waits::{DELAY_THRESHOLD, Stall};
 use crate::engine::{SimDuration, SimTime};
 use crate::properties::Property;
 use crate::protocol::Acks;
-use health::Health;
+use health::HealthTracker;
 use reader::Reader;
 use replicas::Replicas;
 use std::ops::Range;
 use stream::{Offer, Outcome, StreamHistory};
-use waits::Waits;
-use written::Written;
+use waits::WaitTracker;
+use written::AcksLog;
 
 /// Discarded batches and duplicates of one partition that are closer together than this are reported as one.
-const BURST: SimDuration = SimDuration::from_secs(10);
+const MERGE_WINDOW: SimDuration = SimDuration::from_secs(10);
 
-/// The settings that decide what Kafka promises.
+/// The settings that decide which guarantees Kafka gives.
 #[derive(Clone, Debug, Default)]
 pub struct CheckerConfig {
     /// The planned length of the run.
@@ -76,10 +76,10 @@ pub struct ProducerInfo {
 #[derive(Clone, Copy, Debug)]
 struct Contradiction;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 struct PartitionHistory {
     replicas: Replicas,
-    written: Written,
+    written: AcksLog,
     /// By consumer.
     readers: Vec<(u32, Reader)>,
     /// Batches with acks=0 that no broker appended.
@@ -89,14 +89,14 @@ struct PartitionHistory {
 
 #[derive(Clone, Debug)]
 struct ProducerHistory {
-    promises: ProducerInfo,
+    info: ProducerInfo,
     streams: Vec<StreamHistory>,
 }
 
 impl ProducerHistory {
     #[inline]
     fn stream(&mut self, partition: u32) -> &mut StreamHistory {
-        &mut self.streams[(partition - self.promises.partitions.start) as usize]
+        &mut self.streams[(partition - self.info.partitions.start) as usize]
     }
 }
 
@@ -110,46 +110,44 @@ pub struct HistoryChecker {
     acknowledged: u64,
     /// Records with acks=0 that were sent, and that no broker has appended or discarded yet.
     in_transit: u64,
-    waits: Waits,
-    health: Health,
+    waits: WaitTracker,
+    health: HealthTracker,
     findings: Findings,
 }
 
 impl HistoryChecker {
     /// All logs are empty at first, and no partition has a leader.
-    pub fn new(promises: CheckerConfig) -> Self {
-        let count = promises.partitions.len();
-        let partitions = promises.partitions.iter().map(|own| PartitionHistory {
-            replicas: Replicas::new(&own.brokers, own.min_insync_replicas),
-            written: Written::default(),
-            readers: Vec::new(),
-            discarded: Vec::new(),
-            duplicates: Vec::new(),
+    pub fn new(config: CheckerConfig) -> Self {
+        let count = config.partitions.len();
+        let partitions = config.partitions.iter().map(|info| PartitionHistory {
+            replicas: Replicas::new(&info.brokers, info.min_insync_replicas),
+            ..PartitionHistory::default()
         });
-        let producers = promises.producers.into_iter().map(|promises| ProducerHistory {
-            streams: vec![StreamHistory::default(); promises.partitions.len()],
-            promises,
+        let producers = config.producers.into_iter().map(|info| ProducerHistory {
+            streams: vec![StreamHistory::default(); info.partitions.len()],
+            info,
         });
         HistoryChecker {
             now: SimTime::ZERO,
-            quiet_time: promises.quiet_time,
+            quiet_time: config.quiet_time,
             partitions: partitions.collect(),
             producers: producers.collect(),
             acknowledged: 0,
             in_transit: 0,
-            waits: Waits { stalls: vec![Vec::new(); count], ..Waits::default() },
-            health: Health::new(count),
-            findings: Findings { overview: Overview::new(promises.duration), ..Findings::default() },
+            waits: WaitTracker { stalls: vec![Vec::new(); count], ..WaitTracker::default() },
+            health: HealthTracker::new(count),
+            findings: Findings { overview: Overview::new(config.duration), ..Findings::default() },
         }
     }
 
-    /// Consumes the next event. One that contradicts earlier events violates [`Property::HistoryIsConsistent`].
+    /// Consumes the next event. An event that contradicts earlier ones violates
+    /// [`Property::HistoryIsConsistent`].
     ///
     /// # Panics
-    /// If the event names a producer, partition or replica that the promises do not have.
+    /// If the event names a producer, partition or replica that is not in the [`CheckerConfig`].
     pub fn record(&mut self, at: SimTime, event: &HistoryEvent) {
         if at < self.now {
-            self.violate(Property::TimeMonotonic, 0, 0);
+            self.record_violation(Property::TimeMonotonic, 0, 0);
         }
         self.now = self.now.max(at);
         self.findings.overview.advance(self.now, self.health.counts);
@@ -166,7 +164,7 @@ impl HistoryChecker {
             HistoryEvent::Unblocked { stream, records } => {
                 let history = self.stream(stream);
                 let result = history.unblock(records).map(|offer| history.buffer(offer));
-                self.expect(result.is_ok(), stream.partition);
+                self.check_consistent(result.is_ok(), stream.partition);
             }
             HistoryEvent::Refused { stream, records } => self.refuse(stream, records),
             HistoryEvent::AttemptFailed { batch, is_uncertain } => {
@@ -189,7 +187,7 @@ impl HistoryChecker {
             | HistoryEvent::Replicated { replica, span } => {
                 self.findings.records.diverged += self.replicas(replica).fetch_past(replica.broker);
                 let follows = self.replicas(replica).append(replica.broker, span);
-                self.expect(follows, replica.partition);
+                self.check_consistent(follows, replica.partition);
             }
             HistoryEvent::HighWatermark { replica, offset } => {
                 self.replicas(replica).set_high_watermark(now, replica.broker, offset);
@@ -210,7 +208,7 @@ impl HistoryChecker {
             HistoryEvent::Resigned { replica } => self.replicas(replica).resign(replica.broker),
             HistoryEvent::FinalLog { replica, last } => {
                 let is_same = self.replicas(replica).log(replica.broker).last() == last;
-                self.expect(is_same, replica.partition);
+                self.check_consistent(is_same, replica.partition);
             }
             HistoryEvent::Elected { replica, is_unclean } => {
                 self.replicas(replica).elect(now, replica.broker, is_unclean);
@@ -221,20 +219,12 @@ impl HistoryChecker {
                 self.health.set_status(now, partition as usize, status);
                 self.findings.overview.add_counts(self.health.counts);
             }
-            HistoryEvent::CountedOn { replica, span, cause } => {
-                self.replicas(replica).count_on(replica.broker, span, cause);
+            HistoryEvent::AssumedReplicated { replica, span, cause } => {
+                self.replicas(replica).assume_replicated(replica.broker, span, cause);
             }
             HistoryEvent::Stalled { partition, cause } => self.health.set_stalled(partition as usize, cause),
             HistoryEvent::Violated { partition, property, cause } => {
-                let partition = partition as usize;
-                self.findings.add(Violation {
-                    property,
-                    cause,
-                    allowed_by: None,
-                    at: now,
-                    partition,
-                    records: 0,
-                });
+                self.findings.add(Violation::new(property, cause, now, partition as usize));
             }
             HistoryEvent::FaultStarted => self.health.fault_started(),
             HistoryEvent::FaultEnded => self.health.fault_ended(now),
@@ -254,22 +244,15 @@ impl HistoryChecker {
     }
 
     #[cold]
-    fn violate(&mut self, property: Property, partition: u32, records: u64) {
-        let (at, partition) = (self.now, partition as usize);
-        self.findings.add(Violation {
-            property,
-            cause: Cause::Unknown,
-            allowed_by: None,
-            at,
-            partition,
-            records,
-        });
+    fn record_violation(&mut self, property: Property, partition: u32, records: u64) {
+        let violation = Violation::new(property, Cause::Unknown, self.now, partition as usize);
+        self.findings.add(Violation { records, ..violation });
     }
 
     #[inline]
-    fn expect(&mut self, is_consistent: bool, partition: u32) {
+    fn check_consistent(&mut self, is_consistent: bool, partition: u32) {
         if !is_consistent {
-            self.violate(Property::HistoryIsConsistent, partition, 0);
+            self.record_violation(Property::HistoryIsConsistent, partition, 0);
         }
     }
 
@@ -283,9 +266,9 @@ impl HistoryChecker {
     fn refuse(&mut self, stream: Stream, records: u32) {
         let producer = &mut self.producers[stream.producer as usize];
         let Ok(offer) = producer.stream(stream.partition).unblock(records) else {
-            return self.expect(false, stream.partition);
+            return self.check_consistent(false, stream.partition);
         };
-        self.waits.add(stream.partition as usize, producer.promises.linger, offer, self.now);
+        self.waits.add(stream.partition as usize, producer.info.linger, offer, self.now);
         self.findings.overview.add_wait(offer.at, self.now - offer.at, records);
         self.findings.overview.current().failed += u64::from(records);
         self.findings.records.failed += u64::from(records);
@@ -295,7 +278,7 @@ impl HistoryChecker {
     fn complete(&mut self, batch: Batch, outcome: Outcome) {
         let Stream { producer, partition } = batch.stream;
         let producer = &mut self.producers[producer as usize];
-        let ProducerInfo { acks, linger, .. } = producer.promises;
+        let ProducerInfo { acks, linger, .. } = producer.info;
         let (stream, now, records) = (producer.stream(partition), self.now, u64::from(batch.records));
         let result = stream.complete(batch, |offer| {
             self.waits.add(partition as usize, linger, offer, now);
@@ -315,21 +298,21 @@ impl HistoryChecker {
             self.findings.records.failed += records;
             self.findings.overview.current().failed += records;
         }
-        self.expect(result.is_ok(), partition);
+        self.check_consistent(result.is_ok(), partition);
     }
 
-    /// A batch with acks=0 reached the end of its way.
+    /// A broker appended or discarded a batch with acks=0.
     fn end_transit(&mut self, batch: Batch) {
         let rest = self.in_transit.checked_sub(batch.records.into());
         self.in_transit = rest.unwrap_or(0);
-        self.expect(rest.is_some(), batch.stream.partition);
+        self.check_consistent(rest.is_some(), batch.stream.partition);
     }
 
     fn discard(&mut self, batch: Batch) {
         self.end_transit(batch);
         let (partition, records) = (batch.stream.partition as usize, batch.records.into());
         let discarded = &mut self.partitions[partition].discarded;
-        match discarded.last_mut().filter(|last| self.now - last.at < BURST) {
+        match discarded.last_mut().filter(|last| self.now - last.at < MERGE_WINDOW) {
             Some(last) => last.records += records,
             None => discarded.push(Loss {
                 at: self.now,
@@ -346,34 +329,34 @@ impl HistoryChecker {
     #[inline]
     fn append(&mut self, replica: Replica, span: Span, batch: Batch) {
         let producer = &mut self.producers[batch.stream.producer as usize];
-        let ProducerInfo { acks, is_idempotent, .. } = producer.promises;
+        let ProducerInfo { acks, is_idempotent, .. } = producer.info;
         let history = &mut self.partitions[replica.partition as usize];
         let found = (acks != Acks::None).then(|| {
             producer.stream(replica.partition).append(batch, span, history.replicas.log(replica.broker))
         });
         history.written.add(span, acks);
         let follows = history.replicas.append(replica.broker, span);
-        self.expect(follows && span.records() == u64::from(batch.records), replica.partition);
+        self.check_consistent(follows && span.records() == u64::from(batch.records), replica.partition);
         self.findings.has_idempotence |= is_idempotent;
         let Some(found) = found else { return self.end_transit(batch) };
         let (partition, records) = (replica.partition as usize, span.records());
         if found.is_duplicate {
             let duplicates = &mut self.partitions[partition].duplicates;
-            match duplicates.last_mut().filter(|last| self.now - last.at < BURST) {
+            match duplicates.last_mut().filter(|last| self.now - last.at < MERGE_WINDOW) {
                 Some(last) => last.records += records,
                 None => duplicates.push(Duplicate { at: self.now, partition, records }),
             }
         }
         if is_idempotent && (found.is_duplicate || found.is_out_of_order) {
             let property = if found.is_duplicate { Property::NoDuplicates } else { Property::NoReordering };
-            self.violate(property, replica.partition, records);
+            self.record_violation(property, replica.partition, records);
         }
     }
 
     #[inline]
     fn read(&mut self, consumer: u32, partition: u32, span: Span) {
         let readers = &mut self.partitions[partition as usize].readers;
-        let index = readers.binary_search_by_key(&consumer, |(own, _)| *own).unwrap_or_else(|index| {
+        let index = readers.binary_search_by_key(&consumer, |(id, _)| *id).unwrap_or_else(|index| {
             readers.insert(index, (consumer, Reader::default()));
             index
         });

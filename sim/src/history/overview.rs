@@ -53,13 +53,7 @@ impl Overview {
             SimDuration::from_nanos(length.expect("the longest run has 300 intervals of 10^17 ns"));
         let count = duration.as_nanos().div_ceil(interval.as_nanos()).max(1) as usize;
         let intervals = vec![Interval::default(); count];
-        Overview {
-            interval,
-            intervals,
-            end: SimTime::ZERO,
-            current: 0,
-            next_begins: SimTime::ZERO + interval,
-        }
+        Overview { interval, intervals, next_begins: SimTime::ZERO + interval, ..Overview::default() }
     }
 
     /// Each interval with its times in nanoseconds: at most 300, from time 0 to the end of the run.

@@ -5,7 +5,7 @@ use crate::protocol::Offset;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Reader {
-    /// In rising order of term and offset; no two touch.
+    /// In ascending order of term and offset. No two are adjacent.
     spans: Vec<Span>,
     /// The offset of its first record, and the one after its latest.
     pub start: Offset,

@@ -26,7 +26,7 @@ enum TenureKind {
     Led,
 }
 
-/// The time from one election, or from its taking effect, to the next.
+/// The period that starts when a broker is elected, or when it begins to lead.
 #[derive(Clone, Copy, Debug)]
 struct Tenure {
     step: Step,
@@ -42,7 +42,7 @@ struct Removed {
     broker: i32,
     span: Span,
     reason: Removal,
-    /// The copies that Kafka promised at that time.
+    /// The number of copies that Kafka guaranteed at that time.
     copies: u32,
 }
 
@@ -83,7 +83,7 @@ pub(super) struct Explanation {
     pub allowed_by: Option<Allowance>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Replicas {
     logs: Vec<ReplicaLog>,
     min_insync_replicas: u32,
@@ -93,7 +93,7 @@ pub(super) struct Replicas {
     tenures: Vec<Tenure>,
     removed: BTreeMap<TermId, Vec<Removed>>,
     /// Records that a leader counted on although the broker may have lacked them.
-    counted_on: Vec<Evidence>,
+    assumed_replicated: Vec<Evidence>,
     /// Records that a follower kept although its leader had others.
     kept_wrongly: Vec<Evidence>,
     /// Records that a follower kept beyond the end of its leader's log. The leader can write others there before
@@ -109,20 +109,13 @@ impl Replicas {
             logs: brokers.iter().map(empty).collect(),
             min_insync_replicas,
             replication_factor: brokers.len() as u32,
-            step: 0,
-            leader: None,
-            tenures: Vec::new(),
-            removed: BTreeMap::new(),
-            counted_on: Vec::new(),
-            kept_wrongly: Vec::new(),
-            kept_ahead: Vec::new(),
-            divergences: Vec::new(),
+            ..Replicas::default()
         }
     }
 
     #[inline]
     fn index(&self, broker: i32) -> usize {
-        self.logs.iter().position(|own| own.broker == broker).expect("events name only replicas")
+        self.logs.iter().position(|replica| replica.broker == broker).expect("events name only replicas")
     }
 
     #[inline]
@@ -197,8 +190,8 @@ impl Replicas {
         kept.iter().map(|[span, _]| span.records()).sum()
     }
 
-    pub fn count_on(&mut self, broker: i32, span: Span, cause: Cause) {
-        self.counted_on.push(Evidence { step: self.step, broker, span, cause });
+    pub fn assume_replicated(&mut self, broker: i32, span: Span, cause: Cause) {
+        self.assumed_replicated.push(Evidence { step: self.step, broker, span, cause });
     }
 
     pub fn elect(&mut self, at: SimTime, broker: i32, is_unclean: bool) {
@@ -258,7 +251,7 @@ impl Replicas {
     pub fn uniform_parts(&self, span: Span) -> Vec<Span> {
         let held = self.logs.iter().flat_map(|replica| replica.log.between(span.start, span.end));
         let others = self.removals(span).map(|removed| removed.span);
-        let evidence = self.counted_on.iter().chain(&self.kept_wrongly);
+        let evidence = self.assumed_replicated.iter().chain(&self.kept_wrongly);
         let others = others.chain(held).chain(evidence.map(|evidence| evidence.span));
         let mut bounds: Vec<Offset> =
             others.chain([span]).flat_map(|other| [other.start, other.end]).collect();
@@ -279,7 +272,7 @@ impl Replicas {
         let held: Vec<_> = self.logs.iter().map(|replica| self.held_until(replica.broker, span)).collect();
         let survived = |step: Step| held.iter().any(|until| *until > Some(step));
         // The elections from the last leader that had the records to the first one that led without them.
-        let had_them = self.tenures.iter().rposition(|own| held[self.index(own.broker)] > Some(own.step));
+        let had_them = self.tenures.iter().rposition(|tenure| held[self.index(tenure.broker)] > Some(tenure.step));
         let later = &self.tenures[had_them.map_or(self.tenures.len(), |index| index + 1)..];
         let led = later.iter().position(|tenure| tenure.kind == TenureKind::Led);
         let elections = &later[..led.map_or(later.len(), |index| index + 1)];
@@ -289,11 +282,11 @@ impl Replicas {
         let removals = self.removals(span).filter(|removed| removed.step < until);
         let is_fault = |removed: &&Removed| matches!(removed.reason, Removal::PowerLoss | Removal::DiskLoss);
         let destroyed = removals.clone().filter(is_fault);
-        let was_destroyed = |own: &&ReplicaLog| destroyed.clone().any(|removed| removed.broker == own.broker);
+        let was_destroyed = |replica: &&ReplicaLog| destroyed.clone().any(|removed| removed.broker == replica.broker);
         let copies = self.logs.iter().filter(was_destroyed).count() as u32;
         let promised = destroyed.clone().map(|removed| removed.copies).min();
         let unclean =
-            elections.iter().find(|own| own.kind == TenureKind::ElectedUncleanly && survived(own.step));
+            elections.iter().find(|tenure| tenure.kind == TenureKind::ElectedUncleanly && survived(tenure.step));
 
         let by_acks = match acks {
             Acks::None => Some((Cause::AcksZero, Allowance::AcksZero)),
@@ -305,17 +298,17 @@ impl Replicas {
                 && evidence.step < until
                 && span.clip(evidence.span.start, evidence.span.end).is_some()
         };
-        let counted_on = self.counted_on.iter().filter(|evidence| span.term <= evidence.span.term);
+        let assumed_replicated = self.assumed_replicated.iter().filter(|evidence| span.term <= evidence.span.term);
         let cause = (unclean.map(|_| Cause::UncleanElection))
             .or_else(|| removals.clone().rfind(|removed| Some(removed.broker) == leader)?.cause())
             .or(by_acks.map(|(cause, _)| cause).filter(|_| leader.is_some()))
-            .or_else(|| Some(self.kept_wrongly.iter().chain(counted_on).rfind(applies)?.cause))
+            .or_else(|| Some(self.kept_wrongly.iter().chain(assumed_replicated).rfind(applies)?.cause))
             .or_else(|| destroyed.clone().next_back().filter(|last| !survived(last.step))?.cause());
         let allowed_by = (unclean.map(|_| Allowance::UncleanElection))
             .or(by_acks.map(|(_, allowance)| allowance))
             .or(promised.filter(|&promised| copies >= promised).map(Allowance::DestroyedCopies));
         let election =
-            unclean.or(elections.iter().rfind(|own| own.kind != TenureKind::Led)).or(elections.last());
+            unclean.or(elections.iter().rfind(|tenure| tenure.kind != TenureKind::Led)).or(elections.last());
         let at = election.map(|tenure| tenure.at).or(removals.clone().next_back().map(|removed| removed.at));
         Explanation { at: at.unwrap_or(end), leader, cause: cause.unwrap_or(Cause::Unknown), allowed_by }
     }
@@ -327,7 +320,7 @@ impl Replicas {
                 let end = one.high_watermark.min(other.high_watermark);
                 let Some(spans) = one.log.differences(&other.log, end).next() else { continue };
                 let is_permanent =
-                    one.log.between(spans[0].end, Offset::MAX).any(|own| other.log.overlaps(own));
+                    one.log.between(spans[0].end, Offset::MAX).any(|span| other.log.overlaps(span));
                 let key = |spans: [Span; 2]| (spans[0].start, spans.map(|span| span.term));
                 match self.divergences.iter_mut().find(|known| key(known.spans) == key(spans)) {
                     Some(known) => known.is_permanent |= is_permanent,

@@ -36,7 +36,7 @@ pub(super) struct Copies {
 
 /// The ways in which an append differs from "once and in order".
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Irregularity {
+pub(super) struct AppendAnomalies {
     /// The log already has the batch.
     pub is_duplicate: bool,
     /// The log already has a later batch.
@@ -45,7 +45,7 @@ pub(super) struct Irregularity {
 
 /// The parts of a stream that are empty in a healthy cluster.
 #[derive(Clone, Debug, Default)]
-struct Trouble {
+struct Irregularities {
     blocked: VecDeque<Offer>,
     /// Batches with an outcome, other than those that were appended once and acknowledged.
     irregular: BTreeMap<u64, Copies>,
@@ -59,7 +59,7 @@ pub(super) struct StreamHistory {
     buffered: InlineDeque<(u64, Offer)>,
     /// Batches without an outcome that were appended, or may be.
     open: InlineDeque<Copies>,
-    trouble: Option<Box<Trouble>>,
+    irregularities: Option<Box<Irregularities>>,
     /// No irregular batch begins with this record or a later one.
     irregular_end: u64,
     /// The latest append that was in order, by the number of its first record.
@@ -74,12 +74,12 @@ impl StreamHistory {
     }
 
     pub fn block(&mut self, offer: Offer) {
-        self.trouble.get_or_insert_default().blocked.push_back(offer);
+        self.irregularities.get_or_insert_default().blocked.push_back(offer);
     }
 
     /// Removes records from the oldest blocked offer.
     pub fn unblock(&mut self, records: u32) -> Result<Offer, Contradiction> {
-        let blocked = &mut self.trouble.as_mut().ok_or(Contradiction)?.blocked;
+        let blocked = &mut self.irregularities.as_mut().ok_or(Contradiction)?.blocked;
         let oldest = blocked.front_mut().filter(|oldest| oldest.records >= records).ok_or(Contradiction)?;
         oldest.records -= records;
         let offer = Offer { records, ..*oldest };
@@ -115,8 +115,8 @@ impl StreamHistory {
 
     #[inline]
     fn copies(&mut self, batch: Batch) -> &mut Copies {
-        let trouble = self.trouble.as_mut().filter(|_| batch.first < self.irregular_end);
-        if let Some(known) = trouble.and_then(|own| own.irregular.get_mut(&batch.first)) {
+        let irregularities = self.irregularities.as_mut().filter(|_| batch.first < self.irregular_end);
+        if let Some(known) = irregularities.and_then(|state| state.irregular.get_mut(&batch.first)) {
             return known;
         }
         let known = self.open.iter().position(|open| open.first == batch.first);
@@ -133,7 +133,7 @@ impl StreamHistory {
 
     /// A leader whose log is `log` appends a batch.
     #[inline]
-    pub fn append(&mut self, batch: Batch, span: Span, log: &Log) -> Irregularity {
+    pub fn append(&mut self, batch: Batch, span: Span, log: &Log) -> AppendAnomalies {
         let copies = self.copies(batch);
         let is_duplicate = copies.spans.iter().any(|&earlier| log.overlaps(earlier));
         copies.spans.push(span);
@@ -144,7 +144,7 @@ impl StreamHistory {
         if !is_out_of_order {
             self.newest = Some((batch.first, span));
         }
-        Irregularity { is_duplicate, is_out_of_order: is_out_of_order && !is_duplicate }
+        AppendAnomalies { is_duplicate, is_out_of_order: is_out_of_order && !is_duplicate }
     }
 
     /// Records the outcome of a batch that waited for a response.
@@ -154,13 +154,13 @@ impl StreamHistory {
         let copies = index.and_then(|index| self.open.remove(index)).unwrap_or_else(|| Copies::of(batch));
         if copies.is_uncertain || copies.spans.len() != usize::from(outcome == Outcome::Acknowledged) {
             self.irregular_end = self.irregular_end.max(batch.first + 1);
-            self.trouble.get_or_insert_default().irregular.insert(batch.first, Copies { outcome, ..copies });
+            self.irregularities.get_or_insert_default().irregular.insert(batch.first, Copies { outcome, ..copies });
         }
     }
 
-    /// The batches for which "appended" does not mean "acknowledged, and appended only there".
-    pub fn special_batches(&self) -> impl Iterator<Item = &Copies> {
-        self.open.iter().chain(self.trouble.iter().flat_map(|own| own.irregular.values()))
+    /// Returns the batches that were not simply appended once and acknowledged.
+    pub fn irregular_batches(&self) -> impl Iterator<Item = &Copies> {
+        self.open.iter().chain(self.irregularities.iter().flat_map(|state| state.irregular.values()))
     }
 
     /// The records without an outcome.
@@ -168,7 +168,7 @@ impl StreamHistory {
         self.buffered
             .iter()
             .map(|(_, offer)| *offer)
-            .chain(self.trouble.iter().flat_map(|own| &own.blocked).copied())
+            .chain(self.irregularities.iter().flat_map(|state| &state.blocked).copied())
     }
 }
 

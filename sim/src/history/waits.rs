@@ -9,10 +9,10 @@ use crate::protocol::Acks;
 /// A record is delayed if it waits for longer than this plus `linger.ms`.
 pub const DELAY_THRESHOLD: SimDuration = SimDuration::from_secs(1);
 
-/// Later stalls of a partition are added to the last one.
+/// The maximum number of stalls for each partition. Later ones are merged into the last.
 const STALLS_MAX: usize = 64;
 
-/// A time in which some delayed record of one partition was always waiting.
+/// A period in which at least one delayed record of a partition was waiting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stall {
     pub partition: usize,
@@ -25,7 +25,7 @@ pub struct Stall {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Waits {
+pub(super) struct WaitTracker {
     /// Of acknowledged records, by `acks`.
     pub latency: [LatencyRecorder; ACKS.len()],
     pub longest: SimDuration,
@@ -36,7 +36,7 @@ pub(super) struct Waits {
     pub cluster: Vec<Stall>,
 }
 
-impl Waits {
+impl WaitTracker {
     #[inline]
     pub fn add_latency(&mut self, acks: Acks, offer: Offer, now: SimTime) {
         self.latency[acks as usize].record((now - offer.at).as_nanos(), offer.records.into());

@@ -16,13 +16,13 @@ struct Range {
     changes: Vec<(Offset, Acks)>,
 }
 
-/// Memory grows with the number of terms, and each time that producers with different `acks` take turns.
+/// Memory grows with the number of terms, and whenever producers with different `acks` alternate.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Written {
+pub(super) struct AcksLog {
     ranges: Vec<Range>,
 }
 
-impl Written {
+impl AcksLog {
     #[inline]
     pub fn add(&mut self, span: Span, acks: Acks) {
         // An old leader and a new one can write in turns.

@@ -1,8 +1,8 @@
-//! In a steady state no event asks for memory, and a run's memory does not grow with its length.
+//! In a steady state no event allocates, and the memory of a run does not grow with its length.
 //!
-//! Each cluster runs for some seconds and for ten times as long, and the allocator counts. What a
-//! run asks for while it settles, and for its summary at the end, is the same in both; if a kind
-//! of event asked for memory, the longer run would ask many thousands of times more.
+//! Each cluster runs twice, the second time ten times as long. Both runs allocate equally often for
+//! the warm-up and the summary. If any kind of event allocated, the longer run would have thousands
+//! of allocations more.
 
 use crate::common::*;
 use allocation_counter::{AllocationInfo, measure};
@@ -15,13 +15,13 @@ use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::profile::ClientProfile;
 use isrlab_sim::protocol::timestamp::{TimestampPolicy, TimestampRules};
 
-/// Looks at everything and keeps nothing, so that what is told is really made.
+/// Reads every callback's data and stores nothing, so that the data is really built.
 #[derive(Default)]
 struct Counts {
     steps: u64,
     samples: u64,
     produced: u64,
-    stamped: u64,
+    timestamped: u64,
     isr_changes: u64,
 }
 
@@ -43,12 +43,11 @@ impl Observer for Counts {
     }
 
     fn timestamps_checked(&mut self, batch: &TimestampCheck<'_>) {
-        self.stamped += batch.batch.records.len() as u64;
+        self.timestamped += batch.batch.records.len() as u64;
     }
 }
 
-/// Runs for so long; what the allocator counted during the run, what the observer saw, and the
-/// number of events.
+/// Returns the allocations of a run, the observer's counts and the number of events.
 fn run_for(spec: &ClusterSpec, seconds: u64) -> (AllocationInfo, Counts, u64) {
     let spec = ClusterSpec { duration: SimDuration::from_secs(seconds), ..spec.clone() };
     let mut cluster = Simulation::new(&spec, 1).expect("a sound specification");
@@ -62,14 +61,13 @@ fn run_for(spec: &ClusterSpec, seconds: u64) -> (AllocationInfo, Counts, u64) {
     (memory, counts, events)
 }
 
-/// Requires that ten times the length asks for memory as often, and for as much; returns what
-/// the longer run's observer saw.
+/// Asserts that a run ten times as long allocates no more. Returns the counts of the longer run.
 fn assert_steady(name: &str, spec: &ClusterSpec, seconds: u64) -> Counts {
     assert_steady_but_for(0, name, spec, seconds)
 }
 
-/// The same, but the tables of what is pending may double `late` times more: where chance decides,
-/// the most that are pending at once come late.
+/// Like `assert_steady`, but allows `late` more allocations. With random inputs, queues can reach
+/// their peak size late.
 fn assert_steady_but_for(late: u64, name: &str, spec: &ClusterSpec, seconds: u64) -> Counts {
     let (short, _, _) = run_for(spec, seconds);
     let (long, counts, events) = run_for(spec, 10 * seconds);
@@ -114,7 +112,7 @@ fn constant_latencies() {
 }
 
 #[test]
-fn drawn_latencies_service_times_and_arrivals() {
+fn random_latencies_service_times_and_arrivals() {
     let mut spec = busy("post-4485", Acks::All);
     spec.links.producer.request_latency = jitter(500, 1_500);
     spec.links.producer.response_latency =
@@ -155,11 +153,11 @@ fn timestamps() {
     spec.topics[0].timestamps = Some(TimestampPolicy::new(TimestampRules::V2024));
     spec.producers[0].records_per_arrival = 4;
     let counts = assert_steady("timestamps", &spec, 60);
-    assert!(counts.stamped > 100_000);
+    assert!(counts.timestamped > 100_000);
 }
 
 #[test]
-fn an_isr_change_asks_once_for_the_list_of_who_left_or_joined() {
+fn an_isr_change_allocates_only_its_list_of_replicas() {
     // One follower pauses for longer than the lag time, again and again.
     let mut spec = busy("post-4485", Acks::Leader);
     spec.replication.zookeeper_session_timeout = ms(60_000);

@@ -7,7 +7,7 @@ use isrlab_sim::engine::SimDuration;
 use isrlab_sim::history::Cause;
 use isrlab_sim::protocol::{Acks, ProduceError};
 
-fn watch(spec: &ClusterSpec) -> RunSummary {
+fn simulate(spec: &ClusterSpec) -> RunSummary {
     run(spec, 1, 0).1
 }
 
@@ -32,13 +32,13 @@ fn five_thousand_records_a_second_are_healthy_at_any_latency() {
         spec.producers[0].settings.batch_size = 64 * 1024;
         spec.links.producer = LinkSpec::constant(ms(latency));
         spec.links.follower = LinkSpec::constant(ms(1));
-        let summary = watch(&spec);
+        let summary = simulate(&spec);
         assert_eq!((summary.requests_failed, summary.request_retries), (0, 0), "{latency} ms");
         assert_eq!(
             (summary.isr_shrinks, summary.history.records.lost, summary.history.records.duplicated),
             (0, 0, 0)
         );
-        // All but what is still waiting or on its way at the end.
+        // Only the records that are buffered or in flight at the end are missing.
         let waits_ms = 4 * latency + 20;
         assert!(summary.records_acked >= 5 * (20_000 - waits_ms), "{latency} ms: {}", summary.records_acked);
         let longest = summary.history.latency.max_ns / 1_000_000;
@@ -50,7 +50,7 @@ fn five_thousand_records_a_second_are_healthy_at_any_latency() {
 fn two_silent_brokers_of_three_mean_not_enough_replicas() {
     let mut spec = batching("kafka-3.7", 240, every_ms(5, 40));
     spec.faults = vec![pause(2, 60_000, 100_000), pause(3, 80_000, 80_000)];
-    let summary = watch(&spec);
+    let summary = simulate(&spec);
     assert!(summary.produce_errors.of(ProduceError::NotEnoughReplicas) > 10, "{:?}", summary.produce_errors);
     assert_eq!(
         (summary.requests_failed, summary.history.records.duplicated, summary.history.records.lost),
@@ -59,7 +59,7 @@ fn two_silent_brokers_of_three_mean_not_enough_replicas() {
 }
 
 #[test]
-fn a_retry_comes_on_a_new_connection_and_is_refused_at_once() {
+fn a_retry_uses_a_new_connection_and_is_rejected_immediately() {
     let mut spec = one_partition("kafka-3.9", 2, 65_000);
     spec.replication.min_insync_replicas = 2;
     spec.replication.broker_session_timeout = SimDuration::from_secs(60);
@@ -68,7 +68,7 @@ fn a_retry_comes_on_a_new_connection_and_is_refused_at_once() {
     spec.producers[0].settings.acks = Acks::All;
     spec.producers[0].settings.request_timeout = SimDuration::from_secs(20);
     spec.faults = vec![pause(2, 10_000, 49_000)];
-    let summary = watch(&spec);
+    let summary = simulate(&spec);
     assert_eq!(summary.request_timeouts, 1);
     assert!(summary.not_enough_replicas >= 10, "{}", summary.not_enough_replicas);
     // The producer is not idempotent, and the broker had appended the first attempt.
@@ -79,24 +79,17 @@ fn a_retry_comes_on_a_new_connection_and_is_refused_at_once() {
 }
 
 #[test]
-fn an_election_loses_what_only_the_leader_had() {
+fn an_election_loses_unreplicated_records() {
     let mut spec = one_partition("post-4485", 2, 10_000);
     spec.links.follower = LinkSpec::constant(ms(100));
     spec.producers[0].arrivals =
         Arrivals::Recorded { arrivals: vec![RecordedArrival { at: at_ms(4_990), records: Some(2) }] };
     let election = FaultKind::Election { topic: 0, partition: 0, leader: 2 };
-    spec.faults = vec![FaultSpec {
-        name: "election".into(),
-        kind: election,
-        at: at_ms(5_020),
-        spread: Default::default(),
-        every: None,
-        until: None,
-    }];
+    spec.faults = vec![named_fault("election", 5_020, election)];
     spec.links.producer = LinkSpec::constant(ms(1));
-    let summary = watch(&spec);
+    let summary = simulate(&spec);
     assert_eq!((summary.records_acked, summary.history.records.lost), (2, 2));
-    let told: Vec<_> =
+    let losses: Vec<_> =
         summary.history.losses.iter().map(|loss| (loss.records, loss.leader, loss.cause)).collect();
-    assert_eq!(told, [(2, Some(2), Cause::AcksOne)]);
+    assert_eq!(losses, [(2, Some(2), Cause::AcksOne)]);
 }

@@ -1,15 +1,14 @@
 //! Consumers on healthy and on failing clusters.
 
 use crate::common::*;
-use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{ClusterSpec, Observer, RunOptions, RunSummary};
+use isrlab_sim::cluster::{ClusterSpec, Observer, RunSummary};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::history::HistoryEvent;
 use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::profile::{ClientProfile, OffsetReset};
 
-/// The longest times between two answers to the producer, and between two reads.
+/// The latest time and the longest gap in milliseconds, of acknowledgements and of reads.
 #[derive(Default)]
 struct Gaps {
     produced: (SimTime, u64),
@@ -45,25 +44,15 @@ fn cluster(profile: &str, seconds: u64) -> ClusterSpec {
 }
 
 fn fault(kind: FaultKind, at: u64) -> FaultSpec {
-    FaultSpec {
-        name: format!("fault at {at}"),
-        kind,
-        at: at_ms(at),
-        spread: Default::default(),
-        every: None,
-        until: None,
-    }
+    named_fault(&format!("fault at {at}"), at, kind)
 }
 
 fn crash(broker: i32, at: u64, restart_after: Option<u64>) -> FaultSpec {
     fault(FaultKind::Crash { broker: broker.into(), restart_after: restart_after.map(ms) }, at)
 }
 
-fn watch(spec: &ClusterSpec) -> (Gaps, RunSummary) {
-    let mut gaps = Gaps::default();
-    let mut cluster = Simulation::new(spec, 1).unwrap();
-    let ran = cluster.run(&RunOptions::default(), &mut gaps, &mut |_| true);
-    (gaps, ran.unwrap_or_else(|broken| panic!("{broken}")).1)
+fn simulate(spec: &ClusterSpec) -> (Gaps, RunSummary) {
+    observe(spec, 1)
 }
 
 /// Records read again, missed, and lost after they were read; and how often an offset went back.
@@ -78,7 +67,7 @@ fn a_healthy_cluster_is_read_once_and_in_order() {
         let mut spec = cluster(profile, 20);
         let partition = spec.topics[0].partitions[0].clone();
         spec.topics[0].partitions = vec![partition; 3];
-        let (gaps, summary) = watch(&spec);
+        let (gaps, summary) = simulate(&spec);
         assert!((1_990..=2_000).contains(&summary.history.reads.read), "{profile}: {:?}", summary.consumers);
         assert_eq!(irregular(&summary), [0; 4], "{profile}");
         assert!(summary.consumers.gap_max_ns < 60_000_000, "{profile}: {:?}", summary.consumers);
@@ -92,7 +81,7 @@ fn a_slow_consumer_falls_behind_and_catches_up() {
     spec.producers[0].arrivals =
         Arrivals::Constant { first: at_ms(0), interval: ms(10), until: Some(at_ms(10_000)) };
     spec.consumers[0].record_time = ms(20);
-    let (_, summary) = watch(&spec);
+    let (_, summary) = simulate(&spec);
     assert_eq!(summary.history.reads.read, 1_000);
     assert!(summary.consumers.lag_max > 300, "{:?}", summary.consumers);
 }
@@ -101,7 +90,7 @@ fn a_slow_consumer_falls_behind_and_catches_up() {
 fn a_consumer_waits_as_long_as_the_producer_when_the_leader_dies() {
     let mut spec = cluster("kafka-3.9", 60);
     spec.faults = vec![crash(1, 30_000, Some(20_000))];
-    let (gaps, summary) = watch(&spec);
+    let (gaps, summary) = simulate(&spec);
     assert!((7_000..10_500).contains(&gaps.produced.1), "{} ms", gaps.produced.1);
     assert!(
         gaps.consumed.1.abs_diff(gaps.produced.1) < 500,
@@ -117,7 +106,7 @@ fn a_consumer_waits_as_long_as_the_producer_when_the_leader_dies() {
 fn a_paused_leader_holds_the_fetch_until_it_times_out() {
     let mut spec = cluster("kafka-3.9", 80);
     spec.faults = vec![pause(1, 20_000, 50_000)];
-    let (gaps, _) = watch(&spec);
+    let (gaps, _) = simulate(&spec);
     assert!((30_000..30_500).contains(&gaps.consumed.1), "{} ms", gaps.consumed.1);
 }
 
@@ -131,7 +120,7 @@ fn unclean(version: &str, reset: OffsetReset) -> RunSummary {
     spec.consumers[0].client.consumer.auto_offset_reset = reset;
     // It finds the new leader later than the producer does.
     spec.consumers[0].client.producer.retry_backoff = ms(3_000);
-    let summary = watch(&spec).1;
+    let summary = simulate(&spec).1;
     assert!(summary.history.records.lost > 1_000, "{}", summary.history.records.lost);
     assert!(summary.history.reads.lost > 1_000, "{:?}", summary.consumers);
     summary
@@ -139,10 +128,10 @@ fn unclean(version: &str, reset: OffsetReset) -> RunSummary {
 
 #[test]
 fn an_unclean_election_takes_back_records_that_were_read() {
-    let [again, missed, _, went_back] = irregular(&unclean("2.3", OffsetReset::Latest));
-    assert_eq!((again, missed, went_back), (0, 0, 1), "it goes on where the logs part");
-    let [again, missed, _, went_back] = irregular(&unclean("2.2", OffsetReset::Latest));
-    assert!(again == 0 && missed > 0 && went_back == 1, "it goes to the end: {missed} missed");
-    let [again, missed, _, went_back] = irregular(&unclean("2.2", OffsetReset::Earliest));
-    assert!(again > 900 && missed == 0 && went_back == 1, "it begins again: {again} read twice");
+    let [again, missed, _, rewinds] = irregular(&unclean("2.3", OffsetReset::Latest));
+    assert_eq!((again, missed, rewinds), (0, 0, 1), "it goes on where the logs part");
+    let [again, missed, _, rewinds] = irregular(&unclean("2.2", OffsetReset::Latest));
+    assert!(again == 0 && missed > 0 && rewinds == 1, "it goes to the end: {missed} missed");
+    let [again, missed, _, rewinds] = irregular(&unclean("2.2", OffsetReset::Earliest));
+    assert!(again > 900 && missed == 0 && rewinds == 1, "it begins again: {again} read twice");
 }

@@ -20,7 +20,7 @@ fn heartbeat(controller: &mut Controller, now_ms: i64, broker: u16) -> Heartbeat
 }
 
 #[test]
-fn costs_depend_on_what_changes() {
+fn allocations_depend_only_on_the_changes() {
     let rules = ControllerRules::of(4, 4).unwrap();
     let mut controller = Controller::new(rules, ControllerSettings::default());
     for broker in 0..BROKERS {

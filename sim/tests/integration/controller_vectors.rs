@@ -1,4 +1,4 @@
-//! Kafka's own KRaft controller: every recorded sequence must come out field by field.
+//! Replays sequences recorded from Kafka's KRaft controller, and compares every field.
 //!
 //! The recordings are in `tests/vectors/controller`. `CONTROLLER_VECTORS` names further folders,
 //! separated as in `PATH`. Most come from Kafka's trunk of October 2024 and are replayed with the
@@ -37,7 +37,7 @@ struct Step {
     changed: State,
 }
 
-/// By name; `null` for what is gone.
+/// By name; `null` for a deleted entry.
 #[derive(Deserialize)]
 struct State {
     partitions: BTreeMap<String, Value>,
@@ -116,7 +116,7 @@ fn recorded_rules(sequence: &Sequence) -> ControllerRules {
 }
 
 /// The controller, and the names that the recordings use.
-struct Bench {
+struct Harness {
     controller: Controller,
     topics: Vec<String>,
 }
@@ -124,11 +124,11 @@ struct Bench {
 const NO_TOPIC: TopicIndex = TopicIndex(u32::MAX);
 const NO_PARTITION: PartitionIndex = PartitionIndex(u32::MAX);
 
-impl Bench {
-    fn new(sequence: &Sequence) -> Bench {
+impl Harness {
+    fn new(sequence: &Sequence) -> Harness {
         let settings =
             ControllerSettings { session_timeout_ms: sequence.session_timeout_ms, ..Default::default() };
-        Bench { controller: Controller::new(recorded_rules(sequence), settings), topics: Vec::new() }
+        Harness { controller: Controller::new(recorded_rules(sequence), settings), topics: Vec::new() }
     }
 
     fn topic(&self, name: &str) -> TopicIndex {
@@ -168,28 +168,28 @@ impl Bench {
                     Err(error) => failure(error),
                 }
             }
-            Op::UnregisterBroker { broker } => answer(controller.unregister_broker(broker_id(*broker))),
+            Op::UnregisterBroker { broker } => response(controller.unregister_broker(broker_id(*broker))),
             Op::Heartbeat(args) => match controller.heartbeat(now_ms, &args.request()) {
-                Ok(answer) => json!({
+                Ok(response) => json!({
                     "error": "NONE",
-                    "is_caught_up": answer.is_caught_up,
-                    "is_fenced": answer.is_fenced,
-                    "in_controlled_shutdown": answer.in_controlled_shutdown,
-                    "should_shut_down": answer.should_shut_down,
+                    "is_caught_up": response.is_caught_up,
+                    "is_fenced": response.is_fenced,
+                    "in_controlled_shutdown": response.in_controlled_shutdown,
+                    "should_shut_down": response.should_shut_down,
                 }),
                 Err(error) => failure(error),
             },
             Op::HeartbeatTimedOutInQueue(args) => {
-                answer(controller.heartbeat_timed_out(now_ms, &args.request()))
+                response(controller.heartbeat_timed_out(now_ms, &args.request()))
             }
             Op::MaybeFenceStale {} => {
                 let fenced: Vec<u16> =
                     std::iter::from_fn(|| controller.fence_stale_broker(now_ms)).map(|b| b.0).collect();
-                let mut answer = json!({ "error": "NONE", "fenced": fenced });
+                let mut response = json!({ "error": "NONE", "fenced": fenced });
                 if controller.rules().sessions == SessionRule::Unfenced {
-                    answer["next_check_ms"] = json!(controller.session_end_ms().unwrap_or(-1));
+                    response["next_check_ms"] = json!(controller.session_end_ms().unwrap_or(-1));
                 }
-                answer
+                response
             }
             Op::ControllerFailover {} => {
                 controller.fail_over(now_ms);
@@ -199,12 +199,12 @@ impl Bench {
             Op::CreatePartitions { topic, count, assignments } => {
                 let topic = self.topic(topic);
                 with_slices(assignments, |slices| {
-                    answer(self.controller.create_partitions(topic, *count, slices))
+                    response(self.controller.create_partitions(topic, *count, slices))
                 })
             }
             Op::DeleteTopic { topic } => {
                 let topic = self.topic(topic);
-                answer(self.controller.delete_topic(topic))
+                response(self.controller.delete_topic(topic))
             }
             Op::AlterConfig { name, key, value } => {
                 let topic = (!name.is_empty()).then(|| self.topic(name));
@@ -215,7 +215,7 @@ impl Bench {
             Op::ElectLeaders { r#type, partitions } => self.elect_leaders(r#type, partitions.as_deref()),
             Op::AlterPartitionReassignments { topic, partition, replicas } => {
                 let partition = self.partition(topic, *partition);
-                answer(match replicas {
+                response(match replicas {
                     Some(replicas) => self.controller.reassign(partition, &brokers(replicas)),
                     None => self.controller.cancel_reassignment(partition),
                 })
@@ -264,7 +264,7 @@ impl Bench {
         if created.is_ok() {
             self.topics.push(name.to_string());
         }
-        answer(created.map(|_| ()))
+        response(created.map(|_| ()))
     }
 
     fn alter_partition(&mut self, args: &AlterPartition) -> Value {
@@ -463,12 +463,12 @@ fn error_name(result: Result<(), ControllerError>) -> String {
     result.map_or_else(|error| error.to_string(), |()| "NONE".to_string())
 }
 
-fn answer(result: Result<(), ControllerError>) -> Value {
+fn response(result: Result<(), ControllerError>) -> Value {
     json!({ "error": error_name(result) })
 }
 
 fn success() -> Value {
-    answer(Ok(()))
+    response(Ok(()))
 }
 
 fn failure(error: impl Display) -> Value {
@@ -482,26 +482,26 @@ fn update(expected: &mut BTreeMap<String, Value>, changed: &BTreeMap<String, Val
 
 /// Returns the number of steps.
 fn replay(file: &Path, sequence: &Sequence) -> usize {
-    let mut bench = Bench::new(sequence);
+    let mut harness = Harness::new(sequence);
     let (mut partitions, mut brokers) = (BTreeMap::new(), BTreeMap::new());
     for step in &sequence.steps {
-        let place = || format!("{}: {}, step {}", file.display(), sequence.name, step.i);
-        let got = bench.run(step.t, &step.op);
+        let context = || format!("{}: {}, step {}", file.display(), sequence.name, step.i);
+        let got = harness.run(step.t, &step.op);
         let mut expected = step.ans.clone();
         // Where in Kafka the error arose, and its text.
         expected.remove("level");
         expected.remove("message");
-        assert_eq!(got, json!(expected), "answer; {}", place());
-        assert_eq!(bench.take_labels(), step.records, "records; {}", place());
-        assert_eq!(bench.controller.next_offset(), step.next_offset, "next offset; {}", place());
+        assert_eq!(got, json!(expected), "answer; {}", context());
+        assert_eq!(harness.take_labels(), step.records, "records; {}", context());
+        assert_eq!(harness.controller.next_offset(), step.next_offset, "next offset; {}", context());
         // The recordings do not list the partitions of a deleted topic.
         if let Op::DeleteTopic { topic } = &step.op {
             partitions.retain(|name: &String, _| name.rsplit_once('-').unwrap().0 != topic);
         }
         update(&mut partitions, &step.changed.partitions);
         update(&mut brokers, &step.changed.brokers);
-        assert_eq!(bench.partition_states(), partitions, "partitions; {}", place());
-        assert_eq!(bench.broker_states(), brokers, "brokers; {}", place());
+        assert_eq!(harness.partition_states(), partitions, "partitions; {}", context());
+        assert_eq!(harness.broker_states(), brokers, "brokers; {}", context());
     }
     assert_eq!(partitions, sequence.r#final.partitions, "{}: {}", file.display(), sequence.name);
     assert_eq!(brokers, sequence.r#final.brokers, "{}: {}", file.display(), sequence.name);

@@ -1,9 +1,8 @@
 //! Each defect of Kafka that scenarios can switch on or off changes a run.
 
 use crate::common::*;
-use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{TraceEvent, Observer, RunOptions};
+use isrlab_sim::cluster::{TraceEvent, Observer};
 use isrlab_sim::engine::{Distribution, SimTime};
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
@@ -22,7 +21,7 @@ fn kafka_8733_a_busy_leader_removes_followers_that_fetch_in_time() {
         spec.brokers[0].io_threads = 1_000;
         assert!(!run(&spec, 1, 0).0.shrinks.is_empty(), "{profile}");
         assert_eq!(run(&with(&spec, &[], &[Defect::Kafka8733]), 1, 0).0.shrinks, [], "{profile}");
-        // One that fetches no more leaves nevertheless.
+        // A follower that stops fetching is still removed.
         spec.faults = vec![pause(2, 10_000, 15_000)];
         assert_eq!(run(&with(&spec, &[], &[Defect::Kafka8733]), 1, 0).0.shrinks.len(), 1, "{profile}");
     }
@@ -33,46 +32,39 @@ fn move_leader(profile: &str) -> ClusterSpec {
     let profile: Profile = profile.parse().unwrap();
     let mut spec = one_partition(profile.name, 2, 3_000);
     spec.links.follower = LinkSpec::constant(ms(40));
-    spec.faults = vec![FaultSpec {
-        name: "election".into(),
-        kind: FaultKind::Election { topic: 0, partition: 0, leader: 2 },
-        at: at_ms(1_000),
-        spread: Default::default(),
-        every: None,
-        until: None,
-    }];
+    spec.faults = vec![named_fault("election", 1_000, FaultKind::Election { topic: 0, partition: 0, leader: 2 })];
     spec
 }
 
 #[test]
-fn kafka_13141_the_high_watermark_covers_records_that_the_follower_has_to_cut() {
+fn kafka_13141_the_high_watermark_covers_records_that_the_follower_must_truncate() {
     let spec = move_leader("kafka-3.9");
     let uncovered = |spec: &ClusterSpec| {
         let (log, _) = run(spec, 1, 1);
         log.samples
             .iter()
-            .filter(|(_, _, _, high_watermark, held)| held.iter().any(|end| end < high_watermark))
+            .filter(|Snapshot { high_watermark, held, .. }| held.iter().any(|end| end < high_watermark))
             .count()
     };
     assert_eq!(uncovered(&spec), 0);
     assert!(uncovered(&with(&spec, &[Defect::Kafka13141], &[])) > 0);
 }
 
-/// The times at which broker 1 cuts its log, and those at which its high watermark falls.
+/// The times at which broker 1 truncates its log, and those at which its high watermark falls.
 #[derive(Default)]
-struct Falls {
-    cuts: Vec<SimTime>,
+struct TraceTimes {
+    truncations: Vec<SimTime>,
     falls: Vec<SimTime>,
 }
 
-impl Observer for Falls {
+impl Observer for TraceTimes {
     fn wants_trace(&self) -> bool {
         true
     }
 
-    fn traced(&mut self, at: SimTime, happening: &TraceEvent<'_>) {
-        match *happening {
-            TraceEvent::Truncated { broker: 1, .. } => self.cuts.push(at),
+    fn traced(&mut self, at: SimTime, event: &TraceEvent<'_>) {
+        match *event {
+            TraceEvent::Truncated { broker: 1, .. } => self.truncations.push(at),
             TraceEvent::HighWatermark { broker: 1, leads: false, from, to, .. } if to < from => {
                 self.falls.push(at);
             }
@@ -82,13 +74,11 @@ impl Observer for Falls {
 }
 
 #[test]
-fn kafka_14704_a_follower_takes_over_the_high_watermark_before_it_cuts_its_log() {
+fn kafka_14704_a_follower_updates_its_high_watermark_before_it_truncates() {
     let falls_at_the_cut = |spec: &ClusterSpec| {
-        let mut seen = Falls::default();
-        let mut cluster = Simulation::new(spec, 1).unwrap();
-        cluster.run(&RunOptions::default(), &mut seen, &mut |_| true).unwrap();
-        assert_eq!(seen.cuts.len(), 1);
-        seen.falls.contains(&seen.cuts[0])
+        let (seen, _) = observe::<TraceTimes>(spec, 1);
+        assert_eq!(seen.truncations.len(), 1);
+        seen.falls.contains(&seen.truncations[0])
     };
     let spec = move_leader("kafka-3.3");
     assert!(falls_at_the_cut(&spec));

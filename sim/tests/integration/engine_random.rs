@@ -28,7 +28,7 @@ fn streams_give_the_recorded_draws() {
 }
 
 #[test]
-fn another_actor_moves_no_draw() {
+fn streams_of_different_actors_are_independent() {
     let alone: [u64; 8] = draws(9, "follower-1", "latency");
     let streams = Streams::new(9);
     let mut first = streams.stream("follower-1", "latency");
@@ -118,7 +118,7 @@ fn samples_saturate_and_are_never_negative() {
 }
 
 #[test]
-fn parameters_that_make_no_sense_are_named() {
+fn invalid_parameters_are_rejected() {
     let empty = Distribution::Uniform { min: MILLI * 2, max: MILLI };
     assert_eq!(
         empty.validate().unwrap_err().to_string(),

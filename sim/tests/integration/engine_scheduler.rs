@@ -1,13 +1,13 @@
 //! The order in which the scheduler runs events.
 
-use isrlab_sim::engine::{Scheduler, SimDuration, SimTime};
+use isrlab_sim::engine::{Scheduler, SimTime};
 use proptest::prelude::*;
 
 proptest! {
     #[test]
     fn events_run_by_time_and_then_in_the_order_of_scheduling(delays in prop::collection::vec(0..9u64, 0..200)) {
         let (mut scheduler, mut expected) = (Scheduler::new(), Vec::from_iter(delays.into_iter().zip(0..)));
-        expected.iter().for_each(|&event| scheduler.schedule_in(SimDuration::from_nanos(event.0), event));
+        expected.iter().for_each(|&event| scheduler.schedule(SimTime::from_nanos(event.0), event));
         expected.sort();
         prop_assert_eq!(Vec::from_iter(std::iter::from_fn(|| scheduler.pop())), expected);
     }

@@ -12,8 +12,8 @@ use isrlab_sim::history::HistoryEvent;
 use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::controller::kraft::ControllerError;
 
-/// Three brokers, six partitions with three replicas each, of which every broker leads two; a
-/// producer with acks=all and one record per partition each 20 ms.
+/// Three brokers and six partitions with three replicas each. Every broker leads two. Each
+/// partition gets one record every 20 ms, with acks=all.
 fn six_partitions(profile: &str, seconds: u64) -> ClusterSpec {
     let mut spec = one_partition(profile, 3, seconds * 1000);
     let partition = spec.topics[0].partitions[0].clone();
@@ -38,7 +38,7 @@ fn six_partitions(profile: &str, seconds: u64) -> ClusterSpec {
 }
 
 #[derive(Default)]
-struct Story {
+struct Recorder {
     lines: Vec<String>,
     brokers: Vec<(u64, i32, BrokerChangeKind)>,
     leaders: Vec<LeaderChange>,
@@ -46,11 +46,11 @@ struct Story {
     refused: Vec<(u64, ControllerError)>,
     truncated: Vec<Truncation>,
     outages: Vec<Unavailable>,
-    /// By partition: when an answer last came, and the longest time without one.
+    /// By partition: the time of the latest acknowledgement, and the longest time without one.
     gaps: [(u64, u64); 6],
 }
 
-impl Observer for Story {
+impl Observer for Recorder {
     fn broker_changed(&mut self, change: &BrokerChange) {
         self.lines.push(format!("{} broker {} {}", change.at, change.broker, change.kind.name()));
         self.brokers.push((change.at.as_millis(), change.broker, change.kind));
@@ -61,8 +61,8 @@ impl Observer for Story {
         self.leaders.push(*change);
     }
 
-    fn role_changed(&mut self, belief: &LocalRoleChange) {
-        self.lines.push(format!("{belief:?}"));
+    fn role_changed(&mut self, change: &LocalRoleChange) {
+        self.lines.push(format!("{change:?}"));
     }
 
     fn isr_changed(&mut self, change: &IsrChange) {
@@ -93,30 +93,23 @@ impl Observer for Story {
     }
 }
 
-fn tell(spec: &ClusterSpec, seed: u64) -> (Story, RunSummary) {
-    let mut story = Story::default();
+fn simulate(spec: &ClusterSpec, seed: u64) -> (Recorder, RunSummary) {
+    let mut recorder = Recorder::default();
     let mut cluster = Simulation::new(spec, seed).unwrap();
-    let outcome = cluster.run(&RunOptions::default(), &mut story, &mut |_| true);
-    if std::env::var_os("STORY").is_some() {
-        println!("{}\n{:?}", story.lines.join("\n"), story.gaps);
+    let outcome = cluster.run(&RunOptions::default(), &mut recorder, &mut |_| true);
+    if std::env::var_os("PRINT_EVENTS").is_some() {
+        println!("{}\n{:?}", recorder.lines.join("\n"), recorder.gaps);
     }
-    let (_, summary) = outcome.unwrap_or_else(|broken| panic!("{broken}"));
+    let (_, summary) = outcome.unwrap_or_else(|failure| panic!("{failure}"));
     assert_explained(&summary);
-    (story, summary)
+    (recorder, summary)
 }
 
 fn fault(kind: FaultKind) -> FaultSpec {
-    FaultSpec {
-        name: "fault".into(),
-        kind,
-        at: at_ms(30_000),
-        spread: Default::default(),
-        every: None,
-        until: None,
-    }
+    named_fault("fault", 30_000, kind)
 }
 
-impl Story {
+impl Recorder {
     fn when(&self, broker: i32, kind: BrokerChangeKind) -> u64 {
         let found = self.brokers.iter().find(|change| (change.1, change.2) == (broker, kind));
         found.unwrap_or_else(|| panic!("broker {broker} was never {}", kind.name())).0
@@ -130,10 +123,10 @@ impl Story {
 #[test]
 fn a_healthy_cluster_changes_nothing() {
     for profile in ["kafka-3.3", "kafka-3.9", "kafka-4.1"] {
-        let (story, summary) = tell(&six_partitions(profile, 60), 1);
-        assert!(story.lines.is_empty(), "{profile}: {:?}", story.lines);
+        let (recorder, summary) = simulate(&six_partitions(profile, 60), 1);
+        assert!(recorder.lines.is_empty(), "{profile}: {:?}", recorder.lines);
         assert_eq!(summary.requests_failed + summary.request_retries, 0);
-        assert!(story.gap(&[0, 1, 2, 3, 4, 5]) <= 25);
+        assert!(recorder.gap(&[0, 1, 2, 3, 4, 5]) <= 25);
     }
 }
 
@@ -141,21 +134,21 @@ fn a_healthy_cluster_changes_nothing() {
 fn a_paused_leader_is_fenced_and_comes_back_as_a_follower() {
     let mut spec = six_partitions("kafka-3.9", 90);
     spec.faults = vec![fault(FaultKind::Pause { broker: BrokerRef::Id(1), length: ms(25_000) })];
-    let (story, _) = tell(&spec, 1);
-    let fenced = story.when(1, BrokerChangeKind::Fenced);
+    let (recorder, _) = simulate(&spec, 1);
+    let fenced = recorder.when(1, BrokerChangeKind::Fenced);
     assert!((37_000..=39_010).contains(&fenced), "fenced at {fenced}");
     // Partitions that others lead wait for the fencing; those of broker 1 need its producers to move.
-    assert!((7_000..9_100).contains(&story.gap(&[1, 2, 4, 5])), "{:?}", story.gaps);
-    let shrinks = story.isr.iter().filter(|change| change.old_isr.len() > change.new_isr.len());
+    assert!((7_000..9_100).contains(&recorder.gap(&[1, 2, 4, 5])), "{:?}", recorder.gaps);
+    let shrinks = recorder.isr.iter().filter(|change| change.old_isr.len() > change.new_isr.len());
     assert!(
         shrinks.clone().count() == 6
             && shrinks.clone().all(|change| change.by == IsrAuthor::Controller("fence"))
     );
-    assert!(story.isr.iter().filter(|change| change.by == IsrAuthor::Leader).count() == 6);
-    let unfenced = story.when(1, BrokerChangeKind::Unfenced);
+    assert!(recorder.isr.iter().filter(|change| change.by == IsrAuthor::Leader).count() == 6);
+    let unfenced = recorder.when(1, BrokerChangeKind::Unfenced);
     assert!((55_000..56_000).contains(&unfenced), "unfenced at {unfenced}");
-    assert!(story.isr.iter().all(|change| change.at.as_millis() < unfenced + 1_000));
-    assert_eq!(story.leaders.len(), 2);
+    assert!(recorder.isr.iter().all(|change| change.at.as_millis() < unfenced + 1_000));
+    assert_eq!(recorder.leaders.len(), 2);
 }
 
 #[test]
@@ -163,19 +156,19 @@ fn a_killed_broker_loses_its_leaderships_when_its_session_ends() {
     let mut spec = six_partitions("kafka-3.9", 400);
     let restart_after = Some(ms(20_000));
     spec.faults = vec![fault(FaultKind::Crash { broker: BrokerRef::Id(1), restart_after })];
-    let (story, summary) = tell(&spec, 1);
-    let fenced = story.when(1, BrokerChangeKind::Fenced);
+    let (recorder, summary) = simulate(&spec, 1);
+    let fenced = recorder.when(1, BrokerChangeKind::Fenced);
     assert!((37_000..=39_010).contains(&fenced), "fenced at {fenced}");
-    assert!((7_000..10_000).contains(&story.gap(&[0, 1, 2, 3, 4, 5])), "{:?}", story.gaps);
+    assert!((7_000..10_000).contains(&recorder.gap(&[0, 1, 2, 3, 4, 5])), "{:?}", recorder.gaps);
     assert_eq!(summary.requests_failed, 0);
     // The controller gives the leaderships back 300 s after they left.
     let back: Vec<(Option<i32>, u64)> =
-        story.leaders.iter().map(|change| (change.to, (change.at.as_millis() - fenced) / 1000)).collect();
+        recorder.leaders.iter().map(|change| (change.to, (change.at.as_millis() - fenced) / 1000)).collect();
     assert_eq!(back, [(Some(2), 0), (Some(2), 0), (Some(1), 300), (Some(1), 300)]);
 }
 
 #[test]
-fn leaders_wait_for_a_silent_follower_until_they_hear_that_it_left() {
+fn leaders_wait_for_a_silent_follower_until_it_leaves_the_isr() {
     let crash = |after| FaultKind::Crash { broker: BrokerRef::Id(1), restart_after: Some(ms(after)) };
     let pause = |length| FaultKind::Pause { broker: BrokerRef::Id(1), length: ms(length) };
     // Kafka 3.3 waits for a fenced follower as long as it counts as caught up (KAFKA-15021).
@@ -192,18 +185,18 @@ fn leaders_wait_for_a_silent_follower_until_they_hear_that_it_left() {
     for (profile, kind, expected) in cases {
         let mut spec = six_partitions(profile, 120);
         spec.faults = vec![fault(kind.clone())];
-        let (story, _) = tell(&spec, 1);
+        let (recorder, _) = simulate(&spec, 1);
         for partition in [1, 2, 4, 5] {
-            let outages = story.outages.iter().filter(|outage| outage.partition == partition);
+            let outages = recorder.outages.iter().filter(|outage| outage.partition == partition);
             let waits = outages.map(|outage| {
                 assert_eq!(outage.reason, Unavailability::WaitsForFollower(1), "{profile} {kind:?}");
                 (outage.until - outage.from).as_millis()
             });
-            let (wait, gap) = (waits.sum::<u64>(), story.gap(&[partition]));
-            assert!(expected.contains(&wait), "{profile} {kind:?}: {wait} ms; no answer for {gap} ms");
+            let (wait, gap) = (waits.sum::<u64>(), recorder.gap(&[partition]));
+            assert!(expected.contains(&wait), "{profile} {kind:?}: {wait} ms; no response for {gap} ms");
             // A record comes every 20 ms. A shutdown begins before the process ends.
             let slack = if profile == "kafka-3.3" { 150 } else { 30 };
-            assert!(gap.abs_diff(wait) <= slack, "{profile} {kind:?}: no answer for {gap} ms, not {wait} ms");
+            assert!(gap.abs_diff(wait) <= slack, "{profile} {kind:?}: no response for {gap} ms, not {wait} ms");
         }
     }
 }
@@ -227,14 +220,14 @@ fn a_run_ends_before_requests_to_a_frozen_broker_fill_the_memory() {
 }
 
 #[test]
-fn a_broker_that_restarts_at_once_has_to_wait_for_its_old_session() {
+fn a_broker_that_restarts_immediately_waits_for_its_old_session() {
     let mut spec = six_partitions("kafka-3.9", 90);
     spec.faults = vec![fault(FaultKind::Crash { broker: BrokerRef::Id(1), restart_after: Some(ms(0)) })];
-    let (story, _) = tell(&spec, 1);
-    assert!(story.when(1, BrokerChangeKind::RegistrationRefused) < story.when(1, BrokerChangeKind::Fenced));
-    // It follows before it may register, so that partitions of others go on.
-    assert!((3_000..5_000).contains(&story.gap(&[1, 2, 4, 5])), "{:?}", story.gaps);
-    assert!((7_000..10_000).contains(&story.gap(&[0, 3])), "{:?}", story.gaps);
+    let (recorder, _) = simulate(&spec, 1);
+    assert!(recorder.when(1, BrokerChangeKind::RegistrationRefused) < recorder.when(1, BrokerChangeKind::Fenced));
+    // It fetches before it may register, so partitions with other leaders continue.
+    assert!((3_000..5_000).contains(&recorder.gap(&[1, 2, 4, 5])), "{:?}", recorder.gaps);
+    assert!((7_000..10_000).contains(&recorder.gap(&[0, 3])), "{:?}", recorder.gaps);
 }
 
 #[test]
@@ -242,11 +235,11 @@ fn a_controlled_shutdown_moves_leaders_first() {
     let mut spec = six_partitions("kafka-3.9", 90);
     spec.faults =
         vec![fault(FaultKind::Shutdown { broker: BrokerRef::Id(1), restart_after: Some(ms(5_000)) })];
-    let (story, summary) = tell(&spec, 1);
-    assert!(story.gap(&[0, 1, 2, 3, 4, 5]) < 2_000, "{:?}", story.gaps);
-    assert!(story.leaders.iter().all(|change| change.at < SimTime::from_secs(31)));
-    assert!(story.when(1, BrokerChangeKind::Stopped) < 36_000);
-    assert!(story.isr.last().unwrap().new_isr.len() == 3 && summary.requests_failed == 0);
+    let (recorder, summary) = simulate(&spec, 1);
+    assert!(recorder.gap(&[0, 1, 2, 3, 4, 5]) < 2_000, "{:?}", recorder.gaps);
+    assert!(recorder.leaders.iter().all(|change| change.at < SimTime::from_secs(31)));
+    assert!(recorder.when(1, BrokerChangeKind::Stopped) < 36_000);
+    assert!(recorder.isr.last().unwrap().new_isr.len() == 3 && summary.requests_failed == 0);
 }
 
 #[test]
@@ -258,25 +251,25 @@ fn the_last_member_stays_in_the_isr() {
             ..fault(FaultKind::Crash { broker: broker.into(), restart_after: Some(ms(20_000)) })
         })
         .collect();
-    let (story, summary) = tell(&spec, 1);
-    assert!(story.leaders.iter().any(|change| change.to.is_none()));
-    assert!(story.isr.iter().all(|change| !change.new_isr.is_empty()));
-    assert_eq!(story.isr.iter().rev().take(6).map(|change| change.new_isr.len()).min(), Some(3));
+    let (recorder, summary) = simulate(&spec, 1);
+    assert!(recorder.leaders.iter().any(|change| change.to.is_none()));
+    assert!(recorder.isr.iter().all(|change| !change.new_isr.is_empty()));
+    assert_eq!(recorder.isr.iter().rev().take(6).map(|change| change.new_isr.len()).min(), Some(3));
     assert_eq!(summary.requests_failed, 0);
 }
 
 #[test]
-fn a_power_loss_takes_the_end_of_the_log() {
+fn a_power_loss_drops_the_end_of_the_log() {
     let mut spec = six_partitions("kafka-3.9", 90);
     let unflushed = ms(2_000);
     let power_loss =
         FaultKind::PowerLoss { broker: BrokerRef::Id(1), restart_after: Some(ms(20_000)), unflushed };
     spec.faults = vec![fault(power_loss)];
-    let (story, summary) = tell(&spec, 1);
+    let (recorder, summary) = simulate(&spec, 1);
     // A record each 20 ms to each partition.
-    let lost: Vec<i64> = story.truncated.iter().take(6).map(|cut| cut.from - cut.to).collect();
+    let lost: Vec<i64> = recorder.truncated.iter().take(6).map(|cut| cut.from - cut.to).collect();
     assert_eq!(lost, [100; 6]);
-    assert_eq!((story.isr.last().unwrap().new_isr.len(), summary.requests_failed), (3, 0));
+    assert_eq!((recorder.isr.last().unwrap().new_isr.len(), summary.requests_failed), (3, 0));
 }
 
 #[test]
@@ -284,9 +277,9 @@ fn a_broker_with_an_empty_disk_copies_everything() {
     let mut spec = six_partitions("kafka-3.9", 90);
     let disk_loss = FaultKind::DiskLoss { broker: BrokerRef::Id(1), restart_after: Some(ms(20_000)) };
     spec.faults = vec![fault(disk_loss)];
-    let (story, _) = tell(&spec, 1);
-    assert!(story.truncated.iter().take(6).all(|cut| cut.to == 0 && cut.from >= 1_499));
-    assert_eq!(story.isr.last().unwrap().new_isr.len(), 3);
+    let (recorder, _) = simulate(&spec, 1);
+    assert!(recorder.truncated.iter().take(6).all(|cut| cut.to == 0 && cut.from >= 1_499));
+    assert_eq!(recorder.isr.last().unwrap().new_isr.len(), 3);
 }
 
 #[test]
@@ -299,11 +292,11 @@ fn a_leader_behind_a_partition_is_replaced() {
         both_ways: true,
         length: ms(20_000),
     })];
-    let (story, _) = tell(&spec, 1);
-    let fenced = story.when(1, BrokerChangeKind::Fenced);
+    let (recorder, _) = simulate(&spec, 1);
+    let fenced = recorder.when(1, BrokerChangeKind::Fenced);
     assert!((37_000..=39_010).contains(&fenced), "fenced at {fenced}");
-    assert!(story.when(1, BrokerChangeKind::Unfenced) >= 50_000);
-    assert_eq!(story.isr.last().unwrap().new_isr.len(), 3);
+    assert!(recorder.when(1, BrokerChangeKind::Unfenced) >= 50_000);
+    assert_eq!(recorder.isr.last().unwrap().new_isr.len(), 3);
 }
 
 #[test]
@@ -313,22 +306,22 @@ fn without_a_controller_nobody_is_fenced() {
         let crash = FaultKind::Crash { broker: BrokerRef::Id(1), restart_after: Some(ms(60_000)) };
         let controller = FaultKind::ControllerFailover { pauses, length: ms(15_000) };
         spec.faults = vec![fault(crash), FaultSpec { name: "controller".into(), ..fault(controller) }];
-        let (story, summary) = tell(&spec, 1);
-        let fenced = story.when(1, BrokerChangeKind::Fenced);
+        let (recorder, summary) = simulate(&spec, 1);
+        let fenced = recorder.when(1, BrokerChangeKind::Fenced);
         // A new controller gives every broker a new session; one that wakes finds them ended.
         let expected = if pauses { 45_000..=45_010 } else { 54_000..=54_010 };
         assert!(expected.contains(&fenced), "pauses: {pauses}, fenced at {fenced}");
-        assert_eq!((story.isr.last().unwrap().new_isr.len(), summary.requests_failed), (3, 0));
+        assert_eq!((recorder.isr.last().unwrap().new_isr.len(), summary.requests_failed), (3, 0));
     }
 }
 
 #[test]
-fn the_leader_of_a_partition_can_be_struck_whoever_it_is() {
+fn a_fault_can_target_the_current_leader() {
     let mut spec = six_partitions("kafka-3.9", 60);
     let broker = BrokerRef::LeaderOf { topic: 0, partition: 2 };
     spec.faults = vec![fault(FaultKind::Pause { broker, length: ms(2_000) })];
-    let (story, summary) = tell(&spec, 1);
-    assert_eq!(story.brokers[0], (30_000, 3, BrokerChangeKind::Paused));
+    let (recorder, summary) = simulate(&spec, 1);
+    assert_eq!(recorder.brokers[0], (30_000, 3, BrokerChangeKind::Paused));
     // It leads two partitions, and the leaders of four wait for it.
     assert_eq!((summary.unavailable_ns, summary.unavailable_max_ns), (12_000_000_000, 2_000_000_000));
 }
@@ -348,14 +341,7 @@ fn a_rolling_restart_of_a_hundred_brokers() {
     spec.producers = vec![ProducerSpec::new("p", 0, every_ms(1, 1))];
     spec.producers[0].settings.acks = Acks::All;
     spec.faults = (0..100)
-        .map(|number| FaultSpec {
-            name: format!("restart {number}"),
-            kind: FaultKind::Shutdown { broker: BrokerRef::Id(number + 1), restart_after: Some(ms(2_000)) },
-            at: at_ms(2_000 + 5_850 * number as u64),
-            spread: Default::default(),
-            every: None,
-            until: None,
-        })
+        .map(|number| named_fault(&format!("restart {number}"), 2_000 + 5_850 * number as u64, FaultKind::Shutdown { broker: BrokerRef::Id(number + 1), restart_after: Some(ms(2_000)) }))
         .collect();
     let mut cluster = Simulation::new(&spec, 1).unwrap();
     let (_, summary) =
@@ -365,7 +351,7 @@ fn a_rolling_restart_of_a_hundred_brokers() {
     assert_eq!(summary.requests_failed, 0);
 }
 
-/// A version of each way in which brokers with ZooKeeper change ISRs and cut logs.
+/// One version for each way in which brokers with ZooKeeper change ISRs and truncate logs.
 const WITH_ZOOKEEPER: [&str; 9] = [
     "kafka-0.8.2",
     "kafka-0.9.0",
@@ -381,8 +367,8 @@ const WITH_ZOOKEEPER: [&str; 9] = [
 #[test]
 fn with_zookeeper_a_healthy_cluster_changes_nothing() {
     for profile in WITH_ZOOKEEPER {
-        let (story, summary) = tell(&six_partitions(profile, 60), 1);
-        assert!(story.lines.is_empty(), "{profile}: {:?}", story.lines);
+        let (recorder, summary) = simulate(&six_partitions(profile, 60), 1);
+        assert!(recorder.lines.is_empty(), "{profile}: {:?}", recorder.lines);
         assert_eq!(summary.requests_failed + summary.request_retries, 0);
     }
 }
@@ -394,15 +380,15 @@ fn with_zookeeper_a_killed_leader_is_replaced_when_its_session_ends() {
         let session = spec.replication.zookeeper_session_timeout.as_millis();
         let restart_after = Some(ms(30_000));
         spec.faults = vec![fault(FaultKind::Crash { broker: BrokerRef::Id(1), restart_after })];
-        let (story, summary) = tell(&spec, 1);
-        let fenced = story.when(1, BrokerChangeKind::Fenced);
+        let (recorder, summary) = simulate(&spec, 1);
+        let fenced = recorder.when(1, BrokerChangeKind::Fenced);
         // The last ping was up to a third of a session before, and sessions end at ticks of 3 s.
         let expected = 30_000 + session * 2 / 3..=33_000 + session;
         assert!(expected.contains(&fenced), "{profile}: fenced at {fenced}");
-        let leaders: Vec<_> = story.leaders.iter().map(|change| (change.from, change.to)).collect();
+        let leaders: Vec<_> = recorder.leaders.iter().map(|change| (change.from, change.to)).collect();
         assert_eq!(leaders, [(Some(1), Some(2)); 2], "{profile}");
-        assert_eq!(story.isr.last().unwrap().new_isr.len(), 3, "{profile}");
-        let back = story.isr.last().unwrap().at.as_millis();
+        assert_eq!(recorder.isr.last().unwrap().new_isr.len(), 3, "{profile}");
+        let back = recorder.isr.last().unwrap().at.as_millis();
         assert!((63_000..66_000).contains(&back), "{profile}: back at {back}");
         assert_eq!((summary.requests_failed, summary.history.records.lost), (0, 0), "{profile}");
     }
@@ -436,8 +422,8 @@ fn with_zookeeper_every_fault_heals() {
     {
         let mut spec = six_partitions(profile, 120);
         spec.faults = vec![fault(kind.clone())];
-        let (story, summary) = tell(&spec, 1);
-        assert!(story.isr.last().is_none_or(|change| change.new_isr.len() == 3), "{profile} {kind:?}");
+        let (recorder, summary) = simulate(&spec, 1);
+        assert!(recorder.isr.last().is_none_or(|change| change.new_isr.len() == 3), "{profile} {kind:?}");
         assert_eq!((summary.requests_failed, summary.history.records.lost), (0, 0), "{profile} {kind:?}");
     }
 }
@@ -455,11 +441,11 @@ fn with_zookeeper_sessions_end_without_a_controller_and_the_next_one_acts_on_it(
             ..fault(FaultKind::ControllerFailover { pauses, length: ms(length) })
         };
         spec.faults = vec![fault(crash), controller];
-        let (story, summary) = tell(&spec, 1);
-        let fenced = story.when(1, BrokerChangeKind::Fenced);
+        let (recorder, summary) = simulate(&spec, 1);
+        let fenced = recorder.when(1, BrokerChangeKind::Fenced);
         assert!((acts_at..acts_at + 3_010).contains(&fenced), "{pauses} {length}: fenced at {fenced}");
         // The preferred leader returns later.
-        let leaders: Vec<_> = story.leaders.iter().map(|change| change.to).collect();
+        let leaders: Vec<_> = recorder.leaders.iter().map(|change| change.to).collect();
         assert_eq!(leaders, [Some(2), Some(2), Some(1), Some(1)]);
         assert_eq!(summary.requests_failed, 0);
     }
@@ -477,8 +463,8 @@ fn unclean_elections_are_on_by_default_up_to_0_10_2() {
         };
         // Broker 1 leads alone, dies, and returns after the others.
         spec.faults = vec![crash(2, 30_000, 60_000), crash(3, 30_000, 60_000), crash(1, 60_000, 60_000)];
-        let (story, summary) = tell(&spec, 1);
-        assert_eq!(story.leaders.iter().any(|change| change.unclean), is_unclean, "{profile}");
+        let (recorder, summary) = simulate(&spec, 1);
+        assert_eq!(recorder.leaders.iter().any(|change| change.unclean), is_unclean, "{profile}");
         assert_eq!(
             summary.history.records.lost > 0,
             is_unclean,
@@ -489,19 +475,19 @@ fn unclean_elections_are_on_by_default_up_to_0_10_2() {
 }
 
 #[test]
-fn a_clone_goes_on_as_the_original_does() {
+fn a_clone_continues_like_the_original() {
     let mut spec = six_partitions("kafka-3.9", 90);
     spec.faults = vec![fault(FaultKind::Crash { broker: BrokerRef::Id(1), restart_after: Some(ms(20_000)) })];
     let mut cluster = Simulation::new(&spec, 1).unwrap();
-    let mut first = Story::default();
+    let mut first = Recorder::default();
     let stopped = cluster.run(&RunOptions::default(), &mut first, &mut |now| now < SimTime::from_secs(35));
     stopped.unwrap();
-    let go_on = |mut cluster: Simulation| {
-        let mut story = Story::default();
-        let (_, summary) = cluster.run(&RunOptions::default(), &mut story, &mut |_| true).unwrap();
-        (story.lines, summary)
+    let resume = |mut cluster: Simulation| {
+        let mut recorder = Recorder::default();
+        let (_, summary) = cluster.run(&RunOptions::default(), &mut recorder, &mut |_| true).unwrap();
+        (recorder.lines, summary)
     };
-    assert!(go_on(cluster.clone()) == go_on(cluster));
+    assert!(resume(cluster.clone()) == resume(cluster));
 }
 
 /// Separates two brokers from 30 s to 35 s.
@@ -517,12 +503,12 @@ fn cut(one: i32, other: i32) -> FaultSpec {
 fn a_follower_that_is_cut_off_stops_writes() {
     let mut spec = six_partitions("kafka-3.9", 40);
     spec.faults = vec![cut(1, 2)];
-    let (story, _) = tell(&spec, 1);
+    let (recorder, _) = simulate(&spec, 1);
     let outages =
-        story.outages.iter().map(|outage| (outage.partition, outage.until - outage.from, outage.reason));
+        recorder.outages.iter().map(|outage| (outage.partition, outage.until - outage.from, outage.reason));
     let waits = |(partition, follower)| (partition, ms(5_000), Unavailability::WaitsForFollower(follower));
     assert_eq!(outages.collect::<Vec<_>>(), [(0, 2), (1, 1), (3, 2), (4, 1)].map(waits));
-    assert!(story.gap(&[0]) > 4_900 && story.gap(&[2, 5]) < 100, "{:?}", story.gaps);
+    assert!(recorder.gap(&[0]) > 4_900 && recorder.gap(&[2, 5]) < 100, "{:?}", recorder.gaps);
 }
 
 #[test]
@@ -532,6 +518,6 @@ fn a_new_fetcher_does_not_cross_a_network_partition() {
     spec.producers.truncate(1);
     let election = fault(FaultKind::Election { topic: 0, partition: 0, leader: 2 });
     spec.faults = vec![cut(2, 3), FaultSpec { at: at_ms(31_000), ..election }];
-    let (story, _) = tell(&spec, 1);
-    assert!((3_900..4_200).contains(&story.gap(&[0])), "{:?}", story.gaps);
+    let (recorder, _) = simulate(&spec, 1);
+    assert!((3_900..4_200).contains(&recorder.gap(&[0])), "{:?}", recorder.gaps);
 }

@@ -6,14 +6,7 @@ use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Acks;
 
 fn fault(kind: FaultKind, at: u64) -> FaultSpec {
-    FaultSpec {
-        name: "fault".into(),
-        kind,
-        at: at_ms(at),
-        spread: Default::default(),
-        every: None,
-        until: None,
-    }
+    named_fault("fault", at, kind)
 }
 
 fn election(leader: i32, at: u64) -> FaultSpec {
@@ -21,7 +14,7 @@ fn election(leader: i32, at: u64) -> FaultSpec {
 }
 
 #[test]
-fn a_paused_leader_checks_when_it_goes_on() {
+fn a_paused_leader_checks_the_isr_when_it_resumes() {
     let mut spec = one_partition("pre-4485", 2, 40_000);
     spec.replication.zookeeper_session_timeout = ms(60_000);
     spec.faults = vec![pause(2, 1_000, 38_000), pause(1, 19_000, 4_000)];
@@ -29,22 +22,22 @@ fn a_paused_leader_checks_when_it_goes_on() {
     // The check of 20 s is made at the end of the leader's pause.
     assert_eq!(log.shrinks, [(2, 23_000)]);
     let checks = summary.exercised.events.iter().find(|event| event.0 == "isr-check").unwrap().1;
-    // The follower's broker checks at 39 s what was due at 10, 20 and 30 s.
+    // At 39 s the follower's broker runs the checks that were due at 10, 20 and 30 s.
     assert_eq!(checks, 8);
 }
 
 #[test]
-fn pauses_that_overlap_are_one() {
+fn overlapping_pauses_merge() {
     let mut spec = one_partition("post-4485", 2, 10_000);
     spec.faults = vec![pause(2, 1_000, 1_000), FaultSpec { name: "second".into(), ..pause(2, 1_500, 2_000) }];
     let (log, _) = run(&spec, 1, 100);
-    let held = |at: u64| log.samples.iter().find(|sample| sample.0 == at).unwrap().4[1];
+    let held = |at: u64| log.samples.iter().find(|sample| sample.at_ms == at).unwrap().held[1];
     assert_eq!(held(1_100), held(3_500));
     assert!(held(3_700) > held(3_500));
 }
 
 #[test]
-fn seeds_draw_when_a_fault_begins() {
+fn the_start_of_a_fault_depends_on_the_seed() {
     let mut spec = one_partition("post-4485", 2, 60_000);
     let every = Some(ms(10_000));
     spec.faults = vec![FaultSpec { spread: ms(4_000), every, ..pause(1, 1_000, 1_000) }];
@@ -52,8 +45,8 @@ fn seeds_draw_when_a_fault_begins() {
         let (log, _) = run(&spec, seed, 10);
         // While the leader pauses, its log does not grow.
         let stood =
-            log.samples.windows(50).filter(|some| some[0].2 == some[49].2).map(|some| some[0].0 / 10_000);
-        let first = log.samples.windows(50).find(|some| some[0].2 == some[49].2).unwrap()[0].0;
+            log.samples.windows(50).filter(|some| some[0].leo == some[49].leo).map(|some| some[0].at_ms / 10_000);
+        let first = log.samples.windows(50).find(|some| some[0].leo == some[49].leo).unwrap()[0].at_ms;
         (first, stood.collect::<std::collections::BTreeSet<u64>>().len())
     };
     let drawn: Vec<(u64, usize)> = (1..5).map(starts).collect();
@@ -92,10 +85,10 @@ fn leadership_moves_and_everybody_follows() {
     spec.producers[0].settings.acks = Acks::All;
     spec.faults = vec![election(2, 4_000), FaultSpec { name: "back".into(), ..election(1, 7_000) }];
     let (log, summary) = run(&spec, 1, 1_000);
-    let leaders: Vec<i32> = log.samples.iter().map(|sample| sample.1).collect();
+    let leaders: Vec<i32> = log.samples.iter().map(|sample| sample.leader).collect();
     assert_eq!(leaders, [1, 1, 1, 1, 1, 2, 2, 2, 1, 1, 1]);
     assert_eq!((log.shrinks.len(), summary.requests_failed), (0, 0));
-    let (_, _, leo, high_watermark, held) = log.samples.last().unwrap().clone();
+    let Snapshot { leo, high_watermark, held, .. } = log.samples.last().unwrap().clone();
     assert!(leo - high_watermark <= 1 && held.iter().all(|held| leo - held <= 1), "{held:?}");
     assert!(summary.requests_acked >= 990, "{}", summary.requests_acked);
 }
@@ -110,7 +103,7 @@ fn a_candidate_that_is_out_of_sync_is_not_elected() {
 }
 
 #[test]
-fn what_a_new_leader_remembers_depends_on_the_version() {
+fn the_follower_state_of_a_new_leader_depends_on_the_version() {
     // The election is at 14.999 s, the check of the new leader at 15 s, before any fetch.
     let shrinks = |profile: &str| {
         let mut spec = one_partition(profile, 3, 20_000);
@@ -130,7 +123,7 @@ fn what_a_new_leader_remembers_depends_on_the_version() {
     };
     // As merged, KAFKA-4485 forgot when ISR members were caught up.
     assert_eq!(shrinks("post-4485"), [(1, 15_000), (3, 15_000)]);
-    // Before it, a new leader knew times from whenever it had first heard of the partition.
+    // Before KAFKA-4485, a new leader kept the times from when it first learned of the partition.
     assert_eq!(shrinks("pre-4485"), [(1, 15_000), (3, 15_000)]);
     // Before 0.9, unknown log ends counted as set now; from 0.10.2 on ISR members start afresh.
     for profile in ["max-messages", "epoch-start", "equal-leo", "kafka-0.10.2", "kafka-2.0", "kafka-2.6"] {

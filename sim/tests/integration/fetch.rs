@@ -7,13 +7,13 @@ fn burst(at: u64, records: u32) -> Arrivals {
     Arrivals::Recorded { arrivals: vec![RecordedArrival { at: at_ms(at), records: Some(records) }] }
 }
 
-/// When a replica held `leo`, at a resolution of the samples.
+/// Returns the first sampling time at which a replica had reached `leo`.
 fn held_at(log: &Log, replica: usize, leo: i64) -> u64 {
-    log.samples.iter().find(|sample| sample.4[replica] >= leo).expect("it gets there").0
+    log.samples.iter().find(|sample| sample.held[replica] >= leo).expect("the replica reaches the offset").at_ms
 }
 
 #[test]
-fn a_fetch_without_data_waits_and_is_answered_at_the_append() {
+fn a_fetch_without_data_waits_for_the_next_append() {
     let mut spec = one_partition("post-4485", 2, 3_000);
     spec.producers[0].arrivals = burst(1_234, 1);
     let (log, summary) = run(&spec, 1, 1);
@@ -24,7 +24,7 @@ fn a_fetch_without_data_waits_and_is_answered_at_the_append() {
 }
 
 #[test]
-fn a_fetch_waits_for_min_bytes_or_its_time() {
+fn a_fetch_waits_for_min_bytes_or_max_wait() {
     let mut spec = one_partition("post-4485", 2, 3_000);
     spec.replication.replica_fetch_min_bytes = 250;
     let (log, _) = run(&spec, 1, 1);
@@ -36,7 +36,7 @@ fn a_fetch_waits_for_min_bytes_or_its_time() {
 }
 
 #[test]
-fn max_bytes_limit_an_answer_but_never_to_nothing() {
+fn max_bytes_limit_a_response_but_allow_one_record() {
     let mut spec = one_partition("kafka-0.10.2", 2, 1_000);
     spec.producers[0].arrivals = burst(100, 25);
     spec.replication.replica_fetch_max_bytes = 1_000;
@@ -61,7 +61,7 @@ fn up_to_0_10_0_a_record_above_the_limit_is_never_sent() {
     let mut spec = one_partition("kafka-0.10.0", 2, 40_000);
     spec.replication.replica_fetch_max_bytes = 99;
     let (log, _) = run(&spec, 1, 1_000);
-    assert!(log.samples.iter().all(|sample| sample.4[1] == 0));
+    assert!(log.samples.iter().all(|sample| sample.held[1] == 0));
     assert_eq!((log.shrinks.len(), log.expands.len()), (1, 0));
 }
 
@@ -76,7 +76,7 @@ fn a_waiting_fetch_counts_no_more_of_a_partition_than_it_may_take() {
 }
 
 #[test]
-fn no_partition_starves_when_answers_are_full() {
+fn no_partition_starves_when_responses_are_full() {
     let mut spec = one_partition("kafka-0.10.2", 2, 1_000);
     let partition = spec.topics[0].partitions[0].clone();
     spec.topics[0].partitions = vec![partition; 4];
@@ -89,10 +89,10 @@ fn no_partition_starves_when_answers_are_full() {
         .collect();
     let (log, _) = run(&spec, 1, 50);
     let lags = |at: u64| -> Vec<i64> {
-        log.samples.iter().filter(|sample| sample.0 == at).map(|sample| sample.2 - sample.4[1]).collect()
+        log.samples.iter().filter(|sample| sample.at_ms == at).map(|sample| sample.leo - sample.held[1]).collect()
     };
-    // Ten records an answer, one answer each 5 ms: 40 answers for all 400 records. Half way,
-    // every partition has got its share (the 20th answer arrives at 200 ms itself).
+    // Each response has ten records and takes 5 ms, so 400 records need 40 responses. Halfway,
+    // every partition has had its share. The 20th response arrives at exactly 200 ms.
     assert_eq!(lags(200), [50, 50, 50, 60]);
     assert_eq!(lags(350), [0, 0, 0, 0]);
 }
@@ -114,7 +114,7 @@ fn a_partition_that_returned_data_goes_behind_the_others() {
             })
             .collect();
         let (log, _) = run(&spec, 1, 50);
-        log.samples.iter().filter(|sample| sample.0 == 1_050).map(|sample| sample.4[1]).collect::<Vec<_>>()
+        log.samples.iter().filter(|sample| sample.at_ms == 1_050).map(|sample| sample.held[1]).collect::<Vec<_>>()
     };
     assert_eq!(held("kafka-0.10.1"), [189, 10, 10]);
 }
@@ -131,7 +131,7 @@ fn one_fetcher_serves_all_partitions_and_several_share_them() {
 }
 
 #[test]
-fn kafka_2_4_and_2_5_answer_at_once_when_the_high_watermark_is_new() {
+fn kafka_2_4_and_2_5_respond_immediately_when_the_high_watermark_is_new() {
     let fetches = |profile: &str| {
         let mut spec = one_partition(profile, 2, 450);
         spec.producers[0].arrivals = burst(100, 1);
@@ -140,8 +140,8 @@ fn kafka_2_4_and_2_5_answer_at_once_when_the_high_watermark_is_new() {
     // At 1 ms, and at 105 ms, which raises the high watermark after its own read.
     assert_eq!(fetches("kafka-2.3"), 2);
     assert_eq!(fetches("kafka-2.4"), 2);
-    // The fetch at 205 ms finds a high watermark that was not sent yet and is answered at once,
-    // and so is the next, for the one at 205 ms raised it again.
+    // The fetch at 205 ms finds a high watermark that was not sent yet, so it does not wait. It
+    // raises the high watermark again, so the next fetch does not wait either.
     let more = |profile: &str| {
         let mut spec = one_partition(profile, 2, 450);
         spec.producers[0].arrivals = Arrivals::Recorded {
@@ -176,26 +176,26 @@ fn a_fetch_that_takes_no_time_at_all_is_refused() {
 }
 
 #[test]
-fn recorded_fetches_arrive_when_they_should_and_no_more() {
+fn scripted_fetches_arrive_only_at_their_times() {
     let mut spec = one_partition("post-4485", 2, 100);
     spec.replication.replica_fetch_min_bytes = 0;
     spec.brokers[1].fetch_arrivals = Some([10, 12, 40].map(at_ms).to_vec());
     let (log, summary) = run(&spec, 1, 1);
-    // The answer to the first is back at 15 ms: the time at 12 ms is passed over.
+    // The first response arrives at 15 ms, so the fetch at 12 ms is skipped.
     assert_eq!((summary.fetches, held_at(&log, 1, 1), held_at(&log, 1, 4)), (2, 16, 46));
 }
 
 #[test]
-fn a_follower_repeats_its_request_if_the_answer_timed_out() {
+fn a_follower_repeats_a_request_that_timed_out() {
     let mut spec = one_partition("kafka-3.9", 3, 90_000);
     spec.links.follower = round_trip(ms(200));
     let crash = FaultKind::Crash { broker: 1.into(), restart_after: Some(ms(20_000)) };
     spec.faults = vec![FaultSpec { name: "crash".into(), kind: crash, ..pause(1, 5_000, 0) }];
     let truncated_at = |spec: &ClusterSpec| {
         let samples = run(spec, 1, 10).0.samples;
-        samples.windows(2).find(|pair| pair[1].4[0] < pair[0].4[0]).expect("a truncation")[1].0
+        samples.windows(2).find(|pair| pair[1].held[0] < pair[0].held[0]).expect("a truncation")[1].at_ms
     };
-    // The answer that names the divergence arrives during the pause.
+    // The response with the diverging epoch arrives during the pause.
     let paused_at = truncated_at(&spec) - 100;
     spec.faults.push(pause(1, paused_at, 31_000));
     // Two backoffs, one round trip, and the time until the next sample.

@@ -22,7 +22,7 @@ type RecordId = (u32, u32, u64);
 type Position = (u32, TermId, Offset);
 
 #[derive(Default)]
-struct Naive {
+struct NaiveChecker {
     /// When each record was offered, by producer and partition.
     offered: BTreeMap<(u32, u32), Vec<SimTime>>,
     blocked: BTreeMap<(u32, u32), VecDeque<SimTime>>,
@@ -51,7 +51,7 @@ fn positions(partition: u32, span: Span) -> impl Iterator<Item = Position> {
     (span.start..span.end).map(move |offset| (partition, span.term, offset))
 }
 
-impl Naive {
+impl NaiveChecker {
     fn log(&mut self, replica: Replica) -> &mut Vec<Position> {
         self.logs.entry((replica.partition, replica.broker)).or_default()
     }
@@ -81,7 +81,7 @@ impl Naive {
     }
 }
 
-impl Observer for Naive {
+impl Observer for NaiveChecker {
     fn history(&mut self, at: SimTime, event: &HistoryEvent) {
         let key = |stream: Stream| (stream.producer, stream.partition);
         match *event {
@@ -172,7 +172,7 @@ proptest! {
         prop_assume!(simulation.is_ok());
         let elected: Vec<i32> = spec.topics[0].partitions.iter().map(|partition| partition.replicas[0]).collect();
         let latest = elected.iter().map(|&broker| (broker, 0, None)).collect();
-        let mut naive = Naive { elected, latest, ..Naive::default() };
+        let mut naive = NaiveChecker { elected, latest, ..NaiveChecker::default() };
         let run = simulation.unwrap().run(&RunOptions::default(), &mut naive, &mut |_| true);
         let found = run.unwrap_or_else(|failure| panic!("{failure}")).1.history;
 
@@ -206,7 +206,7 @@ proptest! {
         let read_and_lost = naive.read.iter().filter(|(_, position)| !surviving.contains(position)).count();
         prop_assert_eq!((found.reads.lost, found.reads.again), (read_and_lost as u64, naive.read_again));
         let sum = |of: fn(Interval) -> u64| found.overview.iter().map(|(_, interval)| of(interval)).sum::<u64>();
-        prop_assert_eq!((sum(|own| own.offered), sum(|own| own.lost)), (expected.offered, expected.lost));
+        prop_assert_eq!((sum(|interval| interval.offered), sum(|interval| interval.lost)), (expected.offered, expected.lost));
     }
 }
 
@@ -377,7 +377,7 @@ fn a_cause_is_named_only_for_the_records_that_it_affected() {
     let (mut script, term) = Script::new();
     let first = script.write(0, term, 0, &[1, 2]);
     script.write(0, term, 1, &[1, 2]);
-    script.event(HistoryEvent::CountedOn { replica: replica(3), span: first, cause: Cause::JoinedEarly });
+    script.event(HistoryEvent::AssumedReplicated { replica: replica(3), span: first, cause: Cause::JoinedEarly });
     script.event(HistoryEvent::Read { consumer: 0, partition: 0, span: first });
     script.elect(3, false);
     let (kept, read) = (Property::AcknowledgedIsKept, Property::ReadIsKept);

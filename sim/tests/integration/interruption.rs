@@ -5,8 +5,8 @@ use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{NoObserver, RunEnd, RunOptions};
 use isrlab_sim::engine::SimDuration;
 
-/// Runs until asked for the third time whether to go on; the virtual times of the questions.
-fn asked(sample_every: Option<SimDuration>, duration_ms: u64, interval_ms: u64) -> (RunEnd, Vec<u64>) {
+/// Stops a run at its third cancellation check. Returns the virtual times of the checks.
+fn run_until_third_check(sample_every: Option<SimDuration>, duration_ms: u64, interval_ms: u64) -> (RunEnd, Vec<u64>) {
     let mut spec = one_partition("post-4485", 2, duration_ms);
     spec.producers[0].arrivals = every_ms(1, interval_ms);
     let mut times = Vec::new();
@@ -21,19 +21,19 @@ fn asked(sample_every: Option<SimDuration>, duration_ms: u64, interval_ms: u64) 
 
 #[test]
 fn while_there_are_events() {
-    let (end, times) = asked(None, 10_000_000, 1);
+    let (end, times) = run_until_third_check(None, 10_000_000, 1);
     assert_eq!((end, times.len()), (RunEnd::Interrupted, 3));
 }
 
 #[test]
 fn while_there_are_only_samples_between_two_events() {
-    let (end, times) = asked(Some(SimDuration::from_nanos(1)), 10_000, 10_000);
+    let (end, times) = run_until_third_check(Some(SimDuration::from_nanos(1)), 10_000, 10_000);
     assert_eq!((end, times.len()), (RunEnd::Interrupted, 3));
     assert!(times[2] < 1_000_000, "within the first millisecond: {times:?}");
 }
 
 #[test]
 fn while_there_are_only_samples_to_the_end() {
-    let (end, times) = asked(Some(SimDuration::from_nanos(10)), 1, 10_000);
+    let (end, times) = run_until_third_check(Some(SimDuration::from_nanos(10)), 1, 10_000);
     assert_eq!((end, times.len()), (RunEnd::Interrupted, 3), "100,000 samples make three questions");
 }

@@ -1,4 +1,4 @@
-//! Kafka's own answers: every recorded sequence must come out field by field.
+//! Replays sequences recorded from Kafka's `Partition`, and compares every field.
 //!
 //! The recordings are in `tests/vectors/isr`; `ISR_VECTORS` names a folder with more of them.
 
@@ -97,19 +97,19 @@ fn run(sequence: &Sequence) -> usize {
             }
             other => panic!("unknown op {other}"),
         }
-        let place = format!("{} {}, op {index} ({})", sequence.version, sequence.name, op.op);
-        compare(&place, sequence, op, &leader, now);
+        let context = format!("{} {}, op {index} ({})", sequence.version, sequence.name, op.op);
+        compare(&context, sequence, op, &leader, now);
     }
     sequence.ops.len()
 }
 
-fn compare(place: &str, sequence: &Sequence, op: &Op, leader: &PartitionLeader<REPLICAS_MAX>, now: i64) {
+fn compare(context: &str, sequence: &Sequence, op: &Op, leader: &PartitionLeader<REPLICAS_MAX>, now: i64) {
     let expect = &op.expect;
     let isr: Vec<i32> = leader.isr().iter().map(|slot| sequence.replicas[slot]).collect();
     assert_eq!(
         (now, leader.log_end_offset(), leader.high_watermark(), &isr),
         (expect.now_ms, expect.leo, expect.hw, &expect.isr),
-        "{place}: time, LEO, HW, ISR"
+        "{context}: time, LEO, HW, ISR"
     );
     for (id, expected) in &expect.followers {
         let Some(expected) = expected else { continue };
@@ -118,13 +118,13 @@ fn compare(place: &str, sequence: &Sequence, op: &Op, leader: &PartitionLeader<R
         assert_eq!(
             (got.log_end_offset, got.last_caught_up),
             (expected.leo, expected.last_caught_up_ms),
-            "{place}: follower {id}: LEO, last caught-up time"
+            "{context}: follower {id}: LEO, last caught-up time"
         );
         if let Some(last_fetch) = expected.last_fetch_ms {
             assert_eq!(
                 (got.last_fetch_time, got.last_fetch_leader_leo),
                 (last_fetch, expected.last_fetch_leader_leo.unwrap()),
-                "{place}: follower {id}: last fetch time, leader's LEO at it"
+                "{context}: follower {id}: last fetch time, leader's LEO at it"
             );
         }
     }

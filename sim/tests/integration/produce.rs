@@ -6,11 +6,11 @@ use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use isrlab_sim::protocol::Acks;
 
 #[test]
-fn acks_all_waits_for_the_fetch_that_shows_the_record() {
+fn acks_all_waits_for_the_fetch_that_confirms_the_record() {
     let mut spec = one_partition("post-4485", 2, 1_000);
     spec.producers[0].settings.acks = Acks::All;
     let (log, summary) = run(&spec, 1, 0);
-    // A waiting fetch is answered at the append; the next one, 5 ms later, shows the record.
+    // The append completes the waiting fetch. The next fetch, 5 ms later, confirms the record.
     assert_eq!(&log.produced[..3], [(10, 5), (20, 5), (30, 5)]);
     assert_eq!((summary.requests, summary.requests_acked), (100, 100));
     assert_eq!(summary.exercised.acks_all_acknowledged, 100);
@@ -18,7 +18,7 @@ fn acks_all_waits_for_the_fetch_that_shows_the_record() {
 }
 
 #[test]
-fn acks_1_is_answered_after_the_append_and_acks_0_when_sent() {
+fn acks_1_completes_after_the_append_and_acks_0_when_sent() {
     let mut spec = one_partition("post-4485", 2, 1_000);
     spec.links.producer = LinkSpec::constant(ms(2));
     let (log, _) = run(&spec, 1, 0);
@@ -33,7 +33,7 @@ fn acks_1_is_answered_after_the_append_and_acks_0_when_sent() {
 fn a_broker_handles_one_request_of_a_connection_at_a_time() {
     let mut spec = one_partition("post-4485", 2, 1_000);
     spec.producers[0].settings.acks = Acks::All;
-    // Four requests at once: each waits for the answer to the one before, a round trip later.
+    // Four simultaneous requests: each waits one round trip for the response to the previous one.
     spec.producers[0].arrivals = Arrivals::Recorded {
         arrivals: (0..4).map(|_| RecordedArrival { at: at_ms(100), records: None }).collect(),
     };
@@ -71,7 +71,7 @@ fn too_few_in_sync_replicas_refuse_acks_all_and_the_producer_retries() {
     assert!(summary.not_enough_replicas > 0 && summary.request_retries >= summary.not_enough_replicas);
     assert_eq!(summary.requests_failed, 0);
     assert!(summary.under_min_isr_ns > 9_900_000_000, "{} ns", summary.under_min_isr_ns);
-    // What waited when the ISR shrank was appended, and answered with an error all the same.
+    // With acks=1 the size of the ISR does not matter.
     spec.producers[0].settings.acks = Acks::Leader;
     assert_eq!(run(&spec, 1, 0).1.not_enough_replicas, 0);
 }
@@ -88,8 +88,8 @@ fn a_paused_leader_lets_requests_time_out_and_appends_a_duplicate() {
     let (_, summary) = run(&spec, 1, 0);
     assert_eq!((summary.request_timeouts, summary.request_retries), (3, 3));
     assert_eq!((summary.requests, summary.requests_acked, summary.requests_failed), (3, 3, 0));
-    // The first of the abandoned ones had reached the broker's socket: it is handled, and its
-    // retry is appended again.
+    // The first abandoned request had reached the broker's socket. It is appended, and so is its
+    // retry.
     assert_eq!(summary.records_appended, 4);
 }
 
@@ -103,8 +103,8 @@ fn a_request_that_cannot_be_delivered_in_time_fails() {
     spec.faults = vec![pause(1, 50, 10_000)];
     let (_, summary) = run(&spec, 1, 0);
     assert_eq!((summary.requests_acked, summary.requests_failed), (0, 1));
-    // It times out at 1100 ms. The broker does not answer on the new connection either, and at
-    // 2600 ms the record is too old.
+    // It times out at 1100 ms. The broker does not respond on the new connection either, and the
+    // record expires at 2600 ms.
     assert_eq!((summary.request_timeouts, summary.request_retries), (1, 1));
     spec.producers[0].settings.retries = 0;
     let (_, summary) = run(&spec, 1, 0);
@@ -131,7 +131,7 @@ fn service_time_is_shared_by_the_request_handlers() {
     let mut spec = one_partition("post-4485", 1, 1_000);
     spec.brokers[0].service_time = Distribution::Constant(ms(10));
     spec.brokers[0].io_threads = 2;
-    // One producer each, for requests of one connection are handled one after the other.
+    // Use three producers, because a broker handles the requests of one connection in sequence.
     let producer = |name: &str| {
         let arrivals =
             Arrivals::Recorded { arrivals: vec![RecordedArrival { at: at_ms(100), records: None }] };
@@ -147,7 +147,7 @@ fn round_robin_reaches_all_partitions_in_turn() {
     let partition = spec.topics[0].partitions[0].clone();
     spec.topics[0].partitions = vec![partition.clone(), PartitionSpec { replicas: vec![2, 1], ..partition }];
     let (log, _) = run(&spec, 1, 500);
-    let leos: Vec<(i32, i64)> = log.samples.iter().map(|sample| (sample.1, sample.2)).collect();
+    let leos: Vec<(i32, i64)> = log.samples.iter().map(|sample| (sample.leader, sample.leo)).collect();
     assert_eq!(leos, [(1, 0), (2, 0), (1, 25), (2, 25), (1, 50), (2, 50)]);
 }
 
@@ -163,19 +163,19 @@ fn bandwidth_makes_large_requests_slow() {
 }
 
 #[test]
-fn interruption_ends_the_run_early_and_says_so() {
+fn an_interrupted_run_ends_early() {
     use isrlab_sim::Simulation;
     use isrlab_sim::cluster::{NoObserver, RunEnd, RunOptions};
     let mut spec = one_partition("post-4485", 2, 1_000_000_000);
     spec.producers[0].arrivals = every_ms(5, 1);
     let mut cluster = Simulation::new(&spec, 1).unwrap();
-    let mut looks = 0;
+    let mut checks = 0;
     let (end, summary) = cluster
         .run(&RunOptions::default(), &mut NoObserver, &mut |now| {
-            looks += 1;
+            checks += 1;
             now < SimTime::from_secs(100)
         })
         .unwrap();
     assert_eq!(end, RunEnd::Interrupted);
-    assert!(looks > 1 && summary.duration_ns >= SimDuration::from_secs(100).as_nanos());
+    assert!(checks > 1 && summary.duration_ns >= SimDuration::from_secs(100).as_nanos());
 }

@@ -9,13 +9,13 @@ use proptest::prelude::*;
 const REPLICAS: usize = 4;
 const START: i64 = 1_000_000;
 
-/// One input. Followers fetch from where they are, and get all there is, or less.
+/// One input of a leader.
 #[derive(Clone, Debug)]
 enum Input {
     Advance(i64),
     Append(i64, Acks),
-    /// The follower appends what its last answer held, then fetches; the answer holds at most so
-    /// many records.
+    /// The follower in this slot appends its last response and fetches again. The second field
+    /// limits the records of the response.
     Fetch(usize, i64),
     Check,
     ReElection,
@@ -37,16 +37,16 @@ fn profile() -> impl Strategy<Value = Profile> {
     prop::sample::select(Profile::all().collect::<Vec<_>>())
 }
 
-struct World {
+struct Partition {
     settings: LeaderSettings,
     leader: PartitionLeader<REPLICAS>,
     followers: [FollowerLog; REPLICAS],
-    answers: [(i64, i64); REPLICAS],
+    responses: [(i64, i64); REPLICAS],
     memory: InvariantState,
     now: i64,
 }
 
-impl World {
+impl Partition {
     fn new(profile: &Profile, lag: i64, min_insync_replicas: u32) -> Self {
         let mut settings = LeaderSettings::of_profile(profile);
         settings.lag.time_max = lag;
@@ -54,11 +54,11 @@ impl World {
         settings.min_insync_replicas = min_insync_replicas;
         let mut leader = PartitionLeader::new(REPLICAS, 0, START);
         leader.become_leader(&settings, ReplicaSet::first(REPLICAS), START);
-        World {
+        Partition {
             settings,
             leader,
             followers: Default::default(),
-            answers: Default::default(),
+            responses: Default::default(),
             memory: InvariantState::default(),
             now: START,
         }
@@ -80,19 +80,19 @@ impl World {
                 }
             }
             Input::Fetch(slot, most) => {
-                let (records, high_watermark) = std::mem::take(&mut self.answers[slot]);
+                let (records, high_watermark) = std::mem::take(&mut self.responses[slot]);
                 if records > 0 {
                     self.followers[slot].append(records, high_watermark);
                 }
                 let offset = self.followers[slot].log_end_offset;
                 let there = self.leader.log_end_offset() - offset;
-                self.answers[slot] = (there.min(most), self.leader.high_watermark());
+                self.responses[slot] = (there.min(most), self.leader.high_watermark());
                 let was_in = self.leader.isr().contains(slot);
                 let effect = self.leader.fetch(&settings, slot, offset, self.now);
                 assert_eq!(effect.joined, !was_in && self.leader.isr().contains(slot));
                 assert_eq!(self.leader.follower(slot).log_end_offset, offset);
                 if effect.joined {
-                    assert!(offset >= self.answers[slot].1, "whoever joins has all that is committed");
+                    assert!(offset >= self.responses[slot].1, "whoever joins has all that is committed");
                 }
             }
             Input::Check => {
@@ -104,8 +104,8 @@ impl World {
             }
             Input::ReElection => self.leader.become_leader(&settings, self.leader.isr(), self.now),
         }
-        if let Err(broken) = check_step(&self.leader, &mut self.memory) {
-            panic!("{input:?}: {broken}: {:?}", self.leader);
+        if let Err(failure) = check_step(&self.leader, &mut self.memory) {
+            panic!("{input:?}: {failure}: {:?}", self.leader);
         }
         for slot in self.leader.isr().iter().filter(|&slot| slot != 0) {
             let held = self.followers[slot].log_end_offset;
@@ -124,31 +124,31 @@ proptest! {
         min_isr in 1u32..4,
         inputs in prop::collection::vec(input(), 1..120),
     ) {
-        let mut world = World::new(&profile, lag, min_isr);
+        let mut partition = Partition::new(&profile, lag, min_isr);
         for input in &inputs {
-            world.step(input);
+            partition.step(input);
         }
     }
 
     #[test]
-    fn an_idle_log_brings_everybody_back(
+    fn all_followers_rejoin_when_the_log_is_idle(
         profile in profile(),
         inputs in prop::collection::vec(input(), 1..80),
     ) {
         // When nothing is appended, two unlimited fetches of each follower make the whole set in
         // sync and everything committed.
-        let mut world = World::new(&profile, 10, 1);
+        let mut partition = Partition::new(&profile, 10, 1);
         for input in &inputs {
-            world.step(input);
+            partition.step(input);
         }
         for _ in 0..3 {
             for slot in 1..REPLICAS {
-                world.step(&Input::Fetch(slot, i64::MAX));
+                partition.step(&Input::Fetch(slot, i64::MAX));
             }
-            world.step(&Input::Advance(1));
+            partition.step(&Input::Advance(1));
         }
-        prop_assert_eq!(world.leader.isr(), ReplicaSet::first(REPLICAS));
-        prop_assert_eq!(world.leader.high_watermark(), world.leader.log_end_offset());
+        prop_assert_eq!(partition.leader.isr(), ReplicaSet::first(REPLICAS));
+        prop_assert_eq!(partition.leader.high_watermark(), partition.leader.log_end_offset());
     }
 
     #[test]
@@ -156,36 +156,36 @@ proptest! {
         inputs in prop::collection::vec(input(), 1..120),
     ) {
         let profile: Profile = "kafka-3.7".parse().unwrap();
-        let mut world = World::new(&profile, 10, 3);
+        let mut partition = Partition::new(&profile, 10, 3);
         for input in &inputs {
-            let (before, under) = (world.leader.high_watermark(), world.leader.is_under_min_isr(&world.settings));
-            world.step(input);
-            if under && world.leader.is_under_min_isr(&world.settings) {
-                prop_assert_eq!(world.leader.high_watermark(), before);
+            let (before, under) = (partition.leader.high_watermark(), partition.leader.is_under_min_isr(&partition.settings));
+            partition.step(input);
+            if under && partition.leader.is_under_min_isr(&partition.settings) {
+                prop_assert_eq!(partition.leader.high_watermark(), before);
             }
         }
     }
 }
 
 #[test]
-fn criteria_differ_where_they_should() {
-    // A follower that always holds what the leader had at its previous fetch: after the lag time
-    // the old rule removes it and the new one does not.
+fn only_pre_4485_removes_a_follower_that_is_one_fetch_behind() {
+    // Each follower always has the records that the leader had at its previous fetch. After the lag
+    // time the old rule removes it, and the new one does not.
     let kept = |criterion: IsrCriterion| {
-        let mut world = World::new(&Profile::of_criterion(criterion), 10, 1);
+        let mut partition = Partition::new(&Profile::of_criterion(criterion), 10, 1);
         // All start caught up; then each append comes between a fetch and the next.
         for slot in 1..REPLICAS {
-            world.step(&Input::Fetch(slot, i64::MAX));
+            partition.step(&Input::Fetch(slot, i64::MAX));
         }
         for _ in 0..12 {
-            world.step(&Input::Append(1, Acks::Leader));
+            partition.step(&Input::Append(1, Acks::Leader));
             for slot in 1..REPLICAS {
-                world.step(&Input::Fetch(slot, i64::MAX));
+                partition.step(&Input::Fetch(slot, i64::MAX));
             }
-            world.step(&Input::Advance(1));
+            partition.step(&Input::Advance(1));
         }
-        world.step(&Input::Check);
-        world.leader.isr().len() == REPLICAS
+        partition.step(&Input::Check);
+        partition.leader.isr().len() == REPLICAS
     };
     let verdicts: Vec<bool> = IsrCriterion::ALL.into_iter().map(kept).collect();
     assert_eq!(verdicts, [true, false, true, true, true, true]);

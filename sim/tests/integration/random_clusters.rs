@@ -1,5 +1,4 @@
-//! Random clusters: whatever the parameters, the invariants hold, nothing is lost in the books,
-//! and the same seed gives the same run.
+//! Random clusters: the invariants hold, the counts agree, and the same seed gives the same run.
 
 use crate::common::*;
 use isrlab_sim::Simulation;
@@ -228,14 +227,14 @@ pub fn quiet_cluster() -> impl Strategy<Value = ClusterSpec> {
 
 /// Records a run. With `is_traced` it asks for every event, also of partitions that a fetch does not change.
 #[derive(Default)]
-struct Witness {
+struct TraceRecorder {
     is_traced: bool,
     event_times: Vec<SimTime>,
     seen: Vec<String>,
     steps: u64,
 }
 
-impl Observer for Witness {
+impl Observer for TraceRecorder {
     fn wants_idle_steps(&self) -> bool {
         self.is_traced
     }
@@ -270,10 +269,10 @@ impl Observer for Witness {
 /// Asserts that a trace changes nothing. Returns the steps of leaders with and without it.
 fn compare_with_trace(cluster: &Simulation) -> (u64, u64) {
     let [(traced, expected), (plain, found)] = [true, false].map(|is_traced| {
-        let mut witness = Witness { is_traced, ..Witness::default() };
+        let mut recorder = TraceRecorder { is_traced, ..TraceRecorder::default() };
         let end =
-            cluster.clone().run(&RunOptions { sample_every: Some(ms(3_333)) }, &mut witness, &mut |_| true);
-        (witness, end)
+            cluster.clone().run(&RunOptions { sample_every: Some(ms(3_333)) }, &mut recorder, &mut |_| true);
+        (recorder, end)
     });
     traced.seen.iter().zip(&plain.seen).for_each(|(expected, found)| assert_eq!(expected, found));
     assert_eq!(expected, found);
@@ -309,7 +308,7 @@ proptest! {
     })]
 
     #[test]
-    fn invariants_hold_and_the_books_balance(spec in cluster(), seed in any::<u64>()) {
+    fn invariants_hold_and_counts_agree(spec in cluster(), seed in any::<u64>()) {
         let (log, summary) = run(&spec, seed, 50);
         prop_assert_eq!(summary.history.forbidden().next(), None);
         prop_assert!(summary.requests_acked + summary.requests_failed <= summary.requests);
@@ -320,7 +319,7 @@ proptest! {
         for change in &log.changes {
             prop_assert!(change.old_isr != change.new_isr && !change.replicas.is_empty());
         }
-        for (_, _, leo, high_watermark, _) in &log.samples {
+        for Snapshot { leo, high_watermark, .. } in &log.samples {
             prop_assert!(high_watermark <= leo);
         }
         let (again, same) = run(&spec, seed, 50);
@@ -330,7 +329,7 @@ proptest! {
     }
 
     #[test]
-    fn a_watched_run_is_the_same_run(spec in cluster(), seed in any::<u64>()) {
+    fn an_observer_does_not_change_the_run(spec in cluster(), seed in any::<u64>()) {
         // Samples and pauses of the caller do not touch the run.
         let (_, watched) = run(&spec, seed, 7);
         let mut cluster = Simulation::new(&spec, seed).unwrap();
@@ -342,8 +341,8 @@ proptest! {
 
     #[test]
     fn after_the_faults_everybody_catches_up(spec in cluster(), seed in any::<u64>()) {
-        // Safety first, then liveness: when nothing arises any more, all logs become equal, all
-        // replicas are in the ISR and every request has ended.
+        // Liveness: after the arrivals stop, all logs become equal, all replicas are in the ISR and
+        // every request has completed.
         let mut spec = spec;
         let end = Some(at_ms(9_000));
         for producer in &mut spec.producers {
@@ -354,7 +353,7 @@ proptest! {
                 Arrivals::OnOff { until, .. } | Arrivals::Ramp { until, .. } => *until = end,
                 Arrivals::Recorded { .. } => {}
             }
-            // A long queue behind one slow connection would only drain when it is over.
+            // A long queue behind one slow connection would not drain before the end.
             producer.settings.buffer_memory = 40_000;
             producer.records_per_arrival = 1;
         }
@@ -362,19 +361,19 @@ proptest! {
         spec.links.follower.bandwidth = None;
         spec.links.producer.bandwidth = None;
         spec.replication.min_insync_replicas = 1;
-        // Nor would what acks=0 has piled up before a slow request handler.
+        // Neither would requests with acks=0 that wait for a slow request handler.
         for broker in &mut spec.brokers {
             broker.service_time = Distribution::Constant(SimDuration::from_micros(50));
         }
         let (log, summary) = run(&spec, seed, 120_000);
-        let last: Vec<_> = log.samples.iter().filter(|sample| sample.0 == 120_000).collect();
+        let last: Vec<_> = log.samples.iter().filter(|sample| sample.at_ms == 120_000).collect();
         prop_assert_eq!(last.len(), 2);
         // Both consumers have read everything once, however often leaders changed.
         let read = &summary.history.reads;
-        let written: i64 = last.iter().map(|sample| sample.2).sum();
+        let written: i64 = last.iter().map(|sample| sample.leo).sum();
         prop_assert_eq!(read.read, 2 * written as u64);
         prop_assert_eq!((read.again, read.missed, read.lost, summary.consumers.rewinds), (0, 0, 0, 0));
-        for (_, _, leo, high_watermark, held) in last {
+        for Snapshot { leo, high_watermark, held, .. } in last {
             prop_assert!(held.iter().all(|held| held == leo), "{:?} of {}", held, leo);
             prop_assert_eq!(high_watermark, leo);
         }
@@ -396,7 +395,7 @@ proptest! {
         spec.faults = scheduled(faults);
         let (log, summary) = run(&spec, seed, 240_000);
         prop_assert_eq!(summary.history.health.recovery, Recovery::Held);
-        let (_, leader, leo, high_watermark, held) = log.samples.last().unwrap();
+        let Snapshot { leader, leo, high_watermark, held, .. } = log.samples.last().unwrap();
         prop_assert!(*leader > 0 && leo - high_watermark <= 1, "{} {}", leo, high_watermark);
         prop_assert!(held.iter().all(|held| leo - held <= 1), "{:?} of {}", held, leo);
         prop_assert_eq!(log.changes.last().map_or(3, |change| change.new_isr.len()), 3);

@@ -1,22 +1,20 @@
 //! An operator moves partitions to other brokers.
 
 use crate::common::*;
-use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{ClusterSpec, IsrChange, LeaderChange, Observer, RunOptions, RunSummary};
-use isrlab_sim::engine::SimDuration;
+use isrlab_sim::cluster::{ClusterSpec, IsrChange, LeaderChange, Observer, RunSummary};
 use isrlab_sim::protocol::profile::Defect;
 use isrlab_sim::protocol::{Acks, Profile, ReplicaSet};
 
 #[derive(Default)]
-struct Story {
+struct Recorder {
     leaders: Vec<(Option<i32>, i32)>,
     isrs: Vec<ReplicaSet>,
     /// When a broker left the ISR or joined it.
     changes: Vec<(u64, i32)>,
 }
 
-impl Observer for Story {
+impl Observer for Recorder {
     fn leader_changed(&mut self, change: &LeaderChange) {
         self.leaders.push((change.from, change.to.unwrap_or(-1)));
     }
@@ -40,20 +38,11 @@ fn cluster(profile: &str) -> ClusterSpec {
 
 fn reassignment(at: u64, replicas: &[i32]) -> FaultSpec {
     let kind = FaultKind::Reassignment { topic: 0, partition: 0, replicas: replicas.to_vec() };
-    fault(&format!("to {replicas:?}"), at, kind)
+    named_fault(&format!("to {replicas:?}"), at, kind)
 }
 
-fn fault(name: &str, at: u64, kind: FaultKind) -> FaultSpec {
-    let spread = SimDuration::ZERO;
-    FaultSpec { name: name.into(), kind, at: at_ms(at), spread, every: None, until: None }
-}
-
-fn tell(spec: &ClusterSpec, seed: u64) -> (Story, RunSummary) {
-    let mut story = Story::default();
-    let mut cluster = Simulation::new(spec, seed).unwrap();
-    let outcome = cluster.run(&RunOptions::default(), &mut story, &mut |_| true);
-    let (_, summary) = outcome.unwrap_or_else(|broken| panic!("{}: {broken}", spec.profile.name));
-    (story, summary)
+fn simulate(spec: &ClusterSpec, seed: u64) -> (Recorder, RunSummary) {
+    observe(spec, seed)
 }
 
 #[test]
@@ -61,11 +50,11 @@ fn every_version_moves_a_partition_without_loss() {
     for profile in Profile::VERSIONS.into_iter().chain(Profile::ZOOKEEPER_VERSIONS) {
         let mut spec = cluster(profile.name);
         spec.faults = vec![reassignment(20_000, &[3, 4]), reassignment(40_000, &[2, 3])];
-        let (story, summary) = tell(&spec, 1);
-        assert_eq!(story.leaders, [(Some(1), 3)], "{}: broker 3 may stay", profile.name);
+        let (recorder, summary) = simulate(&spec, 1);
+        assert_eq!(recorder.leaders, [(Some(1), 3)], "{}: broker 3 may stay", profile.name);
         // Slots 0 to 3 are brokers 1 to 4.
-        assert!(story.isrs.contains(&ReplicaSet::from_bits(0b1100)), "{}: {:?}", profile.name, story.isrs);
-        assert_eq!(story.isrs.last(), Some(&ReplicaSet::from_bits(0b0110)), "{}", profile.name);
+        assert!(recorder.isrs.contains(&ReplicaSet::from_bits(0b1100)), "{}: {:?}", profile.name, recorder.isrs);
+        assert_eq!(recorder.isrs.last(), Some(&ReplicaSet::from_bits(0b0110)), "{}", profile.name);
         assert_eq!((summary.history.records.lost, summary.flaps), (0, 0), "{}", profile.name);
         assert!(summary.under_replicated_ns < 1_000_000_000, "{}", profile.name);
     }
@@ -77,13 +66,13 @@ fn a_reassignment_waits_for_its_new_replicas_and_can_be_replaced_from_2_4_on() {
         let mut spec = cluster(profile);
         let link = LinkSelector { client: Some(LinkEnd::Broker(3)), broker: None };
         spec.faults = vec![
-            fault("stalled", 10_000, FaultKind::LinkStall { link, length: ms(30_000) }),
+            named_fault("stalled", 10_000, FaultKind::LinkStall { link, length: ms(30_000) }),
             reassignment(20_000, &[1, 3]),
             reassignment(30_000, &[1, 4]),
         ];
-        let (story, _) = tell(&spec, 1);
-        assert_eq!(story.isrs.last(), Some(&ReplicaSet::from_bits(last)), "{profile}: {:?}", story.isrs);
-        assert!(story.changes.iter().all(|(at, _)| *at > 30_000), "{profile}: {:?}", story.changes);
+        let (recorder, _) = simulate(&spec, 1);
+        assert_eq!(recorder.isrs.last(), Some(&ReplicaSet::from_bits(last)), "{profile}: {:?}", recorder.isrs);
+        assert!(recorder.changes.iter().all(|(at, _)| *at > 30_000), "{profile}: {:?}", recorder.changes);
     }
 }
 
@@ -92,16 +81,16 @@ fn a_removed_replica_returns_to_the_isr_only_with_kafka_1097() {
     for (defects, returns) in [(&[][..], false), (&[Defect::Kafka1097][..], true)] {
         let mut spec = cluster("kafka-0.8.2");
         spec.profile = spec.profile.with_defects(defects, &[]);
-        let late_news = FaultKind::Partition {
+        let late_metadata = FaultKind::Partition {
             from: vec![Node::Controller],
             to: vec![Node::Broker(2)],
             both_ways: false,
             length: ms(2_000),
         };
-        spec.faults = vec![reassignment(20_000, &[1, 3]), fault("late news", 20_000, late_news)];
-        let (story, _) = tell(&spec, 1);
-        let changes = story.changes.iter().filter(|(_, broker)| *broker == 2).count();
-        assert_eq!(changes, if returns { 3 } else { 1 }, "{:?}", story.changes);
+        spec.faults = vec![reassignment(20_000, &[1, 3]), named_fault("late news", 20_000, late_metadata)];
+        let (recorder, _) = simulate(&spec, 1);
+        let changes = recorder.changes.iter().filter(|(_, broker)| *broker == 2).count();
+        assert_eq!(changes, if returns { 3 } else { 1 }, "{:?}", recorder.changes);
     }
 }
 
@@ -112,14 +101,14 @@ fn partitions_move_while_brokers_fail() {
             let mut spec = cluster(profile);
             let crash = |broker: i32| {
                 let kind = FaultKind::Crash { broker: broker.into(), restart_after: Some(ms(7_000)) };
-                FaultSpec { spread: ms(20_000), ..fault(&format!("{broker}"), 10_000, kind) }
+                FaultSpec { spread: ms(20_000), ..named_fault(&format!("{broker}"), 10_000, kind) }
             };
             let moved = [[3, 4], [5, 1], [2, 3]].map(|replicas| FaultSpec {
                 spread: ms(5_000),
                 ..reassignment(10_000 + 5_000 * replicas[0] as u64, &replicas)
             });
             spec.faults = moved.into_iter().chain((1..=5).map(crash)).collect();
-            let (_, summary) = tell(&spec, seed);
+            let (_, summary) = simulate(&spec, seed);
             assert!(summary.requests_acked > 0);
         }
     }

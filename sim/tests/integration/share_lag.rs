@@ -1,4 +1,4 @@
-//! The share-partition lag: worked figures.
+//! The lag of a share partition, with expected values that were calculated by hand.
 
 use isrlab_sim::protocol::share::{
     AcknowledgeBatch, OffsetRange, PersisterError, Record, RecordState, ShareDefects, SharePartition,
@@ -12,28 +12,28 @@ const REJECT: i8 = 3;
 const MEMBER: u32 = 1;
 const LOCK_MS: i64 = 30_000;
 
-/// A partition and what the share coordinator keeps of it.
-struct Bench {
+/// A share partition and its state at the share coordinator.
+struct Harness {
     partition: SharePartition,
     persisted: ShareState,
     now: i64,
 }
 
-impl Bench {
-    fn new(persisted: ShareState, deliveries: u16) -> Bench {
+impl Harness {
+    fn new(persisted: ShareState, deliveries: u16) -> Harness {
         let settings = ShareSettings { delivery_count_limit: deliveries, ..ShareSettings::default() };
         let mut partition = SharePartition::new(settings, 1);
         let mut persisted = persisted;
         partition.initialize(persisted.read(1), 0).expect("sound state");
-        Bench { partition, persisted, now: 0 }
+        Harness { partition, persisted, now: 0 }
     }
 
     /// Five records: 0 acquired alone, 1 to 4 together.
-    fn five(deliveries: u16) -> Bench {
-        let mut bench = Bench::new(ShareState::initialized(0, 0), deliveries);
-        bench.acquire(0, 0);
-        bench.acquire(1, 4);
-        bench
+    fn with_five_records(deliveries: u16) -> Harness {
+        let mut harness = Harness::new(ShareState::initialized(0, 0), deliveries);
+        harness.acquire(0, 0);
+        harness.acquire(1, 4);
+        harness
     }
 
     fn acquire(&mut self, first: i64, last: i64) {
@@ -42,7 +42,7 @@ impl Bench {
         assert!(!acquired.is_empty(), "{first} to {last} were acquired");
     }
 
-    fn take(&mut self, write: StateWrite) {
+    fn persist(&mut self, write: StateWrite) {
         let result = self.persisted.write(&write);
         self.partition.complete_write(write.number, result.is_ok());
         result.expect("nobody fences it");
@@ -51,7 +51,7 @@ impl Bench {
     fn acknowledge(&mut self, first: i64, last: i64, id: i8) {
         let batch = AcknowledgeBatch::all(first, last, id);
         let write = self.partition.acknowledge(MEMBER, &[batch]).expect("it is acquired");
-        self.take(write.expect("something changed"));
+        self.persist(write.expect("something changed"));
     }
 
     fn expire(&mut self) {
@@ -61,12 +61,12 @@ impl Bench {
     fn expire_after(&mut self, ms: i64) {
         self.now += ms;
         while let Some(write) = self.partition.expire_lock(self.now) {
-            self.take(write);
+            self.persist(write);
         }
     }
 
     /// SPSO, SPEO, delivery complete count.
-    fn figures(&self) -> (i64, i64, i64) {
+    fn offsets(&self) -> (i64, i64, i64) {
         (self.partition.start_offset(), self.partition.end_offset(), self.partition.delivery_complete_count())
     }
 
@@ -74,7 +74,7 @@ impl Bench {
         share_offset(Ok(self.persisted.summary()), Some(end)).lag
     }
 
-    /// The leader fails; another takes over from what is persisted.
+    /// A new leader takes over from the persisted state.
     fn fail_over(&mut self) {
         let mut partition = SharePartition::new(ShareSettings::default(), 2);
         partition.initialize(self.persisted.read(2), 0).expect("sound state");
@@ -85,52 +85,52 @@ impl Bench {
 #[test]
 fn accepted_and_rejected_records_count_and_released_ones_do_not() {
     for (id, expected) in [(ACCEPT, (0, 5, 2)), (REJECT, (0, 5, 2)), (RELEASE, (0, 5, 0))] {
-        let mut bench = Bench::five(5);
-        bench.acknowledge(2, 3, id);
-        assert_eq!(bench.figures(), expected, "type {id}");
+        let mut harness = Harness::with_five_records(5);
+        harness.acknowledge(2, 3, id);
+        assert_eq!(harness.offsets(), expected, "type {id}");
     }
 }
 
 #[test]
 fn at_the_delivery_limit_a_release_and_a_lock_that_expires_archive() {
-    let mut released = Bench::five(1);
+    let mut released = Harness::with_five_records(1);
     released.acknowledge(2, 3, RELEASE);
-    assert_eq!(released.figures(), (0, 5, 2));
+    assert_eq!(released.offsets(), (0, 5, 2));
     // Both locks expire; then 1 to 4 are acquired for the last time, and 0 a little later.
-    let mut expired = Bench::five(2);
+    let mut expired = Harness::with_five_records(2);
     expired.expire();
-    assert_eq!(expired.figures(), (0, 5, 0));
+    assert_eq!(expired.offsets(), (0, 5, 0));
     expired.acquire(1, 4);
     expired.now += 1;
     expired.acquire(0, 0);
     expired.expire_after(LOCK_MS - 1);
-    assert_eq!(expired.figures(), (0, 5, 4));
+    assert_eq!(expired.offsets(), (0, 5, 4));
 }
 
 #[test]
-fn the_start_offset_moves_over_what_is_done() {
-    let mut three = Bench::new(ShareState::initialized(0, 0), 5);
+fn the_start_offset_advances_past_terminal_records() {
+    let mut three = Harness::new(ShareState::initialized(0, 0), 5);
     three.acquire(0, 2);
     three.acknowledge(0, 2, ACCEPT);
-    assert_eq!(three.figures(), (3, 3, 0));
-    let mut five = Bench::five(5);
+    assert_eq!(three.offsets(), (3, 3, 0));
+    let mut five = Harness::with_five_records(5);
     five.acknowledge(2, 3, ACCEPT);
     five.acknowledge(0, 0, ACCEPT);
-    assert_eq!(five.figures(), (1, 5, 2));
-    let mut log_start = Bench::five(5);
+    assert_eq!(five.offsets(), (1, 5, 2));
+    let mut log_start = Harness::with_five_records(5);
     log_start.partition.log_start_moved(3);
-    assert_eq!(log_start.figures(), (3, 5, 0));
+    assert_eq!(log_start.offsets(), (3, 5, 0));
 }
 
 /// The count alone says nothing about the lag: it falls when the start offset passes terminal
 /// records, while the lag stays or falls.
 #[test]
 fn the_count_alone_is_not_monotone() {
-    let mut bench = Bench::five(5);
-    bench.acknowledge(1, 4, ACCEPT);
-    assert_eq!((bench.figures(), bench.lag(5)), ((0, 5, 4), 1));
-    bench.acknowledge(0, 0, ACCEPT);
-    assert_eq!((bench.figures(), bench.lag(5)), ((5, 5, 0), 0));
+    let mut harness = Harness::with_five_records(5);
+    harness.acknowledge(1, 4, ACCEPT);
+    assert_eq!((harness.offsets(), harness.lag(5)), ((0, 5, 4), 1));
+    harness.acknowledge(0, 0, ACCEPT);
+    assert_eq!((harness.offsets(), harness.lag(5)), ((5, 5, 0), 0));
 }
 
 fn restored(start: i64, batches: &[(i64, i64, RecordState)]) -> (i64, i64, i64) {
@@ -140,7 +140,7 @@ fn restored(start: i64, batches: &[(i64, i64, RecordState)]) -> (i64, i64, i64) 
         delivery_count: 1,
     };
     let state = ShareState::restored(0, 0, start, 0, batches.iter().map(batch).collect());
-    Bench::new(state, 5).figures()
+    Harness::new(state, 5).offsets()
 }
 
 #[test]
@@ -155,26 +155,26 @@ fn restored_from_persisted_state() {
 
 #[test]
 fn the_lag_of_a_run() {
-    let mut bench = Bench::new(ShareState::initialized(0, 0), 5);
-    bench.acquire(0, 0);
-    bench.acknowledge(0, 0, ACCEPT);
-    assert_eq!(bench.lag(1), 0);
-    assert_eq!(bench.lag(2), 1, "one more is produced");
-    bench.acquire(1, 1);
-    assert_eq!(bench.lag(2), 1, "acquired is not done");
-    bench.acknowledge(1, 1, RELEASE);
-    assert_eq!(bench.lag(2), 1);
-    bench.acquire(1, 1);
-    bench.acknowledge(1, 1, REJECT);
-    assert_eq!(bench.lag(2), 0);
-    assert_eq!(bench.lag(3), 1);
-    bench.fail_over();
-    assert_eq!(bench.lag(3), 1, "leader, group and coordinator start again");
+    let mut harness = Harness::new(ShareState::initialized(0, 0), 5);
+    harness.acquire(0, 0);
+    harness.acknowledge(0, 0, ACCEPT);
+    assert_eq!(harness.lag(1), 0);
+    assert_eq!(harness.lag(2), 1, "one more is produced");
+    harness.acquire(1, 1);
+    assert_eq!(harness.lag(2), 1, "acquired is not done");
+    harness.acknowledge(1, 1, RELEASE);
+    assert_eq!(harness.lag(2), 1);
+    harness.acquire(1, 1);
+    harness.acknowledge(1, 1, REJECT);
+    assert_eq!(harness.lag(2), 0);
+    assert_eq!(harness.lag(3), 1);
+    harness.fail_over();
+    assert_eq!(harness.lag(3), 1, "leader, group and coordinator start again");
 }
 
 #[test]
 fn a_group_that_starts_at_the_latest_and_one_that_is_altered() {
-    let mut latest = Bench::new(ShareState::initialized(0, 100), 5);
+    let mut latest = Harness::new(ShareState::initialized(0, 100), 5);
     latest.acquire(100, 104);
     assert_eq!(latest.lag(105), 5);
     latest.acknowledge(100, 104, ACCEPT);
@@ -184,13 +184,13 @@ fn a_group_that_starts_at_the_latest_and_one_that_is_altered() {
 }
 
 #[test]
-fn a_summary_that_fails_is_its_own_partitions_affair() {
+fn a_failed_summary_affects_only_its_partition() {
     let state = ShareState::restored(0, 0, 10, 3, Vec::new());
-    let answers = [Ok(state.summary()), Err(PersisterError::CoordinatorNotAvailable), Ok(state.summary())]
+    let responses = [Ok(state.summary()), Err(PersisterError::CoordinatorNotAvailable), Ok(state.summary())]
         .map(|summary| share_offset(summary, Some(20)));
-    assert_eq!(answers.map(|answer| answer.lag), [7, UNKNOWN_LAG, 7]);
-    assert_eq!(answers.map(|answer| answer.error_code), [0, 15, 0]);
-    assert_eq!(answers[1].start_offset, UNINITIALIZED_OFFSET);
+    assert_eq!(responses.map(|response| response.lag), [7, UNKNOWN_LAG, 7]);
+    assert_eq!(responses.map(|response| response.error_code), [0, 15, 0]);
+    assert_eq!(responses[1].start_offset, UNINITIALIZED_OFFSET);
 }
 
 #[test]
@@ -203,7 +203,7 @@ fn unknown_is_minus_one() {
     let known = ShareState::initialized(0, 10).summary();
     assert_eq!(share_offset(Ok(known), None).lag, UNKNOWN_LAG, "the end offset is not known");
     assert_eq!(share_offset(Ok(known), Some(20)).lag, 10);
-    // Deleted: as if it had never been.
+    // Deleted state counts as uninitialized.
     let mut state = ShareState::initialized(0, 10);
     state.delete();
     assert_eq!(share_offset(Ok(state.summary()), Some(20)).lag, UNKNOWN_LAG);
@@ -214,111 +214,110 @@ fn unknown_is_minus_one() {
 fn the_first_write_after_an_upgrade_brings_the_count() {
     let batches =
         vec![StateBatch { range: OffsetRange::new(2, 3), state: RecordState::Archived, delivery_count: 1 }];
-    let mut bench = Bench::new(ShareState::restored(0, 0, 0, UNKNOWN_COUNT, batches), 5);
-    assert_eq!(bench.lag(6), UNKNOWN_LAG);
-    bench.acquire(0, 1);
-    assert_eq!(bench.lag(6), UNKNOWN_LAG, "an acquisition writes nothing");
-    bench.acknowledge(1, 1, ACCEPT);
-    assert_eq!(bench.lag(6), 3);
+    let mut harness = Harness::new(ShareState::restored(0, 0, 0, UNKNOWN_COUNT, batches), 5);
+    assert_eq!(harness.lag(6), UNKNOWN_LAG);
+    harness.acquire(0, 1);
+    assert_eq!(harness.lag(6), UNKNOWN_LAG, "an acquisition writes nothing");
+    harness.acknowledge(1, 1, ACCEPT);
+    assert_eq!(harness.lag(6), 3);
 }
 
 /// Leaders and states that are out of date cannot write.
 #[test]
 fn late_writes_are_fenced() {
-    let mut bench = Bench::five(5);
+    let mut harness = Harness::with_five_records(5);
     let accept = [AcknowledgeBatch::all(0, 0, ACCEPT)];
-    let late = bench.partition.acknowledge(MEMBER, &accept).unwrap().unwrap();
-    bench.persisted.read(2).unwrap();
-    assert_eq!(bench.persisted.write(&late), Err(PersisterError::FencedLeaderEpoch));
-    assert!(bench.persisted.read(1).is_err());
-    let mut altered = Bench::five(5);
+    let late = harness.partition.acknowledge(MEMBER, &accept).unwrap().unwrap();
+    harness.persisted.read(2).unwrap();
+    assert_eq!(harness.persisted.write(&late), Err(PersisterError::FencedLeaderEpoch));
+    assert!(harness.persisted.read(1).is_err());
+    let mut altered = Harness::with_five_records(5);
     let late = altered.partition.acknowledge(MEMBER, &accept).unwrap().unwrap();
     altered.persisted.alter(3);
     assert_eq!(altered.persisted.write(&late), Err(PersisterError::FencedStateEpoch));
     assert_eq!(altered.persisted.summary().start_offset, 3);
 }
 
-/// Until its write has ended, a released record cannot be given to another; a write that fails
-/// gives it back to its holder, whose lock still runs.
+/// No other member can acquire a released record until its write completes. A failed write returns
+/// the record to its holder, whose lock is still running.
 #[test]
-fn a_write_under_way_keeps_its_records_apart() {
-    let mut bench = Bench::five(5);
+fn records_with_a_write_in_flight_cannot_be_acquired() {
+    let mut harness = Harness::with_five_records(5);
     let release = [AcknowledgeBatch::all(1, 4, RELEASE)];
-    let write = bench.partition.acknowledge(MEMBER, &release).unwrap().unwrap();
-    assert!(bench.partition.acquire(2, 500, &[OffsetRange::new(1, 4)], bench.now).is_empty());
-    bench.partition.complete_write(write.number, false);
-    assert_eq!(bench.partition.record(1).unwrap().member, MEMBER);
-    bench.expire();
-    assert_eq!(bench.partition.record(1).unwrap().state, RecordState::Available);
-    assert_eq!(bench.partition.acquire(2, 500, &[OffsetRange::new(1, 4)], bench.now).len(), 1);
+    let write = harness.partition.acknowledge(MEMBER, &release).unwrap().unwrap();
+    assert!(harness.partition.acquire(2, 500, &[OffsetRange::new(1, 4)], harness.now).is_empty());
+    harness.partition.complete_write(write.number, false);
+    assert_eq!(harness.partition.record(1).unwrap().member, MEMBER);
+    harness.expire();
+    assert_eq!(harness.partition.record(1).unwrap().state, RecordState::Available);
+    assert_eq!(harness.partition.acquire(2, 500, &[OffsetRange::new(1, 4)], harness.now).len(), 1);
 }
 
 /// KAFKA-19476: a write fails after the lock has expired.
 #[test]
 fn a_record_is_released_if_its_lock_expires_before_its_write_fails() {
     for (keeps_expired_locks, state) in [(false, RecordState::Available), (true, RecordState::Acquired)] {
-        let mut bench = Bench::five(5);
+        let mut harness = Harness::with_five_records(5);
         let defects = ShareDefects { keeps_expired_locks, ..ShareDefects::default() };
         let settings = ShareSettings { defects, ..ShareSettings::default() };
-        bench.partition = SharePartition::new(settings, 1);
-        bench.partition.initialize(Ok(&ShareState::initialized(0, 0)), 0).unwrap();
-        bench.acquire(0, 4);
+        harness.partition = SharePartition::new(settings, 1);
+        harness.partition.initialize(Ok(&ShareState::initialized(0, 0)), 0).unwrap();
+        harness.acquire(0, 4);
         let accept = [AcknowledgeBatch::all(0, 4, ACCEPT)];
-        let write = bench.partition.acknowledge(MEMBER, &accept).unwrap().unwrap();
-        bench.now += settings.record_lock_duration_ms;
-        assert_eq!(bench.partition.expire_lock(bench.now), None);
-        bench.partition.complete_write(write.number, false);
-        assert_eq!(bench.partition.record(0).unwrap().state, state);
-        assert_eq!(bench.partition.next_expiry(), None);
-        let again = bench.partition.acquire(2, 500, &[OffsetRange::new(0, 4)], bench.now);
+        let write = harness.partition.acknowledge(MEMBER, &accept).unwrap().unwrap();
+        harness.now += settings.record_lock_duration_ms;
+        assert_eq!(harness.partition.expire_lock(harness.now), None);
+        harness.partition.complete_write(write.number, false);
+        assert_eq!(harness.partition.record(0).unwrap().state, state);
+        assert_eq!(harness.partition.next_expiry(), None);
+        let again = harness.partition.acquire(2, 500, &[OffsetRange::new(0, 4)], harness.now);
         assert_eq!(again.is_empty(), keeps_expired_locks);
     }
 }
 
-/// Offsets that hold no records do not hold the lag.
+/// Offsets without records do not count as lag.
 #[test]
 fn offsets_without_records_are_archived() {
-    let mut bench = Bench::new(ShareState::initialized(0, 0), 5);
-    bench.acquire(0, 4);
-    bench.acquire(10, 14);
-    assert_eq!(bench.figures(), (0, 15, 5));
-    bench.acknowledge(0, 4, ACCEPT);
-    assert_eq!(bench.figures(), (10, 15, 0));
-    assert_eq!(bench.partition.undelivered(15), 5);
+    let mut harness = Harness::new(ShareState::initialized(0, 0), 5);
+    harness.acquire(0, 4);
+    harness.acquire(10, 14);
+    assert_eq!(harness.offsets(), (0, 15, 5));
+    harness.acknowledge(0, 4, ACCEPT);
+    assert_eq!(harness.offsets(), (10, 15, 0));
+    assert_eq!(harness.partition.undelivered(15), 5);
 }
 
-/// The start offset does not pass a record whose write is under way, and the count holds only
-/// what is at or above the start offset.
+/// The start offset does not pass a record whose write is in flight. The count includes only
+/// records at or above the start offset.
 #[test]
-fn a_write_under_way_holds_the_start_offset() {
-    let mut bench = Bench::five(5);
+fn a_write_in_flight_holds_the_start_offset() {
+    let mut harness = Harness::with_five_records(5);
     let accept = [AcknowledgeBatch::all(0, 0, ACCEPT)];
-    let write = bench.partition.acknowledge(MEMBER, &accept).unwrap().unwrap();
-    bench.acknowledge(1, 1, ACCEPT);
-    assert_eq!(bench.figures(), (0, 5, 2));
-    bench.take(write);
-    assert_eq!(bench.figures(), (2, 5, 0));
-    let mut moved = Bench::five(5);
+    let write = harness.partition.acknowledge(MEMBER, &accept).unwrap().unwrap();
+    harness.acknowledge(1, 1, ACCEPT);
+    assert_eq!(harness.offsets(), (0, 5, 2));
+    harness.persist(write);
+    assert_eq!(harness.offsets(), (2, 5, 0));
+    let mut moved = Harness::with_five_records(5);
     let accept = [AcknowledgeBatch::all(1, 4, ACCEPT)];
     let write = moved.partition.acknowledge(MEMBER, &accept).unwrap().unwrap();
     moved.partition.log_start_moved(3);
-    assert_eq!(moved.figures(), (3, 5, 2));
+    assert_eq!(moved.offsets(), (3, 5, 2));
     assert_eq!(moved.partition.undelivered(5), 2, "not lasting yet");
-    moved.take(write);
-    assert_eq!(moved.figures(), (5, 5, 0));
+    moved.persist(write);
+    assert_eq!(moved.offsets(), (5, 5, 0));
 }
 
-/// A member that leaves gives back what it holds, whoever holds the records before.
 #[test]
-fn a_member_that_leaves_gives_back_its_own() {
-    let mut bench = Bench::new(ShareState::initialized(0, 0), 5);
-    bench.acquire(0, 4);
-    bench.acknowledge(0, 1, RELEASE);
-    assert!(!bench.partition.acquire(2, 500, &[OffsetRange::new(0, 1)], bench.now).is_empty());
-    let write = bench.partition.release_member(MEMBER).expect("it holds 2 to 4");
+fn a_member_that_leaves_releases_only_its_records() {
+    let mut harness = Harness::new(ShareState::initialized(0, 0), 5);
+    harness.acquire(0, 4);
+    harness.acknowledge(0, 1, RELEASE);
+    assert!(!harness.partition.acquire(2, 500, &[OffsetRange::new(0, 1)], harness.now).is_empty());
+    let write = harness.partition.release_member(MEMBER).expect("it holds 2 to 4");
     assert_eq!(write.batches.len(), 3);
-    bench.take(write);
-    let states: Vec<RecordState> = (0..5).map(|at| bench.partition.record(at).unwrap().state).collect();
+    harness.persist(write);
+    let states: Vec<RecordState> = (0..5).map(|at| harness.partition.record(at).unwrap().state).collect();
     use RecordState::{Acquired, Available};
     assert_eq!(states, [Acquired, Acquired, Available, Available, Available]);
 }
@@ -360,26 +359,26 @@ fn only_the_defect_keeps_available_records_below_the_start_offset() {
 
 #[test]
 fn a_log_start_inside_a_batch_archives_only_the_records_below_it() {
-    let mut bench = Bench::five(5);
-    bench.expire();
-    bench.partition.log_start_moved(3);
-    let states = [2, 3].map(|offset| bench.partition.record(offset).unwrap().state);
+    let mut harness = Harness::with_five_records(5);
+    harness.expire();
+    harness.partition.log_start_moved(3);
+    let states = [2, 3].map(|offset| harness.partition.record(offset).unwrap().state);
     assert_eq!(states, [RecordState::Archived, RecordState::Available]);
 }
 
 #[test]
 fn the_last_expiry_moves_the_start_offset_even_if_its_write_fails() {
-    let mut bench = Bench::five(1);
-    let write = bench.partition.expire_lock(LOCK_MS).unwrap();
-    bench.partition.complete_write(write.number, false);
-    assert_eq!(bench.figures(), (1, 5, 0));
+    let mut harness = Harness::with_five_records(1);
+    let write = harness.partition.expire_lock(LOCK_MS).unwrap();
+    harness.partition.complete_write(write.number, false);
+    assert_eq!(harness.offsets(), (1, 5, 0));
 }
 
 #[test]
 fn adjacent_records_in_the_same_state_are_persisted_as_one_batch() {
-    let mut bench = Bench::five(5);
-    bench.acknowledge(1, 2, ACCEPT);
-    bench.acknowledge(4, 4, ACCEPT);
-    let ranges: Vec<_> = bench.persisted.batches().iter().map(|batch| batch.range).collect();
+    let mut harness = Harness::with_five_records(5);
+    harness.acknowledge(1, 2, ACCEPT);
+    harness.acknowledge(4, 4, ACCEPT);
+    let ranges: Vec<_> = harness.persisted.batches().iter().map(|batch| batch.range).collect();
     assert_eq!(ranges, [OffsetRange::new(1, 2), OffsetRange::new(4, 4)]);
 }

@@ -1,8 +1,8 @@
-//! Kafka's own share partition: every recorded sequence must come out field by field.
+//! Replays sequences recorded from Kafka's `SharePartition`, and compares every field.
 //!
 //! The recordings are in `tests/vectors/share`; `SHARE_VECTORS` names a folder with more of them.
-//! Sequences whose `quirks` name something that the recorded code got wrong are left out, but
-//! those of the two defects that are switches are run with the switch on.
+//! Sequences whose `quirks` name a bug of the recorded code are left out. Those of the two defects
+//! that can be switched on run with the switch on.
 
 use crate::common::vectors;
 use isrlab_sim::protocol::share::{
@@ -114,8 +114,8 @@ fn persister_error(name: &str) -> PersisterError {
     }
 }
 
-/// The partition, its persister and what an op wrote.
-struct Bench {
+/// The partition, its persister and the writes of the latest operation.
+struct Harness {
     partition: SharePartition,
     persisted: ShareState,
     writes: Vec<StateWrite>,
@@ -132,9 +132,9 @@ fn settings_of(sequence: &Sequence, defects: ShareDefects) -> ShareSettings {
     }
 }
 
-impl Bench {
-    fn new(settings: ShareSettings, now: i64) -> Bench {
-        Bench {
+impl Harness {
+    fn new(settings: ShareSettings, now: i64) -> Harness {
+        Harness {
             partition: SharePartition::new(settings, 0),
             persisted: ShareState::initialized(0, 0),
             writes: Vec::new(),
@@ -143,8 +143,8 @@ impl Bench {
         }
     }
 
-    /// Takes a write to the persister and its answer back.
-    fn take(&mut self, write: Option<StateWrite>, fails: bool) -> Result<(), ShareError> {
+    /// Sends a write to the persister, and passes the result to the partition.
+    fn persist(&mut self, write: Option<StateWrite>, fails: bool) -> Result<(), ShareError> {
         let Some(write) = write else { return Ok(()) };
         let result =
             if fails { Err(PersisterError::CoordinatorNotAvailable) } else { self.persisted.write(&write) };
@@ -187,17 +187,17 @@ impl Bench {
                     .map(|batch| AcknowledgeBatch { range: range_of(batch), types: types(batch) })
                     .collect();
                 let write = self.partition.acknowledge(member, &acknowledged)?;
-                self.take(write, fails)
+                self.persist(write, fails)
             }
             "release_acquired_records" => {
                 let write = self.partition.release_member(member);
-                self.take(write, fails)
+                self.persist(write, fails)
             }
             "lock_timeout" => {
                 self.now += op.ms.unwrap();
                 while let Some(write) = self.partition.expire_lock(self.now) {
-                    // A write that fails at a timeout is nobody's error.
-                    let _ = self.take(Some(write), fails);
+                    // No client receives the error of a write that a timeout caused.
+                    let _ = self.persist(Some(write), fails);
                 }
                 Ok(())
             }
@@ -217,7 +217,7 @@ fn quadruples(batches: &[StateBatch]) -> Vec<(i64, i64, i8, u16)> {
         .collect()
 }
 
-/// Batches offset by offset: which neighbours the recorder's persister merged is its own affair.
+/// Expands batches to single offsets, because persisters may merge neighbours differently.
 fn by_offset(batches: &[(i64, i64, i8, u16)]) -> Vec<(i64, i8, u16)> {
     let each = |&(first, last, state, count): &(i64, i64, i8, u16)| {
         (first..=last).map(move |offset| (offset, state, count))
@@ -228,43 +228,44 @@ fn by_offset(batches: &[(i64, i64, i8, u16)]) -> Vec<(i64, i8, u16)> {
 /// Drives one recorded sequence; returns how many ops were compared.
 fn run(sequence: &Sequence, defects: ShareDefects) -> usize {
     let settings = settings_of(sequence, defects);
-    let mut bench = Bench::new(settings, sequence.start_time_ms);
+    let mut harness = Harness::new(settings, sequence.start_time_ms);
     for (index, op) in sequence.ops.iter().enumerate() {
-        bench.writes.clear();
-        bench.acquired.clear();
-        let result = bench.step(op, settings);
-        compare(&format!("{}, op {index} ({})", sequence.name, op.op), op, result, &bench);
+        harness.writes.clear();
+        harness.acquired.clear();
+        let result = harness.step(op, settings);
+        compare(&format!("{}, op {index} ({})", sequence.name, op.op), op, result, &harness);
     }
     sequence.ops.len()
 }
 
-fn compare(place: &str, op: &Op, result: Result<(), ShareError>, bench: &Bench) {
-    let (expect, partition) = (&op.expect, &bench.partition);
+fn compare(context: &str, op: &Op, result: Result<(), ShareError>, harness: &Harness) {
+    let (expect, partition) = (&op.expect, &harness.partition);
     match expect.result.as_str() {
-        "ok" => assert_eq!(result, Ok(()), "{place}: result"),
+        "ok" => assert_eq!(result, Ok(()), "{context}: result"),
         "error" => assert_eq!(
             result.map_err(exception_of),
             Err(expect.exception.as_deref().unwrap()),
-            "{place}: result"
+            "{context}: result"
         ),
-        // The recorded code fell over a null pointer; the request must fail and change nothing.
-        "thrown" => assert!(result.is_err(), "{place}: result"),
-        other => panic!("{place}: result {other}"),
+        // The recorded code threw a `NullPointerException`. The request must fail and change
+        // nothing.
+        "thrown" => assert!(result.is_err(), "{context}: result"),
+        other => panic!("{context}: result {other}"),
     }
     if let Some(acquired) = &expect.acquired {
-        let count: i64 = bench.acquired.iter().map(|(first, last, _)| last - first + 1).sum();
-        assert_eq!((&bench.acquired, Some(count)), (acquired, expect.count), "{place}: acquired");
+        let count: i64 = harness.acquired.iter().map(|(first, last, _)| last - first + 1).sum();
+        assert_eq!((&harness.acquired, Some(count)), (acquired, expect.count), "{context}: acquired");
     }
     let spso = partition.start_offset();
     let in_flight = partition.end_offset() > spso;
     // SPEO was recorded inclusive while something is in flight.
     let speo = partition.end_offset() - i64::from(in_flight);
     assert_eq!(
-        (bench.now, spso, speo),
+        (harness.now, spso, speo),
         (expect.now_ms, expect.spso, expect.speo),
-        "{place}: time, SPSO, SPEO"
+        "{context}: time, SPSO, SPEO"
     );
-    assert_eq!(partition.status().name(), expect.partition_state, "{place}: state of the partition");
+    assert_eq!(partition.status().name(), expect.partition_state, "{context}: state of the partition");
     let mut offsets = BTreeMap::new();
     for (range, record) in partition.runs() {
         for offset in range.first.max(spso)..=range.last {
@@ -272,15 +273,15 @@ fn compare(place: &str, op: &Op, result: Result<(), ShareError>, bench: &Bench) 
             offsets.insert(offset, (record.state.name().to_owned(), record.delivery_count, member));
         }
     }
-    assert_eq!(offsets, expect.offsets, "{place}: records");
+    assert_eq!(offsets, expect.offsets, "{context}: records");
     assert_eq!(
         partition.delivery_complete_count(),
         expect.terminal_count,
-        "{place}: delivery complete count"
+        "{context}: delivery complete count"
     );
-    assert_eq!(partition.next_fetch_offset(), expect.next_fetch_offset, "{place}: next fetch offset");
-    assert_eq!(partition.can_acquire(), expect.can_acquire_records, "{place}: can acquire");
-    let writes: Vec<_> = bench
+    assert_eq!(partition.next_fetch_offset(), expect.next_fetch_offset, "{context}: next fetch offset");
+    assert_eq!(partition.can_acquire(), expect.can_acquire_records, "{context}: can acquire");
+    let writes: Vec<_> = harness
         .writes
         .iter()
         .map(|write| (write.state_epoch, write.start_offset, quadruples(&write.batches)))
@@ -290,11 +291,11 @@ fn compare(place: &str, op: &Op, result: Result<(), ShareError>, bench: &Bench) 
         .iter()
         .map(|write| (write.state_epoch, write.start_offset, write.state_batches.clone()))
         .collect();
-    assert_eq!(writes, expected, "{place}: what is written");
+    assert_eq!(writes, expected, "{context}: what is written");
     assert_eq!(
-        (bench.persisted.start_offset(), by_offset(&quadruples(bench.persisted.batches()))),
+        (harness.persisted.start_offset(), by_offset(&quadruples(harness.persisted.batches()))),
         (expect.persisted.start_offset, by_offset(&expect.persisted.state_batches)),
-        "{place}: what is persisted"
+        "{context}: what is persisted"
     );
 }
 
@@ -358,32 +359,31 @@ fn share_vectors_of_the_defects() {
     }
 }
 
-/// All sequences, those with quirks too, without defects: whatever the recorded code did there,
-/// ours keeps to what must always hold.
+/// Without defects, the invariants hold in all sequences, even where the recorded code has a bug.
 #[test]
-fn share_vectors_with_quirks_keep_what_must_hold() {
+fn invariants_hold_in_sequences_with_quirks() {
     let (_, sequences) = sequences_of(&vectors::project_folder("share"));
     let mut ops = 0;
     for sequence in &sequences {
-        let mut bench = Bench::new(settings_of(sequence, ShareDefects::default()), sequence.start_time_ms);
+        let mut harness = Harness::new(settings_of(sequence, ShareDefects::default()), sequence.start_time_ms);
         let mut before = 0;
         for (index, op) in sequence.ops.iter().enumerate() {
-            // Whether it succeeds is not the question here.
-            let _ = bench.step(op, settings_of(sequence, ShareDefects::default()));
-            let place = format!("{}, op {index} ({})", sequence.name, op.op);
-            let partition = &bench.partition;
+            // The operation may fail.
+            let _ = harness.step(op, settings_of(sequence, ShareDefects::default()));
+            let context = format!("{}, op {index} ({})", sequence.name, op.op);
+            let partition = &harness.partition;
             let (start, end) = (partition.start_offset(), partition.end_offset());
             if op.op != "initialize" {
-                assert!(start >= before, "{place}: the start offset moved back from {before} to {start}");
+                assert!(start >= before, "{context}: the start offset moved back from {before} to {start}");
             }
             before = start;
-            assert!(end >= start, "{place}: the end offset {end} is below the start offset {start}");
+            assert!(end >= start, "{context}: the end offset {end} is below the start offset {start}");
             for offset in start..end {
-                assert!(partition.record(offset).is_some(), "{place}: offset {offset} is not in flight");
+                assert!(partition.record(offset).is_some(), "{context}: offset {offset} is not in flight");
             }
             let first = partition.record(start);
-            assert!(first.is_none_or(|record| !record.is_settled()), "{place}: terminal at the start offset");
-            assert!((start..=end).contains(&partition.next_fetch_offset()), "{place}: next fetch offset");
+            assert!(first.is_none_or(|record| !record.is_settled()), "{context}: terminal at the start offset");
+            assert!((start..=end).contains(&partition.next_fetch_offset()), "{context}: next fetch offset");
             ops += 1;
         }
     }

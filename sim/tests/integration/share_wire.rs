@@ -64,7 +64,7 @@ fn version_1_carries_the_lag() {
 }
 
 #[test]
-fn version_0_carries_none_and_reads_as_minus_one() {
+fn version_0_has_no_lag_and_decodes_as_minus_one() {
     let expected = bytes([&[], &[]]);
     assert_eq!(response().encode(0), Ok(expected.clone()));
     let mut without = response();
@@ -87,7 +87,7 @@ fn version_0_is_what_the_kafka_protocol_crate_reads_and_writes() {
 }
 
 #[test]
-fn what_is_not_a_response_is_refused() {
+fn malformed_responses_are_rejected() {
     let whole = response().encode(1).unwrap();
     for length in 0..whole.len() {
         assert!(DescribeShareGroupOffsets::decode(&whole[..length], 1).is_err(), "{length} bytes");
@@ -99,7 +99,7 @@ fn what_is_not_a_response_is_refused() {
 }
 
 #[test]
-fn a_length_is_a_varint_of_one_more() {
+fn a_length_is_encoded_as_a_varint_of_length_plus_one() {
     for (length, varint) in [(126, &[0x7f][..]), (127, &[0x80, 1]), (299, &[0xac, 2])] {
         let mut response = response();
         response.groups[0].id = "g".repeat(length);

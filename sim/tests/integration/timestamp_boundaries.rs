@@ -1,4 +1,4 @@
-//! The limits of broker timestamps, each value beside them, worked out by hand.
+//! Timestamps at and next to the broker's limits, with results that were calculated by hand.
 
 use isrlab_sim::protocol::timestamp::{
     AllowedTimes, Compression, SentBatch, SentRecord, TimestampLimits, TimestampPolicy, TimestampRules,
@@ -8,7 +8,7 @@ use isrlab_sim::protocol::timestamp::{
 const NOW: i64 = 1_600_000_000_000;
 const D: i64 = 1000;
 
-/// What came of a batch: what a consumer reads of each record, or which records are bad.
+/// Returns the timestamps that a consumer reads, or the indices of the invalid records.
 fn outcome(
     policy: &TimestampPolicy,
     compression: Compression,
@@ -53,19 +53,19 @@ fn at_the_limit_is_accepted_and_one_beyond_is_not() {
     for compression in [Compression::None, Compression::Gzip] {
         for (timestamp, row) in table {
             for (rules, accepted) in row {
-                let place = format!("{} {timestamp} {compression:?}", rules.name());
+                let context = format!("{} {timestamp} {compression:?}", rules.name());
                 let create = policy(rules, TimestampType::CreateTime, D, D);
                 let expected = if accepted { Ok(vec![timestamp]) } else { Err(vec![0]) };
-                assert_eq!(outcome(&create, compression, &[timestamp]), expected, "{place}");
+                assert_eq!(outcome(&create, compression, &[timestamp]), expected, "{context}");
                 let append = policy(rules, TimestampType::LogAppendTime, D, D);
-                assert_eq!(outcome(&append, compression, &[timestamp]), Ok(vec![NOW]), "{place}");
+                assert_eq!(outcome(&append, compression, &[timestamp]), Ok(vec![NOW]), "{context}");
             }
         }
     }
 }
 
 #[test]
-fn before_and_after_are_limits_of_their_own() {
+fn before_and_after_limits_are_independent() {
     let limited = policy(TimestampRules::V2024, TimestampType::CreateTime, 60_000, 10_000);
     for compression in [Compression::None, Compression::Lz4] {
         for (timestamp, accepted) in
@@ -78,7 +78,7 @@ fn before_and_after_are_limits_of_their_own() {
 }
 
 #[test]
-fn one_bad_record_rejects_the_batch_and_says_where() {
+fn one_bad_record_rejects_the_batch_and_is_reported() {
     for rules in TimestampRules::ALL {
         for bad in 0..3 {
             let mut times = [NOW; 3];
@@ -128,7 +128,7 @@ fn wrong_units_pass_without_a_limit_and_fail_an_after_limit() {
         let limited = policy(TimestampRules::V2024, TimestampType::CreateTime, i64::MAX, 3_600_000);
         assert_eq!(outcome(&limited, Compression::None, &[timestamp]), Err(vec![0]));
     }
-    // Seconds where milliseconds are meant are in January 1970: only a limit before finds them.
+    // Seconds read as milliseconds are in January 1970. Only a limit for the past rejects them.
     let default = policy(TimestampRules::V2024, TimestampType::CreateTime, i64::MAX, 3_600_000);
     assert_eq!(outcome(&default, Compression::None, &[NOW / 1000]), Ok(vec![NOW / 1000]));
     let limited = policy(TimestampRules::V2024, TimestampType::CreateTime, 60_000, 3_600_000);
@@ -136,7 +136,7 @@ fn wrong_units_pass_without_a_limit_and_fail_an_after_limit() {
 }
 
 #[test]
-fn an_accepted_compressed_batch_carries_what_the_rules_say() {
+fn the_stored_header_depends_on_the_rules() {
     let records = [SentRecord::at(0, NOW + 2), SentRecord::at(1, NOW + 9), SentRecord::at(2, NOW + 4)];
     let stored = |rules, kind, compression| {
         let batch = SentBatch::new(compression, &records);
@@ -162,17 +162,17 @@ fn an_accepted_compressed_batch_carries_what_the_rules_say() {
     ];
     for (rules, kind, compression, header, max, offset) in table {
         let stored = stored(rules, kind, compression);
-        let place = format!("{} {} {compression:?}", rules.name(), kind.name());
-        assert_eq!(stored.header.map(|header| header.max_timestamp), header, "{place}");
-        assert_eq!((stored.max_timestamp, stored.offset_of_max_timestamp), (max, offset), "{place}");
-        // The records of a compressed batch, or of a batch with a header, are never written anew.
+        let context = format!("{} {} {compression:?}", rules.name(), kind.name());
+        assert_eq!(stored.header.map(|header| header.max_timestamp), header, "{context}");
+        assert_eq!((stored.max_timestamp, stored.offset_of_max_timestamp), (max, offset), "{context}");
+        // The records of a compressed batch, or of a batch with a header, are never rewritten.
         let inner = if kind == LogAppendTime && stored.header.is_none() { NOW } else { NOW + 4 };
-        assert_eq!(stored.inner_timestamp(&records[2]), inner, "{place}");
+        assert_eq!(stored.inner_timestamp(&records[2]), inner, "{context}");
     }
 }
 
 #[test]
-fn no_time_and_no_clock_overflows() {
+fn extreme_times_do_not_overflow() {
     let extremes = [i64::MIN, i64::MIN + 1, -1, 0, 1, i64::MAX - 1, i64::MAX];
     let mut accepted = 0;
     for rules in TimestampRules::ALL {
@@ -182,8 +182,8 @@ fn no_time_and_no_clock_overflows() {
                     for time in extremes {
                         let records = [SentRecord::at(0, time)];
                         let batch = SentBatch::new(Compression::None, &records);
-                        let answer = validate(&policy(rules, kind, limit, limit), &batch, 0, now);
-                        accepted += usize::from(answer.is_ok());
+                        let result = validate(&policy(rules, kind, limit, limit), &batch, 0, now);
+                        accepted += usize::from(result.is_ok());
                     }
                 }
             }

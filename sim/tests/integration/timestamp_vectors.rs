@@ -1,4 +1,4 @@
-//! What Kafka's own validator answered for each recorded batch, and what ours does.
+//! Replays batches recorded from Kafka's log validator, and compares every field.
 
 use crate::common::vectors;
 use isrlab_sim::protocol::timestamp::{
@@ -149,29 +149,29 @@ fn sent_batch<'a>(case: &Case, records: &'a [SentRecord]) -> SentBatch<'a> {
     }
 }
 
-fn check_rejected(place: &str, error: &TimestampError, case: &Case) {
+fn check_rejected(context: &str, error: &TimestampError, case: &Case) {
     let expect = &case.expect;
-    assert_eq!(Some(error.exception()), expect.exception.as_deref(), "{place}: exception");
+    assert_eq!(Some(error.exception()), expect.exception.as_deref(), "{context}: exception");
     let produce_error = error.produce_error();
-    assert_eq!(Some(produce_error.name()), expect.error.as_deref(), "{place}: error");
-    assert_eq!(produce_error.kafka_code(), expect.error_code, "{place}: error code");
+    assert_eq!(Some(produce_error.name()), expect.error.as_deref(), "{context}: error");
+    assert_eq!(produce_error.kafka_code(), expect.error_code, "{context}: error code");
     if let Some(expected) = &expect.record_errors {
         let got: Vec<usize> = error.records.iter().map(|record| record.index).collect();
         let indices: Vec<usize> = expected.iter().map(|record| record.index).collect();
-        assert_eq!(got, indices, "{place}: offending records");
+        assert_eq!(got, indices, "{context}: offending records");
         for (record, expected) in error.records.iter().zip(expected) {
-            check_message(place, error, record.timestamp, record.fault, &expected.message);
+            check_message(context, error, record.timestamp, record.fault, &expected.message);
         }
     } else {
-        let [record] = error.records[..] else { panic!("{place}: one record ends the check") };
+        let [record] = error.records[..] else { panic!("{context}: one record ends the check") };
         let message = expect.message.as_deref().unwrap();
-        check_message(place, error, record.timestamp, record.fault, message);
+        check_message(context, error, record.timestamp, record.fault, message);
     }
 }
 
-/// Kafka's message has the time and the range, or the type, in words.
-fn check_message(place: &str, error: &TimestampError, timestamp: i64, fault: RecordFault, message: &str) {
-    let says = |text: &str| assert!(message.contains(text), "{place}: '{message}' does not say '{text}'");
+/// Checks that Kafka's error message names the same timestamp and range, or the same type.
+fn check_message(context: &str, error: &TimestampError, timestamp: i64, fault: RecordFault, message: &str) {
+    let says = |text: &str| assert!(message.contains(text), "{context}: '{message}' does not say '{text}'");
     match fault {
         RecordFault::OutOfRange => {
             says(&format!("Timestamp {timestamp} of message"));
@@ -182,14 +182,14 @@ fn check_message(place: &str, error: &TimestampError, timestamp: i64, fault: Rec
     }
 }
 
-fn check_accepted(place: &str, stored: &StoredBatch, records: &[SentRecord], expect: &Expect) {
-    assert_eq!(stored.end_offset, expect.offset_counter, "{place}: offset counter");
+fn check_accepted(context: &str, stored: &StoredBatch, records: &[SentRecord], expect: &Expect) {
+    assert_eq!(stored.end_offset, expect.offset_counter, "{context}: offset counter");
     assert_eq!(
         (Some(stored.max_timestamp), Some(stored.offset_of_max_timestamp)),
         (expect.max_timestamp, expect.shallow_offset_of_max_timestamp),
-        "{place}: largest timestamp and its offset"
+        "{context}: largest timestamp and its offset"
     );
-    assert_eq!(Some(stored.rebuilt), expect.message_size_maybe_changed, "{place}: rebuilt");
+    assert_eq!(Some(stored.rebuilt), expect.message_size_maybe_changed, "{context}: rebuilt");
     let got: Vec<(i64, i64, &str)> = (stored.base_offset..)
         .zip(records)
         .map(|(offset, record)| (offset, stored.timestamp(record), stored.timestamp_type(record).name()))
@@ -197,30 +197,30 @@ fn check_accepted(place: &str, stored: &StoredBatch, records: &[SentRecord], exp
     let read = expect.records.as_deref().unwrap();
     let expected: Vec<(i64, i64, &str)> =
         read.iter().map(|record| (record.offset, record.timestamp, &*record.timestamp_type)).collect();
-    assert_eq!(got, expected, "{place}: what a consumer reads");
+    assert_eq!(got, expected, "{context}: what a consumer reads");
     if let Some(shallow) = &expect.shallow {
-        check_shallow(place, stored, records, shallow);
+        check_shallow(context, stored, records, shallow);
     }
     if let Some(batches) = &expect.batches {
-        let [batch] = &batches[..] else { panic!("{place}: one batch is stored") };
-        check_batch(place, stored, records, batch);
+        let [batch] = &batches[..] else { panic!("{context}: one batch is stored") };
+        check_batch(context, stored, records, batch);
     }
 }
 
-fn check_shallow(place: &str, stored: &StoredBatch, records: &[SentRecord], shallow: &[Shallow]) {
+fn check_shallow(context: &str, stored: &StoredBatch, records: &[SentRecord], shallow: &[Shallow]) {
     let inner = |record: &SentRecord| (stored.inner_timestamp(record), stored.inner_type(record).name());
     let Some(header) = stored.header else {
-        assert_eq!(shallow.len(), records.len(), "{place}: stored messages");
+        assert_eq!(shallow.len(), records.len(), "{context}: stored messages");
         for ((offset, record), expected) in (stored.base_offset..).zip(records).zip(shallow) {
             assert_eq!(
                 ((offset, inner(record)), stored.compression.name()),
                 ((expected.offset, (expected.timestamp, &*expected.timestamp_type)), &*expected.compression),
-                "{place}: stored message"
+                "{context}: stored message"
             );
         }
         return;
     };
-    let [wrapper] = shallow else { panic!("{place}: one wrapper is stored") };
+    let [wrapper] = shallow else { panic!("{context}: one wrapper is stored") };
     assert_eq!(
         (
             stored.end_offset - 1,
@@ -229,20 +229,20 @@ fn check_shallow(place: &str, stored: &StoredBatch, records: &[SentRecord], shal
             stored.compression.name()
         ),
         (wrapper.offset, wrapper.timestamp, &*wrapper.timestamp_type, &*wrapper.compression),
-        "{place}: wrapper"
+        "{context}: wrapper"
     );
     let got: Vec<(i64, &str)> = records.iter().map(inner).collect();
     let expected: Vec<(i64, &str)> =
         wrapper.inner.iter().map(|record| (record.timestamp, &*record.timestamp_type)).collect();
-    assert_eq!(got, expected, "{place}: inner messages");
+    assert_eq!(got, expected, "{context}: inner messages");
 }
 
-fn check_batch(place: &str, stored: &StoredBatch, records: &[SentRecord], batch: &Stored) {
+fn check_batch(context: &str, stored: &StoredBatch, records: &[SentRecord], batch: &Stored) {
     let header = stored.header.unwrap();
     assert_eq!(
         (stored.base_offset, stored.end_offset - 1),
         (batch.base_offset, batch.last_offset),
-        "{place}"
+        "{context}"
     );
     assert_eq!(
         (
@@ -252,25 +252,25 @@ fn check_batch(place: &str, stored: &StoredBatch, records: &[SentRecord], batch:
             stored.compression.name()
         ),
         (batch.base_timestamp, batch.max_timestamp, &*batch.timestamp_type, &*batch.compression),
-        "{place}: header"
+        "{context}: header"
     );
     let inner: Vec<i64> = records.iter().map(|record| stored.inner_timestamp(record)).collect();
-    assert_eq!(inner, batch.inner_timestamps, "{place}: inner timestamps");
+    assert_eq!(inner, batch.inner_timestamps, "{context}: inner timestamps");
 }
 
-fn run(place: &str, case: &Case) {
+fn run(context: &str, case: &Case) {
     let policy = policy(case);
     let records = sent_records(case);
     let batch = sent_batch(case, &records);
     match validate(&policy, &batch, case.offset_counter, case.now) {
         Ok(stored) => {
-            assert!(case.expect.accepted, "{place}: Kafka rejected it: {:?}", case.expect.message);
-            check_accepted(place, &stored, &records, &case.expect);
+            assert!(case.expect.accepted, "{context}: Kafka rejected it: {:?}", case.expect.message);
+            check_accepted(context, &stored, &records, &case.expect);
             assert_eq!(stored.compression, case.target_compression.parse::<Compression>().unwrap());
         }
         Err(error) => {
-            assert!(!case.expect.accepted, "{place}: Kafka accepted it; we say {error}");
-            check_rejected(place, &error, case);
+            assert!(!case.expect.accepted, "{context}: Kafka accepted it; we say {error}");
+            check_rejected(context, &error, case);
         }
     }
 }

@@ -1,23 +1,23 @@
-//! Broker timestamps in a simulated cluster, figures worked out by hand.
+//! Broker timestamps in a simulated cluster. The expected values were calculated by hand.
 
-use crate::common::{at_ms, every_ms, ms, one_partition};
-use isrlab_sim::Simulation;
+use crate::common::{every_ms, ms, named_fault, observe, one_partition};
 use isrlab_sim::cluster::clock::{ClockSpec, TimestampUnit};
-use isrlab_sim::cluster::spec::{FaultKind, FaultSpec, LinkEnd, LinkSelector, LinkSpec};
-use isrlab_sim::cluster::{BatchOutcome, ClusterSpec, Observer, RunOptions, RunSummary, TimestampCheck};
+use isrlab_sim::cluster::spec::{FaultKind, LinkEnd, LinkSelector, LinkSpec};
+use isrlab_sim::cluster::{BatchOutcome, ClusterSpec, Observer, RunSummary, TimestampCheck};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::timestamp::{TimestampLimits, TimestampPolicy, TimestampRules, TimestampType};
 
 const START: i64 = 1_600_000_000_000;
 
-/// What was stored, as (offset, time since the start), and which records of which batch were bad.
+/// The stored records as (offset, time since the start), and the invalid records of each rejected
+/// batch.
 #[derive(Default)]
-struct Stamps {
+struct Timestamps {
     stored: Vec<(i64, i64)>,
     rejected: Vec<Vec<usize>>,
 }
 
-impl Observer for Stamps {
+impl Observer for Timestamps {
     fn timestamps_checked(&mut self, batch: &TimestampCheck<'_>) {
         match batch.outcome {
             BatchOutcome::Appended(stored) => {
@@ -31,13 +31,8 @@ impl Observer for Stamps {
     }
 }
 
-fn run(spec: &ClusterSpec) -> (Stamps, RunSummary) {
-    let mut stamps = Stamps::default();
-    let mut cluster = Simulation::new(spec, 1).unwrap();
-    let (_, summary) = cluster
-        .run(&RunOptions::default(), &mut stamps, &mut |_| true)
-        .unwrap_or_else(|broken| panic!("{broken}"));
-    (stamps, summary)
+fn run(spec: &ClusterSpec) -> (Timestamps, RunSummary) {
+    observe(spec, 1)
 }
 
 fn limited(before_max: i64, after_max: i64) -> TimestampPolicy {
@@ -64,15 +59,15 @@ fn a_rejected_batch_is_not_appended_and_not_sent_again() {
     let mut spec = one_partition("post-4485", 2, 100);
     spec.producers[0].timestamps.clock = clock_ms(11);
     spec.topics[0].timestamps = Some(limited(i64::MAX, 10));
-    let (stamps, summary) = run(&spec);
-    assert!(stamps.stored.is_empty() && stamps.rejected.len() == 10);
+    let (timestamps, summary) = run(&spec);
+    assert!(timestamps.stored.is_empty() && timestamps.rejected.len() == 10);
     assert_eq!((summary.requests, summary.requests_failed, summary.request_retries), (10, 10, 0));
     assert_eq!((summary.records_appended, summary.requests_acked), (0, 0));
     assert_eq!(summary.timestamps.batches_rejected, 10);
     // One millisecond less is at the limit.
     spec.producers[0].timestamps.clock = clock_ms(10);
-    let (stamps, summary) = run(&spec);
-    assert_eq!(stamps.stored[0], (0, 15));
+    let (timestamps, summary) = run(&spec);
+    assert_eq!(timestamps.stored[0], (0, 15));
     assert_eq!((summary.records_appended, summary.requests_failed), (10, 0));
     assert_eq!((summary.timestamps.ahead_max_ms, summary.timestamps.behind_max_ms), (10, 0));
 }
@@ -84,32 +79,33 @@ fn a_clock_that_drifts_leaves_the_limits_in_time() {
     spec.producers[0].arrivals = every_ms(0, 1_000);
     spec.producers[0].timestamps.clock = ClockSpec { offset_ns: 0, drift_ppm: 1_000 };
     spec.topics[0].timestamps = Some(limited(i64::MAX, 10));
-    let (stamps, summary) = run(&spec);
-    assert_eq!(stamps.stored.len(), 11);
-    assert_eq!(stamps.stored[10], (10, 10_010));
+    let (timestamps, summary) = run(&spec);
+    assert_eq!(timestamps.stored.len(), 11);
+    assert_eq!(timestamps.stored[10], (10, 10_010));
     assert_eq!(summary.timestamps.batches_rejected, 2);
 }
 
 #[test]
 fn one_old_record_rejects_its_batch() {
-    // Three records 30 ms apart, the last made when the request arises: the first is 60 ms old.
+    // Three records are 30 ms apart, and the last is created with the batch. The first is 60 ms
+    // old.
     let mut spec = one_partition("post-4485", 2, 1_000);
     spec.producers[0].arrivals = every_ms(100, 100);
     spec.producers[0].records_per_arrival = 3;
     spec.producers[0].timestamps.spacing = ms(30);
     spec.topics[0].timestamps = Some(limited(59, i64::MAX));
-    let (stamps, summary) = run(&spec);
-    assert_eq!(stamps.rejected, vec![vec![0]; 10]);
+    let (timestamps, summary) = run(&spec);
+    assert_eq!(timestamps.rejected, vec![vec![0]; 10]);
     assert_eq!((summary.records_appended, summary.timestamps.records_rejected), (0, 30));
     spec.topics[0].timestamps = Some(limited(60, i64::MAX));
-    let (stamps, _) = run(&spec);
-    assert_eq!(stamps.stored[..4], [(0, 40), (1, 70), (2, 100), (3, 140)]);
+    let (timestamps, _) = run(&spec);
+    assert_eq!(timestamps.stored[..4], [(0, 40), (1, 70), (2, 100), (3, 140)]);
 }
 
 #[test]
 fn log_append_time_steps_back_between_leaders_only() {
-    let (stamps, summary) = run(&handed_over(503));
-    assert_eq!(stamps.stored[48..52], [(48, 525), (49, 535), (50, 485), (51, 495)]);
+    let (timestamps, summary) = run(&leader_moves_at(503));
+    assert_eq!(timestamps.stored[48..52], [(48, 525), (49, 535), (50, 485), (51, 495)]);
     let found = summary.timestamps;
     assert_eq!((found.append_time_back_in_epoch, found.append_time_back_across_epochs), (0, 1));
     // 485, 495, …, 525 are below 535, the largest time before them.
@@ -118,34 +114,27 @@ fn log_append_time_steps_back_between_leaders_only() {
 }
 
 #[test]
-fn a_record_that_an_election_cuts_off_is_not_compared_with() {
+fn a_truncated_record_is_not_compared() {
     // At 498 ms the new leader does not have the record of 495 ms yet: it is lost, and the largest
     // time is that of the one before, 525.
-    let (stamps, summary) = run(&handed_over(498));
-    assert_eq!(stamps.stored[48..52], [(48, 525), (49, 535), (49, 485), (50, 495)]);
+    let (timestamps, summary) = run(&leader_moves_at(498));
+    assert_eq!(timestamps.stored[48..52], [(48, 525), (49, 535), (49, 485), (50, 495)]);
     let found = summary.timestamps;
     assert_eq!((found.records_back, found.back_max_ms, found.append_time_back_across_epochs), (4, 40, 1));
 }
 
 /// Leader 1 is 40 ms fast, leader 2 is 20 ms slow; leadership moves at `move_ms`.
-fn handed_over(move_ms: u64) -> ClusterSpec {
+fn leader_moves_at(move_ms: u64) -> ClusterSpec {
     let mut spec = one_partition("post-4485", 2, 1_000);
     spec.brokers[0].clock = clock_ms(40);
     spec.brokers[1].clock = clock_ms(-20);
     spec.topics[0].timestamps = Some(appending());
-    spec.faults.push(FaultSpec {
-        name: "move".into(),
-        kind: FaultKind::Election { topic: 0, partition: 0, leader: 2 },
-        at: at_ms(move_ms),
-        spread: Default::default(),
-        every: None,
-        until: None,
-    });
+    spec.faults.push(named_fault("move", move_ms, FaultKind::Election { topic: 0, partition: 0, leader: 2 }));
     spec
 }
 
 #[test]
-fn units_matter() {
+fn only_too_fine_units_exceed_the_after_limit() {
     for (unit, accepted) in [
         (TimestampUnit::None, true),
         (TimestampUnit::Seconds, true),
@@ -156,15 +145,15 @@ fn units_matter() {
         let mut spec = one_partition("post-4485", 2, 100);
         spec.producers[0].timestamps.unit = unit;
         spec.topics[0].timestamps = Some(limited(i64::MAX, 3_600_000));
-        let (stamps, _) = run(&spec);
-        assert_eq!(stamps.stored.len(), if accepted { 10 } else { 0 }, "{}", unit.name());
-        assert_eq!(stamps.rejected.len(), if accepted { 0 } else { 10 }, "{}", unit.name());
+        let (timestamps, _) = run(&spec);
+        assert_eq!(timestamps.stored.len(), if accepted { 10 } else { 0 }, "{}", unit.name());
+        assert_eq!(timestamps.rejected.len(), if accepted { 0 } else { 10 }, "{}", unit.name());
     }
 }
 
-/// Answers stop reaching the producer at 1 s for 2 s; it gives up after 1.5 s and sends again all
-/// that was in flight.
-fn lost_answers(max_in_flight: u32) -> ClusterSpec {
+/// Responses stop reaching the producer from 1 s to 3 s. It times out after 1.5 s and retries all
+/// requests in flight.
+fn lost_responses(max_in_flight: u32) -> ClusterSpec {
     let mut spec = one_partition("post-4485", 2, 4_000);
     let producer = &mut spec.producers[0];
     producer.settings.max_in_flight = max_in_flight;
@@ -172,34 +161,27 @@ fn lost_answers(max_in_flight: u32) -> ClusterSpec {
     producer.settings.retry_backoff = ms(100);
     spec.links.producer = LinkSpec::constant(ms(20));
     spec.topics[0].timestamps = Some(limited(i64::MAX, i64::MAX));
-    spec.faults.push(FaultSpec {
-        name: "stall".into(),
-        kind: FaultKind::LinkStall {
+    spec.faults.push(named_fault("stall", 1_000, FaultKind::LinkStall {
             link: LinkSelector { client: Some(LinkEnd::Client("p".into())), broker: None },
             length: SimDuration::from_secs(2),
-        },
-        at: at_ms(1_000),
-        spread: Default::default(),
-        every: None,
-        until: None,
-    });
+        }));
     spec
 }
 
 #[test]
 fn retries_reorder_create_time_only_with_several_in_flight() {
-    let (stamps, summary) = run(&lost_answers(5));
+    let (timestamps, summary) = run(&lost_responses(5));
     assert!(summary.request_timeouts > 0 && summary.request_retries > 0);
-    let offsets: Vec<i64> = stamps.stored.iter().map(|(offset, _)| *offset).collect();
+    let offsets: Vec<i64> = timestamps.stored.iter().map(|(offset, _)| *offset).collect();
     assert!(offsets.iter().copied().eq(0..offsets.len() as i64));
-    // At 1 s the requests of 985 and 995 ms are on their way and are appended; their answers are
-    // stalled. When the producer gives up, it puts each of the five requests in flight at the front of
-    // its queue, the oldest first, so they come again in reverse order. Before them the broker reads one
-    // request from the old connection.
-    let around: Vec<i64> = stamps.stored.iter().map(|(_, time)| *time).skip(97).take(9).collect();
+    // At 1 s the requests of 985 and 995 ms are in flight and are appended, but their responses
+    // stall. On the timeout the producer puts each of the five requests in flight at the front of
+    // its queue, oldest first, so they are retried in reverse order. Before them the broker reads
+    // one request from the old connection.
+    let around: Vec<i64> = timestamps.stored.iter().map(|(_, time)| *time).skip(97).take(9).collect();
     assert_eq!(around, [975, 985, 995, 1005, 1025, 1015, 1005, 995, 985]);
     assert_eq!((summary.timestamps.records_back, summary.timestamps.back_max_ms), (4, 40));
-    let (_, summary) = run(&lost_answers(1));
+    let (_, summary) = run(&lost_responses(1));
     assert!(summary.request_retries > 0);
     assert_eq!(summary.timestamps.records_back, 0);
 }

@@ -1,25 +1,24 @@
-//! How followers truncate, by version, and what that loses. The versions' own controller had ZooKeeper;
-//! here their rules run under KRaft, as defects of a later version.
+//! How followers truncate in each version, and which records that loses. These versions used
+//! ZooKeeper. Here their rules run under KRaft, as defects of a later version.
 
 use crate::common::*;
-use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{BrokerChange, BrokerChangeKind, Observer, RunOptions, RunSummary, Truncation};
+use isrlab_sim::cluster::{BrokerChange, BrokerChangeKind, Observer, RunSummary, Truncation};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::Cause;
 use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::profile::Defect::{self, *};
 
 #[derive(Default, Debug)]
-struct Story {
-    cuts: Vec<(u64, i32, i64, i64)>,
+struct Recorder {
+    truncations: Vec<(u64, i32, i64, i64)>,
     losses: Vec<(u64, Cause)>,
     stopped: Vec<i32>,
 }
 
-impl Observer for Story {
+impl Observer for Recorder {
     fn truncated(&mut self, cut: &Truncation) {
-        self.cuts.push((cut.at.as_millis(), cut.broker, cut.from, cut.to));
+        self.truncations.push((cut.at.as_millis(), cut.broker, cut.from, cut.to));
     }
 
     fn broker_changed(&mut self, change: &BrokerChange) {
@@ -29,14 +28,12 @@ impl Observer for Story {
     }
 }
 
-fn tell(spec: &ClusterSpec, defects: &[Defect]) -> (Story, RunSummary) {
+fn simulate(spec: &ClusterSpec, defects: &[Defect]) -> (Recorder, RunSummary) {
     let spec = ClusterSpec { profile: spec.profile.with_defects(defects, &[]), ..spec.clone() };
-    let mut story = Story::default();
-    let outcome = Simulation::new(&spec, 1).unwrap().run(&RunOptions::default(), &mut story, &mut |_| true);
-    let (_, summary) = outcome.unwrap_or_else(|broken| panic!("{broken}\n{story:?}"));
-    story.losses = summary.history.losses.iter().map(|loss| (loss.records, loss.cause)).collect();
+    let (mut recorder, summary) = observe::<Recorder>(&spec, 1);
+    recorder.losses = summary.history.losses.iter().map(|loss| (loss.records, loss.cause)).collect();
     assert_explained(&summary);
-    (story, summary)
+    (recorder, summary)
 }
 
 fn cluster(replicas: i32, seconds: u64) -> ClusterSpec {
@@ -48,14 +45,7 @@ fn cluster(replicas: i32, seconds: u64) -> ClusterSpec {
 }
 
 fn fault(at: u64, kind: FaultKind) -> FaultSpec {
-    FaultSpec {
-        name: format!("at {at}"),
-        kind,
-        at: at_ms(at),
-        spread: Default::default(),
-        every: None,
-        until: None,
-    }
+    named_fault(&format!("at {at}"), at, kind)
 }
 
 fn crash(broker: i32, at: u64, back: Option<u64>) -> FaultSpec {
@@ -63,7 +53,7 @@ fn crash(broker: i32, at: u64, back: Option<u64>) -> FaultSpec {
 }
 
 #[test]
-fn kafka_1211_a_follower_cuts_committed_records_and_is_elected() {
+fn kafka_1211_a_follower_truncates_committed_records_and_is_elected() {
     let mut spec = cluster(3, 60);
     // Followers learn with the next record that the latest one is committed.
     spec.producers[0].arrivals = every_ms(5, 100);
@@ -72,31 +62,31 @@ fn kafka_1211_a_follower_cuts_committed_records_and_is_elected() {
         crash(1, 20_005, None),
         crash(2, 20_005, None),
     ];
-    let (story, summary) = tell(&spec, &[Kafka1211]);
-    assert!(summary.history.records.lost > 0 && summary.history.records.diverged == 0, "{story:?}");
-    assert!(story.losses.iter().all(|loss| loss.1 == Cause::Defect(Kafka1211)), "{story:?}");
+    let (recorder, summary) = simulate(&spec, &[Kafka1211]);
+    assert!(summary.history.records.lost > 0 && summary.history.records.diverged == 0, "{recorder:?}");
+    assert!(recorder.losses.iter().all(|loss| loss.1 == Cause::Defect(Kafka1211)), "{recorder:?}");
     for fixed in [&[Kafka6361] as &[Defect], &[Kafka7395], &[]] {
-        let (story, summary) = tell(&spec, fixed);
-        assert_eq!(summary.history.records.lost, 0, "{fixed:?} {story:?}");
+        let (recorder, summary) = simulate(&spec, fixed);
+        assert_eq!(summary.history.records.lost, 0, "{fixed:?} {recorder:?}");
     }
 }
 
 #[test]
 fn kafka_1211_two_quick_elections_are_enough() {
-    // At the first, broker 2 cuts its log at its own high watermark. It is elected before it has fetched
-    // the record again.
+    // At the first election, broker 2 truncates to its own high watermark. It is elected before it
+    // has fetched the record again.
     let mut spec = one_partition("kafka-0.10.2", 3, 10_000);
     spec.producers[0].settings.acks = Acks::All;
     spec.faults = [(4_012, 3), (4_013, 2)]
         .map(|(at, leader)| fault(at, FaultKind::Election { topic: 0, partition: 0, leader }))
         .into();
-    assert_eq!(tell(&spec, &[]).0.losses, [(1, Cause::Defect(Kafka1211))]);
+    assert_eq!(simulate(&spec, &[]).0.losses, [(1, Cause::Defect(Kafka1211))]);
     spec.profile = "kafka-0.11.0".parse().unwrap();
-    assert_eq!(tell(&spec, &[]).0.losses, []);
+    assert_eq!(simulate(&spec, &[]).0.losses, []);
 }
 
-/// Broker 1 has ten records that broker 2 lacks, which leads without them and has `more` of its own by the
-/// time that broker 1 asks for its end.
+/// Broker 1 has ten records that broker 2 lacks. Broker 2 leads without them, and has appended
+/// `more` records when broker 1 asks for its log end offset.
 fn beyond_the_end(more: u32) -> ClusterSpec {
     let mut spec = cluster(2, 90);
     spec.replication.unclean_leader_election = true;
@@ -112,21 +102,22 @@ fn beyond_the_end(more: u32) -> ClusterSpec {
 
 #[test]
 fn kafka_2143_a_follower_deletes_its_log_because_its_leader_caught_up() {
-    let cuts = |more, defects: &[Defect]| {
-        let (story, summary) = tell(&beyond_the_end(more), defects);
-        let cuts: Vec<_> = story.cuts.iter().map(|&(_, broker, from, to)| (broker, from, to)).collect();
-        (cuts, summary.history.records.diverged)
+    let truncations = |more, defects: &[Defect]| {
+        let (recorder, summary) = simulate(&beyond_the_end(more), defects);
+        let truncations: Vec<_> = recorder.truncations.iter().map(|&(_, broker, from, to)| (broker, from, to)).collect();
+        (truncations, summary.history.records.diverged)
     };
-    assert_eq!(cuts(0, &[Kafka1211]), (vec![(1, 100, 90)], 0));
-    assert_eq!(cuts(15, &[Kafka1211]), (vec![], 10));
-    assert_eq!(cuts(15, &[Kafka1211, Kafka2143]), (vec![(1, 100, 0)], 0));
-    assert_eq!(cuts(15, &[]), (vec![(1, 100, 90)], 0));
+    assert_eq!(truncations(0, &[Kafka1211]), (vec![(1, 100, 90)], 0));
+    assert_eq!(truncations(15, &[Kafka1211]), (vec![], 10));
+    assert_eq!(truncations(15, &[Kafka1211, Kafka2143]), (vec![(1, 100, 0)], 0));
+    assert_eq!(truncations(15, &[]), (vec![(1, 100, 90)], 0));
 }
 
 #[test]
 fn kafka_3410_a_broker_halts_instead_of_truncating() {
     let mut spec = cluster(3, 90);
-    // The last record is committed, but broker 3 cuts it, and leads when the others are silent.
+    // The last record is committed, but broker 3 truncates it, and leads when the others are
+    // silent.
     spec.producers[0].arrivals =
         Arrivals::Constant { first: at_ms(5), interval: ms(100), until: Some(at_ms(20_000)) };
     spec.faults = vec![
@@ -134,10 +125,10 @@ fn kafka_3410_a_broker_halts_instead_of_truncating() {
         pause(1, 20_005, 15_000),
         crash(2, 20_005, None),
     ];
-    let (truncates, _) = tell(&spec, &[Kafka1211]);
-    assert_eq!((truncates.cuts.last(), truncates.stopped), (Some(&(35_047, 1, 200, 199)), vec![2]));
-    let (halts, _) = tell(&spec, &[Kafka1211, Kafka3410]);
-    assert_eq!((halts.cuts.len(), halts.stopped), (1, vec![2, 1]));
+    let (truncates, _) = simulate(&spec, &[Kafka1211]);
+    assert_eq!((truncates.truncations.last(), truncates.stopped), (Some(&(35_047, 1, 200, 199)), vec![2]));
+    let (halts, _) = simulate(&spec, &[Kafka1211, Kafka3410]);
+    assert_eq!((halts.truncations.len(), halts.stopped), (1, vec![2, 1]));
 }
 
 #[test]
@@ -148,11 +139,11 @@ fn a_leader_that_wakes_after_its_successor_has_lost_nothing() {
         pause(1, 20_005, 15_000),
         crash(2, 20_005, None),
     ];
-    assert_eq!(tell(&spec, &[]).0.losses, []);
+    assert_eq!(simulate(&spec, &[]).0.losses, []);
 }
 
 /// Brokers 1 and 2 stop and start in turn, so that each leads alone and writes other records.
-fn in_turn() -> ClusterSpec {
+fn alternating_leaders() -> ClusterSpec {
     let mut spec = cluster(2, 260);
     spec.replication.unclean_leader_election = true;
     spec.producers[0].settings.acks = Acks::Leader;
@@ -171,14 +162,14 @@ fn in_turn() -> ClusterSpec {
 
 #[test]
 fn kafka_6361_logs_diverge_after_quick_elections() {
-    let spec = in_turn();
-    let (story, summary) = tell(&spec, &[Kafka6361]);
-    assert!(summary.history.records.diverged > 0, "{story:?}");
+    let spec = alternating_leaders();
+    let (recorder, summary) = simulate(&spec, &[Kafka6361]);
+    assert!(summary.history.records.diverged > 0, "{recorder:?}");
     for defects in [&[Kafka7395] as &[Defect], &[]] {
-        let (story, summary) = tell(&spec, defects);
+        let (recorder, summary) = simulate(&spec, defects);
         assert!(
             summary.history.records.diverged == 0 && summary.records_truncated > 0,
-            "{defects:?} {story:?}"
+            "{defects:?} {recorder:?}"
         );
     }
 }

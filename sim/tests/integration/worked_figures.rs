@@ -1,7 +1,7 @@
-//! The cases that were worked out by hand from the versions' rules, to the millisecond.
+//! Cases that were calculated by hand from the rules of each version, to the millisecond.
 //!
-//! One record each 10 ms from 5 ms on; followers' first fetch arrives at 1 ms; a fetch takes no
-//! time to the leader and its answer one round trip back; the lag time is 10 s.
+//! One record arrives every 10 ms from 5 ms on. The first fetch arrives at 1 ms. A fetch takes no
+//! time to reach the leader, and its response takes one round trip. The lag time is 10 s.
 
 use crate::common::*;
 use isrlab_sim::cluster::spec::*;

@@ -1,7 +1,7 @@
-//! Actors whose lag is watched: mirrors of one partition to another, and share groups.
+//! Mirrors and share groups, and the sampling of their lag.
 //!
-//! A cluster without them has none of their events; each of theirs is one small event, and what
-//! is to be done stands in the actor's own agenda.
+//! Each of these actors keeps its pending steps in its own timer queue. The scheduler's event only
+//! names the actor, which keeps all events small.
 
 mod mirror;
 mod share;
@@ -22,25 +22,25 @@ use crate::protocol::{History, Offset, TermId};
 use mirror::{Mirror, MirrorEffect};
 use share::ShareGroup;
 
-/// The rule's name under which a share group's lag is reported.
+/// The name of the lag rule of share groups.
 const SHARE_RULE: &str = "kip-1226";
 
-/// `retry.backoff.ms`: how long a client waits before it asks again.
+/// `retry.backoff.ms`: the time before a client retries.
 const RETRY_BACKOFF: SimDuration = SimDuration::from_millis(100);
 /// How often a mirror's write checks whether its records are replicated.
 const REPLICATION_CHECK: SimDuration = SimDuration::from_millis(1);
 
-/// Milliseconds since the start, as the protocols of lags count them.
+/// Converts a time to the milliseconds that the mirror and share protocols use.
 fn millis(at: SimTime) -> i64 {
     at.as_millis() as i64
 }
 
-/// Whether an offset is one of every so many: the last of each so many; none: no offset is.
-fn is_each(every: Option<u32>, offset: Offset) -> bool {
+/// Whether `offset` is the last of a block of `every` offsets. Always false if `every` is `None`.
+fn is_every_nth(every: Option<u32>, offset: Offset) -> bool {
     every.is_some_and(|every| offset % Offset::from(every) == Offset::from(every) - 1)
 }
 
-/// All such actors of a cluster.
+/// All mirrors and share groups of a cluster.
 #[derive(Clone, Debug)]
 pub(super) struct LagActors {
     mirrors: Vec<Mirror>,
@@ -48,32 +48,53 @@ pub(super) struct LagActors {
     watch_interval: SimDuration,
 }
 
-/// What an actor's request finds at a partition.
-struct Found<'a> {
-    /// Of the latest leader.
+/// Counts the steps of a script.
+#[derive(Clone, Copy, Debug, Default)]
+struct ScriptCounts {
+    taken: u64,
+    skipped: u64,
+}
+
+impl ScriptCounts {
+    fn record(&mut self, was_taken: bool) {
+        self.taken += u64::from(was_taken);
+        self.skipped += u64::from(!was_taken);
+    }
+}
+
+/// One process of a broker. A restart changes the incarnation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Process {
+    broker: BrokerId,
+    incarnation: u16,
+}
+
+/// The state of a partition as a client sees it.
+struct PartitionAccess<'a> {
+    /// The broker of the latest leader.
     broker: BrokerId,
     high_watermark: Offset,
     /// The leader, if clients can reach it.
     leader: Option<&'a Replica>,
-    /// Its broker, and which process of that.
-    process: Option<(u32, u16)>,
+    /// The process of the reachable leader.
+    process: Option<Process>,
     is_writable: bool,
 }
 
-impl<'a> Found<'a> {
+impl<'a> PartitionAccess<'a> {
     fn at(partition: usize, view: &View<'a>, monitor: &Monitor) -> Self {
         let partition = PartitionIndex(partition as u32);
         let ((latest, log), host) =
             (monitor.latest_leader(view, partition), monitor.reachable_leader(view, partition).ok());
-        let leader = host.map(|host| view.brokers[host.broker.index()].replica(host.replica));
-        Found {
+        let leader = host.map(|host| view.replica_on(host));
+        PartitionAccess {
             broker: latest.broker,
             high_watermark: log.high_watermark,
             leader,
             process: host
-                .map(|host| (host.broker.0.into(), view.brokers[host.broker.index()].incarnation().0)),
+                .map(|host| Process { broker: host.broker, incarnation: view.brokers[host.broker.index()].incarnation().0 }),
             is_writable: leader
-                .is_some_and(|own| !own.state().is_under_min_isr(&view.config.partitions[partition].leader)),
+                .is_some_and(|replica| !replica.state().is_under_min_isr(&view.config.partitions[partition].leader)),
         }
     }
 }
@@ -95,44 +116,40 @@ impl LagActors {
             .lag
             .mirrors
             .iter()
-            .map(|own| Mirror::new(own, index(own.source), index(own.target), watch_interval));
-        let share_groups = spec.lag.share_groups.iter().map(|own| {
-            let (mut own, partition) = (own.clone(), index(own.partition));
-            own.settings = own.settings.with_defects_of(&spec.profile);
-            ShareGroup::new(
-                &own,
-                (partition, config.partitions[partition].hosts[0].broker.0.into()),
-                watch_interval,
-            )
+            .map(|mirror| Mirror::new(mirror, index(mirror.source), index(mirror.target), watch_interval));
+        let share_groups = spec.lag.share_groups.iter().map(|group| {
+            let (mut group, partition) = (group.clone(), index(group.partition));
+            group.settings = group.settings.with_defects_of(&spec.profile);
+            ShareGroup::new(&group, partition, config.partitions[partition].hosts[0].broker, watch_interval)
         });
         LagActors { mirrors: mirrors.collect(), share_groups: share_groups.collect(), watch_interval }
     }
 
     pub fn next_mirror_step(&self, mirror: usize) -> Subject<'static> {
-        let own = &self.mirrors[mirror];
+        let actor = &self.mirrors[mirror];
         Subject::Mirror {
             mirror,
-            step: own.agenda.peek().map_or("nothing", mirror::Step::name),
-            partition: own.source,
+            step: actor.timers.peek().map_or("nothing", mirror::Step::name),
+            partition: actor.source,
         }
     }
 
     pub fn next_share_step(&self, group: usize) -> Subject<'static> {
-        let own = &self.share_groups[group];
+        let actor = &self.share_groups[group];
         Subject::ShareGroup {
             group,
-            step: own.agenda.peek().map_or("nothing", share::Step::name),
-            partition: own.partition,
+            step: actor.timers.peek().map_or("nothing", share::Step::name),
+            partition: actor.partition,
         }
     }
 
     /// Schedules an event for each new step.
     pub fn schedule(&mut self, scheduler: &mut Scheduler<Event>) {
-        for (index, own) in (0..).zip(&mut self.mirrors) {
-            own.agenda.fresh.drain(..).for_each(|at| scheduler.schedule(at, Event::MirrorStep(index)));
+        for (index, mirror) in (0..).zip(&mut self.mirrors) {
+            mirror.timers.unscheduled.drain(..).for_each(|at| scheduler.schedule(at, Event::MirrorStep(index)));
         }
-        for (index, own) in (0..).zip(&mut self.share_groups) {
-            own.agenda.fresh.drain(..).for_each(|at| scheduler.schedule(at, Event::ShareStep(index)));
+        for (index, group) in (0..).zip(&mut self.share_groups) {
+            group.timers.unscheduled.drain(..).for_each(|at| scheduler.schedule(at, Event::ShareStep(index)));
         }
     }
 
@@ -146,9 +163,9 @@ impl LagActors {
     ) -> Option<Append> {
         let mirror = &mut self.mirrors[index as usize];
         let [source, target] =
-            [mirror.source, mirror.target].map(|partition| Found::at(partition, view, monitor));
+            [mirror.source, mirror.target].map(|partition| PartitionAccess::at(partition, view, monitor));
         if let Some(wait) = mirror.prepare(&source, &target, view.history) {
-            mirror.agenda.postpone(now + wait);
+            mirror.timers.postpone(now + wait);
             return None;
         }
         match mirror.step(now, source.high_watermark) {
@@ -162,8 +179,8 @@ impl LagActors {
                     write,
                 });
             }
-            MirrorEffect::Watch => {
-                mirror.agenda.add(now + self.watch_interval, mirror::Step::Watch);
+            MirrorEffect::SampleLag => {
+                mirror.timers.add(now + self.watch_interval, mirror::Step::SampleLag);
                 mirror.report(source.high_watermark, now, &mut monitor.stats.lag, observer);
                 self.count(&mut monitor.stats.lag);
             }
@@ -171,10 +188,11 @@ impl LagActors {
         None
     }
 
-    /// `log` ends with the mirror's records; `None` if the leader has refused them.
+    /// Completes an append. `log` ends with the mirror's records; it is `None` if the leader
+    /// rejected them.
     pub fn on_appended(&mut self, index: u32, append: Append, log: Option<(TermId, Offset)>, now: SimTime) {
         if let Some((write, log)) = append.write.zip(log) {
-            self.mirrors[index as usize].agenda.add(now, mirror::Step::Written { write, log });
+            self.mirrors[index as usize].timers.add(now, mirror::Step::Written { write, log });
         }
     }
 
@@ -187,38 +205,39 @@ impl LagActors {
         observer: &mut dyn Observer,
     ) {
         let group = &mut self.share_groups[index as usize];
-        let found = Found::at(group.partition, view, monitor);
+        let access = PartitionAccess::at(group.partition, view, monitor);
         if group.needs_leader() {
-            let Some(process) = found.process else { return group.agenda.postpone(now + RETRY_BACKOFF) };
-            group.is_led_by(process);
+            let Some(process) = access.process else { return group.timers.postpone(now + RETRY_BACKOFF) };
+            group.set_leader(process);
         }
-        if group.step(now, found.high_watermark) {
-            group.agenda.add(now + self.watch_interval, share::Step::Watch);
-            group.report(found.high_watermark, now, &mut monitor.stats.lag, observer);
+        if group.step(now, access.high_watermark) {
+            group.timers.add(now + self.watch_interval, share::Step::SampleLag);
+            group.report(access.high_watermark, now, &mut monitor.stats.lag, observer);
             self.count(&mut monitor.stats.lag);
         }
     }
 
+    /// Copies the counters of all actors to the summary.
     fn count(&self, summary: &mut LagSummary) {
-        let of_mirrors = self.mirrors.iter().map(|own| (own.script_steps, own.script_steps_skipped));
-        let all = of_mirrors
-            .chain(self.share_groups.iter().map(|own| (own.script_steps, own.script_steps_skipped)));
-        (summary.script_steps, summary.script_steps_skipped) =
-            all.fold((0, 0), |sum, own| (sum.0 + own.0, sum.1 + own.1));
+        let scripts = self.mirrors.iter().map(|mirror| mirror.script);
+        let scripts = scripts.chain(self.share_groups.iter().map(|group| group.script));
+        summary.script_steps = scripts.clone().map(|script| script.taken).sum();
+        summary.script_steps_skipped = scripts.map(|script| script.skipped).sum();
         summary.groups = Default::default();
         self.share_groups.iter().for_each(|group| summary.groups.add(&group.counts));
     }
 
     /// A fault of a share group's writes to its share coordinator begins or ends.
-    pub fn set_write_fault(&mut self, group: usize, fault: WriteFault, lasts: bool) {
-        self.share_groups[group].set_write_fault(fault, lasts);
+    pub fn set_write_fault(&mut self, group: usize, fault: WriteFault, is_active: bool) {
+        self.share_groups[group].faults.set(fault, is_active);
     }
 }
 
 impl Mirror {
-    /// Returns how long the next step has to wait: for a leader, or for replicas to get what the mirror has written.
-    fn prepare(&mut self, source: &Found<'_>, target: &Found<'_>, history: &History) -> Option<SimDuration> {
-        match (*self.agenda.peek()?, source.leader, target.leader) {
+    /// Returns how long the next step must wait, for a leader or for replication of the mirror's
+    /// write.
+    fn prepare(&mut self, source: &PartitionAccess<'_>, target: &PartitionAccess<'_>, history: &History) -> Option<SimDuration> {
+        match (*self.timers.peek()?, source.leader, target.leader) {
             (mirror::Step::PollArrives { .. }, Some(leader), _) => self.find_position(leader, history),
             (mirror::Step::PollArrives { .. } | mirror::Step::SampleArrives, None, _)
             | (mirror::Step::Written { .. }, _, None) => {
@@ -228,7 +247,7 @@ impl Mirror {
             (mirror::Step::Written { write, log: (term, end) }, _, Some(leader)) => {
                 if !history.contains(leader.term(), leader.log().log_end_offset, term, end - 1) {
                     // Lost with its leader, so the producer sends it again.
-                    self.agenda.replace(mirror::Step::WriteArrives(write));
+                    self.timers.replace(mirror::Step::WriteArrives(write));
                     return Some(RETRY_BACKOFF);
                 }
                 return (leader.log().high_watermark < end).then_some(REPLICATION_CHECK);
@@ -244,7 +263,7 @@ impl Mirror {
             (leader.term(), leader.log().log_end_offset, leader.log().high_watermark);
         let common = history.first_difference(self.polled, (term, end)).unwrap_or(self.polled.1.min(end));
         if common < self.polled.1 {
-            self.go_back(common);
+            self.rewind(common);
         }
         self.check_position(self.end_of(end));
         self.polled = (history.at(term, high_watermark), high_watermark);
@@ -260,7 +279,7 @@ impl Mirror {
         let truth = self.truth(high_watermark);
         for (rule, meter) in self.meters.iter().enumerate() {
             let state = meter.state();
-            summary.mirror[rule].note(state.reported, truth);
+            summary.mirror[rule].record(state.reported, truth);
             observer.lag_sampled(&LagSample {
                 at,
                 partition: self.source,
@@ -282,18 +301,18 @@ impl Mirror {
 
 impl ShareGroup {
     fn report(&self, end: Offset, at: SimTime, summary: &mut LagSummary, observer: &mut dyn Observer) {
-        let (truth, answered) = (self.truth(end), &self.answered);
+        let (truth, reported) = (self.truth(end), &self.reported);
         let age = |read: Option<SimTime>| read.map(|read| (at - read).as_millis() as i64);
-        summary.share.note(answered.lag, truth);
+        summary.share.record(reported.lag, truth);
         observer.lag_sampled(&LagSample {
             at,
             partition: self.partition,
             actor: &self.spec.name,
             rule: SHARE_RULE,
-            reported: answered.lag,
+            reported: reported.lag,
             truth,
-            end_age_ms: age(answered.end_at),
-            progress_age_ms: age(answered.summary_at),
+            end_age_ms: age(reported.end_at),
+            progress_age_ms: age(reported.summary_at),
             parts: LagParts::Share { leader: &self.leader, persisted: self.persisted.summary() },
         });
     }

@@ -1,49 +1,49 @@
-//! An actor's own steps to come. The cluster's queue holds one small event for each.
+//! The pending steps of a mirror or share group. The scheduler holds one small event for each.
 
 use crate::engine::SimTime;
 use std::collections::BTreeMap;
 
-/// Steps by time, and at equal times in the order in which they were put down.
+/// Steps in order of time, and at equal times in order of insertion.
 #[derive(Clone, Debug)]
 pub(crate) struct TimerQueue<S> {
     steps: BTreeMap<(SimTime, u64), S>,
-    made: u64,
-    /// Times of steps that the cluster's queue does not know yet.
-    pub(crate) fresh: Vec<SimTime>,
+    inserted: u64,
+    /// The times of the steps that have no event in the scheduler yet.
+    pub unscheduled: Vec<SimTime>,
+}
+
+impl<S> Default for TimerQueue<S> {
+    fn default() -> Self {
+        TimerQueue { steps: BTreeMap::new(), inserted: 0, unscheduled: Vec::new() }
+    }
 }
 
 impl<S> TimerQueue<S> {
-    pub(crate) fn new() -> Self {
-        TimerQueue { steps: BTreeMap::new(), made: 0, fresh: Vec::new() }
+    pub fn add(&mut self, at: SimTime, step: S) {
+        self.inserted += 1;
+        self.steps.insert((at, self.inserted), step);
+        self.unscheduled.push(at);
     }
 
-    pub(crate) fn add(&mut self, at: SimTime, step: S) {
-        self.made += 1;
-        self.steps.insert((at, self.made), step);
-        self.fresh.push(at);
-    }
-
-    /// Puts the next step off.
-    pub(crate) fn postpone(&mut self, until: SimTime) {
+    /// Moves the next step to a later time.
+    pub fn postpone(&mut self, until: SimTime) {
         if let Some(step) = self.next() {
             self.add(until, step);
         }
     }
 
-    /// Does something else in place of the next step.
-    pub(crate) fn replace(&mut self, step: S) {
+    /// Replaces the next step, and keeps its time.
+    pub fn replace(&mut self, step: S) {
         if let Some(mut next) = self.steps.first_entry() {
             next.insert(step);
         }
     }
 
-    /// The next step, left where it is.
-    pub(crate) fn peek(&self) -> Option<&S> {
+    pub fn peek(&self) -> Option<&S> {
         self.steps.first_key_value().map(|(_, step)| step)
     }
 
-    /// The next step, whose time has come.
-    pub(crate) fn next(&mut self) -> Option<S> {
+    pub fn next(&mut self) -> Option<S> {
         self.steps.pop_first().map(|(_, step)| step)
     }
 }

@@ -1,9 +1,9 @@
-//! The numbers of lags: the same for each rule of a mirror, and for share groups.
+//! The lag metrics. Each rule of a mirror has the same ones, and so do share groups.
 
-use super::{Metric, MetricValue, Premise, Unit::Count, count, joined, metric};
+use super::{Metric, MetricValue, Premise, Unit::Count, count, concat, metric};
 
-/// The metrics of the samples of one rule: `$of` is its place in the summary's lags.
-macro_rules! of_rule {
+/// The metrics of one lag rule. `$of` is the path of its counts in `RunSummary::lag`.
+macro_rules! rule_metrics {
     ([$($of:tt)+], $prefix:literal, $who:literal, $premise:expr) => {
         [
             metric(concat!($prefix, "_last"), Count, $premise, |s| known(s.lag.$($of)+.last),
@@ -21,13 +21,13 @@ macro_rules! of_rule {
         ]
     };
 }
-/// All of them, in the order of the columns of `summary.csv`.
-pub(crate) const METRICS: &[Metric] = &joined::<{ 4 * 6 + 6 + GROUPS.len() + SCRIPTS.len() }>(&[
-    &of_rule!([mirror[0]], "mirror_lag_jira", "`jira`", Premise::MIRRORED),
-    &of_rule!([mirror[1]], "mirror_lag_jira_corrected", "`jira-corrected`", Premise::MIRRORED),
-    &of_rule!([mirror[2]], "mirror_lag_last_polled", "`last-polled`", Premise::MIRRORED),
-    &of_rule!([mirror[3]], "mirror_lag_end_offsets", "`end-offsets`", Premise::MIRRORED),
-    &of_rule!([share], "share_lag", "the group coordinator (KIP-1226)", Premise::SHARED),
+/// All lag metrics, in the order of the columns of `summary.csv`.
+pub(crate) const METRICS: &[Metric] = &concat::<{ 4 * 6 + 6 + GROUPS.len() + SCRIPTS.len() }>(&[
+    &rule_metrics!([mirror[0]], "mirror_lag_jira", "`jira`", Premise::MIRRORED),
+    &rule_metrics!([mirror[1]], "mirror_lag_jira_corrected", "`jira-corrected`", Premise::MIRRORED),
+    &rule_metrics!([mirror[2]], "mirror_lag_last_polled", "`last-polled`", Premise::MIRRORED),
+    &rule_metrics!([mirror[3]], "mirror_lag_end_offsets", "`end-offsets`", Premise::MIRRORED),
+    &rule_metrics!([share], "share_lag", "the group coordinator (KIP-1226)", Premise::SHARED),
     GROUPS,
     SCRIPTS,
 ]);
@@ -54,7 +54,7 @@ const GROUPS: &[Metric] = {
 #[rustfmt::skip]
 const SCRIPTS: &[Metric] = &[
     metric("lag_script_steps", Count, Premise::LAG, |s| count(s.lag.script_steps),
-        "Steps in the scripts of mirrors and share groups that were done."),
+        "Steps in the scripts of mirrors and share groups that were taken."),
     metric("lag_script_steps_skipped", Count, Premise::LAG, |s| count(s.lag.script_steps_skipped),
         "Steps in the scripts that were skipped, because they were not possible at their time."),
 ];

@@ -1,7 +1,6 @@
-//! The numbers of a run by name: one table for expectations, `summary.csv` and the documentation.
+//! The metrics of a run: one table for expectations, `summary.csv` and the documentation.
 //!
-//! A name ends in its unit where it has one (`_ms`, `_per_s`, `_records`, `_bytes`); without one it
-//! counts something.
+//! A name ends in its unit, such as `_ms` or `_per_s`. A metric without a unit is a count.
 
 mod lag;
 
@@ -12,14 +11,13 @@ use crate::engine::SimTime;
 use crate::history::LatencyQuantiles;
 use crate::protocol::ProduceError;
 
-/// What a metric is measured in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Unit {
-    /// How many of something; a whole number.
+    /// A whole number.
     Count,
     /// Milliseconds of virtual time, exact to the nanosecond.
     Milliseconds,
-    /// So many in a second of virtual time.
+    /// A rate per second of virtual time.
     PerSecond,
 }
 
@@ -37,13 +35,14 @@ impl Unit {
 /// The value of a metric in one run.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum MetricValue {
-    /// Of a metric in [`Unit::Count`].
+    /// For [`Unit::Count`].
     Count(i64),
-    /// Nanoseconds, of a metric in [`Unit::Milliseconds`].
+    /// Nanoseconds, for [`Unit::Milliseconds`].
     Nanos(u64),
-    /// Whole milliseconds, of a metric in [`Unit::Milliseconds`] that may be longer than any run.
+    /// Whole milliseconds, for a metric in [`Unit::Milliseconds`] that can exceed the length of any
+    /// run.
     Millis(i64),
-    /// Of a metric in [`Unit::PerSecond`]; finite.
+    /// A finite rate, for [`Unit::PerSecond`].
     PerSecond(f64),
 }
 
@@ -60,8 +59,8 @@ impl MetricValue {
     }
 }
 
-/// The number in the metric's unit: a whole number; milliseconds with as many decimals as the
-/// nanoseconds need; a rate with three decimals.
+/// Writes the number in the metric's unit. Milliseconds keep all significant decimals, and rates
+/// have three.
 impl fmt::Display for MetricValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
@@ -79,101 +78,85 @@ impl fmt::Display for MetricValue {
     }
 }
 
-/// What must have happened in a run for a metric to say anything: a check that had nothing to
-/// check proves nothing.
+/// A condition that a run must meet for a metric to be meaningful. For example, "no ISR shrinks"
+/// proves nothing if no ISR check ran.
 #[derive(Clone, Copy, Debug)]
 pub struct Premise {
     /// The premise as a sentence without a full stop.
     pub sentence: &'static str,
-    /// Whether it held.
     pub holds: fn(&RunSummary) -> bool,
 }
 
 impl Premise {
-    /// The run handled events at all.
     pub const RAN: Premise =
         Premise { sentence: "the run handled events", holds: |summary| summary.events > 0 };
-    /// A run of the ISR check had a follower to judge.
     pub const ISR_CHECKED: Premise = Premise {
         sentence: "at least one ISR check had a follower to check",
         holds: |summary| summary.exercised.isr_checks > 0,
     };
-    pub const FOLLOWED: Premise = Premise {
+    const FOLLOWED: Premise = Premise {
         sentence: "an ISR check had a follower to check, or a replica outside the ISR fetched",
         holds: |summary| summary.exercised.isr_checks + summary.exercised.join_attempts > 0,
     };
-    /// A replica outside the ISR asked to be let in.
     pub const JOIN_ATTEMPTED: Premise = Premise {
         sentence: "a replica outside the ISR fetched",
         holds: |summary| summary.exercised.join_attempts > 0,
     };
-    /// A producer had something to send.
-    pub const REQUESTED: Premise =
+    const REQUESTED: Premise =
         Premise { sentence: "a producer had a request to send", holds: |summary| summary.requests > 0 };
-    /// A producer had an answer.
-    pub const ACKNOWLEDGED: Premise =
+    const ACKNOWLEDGED: Premise =
         Premise { sentence: "a produce request succeeded", holds: |summary| summary.requests_acked > 0 };
-    /// Something was written.
-    pub const APPENDED: Premise =
+    const APPENDED: Premise =
         Premise { sentence: "a leader appended a record", holds: |summary| summary.records_appended > 0 };
-    /// A leader judged or overwrote timestamps.
-    pub const STAMPED: Premise = Premise {
+    const TIMESTAMPS_CHECKED: Premise = Premise {
         sentence: "a leader checked the timestamps of a batch",
         holds: |summary| summary.timestamps.batches_accepted + summary.timestamps.batches_rejected > 0,
     };
-    /// A batch with timestamps was stored.
-    pub const STAMPED_STORED: Premise = Premise {
+    const TIMESTAMPS_STORED: Premise = Premise {
         sentence: "a leader stored a batch with timestamps",
         holds: |summary| summary.timestamps.batches_accepted > 0,
     };
-    /// The lag of a mirror was looked at.
-    pub const MIRRORED: Premise = Premise {
+    const MIRRORED: Premise = Premise {
         sentence: "the lag of a mirror was checked",
         holds: |summary| summary.lag.mirror[0].samples > 0,
     };
-    /// The lag of a share group was looked at.
-    pub const SHARED: Premise = Premise {
+    const SHARED: Premise = Premise {
         sentence: "the lag of a share group was checked",
         holds: |summary| summary.lag.share.samples > 0,
     };
-    /// The lag of a mirror or share group was looked at.
     pub const LAG: Premise = Premise {
         sentence: "the lag of a mirror or share group was checked",
         holds: |summary| summary.lag.mirror[0].samples + summary.lag.share.samples > 0,
     };
-    /// A consumer read something.
-    pub const CONSUMED: Premise =
+    const CONSUMED: Premise =
         Premise { sentence: "a consumer read a record", holds: |summary| summary.history.reads.read > 0 };
-    /// A follower fetched.
-    pub const FETCHED: Premise =
+    const FETCHED: Premise =
         Premise { sentence: "a leader handled a fetch", holds: |summary| summary.fetches > 0 };
 }
 
-/// A number that a run comes to.
+/// A named number that is computed from a [`RunSummary`].
 #[derive(Clone, Copy, Debug)]
 pub struct Metric {
     /// Its name in scenarios and as a column of `summary.csv`.
     pub name: &'static str,
-    /// Its unit.
     pub unit: Unit,
-    /// What it counts or measures, as a sentence.
+    /// The description for users, in whole sentences.
     pub doc: &'static str,
-    /// When it says anything.
+    /// The condition under which it is meaningful.
     pub premise: Premise,
-    /// Whether it can be asked of one topic alone.
+    /// Whether it can be restricted to one topic with [`RunSummary::for_topic`].
     pub per_topic: bool,
-    /// Reads it from a run; none: it has no value in that run (the time of what never happened).
+    /// Computes the value. It is `None` if undefined, such as the time of an event that never
+    /// happened.
     pub value: fn(&RunSummary) -> Option<MetricValue>,
 }
 
 impl Metric {
-    /// The metric of that name.
     pub fn find(name: &str) -> Option<&'static Metric> {
         METRICS.iter().find(|metric| metric.name == name)
     }
 
-    /// Whether its value can only grow as a run goes on: true of counts, of sums of time and of
-    /// the largest of something.
+    /// Whether its value never falls during a run. That is true of counts, total times and maxima.
     pub fn is_monotonic(&self) -> bool {
         let is_quantile = self.name.starts_with("produce_latency_") && self.name != "produce_latency_max_ms";
         let is_lag =
@@ -195,8 +178,8 @@ const fn metric(
     Metric { name, unit, doc, premise, per_topic: false, value }
 }
 
-/// A number about timestamps, of one topic or of all.
-const fn of_topic(metric: Metric) -> Metric {
+/// Marks a metric as available for a single topic.
+const fn per_topic(metric: Metric) -> Metric {
     Metric { per_topic: true, ..metric }
 }
 
@@ -216,13 +199,13 @@ fn time(value: Option<SimTime>) -> Option<MetricValue> {
     value.map(|at| MetricValue::Nanos(at.as_nanos()))
 }
 
-/// `value` for each second of the run; none for a run of no length.
+/// Divides `value` by the length of the run; `None` if that is 0.
 fn per_second(value: u64, summary: &RunSummary) -> Option<MetricValue> {
     let seconds = summary.duration_ns as f64 / 1e9;
     (summary.duration_ns > 0).then(|| MetricValue::PerSecond(value as f64 / seconds))
 }
 
-/// A quantile of the produce latency; none without an observation.
+/// A quantile of the produce latency; `None` without an acknowledged record.
 fn latency(summary: &RunSummary, of: fn(&LatencyQuantiles) -> u64) -> Option<MetricValue> {
     let quantiles = &summary.history.latency;
     (quantiles.count > 0).then(|| MetricValue::Nanos(of(quantiles)))
@@ -230,10 +213,10 @@ fn latency(summary: &RunSummary, of: fn(&LatencyQuantiles) -> u64) -> Option<Met
 
 /// Every metric, in the order of the columns of `summary.csv`.
 pub const METRICS: &[Metric] =
-    &joined::<{ GENERAL.len() + lag::METRICS.len() + EVENTS.len() }>(&[GENERAL, lag::METRICS, EVENTS]);
+    &concat::<{ GENERAL.len() + lag::METRICS.len() + EVENTS.len() }>(&[GENERAL, lag::METRICS, EVENTS]);
 
-/// One table of several.
-const fn joined<const N: usize>(tables: &[&[Metric]]) -> [Metric; N] {
+/// Concatenates tables whose lengths add up to `N`.
+const fn concat<const N: usize>(tables: &[&[Metric]]) -> [Metric; N] {
     let mut all = [EVENTS[0]; N];
     let (mut table, mut at) = (0, 0);
     while table < tables.len() {
@@ -244,7 +227,7 @@ const fn joined<const N: usize>(tables: &[&[Metric]]) -> [Metric; N] {
         }
         table += 1;
     }
-    assert!(at == N, "every place has a metric");
+    assert!(at == N, "N is the total length");
     all
 }
 
@@ -263,21 +246,21 @@ const GENERAL: &[Metric] = {
         metric("isr_expands", Count, P::FOLLOWED, |s| count(s.isr_expands),
             "Replicas that joined an ISR (`IsrExpandsPerSec`)."),
         metric("isr_changes_refused", Count, P::ISR_CHECKED, |s| count(s.isr_changes_refused),
-            "ISR changes of leaders that the controller or ZooKeeper refused (`FailedIsrUpdatesPerSec`)."),
+            "ISR changes that leaders proposed and that the controller or ZooKeeper rejected (`FailedIsrUpdatesPerSec`)."),
         metric("isr_flaps", Count, P::ISR_CHECKED, |s| count(s.flaps),
-            "Removed replicas that came back."),
+            "Removed replicas that rejoined the ISR."),
         metric("isr_shrink_first_ms", Ms, P::ISR_CHECKED, |s| time(s.first_shrink),
-            "When the first replica was removed; no value if none was."),
+            "When the first replica was removed from an ISR; no value if none was."),
         metric("isr_change_last_ms", Ms, P::ISR_CHECKED, |s| time(s.last_isr_change),
-            "When a replica last left or joined; no value if none did."),
+            "When a replica last left or joined an ISR; no value if none did."),
         metric("under_replicated_ms", Ms, P::ISR_CHECKED, |s| nanos(s.under_replicated_ns),
             "Time with fewer in-sync replicas than replicas, summed over partitions (`UnderReplicatedPartitions`)."),
         metric("under_replicated_clock_ms", Ms, P::ISR_CHECKED, |s| nanos(s.history.health.under_replicated.as_nanos()),
-            "Time on the clock in which any partition was under-replicated."),
+            "Elapsed time in which any partition was under-replicated."),
         metric("under_min_isr_clock_ms", Ms, P::ISR_CHECKED, |s| nanos(s.history.health.under_min_isr.as_nanos()),
-            "Time on the clock in which any partition had fewer in-sync replicas than `min.insync.replicas`."),
+            "Elapsed time in which any partition had fewer in-sync replicas than `min.insync.replicas`."),
         metric("recovery_ms", Ms, P::RAN, |s| nanos(s.history.health.recovery_time?.as_nanos()),
-            "Time from the end of the last fault until every partition had a leader and a full ISR for good; no value if that did not happen."),
+            "Time from the end of the last fault until every partition had a leader and a full ISR and kept them; no value if that did not happen."),
         metric("under_min_isr_ms", Ms, P::ISR_CHECKED, |s| nanos(s.under_min_isr_ns),
             "Time with fewer in-sync replicas than `min.insync.replicas`, summed over partitions (`UnderMinIsrPartitionCount`)."),
         metric("at_min_isr_ms", Ms, P::ISR_CHECKED, |s| nanos(s.at_min_isr_ns),
@@ -339,7 +322,7 @@ const GENERAL: &[Metric] = {
         metric("produce_wait_ms_max", Ms, P::REQUESTED, |s| nanos(s.history.wait_max.as_nanos()),
             "Longest wait of a record: from `send` until it was acknowledged or failed, or until the run ended."),
         metric("produce_stalled_ms", Ms, P::REQUESTED, |s| nanos(s.history.stalled.as_nanos()),
-            "Time on the clock in which any delayed record was waiting."),
+            "Elapsed time in which any delayed record was waiting."),
         metric("records_duplicated", Count, P::APPENDED, |s| count(s.history.records.duplicated),
             "Records that a leader appended twice, because a producer sent them again."),
         metric("records_appended", Count, P::REQUESTED, |s| count(s.records_appended),
@@ -386,23 +369,23 @@ const GENERAL: &[Metric] = {
             "Largest lag of a consumer in a partition: committed records that it had not read yet (`records-lag-max`)."),
         metric("consumer_gap_ms_max", Ms, P::CONSUMED, |s| nanos(s.consumers.gap_max_ns),
             "Longest time in which a consumer received no records of a partition although there were new ones. It counts from the last response, so it can be up to `fetch.max.wait.ms` too long."),
-        of_topic(metric("timestamp_batches_accepted", Count, P::STAMPED, |s| count(s.timestamps.batches_accepted),
+        per_topic(metric("timestamp_batches_accepted", Count, P::TIMESTAMPS_CHECKED, |s| count(s.timestamps.batches_accepted),
             "Batches appended to topics with timestamps.")),
-        of_topic(metric("timestamp_batches_rejected", Count, P::STAMPED, |s| count(s.timestamps.batches_rejected),
+        per_topic(metric("timestamp_batches_rejected", Count, P::TIMESTAMPS_CHECKED, |s| count(s.timestamps.batches_rejected),
             "Batches rejected because of their timestamps. None of their records are appended, and they are not sent again.")),
-        of_topic(metric("timestamp_records_rejected", Count, P::STAMPED, |s| count(s.timestamps.records_rejected),
-            "Records in rejected batches, including the good ones.")),
-        of_topic(metric("timestamp_records_back", Count, P::STAMPED_STORED, |s| count(s.timestamps.records_back),
+        per_topic(metric("timestamp_records_rejected", Count, P::TIMESTAMPS_CHECKED, |s| count(s.timestamps.records_rejected),
+            "Records in rejected batches, including the valid ones.")),
+        per_topic(metric("timestamp_records_back", Count, P::TIMESTAMPS_STORED, |s| count(s.timestamps.records_back),
             "Records with an earlier timestamp than a record before them in the log.")),
-        of_topic(metric("timestamp_back_ms_max", Ms, P::STAMPED_STORED, |s| millis(s.timestamps.back_max_ms),
+        per_topic(metric("timestamp_back_ms_max", Ms, P::TIMESTAMPS_STORED, |s| millis(s.timestamps.back_max_ms),
             "Largest step back between timestamps in the log.")),
-        of_topic(metric("timestamp_ahead_ms_max", Ms, P::STAMPED_STORED, |s| millis(s.timestamps.ahead_max_ms),
+        per_topic(metric("timestamp_ahead_ms_max", Ms, P::TIMESTAMPS_STORED, |s| millis(s.timestamps.ahead_max_ms),
             "Largest amount by which a stored timestamp was later than the creation of its record.")),
-        of_topic(metric("timestamp_behind_ms_max", Ms, P::STAMPED_STORED, |s| millis(s.timestamps.behind_max_ms),
+        per_topic(metric("timestamp_behind_ms_max", Ms, P::TIMESTAMPS_STORED, |s| millis(s.timestamps.behind_max_ms),
             "Largest amount by which a stored timestamp was earlier than the creation of its record.")),
-        of_topic(metric("log_append_time_back_in_epoch", Count, P::STAMPED_STORED, |s| count(s.timestamps.append_time_back_in_epoch),
+        per_topic(metric("log_append_time_back_in_epoch", Count, P::TIMESTAMPS_STORED, |s| count(s.timestamps.append_time_back_in_epoch),
             "Batches with an earlier LogAppendTime than the batch before, both from the same leader epoch.")),
-        of_topic(metric("log_append_time_back_across_epochs", Count, P::STAMPED_STORED, |s| count(s.timestamps.append_time_back_across_epochs),
+        per_topic(metric("log_append_time_back_across_epochs", Count, P::TIMESTAMPS_STORED, |s| count(s.timestamps.append_time_back_across_epochs),
             "Batches with an earlier LogAppendTime than the batch before, with an election between the two.")),
     ]
 };
@@ -424,7 +407,7 @@ mod tests {
     }
 
     #[test]
-    fn most_numbers_only_grow() {
+    fn most_metrics_are_monotonic() {
         let others: Vec<&str> =
             METRICS.iter().filter(|metric| !metric.is_monotonic()).map(|metric| metric.name).collect();
         let wanted = [
@@ -498,7 +481,7 @@ mod tests {
     }
 
     #[test]
-    fn premises_ask_what_was_exercised() {
+    fn premises_depend_on_coverage() {
         let mut summary = RunSummary::default();
         let shrinks = Metric::find("isr_shrinks").unwrap();
         assert!(!(shrinks.premise.holds)(&summary));

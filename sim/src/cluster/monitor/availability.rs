@@ -1,21 +1,21 @@
 //! When a partition cannot be written with `acks=all`, and why.
 
-use super::{Monitor, View};
-use crate::cluster::observer::{BrokerChangeKind, Observer, Unavailability, Unavailable};
+use super::{Monitor, Reporter, View};
+use crate::cluster::observer::{BrokerChangeKind, Unavailability, Unavailable};
 use crate::cluster::spec::FaultKind;
 use crate::engine::SimTime;
 use crate::history::{DELAY_THRESHOLD, HistoryEvent, Status};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
-use crate::protocol::node::{Config, Host, ProduceBatch, clock_ms};
+use crate::protocol::node::{Host, ProduceBatch, clock_ms};
 
-/// A time in which a partition cannot be written.
+/// A period in which a partition cannot be written.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Outage {
     began: SimTime,
     reason: Unavailability,
     /// Since when this is the reason.
     since: SimTime,
-    /// When it ends by itself.
+    /// When it ends without a further event.
     ends: SimTime,
 }
 
@@ -24,7 +24,7 @@ impl Monitor {
         if kind == BrokerChangeKind::Stopped {
             self.partitions
                 .iter_mut()
-                .for_each(|own| own.slow_leader = own.slow_leader.filter(|slow| slow.0 != broker));
+                .for_each(|record| record.slow_leader = record.slow_leader.filter(|slow| slow.0 != broker));
         }
         if matches!(kind, BrokerChangeKind::Stopped | BrokerChangeKind::Paused | BrokerChangeKind::Resumed) {
             self.changed_brokers.push(broker);
@@ -38,7 +38,7 @@ impl Monitor {
         }
     }
 
-    /// A handler works on some batches until a time, or is done.
+    /// A request handler is busy with these batches until `until`; `None` if it has finished.
     pub(super) fn on_handled(
         &mut self,
         batches: &[ProduceBatch],
@@ -77,8 +77,8 @@ impl Monitor {
         }
     }
 
-    /// The reason, and when it ends if nothing happens.
-    fn why_unavailable(
+    /// Returns why a partition is unavailable, and when that ends without a further event.
+    fn outage_reason(
         &self,
         view: &View<'_>,
         partition: PartitionIndex,
@@ -91,8 +91,7 @@ impl Monitor {
         let reason = match self.reachable_leader(view, partition) {
             Err(reason) => reason,
             Ok(host)
-                if view.brokers[host.broker.index()]
-                    .replica(host.replica)
+                if view.replica_on(host)
                     .state()
                     .is_under_min_isr(settings) =>
             {
@@ -114,18 +113,19 @@ impl Monitor {
         leader: Host,
         now: SimTime,
     ) -> Option<(Unavailability, SimTime)> {
-        let (own, broker, clock) =
+        let (config, broker, clock) =
             (&view.config.partitions[partition], &view.brokers[leader.broker.index()], clock_ms(now));
-        let (state, lag_max) = (broker.replica(leader.replica).state(), own.leader.lag.time_max);
+        let (state, lag_max) = (broker.replica(leader.replica).state(), config.leader.lag.time_max);
         let awaited = state.follower_slots().filter_map(|slot| {
-            let (id, known) = (own.hosts[slot].broker, broker.follower(leader.replica, slot, view.config));
-            // One that has started may fetch before it serves.
-            let is_gone = view.machines[id.index()].is_paused()
+            let (id, known) = (config.hosts[slot].broker, broker.follower(leader.replica, slot, view.config));
+            // A restarted broker can fetch before it serves requests.
+            let cannot_fetch = view.machines[id.index()].is_paused()
                 || !view.brokers[id.index()].is_serving() && !view.replica(partition, slot).is_following()
                 || view.network.cannot_fetch(id, leader.broker);
-            // KAFKA-15021: also one that has left the ISR, until it no longer counts as caught up.
-            let lingers = own.leader.waits_for_ineligible
-                && own.leader.rules.high_watermark.waits_for(&known, false, clock, lag_max);
+            // KAFKA-15021: the leader also waits for a follower outside the ISR while that counts
+            // as caught up.
+            let lingers = config.leader.waits_for_ineligible
+                && config.leader.rules.high_watermark.waits_for(&known, false, clock, lag_max);
             let ends = match state.isr().contains(slot) {
                 true => Some(SimTime::MAX),
                 false => lingers.then(|| {
@@ -134,21 +134,22 @@ impl Monitor {
                     )
                 }),
             };
-            ends.filter(|_| is_gone).map(|ends| (Unavailability::WaitsForFollower(self.ids[id]), ends))
+            ends.filter(|_| cannot_fetch).map(|ends| (Unavailability::WaitsForFollower(self.ids[id]), ends))
         });
         awaited.max_by_key(|&(reason, ends)| (ends, reason))
     }
 
-    pub(super) fn update_availability(&mut self, view: &View<'_>, now: SimTime, observer: &mut dyn Observer) {
+    pub(super) fn update_availability(&mut self, view: &View<'_>, out: &mut Reporter<'_>) {
+        let now = out.now;
         let hosted =
             self.changed_brokers.drain(..).flat_map(|broker| view.brokers[broker.index()].replicas());
         self.changed_partitions.extend(hosted.map(|replica| replica.partition()));
         for index in 0..self.changed_partitions.len() {
             let partition = self.changed_partitions[index];
             let (found, outage) =
-                (self.why_unavailable(view, partition, now), self.partitions[partition].outage);
+                (self.outage_reason(view, partition, now), self.partitions[partition].outage);
             if found != outage.map(|outage| (outage.reason, outage.ends)) {
-                self.report_outage(partition, now, observer);
+                self.report_outage(partition, out);
                 let record = &mut self.partitions[partition];
                 // An outage continues if the next one begins at the time at which it ends.
                 let last = outage.map(|outage| (outage.began, outage.ends.min(now))).or(record.last_outage);
@@ -156,20 +157,14 @@ impl Monitor {
                 record.outage = found.map(|(reason, ends)| Outage { began, reason, since: now, ends });
                 record.last_outage = last;
             }
-            self.emit_status(view.config, partition, now, observer);
+            self.emit_status(partition, out);
         }
         self.changed_partitions.clear();
     }
 
-    pub(super) fn emit_status(
-        &mut self,
-        config: &Config,
-        partition: PartitionIndex,
-        now: SimTime,
-        observer: &mut dyn Observer,
-    ) {
+    pub(super) fn emit_status(&mut self, partition: PartitionIndex, out: &mut Reporter<'_>) {
         let (minimum, record) =
-            (self.min_insync_replicas(config, partition), &mut self.partitions[partition]);
+            (self.min_insync_replicas(out.config, partition), &mut self.partitions[partition]);
         let missing_replicas = record.replication_factor.saturating_sub(record.isr.len() as u32) as u8;
         // A full ISR that is below `min.insync.replicas` is a mistake in the settings, not a failure.
         let is_failure = |outage: Outage| {
@@ -184,25 +179,20 @@ impl Monitor {
             is_unavailable: record.outage.is_some_and(is_failure),
         };
         if std::mem::replace(&mut record.status, status) != status {
-            observer.history(now, &HistoryEvent::StatusChanged { partition: partition.0, status });
+            out.history(HistoryEvent::StatusChanged { partition: partition.0, status });
         }
     }
 
     /// Counts and reports the time for which a partition could not be written for its current reason.
-    pub(super) fn report_outage(
-        &mut self,
-        partition: PartitionIndex,
-        until: SimTime,
-        observer: &mut dyn Observer,
-    ) {
+    pub(super) fn report_outage(&mut self, partition: PartitionIndex, out: &mut Reporter<'_>) {
         let Some(outage) = &mut self.partitions[partition].outage else { return };
         let Outage { began, reason, since, ends } = *outage;
-        let until = until.min(ends);
+        let until = out.now.min(ends);
         outage.since = until;
         if since < until {
             self.stats.unavailable_ns += (until - since).as_nanos();
             self.stats.unavailable_max_ns = self.stats.unavailable_max_ns.max((until - began).as_nanos());
-            observer.unavailable(&Unavailable { partition: partition.index(), from: since, until, reason });
+            out.observer.unavailable(&Unavailable { partition: partition.index(), from: since, until, reason });
         }
     }
 }

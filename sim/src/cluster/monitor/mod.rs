@@ -1,6 +1,7 @@
 //! Turns the events of the nodes into statistics, history events and calls of the observer.
 //!
-//! The monitor may look at every broker through a [`View`], but it changes none. No node can read it.
+//! The monitor can read every broker through a [`View`], but it changes none. No node can read the
+//! monitor.
 
 mod availability;
 mod partition;
@@ -20,12 +21,12 @@ use crate::properties::Property;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::broker::Replica;
 use crate::protocol::node::{
-    AppendSource, Body, Broker, Config, Consumer, Event, ProduceBatch, KnownCause, clock_ms,
+    AppendSource, Body, Broker, Config, Consumer, Event, Host, ProduceBatch, KnownCause, clock_ms,
 };
 use crate::protocol::{Acks, History, ReplicaSlot};
 use partition::{IsrUpdate, PartitionRecord};
 
-/// Read access to the brokers and what lies between them.
+/// Read access to the brokers, their machines and the network.
 pub(super) struct View<'a> {
     pub config: &'a Config,
     pub history: &'a History,
@@ -36,7 +37,10 @@ pub(super) struct View<'a> {
 
 impl<'a> View<'a> {
     pub fn replica(&self, partition: PartitionIndex, slot: ReplicaSlot) -> &'a Replica {
-        let host = self.config.partitions[partition].hosts[slot];
+        self.replica_on(self.config.partitions[partition].hosts[slot])
+    }
+
+    pub fn replica_on(&self, host: Host) -> &'a Replica {
         self.brokers[host.broker.index()].replica(host.replica)
     }
 
@@ -45,10 +49,24 @@ impl<'a> View<'a> {
     }
 }
 
-#[derive(Clone, Debug)]
+/// The arguments that the monitor needs to report a change.
+pub(super) struct Reporter<'a> {
+    pub config: &'a Config,
+    pub now: SimTime,
+    pub observer: &'a mut dyn Observer,
+}
+
+impl Reporter<'_> {
+    #[inline]
+    fn history(&mut self, event: HistoryEvent) {
+        self.observer.history(self.now, &event);
+    }
+}
+
+#[derive(Clone, Debug, Default)]
 pub(super) struct Monitor {
     pub stats: RunSummary,
-    /// What the observer wants.
+    /// The results of [`Observer::wants_trace`] and [`Observer::wants_idle_steps`].
     pub is_traced: bool,
     pub wants_unchanged: bool,
     checks_properties: bool,
@@ -56,11 +74,12 @@ pub(super) struct Monitor {
     pub ids: Vec<i32>,
     producers: usize,
     partitions: Vec<PartitionRecord>,
-    /// What [`Self::flush`] has to look at.
+    /// The changes that [`Self::flush`] has not reported yet.
     isr_updates: Vec<IsrUpdate>,
     changed_partitions: Vec<PartitionIndex>,
     changed_brokers: Vec<BrokerId>,
-    /// By broker. A replica can lead before its broker accepts connections, but the history only hears of it then.
+    /// By broker. A replica can lead before its broker accepts connections. The history records it
+    /// only when the broker does.
     is_serving: Vec<bool>,
     /// By broker: the latest second in which it got records from leaders, and their bytes.
     replicated: Vec<(u64, u64)>,
@@ -88,27 +107,20 @@ impl Monitor {
         let leaders = config
             .partitions
             .iter()
-            .map(|own| brokers[own.hosts[0].broker.index()].replica(own.hosts[0].replica));
+            .map(|partition| brokers[partition.hosts[0].broker.index()].replica(partition.hosts[0].replica));
         let mut partitions: Vec<_> = leaders.map(PartitionRecord::new).collect();
         let acks_all = spec.producers.iter().filter(|producer| producer.settings.acks == Acks::All);
         for partition in acks_all.flat_map(|producer| spec.partitions_written_by(producer)) {
             partitions[partition as usize].has_acks_all = true;
         }
         Monitor {
-            stats: RunSummary::default(),
-            is_traced: false,
-            wants_unchanged: false,
             checks_properties: spec.checks_properties,
             ids: spec.brokers.iter().map(|broker| broker.id).collect(),
             producers: spec.producers.len(),
             partitions,
-            isr_updates: Vec::new(),
-            changed_partitions: Vec::new(),
-            changed_brokers: Vec::new(),
             is_serving: vec![true; brokers.len()],
             replicated: vec![(0, 0); brokers.len()],
-            event_counts: [0; EventKind::NAMES.len()],
-            fetches: Vec::new(),
+            ..Monitor::default()
         }
     }
 
@@ -130,38 +142,32 @@ impl Monitor {
     }
 
     pub fn emit_initial_state(&mut self, view: &View<'_>, observer: &mut dyn Observer) {
-        let now = SimTime::ZERO;
+        let out = &mut Reporter { config: view.config, now: SimTime::ZERO, observer };
         for partition in view.partitions() {
             for slot in 0..view.config.partitions[partition].hosts.len() {
-                let (replica, own) =
+                let (replica, state) =
                     (self.id_of(view.config, partition, slot), view.replica(partition, slot));
-                for span in view.history.spans(own.term(), 0..own.log().log_end_offset) {
-                    observer.history(now, &HistoryEvent::Replicated { replica, span });
+                for span in view.history.spans(state.term(), 0..state.log().log_end_offset) {
+                    out.history(HistoryEvent::Replicated { replica, span });
                 }
-                observer
-                    .history(now, &HistoryEvent::HighWatermark { replica, offset: own.log().high_watermark });
+                out.history(HistoryEvent::HighWatermark { replica, offset: state.log().high_watermark });
             }
             let (replica, epoch) =
                 (self.id_of(view.config, partition, 0), view.replica(partition, 0).leader_epoch());
-            observer.history(now, &HistoryEvent::Elected { replica, is_unclean: false });
-            observer.history(now, &HistoryEvent::BecameLeader { replica, epoch });
-            self.emit_status(view.config, partition, now, observer);
+            out.history(HistoryEvent::Elected { replica, is_unclean: false });
+            out.history(HistoryEvent::BecameLeader { replica, epoch });
+            self.emit_status(partition, out);
         }
     }
 
     /// `broker` is the node that emits the event, if that is a broker.
-    pub fn on_event(
-        &mut self,
-        event: Event<'_>,
-        (broker, now): (BrokerId, SimTime),
-        (config, network): (&Config, &Network),
-        observer: &mut dyn Observer,
-    ) {
+    pub fn on_event(&mut self, event: Event<'_>, broker: BrokerId, network: &Network, out: &mut Reporter<'_>) {
         if self.is_traced {
-            self.trace(event, (broker, now), (config, network), observer);
+            self.trace(event, broker, network, out);
         }
-        let (own_id, stats) = (self.ids[broker], &mut self.stats);
-        let id = |replica: &Replica| history::Replica { partition: replica.partition().0, broker: own_id };
+        let Reporter { config, now, .. } = *out;
+        let (broker_id, stats) = (self.ids[broker], &mut self.stats);
+        let id = |replica: &Replica| history::Replica { partition: replica.partition().0, broker: broker_id };
         let step = |partition: PartitionIndex, leader: &_, kind, observer: &mut dyn Observer| {
             observer.stepped(&Step {
                 at: now,
@@ -183,24 +189,20 @@ impl Monitor {
                 let (term, end) = (replica.term(), replica.log().log_end_offset);
                 let batch =
                     if let AppendSource::Batch(batch) = source { Some(records_of(batch)) } else { None };
-                observer.history(
-                    now,
-                    &HistoryEvent::Appended {
+                out.history(HistoryEvent::Appended {
                         replica: id(replica),
                         span: Span { term, start: end - records, end },
                         batch,
                     },
                 );
-                step(replica.partition(), replica.state(), StepKind::Appended { records }, observer);
+                step(replica.partition(), replica.state(), StepKind::Appended { records }, out.observer);
             }
             Event::HighWatermark { replica, .. } => {
                 let (log, record) = (replica.log(), &mut self.partitions[replica.partition()]);
                 record.end_stall(replica.slot(), now, stats);
                 record.behind_since[replica.slot()] =
                     (log.high_watermark < log.log_end_offset).then_some(now);
-                observer.history(
-                    now,
-                    &HistoryEvent::HighWatermark { replica: id(replica), offset: log.high_watermark },
+                out.history(HistoryEvent::HighWatermark { replica: id(replica), offset: log.high_watermark },
                 );
             }
             Event::FetchRead { partition, state, slot, records, log, was_in_isr, is_unchanged, .. } => {
@@ -211,18 +213,17 @@ impl Monitor {
                 if !was_in_isr {
                     stats.exercised.join_attempts += 1;
                     let is_behind = offset < log.high_watermark.max(state.epoch_start_offset());
-                    observer
-                        .history(now, &HistoryEvent::FetchedOutsideIsr { partition: partition.0, is_behind });
+                    out.history(HistoryEvent::FetchedOutsideIsr { partition: partition.0, is_behind });
                 }
-                step(partition, state, StepKind::Fetched { slot, offset, records }, observer);
+                step(partition, state, StepKind::Fetched { slot, offset, records }, out.observer);
             }
             Event::Replicated(replica, span) => {
-                observer.history(now, &HistoryEvent::Replicated { replica: id(replica), span })
+                out.history(HistoryEvent::Replicated { replica: id(replica), span })
             }
             Event::FollowerLog { replica, before } => {
                 let offset = replica.log().high_watermark;
                 if offset != before.high_watermark {
-                    observer.history(now, &HistoryEvent::HighWatermark { replica: id(replica), offset });
+                    out.history(HistoryEvent::HighWatermark { replica: id(replica), offset });
                 }
             }
             Event::Truncated { replica, before, reason } => {
@@ -231,69 +232,65 @@ impl Monitor {
                 let to = log.log_end_offset;
                 stats.records_truncated += (from - to) as u64;
                 stats.records_truncated_below_hw += (before.high_watermark - to).max(0) as u64;
-                observer.truncated(&Truncation { at: now, partition, broker: own_id, from, to });
-                observer.history(now, &HistoryEvent::Truncated { replica: id(replica), to, reason });
-                observer.history(
-                    now,
-                    &HistoryEvent::HighWatermark { replica: id(replica), offset: log.high_watermark },
+                out.observer.truncated(&Truncation { at: now, partition, broker: broker_id, from, to });
+                out.history(HistoryEvent::Truncated { replica: id(replica), to, reason });
+                out.history(HistoryEvent::HighWatermark { replica: id(replica), offset: log.high_watermark },
                 );
             }
             Event::Deleted(replica, reason) => {
                 if reason == history::Removal::Reassignment {
                     self.partitions[replica.partition()].removed.remove(replica.slot());
                 }
-                observer.history(now, &HistoryEvent::Truncated { replica: id(replica), to: 0, reason });
+                out.history(HistoryEvent::Truncated { replica: id(replica), to: 0, reason });
             }
             Event::Reconciled { replica, leader, rule } => {
-                observer.history(
-                    now,
-                    &HistoryEvent::Reconciled { replica: id(replica), leader: self.ids[leader], rule },
+                out.history(HistoryEvent::Reconciled { replica: id(replica), leader: self.ids[leader], rule },
                 );
             }
             Event::BecameLeader(replica) | Event::Resigned(replica) => {
-                self.on_role(replica, broker, now, observer)
+                self.on_role_changed(replica, broker, out)
             }
             Event::RoleChanged(partition) => self.changed_partitions.push(partition),
             Event::IsrChecking { replica, .. } => {
                 stats.exercised.isr_checks += u64::from(replica.state().isr().len() > 1)
             }
             Event::IsrChecked(replica) => {
-                step(replica.partition(), replica.state(), StepKind::Checked, observer)
+                step(replica.partition(), replica.state(), StepKind::Checked, out.observer)
             }
             Event::IsrWritten(replica) => {
-                self.change_isr(config, replica.partition(), replica.state().isr(), IsrAuthor::Leader, now);
+                self.change_isr(replica.partition(), replica.state().isr(), IsrAuthor::Leader, out);
                 if let Some(update) = self.isr_updates.pop() {
                     let known = |slot| *replica.state().follower(slot);
-                    self.report_isr_change(config, update, (replica.log(), known), now, observer);
+                    self.report_isr_change(update, replica.log(), known, out);
                 }
             }
             Event::IsrRefused(replica, error) => {
                 stats.isr_changes_refused += 1;
-                observer.isr_refused(now, replica.partition().index(), own_id, error);
+                out.observer.isr_refused(now, replica.partition().index(), broker_id, error);
             }
             Event::AssumedReplicated { replica, slot, from, to, known_cause } => {
                 let span = Span { term: replica.term(), start: from, end: to };
                 let replica = self.id_of(config, replica.partition(), slot);
-                observer.history(now, &HistoryEvent::CountedOn { replica, span, cause: known_cause.into() });
+                out.history(HistoryEvent::AssumedReplicated { replica, span, cause: known_cause.into() });
             }
             Event::PartitionChanged { partition, state, author } => {
-                self.on_partition_changed(config, (partition, state), author, now, observer);
+                self.on_partition_changed(partition, state, author, out);
             }
             Event::Process(broker, kind) => {
                 stats.brokers_fenced += u64::from(kind == BrokerChangeKind::Fenced);
-                observer.broker_changed(&BrokerChange { at: now, broker: self.ids[broker], kind });
+                out.observer.broker_changed(&BrokerChange { at: now, broker: self.ids[broker], kind });
                 self.on_process(broker, kind);
             }
-            Event::LogsLoaded(_) => observer.history(now, &HistoryEvent::BrokerRestarted { broker: own_id }),
+            Event::LogsLoaded(_) => out.history(HistoryEvent::BrokerRestarted { broker: broker_id }),
             Event::PortsOpened(broker) => self.changed_brokers.push(broker),
-            Event::Checkpointed(_) => observer.checkpointed(own_id),
+            Event::Checkpointed(_) => out.observer.checkpointed(broker_id),
             Event::ProduceHandled(request, until) => self.on_handled(&request.batches, broker, until, now),
             Event::ProduceDropped(request) => {
-                request.batches.iter().for_each(|batch| discard(batch, now, observer))
+                request.batches.iter().for_each(|batch| discard(batch, out))
             }
-            Event::BatchRejected(batch) => discard(batch, now, observer),
+            Event::BatchRejected(batch) => discard(batch, out),
             Event::Read { consumer, partition, span } => {
-                observer.history(now, &HistoryEvent::Read { consumer, partition: partition.0, span });
+                out.history(HistoryEvent::Read { consumer, partition: partition.0, span });
             }
             Event::ConsumerLag { lag, gap } => {
                 stats.consumers.lag_max = stats.consumers.lag_max.max(lag);
@@ -301,44 +298,43 @@ impl Monitor {
             }
             Event::ConsumerRewound => stats.consumers.rewinds += 1,
             Event::Stalled(partition, defect) => {
-                observer.history(
-                    now,
-                    &HistoryEvent::Stalled { partition: partition.0, cause: Cause::Defect(defect) },
+                out.history(HistoryEvent::Stalled { partition: partition.0, cause: Cause::Defect(defect) },
                 );
             }
             Event::Violated { partition, property, known_cause } => {
                 let cause = known_cause.map_or(Cause::Unknown, Cause::from);
-                observer.history(now, &HistoryEvent::Violated { partition: partition.0, property, cause });
+                out.history(HistoryEvent::Violated { partition: partition.0, property, cause });
             }
             Event::ProduceQueued(_) | Event::ProduceResponseSkipped(_) | Event::Fetching { .. } => {}
         }
     }
 
-    /// A replica begins or ceases to lead.
-    fn on_role(&mut self, own: &Replica, broker: BrokerId, now: SimTime, observer: &mut dyn Observer) {
-        let (partition, slot, leads) = (own.partition(), own.slot(), own.state().is_leading());
+    /// A replica starts or stops leading.
+    fn on_role_changed(&mut self, state: &Replica, broker: BrokerId, out: &mut Reporter<'_>) {
+        let now = out.now;
+        let (partition, slot, leads) = (state.partition(), state.slot(), state.state().is_leading());
         let replica = history::Replica { partition: partition.0, broker: self.ids[broker] };
         let record = &mut self.partitions[partition];
         if leads {
-            let epoch = own.leader_epoch();
+            let epoch = state.leader_epoch();
             if (0..).zip(record.epochs).any(|(other, known)| known == epoch && other != slot) {
                 let (property, cause) = (Property::OneLeaderPerEpoch, Cause::Unknown);
-                observer.history(now, &HistoryEvent::Violated { partition: partition.0, property, cause });
+                out.history(HistoryEvent::Violated { partition: partition.0, property, cause });
             }
             if record.epochs[record.latest] <= epoch || record.latest == slot {
                 (record.latest, record.final_log) = (slot, None);
             }
             record.epochs[slot] = epoch;
             if self.is_serving[broker] {
-                observer.history(now, &HistoryEvent::BecameLeader { replica, epoch });
+                out.history(HistoryEvent::BecameLeader { replica, epoch });
             }
         } else {
             record.end_stall(slot, now, &mut self.stats);
-            record.final_log = if record.latest == slot { Some(own.log()) } else { record.final_log };
-            observer.history(now, &HistoryEvent::Resigned { replica });
+            record.final_log = if record.latest == slot { Some(state.log()) } else { record.final_log };
+            out.history(HistoryEvent::Resigned { replica });
         }
         let leader_epoch = record.epochs[slot];
-        observer.role_changed(&LocalRoleChange {
+        out.observer.role_changed(&LocalRoleChange {
             at: now,
             partition: partition.index(),
             broker: replica.broker,
@@ -353,7 +349,8 @@ impl Monitor {
         &mut self,
         envelope: &Envelope,
         network: &Network,
-        [now, arrives]: [SimTime; 2],
+        now: SimTime,
+        arrives: SimTime,
         observer: &mut dyn Observer,
     ) {
         if let (Body::FetchResponse(response), Peer::Fetcher(follower, _)) =
@@ -364,21 +361,21 @@ impl Monitor {
             self.stats.replicated_bytes_per_s_max = self.stats.replicated_bytes_per_s_max.max(*bytes);
         }
         if self.is_traced {
-            self.trace_sent(envelope, network, [now, arrives], observer);
+            self.trace_sent(envelope, network, now, arrives, observer);
         }
     }
 
-    /// Reports what needs a look at the brokers. Call after each handler.
+    /// Reports the changes that need the state of the brokers. Call it after each handler.
     #[inline]
     pub fn flush(&mut self, view: &View<'_>, now: SimTime, observer: &mut dyn Observer) {
         if !(self.changed_partitions.is_empty() && self.changed_brokers.is_empty()) {
+            let out = &mut Reporter { config: view.config, now, observer };
             for &id in &self.changed_brokers {
                 let broker = &view.brokers[id.index()];
                 if !std::mem::replace(&mut self.is_serving[id], broker.is_serving()) && broker.is_serving() {
-                    for own in broker.replicas().iter().filter(|own| own.state().is_leading()) {
-                        let replica = history::Replica { partition: own.partition().0, broker: self.ids[id] };
-                        observer
-                            .history(now, &HistoryEvent::BecameLeader { replica, epoch: own.leader_epoch() });
+                    for leader in broker.replicas().iter().filter(|leader| leader.state().is_leading()) {
+                        let replica = history::Replica { partition: leader.partition().0, broker: self.ids[id] };
+                        out.history(HistoryEvent::BecameLeader { replica, epoch: leader.leader_epoch() });
                     }
                 }
             }
@@ -386,13 +383,13 @@ impl Monitor {
                 let (leader, log) = self.latest_leader(view, update.partition);
                 let known =
                     |slot| view.brokers[leader.broker.index()].follower(leader.replica, slot, view.config);
-                self.report_isr_change(view.config, update, (log, known), now, observer);
+                self.report_isr_change(update, log, known, out);
             }
-            self.update_availability(view, now, observer);
+            self.update_availability(view, out);
         }
     }
 
-    /// Closes what is still open, and returns the numbers of the run.
+    /// Closes all open periods, and returns the summary of the run.
     pub fn finish(
         &mut self,
         view: &View<'_>,
@@ -406,16 +403,15 @@ impl Monitor {
                     self.stats.consumers.gap_max_ns.max((now - up_to_date).as_nanos());
             }
         }
+        let out = &mut Reporter { config: view.config, now, observer };
         for partition in view.partitions() {
-            self.report_outage(partition, now, observer);
-            self.count_isr_time(view.config, partition, now);
+            self.report_outage(partition, out);
+            self.count_isr_time(partition, out);
             for slot in 0..view.config.partitions[partition].hosts.len() {
                 self.partitions[partition].end_stall(slot, now, &mut self.stats);
-                let own = view.replica(partition, slot);
-                let last = view.history.spans(own.term(), 0..own.log().log_end_offset).last();
-                observer.history(
-                    now,
-                    &HistoryEvent::FinalLog { replica: self.id_of(view.config, partition, slot), last },
+                let replica = view.replica(partition, slot);
+                let last = view.history.spans(replica.term(), 0..replica.log().log_end_offset).last();
+                out.history(HistoryEvent::FinalLog { replica: self.id_of(view.config, partition, slot), last },
                 );
             }
         }
@@ -429,9 +425,9 @@ impl Monitor {
     }
 }
 
-/// Only the history learns that a batch with `acks=0` was not appended.
-fn discard(batch: &ProduceBatch, now: SimTime, observer: &mut dyn Observer) {
+/// Reports a dropped batch with `acks=0`. Its producer never finds out.
+fn discard(batch: &ProduceBatch, out: &mut Reporter<'_>) {
     if batch.acks == Acks::None {
-        observer.history(now, &HistoryEvent::Discarded { batch: records_of(batch) });
+        out.history(HistoryEvent::Discarded { batch: records_of(batch) });
     }
 }

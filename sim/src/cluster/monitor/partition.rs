@@ -1,14 +1,14 @@
-//! Each partition as the controller has decided it: changes of leaders and ISRs, and samples.
+//! The controller's view of each partition: leader changes, ISR changes and samples.
 
 use super::availability::Outage;
-use super::{Monitor, View};
-use crate::cluster::summary::{HW_STALL_THRESHOLD_MS, RunSummary};
+use super::{Monitor, Reporter, View};
+use crate::cluster::summary::RunSummary;
 use crate::cluster::observer::{
     IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, LeaderChange, Observer, ReplicaSample,
     Sample,
 };
 use crate::cluster::properties::{self, ReplicaState};
-use crate::engine::SimTime;
+use crate::engine::{SimDuration, SimTime};
 use crate::history::{HistoryEvent, Status};
 use crate::protocol::controller::kraft::{LeaderRecovery, PartitionState};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
@@ -16,9 +16,13 @@ use crate::protocol::node::broker::Replica;
 use crate::protocol::node::{Config, Host, REPLICAS_MAX, clock_ms};
 use crate::protocol::{FollowerLog, FollowerState, ReplicaSet, ReplicaSlot, TimeMs};
 
+/// A high watermark has stalled if it stays below the log end offset for longer than this.
+const HW_STALL_THRESHOLD: SimDuration = SimDuration::from_secs(1);
+
+/// The monitor's state of one partition.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PartitionRecord {
-    /// By leader: since when its high watermark has stood still below its log end.
+    /// By slot of the leader: since when its high watermark has stayed below its log end offset.
     pub behind_since: [Option<SimTime>; REPLICAS_MAX],
     /// By slot: the latest epoch in which it led.
     pub epochs: [i32; REPLICAS_MAX],
@@ -38,12 +42,12 @@ pub(super) struct PartitionRecord {
     is_recovering: bool,
     /// A producer with `acks=all` writes to it.
     pub has_acks_all: bool,
-    /// As the history last heard of it.
+    /// The last status that was reported to the history.
     pub status: Status,
     /// A broker that takes more than a second for a produce request, and when it is done.
     pub slow_leader: Option<(BrokerId, SimTime)>,
     pub outage: Option<Outage>,
-    /// The begin and the end of the latest outage.
+    /// The start and the end of the latest outage.
     pub last_outage: Option<(SimTime, SimTime)>,
 }
 
@@ -58,20 +62,25 @@ pub(super) struct IsrUpdate {
 
 impl PartitionRecord {
     pub fn new(leader: &Replica) -> Self {
-        let (state, mut record) =
-            (leader.state(), PartitionRecord { epochs: [-1; REPLICAS_MAX], ..Self::default() });
-        (record.leader, record.leader_epoch, record.epochs[0]) =
-            (Some(0), leader.leader_epoch(), leader.leader_epoch());
-        (record.replicas, record.replication_factor, record.isr) =
-            (state.replicas(), state.replicas().len() as u32, state.isr());
+        let state = leader.state();
+        let mut record = PartitionRecord {
+            epochs: [-1; REPLICAS_MAX],
+            leader: Some(0),
+            leader_epoch: leader.leader_epoch(),
+            replicas: state.replicas(),
+            replication_factor: state.replicas().len() as u32,
+            isr: state.isr(),
+            ..Self::default()
+        };
+        record.epochs[0] = record.leader_epoch;
         record.behind_since[0] = (state.high_watermark() < state.log_end_offset()).then_some(SimTime::ZERO);
         record
     }
 
-    /// Counts a stall of a leader's high watermark, if it has stood still for long enough.
+    /// Counts a stall of a leader's high watermark, if it lasted long enough.
     pub fn end_stall(&mut self, slot: ReplicaSlot, now: SimTime, stats: &mut RunSummary) {
         let length = self.behind_since[slot].take().map_or(0, |since| (now - since).as_nanos());
-        if length > HW_STALL_THRESHOLD_MS * 1_000_000 {
+        if length > HW_STALL_THRESHOLD.as_nanos() {
             stats.hw_stalls += 1;
             stats.hw_stalled_ns += length;
             stats.hw_stall_max_ns = stats.hw_stall_max_ns.max(length);
@@ -94,19 +103,19 @@ impl Monitor {
 
     pub(super) fn on_partition_changed(
         &mut self,
-        config: &Config,
-        (partition, state): (PartitionIndex, &PartitionState),
+        partition: PartitionIndex,
+        state: &PartitionState,
         author: IsrAuthor,
-        now: SimTime,
-        observer: &mut dyn Observer,
+        out: &mut Reporter<'_>,
     ) {
-        self.count_isr_time(config, partition, now);
-        let (own, record) = (&config.partitions[partition], &mut self.partitions[partition]);
-        let [isr, elr, replicas] = [&state.isr, &state.elr, &state.replicas].map(|list| own.slots(list));
+        let Reporter { config, now, .. } = *out;
+        self.count_isr_time(partition, out);
+        let (assignment, record) = (&config.partitions[partition], &mut self.partitions[partition]);
+        let [isr, elr, replicas] = [&state.isr, &state.elr, &state.replicas].map(|list| assignment.slots(list));
         let is_moving = replicas != record.replicas || !record.isr.is_subset_of(replicas);
         let by = if is_moving { IsrAuthor::Controller("reassign") } else { author };
         let (leader, former, old_isr) =
-            (state.leader.and_then(|leader| own.slot_of(leader)), record.leader, record.isr);
+            (state.leader.and_then(|leader| assignment.slot_of(leader)), record.leader, record.isr);
         let elected = leader.filter(|_| leader != former);
         let is_recovering = state.recovery == LeaderRecovery::Recovering;
         let is_new = |slot| !record.is_recovering || !old_isr.union(record.elr).contains(slot);
@@ -117,9 +126,7 @@ impl Monitor {
         if let Some(slot) = elected {
             // Without an eligible replica the controller elects the last known leader, whatever the setting says.
             let is_unclean = unclean && config.settings.unclean_leader_election;
-            observer.history(
-                now,
-                &HistoryEvent::Elected { replica: self.id_of(config, partition, slot), is_unclean },
+            out.history(HistoryEvent::Elected { replica: self.id_of(config, partition, slot), is_unclean },
             );
         }
         if leader != former {
@@ -128,7 +135,7 @@ impl Monitor {
                 [former, leader].map(|slot| slot.map(|slot| self.id_of(config, partition, slot).broker));
             let PartitionState { leader_epoch, partition_epoch, .. } = *state;
             let partition = partition.index();
-            observer.leader_changed(&LeaderChange {
+            out.observer.leader_changed(&LeaderChange {
                 at: now,
                 partition,
                 from,
@@ -141,20 +148,13 @@ impl Monitor {
         }
         if is_moving {
             // The leader has added the last new replica, and the controller then removes the old ones.
-            self.change_isr(config, partition, old_isr.union(isr), IsrAuthor::Leader, now);
+            self.change_isr(partition, old_isr.union(isr), IsrAuthor::Leader, out);
         }
-        self.change_isr(config, partition, isr, by, now);
+        self.change_isr(partition, isr, by, out);
     }
 
-    pub(super) fn change_isr(
-        &mut self,
-        config: &Config,
-        partition: PartitionIndex,
-        new_isr: ReplicaSet,
-        by: IsrAuthor,
-        now: SimTime,
-    ) {
-        self.count_isr_time(config, partition, now);
+    pub(super) fn change_isr(&mut self, partition: PartitionIndex, new_isr: ReplicaSet, by: IsrAuthor, out: &Reporter<'_>) {
+        self.count_isr_time(partition, out);
         let old_isr = std::mem::replace(&mut self.partitions[partition].isr, new_isr);
         self.isr_updates.extend((old_isr != new_isr).then_some(IsrUpdate {
             partition,
@@ -165,15 +165,15 @@ impl Monitor {
         self.changed_partitions.push(partition);
     }
 
-    /// `log` and `known` are the leader's log and what it knows of each follower.
+    /// `log` is the leader's log, and `follower_state` returns its state of a follower.
     pub(super) fn report_isr_change(
         &mut self,
-        config: &Config,
         update: IsrUpdate,
-        (log, known): (FollowerLog, impl Fn(ReplicaSlot) -> FollowerState),
-        now: SimTime,
-        observer: &mut dyn Observer,
+        log: FollowerLog,
+        follower_state: impl Fn(ReplicaSlot) -> FollowerState,
+        out: &mut Reporter<'_>,
     ) {
+        let Reporter { config, now, .. } = *out;
         let IsrUpdate { partition, old_isr, new_isr, by } = update;
         let (record, stats, left) =
             (&mut self.partitions[partition], &mut self.stats, old_isr.without(new_isr));
@@ -194,7 +194,7 @@ impl Monitor {
         }
         stats.last_isr_change = Some(now);
         let describe = |slot| {
-            let known = known(slot);
+            let known = follower_state(slot);
             let (since_caught_up_ms, limit) =
                 (lag_ms(known, now), config.partitions[partition].leader.lag.time_max);
             let cause = match (by, kind) {
@@ -208,7 +208,7 @@ impl Monitor {
         };
         let (replicas, leo, high_watermark) =
             (slots.iter().map(describe).collect(), log.log_end_offset, log.high_watermark);
-        observer.isr_changed(&IsrChange {
+        out.observer.isr_changed(&IsrChange {
             at: now,
             partition: partition.index(),
             kind,
@@ -221,7 +221,8 @@ impl Monitor {
         });
     }
 
-    /// From Kafka 3.7 on it is at most the number of replicas.
+    /// Returns the effective `min.insync.replicas`. From Kafka 3.7 on it is at most the number of
+    /// replicas.
     pub(super) fn min_insync_replicas(&self, config: &Config, partition: PartitionIndex) -> u32 {
         let settings = &config.partitions[partition].leader;
         let cap = if settings.min_isr_capped_by_replicas {
@@ -232,8 +233,9 @@ impl Monitor {
         settings.min_insync_replicas.min(cap)
     }
 
-    /// Counts the time since the last change by the size of the ISR.
-    pub(super) fn count_isr_time(&mut self, config: &Config, partition: PartitionIndex, now: SimTime) {
+    /// Adds the time since the last change to the totals for the current ISR size.
+    pub(super) fn count_isr_time(&mut self, partition: PartitionIndex, out: &Reporter<'_>) {
+        let Reporter { config, now, .. } = *out;
         let (minimum, record) =
             (self.min_insync_replicas(config, partition), &mut self.partitions[partition]);
         let (length, size) =
@@ -279,7 +281,7 @@ impl Monitor {
             let (leo, high_watermark) = (log.log_end_offset, log.high_watermark);
             replicas.clear();
             replicas.extend((0..view.config.partitions[partition].hosts.len()).map(|slot| {
-                let (own, leads, is_assigned) = (
+                let (replica_log, leads, is_assigned) = (
                     view.replica(partition, slot).log(),
                     slot == record.latest,
                     record.replicas.contains(slot),
@@ -287,10 +289,10 @@ impl Monitor {
                 let known = view.brokers[leader.broker.index()].follower(leader.replica, slot, view.config);
                 ReplicaSample {
                     broker: self.id_of(view.config, partition, slot).broker,
-                    leo: own.log_end_offset,
-                    high_watermark: own.high_watermark,
+                    leo: replica_log.log_end_offset,
+                    high_watermark: replica_log.high_watermark,
                     known_leo: if leads { leo } else { known.log_end_offset },
-                    lag_messages: if is_assigned && !leads { leo - own.log_end_offset } else { 0 },
+                    lag_messages: if is_assigned && !leads { leo - replica_log.log_end_offset } else { 0 },
                     lag_ms: if leads { Some(0) } else { lag_ms(known, at).filter(|_| is_assigned) },
                     in_isr: record.isr.contains(slot),
                     is_assigned,

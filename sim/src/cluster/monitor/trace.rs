@@ -1,14 +1,14 @@
 //! The events of a trace. They are only built if the observer asks for them.
 
 use super::partition::lag_ms;
-use super::Monitor;
+use super::{Monitor, Reporter};
 use crate::cluster::network::{Envelope, Network, Peer};
 use crate::cluster::trace::{AppendSource, FetchView, TraceEvent, RequestView};
 use crate::cluster::observer::Observer;
 use crate::engine::SimTime;
 use crate::protocol::controller::BrokerId;
 use crate::protocol::node::broker::Replica;
-use crate::protocol::node::{self, Body, Config, ConnectionId, ProduceBatch};
+use crate::protocol::node::{self, Body, ConnectionId, ProduceBatch};
 use crate::protocol::{FollowerLog, Offset, OutOfSyncRule};
 
 /// The latest fetch of a fetcher.
@@ -40,7 +40,7 @@ impl Monitor {
         let link = network.link(connection);
         let Peer::Fetcher(follower, index) = link.peer else { return None };
         let (number, entries) =
-            self.fetches.get(connection.index()).map_or((0, &[][..]), |own| (own.number, &own.partitions));
+            self.fetches.get(connection.index()).map_or((0, &[][..]), |fetch| (fetch.number, &fetch.partitions));
         Some(FetchView {
             fetcher: index as usize,
             number,
@@ -54,7 +54,8 @@ impl Monitor {
         &mut self,
         envelope: &Envelope,
         network: &Network,
-        [now, arrives]: [SimTime; 2],
+        now: SimTime,
+        arrives: SimTime,
         observer: &mut dyn Observer,
     ) {
         let (connection, body) = (envelope.connection, &envelope.message.body);
@@ -64,47 +65,42 @@ impl Monitor {
                 *records = response
                     .results
                     .iter()
-                    .find(|own| own.partition.index() == *partition)
-                    .map_or(0, |own| own.records());
+                    .find(|result| result.partition.index() == *partition)
+                    .map_or(0, |result| result.records());
             }
         }
-        let mut emit = |happening: TraceEvent<'_>| observer.traced(now, &happening);
+        let mut emit = |traced: TraceEvent<'_>| observer.traced(now, &traced);
         let view = |batch| self.request_view(batch, Some(network.link(connection).broker));
         match (body, self.fetch_view(connection, network)) {
-            (Body::Produce(own), _) => own
+            (Body::Produce(request), _) => request
                 .batches
                 .iter()
                 .map(view)
                 .for_each(|request| emit(TraceEvent::RequestSent { request, arrives })),
-            (Body::ProduceResponse(own), _) => {
-                own.batches
+            (Body::ProduceResponse(response), _) => {
+                response.batches
                     .iter()
                     .map(view)
                     .for_each(|request| emit(TraceEvent::ProduceResponseSent { request, arrives: Some(arrives) }));
             }
             (Body::Fetch(_), Some(fetch)) => emit(TraceEvent::FetchSent { fetch, arrives }),
-            (Body::FetchResponse(own), Some(fetch)) => {
-                emit(TraceEvent::FetchResponseSent { fetch, bytes: own.bytes, arrives })
+            (Body::FetchResponse(response), Some(fetch)) => {
+                emit(TraceEvent::FetchResponseSent { fetch, bytes: response.bytes, arrives })
             }
             _ => {}
         }
     }
 
-    pub(super) fn trace(
-        &mut self,
-        event: node::Event<'_>,
-        (id, now): (BrokerId, SimTime),
-        (config, network): (&Config, &Network),
-        observer: &mut dyn Observer,
-    ) {
+    pub(super) fn trace(&mut self, event: node::Event<'_>, id: BrokerId, network: &Network, out: &mut Reporter<'_>) {
         use node::Event;
         if let Event::Fetching { connection, partitions } = event {
             self.fetches.resize(self.fetches.len().max(connection.index() + 1), Fetch::default());
             let fetch = &mut self.fetches[connection];
             (fetch.number, fetch.partitions) =
-                (fetch.number + 1, partitions.iter().map(|own| (own.index(), 0)).collect());
+                (fetch.number + 1, partitions.iter().map(|partition| (partition.index(), 0)).collect());
         }
-        let mut emit = |happening: TraceEvent<'_>| observer.traced(now, &happening);
+        let Reporter { config, now, .. } = *out;
+        let mut emit = |traced: TraceEvent<'_>| out.observer.traced(now, &traced);
         let (broker, view) = (self.ids[id], |batch| self.request_view(batch, Some(id)));
         let high_watermark = |replica: &Replica, from| {
             let (partition, leads, to) =
@@ -112,14 +108,14 @@ impl Monitor {
             (from != to).then_some(TraceEvent::HighWatermark { partition, broker, leads, from, to })
         };
         match event {
-            Event::ProduceQueued(own) => {
-                own.batches.iter().take(1).map(view).map(TraceEvent::RequestQueued).for_each(emit)
+            Event::ProduceQueued(request) => {
+                request.batches.iter().take(1).map(view).map(TraceEvent::RequestQueued).for_each(emit)
             }
-            Event::ProduceDropped(own) => {
-                own.batches.iter().take(1).map(view).map(TraceEvent::RequestDropped).for_each(emit)
+            Event::ProduceDropped(request) => {
+                request.batches.iter().take(1).map(view).map(TraceEvent::RequestDropped).for_each(emit)
             }
-            Event::ProduceResponseSkipped(own) => {
-                own.batches
+            Event::ProduceResponseSkipped(request) => {
+                request.batches
                     .iter()
                     .map(view)
                     .for_each(|request| emit(TraceEvent::ProduceResponseSent { request, arrives: None }));

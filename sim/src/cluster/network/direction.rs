@@ -1,4 +1,4 @@
-//! One direction of a connection: latency, bandwidth, order, and what faults do to it.
+//! One direction of a connection: latency, bandwidth, ordering and the effects of faults.
 
 use crate::cluster::sampler::Sampler;
 use crate::engine::{SimDuration, SimTime, Stream};
@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_overtakes() {
+    fn messages_arrive_in_order() {
         let jitter = Distribution::Uniform { min: SimDuration::ZERO, max: SimDuration::from_millis(50) };
         let mut link = direction(jitter, None);
         let mut last = SimTime::ZERO;
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn bandwidth_is_shared_by_what_is_on_the_wire() {
+    fn messages_share_the_bandwidth() {
         let mut link = direction(Distribution::Constant(SimDuration::from_millis(5)), Some(1_000_000));
         assert_eq!(link.arrival(SimTime::ZERO, 10_000), SimTime::from_millis(15));
         assert_eq!(link.arrival(SimTime::ZERO, 10_000), SimTime::from_millis(25));

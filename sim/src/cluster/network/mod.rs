@@ -10,7 +10,7 @@ use crate::protocol::node::{Body, ConnectionId, Generation, Message};
 use direction::{Direction, Loss};
 use std::collections::{BTreeMap, VecDeque};
 
-/// Who is at the other end of a broker's link.
+/// The node at the other end of a broker's link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Peer {
     /// A follower's broker, and the index of the fetcher among those of the cluster.
@@ -27,7 +27,8 @@ pub(super) struct Link {
     pub broker: BrokerId,
     /// For requests, and for responses.
     directions: [Direction; 2],
-    /// Of a fetcher: its current connection, and whether that was reset. Other clients count their own.
+    /// For a fetcher: its current connection, and whether that was reset. Other clients track their
+    /// own.
     generation: Generation,
     is_reset: bool,
     /// The times at which fetches arrive, where the scenario gives them.
@@ -43,11 +44,11 @@ pub(super) struct Envelope {
     pub message: Message,
 }
 
-/// Names a message in flight. Numbers are reused.
+/// Identifies a message in flight. Numbers are reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct MessageId(u32);
 
-/// One turn of a fault of the network.
+/// One occurrence of a network fault.
 #[derive(Clone, Debug)]
 struct ActiveFault {
     spec: FaultSpec,
@@ -93,9 +94,9 @@ impl Network {
             );
         }
         let producers =
-            (0..).zip(&spec.producers).map(|(index, own)| (Peer::Producer(index), "producer", &own.name));
+            (0..).zip(&spec.producers).map(|(index, producer)| (Peer::Producer(index), "producer", &producer.name));
         let consumers =
-            (0..).zip(&spec.consumers).map(|(index, own)| (Peer::Consumer(index), "consumer", &own.name));
+            (0..).zip(&spec.consumers).map(|(index, consumer)| (Peer::Consumer(index), "consumer", &consumer.name));
         for (peer, kind, name) in producers.chain(consumers) {
             for (broker, id) in brokers.clone() {
                 let link = network.spec_of(&LinkEnd::Client(name.clone()), id);
@@ -111,14 +112,14 @@ impl Network {
         network
     }
 
-    /// The first override that fits, or else the default.
+    /// Returns the first matching override, or else the default.
     fn spec_of(&self, client: &LinkEnd, broker: i32) -> LinkSpec {
         let default =
             if matches!(client, LinkEnd::Broker(_)) { self.spec.follower } else { self.spec.producer };
         let mut overrides = self.spec.overrides.iter();
         overrides
-            .find(|own| own.client == *client && own.broker.is_none_or(|id| id == broker))
-            .map_or(default, |own| own.link)
+            .find(|entry| entry.client == *client && entry.broker.is_none_or(|id| id == broker))
+            .map_or(default, |entry| entry.link)
     }
 
     fn add(
@@ -166,7 +167,7 @@ impl Network {
         (0..).map(ConnectionId).zip(&self.links)
     }
 
-    /// Opens a new connection of a fetcher. Its link is made at the first call.
+    /// Opens a new connection of a fetcher. The first call creates its link.
     pub fn connect(
         &mut self,
         follower: BrokerId,
@@ -183,7 +184,7 @@ impl Network {
             self.add(Peer::Fetcher(follower, index), leader, ends, spec, &actor).script =
                 script.map(VecDeque::from);
             for fault in &self.faults {
-                self.links[connection].suffer(
+                self.links[connection].apply_fault(
                     fault,
                     |way| format!("lost messages {way} of fetcher {index}"),
                     &self.streams,
@@ -203,6 +204,8 @@ impl Network {
         (!std::mem::replace(&mut link.is_reset, true)).then_some(link.generation)
     }
 
+    /// Returns when the next fetch may be sent: `now`, or the next scripted time. `None` if the
+    /// script has ended.
     pub fn fetch_time(&mut self, connection: ConnectionId, now: SimTime) -> Option<SimTime> {
         self.links[connection].script.as_mut().map_or(Some(now), |times| {
             times.drain(..times.partition_point(|&at| at < now));
@@ -272,15 +275,15 @@ impl Network {
             self.links.iter_mut().filter(|link| affects(&spec.kind, &link.ends) != [false; 2]).collect();
         links.sort_by_key(|link| !matches!(link.peer, Peer::Fetcher(..)));
         for (index, link) in links.iter_mut().enumerate() {
-            link.suffer(fault, |way| format!("lost messages {}", 2 * index + way + 1), &self.streams);
+            link.apply_fault(fault, |way| format!("lost messages {}", 2 * index + way + 1), &self.streams);
         }
         !links.is_empty()
     }
 
     pub fn end_fault(&mut self, spec: &FaultSpec) {
-        let turn =
+        let index =
             self.faults.iter().position(|fault| fault.spec.name == spec.name).expect("the fault has started");
-        self.faults.remove(turn);
+        self.faults.remove(index);
         for link in self.links.iter_mut().filter(|link| affects(&spec.kind, &link.ends)[0]) {
             for direction in &mut link.directions {
                 match spec.kind {
@@ -292,11 +295,11 @@ impl Network {
         }
     }
 
-    /// Whether a fault holds back the requests or the responses between a client and a broker.
-    fn is_stalled(&self, ends: &[Node; 2], is_meant: fn(&FaultKind) -> bool) -> bool {
+    /// Whether a fault that passes `filter` affects the link between two nodes.
+    fn is_stalled(&self, ends: &[Node; 2], filter: fn(&FaultKind) -> bool) -> bool {
         self.faults
             .iter()
-            .any(|fault| is_meant(&fault.spec.kind) && affects(&fault.spec.kind, ends) != [false; 2])
+            .any(|fault| filter(&fault.spec.kind) && affects(&fault.spec.kind, ends) != [false; 2])
     }
 
     pub fn cannot_fetch(&self, follower: BrokerId, leader: BrokerId) -> bool {
@@ -308,17 +311,17 @@ impl Network {
 
     /// Whether network partitions separate a broker from all of the first `producers` clients.
     pub fn is_cut_off(&self, broker: BrokerId, producers: usize) -> bool {
-        let is_apart = |producer| {
+        let is_separated = |producer| {
             let link = &self.links[self.first_link(producer).index() + broker.index()];
             self.is_stalled(&link.ends, |kind| matches!(kind, FaultKind::Partition { .. }))
         };
-        producers > 0 && (0..producers).all(is_apart)
+        producers > 0 && (0..producers).all(is_separated)
     }
 }
 
 impl Link {
-    /// `purpose` names the random stream of each direction.
-    fn suffer(&mut self, fault: &ActiveFault, purpose: impl Fn(usize) -> String, streams: &Streams) {
+    /// Applies a fault to this link. `purpose` names the random stream of each direction.
+    fn apply_fault(&mut self, fault: &ActiveFault, purpose: impl Fn(usize) -> String, streams: &Streams) {
         let affected = affects(&fault.spec.kind, &self.ends);
         for (way, direction) in self.directions.iter_mut().enumerate().filter(|&(way, _)| affected[way]) {
             match fault.spec.kind {
@@ -337,11 +340,11 @@ impl Link {
 fn affects(kind: &FaultKind, [client, server]: &[Node; 2]) -> [bool; 2] {
     let selects = |LinkSelector { client: wanted, broker }: &LinkSelector| {
         let is_client = wanted.as_ref().is_none_or(|wanted| match (wanted, client) {
-            (LinkEnd::Broker(wanted), Node::Broker(own)) => wanted == own,
-            (LinkEnd::Client(wanted), Node::Client(own)) => wanted == own,
+            (LinkEnd::Broker(wanted), Node::Broker(actual)) => wanted == actual,
+            (LinkEnd::Client(wanted), Node::Client(actual)) => wanted == actual,
             _ => false,
         });
-        is_client && matches!(server, Node::Broker(own) if broker.is_none_or(|wanted| wanted == *own))
+        is_client && matches!(server, Node::Broker(actual) if broker.is_none_or(|wanted| wanted == *actual))
     };
     match kind {
         FaultKind::Partition { from, to, both_ways, .. } => {

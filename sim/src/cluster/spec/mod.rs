@@ -1,4 +1,4 @@
-//! What a cluster is made of, as plain data with every default filled in.
+//! The specification of a cluster: plain data with every default filled in.
 
 mod lag;
 mod validate;
@@ -15,14 +15,15 @@ use crate::protocol::profile::ClientProfile;
 use crate::protocol::timestamp::{Compression, TimestampPolicy};
 use crate::protocol::{Acks, Offset, Profile, ReplicaSet};
 
-/// Everything that a run needs but the seed.
+/// The input of a run, except for the seed.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ClusterSpec {
-    /// The rules and defaults of the Kafka version, or bare criterion, that all brokers run.
+    /// The rules and defaults that all brokers use: those of a Kafka version or of one ISR
+    /// criterion.
     pub profile: Profile,
     /// The brokers' settings, the same on all of them.
     pub replication: ReplicationSettings,
-    /// How long the run is.
+    /// The length of the run in virtual time.
     pub duration: SimDuration,
     /// The brokers; ids are unique.
     pub brokers: Vec<BrokerSpec>,
@@ -32,9 +33,7 @@ pub struct ClusterSpec {
     pub producers: Vec<ProducerSpec>,
     /// The consumers; their names are unique among all clients.
     pub consumers: Vec<ConsumerSpec>,
-    /// The network.
     pub links: LinksSpec,
-    /// What goes wrong, and when.
     pub faults: Vec<FaultSpec>,
     /// Mirrors and share groups.
     pub lag: LagSpec,
@@ -50,9 +49,9 @@ impl ClusterSpec {
         replicas_ever(&self.topics[place.0].partitions[place.1], &self.faults, place)
     }
 
-    /// The indices of a topic's partitions, counted through all topics.
+    /// The indices of a topic's partitions, counted across all topics.
     pub(crate) fn partitions_of(&self, topic: usize) -> std::ops::Range<u32> {
-        let first: usize = self.topics[..topic].iter().map(|own| own.partitions.len()).sum();
+        let first: usize = self.topics[..topic].iter().map(|topic| topic.partitions.len()).sum();
         first as u32..(first + self.topics[topic].partitions.len()) as u32
     }
 
@@ -95,7 +94,6 @@ pub fn replicas_ever(partition: &PartitionSpec, faults: &[FaultSpec], place: Par
     ids
 }
 
-/// One broker.
 #[derive(Clone, Debug, PartialEq)]
 pub struct BrokerSpec {
     /// The broker's id; 0 or more.
@@ -106,26 +104,27 @@ pub struct BrokerSpec {
     pub io_threads: u32,
     /// When the broker's fetchers send their first fetch.
     pub first_fetch: SimTime,
-    /// Phase of the ISR check: it runs at this time plus each multiple of its period from 1 on.
+    /// The phase of the ISR check. The first check runs one period after this time.
     pub isr_check_phase: SimDuration,
-    /// When the ISR check first runs, when not as its phase says; then each period.
+    /// Overrides the time of the first ISR check.
     pub isr_check_first: Option<SimTime>,
-    /// When fetches of the broker's fetchers reach their leaders, in rising order, instead of a
-    /// latency after the answer to the one before. A time at which a fetcher's fetch is still
-    /// under way is passed over; after the last time it fetches no more.
+    /// Fixed times at which this broker's fetches reach their leaders, in ascending order.
+    ///
+    /// A time is skipped if the previous fetch is still in flight. Fetching stops after the last
+    /// time.
     pub fetch_arrivals: Option<Vec<SimTime>>,
-    /// The clock of its LogAppendTime and of its limits for CreateTime.
+    /// The clock that it uses for LogAppendTime and to validate CreateTime.
     pub clock: ClockSpec,
     /// From the start of its process until it registers and has loaded its logs.
     pub startup_time: Distribution,
-    /// What loading the logs takes in addition after an unclean stop.
+    /// The extra time to load the logs after an unclean shutdown.
     pub recovery_time: Distribution,
-    /// When it sends its first heartbeat; drawn within the heartbeat interval when absent.
+    /// When it sends its first heartbeat. `None` draws a time within the heartbeat interval.
     pub heartbeat_phase: Option<SimDuration>,
 }
 
 impl BrokerSpec {
-    /// A broker without delay that starts at once.
+    /// Returns a broker that handles requests instantly and starts fetching at time 0.
     pub fn new(id: i32) -> Self {
         BrokerSpec {
             id,
@@ -143,14 +142,12 @@ impl BrokerSpec {
     }
 }
 
-/// One topic.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TopicSpec {
-    /// Its name.
     pub name: String,
     /// Its partitions, from 0.
     pub partitions: Vec<PartitionSpec>,
-    /// How its leaders treat timestamps; none: records have none, and nothing is said of them.
+    /// How its leaders validate timestamps. With `None`, timestamps are not simulated.
     pub timestamps: Option<TimestampPolicy>,
 }
 
@@ -160,89 +157,82 @@ pub struct PartitionSpec {
     /// Broker ids of the replicas, the leader first; unique; at most
     /// [`crate::cluster::spec::REPLICAS_MAX`].
     pub replicas: Vec<i32>,
-    /// What has gone before.
     pub start: PartitionStart,
-    /// `min.insync.replicas` of the topic, when not the broker's.
+    /// Overrides the broker's `min.insync.replicas`.
     pub min_insync_replicas: Option<u32>,
 }
 
 pub use crate::protocol::node::REPLICAS_MAX;
 
-/// What has gone before a partition's first event.
+/// The state of a partition before its first event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PartitionStart {
-    /// The leader has led for long: every replica is in the ISR, caught up at time 0, and the
-    /// leader knows it.
+    /// Steady state: every replica is in the ISR, and the leader knows that it is caught up at time
+    /// 0.
     Established,
-    /// The leader is elected at time 0, every replica in the ISR: follower state is as the
-    /// version resets it, and no follower has fetched yet.
+    /// The leader is elected at time 0 with every replica in the ISR. No follower has fetched yet.
     Elected,
     /// The leader is elected at time 0, after terms of its own and of others.
     ElectedAfter(Box<EarlierTerms>),
 }
 
-/// What earlier terms leave to a leader that is elected at time 0.
+/// The state that a leader elected at time 0 inherits from earlier terms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EarlierTerms {
-    /// The ISR that it is elected with, as slots; it leads from slot 0.
+    /// The initial ISR, as slots. The leader has slot 0.
     pub isr: ReplicaSet,
     /// The end of its log; the records have one byte each.
     pub log_end_offset: Offset,
-    /// Its high watermark, at most what each ISR member holds.
+    /// Its high watermark; at most the log end offset of each ISR member.
     pub high_watermark: Offset,
-    /// The other replicas, by slot; what stands for the leader itself is not looked at.
+    /// The followers, by slot. The leader's entry is ignored.
     pub followers: [EarlierFollower; REPLICAS_MAX],
 }
 
-/// What a new leader finds of one follower.
+/// The state of one follower when the leader is elected.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct EarlierFollower {
-    /// What the follower holds: at most what the leader does.
+    /// At most the leader's log end offset.
     pub log_end_offset: Offset,
-    /// How long before time 0 it was last caught up, as the leader remembers it from an earlier
-    /// term of its own; whole milliseconds.
+    /// How long before time 0 it was last caught up in an earlier term of this leader; whole
+    /// milliseconds.
     pub caught_up_before: SimDuration,
-    /// The leader's log end at the follower's last fetch from it, as the leader remembers it;
-    /// none: it remembers none.
+    /// The leader's log end offset at the follower's last fetch from it; `None` if unknown.
     pub fetched_at_log_end: Option<Offset>,
 }
 
-/// One producer.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProducerSpec {
     /// Its name, which also names its random streams.
     pub name: String,
     /// Index into [`ClusterSpec::topics`].
     pub topic: usize,
-    /// Where its records go.
     pub partitioner: Partitioner,
-    /// When its records arise.
+    /// When the application passes records to it.
     pub arrivals: Arrivals,
-    /// Records that arise together, unless the arrival says how many; at least 1.
+    /// The default number of records in one arrival; at least 1.
     pub records_per_arrival: u32,
-    /// Bytes of one record, everything included; at least 1.
+    /// The size of one record including overhead; at least 1.
     pub record_bytes: u32,
     pub settings: ProducerSettings,
-    /// What timestamps it writes; only topics with a policy for them look.
+    /// Matters only for topics with a timestamp policy.
     pub timestamps: ProducerTimestamps,
 }
 
-/// What timestamps a producer writes.
+/// How a producer writes timestamps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProducerTimestamps {
-    /// The clock of its CreateTime.
+    /// The clock that it uses for CreateTime.
     pub clock: ClockSpec,
-    /// The unit that it writes.
     pub unit: TimestampUnit,
-    /// Time between one record of a request and the next; the last is made when the request
-    /// arises.
+    /// The time between the records of a batch. The last record is created with the batch.
     pub spacing: SimDuration,
     /// `compression.type`.
     pub compression: Compression,
 }
 
 impl Default for ProducerTimestamps {
-    /// True milliseconds, every record of a request made when it arises, not compressed.
+    /// A correct clock in milliseconds, no spacing and no compression.
     fn default() -> Self {
         ProducerTimestamps {
             clock: ClockSpec::default(),
@@ -254,8 +244,8 @@ impl Default for ProducerTimestamps {
 }
 
 impl ProducerSpec {
-    /// A producer that waits for the leader only and sends each arrival as a request of its own; all
-    /// else is as Kafka's defaults are.
+    /// Returns a producer with acks=1 and without idempotence that sends each arrival as one
+    /// request. Other settings have Kafka's defaults.
     pub fn new(name: &str, topic: usize, arrivals: Arrivals) -> Self {
         ProducerSpec {
             name: name.to_owned(),
@@ -282,7 +272,7 @@ pub struct ConsumerSpec {
     pub name: String,
     /// Index into [`ClusterSpec::topics`].
     pub topic: usize,
-    /// The only partition that it reads; all when absent.
+    /// The only partition that it reads; `None` for all.
     pub partition: Option<usize>,
     /// How long it works on one record.
     pub record_time: SimDuration,
@@ -290,7 +280,7 @@ pub struct ConsumerSpec {
     pub client: ClientProfile,
 }
 
-/// Which partition of its topic a producer's next request goes to.
+/// Chooses the partition for each arrival.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Partitioner {
     /// Always this one.
@@ -299,30 +289,29 @@ pub enum Partitioner {
     RoundRobin,
 }
 
-/// When requests arise.
+/// When an application passes records to its producer.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Arrivals {
-    /// One each `interval`, the first at `first`.
+    /// A fixed interval.
     Constant {
-        /// When the first arises.
         first: SimTime,
         /// Time from one to the next; above 0.
         interval: SimDuration,
-        /// None arises at this time or later.
+        /// Arrivals stop before this time.
         until: Option<SimTime>,
     },
     /// A Poisson process.
     Poisson {
-        /// When the process starts; the first arises one gap later.
+        /// The first arrival is one random gap after this time.
         start: SimTime,
         /// Mean time from one to the next; above 0.
         mean: SimDuration,
-        /// None arises at this time or later.
+        /// Arrivals stop before this time.
         until: Option<SimTime>,
     },
-    /// A Poisson process with pauses: what arises in one is sent at its end.
+    /// A Poisson process with pauses. Arrivals during a pause are delayed until it ends.
     Paused {
-        /// When the process starts; the first arises one gap later.
+        /// The first arrival is one random gap after this time.
         start: SimTime,
         /// Mean time from one to the next; above 0.
         mean: SimDuration,
@@ -330,21 +319,20 @@ pub enum Arrivals {
         pause_every: SimDuration,
         /// Mean length of a pause, which is distributed exponentially.
         pause_mean: SimDuration,
-        /// None arises at this time or later.
+        /// Arrivals stop before this time.
         until: Option<SimTime>,
     },
-    /// Bursts: each cycle is `on` and then `off` long, from time 0, and in its first part a
-    /// request arises at `first` after its begin and then each `interval`.
+    /// Bursts in cycles of `on + off`, starting at time 0.
     OnOff {
-        /// Length of the part with requests; above 0.
+        /// The length of a burst; above 0.
         on: SimDuration,
-        /// Length of the part without.
+        /// The time between bursts.
         off: SimDuration,
-        /// From a cycle's begin to its first request.
+        /// The time from the start of a burst to its first arrival.
         first: SimDuration,
-        /// Time between requests; above 0.
+        /// The time between arrivals in a burst; above 0.
         interval: SimDuration,
-        /// None arises at this time or later.
+        /// Arrivals stop before this time.
         until: Option<SimTime>,
     },
     /// The rate moves linearly from one value to another, and stays there.
@@ -357,46 +345,40 @@ pub enum Arrivals {
         from_per_s: f64,
         /// Requests per second at its end; above 0.
         to_per_s: f64,
-        /// None arises at this time or later.
+        /// Arrivals stop before this time.
         until: Option<SimTime>,
     },
-    /// At recorded times, in rising order.
+    /// At recorded times, in ascending order.
     Recorded {
-        /// Each arrival.
         arrivals: Vec<RecordedArrival>,
     },
 }
 
-/// One recorded arrival.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordedArrival {
-    /// When it arises.
     pub at: SimTime,
-    /// Records in it, when not as the producer says; at least 1.
+    /// Overrides [`ProducerSpec::records_per_arrival`]; at least 1.
     pub records: Option<u32>,
 }
 
-/// The network: the first override that fits decides, else the defaults.
+/// The links of the network. The first matching override applies, or else the default.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LinksSpec {
     /// From a follower's broker to a leader's, and back.
     pub follower: LinkSpec,
     /// From a producer or consumer to a broker, and back.
     pub producer: LinkSpec,
-    /// Exceptions.
     pub overrides: Vec<LinkOverride>,
 }
 
-/// A link that is unlike the others.
+/// Settings that replace the default for some links.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LinkOverride {
     /// Its name in the scenario.
     pub name: String,
-    /// Who sends requests over it.
     pub client: LinkEnd,
-    /// The broker that answers them; any when absent.
+    /// The broker that receives the requests; `None` for any.
     pub broker: Option<i32>,
-    /// What it is like.
     pub link: LinkSpec,
 }
 
@@ -409,14 +391,12 @@ pub enum LinkEnd {
     Client(String),
 }
 
-/// What a link does to what crosses it. Each connection keeps its order: nothing overtakes.
+/// The latency and bandwidth of a link. Each connection delivers its messages in order.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct LinkSpec {
-    /// How long a request is under way.
     pub request_latency: Distribution,
-    /// How long an answer is under way.
     pub response_latency: Distribution,
-    /// Bytes per second of each connection and direction; none: no limit.
+    /// Bytes per second for each connection and direction; `None` for no limit.
     pub bandwidth: Option<u64>,
 }
 
@@ -428,29 +408,29 @@ impl LinkSpec {
     }
 }
 
-/// Something that goes wrong or is done to the cluster.
+/// A fault or an operator's action, and its schedule.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FaultSpec {
     /// Its name in reports; unique.
     pub name: String,
-    /// What it is.
     pub kind: FaultKind,
     /// When it first happens.
     pub at: SimTime,
-    /// Each time it begins up to this much later, at random.
+    /// Each occurrence starts after a random delay of up to this length.
     pub spread: SimDuration,
-    /// It happens again each so long after `at`; once when absent. Longer than its length.
+    /// The repeat interval, counted from `at`; `None` for a one-off fault. It is longer than the
+    /// fault.
     pub every: Option<SimDuration>,
-    /// It does not happen at this time or later.
+    /// Occurrences stop before this time.
     pub until: Option<SimTime>,
 }
 
-/// The broker that a fault strikes.
+/// The broker that a fault affects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BrokerRef {
     Id(i32),
-    /// Whoever leads this partition when the fault begins: an index into [`ClusterSpec::topics`], and
-    /// the partition.
+    /// The leader of this partition when the fault starts. `topic` is an index into
+    /// [`ClusterSpec::topics`].
     LeaderOf {
         topic: usize,
         partition: usize,
@@ -463,35 +443,35 @@ impl From<i32> for BrokerRef {
     }
 }
 
-/// What a fault does.
+/// The effect of a fault.
 #[derive(Clone, Debug, PartialEq)]
 pub enum FaultKind {
-    /// The broker handles nothing for a while, and then everything that arrived, in order (a
-    /// garbage collection pause, a stopped process).
+    /// The broker handles nothing for `length`, as in a garbage collection pause. Then it handles
+    /// everything that arrived, in order.
     Pause { broker: BrokerRef, length: SimDuration },
-    /// The broker's process is killed. Connections to it close, its logs keep all records, and its
-    /// high watermarks fall back to their last checkpoint. Without `restart_after` it stays away.
+    /// The broker's process is killed. Its connections close, its logs keep all records, and its
+    /// high watermarks fall back to their last checkpoint. Without `restart_after` it stays down.
     Crash { broker: BrokerRef, restart_after: Option<SimDuration> },
-    /// As a crash, and the logs lose what was appended in the last `unflushed` before it.
+    /// A crash that also loses the records appended in the last `unflushed`.
     PowerLoss { broker: BrokerRef, restart_after: Option<SimDuration>, unflushed: SimDuration },
-    /// As a crash, and the logs are empty.
+    /// A crash that also empties the logs.
     DiskLoss { broker: BrokerRef, restart_after: Option<SimDuration> },
     /// The broker hands over its leaderships and stops. It may start again later.
     Shutdown { broker: BrokerRef, restart_after: Option<SimDuration> },
-    /// Every request takes the broker's handlers longer.
+    /// The broker needs `extra` more time for each request.
     SlowDisk { broker: BrokerRef, extra: SimDuration, length: SimDuration },
-    /// Messages between two sets of nodes do not arrive before the end; then all of them do.
+    /// Messages between two sets of nodes are held until the fault ends.
     Partition { from: Vec<Node>, to: Vec<Node>, both_ways: bool, length: SimDuration },
-    /// Nothing sent over the link arrives before the end; then all of it does, in order.
+    /// Messages on the link are held until the fault ends.
     LinkStall { link: LinkSelector, length: SimDuration },
-    /// Everything sent over the link takes `extra` longer.
+    /// Messages on the link take `extra` longer.
     LinkDelay { link: LinkSelector, length: SimDuration, extra: SimDuration },
-    /// One message in this many is lost, and sent again after 200 ms.
+    /// One message in `one_in` is lost, and retransmitted after 200 ms.
     LinkLoss { link: LinkSelector, length: SimDuration, one_in: u32 },
     /// The active controller dies, and another one takes over after `length`; or it pauses.
     ControllerFailover { pauses: bool, length: SimDuration },
-    /// The controller moves leadership to `leader`, or elects the sitting leader again. It is not
-    /// applied while `leader` is not in the ISR.
+    /// The controller moves leadership to `leader`, or re-elects it. The fault has no effect if
+    /// `leader` is not in the ISR.
     Election {
         /// Index into [`ClusterSpec::topics`].
         topic: usize,
@@ -512,26 +492,25 @@ pub enum FaultKind {
     },
     /// One step of the protocol happens now.
     Step { broker: BrokerRef, step: ScriptedStep },
-    /// The broker learns of later decisions of the controller only when the fault ends.
+    /// The broker receives no new metadata until the fault ends.
     MetadataDelay { broker: BrokerRef, length: SimDuration },
     /// The broker loses the checkpoints of its high watermarks.
     DeleteCheckpoints { broker: BrokerRef },
-    /// The leader asks the controller for the current ISR.
+    /// The leader proposes an unchanged ISR to the controller.
     EmptyIsrChange {
         /// Index into [`ClusterSpec::topics`].
         topic: usize,
         partition: usize,
     },
-    /// An operator moves a partition to these brokers. New replicas fetch the whole log, and the old
-    /// ones leave when they have joined the ISR.
+    /// An operator moves a partition to these brokers. New replicas fetch the whole log. The old
+    /// ones leave when the new ones have joined the ISR.
     Reassignment {
         /// Index into [`ClusterSpec::topics`].
         topic: usize,
         partition: usize,
         replicas: Vec<i32>,
     },
-    /// Writes of a share group's leaders to the share coordinator that are sent meanwhile fail,
-    /// lose their answers or are late.
+    /// Writes of a share group to the share coordinator fail, lose their response or are delayed.
     ShareWrites {
         /// Index into [`LagSpec::share_groups`].
         group: usize,
@@ -543,10 +522,15 @@ pub enum FaultKind {
 /// A step of the protocol whose time a scenario fixes. Followers are broker ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ScriptedStep {
+    /// The broker fetches from its leaders, which serve the fetch immediately.
     Fetch { response_lost: bool },
+    /// The leader receives an old fetch of this follower again.
     LateFetch { follower: i32 },
+    /// The leader finds this follower out of sync.
     LagTimeout { follower: i32 },
+    /// The controller removes the broker from all ISRs.
     IsrRemoval,
+    /// Producers take their metadata from this broker.
     MetadataRefresh,
 }
 
@@ -559,17 +543,17 @@ pub enum Node {
     Controller,
 }
 
-/// The links that a fault touches: all that fit both ends.
+/// Selects all links that match both ends.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LinkSelector {
-    /// Who sends the requests; any when absent.
+    /// The end that sends requests; `None` for any.
     pub client: Option<LinkEnd>,
-    /// The broker that answers; any when absent.
+    /// The end that receives requests; `None` for any.
     pub broker: Option<i32>,
 }
 
 impl FaultKind {
-    /// How long it lasts; zero for what happens at one moment.
+    /// Returns the length of one occurrence; zero for an instantaneous fault.
     pub fn length(&self) -> SimDuration {
         match self {
             FaultKind::Pause { length, .. }
@@ -595,7 +579,7 @@ impl FaultKind {
         }
     }
 
-    /// The broker that it strikes, if it strikes one.
+    /// Returns the affected broker, if the fault names one.
     pub fn broker(&self) -> Option<BrokerRef> {
         match self {
             FaultKind::Pause { broker, .. }

@@ -1,7 +1,7 @@
 //! Specifications that the simulator cannot run.
 //!
-//! Types, ranges and references are checked once, when a scenario is read. Here is only what
-//! depends on the Kafka version, or on several sections together.
+//! The scenario loader checks types, ranges and references. This module checks only the rules that
+//! depend on the Kafka version or on several sections together.
 
 use crate::cluster::spec::{ClusterSpec, FaultKind, LinkEnd, LinkSpec, REPLICAS_MAX};
 use crate::engine::Distribution;
@@ -71,8 +71,8 @@ impl ClusterSpec {
                 return Err(SpecError::TooManyReplicas { fault: fault.name.clone() });
             }
         }
-        // Where neither a follower's link nor the broker takes any time, fetches that bring nothing new
-        // must wait, or they would repeat forever without time passing.
+        // If neither the link nor the broker takes any time, empty fetches must wait. Otherwise
+        // they would repeat forever without advancing the clock.
         let settings = &self.replication;
         let error = if settings.replica_fetch_min_bytes == 0 {
             SpecError::FetchNeverWaits { setting: "replica.fetch.min.bytes" }
@@ -92,8 +92,8 @@ impl ClusterSpec {
         Err(error)
     }
 
-    /// Whether there are records that a follower can never fetch, so that it asks for them again and
-    /// again: up to Kafka 0.10.0 those larger than `replica.fetch.max.bytes`.
+    /// Whether followers can never fetch some records. Up to Kafka 0.10.0 that is true of records
+    /// larger than `replica.fetch.max.bytes`.
     fn has_records_that_block_followers(&self) -> bool {
         let of_producers = self.producers.iter().map(|producer| producer.record_bytes);
         let of_mirrors = self.lag.mirrors.iter().map(|mirror| mirror.record_bytes);

@@ -1,58 +1,51 @@
-//! What a lag came to over the samples of a run.
+//! Statistics of the lags of mirrors and share groups.
 
 use crate::protocol::mirror::LagRule;
 
-/// One rule's reports over the samples of a run, all actors together.
+/// The lags that one rule reported, over all samples and all mirrors or share groups. Lags are in
+/// records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct LagCounts {
-    /// Samples.
     pub samples: u64,
     /// Samples in which the rule reported nothing.
     pub unknown: u64,
-    /// The last report; none: unknown.
+    /// The last reported lag; `None` if it was unknown.
     pub last: Option<i64>,
-    /// The lowest report.
     pub min: Option<i64>,
-    /// The highest report.
     pub max: Option<i64>,
-    /// The most by which a report was below the truth; 0: never.
+    /// The largest amount by which a report was too low, or 0.
     pub below_max: i64,
-    /// The most by which a report was above the truth; 0: never.
+    /// The largest amount by which a report was too high, or 0.
     pub above_max: i64,
-    /// Samples in which it was not the truth.
-    pub wrong: u64,
 }
 
-/// The lags of a run. Needs samples: without sampling all is empty.
+/// The lags of a run. All values are as of the last lag sample.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct LagSummary {
-    /// Of mirrors, by the order of [`LagRule::ALL`].
+    /// By rule, in the order of [`LagRule::ALL`].
     pub mirror: [LagCounts; LagRule::ALL.len()],
-    /// Of share groups.
     pub share: LagCounts,
-    /// What share groups did, up to the last look.
     pub groups: ShareCounts,
-    /// Scripted steps that were taken, up to the last look.
+    /// Scripted steps that were taken.
     pub script_steps: u64,
-    /// Scripted steps that were not possible when their time came.
+    /// Scripted steps that were skipped because they were impossible.
     pub script_steps_skipped: u64,
 }
 
-/// What a share group did.
+/// Counters of share groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct ShareCounts {
     /// Records that its members have accepted or rejected.
     pub acknowledged: u64,
     /// Writes to the share coordinator that its leaders sent.
     pub writes: u64,
-    /// Writes that a fault kept from arriving, or whose answer it kept back.
+    /// Writes that were lost, or whose response was lost, because of a fault.
     pub writes_failed: u64,
-    /// Writes that a fault made late.
+    /// Writes that a fault delayed.
     pub writes_late: u64,
-    /// Answers with a higher lag than the one before, though nothing was produced and no offset
-    /// altered between the two.
+    /// Times the reported lag rose without new records or an altered offset.
     pub quiet_rises: u64,
-    /// The most by which one of those was higher.
+    /// The largest such rise, in records.
     pub quiet_rise_max: i64,
 }
 
@@ -68,7 +61,7 @@ impl ShareCounts {
 }
 
 impl LagCounts {
-    pub(crate) fn note(&mut self, reported: Option<i64>, truth: i64) {
+    pub(crate) fn record(&mut self, reported: Option<i64>, truth: i64) {
         self.samples += 1;
         self.last = reported;
         let Some(lag) = reported else {
@@ -79,6 +72,5 @@ impl LagCounts {
         self.max = Some(self.max.map_or(lag, |max| max.max(lag)));
         self.below_max = self.below_max.max(truth - lag);
         self.above_max = self.above_max.max(lag - truth);
-        self.wrong += u64::from(lag != truth);
     }
 }

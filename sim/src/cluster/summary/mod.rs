@@ -1,4 +1,4 @@
-//! What a run comes to, in numbers.
+//! The totals of a run.
 
 mod lag;
 
@@ -11,12 +11,14 @@ use crate::history::Findings;
 use crate::protocol::ProduceError;
 use crate::protocol::timestamp::NO_TIMESTAMP;
 
-/// The numbers of one run. Times are of the virtual clock.
+/// The totals of one run. All times are virtual. [`METRICS`](super::METRICS) describes most fields
+/// for users.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct RunSummary {
     /// The outcomes of records, the waits of clients and the violated properties.
     pub history: Findings,
-    /// By partition; empty unless the run judges claims.
+    /// By partition; empty unless
+    /// [`checks_properties`](super::ClusterSpec::checks_properties) is set.
     pub properties: Vec<PropertyHistory>,
     /// Virtual time that the run covered, nanoseconds.
     pub duration_ns: u64,
@@ -43,8 +45,8 @@ pub struct RunSummary {
     /// Nanoseconds with exactly `min.insync.replicas` in-sync replicas, summed over partitions
     /// (`AtMinIsrPartitionCount` > 0).
     pub at_min_isr_ns: u64,
-    /// Times the high watermark stood below the log end for longer than
-    /// [`HW_STALL_THRESHOLD_MS`] without moving.
+    /// Times the high watermark stayed below the log end offset for more than a second without
+    /// advancing.
     pub hw_stalls: u64,
     /// Nanoseconds in such stalls, from the high watermark's last movement on.
     pub hw_stalled_ns: u64,
@@ -52,25 +54,25 @@ pub struct RunSummary {
     pub hw_stall_max_ns: u64,
     /// The largest lag of a follower's fetch on arrival at its leader (`MaxLag`), records.
     pub max_lag_messages: i64,
-    /// Requests that arose at producers.
+    /// Requests that producers created.
     pub requests: u64,
-    /// Requests that were answered without an error (acks=0: sent).
+    /// Successful requests. With acks=0 these are all sent requests.
     pub requests_acked: u64,
-    /// Requests given up: `delivery.timeout.ms`, `retries` or `buffer.memory` ran out.
+    /// Failed requests: `delivery.timeout.ms`, `retries` or `buffer.memory` was exhausted.
     pub requests_failed: u64,
     /// Times a request was sent again.
     pub request_retries: u64,
-    /// Requests for which no answer came within `request.timeout.ms`.
+    /// Requests without a response within `request.timeout.ms`.
     pub request_timeouts: u64,
-    /// Answers with `NOT_ENOUGH_REPLICAS`, before or after the append.
+    /// Responses with `NOT_ENOUGH_REPLICAS`, before or after the append.
     pub not_enough_replicas: u64,
     /// Failed attempts to send a batch, by error.
     pub produce_errors: ProduceErrors,
-    /// Records appended by leaders (a retry of what was appended already counts again).
+    /// Records appended by leaders, including duplicates.
     pub records_appended: u64,
     /// Bytes appended by leaders.
     pub bytes_appended: u64,
-    /// Records in requests answered without an error.
+    /// Records in successful requests.
     pub records_acked: u64,
     /// Fetches handled by leaders.
     pub fetches: u64,
@@ -80,26 +82,25 @@ pub struct RunSummary {
     pub leader_changes: u64,
     /// Nanoseconds in which a partition could not be written with acks=all, summed over partitions.
     pub unavailable_ns: u64,
-    /// The longest time for one reason, nanoseconds.
+    /// The longest continuous outage of one partition, nanoseconds.
     pub unavailable_max_ns: u64,
     /// Times a broker was fenced.
     pub brokers_fenced: u64,
     /// ISR changes that the controller refused.
     pub isr_changes_refused: u64,
-    /// Records that followers cut off their logs.
+    /// Records that replicas truncated.
     pub records_truncated: u64,
-    /// Those of them that were below the replica's high watermark.
+    /// Truncated records that were below the replica's high watermark.
     pub records_truncated_below_hw: u64,
     /// The most bytes that one broker copied from leaders within one second of the clock.
     pub replicated_bytes_per_s_max: u64,
-    /// What became of timestamps, all topics together.
+    /// The sum over all topics.
     pub timestamps: TimestampStats,
-    /// The same by topic, in the order of the specification.
+    /// By topic, in the order of the specification. Topics at the end can be missing.
     pub topic_timestamps: Vec<TimestampStats>,
     pub consumers: ConsumerStats,
     /// The lags of mirrors and share groups.
     pub lag: LagSummary,
-    /// What was exercised.
     pub exercised: Exercised,
 }
 
@@ -117,34 +118,33 @@ impl ProduceErrors {
     }
 }
 
-/// What became of the timestamps on topics with a policy for them.
+/// Statistics of the topics that have a timestamp policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct TimestampStats {
-    /// Batches appended.
     pub batches_accepted: u64,
     /// Batches rejected for their timestamps.
     pub batches_rejected: u64,
-    /// Records in rejected batches, the good ones among them counted.
+    /// Records in rejected batches, including the valid ones.
     pub records_rejected: u64,
-    /// Records stored with a time below one that stands before them in the log.
+    /// Records with an earlier timestamp than a record before them in the log.
     pub records_back: u64,
-    /// How far below, at most; milliseconds.
+    /// The largest such step back.
     pub back_max_ms: i64,
     /// Batches whose LogAppendTime is below that of the batch before, both under one leader.
     pub append_time_back_in_epoch: u64,
-    /// The same, with an election between the two.
+    /// Batches whose LogAppendTime is below that of the batch before, with an election between the
+    /// two.
     pub append_time_back_across_epochs: u64,
-    /// How far a stored time was after the true time at which its record was made, at most;
-    /// milliseconds.
+    /// The largest amount by which a stored timestamp was later than the true creation time.
     pub ahead_max_ms: i64,
-    /// How far before, at most; milliseconds.
+    /// The largest amount by which a stored timestamp was earlier than the true creation time.
     pub behind_max_ms: i64,
 }
 
 impl TimestampStats {
-    /// A record is stored with `timestamp`, was made at `made` by a true clock, and the largest
-    /// time before it in the log is `running_max`. One without a timestamp has no distance.
-    pub(crate) fn add_record(&mut self, timestamp: i64, made: i64, running_max: i64) {
+    /// Counts a record that is stored with `timestamp` and has the true creation time `created`.
+    /// `running_max` is the largest timestamp before it in the log.
+    pub(crate) fn add_record(&mut self, timestamp: i64, created: i64, running_max: i64) {
         if timestamp == NO_TIMESTAMP {
             return;
         }
@@ -152,11 +152,11 @@ impl TimestampStats {
             self.records_back += 1;
             self.back_max_ms = self.back_max_ms.max(running_max.saturating_sub(timestamp));
         }
-        self.ahead_max_ms = self.ahead_max_ms.max(timestamp.saturating_sub(made));
-        self.behind_max_ms = self.behind_max_ms.max(made.saturating_sub(timestamp));
+        self.ahead_max_ms = self.ahead_max_ms.max(timestamp.saturating_sub(created));
+        self.behind_max_ms = self.behind_max_ms.max(created.saturating_sub(timestamp));
     }
 
-    /// LogAppendTime went from `last` to `time`, under one leader or not.
+    /// Counts a step of LogAppendTime from `last` to `time`.
     pub(crate) fn add_step(&mut self, last: i64, time: i64, same_epoch: bool) {
         let back = u64::from(time < last);
         if same_epoch {
@@ -166,7 +166,6 @@ impl TimestampStats {
         }
     }
 
-    /// Adds what was found elsewhere.
     pub(crate) fn add(&mut self, other: &TimestampStats) {
         self.batches_accepted += other.batches_accepted;
         self.batches_rejected += other.batches_rejected;
@@ -181,32 +180,29 @@ impl TimestampStats {
 }
 
 impl RunSummary {
-    /// The numbers that an event on a topic goes into: all topics', and its own.
-    pub(crate) fn timestamps_of(&mut self, topic: usize) -> [&mut TimestampStats; 2] {
+    pub(crate) fn add_timestamps(&mut self, topic: usize, stats: &TimestampStats) {
         if self.topic_timestamps.len() <= topic {
             self.topic_timestamps.resize(topic + 1, TimestampStats::default());
         }
-        [&mut self.timestamps, &mut self.topic_timestamps[topic]]
+        self.topic_timestamps[topic].add(stats);
+        self.timestamps.add(stats);
     }
 
-    /// The same summary as if the topic's timestamps were all; for metrics of one topic.
+    /// Returns a copy whose timestamp statistics cover only one topic.
     pub fn for_topic(&self, topic: usize) -> RunSummary {
         let timestamps = self.topic_timestamps.get(topic).copied().unwrap_or_default();
         RunSummary { timestamps, ..self.clone() }
     }
 }
 
-/// A high watermark that stands still below the log end for longer than this has stalled.
-pub const HW_STALL_THRESHOLD_MS: u64 = 1_000;
-
-/// What a run exercised: a check that never had anything to check proves nothing.
+/// Coverage counters. They show whether the checks of a run had anything to test.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Exercised {
     /// Each kind of event and how often it was handled, by name.
     pub events: Vec<(&'static str, u64)>,
     /// Each fault and how often it was applied, by its name in the scenario.
     pub faults: Vec<(String, u64)>,
-    /// Runs of the ISR check that found a follower in the ISR to look at.
+    /// Runs of the ISR check with at least one follower in the ISR.
     pub isr_checks: u64,
     /// Fetches by a replica outside the ISR.
     pub join_attempts: u64,
@@ -221,7 +217,7 @@ pub struct Exercised {
 /// The positions and waits of all consumers. [`crate::history::ReadCounts`] has the records that they read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct ConsumerStats {
-    /// Times a consumer had to go on at an earlier offset.
+    /// Times a consumer had to continue at an earlier offset.
     pub rewinds: u64,
     /// The most committed records that a consumer found unread.
     pub lag_max: i64,

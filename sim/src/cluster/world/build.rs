@@ -1,4 +1,4 @@
-//! From the specification to a cluster that has run for long without a failure.
+//! Builds a cluster in a steady state from its specification.
 
 use crate::cluster::environment::{Environment, NodeEffects};
 use crate::cluster::event::{Event, NodeId};
@@ -40,12 +40,12 @@ impl Cluster {
         let (streams, config, mut arena) = (Streams::new(seed), config(spec), Arena::default());
         let (mut controller, epochs) = controller(spec, &config);
         let (mut replicas, mut leaders) = (vec![Vec::new(); config.brokers], Vec::new());
-        for (partition, own) in
+        for (partition, partition_spec) in
             (0..).map(PartitionIndex).zip(spec.topics.iter().flat_map(|topic| &topic.partitions))
         {
             let (hosts, states) = (
                 &config.partitions[partition].hosts,
-                first_states(own, &config.partitions[partition], &mut arena.records),
+                initial_states(partition_spec, &config.partitions[partition], &mut arena.records),
             );
             let [leader_epoch, partition_epoch] =
                 set_isr(&mut controller, partition, &states[0].0, &epochs, &config);
@@ -76,16 +76,12 @@ impl Cluster {
             SimDuration::from_millis(spec.profile.criterion.rules().check_period(lag_ms) as u64)
         });
         let network = Network::new(spec, streams);
-        let producers: Vec<_> = (0..)
-            .zip(&spec.producers)
-            .map(|(id, own)| {
-                let (link, topic) = (network.first_link(id as usize), spec.partitions_written_by(own));
-                Producer::new(own, (id, link), topic, (config.brokers, arena.metadata.newest()), &streams)
-            })
+        let producers = (0..spec.producers.len())
+            .map(|id| Producer::new(spec, id as u32, network.first_link(id), arena.metadata.newest(), &streams))
             .collect();
         let brokers: Vec<_> = (0..)
             .zip(replicas)
-            .map(|(id, own)| Broker::running(BrokerId(id), own, &epochs, offset))
+            .map(|(id, replicas)| Broker::running(BrokerId(id), replicas, &epochs, offset))
             .collect();
         let environment = Environment {
             scheduler: Scheduler::new(),
@@ -124,21 +120,21 @@ impl Cluster {
         {
             self.brokers[link.broker].accept(connection);
         }
-        for (id, own) in (0..).map(BrokerId).zip(&spec.brokers) {
+        for (id, broker_spec) in (0..).map(BrokerId).zip(&spec.brokers) {
             let drawn = || {
                 phase(
                     self.config.heartbeat_interval(),
                     streams,
-                    &format!("broker {}", own.id),
+                    &format!("broker {}", broker_spec.id),
                     "heartbeat phase",
                 )
             };
-            let first_heartbeat = SimTime::ZERO + own.heartbeat_phase.unwrap_or_else(drawn);
+            let first_heartbeat = SimTime::ZERO + broker_spec.heartbeat_phase.unwrap_or_else(drawn);
             self.broker(id, observer, |broker, cx| broker.begin(first_heartbeat, cx));
         }
         (0..self.producers.len() as u32).for_each(|id| self.producer(id, observer, Producer::start));
-        for (id, own) in (0..).zip(&spec.consumers) {
-            let partitions = spec.select_partitions(own.topic, own.partition);
+        for (id, consumer_spec) in (0..).zip(&spec.consumers) {
+            let partitions = spec.select_partitions(consumer_spec.topic, consumer_spec.partition);
             let leaders =
                 partitions.clone().map(|partition| view!(self).replica(PartitionIndex(partition), 0));
             let logs: Vec<_> = leaders.map(|leader| (leader.term(), leader.log().high_watermark)).collect();
@@ -147,13 +143,13 @@ impl Cluster {
             let effects =
                 NodeEffects { node: NodeId::Consumer(id), config, environment, zookeeper: None, observer };
             let consumer = effects.call(arena, |cx| {
-                Consumer::new((id, link), (own.client, own.record_time), partitions.start, &logs, cx)
+                Consumer::new((id, link), (consumer_spec.client, consumer_spec.record_time), partitions.start, &logs, cx)
             });
             self.consumers.push(consumer);
         }
         let mut started = vec![0; spec.brokers.len()];
-        for (partition, own) in spec.topics.iter().flat_map(|topic| &topic.partitions).enumerate() {
-            for slot in 1..own.replicas.len() {
+        for (partition, partition_spec) in spec.topics.iter().flat_map(|topic| &topic.partitions).enumerate() {
+            for slot in 1..partition_spec.replicas.len() {
                 let hosts = &self.config.partitions[partition].hosts;
                 let (Host { broker: id, replica }, leader) = (hosts[slot], hosts[0].broker);
                 self.broker(id, observer, |broker, cx| {
@@ -173,18 +169,18 @@ impl Cluster {
         self.lag.schedule(scheduler);
     }
 
-    /// The settings that decide what Kafka promises.
-    pub(crate) fn promises(&self) -> CheckerConfig {
+    /// Returns the settings that decide which guarantees the history checker expects.
+    pub(crate) fn checker_config(&self) -> CheckerConfig {
         let spec = &self.spec;
-        let partitions = self.config.partitions.iter().map(|own| PartitionInfo {
-            brokers: own.hosts.iter().map(|host| spec.brokers[host.broker].id).collect(),
-            min_insync_replicas: own.leader.min_insync_replicas,
+        let partitions = self.config.partitions.iter().map(|partition| PartitionInfo {
+            brokers: partition.hosts.iter().map(|host| spec.brokers[host.broker].id).collect(),
+            min_insync_replicas: partition.leader.min_insync_replicas,
         });
-        let producers = spec.producers.iter().map(|own| ProducerInfo {
-            partitions: spec.partitions_written_by(own),
-            acks: own.settings.acks,
-            is_idempotent: own.settings.enable_idempotence,
-            linger: own.settings.linger,
+        let producers = spec.producers.iter().map(|producer| ProducerInfo {
+            partitions: spec.partitions_written_by(producer),
+            acks: producer.settings.acks,
+            is_idempotent: producer.settings.enable_idempotence,
+            linger: producer.settings.linger,
         });
         let requests = spec.producers.iter().map(|producer| producer.settings.request_timeout);
         // A delay that began during a fault outlasts it.
@@ -205,19 +201,21 @@ impl Cluster {
 
     pub(crate) fn emit_initial_state(&mut self, observer: &mut dyn Observer) {
         self.environment.monitor.emit_initial_state(view!(self), observer);
-        // A broker whose fetches are scripted stops fetching for good.
+        // A broker with scripted fetches stops fetching permanently, which counts as a fault
+        // without an end.
         if self.spec.brokers.iter().any(|broker| broker.fetch_arrivals.is_some()) && !self.faults.is_empty() {
             observer.history(SimTime::ZERO, &HistoryEvent::FaultStarted);
         }
     }
 }
 
+/// Draws a time from 0 to `period`, so that periodic tasks are not aligned.
 fn phase(period: SimDuration, streams: &Streams, actor: &str, purpose: &str) -> SimDuration {
     Distribution::Uniform { min: SimDuration::ZERO, max: period }.sample(&mut streams.stream(actor, purpose))
 }
 
 fn config(spec: &ClusterSpec) -> Config {
-    let own = spec.replication;
+    let settings = spec.replication;
     let (mut partitions, mut hosted) = (Vec::new(), vec![0; spec.brokers.len()]);
     for (index, topic) in spec.topics.iter().enumerate() {
         for (number, partition) in topic.partitions.iter().enumerate() {
@@ -228,20 +226,20 @@ fn config(spec: &ClusterSpec) -> Config {
             });
             let leader = LeaderSettings {
                 lag: LagLimits {
-                    time_max: own.replica_lag_time_max.as_millis() as i64,
-                    messages_max: own.replica_lag_max_messages,
+                    time_max: settings.replica_lag_time_max.as_millis() as i64,
+                    messages_max: settings.replica_lag_max_messages,
                 },
-                min_insync_replicas: partition.min_insync_replicas.unwrap_or(own.min_insync_replicas),
+                min_insync_replicas: partition.min_insync_replicas.unwrap_or(settings.min_insync_replicas),
                 ..LeaderSettings::with_controller(&spec.profile)
             };
-            let fetcher = fetcher_number(&topic.name, number as u32, own.num_replica_fetchers);
+            let fetcher = fetcher_number(&topic.name, number as u32, settings.num_replica_fetchers);
             partitions.push(PartitionConfig { hosts: hosts.collect(), leader, fetcher });
         }
     }
     Config { profile: spec.profile, settings: spec.replication, brokers: spec.brokers.len(), partitions }
 }
 
-/// A controller that knows all brokers and partitions, and the epochs of the brokers.
+/// Returns a controller with all brokers and partitions registered, and the broker epochs.
 fn controller(spec: &ClusterSpec, config: &Config) -> (Controller, Vec<BrokerEpoch>) {
     let settings = ControllerSettings {
         session_timeout_ms: config.session_timeout().as_millis() as i64,
@@ -265,10 +263,10 @@ fn controller(spec: &ClusterSpec, config: &Config) -> (Controller, Vec<BrokerEpo
         controller.heartbeat(0, &heartbeat).expect("a registered broker");
     }
     // Each partition is a topic of its own, so that partitions of one topic can differ in their settings.
-    for (partition, own) in
+    for (partition, partition_spec) in
         config.partitions.iter().zip(spec.topics.iter().flat_map(|topic| &topic.partitions))
     {
-        let replicas: Vec<_> = partition.hosts[..own.replicas.len()].iter().map(|host| host.broker).collect();
+        let replicas: Vec<_> = partition.hosts[..partition_spec.replicas.len()].iter().map(|host| host.broker).collect();
         let settings = TopicSettings {
             min_insync_replicas: Some(partition.leader.min_insync_replicas),
             unclean_leader_election: Some(config.settings.unclean_leader_election),
@@ -278,7 +276,8 @@ fn controller(spec: &ClusterSpec, config: &Config) -> (Controller, Vec<BrokerEpo
     (controller, epochs)
 }
 
-/// Tells the controller the ISR with which a leader starts. Returns the leader epoch and the partition epoch.
+/// Gives the controller the initial ISR of a leader. Returns the leader epoch and the partition
+/// epoch.
 fn set_isr(
     controller: &mut Controller,
     partition: PartitionIndex,
@@ -293,11 +292,11 @@ fn set_isr(
     let proposal =
         Proposal { partition, leader_epoch: 0, partition_epoch: 0, isr, registrations: Default::default() };
     let altered = ControllerNode::alter(controller, (broker, epochs[broker.index()]), &proposal, config);
-    altered.map(|own| [own.leader_epoch, own.partition_epoch]).expect("the leader may shrink its ISR")
+    altered.map(|state| [state.leader_epoch, state.partition_epoch]).expect("the leader may shrink its ISR")
 }
 
 /// The assigned replicas of a partition at time 0. The first one leads.
-fn first_states(spec: &PartitionSpec, config: &PartitionConfig, records: &mut Records) -> Vec<ReplicaState> {
+fn initial_states(spec: &PartitionSpec, config: &PartitionConfig, records: &mut Records) -> Vec<ReplicaState> {
     let (clock, all) = (CLOCK_AT_START_MS, ReplicaSet::first(spec.replicas.len()));
     let mut states: Vec<_> = all
         .iter()
@@ -310,19 +309,19 @@ fn first_states(spec: &PartitionSpec, config: &PartitionConfig, records: &mut Re
         let EarlierTerms { log_end_offset, high_watermark, .. } = **earlier;
         (*term, isr) = (records.begin(TermId::EMPTY, 0, -1), earlier.isr);
         leader.set_log(FollowerLog { log_end_offset, high_watermark });
-        for (state, own_term) in followers {
-            let (slot, own) = (state.slot(), earlier.followers[state.slot()]);
-            let last_caught_up = clock - own.caught_up_before.as_millis() as TimeMs;
-            let last_fetch_leader_leo = own.fetched_at_log_end.unwrap_or(UNKNOWN_OFFSET);
+        for (state, follower_term) in followers {
+            let (slot, follower) = (state.slot(), earlier.followers[state.slot()]);
+            let last_caught_up = clock - follower.caught_up_before.as_millis() as TimeMs;
+            let last_fetch_leader_leo = follower.fetched_at_log_end.unwrap_or(UNKNOWN_OFFSET);
             leader.set_follower(
                 slot,
                 FollowerState { last_caught_up, last_fetch_leader_leo, ..*leader.follower(slot) },
             );
             state.set_log(FollowerLog {
-                log_end_offset: own.log_end_offset,
-                high_watermark: high_watermark.min(own.log_end_offset),
+                log_end_offset: follower.log_end_offset,
+                high_watermark: high_watermark.min(follower.log_end_offset),
             });
-            *own_term = records.history.at(*term, own.log_end_offset);
+            *follower_term = records.history.at(*term, follower.log_end_offset);
         }
     }
     leader.become_leader(&config.leader, isr, clock);

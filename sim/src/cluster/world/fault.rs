@@ -1,4 +1,4 @@
-//! Faults: when they begin and end, and which node or link they strike.
+//! Faults: when they start and end, and which node or link they affect.
 
 use crate::cluster::event::Event;
 use crate::cluster::network::{Envelope, Peer};
@@ -14,19 +14,19 @@ use crate::protocol::node::broker::Disk;
 use crate::protocol::node::{Broker, ConnectionId, Event as NodeEvent, Host};
 use std::collections::VecDeque;
 
-/// A fault and its turns.
+/// A fault and its occurrences.
 #[derive(Clone, Debug)]
 pub(super) struct Fault {
     pub spec: FaultSpec,
-    /// When its next turn is due, and how much later that begins.
+    /// When the next occurrence is due. It starts `delay` later.
     next: Option<SimTime>,
     delay: SimDuration,
     delays: Option<Stream>,
-    /// The number of turns that had an effect.
+    /// The number of occurrences that had an effect.
     pub applied: u64,
-    /// The turns that last: the broker that each has struck, and its end.
-    turns: VecDeque<(BrokerId, SimTime)>,
-    /// Of a power loss: by broker, how much of each log is on the disk.
+    /// The affected broker and the end of each active occurrence, oldest first.
+    active: VecDeque<(BrokerId, SimTime)>,
+    /// For a power loss: the flushed end offset of each log, by broker.
     flushed: Vec<Vec<Offset>>,
 }
 
@@ -38,7 +38,7 @@ impl Fault {
             delay: SimDuration::ZERO,
             delays: (!spec.spread.is_zero()).then(|| streams.stream(&spec.name, "delay")),
             applied: 0,
-            turns: VecDeque::new(),
+            active: VecDeque::new(),
             flushed: Vec::new(),
         };
         fault.plan(Some(spec.at));
@@ -53,7 +53,7 @@ impl Fault {
         }
     }
 
-    /// Schedules its next turn, if it has one.
+    /// Schedules the next occurrence, if there is one.
     pub fn schedule(&self, index: u32, scheduler: &mut Scheduler<Event>) {
         let Some(at) = self.next.map(|at| (at + self.delay).max(scheduler.now())) else { return };
         if let FaultKind::PowerLoss { unflushed, .. } = self.spec.kind {
@@ -62,7 +62,7 @@ impl Fault {
         scheduler.schedule(at, Event::FaultStarts(index));
     }
 
-    /// What is appended from now on is lost in this power loss.
+    /// Records the end of every log. This power loss drops all later appends.
     pub fn flush(&mut self, brokers: &[Broker]) {
         let ends =
             |broker: &Broker| broker.replicas().iter().map(|replica| replica.log().log_end_offset).collect();
@@ -88,9 +88,9 @@ impl Cluster {
             None => BrokerId(0),
         };
         let end = now + spec.kind.length();
-        self.faults[index as usize].turns.push_back((broker, end));
+        self.faults[index as usize].active.push_back((broker, end));
         observer.history(now, &HistoryEvent::FaultStarted);
-        let applied = self.apply_fault(index, &spec, (broker, end), observer);
+        let applied = self.apply_fault(index, &spec, broker, end, observer);
         self.settle(observer);
         self.faults[index as usize].applied += u64::from(applied);
         if applied && spec.kind.stops_a_node() && spec.kind.broker().is_some() {
@@ -109,14 +109,15 @@ impl Cluster {
         &mut self,
         index: u32,
         spec: &FaultSpec,
-        (id, end): (BrokerId, SimTime),
+        id: BrokerId,
+        end: SimTime,
         observer: &mut dyn Observer,
     ) -> bool {
         match spec.kind {
             FaultKind::Pause { .. } if !self.brokers[id].is_running() => return false,
             FaultKind::Pause { .. } => {
                 if self.environment.machines[id].pause(index) {
-                    self.report(id, BrokerChangeKind::Paused, observer);
+                    self.emit_process_event(id, BrokerChangeKind::Paused, observer);
                 }
             }
             FaultKind::SlowDisk { extra, .. } => self.environment.machines[id].disk_delay += extra,
@@ -152,7 +153,7 @@ impl Cluster {
                 let partition = self.spec.partition_index((topic, partition));
                 let brokers: Vec<_> = replicas.iter().map(|&id| self.spec.broker_index(id)).collect();
                 return self.controller(observer, |node, cx| {
-                    node.administer(cx, |own| own.reassign(partition, &brokers).is_ok())
+                    node.administer(cx, |controller| controller.reassign(partition, &brokers).is_ok())
                 });
             }
             FaultKind::DeleteRecords { topic, partition } => {
@@ -184,7 +185,7 @@ impl Cluster {
         let (now, fault) = (self.environment.scheduler.now(), &mut self.faults[index as usize]);
         observer.fault(now, index as usize, false);
         observer.history(now, &HistoryEvent::FaultEnded);
-        let (id, _) = fault.turns.pop_front().expect("the fault has started");
+        let (id, _) = fault.active.pop_front().expect("the fault has started");
         match fault.spec.kind {
             FaultKind::Pause { .. } => self.resume(index, id, observer),
             FaultKind::SlowDisk { extra, .. } => self.environment.machines[id].disk_delay -= extra,
@@ -198,7 +199,7 @@ impl Cluster {
                 self.environment.network.end_fault(&fault.spec);
             }
             FaultKind::ControllerFailover { .. } => {
-                let mut active = self.faults.iter().filter(|other| !other.turns.is_empty());
+                let mut active = self.faults.iter().filter(|other| !other.active.is_empty());
                 if !active.any(|other| matches!(other.spec.kind, FaultKind::ControllerFailover { .. })) {
                     self.controller(observer, |node, cx| node.start(cx));
                 }
@@ -207,7 +208,7 @@ impl Cluster {
         }
     }
 
-    fn report(&mut self, id: BrokerId, kind: BrokerChangeKind, observer: &mut dyn Observer) {
+    fn emit_process_event(&mut self, id: BrokerId, kind: BrokerChangeKind, observer: &mut dyn Observer) {
         self.broker(id, observer, |_, cx| cx.effects.emit(NodeEvent::Process(id, kind)));
         self.settle(observer);
     }
@@ -228,29 +229,29 @@ impl Cluster {
         if !self.environment.machines[id].resume(fault) {
             return;
         }
-        self.report(id, BrokerChangeKind::Resumed, observer);
+        self.emit_process_event(id, BrokerChangeKind::Resumed, observer);
         while let Some(event) = self.environment.machines[id].deferred.pop_front() {
             self.dispatch(event, observer);
         }
     }
 
     fn stop_controller(&mut self, pauses: bool, observer: &mut dyn Observer) -> bool {
-        let was_there = self.controller(observer, |node, cx| node.stop(pauses, cx));
-        if was_there && !pauses && self.spec.profile.controller.has_zookeeper() {
+        let was_active = self.controller(observer, |node, cx| node.stop(pauses, cx));
+        if was_active && !pauses && self.spec.profile.controller.has_zookeeper() {
             for (link, envelope) in
                 self.environment.network.in_flight().filter(|(link, _)| link.peer == Peer::Controller)
             {
                 self.controller.revoke(link.broker, &mut envelope.message);
             }
         }
-        was_there
+        was_active
     }
 
     /// An election fails if the candidate is dead or outside the ISR.
     fn elect(&mut self, partition: PartitionRef, candidate: i32, observer: &mut dyn Observer) -> bool {
         let (partition, broker) = (self.spec.partition_index(partition), self.spec.broker_index(candidate));
         let is_elected = self
-            .controller(observer, |node, cx| node.administer(cx, |own| own.prefer_leader(partition, broker)));
+            .controller(observer, |node, cx| node.administer(cx, |controller| controller.prefer_leader(partition, broker)));
         if !is_elected && self.environment.monitor.is_traced {
             let refused = TraceEvent::ElectionRefused { partition: partition.index(), candidate };
             observer.traced(self.environment.scheduler.now(), &refused);
@@ -261,7 +262,7 @@ impl Cluster {
     fn release_metadata(&mut self, fault: u32, id: BrokerId, observer: &mut dyn Observer) {
         let (now, others) = (self.environment.scheduler.now(), self.controller.release_metadata(id, fault));
         // Delays that end together deliver together.
-        if others.iter().any(|&other| self.faults[other as usize].turns.contains(&(id, now))) {
+        if others.iter().any(|&other| self.faults[other as usize].active.contains(&(id, now))) {
             return;
         }
         if let Some(message) =
@@ -275,14 +276,14 @@ impl Cluster {
         self.controller(observer, |node, cx| node.administer(cx, |_| true));
     }
 
-    /// Fixes the time of one protocol step. Saved counterexamples consist of these.
+    /// Runs one protocol step now. Saved counterexamples consist of such steps.
     fn take_step(&mut self, id: BrokerId, step: ScriptedStep, observer: &mut dyn Observer) -> bool {
         match step {
             ScriptedStep::IsrRemoval => {
                 let leads = self.brokers[id].replicas().iter().any(|replica| replica.state().is_leading());
                 let is_removed =
-                    self.controller(observer, |node, cx| node.administer(cx, |own| own.remove_from_isrs(id)));
-                // Nobody is elected in its place, so this fault has no end.
+                    self.controller(observer, |node, cx| node.administer(cx, |controller| controller.remove_from_isrs(id)));
+                // No other leader is elected, so this fault has no end.
                 if is_removed && leads {
                     observer.history(self.environment.scheduler.now(), &HistoryEvent::FaultStarted);
                 }

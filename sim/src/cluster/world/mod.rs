@@ -1,4 +1,4 @@
-//! The cluster: it pops an event and hands it to one node.
+//! The event loop of the cluster: it pops an event and passes it to one node.
 
 mod build;
 mod fault;
@@ -17,7 +17,7 @@ use crate::engine::{SimDuration, SimTime};
 use crate::protocol::controller::BrokerId;
 use crate::protocol::node::{Arena, Body, Broker, Config, Consumer, Context, ControllerNode, Timer};
 
-/// A cluster that is built from a specification and a seed, and runs once. A clone continues as the original does.
+/// All nodes and their environment. A clone continues as the original does.
 #[derive(Clone)]
 pub(crate) struct Cluster {
     spec: ClusterSpec,
@@ -32,10 +32,9 @@ pub(crate) struct Cluster {
     environment: Environment,
 }
 
-/// How a run is done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct RunOptions {
-    /// The time from one sample to the next, the first at 0; `None` for no samples.
+    /// The sampling interval. The first sample is at time 0. `None` takes no samples.
     pub sample_every: Option<SimDuration>,
 }
 
@@ -44,7 +43,7 @@ pub struct RunOptions {
 pub enum RunEnd {
     /// It reached the end of its duration.
     Finished,
-    /// It was told to stop before.
+    /// The caller stopped it early.
     Interrupted,
     /// It stopped because the backlog would exhaust memory.
     Overloaded(Overload),
@@ -102,7 +101,7 @@ impl Cluster {
         self.environment.monitor.begin(observer);
         let end = SimTime::ZERO + self.spec.duration;
         let (mut next_sample, mut work) = (options.sample_every.map(|_| SimTime::ZERO), 0);
-        let (how, now) = loop {
+        let (run_end, now) = loop {
             // A sample comes before the events of its time.
             let limit =
                 next_sample.map_or(Some(end), |at| at.as_nanos().checked_sub(1).map(SimTime::from_nanos));
@@ -134,7 +133,7 @@ impl Cluster {
         let mut summary = self.environment.monitor.finish(view!(self), &self.consumers, now, observer);
         summary.exercised.faults =
             self.faults.iter().map(|fault| (fault.spec.name.clone(), fault.applied)).collect();
-        (how, summary)
+        (run_end, summary)
     }
 
     /// Handles an event, or defers it while its broker is paused.
@@ -184,7 +183,7 @@ impl Cluster {
         self.settle(observer);
     }
 
-    /// Delivers the notifications of the last handler, and lets the monitor look at what has changed.
+    /// Delivers the notifications of the last handler, and lets the monitor report the changes.
     fn settle(&mut self, observer: &mut dyn Observer) {
         while let Some(envelope) = self.environment.notifications.pop_front() {
             let Environment { machines, network, .. } = &mut self.environment;
@@ -287,7 +286,7 @@ impl Cluster {
             .brokers
             .iter()
             .zip(machines)
-            .map(|(own, machine)| own.queued_requests() + machine.deferred.len());
+            .map(|(broker, machine)| broker.queued_requests() + machine.deferred.len());
         let counts = brokers.chain(self.producers.iter().map(Producer::backlog));
         if counts.clone().sum::<usize>() + self.environment.scheduler.pending() <= BACKLOG_MAX {
             return None;

@@ -35,8 +35,8 @@ impl Cluster {
                 let envelope = network.peek(id);
                 let (link, message) = (network.link(envelope.connection), &envelope.message);
                 match (&message.body, link.peer) {
-                    (Body::Produce(own), _) => request(own, link.broker),
-                    (Body::ProduceResponse(own), Peer::Producer(id)) => request(own, link.broker)
+                    (Body::Produce(produce), _) => request(produce, link.broker),
+                    (Body::ProduceResponse(produce), Peer::Producer(id)) => request(produce, link.broker)
                         .filter(|_| self.producers[id as usize].is_connected(link.broker, message.generation)),
                     _ => fetch(envelope.connection).filter(|_| !network.is_lost(envelope)),
                 }

@@ -1,4 +1,4 @@
-//! Specifications that the tests start from, and an observer that keeps what happened.
+//! Specifications that the tests start from, and an observer that records a run.
 
 pub mod vectors;
 
@@ -19,7 +19,7 @@ pub fn at_ms(millis: u64) -> SimTime {
     SimTime::from_millis(millis)
 }
 
-/// A link on which a request takes no time and an answer one round trip.
+/// A link on which a request takes no time and a response takes the whole round trip.
 pub fn round_trip(round_trip: SimDuration) -> LinkSpec {
     LinkSpec {
         request_latency: Distribution::Constant(SimDuration::ZERO),
@@ -32,19 +32,18 @@ pub fn every_ms(first: u64, interval: u64) -> Arrivals {
     Arrivals::Constant { first: at_ms(first), interval: ms(interval), until: None }
 }
 
-pub fn pause(broker: i32, at: u64, length: u64) -> FaultSpec {
-    FaultSpec {
-        name: format!("pause of {broker}"),
-        kind: FaultKind::Pause { broker: broker.into(), length: ms(length) },
-        at: at_ms(at),
-        spread: Default::default(),
-        every: None,
-        until: None,
-    }
+/// A fault that happens once, at `at` milliseconds.
+pub fn named_fault(name: &str, at: u64, kind: FaultKind) -> FaultSpec {
+    FaultSpec { name: name.into(), kind, at: at_ms(at), spread: SimDuration::ZERO, every: None, until: None }
 }
 
-/// One partition on brokers 1 … `replicas`, a producer of one record each 10 ms from 5 ms on,
-/// followers whose first fetch is at 1 ms and whose round trip is 5 ms.
+pub fn pause(broker: i32, at: u64, length: u64) -> FaultSpec {
+    let kind = FaultKind::Pause { broker: broker.into(), length: ms(length) };
+    named_fault(&format!("pause of {broker}"), at, kind)
+}
+
+/// One partition on brokers 1 to `replicas`. A producer sends one record every 10 ms from 5 ms on.
+/// Followers first fetch at 1 ms, and their round trip is 5 ms.
 pub fn one_partition(profile: &str, replicas: i32, duration_ms: u64) -> ClusterSpec {
     let profile: Profile = profile.parse().unwrap();
     let brokers: Vec<i32> = (1..=replicas).collect();
@@ -79,7 +78,7 @@ pub fn one_partition(profile: &str, replicas: i32, duration_ms: u64) -> ClusterS
     }
 }
 
-/// Gives the fetches of one broker a round trip of their own.
+/// Overrides the round trip of one broker's fetches.
 pub fn with_round_trip(mut spec: ClusterSpec, broker: i32, millis: u64) -> ClusterSpec {
     spec.links.overrides.push(LinkOverride {
         name: format!("of {broker}"),
@@ -90,7 +89,7 @@ pub fn with_round_trip(mut spec: ClusterSpec, broker: i32, millis: u64) -> Clust
     spec
 }
 
-/// What happened, as (broker, milliseconds).
+/// Records a run. ISR changes are (broker, milliseconds).
 #[derive(Default, Debug)]
 pub struct Log {
     /// When each record was sent. Latencies are right for one producer and one partition.
@@ -98,10 +97,20 @@ pub struct Log {
     pub shrinks: Vec<(i32, u64)>,
     pub expands: Vec<(i32, u64)>,
     pub changes: Vec<IsrChange>,
-    /// (time, leader, LEO, HW, what each replica holds)
-    pub samples: Vec<(u64, i32, i64, i64, Vec<i64>)>,
-    /// (time of the answer, latency), milliseconds
+    pub samples: Vec<Snapshot>,
+    /// The time and the latency of each acknowledgement, in milliseconds.
     pub produced: Vec<(u64, u64)>,
+}
+
+/// One partition at a sampling time.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Snapshot {
+    pub at_ms: u64,
+    pub leader: i32,
+    pub leo: i64,
+    pub high_watermark: i64,
+    /// The log end offset of each replica, by slot.
+    pub held: Vec<i64>,
 }
 
 impl Observer for Log {
@@ -118,7 +127,8 @@ impl Observer for Log {
 
     fn sampled(&mut self, sample: &Sample<'_>) {
         let held = sample.replicas.iter().map(|replica| replica.leo).collect();
-        self.samples.push((sample.at.as_millis(), sample.leader, sample.leo, sample.high_watermark, held));
+        let Sample { at, leader, leo, high_watermark, .. } = *sample;
+        self.samples.push(Snapshot { at_ms: at.as_millis(), leader, leo, high_watermark, held });
     }
 
     fn history(&mut self, at: SimTime, event: &HistoryEvent) {
@@ -138,13 +148,22 @@ pub fn assert_explained(summary: &RunSummary) {
     assert_eq!(summary.history.forbidden().find(|violation| violation.cause == Cause::Unknown), None);
 }
 
-/// Runs to the end, with a sample each `sample_ms` (0: none).
+/// Runs to the end without samples, and returns the observer and the summary.
+pub fn observe<O: Observer + Default>(spec: &ClusterSpec, seed: u64) -> (O, RunSummary) {
+    let mut observer = O::default();
+    let mut simulation = Simulation::new(spec, seed).unwrap();
+    let result = simulation.run(&RunOptions::default(), &mut observer, &mut |_| true);
+    let (_, summary) = result.unwrap_or_else(|failure| panic!("{}: {failure}", spec.profile.name));
+    (observer, summary)
+}
+
+/// Runs to the end, with a sample every `sample_ms`, or without samples if that is 0.
 pub fn run(spec: &ClusterSpec, seed: u64, sample_ms: u64) -> (Log, RunSummary) {
     let mut log = Log::default();
     let options = RunOptions { sample_every: (sample_ms > 0).then(|| ms(sample_ms)) };
     let mut cluster = Simulation::new(spec, seed).unwrap();
     let (end, summary) =
-        cluster.run(&options, &mut log, &mut |_| true).unwrap_or_else(|broken| panic!("{broken}"));
+        cluster.run(&options, &mut log, &mut |_| true).unwrap_or_else(|failure| panic!("{failure}"));
     assert_eq!(end, RunEnd::Finished);
     assert_explained(&summary);
     (log, summary)

@@ -1,4 +1,4 @@
-//! Folders of sequences recorded from Kafka's own code: compressed files of one JSON value a line.
+//! Reads sequences recorded from Kafka's own code. Each is one line of JSON in a compressed file.
 
 use flate2::read::GzDecoder;
 use serde::de::DeserializeOwned;
@@ -11,8 +11,8 @@ pub fn project_folder(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/vectors").join(name)
 }
 
-/// Hands out every recording of a folder with its file, in the order of the files' names and of
-/// their lines; returns the number of files.
+/// Calls `act` for every recording in a folder, in order of file name and line. Returns the number
+/// of files.
 pub fn for_each<T: DeserializeOwned>(folder: &Path, mut act: impl FnMut(&Path, T)) -> usize {
     let mut files: Vec<PathBuf> = std::fs::read_dir(folder)
         .unwrap_or_else(|error| panic!("cannot read {}: {error}", folder.display()))

@@ -1,24 +1,25 @@
-//! A source task of MirrorMaker 2 at work, and the four rules that watch it.
+//! A source task of MirrorMaker 2, and the four rules that estimate its lag.
 
 mod script;
 mod target;
 
 use super::timer_queue::TimerQueue;
 use self::target::Target;
-use super::{is_each, millis};
+use super::{ScriptCounts, is_every_nth, millis};
 use crate::cluster::spec::{MirrorSpec, MirrorStep};
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::mirror::{LagMeter, LagRule, Reading, SourceTask};
 use crate::protocol::{Offset, TermId};
 
-/// What a task or its surroundings do next.
+/// A pending step of a mirror. Steps with an old `generation` belong to a task that has restarted,
+/// and are ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
+pub(super) enum Step {
     PollArrives {
-        life: u32,
+        generation: u32,
     },
     PollReturns {
-        life: u32,
+        generation: u32,
         end: Offset,
         read_at: SimTime,
     },
@@ -29,14 +30,14 @@ pub(crate) enum Step {
         log: (TermId, Offset),
     },
     Callback {
-        life: u32,
+        generation: u32,
         from: Offset,
         to: Offset,
     },
     Flush {
-        life: u32,
+        generation: u32,
     },
-    SampleLeaves,
+    SampleSent,
     SampleArrives,
     SampleReturns {
         end: Offset,
@@ -45,25 +46,25 @@ pub(crate) enum Step {
     Restart,
     Recreate,
     Scripted(MirrorStep),
-    Watch,
+    SampleLag,
 }
 
 /// Records of the source on their way to the target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Write {
-    life: u32,
-    /// The source topic that they are from.
+pub(super) struct Write {
+    generation: u32,
+    /// The mirror's `base` when the records were read.
     base: Offset,
     from: Offset,
     to: Offset,
 }
 
-/// An end offset of the source on its way.
-type Answer = Option<(Offset, SimTime)>;
+/// A response in flight: an end offset of the source, and when it was read.
+type Response = Option<(Offset, SimTime)>;
 
 impl Step {
     /// Its name in traces.
-    pub(crate) fn name(&self) -> &'static str {
+    pub(super) fn name(&self) -> &'static str {
         match self {
             Step::PollArrives { .. } => "poll-arrives",
             Step::PollReturns { .. } => "poll-returns",
@@ -71,7 +72,7 @@ impl Step {
             Step::Written { .. } => "write-checked",
             Step::Callback { .. } => "producer-callback",
             Step::Flush { .. } => "offset-flush",
-            Step::SampleLeaves => "end-offset-asked",
+            Step::SampleSent => "end-offset-asked",
             Step::SampleArrives => "end-offset-read",
             Step::SampleReturns { .. } => "end-offset-returns",
             Step::Restart => "restart",
@@ -86,84 +87,82 @@ impl Step {
                 MirrorStep::SampleReturns => "scripted-end-offset-returns",
                 MirrorStep::Recreate => "scripted-source-recreated",
             },
-            Step::Watch => "lag-looked-at",
+            Step::SampleLag => "lag-looked-at",
         }
     }
 }
 
-/// A mirror under way.
+/// The state of one mirror.
 #[derive(Clone, Debug)]
-pub(crate) struct Mirror {
-    pub(crate) spec: MirrorSpec,
-    /// Numbers of the partitions through all topics.
-    pub(crate) source: usize,
-    pub(crate) target: usize,
-    pub(crate) agenda: TimerQueue<Step>,
-    pub(crate) task: SourceTask,
-    /// Which start of the task this is; what belongs to an earlier one is ignored.
-    life: u32,
-    pub(crate) stored: Option<Offset>,
-    pub(crate) meters: [LagMeter; 4],
-    /// By rule: whether its end offset was read of the source topic that is there now.
-    of_this_topic: [bool; 4],
-    /// The simulator's offset at which the source's own offsets start: above 0 when it was made
-    /// again.
+pub(super) struct Mirror {
+    pub(super) spec: MirrorSpec,
+    /// Indices of the partitions, across all topics.
+    pub(super) source: usize,
+    pub(super) target: usize,
+    pub(super) timers: TimerQueue<Step>,
+    pub(super) task: SourceTask,
+    /// The number of times that the task has started.
+    generation: u32,
+    /// The last flushed offset.
+    pub(super) stored: Option<Offset>,
+    pub(super) meters: [LagMeter; 4],
+    /// By rule: whether it has read an end offset since the source topic was last recreated.
+    has_current_end: [bool; 4],
+    /// The simulated offset that is offset 0 of the source. Recreating the source moves it to the
+    /// high watermark.
     base: Offset,
-    pub(crate) in_target: Target,
+    pub(super) in_target: Target,
     /// The source's log as far as the task has polled it.
-    pub(crate) polled: (TermId, Offset),
-    /// Of a mirror that goes by a script: the answers under way, and steps so far.
-    pub(crate) poll: Answer,
-    pub(crate) sample: Answer,
-    pub(crate) script_steps: u64,
-    pub(crate) script_steps_skipped: u64,
+    pub(super) polled: (TermId, Offset),
+    /// For a scripted mirror: the responses in flight.
+    pub(super) poll: Response,
+    pub(super) sample: Response,
+    pub(super) script: ScriptCounts,
 }
 
-/// What the cluster is to do after a step.
-pub(crate) enum MirrorEffect {
-    /// Nothing.
+/// The action that the cluster takes after a step.
+pub(super) enum MirrorEffect {
     Nothing,
-    /// This number of records is appended to the target; a write is then acknowledged.
+    /// Append this many records to the target, and then acknowledge the write, if any.
     Append(Offset, Option<Write>),
-    /// The lag is looked at.
-    Watch,
+    /// Sample the lag.
+    SampleLag,
 }
 
 impl Mirror {
-    pub(crate) fn new(spec: &MirrorSpec, source: usize, target: usize, watch: SimDuration) -> Mirror {
+    pub(super) fn new(spec: &MirrorSpec, source: usize, target: usize, watch_interval: SimDuration) -> Mirror {
         let time_to_live = spec.lro_time_to_live.map(|limit| limit.as_millis() as i64);
         let mut mirror = Mirror {
             spec: spec.clone(),
             source,
             target,
-            agenda: TimerQueue::new(),
+            timers: TimerQueue::default(),
             task: SourceTask::start(None, 0),
-            life: 0,
+            generation: 0,
             stored: None,
             meters: LagRule::ALL.map(|rule| LagMeter::new(rule, time_to_live)),
-            of_this_topic: [false; 4],
+            has_current_end: [false; 4],
             base: 0,
             in_target: Target::default(),
             polled: (TermId::EMPTY, 0),
             poll: None,
             sample: None,
-            script_steps: 0,
-            script_steps_skipped: 0,
+            script: ScriptCounts::default(),
         };
-        mirror.agenda.add(SimTime::ZERO + watch, Step::Watch);
+        mirror.timers.add(SimTime::ZERO + watch_interval, Step::SampleLag);
         for &(at, step) in &spec.script {
-            mirror.agenda.add(at, Step::Scripted(step));
+            mirror.timers.add(at, Step::Scripted(step));
         }
         if mirror.is_scripted() {
             return mirror;
         }
         mirror.start(SimTime::ZERO);
-        mirror.agenda.add(SimTime::ZERO, Step::SampleLeaves);
+        mirror.timers.add(SimTime::ZERO, Step::SampleSent);
         for &at in &spec.restarts {
-            mirror.agenda.add(at, Step::Restart);
+            mirror.timers.add(at, Step::Restart);
         }
         if let Some(at) = spec.source_recreated {
-            mirror.agenda.add(at, Step::Recreate);
+            mirror.timers.add(at, Step::Recreate);
         }
         mirror
     }
@@ -172,21 +171,21 @@ impl Mirror {
         !self.spec.script.is_empty()
     }
 
-    /// The task starts, from what was flushed last.
-    pub(crate) fn begin(&mut self, now: SimTime) {
-        self.life += 1;
+    /// Starts the task from its last flushed offset.
+    pub(super) fn begin(&mut self, now: SimTime) {
+        self.generation += 1;
         self.task = SourceTask::start(self.stored, 0);
         for meter in &mut self.meters {
             meter.task_started(self.stored, millis(now));
         }
-        self.of_this_topic = [false; 4];
+        self.has_current_end = [false; 4];
     }
 
     fn start(&mut self, now: SimTime) {
         self.begin(now);
-        let life = self.life;
-        self.agenda.add(now + self.spec.source_latency, Step::PollArrives { life });
-        self.agenda.add(now + self.spec.flush_interval, Step::Flush { life });
+        let generation = self.generation;
+        self.timers.add(now + self.spec.source_latency, Step::PollArrives { generation });
+        self.timers.add(now + self.spec.flush_interval, Step::Flush { generation });
     }
 
     /// The offsets from `from` up to `to` that hold a record.
@@ -195,24 +194,24 @@ impl Mirror {
     }
 
     fn is_gap(&self, offset: Offset) -> bool {
-        is_each(self.spec.gap_every, offset) || self.spec.gaps.binary_search(&offset).is_ok()
+        is_every_nth(self.spec.gap_every, offset) || self.spec.gaps.binary_search(&offset).is_ok()
     }
 
     /// Records below a source offset.
     fn records_below(&self, end: Offset) -> Offset {
         let every = self.spec.gap_every;
         let listed = self.spec.gaps.iter().filter(|&&gap| gap < end);
-        let listed = listed.filter(|&&gap| !is_each(every, gap));
+        let listed = listed.filter(|&&gap| !is_every_nth(every, gap));
         end - every.map_or(0, |every| end / Offset::from(every)) - listed.count() as Offset
     }
 
-    /// The source's end offset, when the simulator's high watermark of it is this.
+    /// Converts a simulated offset to an offset of the current source topic.
     pub(super) fn end_of(&self, high_watermark: Offset) -> Offset {
         high_watermark - self.base
     }
 
-    /// Records of the source that are still to be replicated.
-    pub(crate) fn truth(&self, high_watermark: Offset) -> Offset {
+    /// The true lag: records of the source that are not in the target.
+    pub(super) fn truth(&self, high_watermark: Offset) -> Offset {
         self.missing_below(self.end_of(high_watermark))
     }
 
@@ -223,46 +222,46 @@ impl Mirror {
         self.records_below(end) - self.records_below(below.min(end)) - beyond
     }
 
-    /// Of the records that were below the end offset that a rule goes by when it was read, those
-    /// that are still to be replicated; none: it knows no end offset of the topic that is there.
-    pub(crate) fn truth_at_read(&self, rule: usize) -> Option<Offset> {
-        let leo = self.meters[rule].state().leo.filter(|_| self.of_this_topic[rule])?;
-        // `last-polled` takes the last record's own offset: nothing else was below the end.
+    /// Counts the unreplicated records below the end offset that a rule uses. `None` if the rule
+    /// has read no end offset of the current topic.
+    pub(super) fn truth_at_read(&self, rule: usize) -> Option<Offset> {
+        let leo = self.meters[rule].state().leo.filter(|_| self.has_current_end[rule])?;
+        // `last-polled` stores the offset of the last record, which is one below the end.
         let past = Offset::from(LagRule::ALL[rule] == LagRule::LastPolled);
         Some(self.missing_below(leo.offset + past))
     }
 
-    /// Tells every rule of a poll, and remembers which took its end offset.
-    fn tell_polled(&mut self, reading: Reading, ends: Option<(Offset, Offset)>) {
-        for (meter, known) in self.meters.iter_mut().zip(&mut self.of_this_topic) {
+    /// Passes a poll to every rule, and remembers which ones used its end offset.
+    fn on_polled(&mut self, reading: Reading, ends: Option<(Offset, Offset)>) {
+        for (meter, known) in self.meters.iter_mut().zip(&mut self.has_current_end) {
             *known |= meter.polled(reading, ends);
         }
     }
 
-    pub(crate) fn tell_sampled(&mut self, reading: Reading, now: SimTime) {
-        for (meter, known) in self.meters.iter_mut().zip(&mut self.of_this_topic) {
+    pub(super) fn on_sampled(&mut self, reading: Reading, now: SimTime) {
+        for (meter, known) in self.meters.iter_mut().zip(&mut self.has_current_end) {
             *known |= meter.sampled(reading, millis(now));
         }
     }
 
-    /// The source is made again when its high watermark is this.
-    pub(crate) fn recreate(&mut self, high_watermark: Offset) {
+    /// Recreates the source topic, whose high watermark is `high_watermark`.
+    pub(super) fn recreate(&mut self, high_watermark: Offset) {
         self.base = high_watermark;
         self.in_target = Target::default();
-        self.of_this_topic = [false; 4];
+        self.has_current_end = [false; 4];
     }
 
     /// Takes the next step; `high_watermark` is the source's.
-    pub(crate) fn step(&mut self, now: SimTime, high_watermark: Offset) -> MirrorEffect {
-        let Some(step) = self.agenda.next() else { return MirrorEffect::Nothing };
+    pub(super) fn step(&mut self, now: SimTime, high_watermark: Offset) -> MirrorEffect {
+        let Some(step) = self.timers.next() else { return MirrorEffect::Nothing };
         let end = self.end_of(high_watermark);
         let spec = &self.spec;
         let (source_latency, target_latency) = (spec.source_latency, spec.target_latency);
         match step {
-            Step::PollArrives { life } if life == self.life => {
-                self.agenda.add(now + source_latency, Step::PollReturns { life, end, read_at: now });
+            Step::PollArrives { generation } if generation == self.generation => {
+                self.timers.add(now + source_latency, Step::PollReturns { generation, end, read_at: now });
             }
-            Step::PollReturns { life, end, read_at } if life == self.life => {
+            Step::PollReturns { generation, end, read_at } if generation == self.generation => {
                 self.poll_returned(end, read_at, now);
             }
             Step::WriteArrives(write) => {
@@ -272,35 +271,39 @@ impl Mirror {
                 }
                 return MirrorEffect::Append(self.records_below(to) - self.records_below(from), Some(write));
             }
-            Step::Written { write: Write { life, from, to, .. }, .. } => {
-                self.agenda.add(now + target_latency, Step::Callback { life, from, to });
+            Step::Written { write: Write { generation, from, to, .. }, .. } => {
+                self.timers.add(now + target_latency, Step::Callback { generation, from, to });
             }
-            Step::Callback { life, from, to } if life == self.life => {
+            Step::Callback { generation, from, to } if generation == self.generation => {
                 for offset in self.records_in(from, to) {
                     self.task.acknowledged(offset);
                     self.meters.iter_mut().for_each(|meter| meter.replicated(offset, millis(now)));
                 }
             }
-            Step::Flush { life } if life == self.life => {
+            Step::Flush { generation } if generation == self.generation => {
                 self.stored = self.task.committable();
-                self.agenda.add(now + self.spec.flush_interval, Step::Flush { life });
+                self.timers.add(now + self.spec.flush_interval, Step::Flush { generation });
             }
-            Step::SampleLeaves => {
-                self.agenda.add(now + source_latency, Step::SampleArrives);
-                self.agenda.add(now + self.spec.sample_interval, Step::SampleLeaves);
+            Step::SampleSent => {
+                self.timers.add(now + source_latency, Step::SampleArrives);
+                self.timers.add(now + self.spec.sample_interval, Step::SampleSent);
             }
             Step::SampleArrives => {
-                self.agenda.add(now + source_latency, Step::SampleReturns { end, read_at: now });
+                self.timers.add(now + source_latency, Step::SampleReturns { end, read_at: now });
             }
             Step::SampleReturns { end, read_at } => {
                 let reading = Reading { offset: end, at: millis(read_at) };
-                self.tell_sampled(reading, now);
+                self.on_sampled(reading, now);
             }
             Step::Restart => self.start(now),
             Step::Recreate => self.recreate(high_watermark),
-            Step::Scripted(step) => return self.scripted(step, now, high_watermark, end),
-            Step::Watch => return MirrorEffect::Watch,
-            // Of an earlier life of the task.
+            Step::Scripted(step) => {
+                let effect = self.try_step(step, now, high_watermark, end);
+                self.script.record(effect.is_some());
+                return effect.unwrap_or(MirrorEffect::Nothing);
+            }
+            Step::SampleLag => return MirrorEffect::SampleLag,
+            // These belong to an earlier generation of the task.
             Step::PollArrives { .. }
             | Step::PollReturns { .. }
             | Step::Callback { .. }
@@ -309,39 +312,42 @@ impl Mirror {
         MirrorEffect::Nothing
     }
 
-    /// The source's log is another one from this offset of the simulator on: its leader was not in the ISR.
-    pub(crate) fn go_back(&mut self, offset: Offset) {
+    /// Rewinds to a simulated offset at which the source's log has diverged after an unclean
+    /// election.
+    pub(super) fn rewind(&mut self, offset: Offset) {
         let to = self.end_of(offset).max(0);
         self.task.reset(self.task.position().min(to));
         self.in_target.below = self.in_target.below.min(to);
     }
 
-    /// A position beyond the end of the log is invalid, and the task starts again.
-    pub(crate) fn check_position(&mut self, log_end: Offset) {
+    /// Resets the task to offset 0 if its position is beyond the end of the log.
+    pub(super) fn check_position(&mut self, log_end: Offset) {
         if log_end < self.task.position() {
             self.task.reset(0);
         }
     }
 
-    /// The task takes what a poll brought; returns where it was, and whether there were records. After
-    /// an election the source's high watermark can be below its position for a while.
-    pub(crate) fn take_poll(&mut self, end: Offset, read_at: SimTime) -> (Offset, bool) {
+    /// Passes a poll response to the task. Returns the previous position, and whether there were
+    /// records.
+    ///
+    /// After an election, `end` can be below the position for a while.
+    pub(super) fn take_poll(&mut self, end: Offset, read_at: SimTime) -> (Offset, bool) {
         let from = self.task.position();
         let polled = self.records_in(from, end);
         let ends = polled.first().copied().zip(polled.last().copied());
         self.task.polled(polled, end.max(from));
-        self.tell_polled(Reading { offset: end, at: millis(read_at) }, ends);
+        self.on_polled(Reading { offset: end, at: millis(read_at) }, ends);
         (from, ends.is_some())
     }
 
     fn poll_returned(&mut self, end: Offset, read_at: SimTime, now: SimTime) {
         let (from, any) = self.take_poll(end, read_at);
-        let life = self.life;
+        let generation = self.generation;
         if any {
-            let write = Write { life, base: self.base, from, to: end };
-            self.agenda.add(now + self.spec.target_latency, Step::WriteArrives(write));
+            let write = Write { generation, base: self.base, from, to: end };
+            self.timers.add(now + self.spec.target_latency, Step::WriteArrives(write));
         }
         let next = now + self.spec.poll_interval + self.spec.source_latency;
-        self.agenda.add(next, Step::PollArrives { life });
+        self.timers.add(next, Step::PollArrives { generation });
     }
 }

@@ -1,5 +1,5 @@
-//! A mirror that goes by a script: what the models do step by step, so that their counterexamples
-//! can be seen here.
+//! A scripted mirror. It follows the steps of a model, which lets the simulator replay a
+//! counterexample.
 
 use super::{millis, Mirror, MirrorEffect};
 use crate::cluster::spec::MirrorStep;
@@ -8,28 +8,8 @@ use crate::protocol::Offset;
 use crate::protocol::mirror::Reading;
 
 impl Mirror {
-    /// Takes a step of the script, and counts it.
-    pub(crate) fn scripted(
-        &mut self,
-        step: MirrorStep,
-        now: SimTime,
-        high_watermark: Offset,
-        end: Offset,
-    ) -> MirrorEffect {
-        match self.try_step(step, now, high_watermark, end) {
-            Some(then) => {
-                self.script_steps += 1;
-                then
-            }
-            None => {
-                self.script_steps_skipped += 1;
-                MirrorEffect::Nothing
-            }
-        }
-    }
-
-    /// Takes a step; none: it is not possible now.
-    fn try_step(
+    /// Takes a step. Returns `None` if the step is impossible now.
+    pub(super) fn try_step(
         &mut self,
         step: MirrorStep,
         now: SimTime,
@@ -64,7 +44,7 @@ impl Mirror {
             MirrorStep::SampleServed => self.sample = Some((end, now)),
             MirrorStep::SampleReturns => {
                 let (end, read_at) = self.sample.take()?;
-                self.tell_sampled(Reading { offset: end, at: millis(read_at) }, now);
+                self.on_sampled(Reading { offset: end, at: millis(read_at) }, now);
             }
             MirrorStep::Recreate => {
                 (self.poll, self.sample) = (None, None);

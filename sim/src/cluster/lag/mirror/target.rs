@@ -1,4 +1,4 @@
-//! Which records a target has.
+//! The records that have reached the target of a mirror.
 
 use crate::protocol::Offset;
 use std::collections::BTreeSet;
@@ -6,15 +6,14 @@ use std::collections::BTreeSet;
 /// Source offsets whose records are in the target.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Target {
-    /// All below this one.
-    pub(crate) below: Offset,
-    /// And these, which came out of order.
+    /// All records below this offset are in the target.
+    pub below: Offset,
+    /// Further records, which arrived out of order.
     out_of_order: BTreeSet<Offset>,
 }
 
 impl Target {
-    /// The record of `offset` came.
-    pub(crate) fn add(&mut self, offset: Offset) {
+    pub fn add(&mut self, offset: Offset) {
         if offset >= self.below {
             self.out_of_order.insert(offset);
         }
@@ -23,8 +22,8 @@ impl Target {
         }
     }
 
-    /// How many of those that came out of order are below `end`.
-    pub(crate) fn beyond(&self, end: Offset) -> usize {
+    /// Counts the out-of-order records below `end`.
+    pub fn beyond(&self, end: Offset) -> usize {
         self.out_of_order.range(..end).count()
     }
 }
@@ -34,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_came_out_of_order_is_counted_until_the_gap_is_closed() {
+    fn out_of_order_records_are_counted_until_the_gap_is_closed() {
         let mut target = Target::default();
         target.add(2);
         target.add(1);

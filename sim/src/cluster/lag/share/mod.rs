@@ -1,49 +1,51 @@
-//! A share group at work on one partition: members, leader, share coordinator, group coordinator.
+//! A share group on one partition: its members, the leader, the share coordinator and the group
+//! coordinator.
 
 mod script;
 mod writes;
 
 use self::writes::{WriteFaults, WriteOutcome};
 use super::timer_queue::TimerQueue;
-use super::{is_each, millis};
-use crate::cluster::spec::{FirstReading, ShareGroupSpec, ShareStep, WriteFault};
+use super::{Process, ScriptCounts, is_every_nth, millis};
+use crate::cluster::spec::{FirstReading, ShareGroupSpec, ShareStep};
 use crate::cluster::summary::ShareCounts;
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::Offset;
+use crate::protocol::controller::BrokerId;
 use crate::protocol::share::{
     AcknowledgeBatch, MemberId, OffsetRange, PersisterError, SharePartition, ShareState, StateSummary,
     StateWrite, UNKNOWN_COUNT, share_offset,
 };
 use std::collections::VecDeque;
 
-/// What the group or its surroundings do next.
+/// A pending step of a share group.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
+pub(super) enum Step {
     Fetch { member: MemberId },
     Acknowledge { member: MemberId, range: OffsetRange, first_delivery: bool },
-    WriteArrives { write: StateWrite, fate: WriteOutcome },
-    WriteAnswered { write: StateWrite, error: Option<PersisterError> },
-    Locks,
-    FirstReading,
-    SecondReading { read_at: SimTime },
+    WriteArrives { write: StateWrite, outcome: WriteOutcome },
+    WriteResponse { write: StateWrite, error: Option<PersisterError> },
+    LockCheck,
+    FirstRead,
+    SecondRead { read_at: SimTime },
     FailOver,
     MoveLogStart(Offset),
     Alter(Offset),
     Scripted(ShareStep),
-    Watch,
+    SampleLag,
 }
 
 impl Step {
     /// Its name in traces.
-    pub(crate) fn name(&self) -> &'static str {
+    pub(super) fn name(&self) -> &'static str {
         match self {
             Step::Fetch { .. } => "fetch",
             Step::Acknowledge { .. } => "acknowledge",
             Step::WriteArrives { .. } => "write-arrives",
-            Step::WriteAnswered { .. } => "write-answered",
-            Step::Locks => "lock-timeout-check",
-            Step::FirstReading => "first-reading",
-            Step::SecondReading { .. } => "second-reading",
+            Step::WriteResponse { .. } => "write-answered",
+            Step::LockCheck => "lock-timeout-check",
+            Step::FirstRead => "first-reading",
+            Step::SecondRead { .. } => "second-reading",
             Step::FailOver => "fail-over",
             Step::MoveLogStart(_) => "log-start-moves",
             Step::Alter(_) => "offset-altered",
@@ -63,67 +65,66 @@ impl Step {
                 ShareStep::ReadFirst => "scripted-first-reading",
                 ShareStep::ReadSecond => "scripted-second-reading",
             },
-            Step::Watch => "lag-looked-at",
+            Step::SampleLag => "lag-looked-at",
         }
     }
 }
 
-/// What the group coordinator has read first.
+/// The result of the group coordinator's first read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Read {
     Summary(StateSummary),
     EndOffset(Offset),
 }
 
-/// The last answer of the group coordinator.
+/// The lag that the group coordinator last reported, and when it read the inputs.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Answered {
-    pub(crate) lag: Option<i64>,
-    pub(crate) summary_at: Option<SimTime>,
-    pub(crate) end_at: Option<SimTime>,
+pub(super) struct ReportedLag {
+    pub(super) lag: Option<i64>,
+    pub(super) summary_at: Option<SimTime>,
+    pub(super) end_at: Option<SimTime>,
 }
 
-/// A share group under way.
+/// The state of one share group.
 #[derive(Clone, Debug)]
-pub(crate) struct ShareGroup {
-    pub(crate) spec: ShareGroupSpec,
-    /// Number of the partition through all topics.
-    pub(crate) partition: usize,
-    pub(crate) agenda: TimerQueue<Step>,
-    pub(crate) leader: SharePartition,
+pub(super) struct ShareGroup {
+    pub(super) spec: ShareGroupSpec,
+    /// The index of the partition, across all topics.
+    pub(super) partition: usize,
+    pub(super) timers: TimerQueue<Step>,
+    pub(super) leader: SharePartition,
     leader_epoch: i32,
-    /// The broker that leads the partition, and which process of it.
-    led_by: (u32, u16),
-    pub(crate) persisted: ShareState,
-    pub(crate) log_start: Offset,
-    /// When the group next looks for expired locks, if it does.
-    locks_at: Option<SimTime>,
-    pub(crate) answered: Answered,
-    /// The first of the group coordinator's two readings, and when it was made.
+    /// The process that leads the partition.
+    led_by: Process,
+    pub(super) persisted: ShareState,
+    pub(super) log_start: Offset,
+    /// The time of the next check for expired locks, if any.
+    lock_check_at: Option<SimTime>,
+    pub(super) reported: ReportedLag,
+    /// The first of the group coordinator's two reads, and its time.
     read: Option<(Read, SimTime)>,
-    /// The last lag answered, the end offset that it went by, unless something else than the
-    /// members' work may change it since.
+    /// The last reported lag and its end offset. Altering the group's offset clears it.
     last_lag: Option<(i64, Offset)>,
-    pub(crate) counts: ShareCounts,
-    /// Faults of the writes to the share coordinator that last now.
-    pub(crate) faults: WriteFaults,
+    pub(super) counts: ShareCounts,
+    /// The active faults of writes to the share coordinator.
+    pub(super) faults: WriteFaults,
     /// When the last write sent arrives.
     last_arrival: SimTime,
-    /// Of a group that goes by a script: writes under way, the oldest first, and steps so far.
-    pub(crate) under_way: VecDeque<StateWrite>,
-    pub(crate) script_steps: u64,
-    pub(crate) script_steps_skipped: u64,
+    /// For a scripted group: the writes in flight, oldest first.
+    pub(super) in_flight: VecDeque<StateWrite>,
+    pub(super) script: ScriptCounts,
 }
 
-pub(crate) const ACCEPT: i8 = 1;
-pub(crate) const RELEASE: i8 = 2;
-pub(crate) const REJECT: i8 = 3;
+pub(super) const ACCEPT: i8 = 1;
+pub(super) const RELEASE: i8 = 2;
+pub(super) const REJECT: i8 = 3;
 
 impl ShareGroup {
-    pub(crate) fn new(
+    pub(super) fn new(
         spec: &ShareGroupSpec,
-        (partition, broker): (usize, u32),
-        watch: SimDuration,
+        partition: usize,
+        broker: BrokerId,
+        watch_interval: SimDuration,
     ) -> ShareGroup {
         let mut persisted = ShareState::initialized(0, 0);
         if spec.written_before_upgrade {
@@ -132,118 +133,117 @@ impl ShareGroup {
         let mut group = ShareGroup {
             spec: spec.clone(),
             partition,
-            agenda: TimerQueue::new(),
+            timers: TimerQueue::default(),
             leader: SharePartition::new(spec.settings, 0),
             leader_epoch: -1,
-            led_by: (broker, 0),
+            led_by: Process { broker, incarnation: 0 },
             persisted,
             log_start: 0,
-            locks_at: None,
-            answered: Answered::default(),
+            lock_check_at: None,
+            reported: ReportedLag::default(),
             read: None,
             last_lag: None,
             counts: ShareCounts::default(),
             faults: WriteFaults::default(),
             last_arrival: SimTime::ZERO,
-            under_way: VecDeque::new(),
-            script_steps: 0,
-            script_steps_skipped: 0,
+            in_flight: VecDeque::new(),
+            script: ScriptCounts::default(),
         };
         group.take_over();
-        group.agenda.add(SimTime::ZERO + watch, Step::Watch);
+        group.timers.add(SimTime::ZERO + watch_interval, Step::SampleLag);
         for &(at, step) in &spec.script {
-            group.agenda.add(at, Step::Scripted(step));
+            group.timers.add(at, Step::Scripted(step));
         }
         if group.is_scripted() {
             return group;
         }
         for member in 1..=spec.members {
-            group.agenda.add(SimTime::ZERO, Step::Fetch { member });
+            group.timers.add(SimTime::ZERO, Step::Fetch { member });
         }
-        group.agenda.add(SimTime::ZERO + spec.describe_interval, Step::FirstReading);
+        group.timers.add(SimTime::ZERO + spec.describe_interval, Step::FirstRead);
         for &at in &spec.fail_overs {
-            group.agenda.add(at, Step::FailOver);
+            group.timers.add(at, Step::FailOver);
         }
         for &(at, offset) in &spec.log_starts {
-            group.agenda.add(at, Step::MoveLogStart(offset));
+            group.timers.add(at, Step::MoveLogStart(offset));
         }
         for &(at, offset) in &spec.alterations {
-            group.agenda.add(at, Step::Alter(offset));
+            group.timers.add(at, Step::Alter(offset));
         }
         group
     }
 
-    pub(crate) fn is_scripted(&self) -> bool {
+    pub(super) fn is_scripted(&self) -> bool {
         !self.spec.script.is_empty()
     }
 
-    /// Whether the leader of the partition has to be there for the next step.
-    pub(crate) fn needs_leader(&self) -> bool {
-        use Step::{Acknowledge, Fetch, FirstReading, Locks, SecondReading};
-        self.agenda.peek().is_some_and(|step| {
-            matches!(step, Fetch { .. } | Acknowledge { .. } | Locks | FirstReading | SecondReading { .. })
+    /// Whether the next step needs a reachable leader.
+    pub(super) fn needs_leader(&self) -> bool {
+        use Step::{Acknowledge, Fetch, FirstRead, LockCheck, SecondRead};
+        self.timers.peek().is_some_and(|step| {
+            matches!(step, Fetch { .. } | Acknowledge { .. } | LockCheck | FirstRead | SecondRead { .. })
         })
     }
 
-    /// A broker that has not led before reads the persisted state.
-    pub(crate) fn is_led_by(&mut self, leader: (u32, u16)) {
+    /// Sets the leading process. A new one reads the persisted state.
+    pub(super) fn set_leader(&mut self, leader: Process) {
         if std::mem::replace(&mut self.led_by, leader) != leader {
             self.take_over();
         }
     }
 
-    /// Another leader takes over from what is persisted.
-    pub(crate) fn take_over(&mut self) {
+    /// Starts a new leader epoch from the persisted state.
+    pub(super) fn take_over(&mut self) {
         self.leader_epoch += 1;
         self.read_state();
     }
 
     /// The leader reads the persisted state.
-    pub(crate) fn read_state(&mut self) {
+    pub(super) fn read_state(&mut self) {
         self.leader = SharePartition::new(self.spec.settings, self.leader_epoch);
         let read = self.persisted.read(self.leader_epoch);
         self.leader.initialize(read, self.log_start).expect("the persisted state is sound");
         self.leader.log_start_moved(self.log_start);
     }
 
-    /// Records that are still to be delivered.
-    pub(crate) fn truth(&self, end: Offset) -> Offset {
+    /// The true lag: records that have not been delivered.
+    pub(super) fn truth(&self, end: Offset) -> Offset {
         self.leader.undelivered(end)
     }
 
-    /// Takes the next step; `end` is the partition's high watermark. Returns whether the lag is to
-    /// be looked at.
-    pub(crate) fn step(&mut self, now: SimTime, end: Offset) -> bool {
-        let Some(step) = self.agenda.next() else { return false };
+    /// Takes the next step; `end` is the partition's high watermark. Returns whether to sample the
+    /// lag.
+    pub(super) fn step(&mut self, now: SimTime, end: Offset) -> bool {
+        let Some(step) = self.timers.next() else { return false };
         match step {
             Step::Fetch { member } => self.fetch(member, now, end),
             Step::Acknowledge { member, range, first_delivery } => {
                 self.acknowledge(member, range, first_delivery, now);
             }
-            Step::WriteArrives { write, fate } => {
-                let error = match fate {
+            Step::WriteArrives { write, outcome } => {
+                let error = match outcome {
                     WriteOutcome::Lost => Some(PersisterError::CoordinatorNotAvailable),
                     WriteOutcome::Arrives => self.apply(&write),
                     WriteOutcome::ResponseLost => self.apply(&write).or(Some(PersisterError::CoordinatorNotAvailable)),
                 };
-                self.agenda.add(now + self.spec.write_latency, Step::WriteAnswered { write, error });
+                self.timers.add(now + self.spec.write_latency, Step::WriteResponse { write, error });
             }
-            Step::WriteAnswered { write, error } => {
-                if self.write_answered(&write, error.is_none())
+            Step::WriteResponse { write, error } => {
+                if self.complete_write(&write, error.is_none())
                     && error == Some(PersisterError::FencedStateEpoch)
                 {
                     self.read_state();
                 }
             }
-            Step::Locks => self.expire_locks(now),
-            Step::FirstReading => {
+            Step::LockCheck => self.expire_locks(now),
+            Step::FirstRead => {
                 self.read_first(now, end);
-                self.agenda.add(now + self.spec.describe_gap, Step::SecondReading { read_at: now });
+                self.timers.add(now + self.spec.describe_gap, Step::SecondRead { read_at: now });
             }
-            Step::SecondReading { read_at } => {
-                self.answer(now, end);
-                // The second reading may have waited for a leader.
-                self.agenda.add(now.max(read_at + self.spec.describe_interval), Step::FirstReading);
+            Step::SecondRead { read_at } => {
+                self.read_second(now, end);
+                // The second read may have waited for a leader.
+                self.timers.add(now.max(read_at + self.spec.describe_interval), Step::FirstRead);
             }
             Step::FailOver => self.take_over(),
             Step::MoveLogStart(offset) => self.move_log_start(offset),
@@ -251,14 +251,17 @@ impl ShareGroup {
                 self.alter(offset);
                 self.read_state();
             }
-            Step::Scripted(step) => self.scripted(step, now, end),
-            Step::Watch => return true,
+            Step::Scripted(step) => {
+                let was_taken = self.try_step(step, now, end).is_some();
+                self.script.record(was_taken);
+            }
+            Step::SampleLag => return true,
         }
         false
     }
 
-    /// The share coordinator takes a write, or says why not.
-    pub(crate) fn apply(&mut self, write: &StateWrite) -> Option<PersisterError> {
+    /// Applies a write at the share coordinator. Returns the error if it is rejected.
+    pub(super) fn apply(&mut self, write: &StateWrite) -> Option<PersisterError> {
         let mut write = write.clone();
         if !self.spec.fencing {
             let now = self.persisted.summary();
@@ -267,28 +270,30 @@ impl ShareGroup {
         self.persisted.write(&write).err()
     }
 
-    /// The leader learns what became of a write, if it is the one that sent it and still works on
-    /// the same state: numbers of writes begin anew with either. Returns whether it is.
-    pub(crate) fn write_answered(&mut self, write: &StateWrite, written: bool) -> bool {
-        let own = (write.leader_epoch, write.state_epoch) == self.leader.epochs();
-        if own {
+    /// Passes the result of a write to the leader, and returns true.
+    ///
+    /// If the leader epoch or the state epoch has changed, it only returns false. Write numbers
+    /// restart with either.
+    pub(super) fn complete_write(&mut self, write: &StateWrite, written: bool) -> bool {
+        let is_current = (write.leader_epoch, write.state_epoch) == self.leader.epochs();
+        if is_current {
             self.leader.complete_write(write.number, written);
         }
-        own
+        is_current
     }
 
-    pub(crate) fn move_log_start(&mut self, offset: Offset) {
+    pub(super) fn move_log_start(&mut self, offset: Offset) {
         self.log_start = self.log_start.max(offset);
         self.leader.log_start_moved(offset);
     }
 
-    pub(crate) fn alter(&mut self, offset: Offset) {
+    pub(super) fn alter(&mut self, offset: Offset) {
         self.persisted.alter(offset);
         self.last_lag = None;
     }
 
-    /// The group coordinator makes the first of its two readings.
-    pub(crate) fn read_first(&mut self, now: SimTime, end: Offset) {
+    /// The group coordinator makes the first of its two reads.
+    pub(super) fn read_first(&mut self, now: SimTime, end: Offset) {
         let read = match self.spec.first_reading {
             FirstReading::Summary => Read::Summary(self.persisted.summary()),
             FirstReading::EndOffset => Read::EndOffset(end),
@@ -296,8 +301,9 @@ impl ShareGroup {
         self.read = Some((read, now));
     }
 
-    /// It makes the second and answers; returns whether there was a first one.
-    pub(crate) fn answer(&mut self, now: SimTime, end: Offset) -> bool {
+    /// The group coordinator makes the second read and reports the lag. Returns false if there was
+    /// no first read.
+    pub(super) fn read_second(&mut self, now: SimTime, end: Offset) -> bool {
         let Some((read, read_at)) = self.read.take() else { return false };
         let (summary, end, summary_at, end_at) = match read {
             Read::Summary(summary) => (summary, end, read_at, now),
@@ -313,13 +319,8 @@ impl ShareGroup {
             self.counts.quiet_rise_max = self.counts.quiet_rise_max.max(lag - before);
         }
         self.last_lag = lag.map(|lag| (lag, end));
-        self.answered = Answered { lag, summary_at: Some(summary_at), end_at: Some(end_at) };
+        self.reported = ReportedLag { lag, summary_at: Some(summary_at), end_at: Some(end_at) };
         true
-    }
-
-    /// A fault of the writes to the share coordinator begins or ends.
-    pub(crate) fn set_write_fault(&mut self, fault: WriteFault, lasts: bool) {
-        self.faults.set(fault, lasts);
     }
 
     fn fetch(&mut self, member: MemberId, now: SimTime, end: Offset) {
@@ -332,23 +333,23 @@ impl ShareGroup {
             Vec::new()
         };
         if acquired.is_empty() {
-            self.agenda.add(now + self.spec.fetch_interval, Step::Fetch { member });
+            self.timers.add(now + self.spec.fetch_interval, Step::Fetch { member });
             return;
         }
         let done = now + self.spec.process_time;
         for acquired in acquired {
             let first_delivery = acquired.delivery_count == 1;
-            self.agenda.add(done, Step::Acknowledge { member, range: acquired.range, first_delivery });
+            self.timers.add(done, Step::Acknowledge { member, range: acquired.range, first_delivery });
         }
-        self.agenda.add(done + self.spec.fetch_interval, Step::Fetch { member });
-        self.watch_locks();
+        self.timers.add(done + self.spec.fetch_interval, Step::Fetch { member });
+        self.schedule_lock_check();
     }
 
-    /// Where a fetch has `max.poll.records` records. Those that are done, or held by a member, do not count.
+    /// Returns the end offset of a fetch of `max.poll.records` available records.
     fn fetch_end(&self, from: Offset) -> Offset {
-        let passed_over =
+        let skipped =
             self.leader.runs().filter(|(range, record)| range.last >= from && !record.is_available());
-        passed_over.fold(from + Offset::from(self.spec.max_records), |to, (range, _)| {
+        skipped.fold(from + Offset::from(self.spec.max_records), |to, (range, _)| {
             if range.first < to { to + range.last + 1 - range.first.max(from) } else { to }
         })
     }
@@ -356,11 +357,11 @@ impl ShareGroup {
     fn acknowledge(&mut self, member: MemberId, range: OffsetRange, first_delivery: bool, now: SimTime) {
         let spec = &self.spec;
         let batches: Vec<AcknowledgeBatch> = (range.first..=range.last)
-            .filter(|&offset| !is_each(spec.forget_every, offset))
+            .filter(|&offset| !is_every_nth(spec.forget_every, offset))
             .map(|offset| {
-                let id = if is_each(spec.reject_every, offset) {
+                let id = if is_every_nth(spec.reject_every, offset) {
                     REJECT
-                } else if is_each(spec.release_every, offset) && first_delivery {
+                } else if is_every_nth(spec.release_every, offset) && first_delivery {
                     RELEASE
                 } else {
                     ACCEPT
@@ -368,7 +369,7 @@ impl ShareGroup {
                 AcknowledgeBatch::all(offset, offset, id)
             })
             .collect();
-        // A lock that has expired, or a leader that failed, makes this an error of the member's.
+        // The acknowledgement fails if the lock has expired or the leader has changed.
         if let Ok(Some(write)) = self.leader.acknowledge(member, &batches) {
             self.counts.acknowledged +=
                 batches.iter().filter(|batch| batch.types != [RELEASE]).count() as u64;
@@ -376,36 +377,36 @@ impl ShareGroup {
         }
     }
 
-    /// The leader sends a write. What lasts when it is sent decides what becomes of it.
-    pub(crate) fn send(&mut self, write: StateWrite, now: SimTime) {
+    /// Sends a write to the share coordinator. The faults that are active now decide its outcome.
+    pub(super) fn send(&mut self, write: StateWrite, now: SimTime) {
         self.counts.writes += 1;
         if self.is_scripted() {
-            self.under_way.push_back(write);
+            self.in_flight.push_back(write);
             return;
         }
-        let (fate, extra) = (self.faults.fate(), self.faults.extra());
-        self.counts.writes_failed += u64::from(fate != WriteOutcome::Arrives);
+        let (outcome, extra) = (self.faults.outcome(), self.faults.extra());
+        self.counts.writes_failed += u64::from(outcome != WriteOutcome::Arrives);
         self.counts.writes_late += u64::from(!extra.is_zero());
         // No write overtakes another.
         let arrives = self.last_arrival.max(now + self.spec.write_latency + extra);
         self.last_arrival = arrives;
-        self.agenda.add(arrives, Step::WriteArrives { write, fate });
+        self.timers.add(arrives, Step::WriteArrives { write, outcome });
     }
 
-    fn watch_locks(&mut self) {
+    fn schedule_lock_check(&mut self) {
         let Some(expiry) = self.leader.next_expiry() else { return };
         let at = SimTime::from_millis(expiry as u64);
-        if self.locks_at.is_none_or(|known| at < known) {
-            self.locks_at = Some(at);
-            self.agenda.add(at, Step::Locks);
+        if self.lock_check_at.is_none_or(|known| at < known) {
+            self.lock_check_at = Some(at);
+            self.timers.add(at, Step::LockCheck);
         }
     }
 
     fn expire_locks(&mut self, now: SimTime) {
-        self.locks_at = None;
+        self.lock_check_at = None;
         while let Some(write) = self.leader.expire_lock(millis(now)) {
             self.send(write, now);
         }
-        self.watch_locks();
+        self.schedule_lock_check();
     }
 }

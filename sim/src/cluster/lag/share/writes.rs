@@ -1,9 +1,8 @@
-//! What goes wrong with writes to the share coordinator.
+//! Faults of writes to the share coordinator.
 
 use crate::cluster::spec::WriteFault;
 use crate::engine::SimDuration;
 
-/// What becomes of one write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WriteOutcome {
     Arrives,
@@ -11,25 +10,26 @@ pub(crate) enum WriteOutcome {
     ResponseLost,
 }
 
-/// The faults that last at the same time.
+/// The faults that are active at the same time.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WriteFaults {
-    lasting: Vec<WriteFault>,
+    active: Vec<WriteFault>,
 }
 
 impl WriteFaults {
-    /// One begins or ends.
-    pub(crate) fn set(&mut self, fault: WriteFault, lasts: bool) {
-        if lasts {
-            self.lasting.push(fault);
-        } else if let Some(at) = self.lasting.iter().position(|lasting| *lasting == fault) {
-            self.lasting.remove(at);
+    /// Starts or ends a fault.
+    pub fn set(&mut self, fault: WriteFault, is_active: bool) {
+        if is_active {
+            self.active.push(fault);
+        } else if let Some(at) = self.active.iter().position(|active| *active == fault) {
+            self.active.remove(at);
         }
     }
 
-    /// What becomes of a write that is sent now: one that fails has no answer to be lost.
-    pub(crate) fn fate(&self) -> WriteOutcome {
-        let has = |fault| self.lasting.contains(&fault);
+    /// Returns the outcome of a write that is sent now. A lost write takes precedence over a lost
+    /// response.
+    pub fn outcome(&self) -> WriteOutcome {
+        let has = |fault| self.active.contains(&fault);
         match (has(WriteFault::Fails), has(WriteFault::ResponseLost)) {
             (true, _) => WriteOutcome::Lost,
             (false, true) => WriteOutcome::ResponseLost,
@@ -37,9 +37,9 @@ impl WriteFaults {
         }
     }
 
-    /// How much longer it is under way.
-    pub(crate) fn extra(&self) -> SimDuration {
-        let late = self.lasting.iter().filter_map(|fault| match fault {
+    /// Returns the extra latency of a write that is sent now.
+    pub fn extra(&self) -> SimDuration {
+        let late = self.active.iter().filter_map(|fault| match fault {
             WriteFault::Late(extra) => Some(*extra),
             _ => None,
         });
@@ -58,11 +58,11 @@ mod tests {
         for fault in [WriteFault::ResponseLost, late, late, WriteFault::Fails] {
             faults.set(fault, true);
         }
-        assert_eq!((faults.fate(), faults.extra()), (WriteOutcome::Lost, SimDuration::from_millis(6)));
+        assert_eq!((faults.outcome(), faults.extra()), (WriteOutcome::Lost, SimDuration::from_millis(6)));
         faults.set(WriteFault::Fails, false);
         faults.set(late, false);
-        assert_eq!((faults.fate(), faults.extra()), (WriteOutcome::ResponseLost, SimDuration::from_millis(3)));
+        assert_eq!((faults.outcome(), faults.extra()), (WriteOutcome::ResponseLost, SimDuration::from_millis(3)));
         faults.set(WriteFault::ResponseLost, false);
-        assert_eq!(faults.fate(), WriteOutcome::Arrives);
+        assert_eq!(faults.outcome(), WriteOutcome::Arrives);
     }
 }
