@@ -3,7 +3,7 @@
 use crate::trace_args::TraceArgs;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
-use isrlab_models::check::{CheckArgs, ExploreArgs};
+use crate::check::{CheckArgs, ExploreArgs};
 use isrlab_reports::folder::Shard;
 use isrlab_reports::run::plottable;
 use isrlab_sim::protocol::Profile;

@@ -27,10 +27,8 @@ use isrlab_reports::ExitCode;
 fn main() -> std::process::ExitCode {
     let cli = Cli::from_args();
     let code = match cli.command {
-        Command::Check(command) => check::check(command),
-        Command::Explore(args) => {
-            return isrlab_models::check::explore(&args, &mut std::io::stderr().lock()).into();
-        }
+        Command::Check(command) => check::check(&command),
+        Command::Explore(args) => check::explore(&args),
         Command::Replay(args) => replay::replay(&args),
         Command::Report(args) => report::report(&args),
         Command::Sweep(args) => sweep::sweep(&args),

@@ -4,7 +4,7 @@
 
 use std::time::Instant;
 
-use isrlab_models::checker::{Engine, Limits, Options, check};
+use isrlab_checker::{Engine, Limits, Options, check};
 use isrlab_models::isr::answer::answer;
 use isrlab_models::isr::graph::Graph;
 use isrlab_models::isr::measure::Measure;

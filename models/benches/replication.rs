@@ -10,37 +10,29 @@
 
 use std::time::{Duration, Instant};
 
-use clap::Parser;
-use isrlab_models::checker::{Engine, Options, Report, check};
+use isrlab_checker::{Engine, Options, Report, check};
 use isrlab_models::replication::{Constants, Replication, Variant};
 
-/// What TLC took for kip-320 with 3 replicas, log size 2, 2 records, leader epochs 0 to 2, in seconds.
+/// TLC's time for kip-320 with 3 replicas, log size 2, 2 records, leader epochs 0 to 2, in seconds.
 const TLC_SECONDS: f64 = 39.0;
 /// Distinct states of that space.
 const STATES: u64 = 737_794;
 
-#[derive(Parser)]
-struct Arguments {
-    /// Threads of the last row.
-    #[arg(long, default_value_t = 2)]
-    threads: usize,
-    /// Runs of each row, of which the best counts.
-    #[arg(long, default_value_t = 5)]
-    runs: u32,
-    /// Passed by cargo.
-    #[arg(long, hide = true)]
-    bench: bool,
+/// Returns the number after `option` on the command line.
+fn argument(option: &str) -> Option<usize> {
+    let value = std::env::args().skip_while(|argument| argument != option).nth(1)?;
+    Some(value.parse().expect("a number"))
 }
 
 fn main() {
-    let arguments = Arguments::parse();
+    let (threads, runs) = (argument("--threads").unwrap_or(2), argument("--runs").unwrap_or(5));
     println!(
         "kip-320, 3 replicas, log size 2, 2 records, leader epochs 0 to 2: {STATES} distinct states; TLC: {TLC_SECONDS} s on two cores"
     );
     println!("engine      threads  wall s  CPU s  M states/s  times TLC (wall)  memory MB");
-    let rows = [(Engine::Stateright, 1), (Engine::Fast, 1), (Engine::Fast, arguments.threads)];
+    let rows = [(Engine::Stateright, 1), (Engine::Fast, 1), (Engine::Fast, threads)];
     for (engine, threads) in rows {
-        let best = (0..arguments.runs.max(1)).map(|_| measure(engine, threads)).min_by_key(|m| m.wall);
+        let best = (0..runs.max(1)).map(|_| measure(engine, threads)).min_by_key(|m| m.wall);
         let Measured { wall, cpu, memory } = best.expect("at least one run");
         let wall = wall.as_secs_f64();
         println!(
@@ -68,11 +60,11 @@ fn measure(engine: Engine, threads: usize) -> Measured {
     let report: Report =
         check(&model, &options, &mut |progress| memory = memory.max(progress.memory.unwrap_or(0)));
     let measured = Measured { wall: started.elapsed(), cpu: process_cpu().saturating_sub(cpu), memory };
-    assert_eq!((report.distinct_states, report.is_whole()), (STATES, true));
+    assert_eq!((report.distinct_states, report.is_complete()), (STATES, true));
     measured
 }
 
-/// CPU time of this process so far, to 10 ms; zero where the system does not tell.
+/// CPU time of this process so far, to 10 ms; zero where the system does not report it.
 fn process_cpu() -> Duration {
     const TICKS_PER_SECOND: u64 = 100;
     let Ok(text) = std::fs::read_to_string("/proc/self/stat") else { return Duration::ZERO };

@@ -1,24 +1,21 @@
-//! Prints the rows of one check for the tables in `models/expected`, from what the models answer now:
+//! Prints the current results of one check as rows for the tables in `models/expected`:
 //!
 //! ```text
-//! cargo run --release --example expected_table -- share-lag --records 1 --quiet
+//! cargo run --release --example expected_table -- share-lag --records 1
 //! ```
 //!
-//! Read the difference before committing it: every changed line is a changed answer.
+//! Read the difference before you commit it: every changed line is a changed result.
 
-use clap::Parser;
-use isrlab_models::check::{CheckArgs, answer, as_row};
+#[path = "../tests/integration/command.rs"]
+mod command;
 
-#[derive(Parser)]
-struct Line {
-    #[command(subcommand)]
-    check: CheckArgs,
-}
-
-fn main() -> Result<(), String> {
-    let answers = answer(&Line::parse().check, None, &mut std::io::stderr())?;
-    for cell in &answers.matrix {
-        println!("{}", as_row(&answers.reports[cell.place.0], answers.claim(cell)));
+fn main() {
+    let results = command::results(&std::env::args().skip(1).collect::<Vec<_>>().join(" "));
+    for cell in &results.matrix {
+        let report = results.report(cell);
+        let depth = report.depth.map_or(String::new(), |depth| depth.to_string());
+        let length = cell.counterexample_states.map_or(String::new(), |states| format!(" {states}"));
+        let verdict = cell.verdict.name();
+        println!("{}; {}; {depth}; {}; {verdict};{length}", report.model, report.distinct_states, cell.property);
     }
-    Ok(())
 }

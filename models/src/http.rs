@@ -29,7 +29,7 @@ pub fn response(status: &str, kind: &str, body: &[u8]) -> Vec<u8> {
     [head.as_bytes(), body].concat()
 }
 
-/// Answers requests until the process ends. A body may have `body_max` bytes; with 0 none is read.
+/// Results requests until the process ends. A body may have `body_max` bytes; with 0 none is read.
 pub fn serve(
     listener: &TcpListener,
     body_max: usize,

@@ -1,22 +1,26 @@
 //! Models of Kafka's replication protocol, checked over every run within a stated bound.
 //!
-//! - [`check`]: `isrlab check` and `isrlab explore`, the same for all models.
-//! - [`checker`]: the trait that a model implements, and two search engines.
-//! - [`trace`]: counterexamples and how they are written.
-//! - [`http`]: a small server for pages.
-//! - [`isr`], [`kip_966`], [`replication`], [`async_isr`], [`timestamps`], [`mirror_lag`], [`share_lag`]: the models.
+//! [`CHECKS`] lists the checks. Each [`Check`](check::Check) takes [parameters](parameter), builds models from them,
+//! searches these with [`isrlab_checker`], and compares the results with the expected ones. Most models can convert a
+//! counterexample into a scenario for the simulator.
+//!
+//! Each of the other modules is one model. This crate parses no arguments and prints nothing.
 
 pub mod async_isr;
 pub mod check;
-pub mod checker;
 pub mod http;
 pub mod isr;
 pub mod kip_966;
 mod lag_scenario;
 pub mod mirror_lag;
-mod range;
+pub mod parameter;
 pub mod replication;
 mod script;
 pub mod share_lag;
 pub mod timestamps;
-pub mod trace;
+
+pub use script::{Replay, ReplayError};
+
+/// All checks. To add one, add its entry here.
+pub static CHECKS: [&check::Check; 6] =
+    [&isr::CHECK, &kip_966::CHECK, &replication::CHECK, &timestamps::CHECK, &mirror_lag::CHECK, &share_lag::CHECK];

@@ -4,8 +4,56 @@ use isrlab_scenarios::{ExpectationObserver, Scenario};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::RunOptions;
 
-use crate::checker::Compact;
-use crate::trace::{PathStep, Trace};
+use isrlab_checker::{Compact, StopReason};
+use isrlab_checker::trace::{PathStep, Trace};
+
+/// A model whose counterexamples the simulator may be able to replay.
+pub trait Replay {
+    /// Converts a counterexample of this model into the text of a scenario file.
+    ///
+    /// # Errors
+    /// If the simulator cannot replay it.
+    fn scenario(&self, _counterexample: &Trace) -> Result<String, ReplayError> {
+        Err(ReplayError::Unsupported("the simulator cannot replay this model"))
+    }
+}
+
+/// The reason why a counterexample cannot become a scenario.
+#[derive(Debug, thiserror::Error)]
+pub enum ReplayError {
+    #[error("the model does not allow the steps of this counterexample")]
+    InvalidTrace,
+    #[error("step {step} is not part of a shortest counterexample")]
+    NotShortest { step: usize },
+    /// The counterexample needs a feature that the simulator lacks.
+    #[error("{0}")]
+    Unsupported(&'static str),
+    #[error("the simulator does not have the rules of {0}")]
+    NoProfile(String),
+    #[error("a simulated cluster does not show {0}: the property is not about records")]
+    NotObservable(&'static str),
+    #[error(
+        "Kafka cannot take step {step}: replica {follower} asks replica {leader} where to truncate, but only a \
+         leader answers, and replica {leader} does not lead at that time"
+    )]
+    NotLeader { step: usize, follower: u8, leader: u8 },
+    #[error("more than {max} steps in one tick do not fit into 1 ms")]
+    TickTooFull { max: u64 },
+    /// The search for the counterexample reached a limit.
+    #[error("stopped by {0}")]
+    Stopped(StopReason),
+    #[error("a simulated cluster does not follow this counterexample: expected {expected}; got {got}")]
+    Diverged { expected: String, got: String },
+    /// The scenario is invalid, or its run failed.
+    #[error("a simulated cluster does not follow this counterexample: {0}")]
+    Simulation(Box<dyn std::error::Error + Send + Sync>),
+}
+
+impl ReplayError {
+    fn simulation(error: impl std::error::Error + Send + Sync + 'static) -> Self {
+        Self::Simulation(Box::new(error))
+    }
+}
 
 /// Time between two faults in milliseconds, like all times here.
 pub(crate) const TICK: u64 = 100;
@@ -134,10 +182,10 @@ impl Script {
     }
 
     /// Returns the scenario if its replay violates the claim after the last step, with these log end offsets.
-    pub fn confirmed(&self, stage: &Stage, trace: &Trace, log_ends: &[u32]) -> Result<String, String> {
+    pub fn confirmed(&self, stage: &Stage, trace: &Trace, log_ends: &[u32]) -> Result<String, ReplayError> {
         let (claim, end) = (trace.violated.name, self.now + TICK);
         let how = "Here a simulated cluster takes these steps. Each fault is named after its step.";
-        let mut text = trace.scenario_head(&format!("{how}{}", self.notes))
+        let mut text = scenario_head(trace, &format!("{how}{}", self.notes))
             + &self.cluster(stage, end)
             + &self.faults(end);
         let expect = |that: &str, profile: &str| {
@@ -148,8 +196,7 @@ impl Script {
         if let Some(profile) = stage.fixed_in {
             text += &(expect("holds", profile) + "violates = \"nothing\"\n");
         }
-        let expected = replay(&text)
-            .map_err(|error| format!("a simulated cluster does not follow this counterexample: {error}"))?;
+        let expected = replay(&text)?;
         Ok(text + &expected)
     }
 
@@ -188,6 +235,18 @@ impl Script {
     }
 }
 
+/// Returns the title and description of a scenario as TOML. `how` explains how the scenario follows the trace.
+fn scenario_head(trace: &Trace, how: &str) -> String {
+    let Trace { model, violated, steps, conclusion, .. } = trace;
+    let steps = steps[1..].iter().map(|step| format!("{:>2}. {}\n", step.number, step.action));
+    let conclusion = conclusion.iter().map(|sentence| format!("{sentence}\n"));
+    let text: String = steps.chain(conclusion).collect();
+    format!(
+        "title = \"{model}: {} is violated\"\n\nabout = \"\"\"\nClaim: {}.\n\nThe counterexample:\n{text}\n{how}\n\"\"\"\n\n",
+        violated.name, violated.statement
+    )
+}
+
 /// A step of a counterexample, and the states around it.
 pub(crate) struct Taken<S, A> {
     pub number: usize,
@@ -201,8 +260,8 @@ pub(crate) struct Taken<S, A> {
 pub(crate) fn in_some_order<M: Compact>(
     model: &M,
     path: &[PathStep<M::State, M::Action>],
-    save: impl Fn(&[Taken<M::State, M::Action>]) -> Result<String, String>,
-) -> Result<String, String>
+    save: impl Fn(&[Taken<M::State, M::Action>]) -> Result<String, ReplayError>,
+) -> Result<String, ReplayError>
 where
     M::State: Copy + PartialEq,
     M::Action: Copy + PartialEq,
@@ -224,27 +283,27 @@ where
         save(&take(order)?).ok()
     };
     let mut moves = (0..order.len()).flat_map(|from| (0..path.len() - 1).map(move |to| (from, to)));
-    let steps = take(order.clone()).ok_or("the model does not allow the steps of this counterexample")?;
+    let steps = take(order.clone()).ok_or(ReplayError::InvalidTrace)?;
     save(&steps).or_else(|error| moves.find_map(moved).ok_or(error))
 }
 
 /// Runs a scenario under each of its profiles. The error is the first expectation that fails.
 ///
 /// Returns `[[expect]]` tables for the properties that the history of the runs violates.
-fn replay(text: &str) -> Result<String, String> {
+fn replay(text: &str) -> Result<String, ReplayError> {
     let mut expected = String::new();
-    let scenario = Scenario::parse(text, "counterexample").map_err(|error| error.to_string())?;
+    let scenario = Scenario::parse(text, "counterexample").map_err(ReplayError::simulation)?;
     let options = RunOptions { sample_every: Some(scenario.sample_every()) };
     for profile in scenario.variants() {
-        let spec = scenario.cluster_spec(profile).map_err(|error| error.to_string())?;
-        let mut cluster = Simulation::new(&spec, scenario.seed()).map_err(|error| error.to_string())?;
+        let spec = scenario.cluster_spec(profile).map_err(ReplayError::simulation)?;
+        let mut cluster = Simulation::new(&spec, scenario.seed()).map_err(ReplayError::simulation)?;
         let mut observer = ExpectationObserver::new(&scenario, profile);
         let (_, summary) =
-            cluster.run(&options, &mut observer, &mut |_| true).map_err(|error| error.to_string())?;
+            cluster.run(&options, &mut observer, &mut |_| true).map_err(|failure| ReplayError::Simulation(failure.to_string().into()))?;
         if let Some(failed) =
             scenario.evaluate(profile, &observer, &summary).iter().find(|verdict| !verdict.held)
         {
-            return Err(format!("expected {}; got {}", failed.wanted, failed.got));
+            return Err(ReplayError::Diverged { expected: failed.wanted.clone(), got: failed.got.clone() });
         }
         let names: std::collections::BTreeSet<_> =
             summary.history.violations.iter().map(|found| found.property.name()).collect();

@@ -1,7 +1,7 @@
 //! `isrlab check`: its answers in each format, its exit codes, and its errors.
 
 use crate::common::Lab;
-use isrlab_models::check::exit;
+use isrlab_reports::ExitCode;
 use snapbox::{assert_data_eq, file};
 
 /// Returns the exit code, stdout and stderr of `isrlab check` with these arguments.
@@ -18,7 +18,7 @@ const GENERATIONS: &str = "replication --replicas 2 --variant truncate-to-hw --v
 fn the_summary_of_two_replicas() {
     let (code, out, _) = run(GENERATIONS);
     assert_data_eq!(out, file!["../golden/check-replication.txt"].raw());
-    assert_eq!(code, exit::VIOLATED);
+    assert_eq!(code, ExitCode::Violated as u8);
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn a_violated_guarantee_of_kafka_fails_everywhere() {
 #[test]
 fn a_broken_variant_fails_at_its_default_bound() {
     let (code, out, _) = run("kip-966 --variant no-partition-epoch");
-    assert_eq!(code, exit::VIOLATED, "{out}");
+    assert_eq!(code, ExitCode::Violated as u8, "{out}");
     let command = out.split_once("Show a counterexample: isrlab check ").expect("a command").1;
     let command = command.lines().next().unwrap();
     assert!(run(command).1.contains("candidates-complete violated after"), "{command}");
@@ -74,7 +74,7 @@ fn a_broken_variant_fails_at_its_default_bound() {
 #[test]
 fn a_violated_probe_does_not_fail() {
     let (code, out, _) = run("timestamps --variant append-2024 --max-records 2");
-    assert_eq!(code, exit::OK, "{out}");
+    assert_eq!(code, ExitCode::Held as u8, "{out}");
     assert!(out.contains("[append-time-rises]\n    ✗ append-2024"), "{out}");
 }
 
@@ -98,7 +98,7 @@ fn no_answer_depends_on_threads_or_the_clock() {
 #[test]
 fn a_counterexample_shows_actions_and_changes_or_whole_states() {
     let (code, out, progress) = run(&format!("{SMALL} kip-101 --property weak-isr"));
-    assert_eq!(code, exit::VIOLATED);
+    assert_eq!(code, ExitCode::Violated as u8);
     assert_data_eq!(out, file!["../golden/check-counterexample.txt"].raw());
     assert!(progress.contains("kip-101 (1 of 2): done, 9045 states"), "{progress}");
     let full = run(&format!("{SMALL} kip-101 --show full")).1;
@@ -110,15 +110,15 @@ fn a_counterexample_shows_actions_and_changes_or_whole_states() {
 
 #[test]
 fn a_violation_at_any_selected_bound_fails() {
-    assert_eq!(run(&format!("{SMALL} truncate-to-hw --log-size 3")).0, exit::VIOLATED);
-    assert_eq!(run(&format!("{SMALL} kip-320 --log-size 3")).0, exit::OK);
+    assert_eq!(run(&format!("{SMALL} truncate-to-hw --log-size 3")).0, ExitCode::Violated as u8);
+    assert_eq!(run(&format!("{SMALL} kip-320 --log-size 3")).0, ExitCode::Held as u8);
 }
 
 #[test]
 fn a_limit_makes_it_inconclusive_with_the_count_reached() {
     for engine in ["fast", "stateright"] {
         let (code, out, _) = run(&format!("{SMALL} kip-320 --max-states 1000 --engine {engine}"));
-        assert_eq!(code, exit::INCONCLUSIVE);
+        assert_eq!(code, ExitCode::Inconclusive as u8);
         for part in [
             "? Incomplete: a search was stopped (max-states)",
             "? kip-320: inconclusive",
@@ -127,10 +127,10 @@ fn a_limit_makes_it_inconclusive_with_the_count_reached() {
             assert!(out.contains(part), "{part}\n{out}");
         }
     }
-    assert_eq!(run(&format!("{SMALL} kip-320 --timeout 0s")).0, exit::INCONCLUSIVE);
+    assert_eq!(run(&format!("{SMALL} kip-320 --timeout 0s")).0, ExitCode::Inconclusive as u8);
     for check in ["timestamps", "mirror-lag", "share-lag", "isr"] {
         let (code, out, progress) = run(&format!("{check} --max-states 10 --quiet"));
-        assert_eq!((code, progress.as_str()), (exit::INCONCLUSIVE, ""), "{check}: {out}");
+        assert_eq!((code, progress.as_str()), (ExitCode::Inconclusive as u8, ""), "{check}: {out}");
         assert!(out.contains("stopped (max-states)") && !out.contains('✓'), "{check}: {out}");
     }
 }
@@ -141,16 +141,16 @@ fn strict_is_inconclusive_about_what_was_not_exercised() {
     let alone =
         "replication --variant kip-320 --replicas 1 --log-size 1 --max-records 1 --max-leader-epoch 0";
     let (code, out, _) = run(alone);
-    assert_eq!(code, exit::OK);
+    assert_eq!(code, ExitCode::Held as u8);
     assert!(
         out.contains("? kip-320: not tested") && out.contains("action \"fetch\"") && !out.contains('✓'),
         "{out}"
     );
-    assert_eq!(run(&format!("{alone} --strict")).0, exit::INCONCLUSIVE);
-    assert_eq!(run(&format!("{SMALL} kip-320 --strict")).0, exit::OK);
+    assert_eq!(run(&format!("{alone} --strict")).0, ExitCode::Inconclusive as u8);
+    assert_eq!(run(&format!("{SMALL} kip-320 --strict")).0, ExitCode::Held as u8);
     let idle = "timestamps --variant append-2024 --max-records 1 --max-epoch 0 --max-clock 1";
-    assert_eq!(run(idle).0, exit::OK);
-    assert_eq!(run(&format!("{idle} --strict")).0, exit::INCONCLUSIVE);
+    assert_eq!(run(idle).0, ExitCode::Held as u8);
+    assert_eq!(run(&format!("{idle} --strict")).0, ExitCode::Inconclusive as u8);
 }
 
 #[test]
@@ -159,7 +159,7 @@ fn numbers_out_of_range_are_named_with_what_is_accepted() {
         ("replication --replicas 9", "error: --replicas 9 is out of range; accepted are 1 to 8"),
         ("replication --variant kip-497 --replicas 5", "--replicas 5 is out of range; accepted are 1 to 4"),
         ("timestamps --max-clock 0", "--max-clock 0 is out of range; accepted are 1 to 4"),
-        ("timestamps --max-clock 1000", "--max-clock 255 is out of range"),
+        ("timestamps --max-clock 1000", "--max-clock 1000 is out of range"),
         ("mirror-lag --offsets 9", "--offsets 9 is out of range; accepted are 1 to 4"),
         ("share-lag --records 0", "--records 0 is out of range; accepted are 1 to 3"),
         ("kip-966 --brokers 5", "--brokers 5 is out of range; accepted are 1 to 4"),
@@ -169,11 +169,12 @@ fn numbers_out_of_range_are_named_with_what_is_accepted() {
         ),
         ("kip-966 --fencings 9 --wipes 9", "lower --stops, --wipes, --fencings"),
         ("isr --lag 0", "--lag 0 is out of range; accepted are 1 to 50"),
+        ("isr --lag 99999", "--lag 99999 is out of range; accepted are 1 to 50"),
         ("isr --grid --lag 3", "leave out --lag"),
         ("mirror-lag --claim never", "accepted are never-negative"),
     ] {
         let (code, out, progress) = run(line);
-        assert_eq!((code, out.as_str()), (exit::USAGE, ""), "{line}");
+        assert_eq!((code, out.as_str()), (ExitCode::BadInput as u8, ""), "{line}");
         assert!(progress.contains(error), "{line}: {progress}");
     }
 }
@@ -181,7 +182,7 @@ fn numbers_out_of_range_are_named_with_what_is_accepted() {
 #[test]
 fn models_that_do_not_go_as_far_are_left_out_only_if_they_were_not_asked_for() {
     let (code, out, note) = run("replication --replicas 5 --log-size 1 --max-records 0 --max-leader-epoch 0");
-    assert_eq!(code, exit::OK, "{note}");
+    assert_eq!(code, ExitCode::Held as u8, "{note}");
     assert!(note.contains("note: kip-497 is left out: --replicas 5 is out of range"), "{note}");
     assert!(out.contains("in 10 models") && !out.contains("kip-497"), "{out}");
 }
@@ -234,17 +235,17 @@ fn junit_has_a_case_for_each_answer_and_fails_where_the_check_does() {
         (code, std::fs::read_to_string(&junit).expect("written"))
     };
     let (code, xml) = write(&format!("{SMALL} kip-320"));
-    assert_eq!(code, exit::OK);
+    assert_eq!(code, ExitCode::Held as u8);
     assert!(
         xml.contains(r#"<testsuite name="kip-320" tests="4" skipped="0" errors="0" failures="0">"#),
         "{xml}"
     );
     assert_eq!(xml.matches("<testcase ").count(), 4);
     let (code, xml) = write(&format!("{SMALL} truncate-to-hw --log-size 3"));
-    assert_eq!(code, exit::VIOLATED);
+    assert_eq!(code, ExitCode::Violated as u8);
     assert!(xml.contains(r#"<failure message="violated: every member of"#), "{xml}");
     let (code, xml) = write(&format!("{SMALL} kip-320 --max-states 10"));
-    assert_eq!(code, exit::INCONCLUSIVE);
+    assert_eq!(code, ExitCode::Inconclusive as u8);
     assert_eq!(xml.matches("<skipped ").count(), 4);
     for check in ["timestamps --max-records 1", "mirror-lag --offsets 1 --rule jira", "isr --rule post-4485"]
     {
@@ -280,7 +281,7 @@ fn a_file_that_cannot_be_written_is_inconclusive_and_named() {
     for option in ["junit", "save", "traces"] {
         let line = "mirror-lag --offsets 1 --rule jira-corrected --condition plain";
         let (code, _, error) = run(&format!("{line} --{option} /proc/nowhere/file"));
-        assert_eq!(code, exit::INCONCLUSIVE, "{error}");
+        assert_eq!(code, ExitCode::Inconclusive as u8, "{error}");
         assert!(error.contains("/proc/nowhere/file"), "{error}");
         assert!(!error.contains("CSV"), "{error}");
     }
@@ -293,11 +294,6 @@ fn progress_goes_to_files_as_lines_and_not_to_the_quiet() {
     assert!(progress.contains("jira, plain (1 of 2): done, 672 states"), "{progress}");
     assert_eq!(progress.lines().count(), 2, "{progress}");
     assert_eq!(run(&format!("{line} --quiet")).2, "");
-    let mut args = crate::counterexample::arguments(line);
-    args.common.terminal = true;
-    let mut progress = Vec::new();
-    isrlab_models::check::answer(&args, None, &mut progress).unwrap();
-    assert!(progress.starts_with(b"\r") && progress.ends_with("\u{1b}[K\n".as_bytes()));
 }
 
 #[test]
@@ -313,7 +309,7 @@ fn the_command_line_refuses_unknown_names_and_values() {
         ("nothing", "unrecognized subcommand"),
     ] {
         let (code, _, error) = run(wrong);
-        assert!(code == exit::USAGE && error.contains(accepted), "{error}");
+        assert!(code == ExitCode::BadInput as u8 && error.contains(accepted), "{error}");
     }
 }
 
@@ -361,7 +357,7 @@ fn resume_is_refused_where_it_cannot_work() {
         ("kip-966", "accepted is a folder"),
     ] {
         let (code, _, progress) = run(&format!("{check} --resume {}", file.path().display()));
-        assert!(code == exit::USAGE && progress.contains(message), "{progress}");
+        assert!(code == ExitCode::BadInput as u8 && progress.contains(message), "{progress}");
     }
 }
 

@@ -1,7 +1,7 @@
 //! What is special about `check isr`.
 
 use crate::check::run;
-use crate::counterexample::answers;
+use crate::counterexample::results;
 
 const SMALL: &str = "isr --followers 1 --lag 2 --gap 1 --start established";
 
@@ -70,7 +70,7 @@ fn a_question_shows_exact_bounds_and_their_confirmation() {
 fn a_named_engine_also_confirms_large_state_spaces() {
     let line =
         "isr --rule post-4485 --question removal --followers 2 --behaviour diligent --start established";
-    let evidence = |line: &str| answers(line).matrix[0].evidence.clone().unwrap();
+    let evidence = |line: &str| results(line).matrix[0].evidence.clone().unwrap();
     assert_eq!(evidence(line), "not confirmed");
     assert!(evidence(&format!("{line} --engine stateright")).starts_with("confirmed"));
 }
@@ -78,23 +78,23 @@ fn a_named_engine_also_confirms_large_state_spaces() {
 #[test]
 #[ignore = "a large search: .ci/full searches"]
 fn all_exact_bounds_are_as_documented() {
-    let answers = answers("isr --all");
-    assert_eq!((answers.exit_code, answers.matrix.len()), (0, 2_036));
+    let results = results("isr --all");
+    assert_eq!((results.fails(), results.matrix.len()), (false, 2_036));
     assert!(
-        answers.matrix.iter().all(|cell| cell.comparison == isrlab_models::check::Comparison::AsExpected)
+        results.matrix.iter().all(|cell| cell.comparison == isrlab_models::check::Comparison::AsExpected)
     );
 }
 
 #[test]
 fn an_answer_without_a_bound_comes_with_a_run_that_goes_round_its_cycle() {
-    let answers = answers(&format!("{SMALL} --rule proposed-4485 --behaviour returning --question g2"));
-    let outside = answers.matrix.iter().find(|cell| cell.claim == "g2-outside").expect("asked");
+    let results = results(&format!("{SMALL} --rule proposed-4485 --behaviour returning --question g2"));
+    let outside = results.matrix.iter().find(|cell| cell.property == "g2-outside").expect("asked");
     assert_eq!(outside.value.as_deref(), Some("unbounded"));
-    let trace = answers.trace(outside).expect("a counterexample");
-    assert!(trace.steps.len() > 6 && trace.steps[trace.steps.len() - 1].claims[0].premise);
-    let scenario = (outside.scenario)(Some(trace)).expect("expressible").expect("refuted");
+    let trace = results.trace(outside).expect("a counterexample");
+    assert!(trace.steps.len() > 6 && trace.steps[trace.steps.len() - 1].properties[0].premise);
+    let scenario = results.scenario(outside).expect("expressible").expect("refuted");
     assert!(scenario.contains("There is none"), "{scenario}");
-    assert!(answers.sentences.iter().any(|sentence| sentence.results[0].detail == "may stay out for good"));
+    assert!(results.sentences.iter().any(|sentence| sentence.results[0].detail == "may stay out for good"));
 }
 
 #[test]

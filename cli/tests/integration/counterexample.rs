@@ -1,26 +1,10 @@
 //! Replays scenarios that a model check saved.
 
-use clap::Parser;
-use isrlab_models::check::{Answers, CheckArgs, answer};
+pub use crate::command::results;
 use isrlab_scenarios::{ExpectationObserver, Scenario};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{Observer, RunOptions, RunSummary};
 use isrlab_sim::protocol::Profile;
-
-#[derive(Parser)]
-struct Line {
-    #[command(subcommand)]
-    check: CheckArgs,
-}
-
-pub fn arguments(line: &str) -> CheckArgs {
-    Line::parse_from(["check"].into_iter().chain(line.split(' '))).check
-}
-
-/// Returns the results of `isrlab check` with these arguments.
-pub fn answers(line: &str) -> Answers {
-    answer(&arguments(line), None, &mut std::io::sink()).expect("within range")
-}
 
 pub fn parse(text: &str) -> Scenario {
     Scenario::parse(text, "saved").unwrap_or_else(|problems| panic!("{problems}\n{text}"))
@@ -57,14 +41,14 @@ pub fn replay(scenario: &Scenario, profile: &Profile) -> Vec<String> {
 /// Replays every counterexample of a check. One that needs a defect switch must fail without it. Returns how many
 /// were replayed, and why the others cannot be saved.
 pub fn replay_all(line: &str) -> (usize, Vec<String>) {
-    let answers = answers(line);
+    let results = results(line);
     let (mut replayed, mut refused) = (0, Vec::new());
-    for cell in &answers.matrix {
-        match (cell.scenario)(answers.trace(cell)) {
-            Err(reason) => refused.push(format!("{}, {}: {reason}", cell.variant, cell.claim)),
+    for cell in &results.matrix {
+        match results.scenario(cell) {
+            Err(reason) => refused.push(format!("{}, {}: {reason}", cell.variant, cell.property)),
             Ok(None) => {}
             Ok(Some(text)) => {
-                let violation = format!("violates = \"{}\"", cell.claim);
+                let violation = format!("violates = \"{}\"", cell.property);
                 assert!(text.contains(&violation), "{text}");
                 let scenario = parse(&text);
                 for profile in scenario.variants() {

@@ -2,7 +2,7 @@
 
 use crate::common::Lab;
 use crate::counterexample::{parse, run};
-use isrlab_models::checker::{Engine, Limits, Options};
+use isrlab_checker::{Engine, Limits, Options};
 use isrlab_models::isr::answer::answer;
 use isrlab_models::isr::expected::{expected, table};
 use isrlab_models::isr::grid::grid_settings;
@@ -95,8 +95,8 @@ fn replay_refutation(refutation: &Refutation) -> Vec<String> {
 
 /// The refutation behind an answer, if any claim about it can be refuted.
 fn refutation(setting: &Setting, measure: Measure) -> Option<Refutation> {
-    let answers = answer(setting, &[measure], &Limits::default()).expect("no limit");
-    let extent = &answers.answers[0].bound.extent;
+    let results = answer(setting, &[measure], &Limits::default()).expect("no limit");
+    let extent = &results.answers[0].bound.extent;
     let options = Options { engine: Engine::Fast, ..Options::default() };
     Refutation::of_answer(setting, measure, extent, &options).expect("no limit")
 }

@@ -2,7 +2,7 @@
 //! same steps, sees the same state after each, and violates the same claim.
 
 use crate::common::Lab;
-use crate::counterexample::{answers, parse, run, unmet};
+use crate::counterexample::{results, parse, run, unmet};
 use isrlab_models::mirror_lag::MirrorRule;
 use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::cluster::{LagParts, LagSample, Observer};
@@ -112,13 +112,13 @@ fn violates(variant: &str, claim: &str, seen: &[Seen]) -> bool {
 
 /// Replays every counterexample of a check; returns how many there were.
 fn replay_all(line: &str) -> usize {
-    let answers = answers(line);
+    let results = results(line);
     let mut differences = Vec::new();
     let mut replayed = 0;
-    for cell in &answers.matrix {
-        let Some(found) = answers.trace(cell) else { continue };
-        let place = format!("{}, {}", cell.model, cell.claim);
-        let text = (cell.scenario)(Some(found)).unwrap_or_else(|error| panic!("{place}: {error}"));
+    for cell in &results.matrix {
+        let Some(found) = results.trace(cell) else { continue };
+        let place = format!("{}, {}", cell.model, cell.property);
+        let text = results.scenario(cell).unwrap_or_else(|error| panic!("{place}: {error}"));
         let text = text.expect("there is a counterexample");
         let scenario = parse(&text);
         let [profile] = scenario.variants() else { panic!("one version is compared") };
@@ -132,7 +132,7 @@ fn replay_all(line: &str) -> usize {
         let steps: Vec<Seen> = eyes.seen.iter().filter(between).cloned().collect();
         let missed = unmet(&scenario, profile, &eyes.expectations, &summary);
         differences.extend(missed.iter().map(|what| format!("{place}: {what}")));
-        if !violates(&cell.variant, cell.claim, &steps) {
+        if !violates(&cell.variant, cell.property, &steps) {
             differences.push(format!("{place}: the simulator does not show it: {:?}", steps.last()));
         }
         replayed += 1;

@@ -4,12 +4,15 @@ mod check;
 mod check_isr;
 mod ci;
 mod clients;
+#[path = "../../../models/tests/integration/command.rs"]
+mod command;
 mod common;
 mod counterexample;
 mod digests;
 mod exit_bad_input;
 mod exit_held;
 mod exit_violated;
+mod explore;
 mod folders;
 mod interrupted;
 mod isr_replay;

@@ -1,6 +1,6 @@
 //! The bound of a check.
 
-use crate::range::in_range;
+use crate::parameter::{ParameterError, in_range};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct AsyncIsrConstants {
@@ -21,11 +21,9 @@ impl AsyncIsrConstants {
         Self { replicas, max_offset, max_version }
     }
 
-    pub fn validate(self) -> Result<(), String> {
-        in_range(&[
-            ("replicas", self.replicas, 1, Self::MAX_REPLICAS as u32),
-            ("max-offset", self.max_offset, 0, Self::MAX_OFFSET),
-            ("max-version", self.max_version, 0, Self::MAX_VERSION as u32),
-        ])
+    pub fn validate(self) -> Result<(), ParameterError> {
+        in_range("replicas", self.replicas, 1..=Self::MAX_REPLICAS as u32)?;
+        in_range("max-offset", self.max_offset, 0..=Self::MAX_OFFSET)?;
+        in_range("max-version", self.max_version, 0..=Self::MAX_VERSION as u32)
     }
 }

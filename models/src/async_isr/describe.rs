@@ -4,11 +4,12 @@ use super::constants::AsyncIsrConstants;
 use super::model::{AsyncIsr, AsyncIsrAction};
 use super::model::{AsyncIsrActionDiscriminants, PROPERTY};
 use super::state::AsyncIsrState;
-use crate::checker::Compact;
-use crate::checker::{Describe, PropertyInfo, variant_names};
+use crate::script::{Replay, ReplayError};
+use isrlab_checker::Compact;
+use isrlab_checker::{Describe, PropertyInfo, variant_names};
 use crate::replication::orders;
-use crate::trace::Trace;
-use crate::trace::{PathStep, Value, Variable};
+use isrlab_checker::trace::Trace;
+use isrlab_checker::trace::{PathStep, Value, Variable};
 
 const CONTROLLER: &str = "controller";
 const LEADER: &str = "leader 1";
@@ -23,6 +24,12 @@ fn isr_value(isr: u8) -> Value {
 
 fn follower_name(replica: u8) -> String {
     format!("follower {}", replica + 1)
+}
+
+impl Replay for AsyncIsr {
+    fn scenario(&self, counterexample: &Trace) -> Result<String, ReplayError> {
+        super::scenario::scenario(self, counterexample)
+    }
 }
 
 impl Describe for AsyncIsr {
@@ -42,10 +49,6 @@ impl Describe for AsyncIsr {
     fn canonical(&self, state: &AsyncIsrState) -> AsyncIsrState {
         let renamed = self.renamings(state).map(|state| (self.pack(&state), state));
         renamed.min_by_key(|(word, _)| *word).map_or(*state, |(_, state)| state)
-    }
-
-    fn scenario(&self, counterexample: &Trace) -> Result<String, String> {
-        super::scenario::scenario(self, counterexample)
     }
 
     fn title(&self) -> String {

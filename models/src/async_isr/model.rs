@@ -1,6 +1,7 @@
 //! The model.
 
-use crate::checker::{Compact, Evaluator, Fields, PropertyDef, PropertyInfo, PropertyResults, properties_of};
+use crate::parameter::ParameterError;
+use isrlab_checker::{Compact, Evaluator, Fields, PropertyDef, PropertyInfo, PropertyResults, properties_of};
 use stateright::{Model, Property};
 use strum::{EnumDiscriminants, IntoStaticStr, VariantArray, VariantNames};
 
@@ -72,7 +73,7 @@ pub struct AsyncIsr {
 }
 
 impl AsyncIsr {
-    pub fn new(variant: AsyncIsrVariant, constants: AsyncIsrConstants) -> Result<Self, String> {
+    pub fn new(variant: AsyncIsrVariant, constants: AsyncIsrConstants) -> Result<Self, ParameterError> {
         constants.validate()?;
         Ok(Self { variant, constants })
     }

@@ -1,14 +1,14 @@
 //! A counterexample as a scenario.
 
 use super::model::{AsyncIsr, AsyncIsrAction, AsyncIsrVariant};
-use crate::checker::{Describe, retrace};
-use crate::script::{Script, Stage};
-use crate::trace::Trace;
+use isrlab_checker::retrace;
+use crate::script::{ReplayError, Script, Stage};
+use isrlab_checker::trace::Trace;
 
 const LEADER: u8 = 1;
 
-pub(super) fn scenario(model: &AsyncIsr, trace: &Trace) -> Result<String, String> {
-    let path = retrace(model, trace).ok_or_else(|| format!("this is no trace of {}", model.title()))?;
+pub(super) fn scenario(model: &AsyncIsr, trace: &Trace) -> Result<String, ReplayError> {
+    let path = retrace(model, trace).ok_or(ReplayError::InvalidTrace)?;
     let mut script = Script::default();
     script.cut_off(LEADER);
     for action in path.iter().filter_map(|step| step.action) {
@@ -21,7 +21,7 @@ pub(super) fn scenario(model: &AsyncIsr, trace: &Trace) -> Result<String, String
                 script.report_offset(replica + 1);
             }
             // A shortest counterexample ends before the controller has answered.
-            _ => return Err(format!("step {} is not part of a shortest counterexample", script.step)),
+            _ => return Err(ReplayError::NotShortest { step: script.step }),
         }
     }
     let brokers = model.constants.replicas;

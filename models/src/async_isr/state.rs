@@ -1,7 +1,7 @@
 //! The state, and how it is packed.
 
 use super::constants::AsyncIsrConstants;
-use crate::checker::Fields;
+use isrlab_checker::Fields;
 
 const VERSIONS: usize = AsyncIsrConstants::MAX_VERSION + 1;
 

@@ -1,90 +1,134 @@
-//! `isrlab check` and `isrlab explore`: one pipeline for all models.
+//! The pipeline that all checks share.
 //!
-//! A check is one entry of [`CHECKS`]: its name, its settings, and the models that they describe. [`answer`] searches
-//! each model, compares the results with `models/expected`, and returns them as [`Answers`].
+//! [`Check::run`] builds the models that a [`Request`] describes, searches each, compares the results with the tables
+//! in `models/expected`, and returns [`Results`].
 
-mod answers;
-mod args;
 mod expected;
-mod progress;
+mod results;
 mod search;
-mod serve;
-mod settings;
 pub(crate) mod summary;
 
-pub use answers::{Answers, Cell, Scenario, Tables, answer};
-pub use args::{CheckArgs, Common, ExploreArgs, Format, Show};
-pub use expected::{Comparison, Expectation, as_row, compare, table};
-pub use search::Search;
-pub use serve::explore;
-pub use settings::{Kind, Setting, Values};
-pub use summary::{Sentence, VariantResult};
+use std::path::PathBuf;
+use std::sync::Arc;
 
-use crate::checker::{Checker, Engine};
+use isrlab_checker::{Checker, Compact, Engine, Limits};
+use itertools::Itertools;
 
+pub use expected::{Comparison, Expectation, compare, table};
+pub use results::{Cell, Results, Sentence, Tables, VariantResult};
+pub use search::Event;
+pub(crate) use search::Search;
+
+use crate::parameter::{Parameter, ParameterError, Values};
+use crate::script::Replay;
+
+/// A family of models with common parameters: one entry of [`CHECKS`](crate::CHECKS).
+#[derive(Debug)]
 pub struct Check {
     pub name: &'static str,
+    /// The help text.
     pub about: &'static str,
-    /// The first one selects the variants.
-    pub settings: &'static [Setting],
-    /// The engine without `--engine`.
-    pub engine: Engine,
-    /// Returns the result in a few sentences, the most important first.
-    pub summarize: fn(&Answers) -> Vec<String>,
-    /// The models that the settings describe, in the order of the answer.
-    pub models: fn(&Values<'_>) -> Result<Vec<Model>, String>,
-    /// Answers by a search of its own instead of searching each model.
-    pub own: Option<OwnSearch>,
+    /// The first parameter selects the variants.
+    pub parameters: &'static [Parameter],
+    /// The default engine.
+    pub(crate) engine: Engine,
+    /// Returns [`Results::summary`].
+    pub(crate) summarize: fn(&Results) -> Vec<String>,
+    /// Builds the models, in the order of the results.
+    pub(crate) models: fn(&Values) -> Result<Vec<StateSpace>, ParameterError>,
+    /// Replaces the search of each model.
+    pub(crate) custom_search: Option<CustomSearch>,
+}
+
+type CustomSearch = fn(&mut Search<'_>, &mut Results) -> Result<(), CheckError>;
+
+/// The input of [`Check::run`].
+#[derive(Clone, Debug, Default)]
+pub struct Request {
+    pub values: Values,
+    /// `None` selects the check's default, or the fast engine with `resume`.
+    pub engine: Option<Engine>,
+    /// `None` uses all cores. No result depends on it.
+    pub threads: Option<usize>,
+    /// See [`isrlab_checker::Options::symmetry`].
+    pub symmetry: bool,
+    /// The timeout applies to all searches together, and the other limits to each.
+    pub limits: Limits,
+    /// The folder to continue searches from, and to save them to.
+    pub resume: Option<PathBuf>,
+    /// Names of properties that the results must include.
+    pub properties: Vec<String>,
+}
+
+/// The reason why a [`Request`] cannot be run.
+#[derive(Debug, thiserror::Error)]
+pub enum CheckError {
+    #[error(transparent)]
+    Parameter(#[from] ParameterError),
+    #[error("--property {name}: accepted are {}", .known.join(", "))]
+    UnknownProperty { name: String, known: Vec<&'static str> },
+    #[error("--resume: `check {0}` cannot be resumed; all other checks can")]
+    CheckNotResumable(&'static str),
+    #[error("--resume: stateright cannot save a search; accepted is --engine fast")]
+    EngineNotResumable,
+    #[error(transparent)]
+    Search(#[from] isrlab_checker::Error),
 }
 
 impl Check {
-    /// The names that the first setting with names takes.
-    fn variants(&self) -> Vec<&'static str> {
-        let names = self.settings.iter().find_map(|setting| match setting.kind {
-            Kind::Names(names) => Some(names()),
-            _ => None,
-        });
-        names.unwrap_or_default()
+    /// Builds the models that `values` describe.
+    ///
+    /// # Errors
+    /// If a model rejects the values.
+    pub fn state_spaces(&self, values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
+        (self.models)(values).map_err(|error| values.restore_argument(error))
+    }
+
+    /// Runs the check. A search that reaches a limit is not an error: see [`isrlab_checker::Report::stopped`].
+    ///
+    /// # Errors
+    /// If the request is invalid, or a saved search cannot be used.
+    pub fn run(&self, request: &Request, on_event: &mut dyn FnMut(Event<'_>)) -> Result<Results, CheckError> {
+        let values = &request.values;
+        let search = &mut Search::new(request, self.engine, on_event);
+        let survey = !self.parameters.iter().any(|parameter| parameter.selects && values.is_given(parameter.name));
+        let mut results = Results { check: self.name, about: self.about, survey, ..Results::default() };
+        match self.custom_search {
+            Some(_) if request.resume.is_some() => return Err(CheckError::CheckNotResumable(self.name)),
+            Some(custom_search) => custom_search(search, &mut results)?,
+            None => {
+                let spaces = self.state_spaces(values)?;
+                values.notes.take().iter().for_each(|note| (search.on_event)(Event::Note(note)));
+                let properties = spaces.iter().flat_map(|space| &space.checker.properties);
+                search.validate_properties(properties.map(|info| info.name).unique().collect())?;
+                results.add(&spaces, search.run(&spaces)?);
+                results.sentences = summary::sentences(&results);
+            }
+        }
+        results.finish();
+        results.summary = (self.summarize)(&results);
+        Ok(results)
     }
 }
 
-pub type OwnSearch = fn(&Values<'_>, &mut Search<'_>, &mut Answers) -> Result<(), String>;
-
-/// One state space of a check.
-pub struct Model {
-    pub variant: String,
-    /// The value of `--condition` that selects it.
-    pub condition: Option<&'static str>,
-    /// Its circumstances as a phrase, such as "after a task restart". May be empty.
-    pub when: String,
+/// One model of a check, with the labels of its results.
+pub struct StateSpace {
     pub checker: Checker,
+    pub(crate) variant: String,
+    /// The value of the parameter `condition` that selects it.
+    pub(crate) condition: Option<&'static str>,
+    /// The condition as a phrase, such as "after a task restart". May be empty.
+    pub(crate) when: String,
+    pub(crate) replay: Arc<dyn Replay + Send + Sync>,
 }
 
-impl Model {
-    pub fn new(variant: &str, checker: Checker) -> Self {
-        Model { variant: variant.to_owned(), condition: None, when: String::new(), checker }
+impl StateSpace {
+    pub(crate) fn new(variant: &str, model: impl Compact + Replay) -> Self {
+        let (checker, replay) = (Checker::compact(model.clone()), Arc::new(model));
+        Self { checker, variant: variant.to_owned(), condition: None, when: String::new(), replay }
     }
 
-    pub fn under(self, (condition, when): (&'static str, &str)) -> Self {
-        Model { condition: Some(condition), when: when.to_owned(), ..self }
+    pub(crate) fn under(self, condition: &'static str, when: &str) -> Self {
+        Self { condition: Some(condition), when: when.to_owned(), ..self }
     }
-}
-
-/// All checks: to add one, add its entry here.
-pub static CHECKS: [&Check; 6] = [
-    &crate::isr::CHECK,
-    &crate::kip_966::CHECK,
-    &crate::replication::CHECK,
-    &crate::timestamps::CHECK,
-    &crate::mirror_lag::CHECK,
-    &crate::share_lag::CHECK,
-];
-
-/// Exit codes, the same for all commands.
-pub mod exit {
-    pub const OK: u8 = 0;
-    pub const VIOLATED: u8 = 1;
-    pub const USAGE: u8 = 2;
-    pub const INCONCLUSIVE: u8 = 3;
-    pub const NOTHING: u8 = 4;
 }

@@ -1,44 +1,44 @@
 //! Runs the searches of a check, with its limits and progress.
 
-use std::io::Write;
+use std::sync::OnceLock;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
-use std::sync::{Arc, OnceLock};
+use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::time::{Duration, Instant};
 
-use super::Model;
-use super::args::Common;
-use super::progress::Ticker;
-use crate::checker::fast::SavedSearches;
-use crate::checker::{Engine, Limits, NO_RESUME, Options, Progress, Report, default_memory_limit};
+use isrlab_checker::{Engine, Options, Progress, Report, SaveEvent, SavedSearches, StopReason, default_memory_limit};
 
-pub struct Search<'a> {
-    pub common: &'a Common,
-    pub ticker: Ticker<'a>,
-    /// The timeout is for all searches together.
+use super::{CheckError, Request, StateSpace};
+
+/// A progress report of a running check. `search` names one search, or several that run in parallel.
+#[derive(Debug)]
+pub enum Event<'a> {
+    /// Sent many times a second.
+    Progress { search: &'a str, progress: &'a Progress },
+    Finished { search: &'a str, states: u64, stopped: Option<StopReason> },
+    /// A warning about how the parameters were applied.
+    Note(&'a str),
+    Save(SaveEvent),
+}
+
+pub(crate) struct Search<'a> {
+    pub request: &'a Request,
+    pub on_event: &'a mut dyn FnMut(Event<'_>),
     options: Options,
     started: Instant,
 }
 
 impl<'a> Search<'a> {
-    pub(super) fn new(
-        common: &'a Common,
-        default: Engine,
-        interrupt: Option<Arc<AtomicBool>>,
-        progress: &'a mut dyn Write,
-    ) -> Self {
-        let Common { quiet, terminal, max_states, timeout, symmetry, .. } = *common;
-        let max_memory = Some(common.max_memory.unwrap_or_else(default_memory_limit));
-        let cores = || std::thread::available_parallelism().map_or(1, usize::from);
+    pub fn new(request: &'a Request, default: Engine, on_event: &'a mut dyn FnMut(Event<'_>)) -> Self {
+        let mut limits = request.limits.clone();
+        limits.max_memory.get_or_insert_with(default_memory_limit);
         let options = Options {
-            engine: common.engine.unwrap_or(if common.resume.is_some() { Engine::Fast } else { default }),
-            threads: common.threads.map_or_else(cores, usize::from),
-            symmetry,
+            engine: request.engine.unwrap_or(if request.resume.is_some() { Engine::Fast } else { default }),
+            threads: request.threads.unwrap_or_else(|| std::thread::available_parallelism().map_or(1, usize::from)),
+            symmetry: request.symmetry,
             counterexamples: true,
-            limits: Limits { max_states, timeout, max_memory, interrupt },
+            limits,
         };
-        let ticker = Ticker { out: progress, quiet, terminal, last: None, written: Duration::ZERO };
-        Search { common, ticker, options, started: Instant::now() }
+        Search { request, on_event, options, started: Instant::now() }
     }
 
     /// Returns the options of a search that starts now.
@@ -46,40 +46,38 @@ impl<'a> Search<'a> {
         remaining(&self.options, self.started)
     }
 
-    /// # Errors
-    /// If `--property` names none of `known`.
-    pub fn expect_claims(&self, known: &[&str]) -> Result<(), String> {
-        match self.common.claims.iter().find(|claim| !known.contains(&claim.as_str())) {
-            Some(claim) => Err(format!("--property {claim}: accepted are {}", known.join(", "))),
+    /// Checks that each requested property is one of `known`.
+    pub fn validate_properties(&self, known: Vec<&'static str>) -> Result<(), CheckError> {
+        match self.request.properties.iter().find(|name| !known.contains(&name.as_str())) {
+            Some(name) => Err(CheckError::UnknownProperty { name: name.clone(), known }),
             None => Ok(()),
         }
     }
 
     /// Searches each model. The fast engine uses all threads for one model, and stateright one for each.
-    pub(super) fn run(&mut self, models: &[Model]) -> Result<Vec<Report>, String> {
+    pub fn run(&mut self, spaces: &[StateSpace]) -> Result<Vec<Report>, CheckError> {
         if self.options.engine == Engine::Stateright {
-            if self.common.resume.is_some() {
-                return Err(NO_RESUME.to_owned());
+            if self.request.resume.is_some() {
+                return Err(CheckError::EngineNotResumable);
             }
-            let search = |model: &Model, options: &Options, states: &AtomicU64| {
-                let report =
-                    model.checker.run(options, None, &mut |progress| states.store(progress.states, Relaxed));
-                report.inspect(|report| states.store(report.distinct_states, Relaxed))
+            let search = |space: &StateSpace, options: &Options, states: &AtomicU64| {
+                let report = space.checker.run(options, &mut |progress| states.store(progress.states, Relaxed))?;
+                states.store(report.distinct_states, Relaxed);
+                Ok(report)
             };
-            return self.in_parallel(models, search).into_iter().collect();
+            return self.in_parallel(spaces, search).into_iter().collect();
         }
-        let mut saved = self.common.resume.as_deref().map(SavedSearches::open).transpose()?;
+        let mut saved = self.request.resume.as_deref().map(SavedSearches::open).transpose()?;
         let mut reports = Vec::new();
-        for (number, model) in (1..).zip(models) {
-            let condition = model.condition.map_or(String::new(), |condition| format!(", {condition}"));
-            let name = format!("{}{condition} ({number} of {})", model.variant, models.len());
-            let options = self.options();
-            let report = model
-                .checker
-                .run(&options, saved.as_mut(), &mut |progress| self.ticker.tick(&name, progress))?;
-            self.ticker.end(&name, report.distinct_states, report.stopped);
-            for note in saved.iter_mut().flat_map(|saved| saved.notes.drain(..)) {
-                let _ = writeln!(self.ticker.out, "{note}");
+        for (number, space) in (1..).zip(spaces) {
+            let condition = space.condition.map_or(String::new(), |condition| format!(", {condition}"));
+            let search = &format!("{}{condition} ({number} of {})", space.variant, spaces.len());
+            let report = space.checker.run_fast(&self.options(), saved.as_mut(), &mut |progress| {
+                (self.on_event)(Event::Progress { search, progress });
+            })?;
+            (self.on_event)(Event::Finished { search, states: report.distinct_states, stopped: report.stopped });
+            for event in saved.iter_mut().flat_map(|saved| saved.events.drain(..)) {
+                (self.on_event)(Event::Save(event));
             }
             reports.push(report);
         }
@@ -103,23 +101,25 @@ impl<'a> Search<'a> {
                 result.get_or_init(|| search(&items[index], &remaining(&options, started), states));
             }
         };
+        let total_states = || slots.iter().map(|(states, _)| states.load(Relaxed)).sum();
         std::thread::scope(|scope| {
             let workers: Vec<_> = (0..self.options.threads).map(|_| scope.spawn(work)).collect();
             while workers.iter().any(|worker| !worker.is_finished()) {
                 std::thread::sleep(Duration::from_millis(10));
                 let done = slots.iter().filter(|(_, result)| result.get().is_some()).count();
-                let states = slots.iter().map(|(states, _)| states.load(Relaxed)).sum();
-                let progress = Progress { states, elapsed: started.elapsed(), ..Progress::default() };
-                self.ticker.tick(&format!("{done} of {} searches", items.len()), &progress);
+                let progress = &Progress { states: total_states(), elapsed: started.elapsed(), ..Progress::default() };
+                (self.on_event)(Event::Progress { search: &format!("{done} of {} searches", items.len()), progress });
             }
         });
-        let states = slots.iter().map(|(states, _)| states.load(Relaxed)).sum();
-        self.ticker.end(&format!("{0} of {0} searches", items.len()), states, None);
+        let search = &format!("{0} of {0} searches", items.len());
+        (self.on_event)(Event::Finished { search, states: total_states(), stopped: None });
         slots.into_iter().filter_map(|(_, result)| result.into_inner()).collect()
     }
 }
 
+/// Reduces the timeout by the time since `started`.
 fn remaining(options: &Options, started: Instant) -> Options {
-    let timeout = options.limits.timeout.map(|all| all.saturating_sub(started.elapsed()));
-    Options { limits: Limits { timeout, ..options.limits.clone() }, ..options.clone() }
+    let mut options = options.clone();
+    options.limits.timeout = options.limits.timeout.map(|total| total.saturating_sub(started.elapsed()));
+    options
 }

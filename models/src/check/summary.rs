@@ -1,54 +1,14 @@
 //! Summarises the results of a check in sentences.
 
-use serde::Serialize;
+use isrlab_checker::{PropertyKind, Verdict};
+use itertools::Itertools;
 
-use super::answers::{Answers, Cell};
-use crate::checker::{PropertyKind, Verdict};
+use super::results::{Cell, Results, Sentence, VariantResult};
 
 /// The property of both lag models that says that lag is monotone.
 pub(crate) const MONOTONE: &str = "quiet-does-not-rise";
 /// The circumstances of a model without faults.
 pub(crate) const NO_FAULTS: &str = "without faults";
-
-/// A property as a sentence, with its result under each variant.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Sentence {
-    pub sentence: String,
-    /// The name of the property.
-    pub claim: &'static str,
-    pub kind: PropertyKind,
-    pub results: Vec<VariantResult>,
-}
-
-/// The worst result of one variant over all its searches.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct VariantResult {
-    pub variant: String,
-    pub verdict: Verdict,
-    /// When it is violated, or its bound. May be empty.
-    pub detail: String,
-}
-
-impl Sentence {
-    pub(crate) fn variants_with(&self, verdict: Verdict) -> Vec<&str> {
-        self.results
-            .iter()
-            .filter(|result| result.verdict == verdict)
-            .map(|result| result.variant.as_str())
-            .collect()
-    }
-}
-
-/// Returns the distinct items in the order of their first occurrence.
-pub(crate) fn distinct<T: PartialEq>(items: impl IntoIterator<Item = T>) -> Vec<T> {
-    let mut found = Vec::new();
-    for item in items {
-        if !found.contains(&item) {
-            found.push(item);
-        }
-    }
-    found
-}
 
 /// Joins items as in `a, b or c`.
 pub(crate) fn listed(items: &[&str], conjunction: &str) -> String {
@@ -61,15 +21,15 @@ pub(crate) fn listed(items: &[&str], conjunction: &str) -> String {
 /// Returns the circumstances in which these results are violated.
 pub(crate) fn violated_when<'a>(cells: impl IntoIterator<Item = &'a Cell>) -> Vec<&'a str> {
     let violated = cells.into_iter().filter(|cell| cell.verdict == Verdict::Violated);
-    distinct(violated.map(|cell| cell.when.as_str()).filter(|when| !when.is_empty()))
+    violated.map(|cell| cell.when.as_str()).filter(|when| !when.is_empty()).unique().collect_vec()
 }
 
 /// Returns a sentence for each property, with lag monotonicity first.
-pub(super) fn sentences(answers: &Answers) -> Vec<Sentence> {
-    let mut names = distinct(answers.matrix.iter().map(|cell| cell.claim));
+pub(super) fn sentences(results: &Results) -> Vec<Sentence> {
+    let mut names = results.matrix.iter().map(|cell| cell.property).unique().collect_vec();
     names.sort_by_key(|name| *name != MONOTONE);
     let sentence = |name| {
-        let cells: Vec<&Cell> = answers.matrix.iter().filter(|cell| cell.claim == name).collect();
+        let cells: Vec<&Cell> = results.matrix.iter().filter(|cell| cell.property == name).collect();
         let result = |variant: &String| {
             let cells = || cells.iter().copied().filter(|cell| cell.variant == *variant);
             let when = violated_when(cells());
@@ -83,28 +43,28 @@ pub(super) fn sentences(answers: &Answers) -> Vec<Sentence> {
                 },
             }
         };
-        let (first, rest) = answers.claim(cells[0]).statement.split_at(1);
+        let (first, rest) = results.property(cells[0]).statement.split_at(1);
         Sentence {
             sentence: format!("{}{rest}.", first.to_uppercase()),
-            claim: name,
+            property: name,
             kind: cells[0].kind,
-            results: distinct(cells.iter().map(|cell| &cell.variant)).into_iter().map(result).collect(),
+            results: cells.iter().map(|cell| &cell.variant).unique().map(result).collect(),
         }
     };
     names.into_iter().map(sentence).collect()
 }
 
 /// Says which variants violate a guarantee, and which keep all of them.
-pub(crate) fn guarantees(answers: &Answers) -> Vec<String> {
-    let guarantees = || answers.sentences.iter().filter(|sentence| sentence.kind == PropertyKind::Guarantee);
-    let with = |verdict| distinct(guarantees().flat_map(|sentence| sentence.variants_with(verdict)));
+pub(crate) fn guarantees(results: &Results) -> Vec<String> {
+    let guarantees = || results.sentences.iter().filter(|sentence| sentence.kind == PropertyKind::Guarantee);
+    let with = |verdict| guarantees().flat_map(|sentence| sentence.variants_with(verdict)).unique().collect_vec();
     let (violating, unfinished) = (with(Verdict::Violated), with(Verdict::Inconclusive));
     let mut keeping = with(Verdict::Holds);
     keeping.retain(|variant| !violating.contains(variant) && !unfinished.contains(variant));
     let mut summary = Vec::new();
     if let [variant] = violating[..] {
         let violated = guarantees().filter(|sentence| sentence.variants_with(Verdict::Violated) == [variant]);
-        let names: Vec<&str> = violated.map(|sentence| sentence.claim).collect();
+        let names: Vec<&str> = violated.map(|sentence| sentence.property).collect();
         summary.push(format!("{variant} violates {}.", listed(&names, "and")));
     } else if !violating.is_empty() {
         summary.push(format!("{} violate a guarantee.", listed(&violating, "and")));
@@ -118,27 +78,27 @@ pub(crate) fn guarantees(answers: &Answers) -> Vec<String> {
 }
 
 /// Says whether lag is monotone, and when it is not. If `main` is among the variants, the sentence is about it.
-pub(crate) fn monotonicity(answers: &Answers, main: Option<&str>) -> Vec<String> {
-    let mut cells: Vec<&Cell> = answers.matrix.iter().filter(|cell| cell.claim == MONOTONE).collect();
+pub(crate) fn monotonicity(results: &Results, main: Option<&str>) -> Vec<String> {
+    let mut cells: Vec<&Cell> = results.matrix.iter().filter(|cell| cell.property == MONOTONE).collect();
     if cells.iter().any(|cell| Some(cell.variant.as_str()) == main) {
         cells.retain(|cell| Some(cell.variant.as_str()) == main);
     }
-    let subject = match distinct(cells.iter().map(|cell| &cell.variant))[..] {
+    let subject = match cells.iter().map(|cell| &cell.variant).unique().collect_vec()[..] {
         [variant] => format!("Under {variant} lag"),
         _ => "Lag".to_owned(),
     };
     let rises = violated_when(cells.iter().copied());
-    let mut holds = distinct(cells.iter().map(|cell| cell.when.as_str()));
+    let mut holds = cells.iter().map(|cell| cell.when.as_str()).unique().collect_vec();
     holds.retain(|when| cells.iter().all(|cell| cell.when != *when || cell.verdict == Verdict::Holds));
     let parts = [
         (!holds.is_empty()).then(|| format!("is monotone {}", listed(&holds, "and"))),
         (!rises.is_empty()).then(|| format!("can rise without new records {}", listed(&rises, "or"))),
     ];
     let parts: Vec<String> = parts.into_iter().flatten().collect();
-    let mut summary = if answers.survey { Vec::new() } else { guarantees(answers) };
+    let mut summary = if results.survey { Vec::new() } else { guarantees(results) };
     if !parts.is_empty() {
         let mut headline = format!("{subject} {}.", parts.join(". It "));
-        if rises.is_empty() && answers.matrix.iter().any(|cell| cell.fails) && !summary.is_empty() {
+        if rises.is_empty() && results.fails() && !summary.is_empty() {
             headline += &format!(" But {}", summary.remove(0));
         }
         summary.insert(0, headline);

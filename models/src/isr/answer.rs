@@ -5,7 +5,7 @@ use super::expected::{Expectation, expected};
 use super::graph::Graph;
 use super::measure::Measure;
 use super::setting::Setting;
-use crate::checker::{Limits, StopReason};
+use isrlab_checker::{Limits, StopReason};
 
 #[derive(Clone, Debug)]
 pub struct Answer {

@@ -3,7 +3,9 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
+use isrlab_checker::trace::Trace;
 use isrlab_sim::protocol::IsrCriterion;
+use itertools::Itertools;
 use strum::VariantNames;
 
 use super::answer::{Answer, answer};
@@ -15,13 +17,15 @@ use super::promises::{self, Row};
 use super::question::Question;
 use super::refutation::Refutation;
 use super::scenario::scenario;
-use super::setting::{Behaviour, LimitedReads, Setting as IsrSetting, Start, reset_name};
+use super::setting::{Behaviour, LimitedReads, Setting, Start, reset_name};
 use super::step::Action;
 use super::verify::{CrossCheck, verify};
-use crate::check::summary::{distinct, listed};
-use crate::check::{Answers, Cell, Check, Comparison, Model, Search, Setting, Tables, Values};
-use crate::checker::{
-    ActionCount, Checker, Describe, Engine, Options, PropertyReport, Report, StopReason, Verdict,
+use crate::check::summary::listed;
+use crate::check::{Cell, Check, CheckError, Comparison, Request, Results, Search, StateSpace, Tables};
+use crate::parameter::{Parameter, ParameterError, Values, in_range};
+use crate::script::{Replay, ReplayError};
+use isrlab_checker::{
+    ActionCount, Describe, Engine, Options, PropertyReport, Report, StopReason, Verdict,
 };
 
 /// With `--all` and `--question`, larger state spaces are only confirmed if `--engine` or `--verify` asks for it.
@@ -39,76 +43,76 @@ As --all, for one question, given by name or number; repeatable
 pub static CHECK: Check = Check {
     name: "isr",
     about: "The guarantees of each ISR rule, and the promises of KAFKA-4485",
-    settings: &[
-        Setting::names(
+    parameters: &[
+        Parameter::names(
             "rule",
             || IsrCriterion::ALL.map(IsrCriterion::name).to_vec(),
             "Check only this ISR rule; repeatable [default: pre-4485, proposed-4485 and post-4485]",
         ),
-        Setting::flag("all", "Print every exact bound, for all rules, several fetch gaps, and one and two followers").keeps_survey(),
-        Setting::names("question", Question::names, QUESTIONS).keeps_survey(),
-        Setting::names(
+        Parameter::flag("all", "Print every exact bound, for all rules, several fetch gaps, and one and two followers").keeps_survey(),
+        Parameter::names("question", Question::names, QUESTIONS).keeps_survey(),
+        Parameter::names(
             "behaviour",
             || Behaviour::ALL.map(Behaviour::name).to_vec(),
             "How follower 1 fetches. diligent: regularly, at least every F ticks. any: it may stop. returning: it \
              may stop, then fetches regularly. Follower 2 is not restricted. Repeatable",
         ),
-        Setting::names(
+        Parameter::names(
             "start",
             || Start::ALL.map(Start::name).to_vec(),
             "Start with an established leader or with an election; repeatable",
         ),
-        Setting::optional("followers", "Number of followers, 1 or 2 [default: 1; both with --all]"),
-        Setting::optional("lag", "replica.lag.time.max.ms in ticks (D) [default: 4]"),
-        Setting::optional(
+        Parameter::optional("followers", "Number of followers, 1 or 2 [default: 1; both with --all]"),
+        Parameter::optional("lag", "replica.lag.time.max.ms in ticks (D) [default: 4]"),
+        Parameter::optional(
             "period",
             "Ticks between two ISR checks (P) [default: D or D/2, depending on the ISR rule]",
         ),
-        Setting::optional("gap", "Maximum ticks between two fetches of a diligent follower (F) [default: D/2]"),
-        Setting::optional("writes", "Maximum records appended per tick (w) [default: 1]"),
-        Setting::flag(
+        Parameter::optional("gap", "Maximum ticks between two fetches of a diligent follower (F) [default: D/2]"),
+        Parameter::optional("writes", "Maximum records appended per tick (w) [default: 1]"),
+        Parameter::flag(
             "steady",
             "Append exactly w records in every tick; there are no expected results for this",
         ),
-        Setting::optional("reads", "Maximum records per fetch response (b) [default: no limit]"),
-        Setting::number(
+        Parameter::optional("reads", "Maximum records per fetch response (b) [default: no limit]"),
+        Parameter::number(
             "backlog",
-            "8",
+            8,
             "With --reads: pause the producer while a follower is N or more records behind (K)",
         ),
-        Setting::number("messages", "4", "replica.lag.max.messages for the ISR rule max-messages (M)"),
-        Setting::flag("grid", "Check 12,000 combinations of small values of D, P, F, w, M and b").keeps_survey(),
-        Setting::optional(
+        Parameter::number("messages", 4, "replica.lag.max.messages for the ISR rule max-messages (M)"),
+        Parameter::flag("grid", "Check 12,000 combinations of small values of D, P, F, w, M and b").keeps_survey(),
+        Parameter::optional(
             "verify",
             "Confirm bounds with the engine only up to N states [default: no limit; without --engine 3000 for --all, 0 for --grid]",
         ).keeps_survey(),
-        Setting::names(
+        Parameter::names(
             "measure",
             || Measure::ALL.map(Measure::name).to_vec(),
             "Quantity to explore [default: diligent-removed]",
         )
         .explore_only(),
-        Setting::number("bound", "0", "Limit to test for this quantity").explore_only(),
+        Parameter::number("bound", 0, "Limit to test for this quantity").explore_only(),
     ],
     models: explored,
     engine: Engine::Stateright,
     summarize: promises::summarize,
-    own: Some(answer_all),
+    custom_search: Some(answer_all),
 };
 
 /// The settings that the numbers on the command line describe.
-fn own_settings(values: &Values<'_>) -> Vec<IsrSetting> {
+fn own_settings(values: &Values) -> Vec<Setting> {
     let number = |name, default: u8| values.optional(name).unwrap_or(default);
     let backlog = values.number("backlog");
     let reads = values.optional("reads").map(|records| LimitedReads { records, backlog });
     let mut settings = Vec::new();
     for criterion in IsrCriterion::ALL {
         // A lag time that is refused later must not be divided here.
-        let base = IsrSetting::of(criterion).with_lag(number("lag", 4).max(1));
+        let base = Setting::of(criterion).with_lag(number("lag", 4).max(1));
         for followers in values.optional("followers").map_or(1..=2, |count| count..=count) {
             for start in Start::ALL {
                 for reset in resets(criterion, start) {
-                    settings.extend(Behaviour::ALL.map(|behaviour| IsrSetting {
+                    settings.extend(Behaviour::ALL.map(|behaviour| Setting {
                         followers,
                         start,
                         reset,
@@ -118,7 +122,7 @@ fn own_settings(values: &Values<'_>) -> Vec<IsrSetting> {
                         lag: number("lag", 4),
                         gap: number("gap", (base.lag / 2).max(1)),
                         writes: number("writes", 1),
-                        steady: values.flag("steady"),
+                        steady: values.is_given("steady"),
                         messages_max: values.number("messages"),
                         period: number("period", base.period),
                         ..base
@@ -131,37 +135,30 @@ fn own_settings(values: &Values<'_>) -> Vec<IsrSetting> {
 }
 
 /// Whether the single bounds are asked for, and not only the promises.
-fn is_detailed(values: &Values<'_>) -> bool {
+fn is_detailed(values: &Values) -> bool {
     ["all", "grid", "question"].iter().any(|name| values.is_given(name))
 }
 
-fn settings(values: &Values<'_>) -> Result<Vec<IsrSetting>, String> {
-    let numbers = ["lag", "period", "gap", "writes", "reads"];
-    let own = values.flag("steady") || numbers.iter().any(|name| values.optional::<u8>(name).is_some());
+fn settings(values: &Values) -> Result<Vec<Setting>, ParameterError> {
+    let custom = ["lag", "period", "gap", "writes", "steady", "reads"].into_iter().find(|name| values.is_given(name));
     let detailed = is_detailed(values);
-    let mut settings = match (values.flag("grid"), own) {
-        (true, true) => {
-            return Err(
-                "--grid chooses the settings; leave out --lag, --period, --gap, --writes, --steady and \
-                        --reads"
-                    .to_owned(),
-            );
-        }
-        (true, false) => grid_settings(),
-        (false, false) if detailed && !values.is_given("messages") => default_settings(),
+    let mut settings = match (values.is_given("grid"), custom) {
+        (true, Some(name)) => return Err(ParameterError::ConflictsWithGrid(name)),
+        (true, None) => grid_settings(),
+        (false, None) if detailed && !values.is_given("messages") => default_settings(),
         (false, _) => own_settings(values),
     };
     if !detailed {
         // The promises about a follower that keeps up need the longest gap at which it does, and unlimited reads.
         let keeping_up =
             settings.iter().filter(|setting| setting.behaviour == Behaviour::Diligent && setting.lag > 1);
-        let keeping_up = keeping_up.map(|setting| IsrSetting {
+        let keeping_up = keeping_up.map(|setting| Setting {
             gap: setting.lag / 2,
             reads: None,
             alike: false,
             ..*setting
         });
-        settings = distinct(settings.iter().copied().chain(keeping_up));
+        settings = settings.iter().copied().chain(keeping_up).unique().collect_vec();
     }
     let criteria = if detailed || values.is_given("rule") {
         values.chosen("rule", &IsrCriterion::ALL, IsrCriterion::name)
@@ -178,12 +175,13 @@ fn settings(values: &Values<'_>) -> Result<Vec<IsrSetting>, String> {
             && followers.is_none_or(|followers| followers == setting.followers)
             && (detailed || !promises::is_unreleased(setting))
     });
-    settings.iter().try_for_each(IsrSetting::validate)?;
+    settings.iter().try_for_each(Setting::validate)?;
     Ok(settings)
 }
 
 /// The model of one claim, for `explore`: a diligent follower of an established leader unless told otherwise.
-fn explored(values: &Values<'_>) -> Result<Vec<Model>, String> {
+fn explored(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
+    in_range("followers", values.optional("followers").unwrap_or(1u32), 1..=2)?;
     let chosen = own_settings(values).into_iter().find(|setting| {
         let is = |name, value: &str, default: &str| match values.names(name).first() {
             Some(&asked) => asked == value,
@@ -197,12 +195,14 @@ fn explored(values: &Values<'_>) -> Result<Vec<Model>, String> {
             && is("start", setting.start.name(), "established")
             && setting.followers == values.optional("followers").unwrap_or(1)
     });
-    let setting = chosen.ok_or("--followers must be 1 or 2")?;
+    let setting = chosen.expect("there is a setting for each rule, behaviour and start");
     setting.validate()?;
     let measures = values.chosen("measure", &Measure::ALL, Measure::name);
     let measure = if measures.len() == 1 { measures[0] } else { Measure::DiligentRemoved };
-    Ok(vec![Model::new("isr", Checker::compact(Watch { setting, measure, bound: values.number("bound") }))])
+    Ok(vec![StateSpace::new("isr", Watch { setting, measure, bound: values.number("bound") })])
 }
+
+impl Replay for Watch {}
 
 /// The result for one measure. It has no bound if the graph analysis ended early, and no cross-check if the setting has
 /// too many states for one.
@@ -212,18 +212,19 @@ struct Finding {
     cross_check: Option<CrossCheck>,
 }
 
-fn answer_all(values: &Values<'_>, search: &mut Search<'_>, answers: &mut Answers) -> Result<(), String> {
-    search.expect_claims(&Measure::ALL.map(Measure::name))?;
-    let (settings, questions, detailed) = (settings(values)?, values.names("question"), is_detailed(values));
+fn answer_all(search: &mut Search<'_>, answers: &mut Results) -> Result<(), CheckError> {
+    search.validate_properties(Measure::ALL.map(Measure::name).to_vec())?;
+    let Request { values, engine, properties, .. } = search.request;
+    let settings = settings(values).map_err(|error| values.restore_argument(error))?;
+    let (questions, detailed) = (values.names("question"), is_detailed(values));
     let measures: Vec<Measure> = Question::ALL
         .into_iter()
         .filter(|question| questions.is_empty() || questions.iter().any(|name| question.is_called(name)))
         .flat_map(|question| question.measures())
         .copied()
         .collect();
-    let common = search.common;
     let verify_up_to = values.optional("verify").unwrap_or(
-        match (detailed && common.engine.is_none(), values.flag("grid")) {
+        match (detailed && engine.is_none(), values.is_given("grid")) {
             (true, true) => 0,
             (true, false) => VERIFY_UP_TO,
             (false, _) => u32::MAX,
@@ -233,7 +234,7 @@ fn answer_all(values: &Values<'_>, search: &mut Search<'_>, answers: &mut Answer
         let is_asked = |measure: &Measure| {
             detailed
                 || promises::is_promised(setting, *measure)
-                || !promises::has_promise(*measure) && common.claims.iter().any(|name| name == measure.name())
+                || !promises::has_promise(*measure) && properties.iter().any(|name| name == measure.name())
         };
         let measures: Vec<Measure> = measures
             .iter()
@@ -258,17 +259,16 @@ fn answer_all(values: &Values<'_>, search: &mut Search<'_>, answers: &mut Answer
                 setting,
                 &finding,
                 &property,
-                (answers.reports.len(), report.claims.len()),
+                answers.reports.len(),
                 &options,
             ));
             let extent = finding.answer.map(|answer| answer.bound.extent);
             rows.push(Row { setting, measure: finding.measure, extent, verdict: property.verdict });
-            report.claims.push(property);
+            report.properties.push(property);
         }
-        answers.unexercised.extend(report.unexercised().into_iter().map(|what| format!("{setting}: {what}")));
         answers.reports.push(report);
     }
-    (answers.tables, answers.detailed) = (Tables::Claim, detailed);
+    (answers.tables, answers.detailed) = (Tables::Property, detailed);
     answers.sentences = promises::sentences(&rows, &measures);
     let (engine, others) = (options.engine.name(), rows.len() - confirmed - cycles);
     let mut method = format!(
@@ -287,9 +287,9 @@ fn answer_all(values: &Values<'_>, search: &mut Search<'_>, answers: &mut Answer
 }
 
 /// Describes the settings in two sentences.
-fn describe(settings: &[IsrSetting]) -> String {
-    let values = |value: fn(&IsrSetting) -> String| {
-        let values = distinct(settings.iter().map(value));
+fn describe(settings: &[Setting]) -> String {
+    let values = |value: fn(&Setting) -> String| {
+        let values = settings.iter().map(value).unique().collect_vec();
         listed(&values.iter().map(String::as_str).collect::<Vec<_>>(), "or")
     };
     let followers = values(|setting| setting.followers.to_string());
@@ -309,7 +309,7 @@ fn describe(settings: &[IsrSetting]) -> String {
 
 /// Finds the bounds in one setting, and confirms them if it has up to `verify_up_to` states.
 fn analyse(
-    setting: &IsrSetting,
+    setting: &Setting,
     measures: &[Measure],
     verify_up_to: u64,
     options: &Options,
@@ -349,7 +349,7 @@ impl Finding {
     }
 }
 
-fn property(setting: &IsrSetting, finding: &Finding) -> PropertyReport {
+fn property(setting: &Setting, finding: &Finding) -> PropertyReport {
     let (measure, bound) = (finding.measure, finding.answer.as_ref().map(|answer| &answer.bound));
     let verdict =
         bound.map_or(Verdict::Inconclusive, |bound| promises::verdict(setting, measure, &bound.extent));
@@ -372,10 +372,10 @@ fn property(setting: &IsrSetting, finding: &Finding) -> PropertyReport {
 }
 
 fn cell(
-    setting: IsrSetting,
+    setting: Setting,
     finding: &Finding,
     property: &PropertyReport,
-    place: (usize, usize),
+    report: usize,
     options: &Options,
 ) -> Cell {
     let Finding { measure, ref answer, ref cross_check } = *finding;
@@ -402,37 +402,30 @@ fn cell(
         _ => Comparison::AsExpected,
     };
     let options = options.clone();
+    // A setting that was too large for the cross-check is searched when its counterexample is requested.
+    let to_scenario = move |_: Option<&Trace>| {
+        let Some(extent) = &extent else { return Ok(None) };
+        let found = Refutation::of_answer(&setting, measure, extent, &options).map_err(ReplayError::Stopped)?;
+        found.as_ref().map(scenario).transpose()
+    };
     Cell {
         variant: variant(&setting),
         condition: Some(condition(&setting)),
         model: setting.to_string(),
-        claim: property.name,
-        kind: property.kind,
-        verdict: property.verdict,
-        fails: false,
         value,
-        counterexample_states: property.counterexample_states(),
-        as_expected: !matches!(comparison, Comparison::Changed(_)),
-        comparison,
         formula: expectation.map(|line| line.formula),
         why: expectation.map(|line| line.why),
         evidence: Some(match cross_check {
             Some(CrossCheck::Agrees(evidence)) => evidence.to_string(),
             _ => "not confirmed".to_owned(),
         }),
-        when: String::new(),
-        place,
-        // A setting that was too large for the cross-check is searched when its counterexample is asked for.
-        scenario: Box::new(move |_| {
-            let Some(extent) = &extent else { return Ok(None) };
-            let found = Refutation::of_answer(&setting, measure, extent, &options);
-            found.map_err(|reason| format!("stopped by {reason}"))?.map(|found| scenario(&found)).transpose()
-        }),
+        report,
+        ..Cell::new(property, comparison, Box::new(to_scenario))
     }
 }
 
 /// Criterion and start.
-fn variant(setting: &IsrSetting) -> String {
+fn variant(setting: &Setting) -> String {
     match setting.start {
         Start::Established => format!("{} {}", setting.criterion, setting.start),
         Start::Election => format!("{} {} {}", setting.criterion, setting.start, reset_name(setting.reset)),
@@ -440,7 +433,7 @@ fn variant(setting: &IsrSetting) -> String {
 }
 
 /// Cluster, behaviour and load.
-fn condition(setting: &IsrSetting) -> String {
+fn condition(setting: &Setting) -> String {
     let mut label = format!("n={} {}", setting.followers, setting.behaviour);
     if setting.behaviour != Behaviour::Any {
         label += &format!(" F={}", setting.gap);

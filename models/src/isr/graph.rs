@@ -8,7 +8,7 @@ use ahash::AHashMap;
 use super::setting::Setting;
 use super::state::State;
 use super::step::{Action, Effect, for_each_step, initial_states};
-use crate::checker::{Limits, StopReason, resident_memory};
+use isrlab_checker::{Limits, StopReason, resident_memory};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Edge {

@@ -8,7 +8,7 @@ use self::Measure::*;
 use super::setting::Setting;
 use super::state::{Follower, State, UNKNOWN};
 use super::step::{Action, Effect, Rule};
-use crate::checker::PropertyInfo;
+use isrlab_checker::PropertyInfo;
 
 /// A quantity along a run whose largest (or smallest) observed value answers a question. All are about the
 /// first follower.

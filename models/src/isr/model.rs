@@ -10,8 +10,8 @@ use super::schedule::Schedule;
 use super::setting::{Behaviour, Setting};
 use super::state::{State, UNKNOWN};
 use super::step::{Action, Rule, for_each_action, initial_states, step};
-use crate::checker::{Compact, Describe, Fields, PropertyDef, PropertyInfo, properties_of, variant_names};
-use crate::trace::{PathStep, Value, Variable};
+use isrlab_checker::{Compact, Describe, Fields, PropertyDef, PropertyInfo, properties_of, variant_names};
+use isrlab_checker::trace::{PathStep, Value, Variable};
 use stateright::{Model, Property};
 
 /// The stateright model of one ISR rule, with a bound on one measure as its property.

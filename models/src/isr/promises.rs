@@ -1,14 +1,15 @@
 //! The guarantees of an ISR rule and the promises of KAFKA-4485, as sentences about exact bounds.
 
 use isrlab_sim::protocol::{IsrCriterion, NewLeaderReset};
+use itertools::Itertools;
 
 use super::bound::Extent;
 use super::measure::Measure;
 use super::setting::{Behaviour, Setting, Start};
-use crate::check::summary::{distinct, guarantees, listed};
-use crate::check::{Answers, Sentence, VariantResult};
-use crate::checker::PropertyKind::{self, Guarantee, Probe};
-use crate::checker::Verdict;
+use crate::check::summary::{guarantees, listed};
+use crate::check::{Results, Sentence, VariantResult};
+use isrlab_checker::PropertyKind::{self, Guarantee, Probe};
+use isrlab_checker::Verdict;
 
 struct Promise {
     sentence: &'static str,
@@ -202,7 +203,7 @@ pub(super) fn sentences(rows: &[Row], asked: &[Measure]) -> Vec<Sentence> {
         let Promise { sentence, kind, measure, .. } = *promise;
         (!results.is_empty()).then(|| Sentence {
             sentence: sentence.to_owned(),
-            claim: measure.name(),
+            property: measure.name(),
             kind,
             results,
         })
@@ -210,19 +211,19 @@ pub(super) fn sentences(rows: &[Row], asked: &[Measure]) -> Vec<Sentence> {
     PROMISES.iter().enumerate().filter_map(sentence).collect()
 }
 
-pub(super) fn summarize(answers: &Answers) -> Vec<String> {
+pub(super) fn summarize(results: &Results) -> Vec<String> {
     let [old, proposed, merged] =
         [IsrCriterion::Pre4485, IsrCriterion::Proposed4485, IsrCriterion::Post4485].map(IsrCriterion::name);
-    let keeping_up = answers.sentences.iter().find(|sentence| sentence.sentence == PROMISES[0].sentence);
+    let keeping_up = results.sentences.iter().find(|sentence| sentence.sentence == PROMISES[0].sentence);
     let with = |verdict| keeping_up.map_or(Vec::new(), |sentence| sentence.variants_with(verdict));
     let removing = with(Verdict::Violated);
-    let mut summary = if answers.survey && removing.contains(&old) && with(Verdict::Holds).contains(&merged) {
+    let mut summary = if results.survey && removing.contains(&old) && with(Verdict::Holds).contains(&merged) {
         vec![
             "The fix works: the old rule removes a follower that keeps up, and the merged rule does not."
                 .to_owned(),
         ]
     } else {
-        let slow = answers.sentences.iter().find(|sentence| sentence.sentence == PROMISES[9].sentence);
+        let slow = results.sentences.iter().find(|sentence| sentence.sentence == PROMISES[9].sentence);
         let slow = slow.map_or(Vec::new(), |sentence| sentence.variants_with(Verdict::Violated));
         let headline = match (&removing[..], &slow[..]) {
             ([], []) => None,
@@ -232,11 +233,11 @@ pub(super) fn summarize(answers: &Answers) -> Vec<String> {
             )),
             _ => Some(format!("{} can remove a follower that keeps up.", listed(&removing, "and"))),
         };
-        headline.into_iter().chain(guarantees(answers)).collect()
+        headline.into_iter().chain(guarantees(results)).collect()
     };
     let is_broken = |sentence: &&Sentence| sentence.variants_with(Verdict::Violated).contains(&merged);
-    let labels = answers.sentences.iter().filter(is_broken).map(|sentence| &sentence.sentence[..2]);
-    let broken = distinct(labels.filter(|label| label.starts_with('G')));
+    let labels = results.sentences.iter().filter(is_broken).map(|sentence| &sentence.sentence[..2]);
+    let broken = labels.filter(|label| label.starts_with('G')).unique().collect_vec();
     if !broken.is_empty() {
         summary.push(format!(
             "The merged rule does not keep every promise of the ticket: see {} below.",
@@ -248,7 +249,7 @@ pub(super) fn summarize(answers: &Answers) -> Vec<String> {
             "In {old} (Kafka 0.9 to 0.10.1) any record between two fetches makes a follower seem behind."
         ));
     }
-    if answers.survey {
+    if results.survey {
         summary.push(format!("{proposed} is the rule in the ticket. {merged} was merged (Kafka 0.10.2)."));
     }
     summary

@@ -8,7 +8,7 @@ use super::setting::Setting;
 use super::state::State;
 use super::step::Action;
 use super::verify::{Counterexample, CrossCheck, verify};
-use crate::checker::{Describe, Options, StopReason};
+use isrlab_checker::{Describe, Options, StopReason};
 
 /// Rounds of a cycle: enough to see that it goes on.
 const CYCLE_ROUNDS: usize = 3;

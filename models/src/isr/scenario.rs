@@ -9,6 +9,7 @@ use std::fmt::Write;
 
 use isrlab_sim::protocol::{LeaderSettings, Offset, Profile, ReplicaSet};
 
+use crate::script::ReplayError;
 use super::refutation::Refutation;
 use super::schedule::{APART, CHECK_AT, Election, Event, Schedule, Snapshot, Timed};
 use super::setting::Setting;
@@ -19,12 +20,10 @@ const TOPIC: &str = "records";
 ///
 /// # Errors
 /// No profile of the simulator has the rules and the reset of the setting, in words.
-pub fn scenario(refutation: &Refutation) -> Result<String, String> {
+pub fn scenario(refutation: &Refutation) -> Result<String, ReplayError> {
     let setting = &refutation.setting;
     let schedule = refutation.schedule();
-    let profile = profile_of(setting).ok_or_else(|| {
-        format!("no Kafka version has {} and what a new leader remembers in [{setting}]", setting.criterion)
-    })?;
+    let profile = profile_of(setting).ok_or_else(|| ReplayError::NoProfile(format!("[{setting}]")))?;
     let mut text = String::new();
     // Writing to a string cannot fail.
     let _ = write_head(&mut text, refutation, &schedule, profile.name);

@@ -6,7 +6,7 @@ use isrlab_sim::protocol::criterion::LagLimits;
 use isrlab_sim::protocol::{IsrCriterion, LeaderSettings, NewLeaderReset, Profile};
 use strum::{Display, IntoStaticStr};
 
-use crate::range::in_range;
+use crate::parameter::{ParameterError, in_range};
 
 /// The longest time in ticks that a setting may name; ages are packed into six bits.
 pub const MAX_TICKS: u8 = 50;
@@ -120,22 +120,18 @@ impl Setting {
         Setting { lag, period: u8::try_from(period).expect("a period is at most its lag"), ..self }
     }
 
-    pub fn validate(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), ParameterError> {
         let (ticks, records) = (MAX_TICKS.into(), MAX_RECORDS.into());
-        in_range(&[
-            ("followers", self.followers.into(), 1, 2),
-            ("lag", self.lag.into(), 1, ticks),
-            ("period", self.period.into(), 1, ticks),
-            ("gap", self.gap.into(), 1, ticks),
-            ("writes", self.writes.into(), 0, records),
-            ("messages", self.messages_max.into(), 1, records),
-        ])?;
+        in_range("followers", self.followers, 1..=2)?;
+        in_range("lag", self.lag, 1..=ticks)?;
+        in_range("period", self.period, 1..=ticks)?;
+        in_range("gap", self.gap, 1..=ticks)?;
+        in_range("writes", self.writes, 0..=records)?;
+        in_range("messages", self.messages_max, 1..=records)?;
         self.reads.map_or(Ok(()), |reads| {
             let least = self.writes.max(1).into();
-            in_range(&[
-                ("reads", reads.records.into(), 1, records),
-                ("backlog", reads.backlog.into(), least, records),
-            ])
+            in_range("reads", reads.records, 1..=records)?;
+            in_range("backlog", reads.backlog, least..=records)
         })
     }
 

@@ -21,7 +21,7 @@ use isrlab_sim::protocol::{
 };
 
 use super::setting::Setting;
-use crate::checker::Fields;
+use isrlab_checker::Fields;
 
 /// The leader as the models expand it: room for two followers.
 pub type Leader = PartitionLeader<3>;

@@ -12,8 +12,8 @@ use super::refutation::Refutation;
 use super::setting::Setting;
 use super::state::State;
 use super::step::{Action, is_enabled, step};
-use crate::checker::{Describe, Options, Report, StopReason, Verdict, check, retrace, trace};
-use crate::trace::{PathStep, Trace};
+use isrlab_checker::{Describe, Options, Report, StopReason, Verdict, check, retrace, trace};
+use isrlab_checker::trace::{PathStep, Trace};
 
 /// The result of a cross-check.
 #[derive(Clone, Debug)]
@@ -80,7 +80,7 @@ fn never(setting: &Setting, measure: Measure, options: &Options) -> CrossCheck {
     if let Some(reason) = report.stopped {
         return CrossCheck::Stopped(reason);
     }
-    match report.claims[0].premise_states {
+    match report.properties[0].premise_states {
         0 => CrossCheck::Agrees(Evidence { states: Some(report.distinct_states), ..Evidence::default() }),
         premises => CrossCheck::Differs(format!("the premise is true in {premises} states")),
     }
@@ -107,14 +107,14 @@ fn exactly(setting: &Setting, measure: Measure, bound: u8, options: &Options) ->
             Ok(_) => return CrossCheck::Differs(format!("{} is not refuted", refuted.title())),
             Err(reason) => return CrossCheck::Stopped(reason),
         }
-        let trace = report.claims.into_iter().next().and_then(|claim| claim.counterexample);
+        let trace = report.properties.into_iter().next().and_then(|claim| claim.counterexample);
         evidence.counterexample = trace.map(|trace| Counterexample { watch: refuted, trace });
     }
     CrossCheck::Agrees(evidence)
 }
 
 fn verdict(report: &Report) -> Result<Verdict, StopReason> {
-    match (report.claims[0].verdict, report.stopped) {
+    match (report.properties[0].verdict, report.stopped) {
         (Verdict::Violated, _) => Ok(Verdict::Violated),
         (_, Some(reason)) => Err(reason),
         (verdict, None) => Ok(verdict),

@@ -70,7 +70,7 @@ fn concerns<const DONE: usize>(state: &State<DONE>, id: Id, number: u8) -> bool 
 }
 
 impl<const DONE: usize> Kip966<DONE> {
-    /// Answers the producer about the records at `offsets` that this broker wrote as leader.
+    /// Results the producer about the records at `offsets` that this broker wrote as leader.
     fn answer(state: &mut State<DONE>, id: Id, offsets: Range<u8>, acknowledged: bool) {
         let broker = state.broker(id);
         if broker.first_written == 0 {

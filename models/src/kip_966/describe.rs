@@ -3,9 +3,10 @@
 use super::action::ActionDiscriminants;
 use super::properties::{PROPERTIES, WITHOUT_ELR};
 use super::scenario::scenario;
-use crate::checker::PropertyResults;
-use crate::checker::{Describe, PropertyInfo, variant_names};
-use crate::trace::Trace;
+use crate::script::{Replay, ReplayError};
+use isrlab_checker::PropertyResults;
+use isrlab_checker::{Describe, PropertyInfo, variant_names};
+use isrlab_checker::trace::Trace;
 use stateright::Model;
 use std::cmp::Ordering;
 
@@ -14,7 +15,7 @@ use super::message::{Alter, Altered, Fetch, Fetched, Message, Register, Register
 use super::model::{EVERYTHING, Kip966};
 use super::set::{Brokers, Id, NOBODY};
 use super::state::{Broker, Log, Partition, Record, Role, State, Status};
-use crate::trace::{PathStep, Value, Variable};
+use isrlab_checker::trace::{PathStep, Value, Variable};
 
 const PRODUCER: usize = 0;
 const CONTROLLER: usize = 1;
@@ -90,6 +91,12 @@ fn outcome(partition: &Partition) -> String {
     format!("{leader} (epoch {leader_epoch}), ISR {}{elr}", ids(*isr))
 }
 
+impl<const DONE: usize> Replay for Kip966<DONE> {
+    fn scenario(&self, counterexample: &Trace) -> Result<String, ReplayError> {
+        scenario(self, counterexample)
+    }
+}
+
 impl<const DONE: usize> Describe for Kip966<DONE> {
     fn property_info(&self) -> Vec<PropertyInfo> {
         PROPERTIES[..if self.rules.elr { PROPERTIES.len() } else { WITHOUT_ELR }].to_vec()
@@ -130,10 +137,6 @@ impl<const DONE: usize> Describe for Kip966<DONE> {
 
     fn canonical(&self, state: &State<DONE>) -> State<DONE> {
         self.representative(state)
-    }
-
-    fn scenario(&self, counterexample: &Trace) -> Result<String, String> {
-        scenario(self, counterexample)
     }
 
     fn title(&self) -> String {

@@ -1,7 +1,7 @@
 //! How large the model is, and which faults may happen how often.
 
 use super::state::{BROKERS_MAX, METADATA_MAX, VALUES_MAX};
-use crate::range::{counted, in_range};
+use crate::parameter::{ParameterError, counted, in_range};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Limits {
@@ -40,7 +40,7 @@ impl Limits {
     }
 
     /// `changes`: how often a broker that is fenced can change the partition.
-    pub fn validate(self, changes: u32) -> Result<(), String> {
+    pub fn validate(self, changes: u32) -> Result<(), ParameterError> {
         let Self {
             brokers,
             replicas,
@@ -54,16 +54,14 @@ impl Limits {
             reassignments,
             ..
         } = self;
-        in_range(&[
-            ("replicas", replicas, 1, BROKERS_MAX as u32),
-            ("brokers", brokers, 1, BROKERS_MAX as u32),
-            ("records", records, 0, VALUES_MAX.into()),
-            ("stops", stops, 0, 9),
-            ("wipes", wipes, 0, 9),
-            ("fencings", fencings, 0, 9),
-            ("shrinks", shrinks, 0, 9),
-            ("reassignments", reassignments, 0, 9),
-        ])?;
+        in_range("replicas", replicas, 1..=BROKERS_MAX as u32)?;
+        in_range("brokers", brokers, 1..=BROKERS_MAX as u32)?;
+        in_range("records", records, 0..=VALUES_MAX.into())?;
+        in_range("stops", stops, 0..=9)?;
+        in_range("wipes", wipes, 0..=9)?;
+        in_range("fencings", fencings, 0..=9)?;
+        in_range("shrinks", shrinks, 0..=9)?;
+        in_range("reassignments", reassignments, 0..=9)?;
         let most = [
             ("replicas", replicas, "brokers", brokers),
             ("isr", isr, "replicas", replicas),
@@ -71,9 +69,7 @@ impl Limits {
         ];
         for (name, value, other, most) in most {
             if !(1..=most).contains(&value) {
-                return Err(format!(
-                    "--{name} {value} is out of range; accepted are 1 to {most}, the value of --{other}"
-                ));
+                return Err(ParameterError::AboveOther { name, value, other, max: most });
             }
         }
         let changes = 1
@@ -82,10 +78,7 @@ impl Limits {
             + brokers * shrinks
             + (brokers + 2) * reassignments;
         if changes > METADATA_MAX as u32 {
-            return Err(format!(
-                "these limits allow {changes} changes of the partition, and the model has room for {METADATA_MAX}; \
-                 lower --stops, --wipes, --fencings, --shrinks or --reassignments"
-            ));
+            return Err(ParameterError::TooManyChanges { changes, max: METADATA_MAX as u32 });
         }
         Ok(())
     }

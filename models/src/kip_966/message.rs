@@ -2,7 +2,7 @@
 
 use super::set::{Brokers, Id};
 use super::state::{BROKERS_MAX, Record};
-use crate::checker::Fields;
+use isrlab_checker::Fields;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Message {

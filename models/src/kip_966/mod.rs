@@ -8,10 +8,11 @@
 
 use strum::VariantArray;
 
-use crate::check::Answers;
+use crate::check::Results;
 use crate::check::summary::{guarantees, listed, violated_when};
-use crate::check::{Check, Model, Setting, Values};
-use crate::checker::{Checker, Engine};
+use crate::check::{Check, StateSpace};
+use crate::parameter::{Parameter, ParameterError, Values};
+use isrlab_checker::Engine;
 
 mod action;
 mod broker;
@@ -37,26 +38,26 @@ pub use variant::{Rules, Variant};
 pub static CHECK: Check = Check {
     name: "kip-966",
     about: "What eligible leader replicas (KIP-966) promise, and whether it is true",
-    settings: &[
-        Setting::names(
+    parameters: &[
+        Parameter::names(
             "variant",
             || Variant::VARIANTS.iter().map(|variant| variant.name()).collect(),
             "elr: the specification of KIP-966. as-released: Kafka 4.4, by the rules of the simulator. kafka-3.5: the \
              protocol before KIP-966. no-...: KIP-966 without one of its checks. Repeatable. Without any of the bounds \
              below, each variant is searched at bounds that show its flaws",
         ),
-        Setting::number("replicas", "2", "Replicas of the partition at first (1 to 4)"),
-        Setting::optional("brokers", "Number of brokers, up to 4 [default: as many as replicas]"),
-        Setting::optional("isr", "Members of the ISR at first [default: all replicas]"),
-        Setting::number("min-isr", "2", "min.insync.replicas; at most --isr"),
-        Setting::number("records", "1", "Records that the producer writes (0 to 7)"),
-        Setting::number("stops", "0", "How often a broker may stop and keep its log"),
-        Setting::number("wipes", "1", "How often a broker may crash and lose its log"),
-        Setting::number("fencings", "1", "How often the controller may fence a broker that runs"),
-        Setting::number("shrinks", "0", "How often a leader may remove members from the ISR"),
-        Setting::number("reassignments", "0", "How often replicas may be reassigned"),
-        Setting::flag("spare-last", "Never let the last member of the ISR lose its log"),
-        Setting::flag(
+        Parameter::number("replicas", 2, "Replicas of the partition at first (1 to 4)"),
+        Parameter::optional("brokers", "Number of brokers, up to 4 [default: as many as replicas]"),
+        Parameter::optional("isr", "Members of the ISR at first [default: all replicas]"),
+        Parameter::number("min-isr", 2, "min.insync.replicas; at most --isr"),
+        Parameter::number("records", 1, "Records that the producer writes (0 to 7)"),
+        Parameter::number("stops", 0, "How often a broker may stop and keep its log"),
+        Parameter::number("wipes", 1, "How often a broker may crash and lose its log"),
+        Parameter::number("fencings", 1, "How often the controller may fence a broker that runs"),
+        Parameter::number("shrinks", 0, "How often a leader may remove members from the ISR"),
+        Parameter::number("reassignments", 0, "How often replicas may be reassigned"),
+        Parameter::flag("spare-last", "Never let the last member of the ISR lose its log"),
+        Parameter::flag(
             "all-messages",
             "Count states as different if only messages differ that were processed long ago (slower, same answers)",
         ).keeps_survey(),
@@ -64,10 +65,10 @@ pub static CHECK: Check = Check {
     models,
     engine: Engine::Fast,
     summarize,
-    own: None,
+    custom_search: None,
 };
 
-fn models(values: &Values<'_>) -> Result<Vec<Model>, String> {
+fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
     let replicas = values.number("replicas");
     let limits = Limits {
         brokers: values.optional("brokers").unwrap_or(replicas),
@@ -80,17 +81,17 @@ fn models(values: &Values<'_>) -> Result<Vec<Model>, String> {
         fencings: values.number("fencings"),
         shrinks: values.number("shrinks"),
         reassignments: values.number("reassignments"),
-        spare_last: values.flag("spare-last"),
+        spare_last: values.is_given("spare-last"),
     };
     let has_bound =
-        CHECK.settings[1..].iter().any(|setting| setting.selects && values.is_given(setting.name));
+        CHECK.parameters[1..].iter().any(|setting| setting.selects && values.is_given(setting.name));
     let mut models = Vec::new();
     for variant in values.chosen("variant", Variant::VARIANTS, Variant::name) {
         for limits in if has_bound { vec![limits] } else { default_bounds(variant, limits) } {
-            let checker = if values.flag("all-messages") {
-                Checker::compact(Kip966::<EVERYTHING>::new(variant, limits)?)
+            let space = if values.is_given("all-messages") {
+                StateSpace::new(variant.name(), Kip966::<EVERYTHING>::new(variant, limits)?)
             } else {
-                Checker::compact(Kip966::<REQUESTS>::new(variant, limits)?)
+                StateSpace::new(variant.name(), Kip966::<REQUESTS>::new(variant, limits)?)
             };
             let needs_bound =
                 !has_bound && matches!(variant, Variant::AsReleased | Variant::NoPartitionEpoch);
@@ -99,7 +100,7 @@ fn models(values: &Values<'_>) -> Result<Vec<Model>, String> {
             } else {
                 String::new()
             };
-            models.push(Model { when, ..Model::new(variant.name(), checker) });
+            models.push(StateSpace { when, ..space });
         }
     }
     Ok(models)
@@ -116,11 +117,11 @@ fn default_bounds(variant: Variant, common: Limits) -> Vec<Limits> {
     }
 }
 
-fn summarize(answers: &Answers) -> Vec<String> {
+fn summarize(answers: &Results) -> Vec<String> {
     let released = Variant::AsReleased.name();
     let cells =
-        answers.matrix.iter().filter(|cell| cell.variant == released && cell.claim == properties::NOT_LOST);
-    let headline = cells.clone().any(|cell| cell.verdict == crate::checker::Verdict::Violated).then(|| {
+        answers.matrix.iter().filter(|cell| cell.variant == released && cell.property == properties::NOT_LOST);
+    let headline = cells.clone().any(|cell| cell.verdict == isrlab_checker::Verdict::Violated).then(|| {
         let sentence = format!(
             "Kafka 4.4 ({released}) can lose acknowledged records {}",
             listed(&violated_when(cells), "or")

@@ -8,7 +8,8 @@ use super::set::Brokers;
 use super::state::{Log, Metadata, Partition, Registration, Role, State};
 use super::symmetry::{Renaming, renamings};
 use super::variant::{Rules, Variant};
-use crate::checker::{Compact, Describe, Evaluator, Fields, Indexed, PropertyResults, indexed_properties};
+use crate::parameter::ParameterError;
+use isrlab_checker::{Compact, Describe, Evaluator, Fields, Indexed, PropertyResults, indexed_properties};
 use stateright::{Model, Property};
 
 /// Messages taken out of the network that matter: AlterPartition requests, which are not sent twice.
@@ -29,11 +30,11 @@ pub struct Kip966<const DONE: usize> {
 }
 
 impl<const DONE: usize> Kip966<DONE> {
-    pub fn new(variant: Variant, limits: Limits) -> Result<Self, String> {
+    pub fn new(variant: Variant, limits: Limits) -> Result<Self, ParameterError> {
         let is_released = variant == Variant::AsReleased;
         // It leaves, it returns, and it joins the ISR again. Kafka also removes it from the ELR when it registers.
         limits.validate(if is_released { 4 } else { 3 })?;
-        let released = is_released.then(|| Released::new(limits.min_isr)).transpose()?;
+        let released = is_released.then(|| Released::new(limits.min_isr));
         let renamings = renamings(&limits, is_released);
         Ok(Self { variant, rules: variant.rules(), released, limits, renamings })
     }
@@ -181,7 +182,7 @@ impl<const DONE: usize> Compact for Kip966<DONE> {
     }
 
     fn visit_fields(&self, state: &mut State<DONE>, fields: &mut Fields<u64>) {
-        fields.whole(&mut state.fingerprint());
+        fields.word(&mut state.fingerprint());
     }
 
     fn write(&self, state: &mut State<DONE>, out: &mut Vec<u64>) {

@@ -3,7 +3,7 @@
 use super::model::Kip966;
 use super::set::NOBODY;
 use super::state::{Broker, Role, State, Status};
-use crate::checker::{PropertyInfo, PropertyResults};
+use isrlab_checker::{PropertyInfo, PropertyResults};
 
 pub const NOT_LOST: &str = "not-lost-globally";
 

@@ -46,14 +46,14 @@ pub(super) struct Released {
 }
 
 impl Released {
-    pub fn new(min_isr: u32) -> Result<Self, String> {
-        let profile: Profile = PROFILE.parse()?;
+    pub fn new(min_isr: u32) -> Self {
+        let profile: Profile = PROFILE.parse().expect("a known profile");
         let controller::ControllerRules::Kraft(controller) = profile.controller else {
-            return Err(format!("{PROFILE} has no KRaft controller"));
+            unreachable!("{PROFILE} has a KRaft controller");
         };
         let leader =
             LeaderSettings { min_insync_replicas: min_isr, ..LeaderSettings::with_controller(&profile) };
-        Ok(Self { controller, leader, profile })
+        Self { controller, leader, profile }
     }
 
     /// The controller. If `silent` has a session, that ends first.

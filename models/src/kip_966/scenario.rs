@@ -7,9 +7,9 @@ use super::message::{Fetch, Message};
 use super::set::Id;
 use super::state::State;
 use super::{Kip966, Variant};
-use crate::checker::{Describe, retrace};
-use crate::script::{Script, Stage, Taken, in_some_order};
-use crate::trace::Trace;
+use isrlab_checker::retrace;
+use crate::script::{ReplayError, Script, Stage, Taken, in_some_order};
+use isrlab_checker::trace::Trace;
 
 /// Time in which the controller notices a silent broker.
 const NOTICED_MS: u64 = 11_000;
@@ -18,16 +18,16 @@ const SETTLED_MS: u64 = 3_000;
 
 type Step<const DONE: usize> = Taken<State<DONE>, Action>;
 
-pub(super) fn scenario<const DONE: usize>(model: &Kip966<DONE>, trace: &Trace) -> Result<String, String> {
+pub(super) fn scenario<const DONE: usize>(model: &Kip966<DONE>, trace: &Trace) -> Result<String, ReplayError> {
     let claim = trace.violated.name;
     if !PropertyHistory::NAMES.contains(&claim) {
-        return Err(format!("a simulated cluster does not show {claim}: the claim is not about records"));
+        return Err(ReplayError::NotObservable(claim));
     }
     if model.variant == Variant::NoPartitionEpoch {
-        return Err("without the partition epoch, heartbeats must overtake an ISR change to do harm, but a simulated \
-                    broker's messages reach the controller in order".to_owned());
+        return Err(ReplayError::Unsupported("without the partition epoch, heartbeats must overtake an ISR change to do harm, but a simulated \
+                    broker's messages reach the controller in order"));
     }
-    let path = retrace(model, trace).ok_or_else(|| format!("this is no trace of {}", model.title()))?;
+    let path = retrace(model, trace).ok_or(ReplayError::InvalidTrace)?;
     let last = &path[path.len() - 1].state;
     let alone = Stage { fixed_in: None, ..stage(model, last) };
     let stage = stage(model, last);
@@ -112,7 +112,7 @@ impl Writer {
         }
     }
 
-    fn take<const DONE: usize>(&mut self, step: &Step<DONE>, later: &[Step<DONE>]) -> Result<(), String> {
+    fn take<const DONE: usize>(&mut self, step: &Step<DONE>, later: &[Step<DONE>]) -> Result<(), ReplayError> {
         match step.action {
             Action::Write { broker, .. } => self.script.write(broker),
             Action::TakeFetch { message } => self.fetch(message, later),
@@ -140,7 +140,7 @@ impl Writer {
             }
             Action::Unfence { broker, .. } => self.bring_back(broker),
             Action::Reassign { .. } => {
-                return Err("counterexamples with reassignments cannot be saved".to_owned());
+                return Err(ReplayError::Unsupported("counterexamples with reassignments cannot be saved"));
             }
             _ => {}
         }

@@ -1,9 +1,10 @@
 //! A counterexample of the model of MirrorMaker 2's lag.
 
+use crate::script::ReplayError;
 use super::page::{Clock, Look, Page, ScriptStep, known, list};
-use crate::checker::{Describe, retrace};
+use isrlab_checker::{Describe, retrace};
 use crate::mirror_lag::{MirrorAction, MirrorConstants, MirrorLag, MirrorRule, MirrorState};
-use crate::trace::Trace;
+use isrlab_checker::trace::Trace;
 
 /// The scenario of a counterexample, as TOML.
 ///
@@ -11,8 +12,8 @@ use crate::trace::Trace;
 /// In words: the trace is of another model; it has more steps in one tick than fit into a
 /// millisecond; or an offset without a record and a source that is made again, of which a
 /// scenario cannot tell whose offset it is.
-pub fn mirror_scenario(model: &MirrorLag, trace: &Trace) -> Result<String, String> {
-    let path = retrace(model, trace).ok_or_else(|| format!("this is no trace of {}", model.title()))?;
+pub fn mirror_scenario(model: &MirrorLag, trace: &Trace) -> Result<String, ReplayError> {
+    let path = retrace(model, trace).ok_or(ReplayError::InvalidTrace)?;
     let mut clock = Clock::default();
     let mut page = Page {
         trace,
@@ -27,7 +28,7 @@ pub fn mirror_scenario(model: &MirrorLag, trace: &Trace) -> Result<String, Strin
     let mut gaps = Vec::new();
     let (mut from, mut made_again) = (path[0].state, false);
     for step in &path[1..] {
-        let action = step.action.ok_or("a step of a trace has an action")?;
+        let action = step.action.ok_or(ReplayError::InvalidTrace)?;
         match action {
             MirrorAction::Tick => clock.tick(),
             _ => {
@@ -48,7 +49,7 @@ pub fn mirror_scenario(model: &MirrorLag, trace: &Trace) -> Result<String, Strin
         from = step.state;
     }
     if made_again && !gaps.is_empty() {
-        return Err("a scenario cannot have offsets without a record in a source that is made again".into());
+        return Err(ReplayError::Unsupported("a scenario cannot have offsets without a record in a source that is made again"));
     }
     if !gaps.is_empty() {
         page.keys.push(("gaps", list(gaps)));

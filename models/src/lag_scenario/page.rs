@@ -2,7 +2,8 @@
 
 use std::fmt::Write;
 
-use crate::trace::Trace;
+use crate::script::ReplayError;
+use isrlab_checker::trace::Trace;
 
 /// From one step to the next, microseconds.
 const APART: u64 = 20;
@@ -24,11 +25,11 @@ impl Clock {
     }
 
     /// The time of the next step, microseconds.
-    pub(super) fn step(&mut self) -> Result<u64, String> {
+    pub(super) fn step(&mut self) -> Result<u64, ReplayError> {
         self.steps += 1;
         let within = self.steps * APART;
         if within + LOOKED_AT >= TICK {
-            return Err(format!("more than {} steps in one tick do not fit into 1 ms", TICK / APART - 1));
+            return Err(ReplayError::TickTooFull { max: TICK / APART - 1 });
         }
         Ok(self.tick * TICK + within)
     }

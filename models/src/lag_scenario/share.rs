@@ -1,16 +1,17 @@
 //! A counterexample of the model of the share-partition lag.
 
+use crate::script::ReplayError;
 use super::page::{Clock, Look, Page, ScriptStep, known, list};
-use crate::checker::{Describe, retrace};
+use isrlab_checker::{Describe, retrace};
 use crate::share_lag::{ShareAction, ShareConstants, ShareLag, ShareLagState, ShareVariant};
-use crate::trace::Trace;
+use isrlab_checker::trace::Trace;
 
 /// The scenario of a counterexample, as TOML.
 ///
 /// A claim about what the group coordinator would answer is shown by the answer itself: the
 /// scenario has one step more than the trace then.
-pub fn share_scenario(model: &ShareLag, trace: &Trace) -> Result<String, String> {
-    let path = retrace(model, trace).ok_or_else(|| format!("this is no trace of {}", model.title()))?;
+pub fn share_scenario(model: &ShareLag, trace: &Trace) -> Result<String, ReplayError> {
+    let path = retrace(model, trace).ok_or(ReplayError::InvalidTrace)?;
     let mut clock = Clock::default();
     let first = &path[0].state;
     let mut page = Page {
@@ -26,7 +27,7 @@ pub fn share_scenario(model: &ShareLag, trace: &Trace) -> Result<String, String>
     let mut answered = None;
     let mut from = *first;
     for step in &path[1..] {
-        let action = step.action.ok_or("a step of a trace has an action")?;
+        let action = step.action.ok_or(ReplayError::InvalidTrace)?;
         let at = clock.step()?;
         match action {
             ShareAction::Produce => page.appends.push(at),

@@ -2,7 +2,7 @@
 
 use isrlab_sim::protocol::mirror::LagRule;
 
-use crate::range::in_range;
+use crate::parameter::{ParameterError, in_range};
 
 /// A rule, with what matters to its model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -93,12 +93,10 @@ impl MirrorConstants {
         Self { offsets, gaps: 0, restarts: 0, recreations: 0, any_order: false }
     }
 
-    pub(super) fn validate(self) -> Result<(), String> {
-        in_range(&[
-            ("offsets", self.offsets, 1, 4),
-            ("gaps", self.gaps, 0, 2),
-            ("restarts", self.restarts, 0, 2),
-            ("recreations", self.recreations, 0, 1),
-        ])
+    pub(super) fn validate(self) -> Result<(), ParameterError> {
+        in_range("offsets", self.offsets, 1..=4)?;
+        in_range("gaps", self.gaps, 0..=2)?;
+        in_range("restarts", self.restarts, 0..=2)?;
+        in_range("recreations", self.recreations, 0..=1)
     }
 }

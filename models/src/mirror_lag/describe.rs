@@ -5,11 +5,12 @@ use super::model::MirrorActionDiscriminants;
 use super::model::{MirrorAction, MirrorLag};
 use super::properties::PROPERTIES;
 use super::state::{MirrorState, offsets};
-use crate::checker::{Describe, PropertyInfo, variant_names};
+use crate::script::{Replay, ReplayError};
+use isrlab_checker::{Describe, PropertyInfo, variant_names};
 use crate::lag_scenario::mirror_scenario;
-use crate::range::counted;
-use crate::trace::Trace;
-use crate::trace::{PathStep, Value, Variable};
+use crate::parameter::counted;
+use isrlab_checker::trace::Trace;
+use isrlab_checker::trace::{PathStep, Value, Variable};
 
 fn known(value: Option<u8>) -> Value {
     value.map_or(Value::from("unknown"), |value| Value::from(u32::from(value)))
@@ -21,6 +22,12 @@ fn set(bits: u8) -> Value {
 
 fn lag(value: Option<i64>) -> String {
     value.map_or("unknown".to_owned(), |lag| lag.to_string())
+}
+
+impl Replay for MirrorLag {
+    fn scenario(&self, counterexample: &Trace) -> Result<String, ReplayError> {
+        mirror_scenario(self, counterexample)
+    }
 }
 
 impl Describe for MirrorLag {
@@ -44,10 +51,6 @@ impl Describe for MirrorLag {
             "recreate" => self.constants.recreations > 0,
             _ => true,
         }
-    }
-
-    fn scenario(&self, counterexample: &Trace) -> Result<String, String> {
-        mirror_scenario(self, counterexample)
     }
 
     fn title(&self) -> String {

@@ -2,7 +2,7 @@
 //!
 //! One source partition, one source task, one rule. The task polls, hands records to the producer
 //! and is told of each by a callback; the end offset reaches the rule in the answer to a poll, or,
-//! for `end-offsets`, in the answer to a sample on a timer. Answers take time, which is counted in
+//! for `end-offsets`, in the answer to a sample on a timer. Results take time, which is counted in
 //! ticks, so that the age of what a rule goes by has a bound. The task and the rule are those of
 //! [`isrlab_sim::protocol::mirror`].
 //!
@@ -14,12 +14,13 @@
 //! let checker = model.checker().spawn_bfs().join();
 //! checker.assert_no_discovery("quiet-does-not-rise");
 //! checker.assert_any_discovery("the rule reports a number");
-//! # Ok::<(), String>(())
+//! # Ok::<(), isrlab_models::parameter::ParameterError>(())
 //! ```
 
 use crate::check::summary::{NO_FAULTS, monotonicity};
-use crate::check::{Check, Model, Setting};
-use crate::checker::{Checker, Engine};
+use crate::check::{Check, StateSpace};
+use crate::parameter::Parameter;
+use isrlab_checker::Engine;
 
 mod constants;
 mod describe;
@@ -43,18 +44,18 @@ const CONDITIONS: [(&str, &str); 5] = [
 pub static CHECK: Check = Check {
     name: "mirror-lag",
     about: "Accuracy of each rule for MirrorMaker 2's replication offset lag (KIP-971)",
-    settings: &[
-        Setting::names(
+    parameters: &[
+        Parameter::names(
             "rule",
             || MirrorRule::ALL.map(MirrorRule::name).to_vec(),
             "Check only this rule; repeatable",
         ),
-        Setting::names(
+        Parameter::names(
             "condition",
             || CONDITIONS.map(|(name, _)| name).to_vec(),
             "Check only this condition; repeatable",
         ),
-        Setting::number("offsets", "3", "Number of offsets in the source log (1 to 4)"),
+        Parameter::number("offsets", 3, "Number of offsets in the source log (1 to 4)"),
     ],
     models: |values| {
         let plain = MirrorConstants::plain(values.number("offsets"));
@@ -69,8 +70,8 @@ pub static CHECK: Check = Check {
             };
             for rule in values.chosen("rule", &MirrorRule::ALL, MirrorRule::name) {
                 models.push(
-                    Model::new(rule.name(), Checker::compact(MirrorLag::new(rule, constants)?))
-                        .under(condition),
+                    StateSpace::new(rule.name(), MirrorLag::new(rule, constants)?)
+                        .under(condition.0, condition.1),
                 );
             }
         }
@@ -78,5 +79,5 @@ pub static CHECK: Check = Check {
     },
     engine: Engine::Stateright,
     summarize: |answers| monotonicity(answers, None),
-    own: None,
+    custom_search: None,
 };

@@ -1,7 +1,8 @@
 //! The model: what can happen, and what it does.
 
 use super::properties::PROPERTIES;
-use crate::checker::{Compact, Fields, properties_of};
+use crate::parameter::ParameterError;
+use isrlab_checker::{Compact, Fields, properties_of};
 use isrlab_sim::protocol::Offset;
 use isrlab_sim::protocol::mirror::{LagMeter, LagRule, Reading, SourceTask};
 use stateright::{Model, Property};
@@ -42,7 +43,7 @@ pub struct MirrorLag {
 }
 
 impl MirrorLag {
-    pub fn new(rule: MirrorRule, constants: MirrorConstants) -> Result<Self, String> {
+    pub fn new(rule: MirrorRule, constants: MirrorConstants) -> Result<Self, ParameterError> {
         constants.validate()?;
         Ok(Self { rule, constants })
     }

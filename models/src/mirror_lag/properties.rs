@@ -3,7 +3,7 @@
 use super::constants::MirrorRule;
 use super::model::MirrorLag;
 use super::state::MirrorState;
-use crate::checker::{PropertyDef, PropertyInfo};
+use isrlab_checker::{PropertyDef, PropertyInfo};
 
 const KNOWN: &str = "the rule reports a number";
 const KNOWN_OF_TOPIC: &str = "the rule reports a number, from an end offset of the topic that is there";

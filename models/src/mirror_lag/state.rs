@@ -4,7 +4,7 @@ use isrlab_sim::protocol::Offset;
 use isrlab_sim::protocol::mirror::{LagMeter, MeterState, Reading, SourceTask};
 
 use super::constants::{MirrorConstants, MirrorRule};
-use crate::checker::Fields;
+use isrlab_checker::Fields;
 
 /// An answer under way: what its end offset was, and for how many ticks it has been so.
 pub type Answer = Option<(u8, u8)>;
@@ -60,7 +60,7 @@ pub struct MirrorState {
     pub rose_in_quiet: bool,
     /// The LRO has gone back within a task's life.
     pub lro_went_back: bool,
-    /// Answers that came since everything was in the target and acknowledged, up to 2.
+    /// Results that came since everything was in the target and acknowledged, up to 2.
     pub answers_since_done: u8,
 }
 

@@ -1,7 +1,7 @@
 //! The bound of a check.
 
 use super::layout::Layout;
-use crate::range::in_range;
+use crate::parameter::{ParameterError, in_range};
 
 /// How large the model is. With these bounds the state space is finite, and all of it is visited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -32,21 +32,15 @@ impl Constants {
         Self { replicas, log_size, max_records, max_leader_epoch, crashes: 0 }
     }
 
-    pub fn validate(self) -> Result<(), String> {
-        in_range(&[
-            ("replicas", self.replicas, 1, Self::MAX_REPLICAS as u32),
-            ("log-size", self.log_size, 1, Self::MAX_LOG_SIZE as u32),
-            ("max-records", self.max_records, 0, Self::MAX_RECORDS as u32),
-            ("max-leader-epoch", self.max_leader_epoch, 0, Self::MAX_EPOCHS as u32 - 1),
-            ("crashes", self.crashes, 0, 7),
-        ])?;
+    pub fn validate(self) -> Result<(), ParameterError> {
+        in_range("replicas", self.replicas, 1..=Self::MAX_REPLICAS as u32)?;
+        in_range("log-size", self.log_size, 1..=Self::MAX_LOG_SIZE as u32)?;
+        in_range("max-records", self.max_records, 0..=Self::MAX_RECORDS as u32)?;
+        in_range("max-leader-epoch", self.max_leader_epoch, 0..=Self::MAX_EPOCHS as u32 - 1)?;
+        in_range("crashes", self.crashes, 0..=7)?;
         let bits = Layout::new(self, true).bits();
         if bits > Self::MAX_BITS {
-            return Err(format!(
-                "a state takes {bits} bits, more than {}; lower --replicas, --log-size, --max-records, \
-                 --max-leader-epoch or --crashes",
-                Self::MAX_BITS
-            ));
+            return Err(ParameterError::StateTooLarge { bits, max: Self::MAX_BITS });
         }
         Ok(())
     }
@@ -58,7 +52,7 @@ mod tests {
 
     #[test]
     fn errors_name_the_constant_and_what_is_accepted() {
-        let text = |constants: Constants| constants.validate().expect_err("invalid");
+        let text = |constants: Constants| constants.validate().expect_err("invalid").to_string();
         assert_eq!(text(Constants::new(0, 2, 2, 2)), "--replicas 0 is out of range; accepted are 1 to 8");
         assert_eq!(
             text(Constants::new(2, 2, 2, 15)),

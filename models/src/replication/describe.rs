@@ -9,10 +9,11 @@ use super::scenario;
 use super::steps::members;
 use super::variant::TruncateWhen;
 use super::view::View;
-use crate::checker::{Describe, PropertyInfo, variant_names};
-use crate::checker::{PropertyResults, Word};
-use crate::trace::Trace;
-use crate::trace::{PathStep, Value, Variable};
+use crate::script::{Replay, ReplayError};
+use isrlab_checker::{Describe, PropertyInfo, variant_names};
+use isrlab_checker::{PropertyResults, Word};
+use isrlab_checker::trace::Trace;
+use isrlab_checker::trace::{PathStep, Value, Variable};
 use stateright::Model;
 
 fn replica_name(replica: usize) -> String {
@@ -54,6 +55,12 @@ fn leader_name(view: &View<'_>, leader: usize) -> String {
     }
 }
 
+impl<W: Word> Replay for Replication<W> {
+    fn scenario(&self, counterexample: &Trace) -> Result<String, ReplayError> {
+        scenario::scenario(self, counterexample)
+    }
+}
+
 impl<W: Word> Describe for Replication<W> {
     fn property_info(&self) -> Vec<PropertyInfo> {
         PROPERTIES[..if self.has_history() { 4 } else { 3 }].to_vec()
@@ -84,10 +91,6 @@ impl<W: Word> Describe for Replication<W> {
 
     fn canonical(&self, state: &State<W>) -> State<W> {
         self.least_renaming(*state)
-    }
-
-    fn scenario(&self, counterexample: &Trace) -> Result<String, String> {
-        scenario::scenario(self, counterexample)
     }
 
     fn title(&self) -> String {

@@ -5,7 +5,7 @@
 //! epoch follows from its id; a log's end follows from its records.
 
 use super::constants::Constants;
-use crate::checker::Word;
+use isrlab_checker::Word;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Field {

@@ -14,8 +14,9 @@ use strum::VariantArray;
 
 use crate::async_isr::{AsyncIsr, AsyncIsrConstants, AsyncIsrVariant};
 use crate::check::summary;
-use crate::check::{Check, Model, Setting, Values};
-use crate::checker::{Checker, Engine};
+use crate::check::{Check, StateSpace};
+use crate::parameter::{Parameter, ParameterError, Values};
+use isrlab_checker::Engine;
 
 mod action;
 mod constants;
@@ -42,8 +43,8 @@ pub use variant::{Fencing, Rules, TruncateWhen, Variant};
 pub static CHECK: Check = Check {
     name: "replication",
     about: "Data safety in five generations of log truncation, and with pending ISR changes (KIP-497)",
-    settings: &[
-        Setting::names(
+    parameters: &[
+        Parameter::names(
             "variant",
             || {
                 let replication = Variant::ALL.into_iter().map(Variant::name);
@@ -51,26 +52,26 @@ pub static CHECK: Check = Check {
             },
             "Check only this variant; repeatable",
         ),
-        Setting::number("replicas", "3", "Number of replicas (1 to 8; 1 to 4 for kip-497)"),
-        Setting::number("log-size", "2", "Maximum records in a log (1 to 8)"),
-        Setting::number("max-records", "2", "Maximum records written in total (0 to 14)"),
-        Setting::number("max-leader-epoch", "2", "Highest leader epoch; the first is 0 (0 to 14)"),
-        Setting::number(
+        Parameter::number("replicas", 3, "Number of replicas (1 to 8; 1 to 4 for kip-497)"),
+        Parameter::number("log-size", 2, "Maximum records in a log (1 to 8)"),
+        Parameter::number("max-records", 2, "Maximum records written in total (0 to 14)"),
+        Parameter::number("max-leader-epoch", 2, "Highest leader epoch; the first is 0 (0 to 14)"),
+        Parameter::number(
             "crashes",
-            "0",
+            0,
             "How often a replica may crash and restart from its checkpoint (0 to 7; not kip-497)",
         ),
-        Setting::number("max-offset", "3", "kip-497: highest log end offset (0 to 7)"),
-        Setting::number("max-version", "3", "kip-497: highest version of the ISR (0 to 6)"),
-        Setting::flag("history", "Remember in each state which records were ever committed").explore_only(),
+        Parameter::number("max-offset", 3, "kip-497: highest log end offset (0 to 7)"),
+        Parameter::number("max-version", 3, "kip-497: highest version of the ISR (0 to 6)"),
+        Parameter::flag("history", "Remember in each state which records were ever committed").explore_only(),
     ],
     models,
     engine: Engine::Fast,
     summarize: summary::guarantees,
-    own: None,
+    custom_search: None,
 };
 
-fn models(values: &Values<'_>) -> Result<Vec<Model>, String> {
+fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
     let [replicas, log_size, max_records, max_leader_epoch, max_offset, max_version] =
         ["replicas", "log-size", "max-records", "max-leader-epoch", "max-offset", "max-version"]
             .map(|name| values.number(name));
@@ -81,19 +82,19 @@ fn models(values: &Values<'_>) -> Result<Vec<Model>, String> {
     let mut models = Vec::new();
     for variant in values.chosen("variant", &Variant::ALL, Variant::name) {
         // The first three claims are judged, and their states counted, without history.
-        for history in [false, true].into_iter().filter(|&history| history || !values.flag("history")) {
+        for history in [false, true].into_iter().filter(|&history| history || !values.is_given("history")) {
             constants.validate()?;
-            let checker = match Replication::<u64>::new(variant, constants, history) {
-                Ok(narrow) => Checker::compact(narrow),
-                Err(_) => Checker::compact(Replication::<u128>::new(variant, constants, history)?),
+            let space = match Replication::<u64>::new(variant, constants, history) {
+                Ok(narrow) => StateSpace::new(variant.name(), narrow),
+                Err(_) => StateSpace::new(variant.name(), Replication::<u128>::new(variant, constants, history)?),
             };
-            models.push(Model::new(variant.name(), checker));
+            models.push(space);
         }
     }
     let constants = AsyncIsrConstants::new(replicas, max_offset, max_version);
     for variant in values.chosen("variant", AsyncIsrVariant::VARIANTS, Into::into) {
         match AsyncIsr::new(variant, constants) {
-            Ok(model) => models.push(Model::new(variant.into(), Checker::compact(model))),
+            Ok(model) => models.push(StateSpace::new(variant.into(), model)),
             // These models do not go as far as the others.
             Err(error) if values.names("variant").is_empty() => {
                 values.note(format!("{} is left out: {error}", <&str>::from(variant)));

@@ -1,6 +1,7 @@
 //! The model: a variant, its bound, and the packed states.
 
-use crate::checker::{
+use crate::parameter::ParameterError;
+use isrlab_checker::{
     Compact, Describe, Evaluator, Fields, Indexed, PropertyResults, Word, indexed_properties,
 };
 use stateright::{Model, Property};
@@ -43,16 +44,16 @@ impl<W: Word> Replication<W> {
     ///
     /// With `history` a state also holds which records were ever committed by a true leader, which
     /// the fourth claim needs; the state space grows accordingly.
-    pub fn new(variant: Variant, constants: Constants, history: bool) -> Result<Self, String> {
+    pub fn new(variant: Variant, constants: Constants, history: bool) -> Result<Self, ParameterError> {
         let rules = Rules { handles_out_of_range: constants.crashes > 0, ..variant.rules() };
         Self::with_rules(variant.name(), rules, constants, history)
     }
 
-    pub fn with_rules(name: &str, rules: Rules, constants: Constants, history: bool) -> Result<Self, String> {
+    pub fn with_rules(name: &str, rules: Rules, constants: Constants, history: bool) -> Result<Self, ParameterError> {
         constants.validate()?;
         let layout = Layout::new(constants, history);
         if layout.bits() >= W::BITS {
-            return Err(format!("a state takes {} bits, and a word has {}", layout.bits(), W::BITS));
+            return Err(ParameterError::StateTooLarge { bits: layout.bits(), max: W::BITS - 1 });
         }
         Ok(Self {
             name: name.to_owned(),
@@ -133,7 +134,7 @@ impl<W: Word> Compact for Replication<W> {
 
     #[inline]
     fn visit_fields(&self, state: &mut State<W>, fields: &mut Fields<W>) {
-        fields.whole(&mut state.0);
+        fields.word(&mut state.0);
     }
 }
 

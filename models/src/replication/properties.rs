@@ -2,7 +2,7 @@
 
 use super::steps::members;
 use super::view::{ReplicaView, View};
-use crate::checker::{PropertyInfo, PropertyResults};
+use isrlab_checker::{PropertyInfo, PropertyResults};
 
 pub const WEAK_ISR: &str = "weak-isr";
 pub const STRONG_ISR: &str = "strong-isr";

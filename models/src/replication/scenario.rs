@@ -7,9 +7,9 @@ use super::model::Replication;
 use super::steps::members;
 use super::variant::Variant;
 use super::view::View;
-use crate::checker::{Describe, Word, retrace};
-use crate::script::{Script, Stage, in_some_order};
-use crate::trace::Trace;
+use isrlab_checker::{Word, retrace};
+use crate::script::{ReplayError, Script, Stage, in_some_order};
+use isrlab_checker::trace::Trace;
 
 /// After a crash, a ZooKeeper session of 6 s lasts at least this long, and ends within the next time.
 const SESSION_LASTS_MS: u64 = 3_600;
@@ -37,16 +37,16 @@ impl Step<'_> {
     }
 }
 
-pub(super) fn scenario<W: Word>(model: &Replication<W>, trace: &Trace) -> Result<String, String> {
+pub(super) fn scenario<W: Word>(model: &Replication<W>, trace: &Trace) -> Result<String, ReplayError> {
     let (profile, defect) = match Variant::ALL.into_iter().find(|variant| variant.name() == model.name) {
         Some(Variant::TruncateToHw) => ("kafka-0.10.2", None),
         Some(Variant::Kip101) => ("kafka-1.1", None),
         Some(Variant::Kip279) => ("kafka-2.0", None),
         Some(draft @ Variant::Kip320FirstTry) => ("kafka-2.0.1", Some(draft.name())),
         Some(Variant::Kip320) => ("kafka-2.1", None),
-        None => return Err(format!("the simulator does not have the rules of {}", model.name)),
+        None => return Err(ReplayError::NoProfile(model.name.clone())),
     };
-    let path = retrace(model, trace).ok_or_else(|| format!("this is no trace of {}", model.title()))?;
+    let path = retrace(model, trace).ok_or(ReplayError::InvalidTrace)?;
     let last = model.view(path[path.len() - 1].state);
     let mut replicas: Vec<u8> = (1..=last.count as u8).collect();
     replicas.sort_by_key(|&id| last.requests().first().is_none_or(|first| first.leader != id));
@@ -90,7 +90,7 @@ struct Writer {
     /// Epochs that must follow one with another leader.
     detours: Vec<usize>,
     /// The first step that Kafka cannot take at its place.
-    obstacle: Option<String>,
+    obstacle: Option<ReplayError>,
     /// Followers that leave the ISR only when the high watermark has to rise. `None` removes them immediately.
     postponed: Option<Vec<u8>>,
 }
@@ -171,11 +171,7 @@ impl Writer {
                 "only a leader says where to truncate, so replica {leader} gets the request first."
             ));
             self.script.learn(leader, decision(epoch));
-            self.obstacle.get_or_insert(format!(
-                "Kafka cannot take step {}: replica {follower} asks replica {leader} where to truncate, but only a \
-                 leader answers, and replica {leader} does not lead at that time",
-                self.script.step
-            ));
+            self.obstacle.get_or_insert(ReplayError::NotLeader { step: self.script.step, follower, leader });
         }
         self.script.learn(follower, decision(epoch));
     }

@@ -8,7 +8,7 @@ use super::action::Action;
 use super::model::{Replication, State};
 use super::variant::TruncateWhen;
 use super::view::View;
-use crate::checker::Word;
+use isrlab_checker::Word;
 
 impl<W: Word> Replication<W> {
     /// Calls `visit` with each enabled action and its outcome, always in the same order.

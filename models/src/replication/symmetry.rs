@@ -2,7 +2,7 @@
 
 use super::layout::Field;
 use super::model::{Replication, State};
-use crate::checker::Word;
+use isrlab_checker::Word;
 
 /// All orders of `count` replicas: `order[old] = new`.
 pub(crate) fn orders(count: usize) -> Vec<Vec<u8>> {

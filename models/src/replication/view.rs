@@ -7,7 +7,7 @@ use isrlab_sim::protocol::truncation::{EndOfEpoch, EpochLog};
 use super::constants::Constants;
 use super::layout::Layout;
 use super::variant::Fencing;
-use crate::checker::Word;
+use isrlab_checker::Word;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ReplicaView {

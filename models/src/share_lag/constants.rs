@@ -5,7 +5,7 @@ use std::fmt;
 use isrlab_sim::protocol::share::{ShareDefects, ShareSettings};
 use strum::IntoStaticStr;
 
-use crate::range::{counted, in_range};
+use crate::parameter::{ParameterError, counted, in_range};
 
 /// How the lag is calculated, and which defect the leader has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, IntoStaticStr)]
@@ -77,14 +77,12 @@ impl ShareConstants {
         Self { records, failovers: 0, failures: 0, lost_answers: false, log_moves: 0, alterations: 0 }
     }
 
-    pub(super) fn validate(self) -> Result<(), String> {
-        in_range(&[
-            ("records", self.records, 1, Self::RECORDS_MAX),
-            ("failovers", self.failovers, 0, 2),
-            ("failures", self.failures, 0, 2),
-            ("log-moves", self.log_moves, 0, 2),
-            ("alterations", self.alterations, 0, 1),
-        ])
+    pub(super) fn validate(self) -> Result<(), ParameterError> {
+        in_range("records", self.records, 1..=Self::RECORDS_MAX)?;
+        in_range("failovers", self.failovers, 0..=2)?;
+        in_range("failures", self.failures, 0..=2)?;
+        in_range("log-moves", self.log_moves, 0..=2)?;
+        in_range("alterations", self.alterations, 0..=1)
     }
 }
 

@@ -2,16 +2,17 @@
 
 use super::model::ShareActionDiscriminants;
 use super::properties::{self, PROPERTIES};
-use crate::checker::{Describe, PropertyInfo, variant_names};
+use crate::script::{Replay, ReplayError};
+use isrlab_checker::{Describe, PropertyInfo, variant_names};
 use crate::lag_scenario::share_scenario;
-use crate::trace::Trace;
+use isrlab_checker::trace::Trace;
 use isrlab_sim::protocol::share::RecordState;
 
 use super::constants::ShareConstants;
 use super::model::{ShareAction, ShareLag};
 use super::state::{ShareLagState, WriteUnderWay};
 use super::steps::state_of;
-use crate::trace::{PathStep, Value, Variable};
+use isrlab_checker::trace::{PathStep, Value, Variable};
 
 fn write_words(write: &WriteUnderWay) -> String {
     format!(
@@ -26,6 +27,12 @@ fn write_words(write: &WriteUnderWay) -> String {
 
 fn number(value: Option<i64>) -> Value {
     value.map_or(Value::from("unknown"), Value::from)
+}
+
+impl Replay for ShareLag {
+    fn scenario(&self, counterexample: &Trace) -> Result<String, ReplayError> {
+        share_scenario(self, counterexample)
+    }
 }
 
 impl Describe for ShareLag {
@@ -50,10 +57,6 @@ impl Describe for ShareLag {
             "alter" | "read-again" => self.constants.alterations > 0,
             _ => true,
         }
-    }
-
-    fn scenario(&self, counterexample: &Trace) -> Result<String, String> {
-        share_scenario(self, counterexample)
     }
 
     fn title(&self) -> String {

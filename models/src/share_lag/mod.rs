@@ -7,8 +7,9 @@
 //! [`isrlab_sim::protocol::share`].
 
 use crate::check::summary::{NO_FAULTS, monotonicity};
-use crate::check::{Check, Model, Setting};
-use crate::checker::{Checker, Engine};
+use crate::check::{Check, StateSpace};
+use crate::parameter::Parameter;
+use isrlab_checker::Engine;
 
 mod constants;
 mod describe;
@@ -34,18 +35,18 @@ const CONDITIONS: [(&str, &str); 6] = [
 pub static CHECK: Check = Check {
     name: "share-lag",
     about: "Accuracy of the reported lag of a share partition (KIP-1226)",
-    settings: &[
-        Setting::names(
+    parameters: &[
+        Parameter::names(
             "variant",
             || ShareVariant::ALL.map(ShareVariant::name).to_vec(),
             "Check only this variant; repeatable",
         ),
-        Setting::names(
+        Parameter::names(
             "condition",
             || CONDITIONS.map(|(name, _)| name).to_vec(),
             "Check only this condition; repeatable",
         ),
-        Setting::number("records", "2", "Number of records produced (1 to 3)"),
+        Parameter::number("records", 2, "Number of records produced (1 to 3)"),
     ],
     models: |values| {
         let plain = ShareConstants::plain(values.number("records"));
@@ -61,8 +62,8 @@ pub static CHECK: Check = Check {
             };
             for variant in values.chosen("variant", &ShareVariant::ALL, ShareVariant::name) {
                 models.push(
-                    Model::new(variant.name(), Checker::compact(ShareLag::new(variant, constants)?))
-                        .under(condition),
+                    StateSpace::new(variant.name(), ShareLag::new(variant, constants)?)
+                        .under(condition.0, condition.1),
                 );
             }
         }
@@ -70,5 +71,5 @@ pub static CHECK: Check = Check {
     },
     engine: Engine::Stateright,
     summarize: |answers| monotonicity(answers, Some(ShareVariant::Kip1226.name())),
-    own: None,
+    custom_search: None,
 };

@@ -1,7 +1,8 @@
 //! The model: what can happen.
 
 use super::properties::{self, PROPERTIES};
-use crate::checker::{Compact, Fields, properties_of};
+use crate::parameter::ParameterError;
+use isrlab_checker::{Compact, Fields, properties_of};
 use isrlab_sim::protocol::Offset;
 use isrlab_sim::protocol::share::{AcknowledgeBatch, OffsetRange, RecordState};
 use stateright::{Model, Property};
@@ -54,7 +55,7 @@ pub struct ShareLag {
 }
 
 impl ShareLag {
-    pub fn new(variant: ShareVariant, constants: ShareConstants) -> Result<Self, String> {
+    pub fn new(variant: ShareVariant, constants: ShareConstants) -> Result<Self, ParameterError> {
         constants.validate()?;
         Ok(Self { variant, constants })
     }

@@ -7,7 +7,7 @@ use super::constants::ShareVariant;
 use super::model::ShareLag;
 use super::state::{RecordSlot, ShareLagState};
 use super::steps::{below, code_of};
-use crate::checker::{PropertyDef, PropertyInfo};
+use isrlab_checker::{PropertyDef, PropertyInfo};
 
 pub(super) const PROPERTIES: [PropertyDef<ShareLag>; 8] = [
     PropertyDef {

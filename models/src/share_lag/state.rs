@@ -1,7 +1,7 @@
 //! The state, and how it is packed.
 
 use super::constants::ShareConstants;
-use crate::checker::Fields;
+use isrlab_checker::Fields;
 
 const RECORDS: usize = ShareConstants::RECORDS_MAX as usize;
 

@@ -4,8 +4,8 @@ use super::model::TimestampActionDiscriminants;
 use super::model::{TimestampAction, TimestampConstants, Timestamps, WRAPPING};
 use super::properties;
 use super::state::{Entry, TimestampState};
-use crate::checker::{Describe, PropertyInfo, variant_names};
-use crate::trace::{PathStep, Value, Variable};
+use isrlab_checker::{Describe, PropertyInfo, variant_names};
+use isrlab_checker::trace::{PathStep, Value, Variable};
 use stateright::Model;
 
 fn broker(number: u8) -> String {

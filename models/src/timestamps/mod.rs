@@ -8,8 +8,9 @@
 //! [`validate`]: isrlab_sim::protocol::timestamp::validate
 
 use crate::check::summary;
-use crate::check::{Check, Model, Setting};
-use crate::checker::{Checker, Engine};
+use crate::check::{Check, StateSpace};
+use crate::parameter::Parameter;
+use isrlab_checker::Engine;
 
 mod describe;
 mod model;
@@ -21,18 +22,20 @@ pub use model::{TimestampAction, TimestampConstants, Timestamps};
 pub use state::{Entry, TimestampState};
 pub use variant::TimestampVariant;
 
+impl crate::Replay for Timestamps {}
+
 pub static CHECK: Check = Check {
     name: "timestamps",
     about: "How leaders check and change record timestamps (KIP-32, KAFKA-3026)",
-    settings: &[
-        Setting::names(
+    parameters: &[
+        Parameter::names(
             "variant",
             || TimestampVariant::ALL.iter().map(|variant| variant.name).collect(),
             "Check only this variant; repeatable",
         ),
-        Setting::number("max-clock", "2", "Highest time of a clock, in ticks (1 to 4)"),
-        Setting::number("max-records", "3", "Maximum records in the log (1 to 4)"),
-        Setting::number("max-epoch", "1", "Highest leader epoch; the first is 0 (0 to 3)"),
+        Parameter::number("max-clock", 2, "Highest time of a clock, in ticks (1 to 4)"),
+        Parameter::number("max-records", 3, "Maximum records in the log (1 to 4)"),
+        Parameter::number("max-epoch", 1, "Highest leader epoch; the first is 0 (0 to 3)"),
     ],
     models: |values| {
         let [clock, records, epoch] =
@@ -40,11 +43,11 @@ pub static CHECK: Check = Check {
         let constants = TimestampConstants::new(clock, records, epoch);
         let variants = values.chosen("variant", &TimestampVariant::ALL, |variant| variant.name);
         let model = |variant: TimestampVariant| {
-            Ok(Model::new(variant.name, Checker::compact(Timestamps::new(variant, constants)?)))
+            Ok(StateSpace::new(variant.name, Timestamps::new(variant, constants)?))
         };
         variants.into_iter().map(model).collect()
     },
     engine: Engine::Stateright,
     summarize: summary::guarantees,
-    own: None,
+    custom_search: None,
 };

@@ -1,6 +1,6 @@
 //! The model.
 
-use crate::checker::{Compact, Fields, properties_of};
+use isrlab_checker::{Compact, Fields, properties_of};
 use isrlab_sim::protocol::timestamp::{Compression, NO_TIMESTAMP, SentBatch, SentRecord, validate};
 use stateright::{Model, Property};
 use strum::{EnumDiscriminants, VariantNames};
@@ -8,7 +8,7 @@ use strum::{EnumDiscriminants, VariantNames};
 use super::properties;
 use super::state::{Entry, RECORDS_MAX, TimestampState};
 use super::variant::TimestampVariant;
-use crate::range::in_range;
+use crate::parameter::{ParameterError, in_range};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct TimestampConstants {
@@ -57,12 +57,10 @@ pub struct Timestamps {
 }
 
 impl Timestamps {
-    pub fn new(variant: TimestampVariant, constants: TimestampConstants) -> Result<Self, String> {
-        in_range(&[
-            ("max-clock", constants.max_clock.into(), 1, 4),
-            ("max-records", constants.max_records.into(), 1, RECORDS_MAX as u32),
-            ("max-epoch", constants.max_epoch.into(), 0, 3),
-        ])?;
+    pub fn new(variant: TimestampVariant, constants: TimestampConstants) -> Result<Self, ParameterError> {
+        in_range("max-clock", constants.max_clock, 1..=4)?;
+        in_range("max-records", constants.max_records, 1..=RECORDS_MAX as u32)?;
+        in_range("max-epoch", constants.max_epoch, 0..=3)?;
         Ok(Self { variant, constants })
     }
 

@@ -6,7 +6,7 @@ use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, TimeIndex, TimestampRules};
 use super::model::Timestamps;
 use super::state::{Entry, TimestampState};
 use super::variant::TimestampVariant;
-use crate::checker::{PropertyDef, PropertyInfo};
+use isrlab_checker::{PropertyDef, PropertyInfo};
 
 const OUT_OF_ORDER: &str = "a stored time is below the one before it";
 

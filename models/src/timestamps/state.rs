@@ -3,7 +3,7 @@
 use isrlab_sim::protocol::timestamp::NO_TIMESTAMP;
 
 use super::model::WRAPPING;
-use crate::checker::Fields;
+use isrlab_checker::Fields;
 
 pub const RECORDS_MAX: usize = 4;
 pub const BROKERS: usize = 2;

@@ -1,19 +1,44 @@
-//! Runs `isrlab check` from a command line, in this process.
+//! Runs a check in this process, from the arguments of `isrlab check`.
 
-use clap::Parser;
-use isrlab_models::check::{self, Answers, CheckArgs};
+use isrlab_checker::Engine;
+use isrlab_models::CHECKS;
+use isrlab_models::check::{Request, Results};
+use isrlab_models::parameter::{Argument, ParameterKind, Values};
 
-#[derive(Parser)]
-struct Line {
-    #[command(subcommand)]
-    check: CheckArgs,
-}
-
-fn parsed(line: &str) -> CheckArgs {
-    let words = ["check"].into_iter().chain(line.split_whitespace());
-    Line::try_parse_from(words).unwrap_or_else(|error| panic!("{line}: {error}")).check
-}
-
-pub fn answers(line: &str) -> Answers {
-    check::answer(&parsed(line), None, &mut std::io::sink()).unwrap_or_else(|error| panic!("{line}: {error}"))
+/// Runs a check. `line` is its name, then its parameters and some options of the search.
+pub fn results(line: &str) -> Results {
+    let mut words = line.split_whitespace();
+    let name = words.next().expect("the name of a check");
+    let check = CHECKS.into_iter().find(|check| check.name == name).expect("a known check");
+    let mut request = Request { values: Values::new(check.parameters), ..Request::default() };
+    while let Some(option) = words.next() {
+        let name = option.strip_prefix("--").expect("an option");
+        let mut value = || words.next().expect("a value");
+        if let Some(parameter) = check.parameters.iter().find(|parameter| parameter.name == name) {
+            let argument = match parameter.kind {
+                ParameterKind::Number { .. } => Argument::Number(value().parse().expect("a number")),
+                ParameterKind::Names(names) => {
+                    let value = value();
+                    assert!(names().contains(&value), "{line}: unknown name {value}");
+                    Argument::Name(value.to_owned())
+                }
+                ParameterKind::Flag => Argument::Flag,
+            };
+            request.values.push(parameter, argument);
+            continue;
+        }
+        match name {
+            "engine" => {
+                let value = value();
+                let engine = [Engine::Fast, Engine::Stateright].into_iter().find(|engine| engine.name() == value);
+                request.engine = Some(engine.expect("a known engine"));
+            }
+            "max-states" => request.limits.max_states = Some(value().parse().expect("a number")),
+            "property" | "claim" => request.properties.push(value().to_owned()),
+            "symmetry" => request.symmetry = true,
+            "quiet" => {}
+            _ => panic!("{line}: unknown option {option}"),
+        }
+    }
+    check.run(&request, &mut |_| ()).unwrap_or_else(|error| panic!("{line}: {error}"))
 }

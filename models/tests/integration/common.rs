@@ -1,7 +1,7 @@
 //! A model small enough to know everything about: walks on a square grid.
 
-use isrlab_models::checker::{Compact, Describe, Fields, PropertyInfo};
-use isrlab_models::trace::{PathStep, Variable};
+use isrlab_checker::{Compact, Describe, Fields, PropertyInfo};
+use isrlab_checker::trace::{PathStep, Variable};
 use stateright::{Model, Property};
 use strum::VariantNames;
 
@@ -118,7 +118,7 @@ impl Compact for Grid {
 
     fn visit_fields(&self, (x, y): &mut (u32, u32), fields: &mut Fields<u64>) {
         let mut word = u64::from(*x) << 32 | u64::from(*y);
-        fields.whole(&mut word);
+        fields.word(&mut word);
         (*x, *y) = ((word >> 32) as u32, word as u32);
     }
 }

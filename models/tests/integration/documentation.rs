@@ -4,9 +4,10 @@
 //! - `<!-- check replication --variant kip-101: strong-isr -->`, the counterexample to a claim
 //! - `<!-- check kip-966 --variant kafka-3.5: diagram leader-complete -->`, the same as a sequence diagram
 
-use crate::command::answers;
-use isrlab_models::check::Answers;
-use isrlab_models::trace::Trace;
+use crate::command::results;
+use isrlab_models::check::Results;
+use isrlab_checker::trace::Trace;
+use itertools::Itertools;
 use snapbox::{Data, assert_data_eq};
 
 /// Compares each block whose command line is `wanted` with the output of that command.
@@ -27,13 +28,13 @@ fn hold_up_to_date(page: &str, wanted: impl Fn(&str) -> bool) {
 }
 
 fn printed(line: &str, what: &str) -> String {
-    let answers = answers(line);
+    let results = results(line);
     if let Some(number) = what.strip_prefix("table ") {
-        return table(&answers, number.parse().expect("the number of a table"));
+        return table(&results, number.parse().expect("the number of a table"));
     }
     let claim = what.trim_start_matches("diagram ");
-    let cell = answers.matrix.iter().find(|cell| cell.claim == claim).expect("a claim");
-    let trace = answers.trace(cell).expect("violated");
+    let cell = results.matrix.iter().find(|cell| cell.property == claim).expect("a claim");
+    let trace = results.trace(cell).expect("violated");
     if claim != what {
         return diagram(trace);
     }
@@ -44,30 +45,24 @@ fn printed(line: &str, what: &str) -> String {
 }
 
 /// Returns the results at one bound, counted from 1, with a row for each property and a column for each variant.
-fn table(answers: &Answers, number: usize) -> String {
-    fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
-        items.fold(Vec::new(), |mut found, item| {
-            found.extend((!found.contains(&item)).then_some(item));
-            found
-        })
-    }
-    let bound = distinct(answers.reports.iter().map(|report| &report.bound))[number - 1];
-    let cells = || answers.matrix.iter().filter(|cell| answers.reports[cell.place.0].bound == *bound);
-    let properties = distinct(cells().map(|cell| cell.claim));
+fn table(results: &Results, number: usize) -> String {
+    let bound = results.reports.iter().map(|report| &report.bound).unique().collect_vec()[number - 1];
+    let cells = || results.matrix.iter().filter(|cell| results.report(cell).bound == *bound);
+    let properties = cells().map(|cell| cell.property).unique().collect_vec();
     let mut columns =
         vec![[&[""], &properties[..], &["states"]].concat().into_iter().map(str::to_owned).collect()];
-    for variant in distinct(cells().map(|cell| &cell.variant)) {
+    for variant in cells().map(|cell| &cell.variant).unique().collect_vec() {
         let cells = || cells().filter(|cell| cell.variant == *variant);
         let mut column = vec![variant.clone()];
         column.extend(properties.iter().map(|name| {
-            cells().find(|cell| cell.claim == *name).map_or(String::new(), |cell| {
+            cells().find(|cell| cell.property == *name).map_or(String::new(), |cell| {
                 match cell.counterexample_states {
                     Some(states) => format!("violated ({})", states - 1),
                     None => cell.verdict.name().to_owned(),
                 }
             })
         }));
-        column.extend(cells().take(1).map(|cell| answers.reports[cell.place.0].distinct_states.to_string()));
+        column.extend(cells().take(1).map(|cell| results.report(cell).distinct_states.to_string()));
         columns.push(column);
     }
     let mut lines = vec![bound.clone()];

@@ -6,8 +6,8 @@ use std::sync::atomic::AtomicBool;
 
 use crate::common::Grid;
 use isrlab_models::async_isr::{AsyncIsr, AsyncIsrConstants, AsyncIsrVariant};
-use isrlab_models::checker::fast::{SavedSearches, resume};
-use isrlab_models::checker::{Compact, Engine, Limits, Options, Report, StopReason, Verdict, check};
+use isrlab_checker::{Checker, SavedSearches};
+use isrlab_checker::{Compact, Engine, Limits, Options, Report, StopReason, Verdict, check};
 use isrlab_models::kip_966::{self, Kip966, Limits as Faults, REQUESTS};
 use isrlab_models::replication::{Constants, Replication, Variant};
 use isrlab_models::timestamps::{TimestampConstants, TimestampVariant, Timestamps};
@@ -20,7 +20,7 @@ fn run<M: Compact>(model: &M, engine: Engine, threads: usize, symmetry: bool) ->
 
 /// What both engines must agree on; lengths of counterexamples, not the paths.
 fn comparable(report: &Report) -> impl PartialEq + std::fmt::Debug + use<> {
-    let claims = report.claims.iter().map(|claim| {
+    let claims = report.properties.iter().map(|claim| {
         let states = claim.counterexample_states();
         (claim.name, claim.verdict, claim.premise_states, claim.violating_states, states)
     });
@@ -42,7 +42,7 @@ fn assert_engines_agree<M: Compact>(model: &M) {
     for symmetry in [false, true] {
         let reference = run(model, Engine::Stateright, 1, symmetry);
         let fast = run(model, Engine::Fast, 1, symmetry);
-        assert!(reference.is_whole() && fast.is_whole());
+        assert!(reference.is_complete() && fast.is_complete());
         assert_eq!(comparable(&reference), comparable(&fast), "symmetry {symmetry}");
         for threads in [2, 3] {
             assert_eq!(run(model, Engine::Fast, threads, symmetry), fast, "{threads} threads");
@@ -56,7 +56,7 @@ fn assert_symmetry_changes_no_answer<M: Compact>(model: &M) {
     let symmetric = run(model, Engine::Fast, 1, true);
     assert!(symmetric.distinct_states < plain.distinct_states);
     assert_eq!(symmetric.depth, plain.depth);
-    for (symmetric, plain) in symmetric.claims.iter().zip(&plain.claims) {
+    for (symmetric, plain) in symmetric.properties.iter().zip(&plain.properties) {
         assert_eq!(symmetric.verdict, plain.verdict);
         assert_eq!(symmetric.counterexample_states(), plain.counterexample_states());
         assert_eq!(symmetric.premise_states > 0, plain.premise_states > 0);
@@ -187,9 +187,9 @@ fn limits_stop_both_engines_on_any_number_of_threads() {
         };
         let report = run(Limits { max_states: Some(10_000), ..Limits::default() });
         assert_eq!((report.stopped, report.distinct_states), (Some(StopReason::MaxStates), 10_000));
-        assert_eq!(report.claims[0].verdict, Verdict::Violated);
-        assert_eq!(report.claims[0].counterexample_states(), Some(4), "{engine:?}");
-        assert_eq!(report.claims[1].verdict, Verdict::Inconclusive);
+        assert_eq!(report.properties[0].verdict, Verdict::Violated);
+        assert_eq!(report.properties[0].counterexample_states(), Some(4), "{engine:?}");
+        assert_eq!(report.properties[1].verdict, Verdict::Inconclusive);
 
         let report = run(Limits { max_memory: Some(100_000), ..Limits::default() });
         assert_eq!(report.stopped, Some(StopReason::Memory), "{engine:?} on {threads}");
@@ -258,10 +258,10 @@ fn a_search_that_dies_continues_from_its_last_periodic_save() {
     let mut options = Options::default();
     options.limits.max_states = Some(3_000);
     // Progress is reported before the final save.
-    let dies = || resume(&model, &options, &mut saved, &mut |_| panic!("killed"));
+    let dies = || Checker::compact(model.clone()).run_fast(&options, Some(&mut saved), &mut |_| panic!("killed"));
     assert!(std::panic::catch_unwind(std::panic::AssertUnwindSafe(dies)).is_err());
     let mut resumed = 0;
-    let report = resume(&model, &Options::default(), &mut saved, &mut |progress| resumed = progress.resumed);
+    let report = Checker::compact(model.clone()).run_fast(&Options::default(), Some(&mut saved), &mut |progress| resumed = progress.resumed);
     assert!((1..=3_000).contains(&resumed), "{resumed}");
-    assert_eq!(report, Ok(run(&model, Engine::Fast, 1, false)));
+    assert_eq!(report.unwrap(), run(&model, Engine::Fast, 1, false));
 }

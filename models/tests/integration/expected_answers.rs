@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::command::answers;
+use crate::command::results;
 use isrlab_models::check::{Comparison, Expectation, compare, table};
-use isrlab_models::checker::{Options, Verdict, check};
+use isrlab_checker::{Options, Verdict, check};
 use isrlab_models::replication::{Constants, Replication, Variant};
 
 /// Checks that answer in seconds, and the number of rows that the tables have for them.
@@ -44,22 +44,22 @@ const LARGE: [(&str, usize); 8] = [
 
 fn assert_as_expected(checks: &[(&str, usize)]) {
     for &(line, rows) in checks {
-        let answers = answers(line);
+        let results = results(line);
         let mut compared = 0;
-        for cell in &answers.matrix {
+        for cell in &results.matrix {
             match &cell.comparison {
                 Comparison::AsExpected => compared += 1,
                 Comparison::NotInTable => {}
-                other => panic!("{} {}: {other}", cell.model, cell.claim),
+                other => panic!("{} {}: {other}", cell.model, cell.property),
             }
         }
         assert!(
-            answers.survey != line.contains("--") && (!answers.survey || answers.exit_code == 0),
+            results.survey != line.contains("--") && (!results.survey || !results.fails()),
             "{line}"
         );
         assert!(compared == rows || rows == 0, "{line}: {compared} rows");
         // Both are only empty after as many lost logs as min.insync.replicas.
-        let untested = answers.unexercised.iter().filter(|what| !what.ends_with("ISR and ELR are empty"));
+        let untested = results.unexercised.iter().filter(|what| !what.ends_with("ISR and ELR are empty"));
         assert_eq!(untested.collect::<Vec<_>>(), Vec::<&String>::new(), "{line}");
     }
 }
@@ -76,13 +76,13 @@ fn large_models_answer_as_expected() {
     let model = Replication::<u128>::new(Variant::Kip320, Constants::new(3, 3, 3, 2), false).expect("fits");
     let report = check(&model, &Options::default(), &mut |_| ());
     let table = table();
-    assert!(report.claims.iter().all(|claim| compare(&table, &report, claim) == Comparison::AsExpected));
+    assert!(report.properties.iter().all(|claim| compare(&table, &report, claim) == Comparison::AsExpected));
 }
 
 #[test]
 fn the_tables_have_no_row_that_no_test_asks_for() {
     let table = table();
-    let keys: BTreeSet<_> = table.iter().map(|row| (row.model.clone(), row.claim.clone())).collect();
+    let keys: BTreeSet<_> = table.iter().map(|row| (row.model.clone(), row.property.clone())).collect();
     assert_eq!(keys.len(), table.len(), "a row stands twice");
     let asked: usize = SMALL.iter().chain(&LARGE).map(|(_, rows)| rows).sum();
     // The survey of kip-966 repeats the first small check.
@@ -97,7 +97,7 @@ fn each_later_generation_is_refuted_by_no_more_than_the_one_before() {
             variant.name()
         );
         let rows = table().into_iter().filter(|row| row.model.starts_with(&model));
-        rows.filter(|row| row.verdict == Verdict::Violated).map(|row| row.claim).collect()
+        rows.filter(|row| row.verdict == Verdict::Violated).map(|row| row.property).collect()
     };
     for pair in Variant::ALL.windows(2) {
         assert!(violated(pair[1]).is_subset(&violated(pair[0])), "{pair:?}");
@@ -108,11 +108,11 @@ fn each_later_generation_is_refuted_by_no_more_than_the_one_before() {
 
 #[test]
 fn any_changed_answer_is_a_change() {
-    let answers = answers("replication --replicas 2 --max-leader-epoch 1 --variant truncate-to-hw");
-    let (report, claim) = (&answers.reports[0], &answers.reports[0].claims[0]);
+    let results = results("replication --replicas 2 --max-leader-epoch 1 --variant truncate-to-hw");
+    let (report, claim) = (&results.reports[0], &results.reports[0].properties[0]);
     let row = table()
         .into_iter()
-        .find(|row| row.model == report.model && row.claim == claim.name)
+        .find(|row| row.model == report.model && row.property == claim.name)
         .expect("in the table");
     let changes: [fn(&mut Expectation); 4] = [
         |row| row.verdict = Verdict::Holds,
@@ -134,7 +134,7 @@ fn any_changed_answer_is_a_change() {
 fn an_unfinished_search_is_never_as_expected() {
     for engine in ["fast", "stateright"] {
         let line = "replication --replicas 2 --variant kip-320 --max-states 100 --engine";
-        let answers = answers(&format!("{line} {engine}"));
-        assert!(answers.matrix.iter().all(|cell| cell.comparison == Comparison::Unfinished));
+        let results = results(&format!("{line} {engine}"));
+        assert!(results.matrix.iter().all(|cell| cell.comparison == Comparison::Unfinished));
     }
 }

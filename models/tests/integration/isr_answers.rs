@@ -1,6 +1,6 @@
 //! Every answer against its formula, and what the answers rest on.
 
-use isrlab_models::checker::{Engine, Limits, Options};
+use isrlab_checker::{Engine, Limits, Options};
 use isrlab_models::isr::answer::answer;
 use isrlab_models::isr::bound::Extent;
 use isrlab_models::isr::expected::{expected, table};
@@ -12,7 +12,7 @@ use isrlab_models::isr::setting::{Behaviour, Setting, Start};
 use isrlab_models::isr::verify::{CrossCheck, verify};
 use isrlab_sim::protocol::{IsrCriterion, NewLeaderReset};
 
-/// Answers all settings on two threads and returns what differs from the table.
+/// Results all settings on two threads and returns what differs from the table.
 fn differences(settings: &[Setting]) -> Vec<String> {
     let halves: Vec<Vec<String>> = std::thread::scope(|scope| {
         let work = |half: usize| {

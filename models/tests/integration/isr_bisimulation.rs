@@ -1,7 +1,7 @@
 //! The compact state against the unbounded protocol: on random runs each step does the same to
 //! both, so the saturation of ages and the order of offsets lose nothing that a rule sees.
 
-use isrlab_models::checker::Compact;
+use isrlab_checker::Compact;
 use isrlab_models::isr::measure::Measure;
 use isrlab_models::isr::model::{Watch, Watched};
 use isrlab_models::isr::setting::{Behaviour, LimitedReads, Setting, Start};

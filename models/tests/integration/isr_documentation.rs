@@ -1,7 +1,7 @@
 //! `docs/findings/isr.md` against the program: each row of its tables of formulas is held to the table of
 //! expectations over the whole grid.
 
-use isrlab_models::checker::Limits;
+use isrlab_checker::Limits;
 use isrlab_models::isr::expected::{Predicted, expected, table};
 use isrlab_models::isr::graph::Graph;
 use isrlab_models::isr::grid::{default_settings, grid_settings};

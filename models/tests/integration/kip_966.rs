@@ -1,8 +1,8 @@
 //! The state spaces of KIP-966 and of the protocol before it, against what TLC gives for the specification
 //! that the model follows: distinct states, depths, verdicts, and the length of every counterexample.
 
-use crate::command::answers;
-use isrlab_models::checker::{Describe, Verdict};
+use crate::command::results;
+use isrlab_checker::{Describe, Verdict};
 use isrlab_models::kip_966::{Action, Kip966, Limits, REQUESTS, Variant};
 use stateright::Model;
 use strum::{VariantArray, VariantNames};
@@ -87,12 +87,12 @@ fn assert_rows(engine: &str, wanted: impl Fn(&Row) -> bool) {
     assert!(rows.len() > 3);
     for of_space in rows.chunk_by(|one, next| one.line == next.line) {
         let line = &of_space[0].line;
-        let answers = answers(&format!("{line} --engine {engine}"));
-        let report = &answers.reports[0];
+        let results = results(&format!("{line} --engine {engine}"));
+        let report = &results.reports[0];
         assert_eq!(Some(report.distinct_states), of_space[0].states, "{line}");
         assert_eq!(report.depth, of_space[0].depth, "{line}");
         let named = |name: &str| of_space.iter().find(|row| row.claim == name);
-        for claim in &report.claims {
+        for claim in &report.properties {
             // The last claim is not among those that TLC was asked about.
             let expected = match named(claim.name).or(named("all")).or(named("others")) {
                 Some(row) if claim.name != "isr-elr-valid" => row.length,
@@ -114,8 +114,8 @@ fn small_spaces_are_those_of_the_specification() {
 fn an_unfinished_search_finds_the_counterexample_of_the_specification() {
     let rows = rows();
     let row = rows.iter().find(|row| row.states.is_none()).expect("there is one");
-    let answers = answers(&format!("{} --max-states 100000", row.line));
-    let claim = answers.reports[0].claim(&row.claim).expect("a claim");
+    let results = results(&format!("{} --max-states 100000", row.line));
+    let claim = results.reports[0].property(&row.claim).expect("a claim");
     assert_eq!((claim.verdict, claim.counterexample_states()), (Verdict::Violated, row.length));
 }
 
@@ -135,11 +135,11 @@ fn large_spaces_are_those_of_the_specification() {
 #[test]
 fn kafka_can_commit_a_record_that_a_member_of_the_isr_lacks() {
     let line = "kip-966 --variant as-released --replicas 3 --isr 1 --min-isr 1 --wipes 0 --fencings 0";
-    let answers = answers(line);
-    let report = &answers.reports[0];
+    let results = results(line);
+    let report = &results.reports[0];
     assert_eq!((report.distinct_states, report.depth), (14_945, Some(31)));
     let violated =
-        report.claims.iter().filter_map(|claim| Some((claim.name, claim.counterexample_states()?)));
+        report.properties.iter().filter_map(|claim| Some((claim.name, claim.counterexample_states()?)));
     assert_eq!(violated.collect::<Vec<_>>(), [("candidates-complete", 20), ("quorum-superset", 12)]);
 }
 

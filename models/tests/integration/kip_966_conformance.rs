@@ -6,7 +6,7 @@
 
 use std::collections::{HashSet, VecDeque};
 
-use isrlab_models::checker::{Compact, Describe};
+use isrlab_checker::{Compact, Describe};
 use isrlab_models::kip_966::{Action, Kip966, Limits, REQUESTS, State, Variant};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::{
@@ -340,7 +340,7 @@ impl Shape {
             reassignments: 0,
             spare_last: false,
         };
-        let model = Model::new(Variant::AsReleased, limits)?;
+        let model = Model::new(Variant::AsReleased, limits).map_err(|error| error.to_string())?;
         let mut recorder = Recorder::new(self.brokers);
         let mut cluster =
             Simulation::new(&self.spec(profile), self.seed).map_err(|error| error.to_string())?;

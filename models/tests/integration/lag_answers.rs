@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use isrlab_models::check::table;
-use isrlab_models::checker::{Engine, Options, Verdict, check};
+use isrlab_checker::{Engine, Options, Verdict, check};
 use isrlab_models::mirror_lag::{MirrorConstants, MirrorLag, MirrorRule};
 use isrlab_models::share_lag::{ShareConstants, ShareLag, ShareVariant};
 
@@ -11,7 +11,7 @@ use isrlab_models::share_lag::{ShareConstants, ShareLag, ShareVariant};
 fn violated(model: &str) -> BTreeSet<String> {
     let rows: Vec<_> = table().into_iter().filter(|row| row.model == model).collect();
     assert!(!rows.is_empty(), "{model}");
-    rows.into_iter().filter(|row| row.verdict == Verdict::Violated).map(|row| row.claim).collect()
+    rows.into_iter().filter(|row| row.verdict == Verdict::Violated).map(|row| row.property).collect()
 }
 
 fn names(names: &[&str]) -> BTreeSet<String> {
@@ -82,7 +82,7 @@ fn both_engines_agree() {
     ];
     for (fast, reference) in pairs {
         assert_eq!(fast.distinct_states, reference.distinct_states, "{}", fast.model);
-        for (a, b) in fast.claims.iter().zip(&reference.claims) {
+        for (a, b) in fast.properties.iter().zip(&reference.properties) {
             assert_eq!((a.verdict, a.premise_states), (b.verdict, b.premise_states), "{}", a.name);
             assert_eq!(a.counterexample_states(), b.counterexample_states(), "{}", a.name);
         }

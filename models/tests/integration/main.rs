@@ -5,7 +5,6 @@ mod common;
 mod documentation;
 mod engines;
 mod expected_answers;
-mod explore;
 mod isr_answers;
 mod isr_bisimulation;
 mod isr_conformance;

@@ -2,7 +2,7 @@
 //! that TLC gives for the specification they follow (distinct states, depth in states; whole
 //! state graph, no symmetry).
 
-use isrlab_models::checker::{Engine, Options, Report, check};
+use isrlab_checker::{Engine, Options, Report, check};
 use isrlab_models::replication::{Constants, Replication, STRONG_ISR, Variant, WEAK_ISR};
 
 const R2_E1: Constants = Constants::new(2, 2, 2, 1);
@@ -20,7 +20,7 @@ fn run(engine: Engine, variant: Variant, constants: Constants) -> Report {
 fn assert_spaces(engine: Engine, constants: Constants, expected: [(u64, u32); 5]) {
     let actual = Variant::ALL.map(|variant| {
         let report = run(engine, variant, constants);
-        assert!(report.is_whole());
+        assert!(report.is_complete());
         assert_eq!(report.unexercised(), Vec::<String>::new(), "{}", report.model);
         (report.distinct_states, report.depth.expect("known on one thread"))
     });
@@ -65,7 +65,7 @@ fn assert_counterexamples(constants: Constants, variants: &[Variant], expected: 
         for (variant, expected) in variants.iter().zip(expected) {
             let report = run(engine, *variant, constants);
             let lengths = [WEAK_ISR, STRONG_ISR]
-                .map(|name| report.claim(name).expect("a claim").counterexample_states());
+                .map(|name| report.property(name).expect("a claim").counterexample_states());
             assert_eq!(lengths, *expected, "{engine:?} {variant:?} {constants:?}");
         }
     }

@@ -1,7 +1,7 @@
 //! Takes the rules of KIP-320 away one at a time, and puts one at a time on top of KIP-279: each is
 //! needed, and none alone is enough. So a rule that is changed by mistake is noticed here.
 
-use isrlab_models::checker::{Options, check};
+use isrlab_checker::{Options, check};
 use isrlab_models::replication::{Constants, Fencing, Replication, Rules, TruncateWhen, Variant};
 use isrlab_sim::protocol::FollowerTruncation;
 
@@ -11,8 +11,8 @@ fn lengths(rules: Rules) -> [Option<usize>; 4] {
     let model = Replication::<u64>::with_rules("ablation", rules, Constants::new(3, 2, 2, 2), true);
     let options = Options { symmetry: true, ..Options::default() };
     let report = check(&model.expect("fits"), &options, &mut |_| ());
-    assert!(report.is_whole());
-    let lengths: Vec<_> = report.claims.iter().map(|claim| claim.counterexample_states()).collect();
+    assert!(report.is_complete());
+    let lengths: Vec<_> = report.properties.iter().map(|claim| claim.counterexample_states()).collect();
     lengths.try_into().expect("four claims")
 }
 

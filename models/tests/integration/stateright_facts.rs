@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use crate::common::Grid;
-use isrlab_models::checker::{Engine, Limits, Options, StopReason, Verdict, check};
+use isrlab_checker::{Engine, Limits, Options, StopReason, Verdict, check};
 use stateright::{Checker, Model, Property};
 
 /// A property by name.
@@ -78,7 +78,7 @@ fn a_search_that_was_cut_short_passes_in_stateright_and_is_inconclusive_here() {
         let report = check(&grid, &Options { limits, ..options(engine) }, &mut |_| ());
         assert_eq!(report.distinct_states, 210);
         assert_eq!(report.stopped, Some(StopReason::MaxStates));
-        assert_eq!(report.claim("near").map(|claim| claim.verdict), Some(Verdict::Inconclusive));
+        assert_eq!(report.property("near").map(|claim| claim.verdict), Some(Verdict::Inconclusive));
     }
 }
 
@@ -95,7 +95,7 @@ fn with_two_properties_a_path_is_not_the_shortest_in_stateright_and_is_here() {
     let grid = Grid { near: 2, ..Grid::new(20) };
     for engine in [Engine::Stateright, Engine::Fast] {
         let report = check(&grid, &options(engine), &mut |_| ());
-        let near = report.claim("near").expect("a claim");
+        let near = report.property("near").expect("a claim");
         assert_eq!(near.counterexample_states(), Some(3), "{engine:?}");
         assert_eq!(near.violating_states, 400 - 3);
     }
@@ -116,7 +116,7 @@ fn the_time_limit_is_ignored_on_one_thread_in_stateright_and_holds_here() {
             let report = check(&grid, &options, &mut |_| ());
             assert_eq!(report.stopped, Some(StopReason::Timeout), "{engine:?} on {threads}");
             assert!(report.distinct_states < 9_000_000);
-            assert_eq!(report.claim("near").map(|claim| claim.verdict), Some(Verdict::Inconclusive));
+            assert_eq!(report.property("near").map(|claim| claim.verdict), Some(Verdict::Inconclusive));
         }
     }
 }
@@ -134,7 +134,7 @@ fn symmetry_is_ignored_by_breadth_first_search_in_stateright_and_used_here() {
         let plain = check(&grid, &options(engine), &mut |_| ());
         let symmetric = check(&grid, &Options { symmetry: true, ..options(engine) }, &mut |_| ());
         assert_eq!((plain.distinct_states, symmetric.distinct_states), (900, 465));
-        for (plain, symmetric) in plain.claims.iter().zip(&symmetric.claims) {
+        for (plain, symmetric) in plain.properties.iter().zip(&symmetric.properties) {
             assert_eq!(plain.verdict, symmetric.verdict);
             assert_eq!(plain.counterexample_states(), symmetric.counterexample_states());
         }
@@ -146,7 +146,7 @@ fn eventually_does_not_see_cycles_in_stateright_and_is_not_used_here() {
     let never: fn(&Walks, &(u32, u32)) -> bool = |_, &(x, _)| x == 77;
     let walks = Walks { eventually: true, ..Walks::new(3, &[("reaches 77", never)]) };
     assert!(
-        isrlab_models::checker::Checker::new(walks.clone()).is_err_and(|error| error.contains("eventually"))
+        isrlab_checker::Checker::new(walks.clone()).is_err_and(|error| error.to_string().contains("eventually"))
     );
     let checker = walks.checker().spawn_bfs().join();
     assert!(checker.discovery("reaches 77").is_none(), "a walk that goes round for ever is a violation");
@@ -160,7 +160,7 @@ fn without_properties_one_state_is_visited_in_stateright_and_all_are_here() {
     for engine in [Engine::Stateright, Engine::Fast] {
         let report = check(&Grid::new(30), &options(engine), &mut |_| ());
         assert_eq!((report.distinct_states, report.depth), (900, Some(59)), "{engine:?}");
-        let verdicts: Vec<_> = report.claims.iter().map(|claim| claim.verdict).collect();
+        let verdicts: Vec<_> = report.properties.iter().map(|claim| claim.verdict).collect();
         assert_eq!(verdicts, [Verdict::Holds, Verdict::Holds, Verdict::NotTested]);
     }
 }
@@ -173,7 +173,7 @@ fn actions_and_premises_are_counted_and_what_was_not_exercised_is_named() {
             let taken: Vec<_> =
                 report.actions.iter().map(|action| (action.kind.as_str(), action.taken)).collect();
             assert_eq!(taken, [("right", 90), ("up", 90), ("jump", 0)]);
-            let premises: Vec<_> = report.claims.iter().map(|claim| claim.premise_states).collect();
+            let premises: Vec<_> = report.properties.iter().map(|claim| claim.premise_states).collect();
             assert_eq!(premises, [99, 99, 0]);
             assert_eq!(report.transitions, 180);
             assert_eq!(
@@ -199,20 +199,20 @@ fn the_depth_does_not_depend_on_threads() {
 
 #[test]
 fn a_model_needs_no_other_trait_for_limits_shortest_paths_and_coverage() {
-    let checker = isrlab_models::checker::Checker::new(Grid { near: 4, ..Grid::new(10) }).unwrap();
-    let run = |options: Options| checker.run(&options, None, &mut |_| ());
+    let checker = isrlab_checker::Checker::new(Grid { near: 4, ..Grid::new(10) }).unwrap();
+    let run = |options: Options| checker.run(&options, &mut |_| ());
     let report = run(options(Engine::Stateright)).unwrap();
     assert_eq!((report.distinct_states, report.depth), (100, Some(19)));
-    let trace = report.claims[0].counterexample.as_ref().expect("violated");
+    let trace = report.properties[0].counterexample.as_ref().expect("violated");
     assert_eq!((trace.steps.len(), trace.steps[4].action.as_str()), (5, "Right"));
     let taken: Vec<_> = report.actions.iter().map(|action| (action.kind.as_str(), action.taken)).collect();
     assert_eq!(taken, [("Right", 90), ("Up", 90)]);
-    let verdict = |name| report.claim(name).map(|property| (property.verdict, property.premise_states));
+    let verdict = |name| report.property(name).map(|property| (property.verdict, property.premise_states));
     assert_eq!(verdict("the walk has begun"), Some((Verdict::Holds, 99)));
     assert_eq!(verdict("the walk is outside"), Some((Verdict::NotTested, 0)));
 
     let limits = Limits { max_states: Some(5), ..Limits::default() };
     let cut = run(Options { limits, ..options(Engine::Stateright) }).unwrap();
-    assert_eq!(cut.claims[0].verdict, Verdict::Inconclusive);
-    assert!(run(options(Engine::Fast)).unwrap_err().contains("accepted is stateright"));
+    assert_eq!(cut.properties[0].verdict, Verdict::Inconclusive);
+    assert!(run(options(Engine::Fast)).unwrap_err().to_string().contains("accepted is stateright"));
 }

@@ -1,6 +1,6 @@
 //! Counterexamples of the timestamp models.
 
-use isrlab_models::checker::{Options, Report, Verdict, check};
+use isrlab_checker::{Options, Report, Verdict, check};
 use isrlab_models::timestamps::{TimestampConstants, TimestampVariant, Timestamps};
 
 fn report(variant: &str, constants: TimestampConstants) -> Report {
@@ -11,7 +11,7 @@ fn report(variant: &str, constants: TimestampConstants) -> Report {
 #[test]
 fn a_counterexample_can_be_read() {
     let report = report("append-2024", TimestampConstants::new(2, 2, 1));
-    let claim = report.claims.iter().find(|claim| claim.name == "append-time-rises").unwrap();
+    let claim = report.properties.iter().find(|claim| claim.name == "append-time-rises").unwrap();
     assert_eq!(claim.verdict, Verdict::Violated);
     let text = serde_json::to_string(claim.counterexample.as_ref().unwrap()).unwrap();
     for part in [

@@ -3,13 +3,13 @@
 
 use crate::common::Grid;
 use isrlab_models::async_isr::{AsyncIsr, AsyncIsrConstants, AsyncIsrVariant};
-use isrlab_models::checker::{Compact, Engine, Options, check};
+use isrlab_checker::{Compact, Engine, Options, check};
 use isrlab_models::replication::{Constants, Replication, STRONG_ISR, Variant};
-use isrlab_models::trace::{Change, Trace, itf};
+use isrlab_checker::trace::{Change, Trace, itf};
 
 fn counterexamples<M: Compact>(model: &M, options: &Options) -> Vec<Trace> {
     let report = check(model, options, &mut |_| ());
-    report.claims.into_iter().filter_map(|claim| claim.counterexample).collect()
+    report.properties.into_iter().filter_map(|claim| claim.counterexample).collect()
 }
 
 /// Follows a trace from the initial state by its labels and variables alone.
@@ -30,7 +30,7 @@ fn assert_is_a_path<M: Compact>(model: &M, trace: &Trace) {
     let claim =
         model.property_info().iter().position(|claim| claim.name == trace.violated.name).expect("a claim");
     assert_eq!(results.violated >> claim & 1, 1, "the last state violates the claim");
-    let violated_at = |step: usize| trace.steps[step].claims[claim].holds;
+    let violated_at = |step: usize| trace.steps[step].properties[claim].holds;
     assert!((0..trace.steps.len() - 1).all(violated_at), "only the last state violates the claim");
     assert!(trace.conclusion.len() >= 2, "{:?}", trace.conclusion);
     assert!(trace.conclusion.iter().all(|sentence| sentence.ends_with('.')), "{:?}", trace.conclusion);
@@ -92,7 +92,7 @@ fn every_state_names_the_same_variables() {
 fn grid_trace() -> Trace {
     let grid = Grid { near: 2, ..Grid::new(3) };
     let report = check(&grid, &Options::default(), &mut |_| ());
-    report.claims[0].counterexample.clone().expect("violated")
+    report.properties[0].counterexample.clone().expect("violated")
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn json_holds_every_step_with_the_whole_state() {
 fn itf_names_its_variables_and_marks_its_types() {
     let model = Replication::<u64>::new(Variant::Kip101, Constants::new(2, 2, 2, 2), false).expect("fits");
     let report = check(&model, &Options::default(), &mut |_| ());
-    let trace = report.claim(STRONG_ISR).and_then(|claim| claim.counterexample.clone()).expect("violated");
+    let trace = report.property(STRONG_ISR).and_then(|claim| claim.counterexample.clone()).expect("violated");
     let value: serde_json::Value = serde_json::from_str(&itf::render(&trace)).expect("JSON");
     assert_eq!(value["#meta"]["format"], "ITF");
     let states = value["states"].as_array().expect("states");

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::limits::Limits;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, clap::ValueEnum, strum::IntoStaticStr)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, strum::IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Engine {
     /// The search of the stateright library
@@ -44,6 +44,10 @@ impl Default for Options {
     }
 }
 
+/// Receives the progress of a search, on the thread that started it.
+pub type OnProgress<'a> = &'a mut dyn FnMut(&Progress);
+
+/// The counters of a running search.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
     pub states: u64,

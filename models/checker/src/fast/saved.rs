@@ -12,6 +12,19 @@ use crc32fast::Hasher;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::Error;
+
+/// A read or write of a saved search that the user should know about.
+#[derive(Debug)]
+pub enum SaveEvent {
+    /// A search continues after this many states.
+    Resumed(u64),
+    /// An incomplete search was saved to this file.
+    Saved(PathBuf),
+    /// A search could not be saved. It continues nevertheless.
+    Failed { path: PathBuf, error: io::Error },
+}
+
 /// A folder with saved searches. Only one process can use it at a time.
 pub struct SavedSearches {
     folder: PathBuf,
@@ -19,34 +32,30 @@ pub struct SavedSearches {
     program: u32,
     /// How often a running search is saved, in case the process is killed.
     pub period: Duration,
-    /// Lines for the user about what was resumed and saved.
-    pub notes: Vec<String>,
+    /// The events so far, for the caller to drain.
+    pub events: Vec<SaveEvent>,
     _lock: File,
 }
 
 impl SavedSearches {
     /// Opens the folder, and creates it if necessary.
-    pub fn open(folder: &Path) -> Result<Self, String> {
-        let name = folder.display();
-        let failed = |error| format!("--resume {name}: {error}; accepted is a folder that can be written");
+    ///
+    /// # Errors
+    /// If it cannot be written or another process uses it, or if the running executable cannot be read.
+    pub fn open(folder: &Path) -> Result<Self, Error> {
+        let failed = |source| Error::Folder { path: folder.to_owned(), source };
         fs::create_dir_all(folder).map_err(failed)?;
         let lock = File::create(folder.join(".isrlab-searches.lock")).map_err(failed)?;
         lock.try_lock().map_err(|error| match error {
-            TryLockError::WouldBlock => {
-                format!(
-                    "--resume {name}: another check uses this folder; wait for it, or name another folder"
-                )
-            }
+            TryLockError::WouldBlock => Error::Locked(folder.to_owned()),
             TryLockError::Error(error) => failed(error),
         })?;
-        let program = std::env::current_exe().and_then(fs::read);
-        let program =
-            program.map_err(|error| format!("--resume: failed to identify this program: {error}"))?;
+        let program = std::env::current_exe().and_then(fs::read).map_err(Error::Executable)?;
         Ok(Self {
             folder: folder.to_owned(),
             program: crc32fast::hash(&program),
             period: Duration::from_secs(600),
-            notes: Vec::new(),
+            events: Vec::new(),
             _lock: lock,
         })
     }
@@ -60,7 +69,7 @@ impl SavedSearches {
         &self,
         search: &str,
         read: impl FnOnce(&mut Parts) -> io::Result<T>,
-    ) -> Result<Option<T>, String> {
+    ) -> Result<Option<T>, Error> {
         let path = self.path(search);
         let loaded = File::open(&path).map(Parts::new).and_then(|mut parts| {
             let (name, program): (String, u32) = parts.read()?;
@@ -75,10 +84,7 @@ impl SavedSearches {
         match loaded {
             Ok(loaded) => Ok(Some(loaded)),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(format!(
-                "failed to resume from {}: {error}; delete the file to start again, or name another folder",
-                path.display()
-            )),
+            Err(source) => Err(Error::Load { path, source }),
         }
     }
 
@@ -91,12 +97,10 @@ impl SavedSearches {
             write(&mut parts)?;
             parts.file.sync_all()
         });
-        let saved = saved.and_then(|()| fs::rename(&partial, &path));
-        if let Err(error) = &saved {
-            let _ = fs::remove_file(&partial);
-            self.notes.push(format!("warning: failed to save the search to {}: {error}", path.display()));
-        }
-        saved.is_ok()
+        let Err(error) = saved.and_then(|()| fs::rename(&partial, &path)) else { return true };
+        let _ = fs::remove_file(&partial);
+        self.events.push(SaveEvent::Failed { path, error });
+        false
     }
 }
 
@@ -161,7 +165,7 @@ mod tests {
             changed[at] ^= 1;
             for bytes in [&whole[..at], &changed] {
                 fs::write(saved.path("one"), bytes).unwrap();
-                assert!(saved.load("one", Parts::read::<u32>).unwrap_err().contains("damaged"), "{at}");
+                assert!(saved.load("one", Parts::read::<u32>).unwrap_err().to_string().contains("damaged"), "{at}");
             }
         }
     }
@@ -169,20 +173,20 @@ mod tests {
     #[test]
     fn other_searches_builds_and_processes_are_refused() {
         let (folder, mut saved) = with_a_search();
-        assert_eq!(saved.load("two", Parts::read::<u32>), Ok(None));
+        assert_eq!(saved.load("two", Parts::read::<u32>).unwrap(), None);
         fs::copy(saved.path("one"), saved.path("two")).unwrap();
-        assert!(saved.load("two", Parts::read::<u32>).unwrap_err().contains("another search (one)"));
+        assert!(saved.load("two", Parts::read::<u32>).unwrap_err().to_string().contains("another search (one)"));
         saved.program ^= 1;
-        assert!(saved.load("one", Parts::read::<u32>).unwrap_err().contains("another build"));
-        assert!(SavedSearches::open(folder.path()).is_err_and(|error| error.contains("another check")));
+        assert!(saved.load("one", Parts::read::<u32>).unwrap_err().to_string().contains("another build"));
+        assert!(SavedSearches::open(folder.path()).is_err_and(|error| error.to_string().contains("another check")));
     }
 
     #[test]
     fn a_failed_save_keeps_the_old_file() {
         let (_folder, mut saved) = with_a_search();
         assert!(!saved.save("one", |parts| parts.write(&1u32).and(Err(ErrorKind::StorageFull.into()))));
-        assert!(saved.notes[0].contains("failed to save"));
+        assert!(matches!(saved.events[..], [SaveEvent::Failed { .. }]));
         assert!(!saved.path("one").with_extension("partial").exists());
-        assert_eq!(saved.load("one", Parts::read::<u32>), Ok(Some(4485)));
+        assert_eq!(saved.load("one", Parts::read::<u32>).unwrap(), Some(4485));
     }
 }

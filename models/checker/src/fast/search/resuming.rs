@@ -1,9 +1,8 @@
 //! Saves a search between two rounds, and loads it again.
 
 use super::{Found, Search, read, write};
-use crate::checker::Compact;
-use crate::checker::fast::SavedSearches;
-use crate::checker::fast::shard::{SHARDS, Shard};
+use crate::fast::shard::{SHARDS, Shard};
+use crate::{Compact, Error, SaveEvent, SavedSearches};
 
 impl<M: Compact> Search<'_, M> {
     /// Everything that the saved states depend on. Threads and limits may change between runs.
@@ -26,14 +25,11 @@ impl<M: Compact> Search<'_, M> {
 
     pub(super) fn save_at_end(&self, saved: &mut SavedSearches, found: &Found) {
         if self.save(saved, found) && found.stopped.is_some() {
-            let path = saved.path(&self.name());
-            saved
-                .notes
-                .push(format!("note: saved to {}; the same --resume continues from there", path.display()));
+            saved.events.push(SaveEvent::Saved(saved.path(&self.name())));
         }
     }
 
-    pub(super) fn load(&self, saved: &mut SavedSearches) -> Result<Option<Found>, String> {
+    pub(super) fn load(&self, saved: &mut SavedSearches) -> Result<Option<Found>, Error> {
         let found = saved.load(&self.name(), |parts| {
             let (mut found, mut plan) = (Found::default(), write(&self.plan));
             (found.tally, found.levels, plan.to) = parts.read()?;
@@ -45,8 +41,7 @@ impl<M: Compact> Search<'_, M> {
             }
             Ok(Found { resumed: found.tally.states, ..found })
         })?;
-        let note = |found: &Found| format!("note: {} states came from the saved search", found.resumed);
-        saved.notes.extend(found.as_ref().map(note));
+        saved.events.extend(found.as_ref().map(|found| SaveEvent::Resumed(found.resumed)));
         Ok(found)
     }
 }

@@ -5,8 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use stateright::{Model, Property};
 
-use super::describe::{Describe, MAX_ACTION_KINDS, Searchable};
-use super::property::Indexed;
+use crate::{Describe, Indexed, MAX_ACTION_KINDS, Searchable};
 
 pub(super) struct Plain<M: Model>(Arc<Inner<M>>);
 

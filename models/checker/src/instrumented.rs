@@ -6,8 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64};
 
 use stateright::{Model, Property};
 
-use super::describe::{Describe, MAX_ACTION_KINDS};
-use super::property::{Evaluator, Indexed, MAX_PROPERTIES};
+use crate::{Describe, Evaluator, Indexed, MAX_ACTION_KINDS, MAX_PROPERTIES};
 
 /// Counters of a search. One thread writes them, and another reads them for progress.
 #[derive(Default)]

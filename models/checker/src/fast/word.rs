@@ -111,7 +111,7 @@ impl<W: Word> Fields<W> {
 
     /// A state that is a word already.
     #[inline]
-    pub fn whole(&mut self, value: &mut W) {
+    pub fn word(&mut self, value: &mut W) {
         if self.packing {
             self.word = *value;
         } else {

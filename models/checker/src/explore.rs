@@ -3,12 +3,11 @@
 use std::collections::HashMap;
 use std::fmt;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use stateright::{Expectation, Model, Property};
 
-use super::{Describe, Indexed, gate};
+use super::{Describe, Indexed};
 
 /// A model whose states are numbers. With it stateright's server is compiled only once.
 trait Numbered: Send + Sync {
@@ -21,13 +20,13 @@ trait Numbered: Send + Sync {
 }
 
 /// A model, and the states that were shown. Their numbers are their fingerprints in this process.
-struct Shown<M: Describe> {
+struct StateTable<M: Describe> {
     model: M,
     properties: Vec<Property<M>>,
     states: Mutex<HashMap<usize, M::State>>,
 }
 
-impl<M: Describe> Shown<M> {
+impl<M: Describe> StateTable<M> {
     fn number(&self, state: M::State) -> usize {
         let number = BuildHasherDefault::<DefaultHasher>::default().hash_one(&state) as usize;
         self.states.lock().unwrap_or_else(PoisonError::into_inner).insert(number, state);
@@ -39,7 +38,7 @@ impl<M: Describe> Shown<M> {
     }
 }
 
-impl<M: Describe> Numbered for Shown<M> {
+impl<M: Describe> Numbered for StateTable<M> {
     fn starts(&self) -> Vec<usize> {
         self.model.init_states().into_iter().map(|state| self.number(state)).collect()
     }
@@ -69,46 +68,51 @@ impl<M: Describe> Numbered for Shown<M> {
 /// A state or an action that carries its own description: the Explorer prints them without asking the
 /// model.
 #[derive(Clone, PartialEq, Hash)]
-struct Readable {
+pub struct Labeled {
     text: String,
     /// The state, or the one that the action leads to.
     state: usize,
 }
 
-impl fmt::Debug for Readable {
+impl fmt::Debug for Labeled {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.text)
     }
 }
 
-struct Explored(Arc<dyn Numbered>);
+/// A model for [`stateright::CheckerBuilder::serve`]. It shows the labels and variables of [`Describe`].
+pub struct ExplorerModel(Arc<dyn Numbered>);
 
-impl Explored {
-    fn describe(&self, state: usize) -> Readable {
-        Readable { text: self.0.text(state), state }
+impl ExplorerModel {
+    pub(crate) fn new<M: Describe>(model: M) -> Self {
+        Self(Arc::new(StateTable { properties: model.properties(), model, states: Mutex::default() }))
+    }
+
+    fn describe(&self, state: usize) -> Labeled {
+        Labeled { text: self.0.text(state), state }
     }
 }
 
-impl Indexed for Explored {
-    fn condition(&self, index: usize, state: &Readable) -> bool {
+impl Indexed for ExplorerModel {
+    fn condition(&self, index: usize, state: &Labeled) -> bool {
         self.0.condition(index, state.state)
     }
 }
 
-impl Model for Explored {
-    type State = Readable;
-    type Action = Readable;
+impl Model for ExplorerModel {
+    type State = Labeled;
+    type Action = Labeled;
 
-    fn init_states(&self) -> Vec<Readable> {
+    fn init_states(&self) -> Vec<Labeled> {
         self.0.starts().into_iter().map(|state| self.describe(state)).collect()
     }
 
-    fn actions(&self, state: &Readable, actions: &mut Vec<Readable>) {
+    fn actions(&self, state: &Labeled, actions: &mut Vec<Labeled>) {
         let steps = self.0.steps(state.state).into_iter();
-        actions.extend(steps.map(|(text, state)| Readable { text, state }));
+        actions.extend(steps.map(|(text, state)| Labeled { text, state }));
     }
 
-    fn next_state(&self, _: &Readable, action: Readable) -> Option<Readable> {
+    fn next_state(&self, _: &Labeled, action: Labeled) -> Option<Labeled> {
         Some(self.describe(action.state))
     }
 
@@ -120,52 +124,4 @@ impl Model for Explored {
         };
         self.0.properties().into_iter().enumerate().map(property).collect()
     }
-}
-
-#[derive(Debug)]
-pub struct ExploreError {
-    pub address: SocketAddr,
-    pub source: std::io::Error,
-}
-
-impl fmt::Display for ExploreError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { address, source } = self;
-        write!(f, "cannot listen on {address}: {source}; give a free port with --port, 1 to 65535")
-    }
-}
-
-impl std::error::Error for ExploreError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        Some(&self.source)
-    }
-}
-
-/// Serves stateright's Explorer for `model` on the loopback address and `port`, for ever.
-/// `ready` is called with the address just before.
-pub fn explore<M: Describe>(
-    model: M,
-    port: u16,
-    ready: &mut dyn FnMut(SocketAddr),
-) -> Result<(), ExploreError> {
-    serve(
-        Explored(Arc::new(Shown { properties: model.properties(), model, states: Mutex::default() })),
-        port,
-        ready,
-    )
-}
-
-fn serve(model: Explored, port: u16, ready: &mut dyn FnMut(SocketAddr)) -> Result<(), ExploreError> {
-    let listen = |port| {
-        let wanted = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-        let bound = TcpListener::bind(wanted).and_then(|listener| Ok((listener.local_addr()?, listener)));
-        bound.map_err(|source| ExploreError { address: wanted, source })
-    };
-    let (address, listener) = listen(port)?;
-    // stateright opens its port itself: this one is free.
-    let (server, _) = listen(0)?;
-    std::thread::spawn(move || gate::guard(&listener, server));
-    ready(address);
-    model.checker().serve(server);
-    Ok(())
 }

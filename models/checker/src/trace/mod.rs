@@ -62,13 +62,13 @@ pub struct Message {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub struct ClaimInfo {
+pub struct ViolatedProperty {
     pub name: &'static str,
     pub statement: &'static str,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub struct ClaimValue {
+pub struct PropertyValue {
     pub name: &'static str,
     pub premise: bool,
     pub holds: bool,
@@ -84,35 +84,22 @@ pub struct Step {
     /// The message that the action stands for, if it is one.
     pub message: Option<Message>,
     pub changed: Vec<Change>,
-    /// What the state after it says about each claim.
-    pub claims: Vec<ClaimValue>,
+    /// What the state after it says about each property.
+    #[serde(rename = "claims")]
+    pub properties: Vec<PropertyValue>,
     pub state: Vec<Variable>,
 }
 
-/// A counterexample: a path from an initial state to one that violates a claim.
+/// A counterexample: a path from an initial state to one that violates a property.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Trace {
     pub model: String,
-    /// The claim that the last state violates.
-    pub violated: ClaimInfo,
+    /// The property that the last state violates.
+    pub violated: ViolatedProperty,
     /// Who takes part, in the order of a sequence diagram's columns.
     pub participants: Vec<String>,
     /// The steps; the first is the initial state, the last the violation.
     pub steps: Vec<Step>,
     /// What it comes to, a sentence each.
     pub conclusion: Vec<String>,
-}
-
-impl Trace {
-    /// The beginning of a scenario that replays it, as TOML. `how` says what the scenario takes from it.
-    pub fn scenario_head(&self, how: &str) -> String {
-        let Self { model, violated, steps, conclusion, .. } = self;
-        let steps = steps[1..].iter().map(|step| format!("{:>2}. {}\n", step.number, step.action));
-        let conclusion = conclusion.iter().map(|sentence| format!("{sentence}\n"));
-        let text: String = steps.chain(conclusion).collect();
-        format!(
-            "title = \"{model}: {} is violated\"\n\nabout = \"\"\"\nClaim: {}.\n\nThe counterexample:\n{text}\n{how}\n\"\"\"\n\n",
-            violated.name, violated.statement
-        )
-    }
 }

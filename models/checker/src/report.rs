@@ -3,14 +3,11 @@
 use serde::Serialize;
 use strum::IntoStaticStr;
 
-use super::describe::{Describe, MAX_ACTION_KINDS};
-use super::limits::StopReason;
-use super::options::Options;
-use super::property::{MAX_PROPERTIES, PropertyKind};
 use crate::trace::Trace;
+use crate::{Describe, MAX_ACTION_KINDS, MAX_PROPERTIES, Options, PropertyKind, StopReason};
 
 /// Ordered so that the largest of several verdicts summarises them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, IntoStaticStr)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, IntoStaticStr, strum::EnumString)]
 #[serde(rename_all = "kebab-case")]
 #[strum(serialize_all = "kebab-case")]
 pub enum Verdict {
@@ -29,7 +26,7 @@ impl Verdict {
     }
 }
 
-/// What a search counted: states by claim, and actions taken by kind.
+/// What a search counted: states by property, and actions taken by kind.
 pub(super) struct Counts {
     pub states: u64,
     pub depth: Option<u32>,
@@ -47,7 +44,7 @@ pub struct ActionCount {
 
 impl ActionCount {
     /// Names the counts of the kinds that the model has.
-    pub(crate) fn of<M: Describe>(model: &M, taken: impl IntoIterator<Item = u64>) -> Vec<Self> {
+    pub fn of<M: Describe>(model: &M, taken: impl IntoIterator<Item = u64>) -> Vec<Self> {
         let kinds = model.action_kinds().into_iter().zip(taken);
         let counts = kinds.map(|(kind, taken)| Self { kind, taken });
         counts.filter(|count| model.has_kind(&count.kind)).collect()
@@ -63,7 +60,7 @@ pub struct PropertyReport {
     pub verdict: Verdict,
     /// Distinct states visited in which the premise was true.
     pub premise_states: u64,
-    /// Distinct states visited in which the claim was false.
+    /// Distinct states visited in which the property was false.
     pub violating_states: u64,
     /// A shortest counterexample, unless none was asked for or a limit came first.
     pub counterexample: Option<Trace>,
@@ -93,22 +90,23 @@ pub struct Report {
     /// are equal (n² / 2ᵇ⁺¹); `None` if states themselves were compared.
     pub collision_chance: Option<f64>,
     pub actions: Vec<ActionCount>,
-    pub claims: Vec<PropertyReport>,
+    #[serde(rename = "claims")]
+    pub properties: Vec<PropertyReport>,
 }
 
 impl Report {
-    /// `refute` finds the counterexample to a violated claim.
+    /// `refute` finds the counterexample to a violated property.
     pub(super) fn new<M: Describe>(
         model: &M,
         options: &Options,
         counts: &Counts,
         mut refute: impl FnMut(usize) -> Option<Trace>,
     ) -> Report {
-        let claims = model.property_info().into_iter().enumerate().map(|(i, claim)| PropertyReport {
-            name: claim.name,
-            statement: claim.statement,
-            premise: claim.premise,
-            kind: claim.kind,
+        let properties = model.property_info().into_iter().enumerate().map(|(i, property)| PropertyReport {
+            name: property.name,
+            statement: property.statement,
+            premise: property.premise,
+            kind: property.kind,
             verdict: match (counts.violated[i], counts.stopped) {
                 (1.., _) => Verdict::Violated,
                 (0, None) if counts.premises[i] == 0 => Verdict::NotTested,
@@ -130,28 +128,28 @@ impl Report {
             stopped: counts.stopped,
             collision_chance: None,
             actions: ActionCount::of(model, counts.taken),
-            claims: claims.collect(),
+            properties: properties.collect(),
         }
     }
 
-    pub fn is_whole(&self) -> bool {
+    pub fn is_complete(&self) -> bool {
         self.stopped.is_none()
     }
 
-    pub fn claim(&self, name: &str) -> Option<&PropertyReport> {
-        self.claims.iter().find(|claim| claim.name == name)
+    pub fn property(&self, name: &str) -> Option<&PropertyReport> {
+        self.properties.iter().find(|property| property.name == name)
     }
 
     /// What was never exercised, one sentence each: actions never taken and premises never true.
     /// A report with any of these says less than it seems to.
     pub fn unexercised(&self) -> Vec<String> {
         let actions = self.actions.iter().filter(|action| action.taken == 0);
-        let claims = self.claims.iter().filter(|claim| claim.premise_states == 0);
+        let properties = self.properties.iter().filter(|property| property.premise_states == 0);
         actions
             .map(|action| format!("action \"{}\" never happened", action.kind))
             .chain(
-                claims
-                    .map(|claim| format!("property \"{}\": no state in which {}", claim.name, claim.premise)),
+                properties
+                    .map(|property| format!("property \"{}\": no state in which {}", property.name, property.premise)),
             )
             .collect()
     }

@@ -1,13 +1,12 @@
 //! The Explorer, end to end: its page, its status, and a path followed by its own labels.
 
-use std::io::{Read, Write};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::sync::mpsc;
+use std::process::{Child, Stdio};
 use std::time::Duration;
 
-use clap::Parser;
-use isrlab_models::check::{self, ExploreArgs, exit};
-use isrlab_models::checker::{self, Compact, Options};
+use crate::common::Lab;
+use isrlab_checker::{Compact, Options};
 use isrlab_models::isr::measure::Measure;
 use isrlab_models::isr::model::Watch;
 use isrlab_models::isr::setting::Setting;
@@ -15,47 +14,43 @@ use isrlab_models::replication::{Constants, Replication, Variant};
 use isrlab_sim::protocol::IsrCriterion;
 use serde_json::Value;
 
-#[derive(Parser)]
-struct Line {
-    #[command(subcommand)]
-    explore: ExploreArgs,
+/// A running `isrlab explore`, which ends when this is dropped.
+struct Server {
+    process: Child,
+    address: SocketAddr,
+    title: String,
 }
 
-fn parse(line: &str) -> Result<ExploreArgs, clap::Error> {
-    Line::try_parse_from(["explore"].into_iter().chain(line.split_whitespace())).map(|line| line.explore)
-}
-
-/// Sends what is written to it to a channel.
-struct Sent(mpsc::Sender<String>);
-
-impl Write for Sent {
-    fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
-        let _ = self.0.send(String::from_utf8_lossy(bytes).into_owned());
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> std::io::Result<()> {
-        Ok(())
+impl Drop for Server {
+    fn drop(&mut self) {
+        let _ = self.process.kill();
+        let _ = self.process.wait();
     }
 }
 
-/// Serves a model for as long as the test process lives.
-fn serve(line: &str) -> SocketAddr {
-    let args = parse(&format!("{line} --port 0")).unwrap_or_else(|error| panic!("{error}"));
-    let (sender, receiver) = mpsc::channel();
-    std::thread::spawn(move || check::explore(&args, &mut Sent(sender)));
-    let mut said = String::new();
-    while !said.contains("/ (stop") {
-        said += &receiver.recv_timeout(Duration::from_secs(20)).expect("it says where");
+fn serve(line: &str) -> Server {
+    let args: Vec<&str> = ["explore"].into_iter().chain(line.split(' ')).chain(["--port", "0"]).collect();
+    let lab = Lab::new();
+    let mut process = lab.command(&args).stderr(Stdio::piped()).spawn().expect("it starts");
+    let mut note = String::new();
+    BufReader::new(process.stderr.as_mut().expect("piped")).read_line(&mut note).expect("a line");
+    let (title, rest) = note.split_once("http://").expect("an address");
+    let address = rest.split('/').next().expect("a host").parse().expect("an address");
+    Server { process, address, title: title.to_owned() }
+}
+
+#[test]
+fn the_name_of_a_variant_selects_it() {
+    for variant in ["kip-101", "kip-497"] {
+        let server = serve(&format!("{variant} --replicas 2"));
+        assert!(server.title.contains(variant), "{}", server.title);
     }
-    let address = said.split("http://").nth(1).and_then(|rest| rest.split('/').next());
-    address.expect("an address").parse().expect("an address")
 }
 
 /// Follows the counterexample to the model's first claim, page by page.
 fn follow<M: Compact>(model: &M, address: SocketAddr) {
-    let report = checker::check(model, &Options::default(), &mut |_| ());
-    let trace = report.claims[0].counterexample.as_ref().expect("violated");
+    let report = isrlab_checker::check(model, &Options::default(), &mut |_| ());
+    let trace = report.properties[0].counterexample.as_ref().expect("violated");
     let starts = model.init_states();
     let start = starts.iter().position(|state| model.variables(state) == trace.steps[0].state);
     let mut path = format!("/.states/{}", start.expect("an initial state"));
@@ -93,7 +88,8 @@ fn get(address: SocketAddr, path: &str) -> (String, String) {
 
 #[test]
 fn a_counterexample_can_be_followed_page_by_page() {
-    let address = serve("kip-101 --replicas 2");
+    let server = serve("kip-101 --replicas 2");
+    let address = server.address;
     assert!(address.ip().is_loopback());
     let (status, page) = get(address, "/");
     assert!(status.contains("200") && page.contains("<html"), "{status}");
@@ -114,7 +110,8 @@ fn a_counterexample_can_be_followed_page_by_page() {
 
 #[test]
 fn the_isr_model_takes_its_numbers() {
-    let address = serve("isr --lag 3 --gap 2");
+    let server = serve("isr --lag 3 --gap 2");
+    let address = server.address;
     let setting = Setting { lag: 3, period: 3, ..Setting::of(IsrCriterion::Pre4485) };
     follow(&Watch { setting, measure: Measure::DiligentRemoved, bound: 0 }, address);
 }
@@ -122,7 +119,8 @@ fn the_isr_model_takes_its_numbers() {
 /// Requests that stateright's own server aborts on, waits for, or takes into memory.
 #[test]
 fn no_request_ends_it() {
-    let address = serve("kip-101 --replicas 2");
+    let server = serve("kip-101 --replicas 2");
+    let address = server.address;
     get(address, "/.status");
     let send = |request: &[u8]| {
         let mut stream = TcpStream::connect(address).expect("it listens");
@@ -144,17 +142,15 @@ fn no_request_ends_it() {
     assert!(status.contains("404"), "{status}");
     let idle: Vec<_> = (0..1000).map_while(|_| TcpStream::connect(address).ok()).collect();
     drop(idle);
-    let answers = (0..200).any(|_| {
+    let results = (0..200).any(|_| {
         std::thread::sleep(Duration::from_millis(50));
         send(b"GET /.status HTTP/1.1\r\n\r\n").contains("200")
     });
-    assert!(answers, "it has not recovered after 1000 connections");
+    assert!(results, "it has not recovered after 1000 connections");
 }
 
 fn refused(line: &str) -> String {
-    let mut progress = Vec::new();
-    assert_eq!(check::explore(&parse(line).expect("parses"), &mut progress), exit::USAGE);
-    String::from_utf8(progress).expect("UTF-8")
+    Lab::new().run_line(&format!("isrlab explore {line}")).code(2).err
 }
 
 #[test]
@@ -164,6 +160,7 @@ fn errors_say_what_would_be_accepted() {
     let text = refused(&format!("kip-497 --replicas 2 --port {port}"));
     assert!(text.contains("cannot listen on 127.0.0.1:") && text.contains("--port"), "{text}");
     assert!(refused("isr --lag 0").contains("accepted are 1 to 50"));
-    assert!(parse("isr --measure g3").expect_err("unknown").to_string().contains("g2-outside"));
-    assert!(parse("kip-1").is_err() && parse("timestamps --variant append-2024").is_ok());
+    assert!(refused("isr --measure g3").contains("g2-outside"));
+    assert!(refused("kip-1").contains("unrecognized subcommand"));
+    assert!(serve("timestamps --variant append-2024").title.contains("append-2024"));
 }

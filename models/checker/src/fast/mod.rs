@@ -16,6 +16,6 @@ mod word;
 mod written;
 
 pub use compact::Compact;
-pub use saved::SavedSearches;
-pub use search::{check, resume};
+pub use saved::{SaveEvent, SavedSearches};
+pub use search::check;
 pub use word::{Fields, Word};

@@ -1,12 +1,9 @@
 //! Properties with a premise, as pairs of stateright properties.
 
 use serde::Serialize;
-use stateright::{Expectation, Model, Property};
+use stateright::{Model, Property};
 
-use super::Describe;
-
-/// Most properties of one model, `always` and `sometimes` together.
-pub const MAX_PROPERTIES: usize = 32;
+use crate::MAX_PROPERTIES;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -38,17 +35,17 @@ impl PropertyInfo {
     }
 }
 
-type Condition<M> = fn(&M, &<M as Model>::State) -> bool;
+pub type Condition<M> = fn(&M, &<M as Model>::State) -> bool;
 
 /// One row of a model's table of properties. Rows with the same [`PropertyInfo::premise`] need the same `premise`.
-pub(crate) struct PropertyDef<M: Model> {
+pub struct PropertyDef<M: Model> {
     pub info: PropertyInfo,
     pub premise: Condition<M>,
     pub holds: Condition<M>,
 }
 
 /// Returns an `always` property for each row, and a `sometimes` property for each distinct premise.
-pub(crate) fn properties_of<M: Model>(rows: impl IntoIterator<Item = PropertyDef<M>>) -> Vec<Property<M>> {
+pub fn properties_of<M: Model>(rows: impl IntoIterator<Item = PropertyDef<M>>) -> Vec<Property<M>> {
     let mut properties: Vec<Property<M>> = Vec::new();
     for PropertyDef { info, premise, holds } in rows {
         properties.push(Property::always(info.name, holds));
@@ -60,7 +57,7 @@ pub(crate) fn properties_of<M: Model>(rows: impl IntoIterator<Item = PropertyDef
 }
 
 /// A model whose conditions are selected by an index. stateright only takes function pointers.
-pub(crate) trait Indexed: Model {
+pub trait Indexed: Model {
     fn condition(&self, index: usize, state: &Self::State) -> bool;
 
     /// Returns a function that calls [`Indexed::condition`] with `index`, which is below [`MAX_PROPERTIES`].
@@ -74,16 +71,7 @@ pub(crate) trait Indexed: Model {
     }
 }
 
-/// Returns the properties of a model that evaluates all of them in one pass: see [`PropertyResults::condition`].
-pub(crate) fn indexed_properties<M: Indexed + Describe>(model: &M) -> Vec<Property<M>> {
-    properties_of(model.property_info().into_iter().enumerate().map(|(index, info)| PropertyDef {
-        info,
-        holds: M::condition_at(2 * index),
-        premise: M::condition_at(2 * index + 1),
-    }))
-}
-
-/// The properties in one state. Bit *i* stands for entry *i* of [`Describe::property_info`].
+/// The properties in one state. Bit *i* stands for entry *i* of [`property_info`](crate::Describe::property_info).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PropertyResults {
     pub premises: u32,
@@ -102,31 +90,8 @@ impl PropertyResults {
     }
 
     /// Index 2*i* is whether property *i* holds, and 2*i* + 1 is its premise.
-    pub(crate) fn condition(self, index: usize) -> bool {
+    pub fn condition(self, index: usize) -> bool {
         let bits = if index.is_multiple_of(2) { !self.violated } else { self.premises };
         bits >> (index / 2) & 1 == 1
-    }
-}
-
-/// The conditions of [`Model::properties`], in the order of [`Describe::property_info`].
-pub struct Evaluator<M: Model>(Vec<[Condition<M>; 2]>);
-
-impl<M: Describe> Evaluator<M> {
-    /// # Panics
-    /// If the description names a property that the model does not have.
-    pub fn new(model: &M) -> Self {
-        let always_true: Condition<M> = |_, _| true;
-        let pair = |info: PropertyInfo| match model.property(info.name) {
-            Property { expectation: Expectation::Sometimes, condition, .. } => [condition, always_true],
-            always if info.premise.is_empty() => [always_true, always.condition],
-            always => [model.property(info.premise).condition, always.condition],
-        };
-        Self(model.property_info().into_iter().map(pair).collect())
-    }
-
-    pub fn evaluate(&self, model: &M, state: &M::State) -> PropertyResults {
-        PropertyResults::of(
-            self.0.iter().map(|[premise, holds]| (premise(model, state), !holds(model, state))),
-        )
     }
 }

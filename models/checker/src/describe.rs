@@ -1,15 +1,12 @@
-//! Optional additions to [`Model`]: texts for people, symmetry, and scenarios for the simulator.
+//! Optional additions to [`Model`]: texts for people and symmetry.
 
 use std::fmt::Debug;
 use std::hash::Hash;
 
-use stateright::{Expectation, Model};
+use stateright::{Expectation, Model, Property};
 
-use super::property::{Evaluator, PropertyInfo, PropertyResults};
-use crate::trace::{PathStep, Trace, Variable};
-
-/// Most kinds of action of one model.
-pub const MAX_ACTION_KINDS: usize = 32;
+use super::property::{Condition, Indexed, PropertyDef, PropertyInfo, PropertyResults, properties_of};
+use crate::trace::{PathStep, Variable};
 
 /// A [`Model`] whose states and actions stateright's search accepts.
 pub trait Searchable:
@@ -40,7 +37,7 @@ pub trait Describe: Searchable + Clone {
 
     /// Returns the properties to report. A `sometimes` property is reported as not tested if it is never true.
     fn property_info(&self) -> Vec<PropertyInfo> {
-        let info = |property: stateright::Property<Self>| {
+        let info = |property: Property<Self>| {
             let premise = if property.expectation == Expectation::Sometimes { property.name } else { "" };
             PropertyInfo::guarantee(property.name, property.name, premise)
         };
@@ -52,7 +49,7 @@ pub trait Describe: Searchable + Clone {
         Evaluator::new(self).evaluate(self, state)
     }
 
-    /// Returns the names of the kinds of action, up to [`MAX_ACTION_KINDS`].
+    /// Returns the names of the kinds of action, up to [`MAX_ACTION_KINDS`](crate::MAX_ACTION_KINDS).
     fn action_kinds(&self) -> Vec<String>;
 
     /// Returns the index of an action's kind in [`Describe::action_kinds`].
@@ -92,17 +89,41 @@ pub trait Describe: Searchable + Clone {
     fn canonical(&self, state: &Self::State) -> Self::State {
         state.clone()
     }
-
-    /// Converts a counterexample into a scenario for `isrlab replay`.
-    ///
-    /// # Errors
-    /// The reason why the simulator cannot replay it.
-    fn scenario(&self, _counterexample: &Trace) -> Result<String, String> {
-        Err("the simulator cannot replay this model".to_owned())
-    }
 }
 
 /// Returns the names of an enum's variants, for [`Describe::action_kinds`].
-pub(crate) fn variant_names<A: strum::VariantNames>() -> Vec<String> {
+pub fn variant_names<A: strum::VariantNames>() -> Vec<String> {
     A::VARIANTS.iter().map(|&name| name.to_owned()).collect()
+}
+
+/// Returns the properties of a model that evaluates all of them in one pass: see [`PropertyResults::condition`].
+pub fn indexed_properties<M: Indexed + Describe>(model: &M) -> Vec<Property<M>> {
+    properties_of(model.property_info().into_iter().enumerate().map(|(index, info)| PropertyDef {
+        info,
+        holds: M::condition_at(2 * index),
+        premise: M::condition_at(2 * index + 1),
+    }))
+}
+
+/// The conditions of [`Model::properties`], in the order of [`Describe::property_info`].
+pub struct Evaluator<M: Model>(Vec<[Condition<M>; 2]>);
+
+impl<M: Describe> Evaluator<M> {
+    /// # Panics
+    /// If the description names a property that the model does not have.
+    pub fn new(model: &M) -> Self {
+        let always_true: Condition<M> = |_, _| true;
+        let pair = |info: PropertyInfo| match model.property(info.name) {
+            Property { expectation: Expectation::Sometimes, condition, .. } => [condition, always_true],
+            always if info.premise.is_empty() => [always_true, always.condition],
+            always => [model.property(info.premise).condition, always.condition],
+        };
+        Self(model.property_info().into_iter().map(pair).collect())
+    }
+
+    pub fn evaluate(&self, model: &M, state: &M::State) -> PropertyResults {
+        PropertyResults::of(
+            self.0.iter().map(|[premise, holds]| (premise(model, state), !holds(model, state))),
+        )
+    }
 }

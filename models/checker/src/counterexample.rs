@@ -1,7 +1,7 @@
 //! From the states on a violating path to a trace that can be read.
 
 use super::Describe;
-use crate::trace::{Change, ClaimInfo, ClaimValue, Message, PathStep, Step, Trace};
+use crate::trace::{Change, ViolatedProperty, PropertyValue, Message, PathStep, Step, Trace};
 
 /// A path of the model through `states`, with the actions between them.
 ///
@@ -44,15 +44,15 @@ pub fn retrace<M: Describe>(model: &M, trace: &Trace) -> Option<Vec<PathStep<M::
             })?;
             path.push(PathStep { action: Some(action), state });
         }
-        let claim = model.property_info().iter().position(|claim| claim.name == trace.violated.name)?;
-        let violated = model.evaluate(&path[path.len() - 1].state).violated >> claim & 1 == 1;
+        let property = model.property_info().iter().position(|property| property.name == trace.violated.name)?;
+        let violated = model.evaluate(&path[path.len() - 1].state).violated >> property & 1 == 1;
         violated.then_some(path)
     })
 }
 
-/// The trace of a path that violates claim number `claim` in its last state.
-pub fn trace<M: Describe>(model: &M, claim: usize, path: &[PathStep<M::State, M::Action>]) -> Trace {
-    let claims = model.property_info();
+/// The trace of a path that violates property number `property` in its last state.
+pub fn trace<M: Describe>(model: &M, property: usize, path: &[PathStep<M::State, M::Action>]) -> Trace {
+    let properties = model.property_info();
     let (participants, kinds) = (model.participants(), model.action_kinds());
     let mut steps: Vec<Step> = Vec::with_capacity(path.len());
     for (number, step) in path.iter().enumerate() {
@@ -75,19 +75,19 @@ pub fn trace<M: Describe>(model: &M, claim: usize, path: &[PathStep<M::State, M:
             _ => ("the initial state".to_owned(), None, None),
         };
         let results = model.evaluate(&step.state);
-        let values = claims.iter().enumerate().map(|(i, claim)| ClaimValue {
-            name: claim.name,
+        let values = properties.iter().enumerate().map(|(i, property)| PropertyValue {
+            name: property.name,
             premise: results.premises >> i & 1 == 1,
             holds: results.violated >> i & 1 == 0,
         });
-        steps.push(Step { number, action, kind, message, changed, claims: values.collect(), state });
+        steps.push(Step { number, action, kind, message, changed, properties: values.collect(), state });
     }
-    let violated = &claims[claim];
+    let violated = &properties[property];
     Trace {
         model: model.title(),
-        violated: ClaimInfo { name: violated.name, statement: violated.statement },
+        violated: ViolatedProperty { name: violated.name, statement: violated.statement },
         participants,
         steps,
-        conclusion: model.conclusion(claim, path),
+        conclusion: model.conclusion(property, path),
     }
 }

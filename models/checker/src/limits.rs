@@ -20,7 +20,7 @@ pub struct Limits {
 
 impl Limits {
     /// The limit that a search has reached, if any; the states are counted elsewhere.
-    pub(crate) fn reached(&self, started: Instant, memory: fn() -> Option<u64>) -> Option<StopReason> {
+    pub fn reached(&self, started: Instant, memory: fn() -> Option<u64>) -> Option<StopReason> {
         if self.interrupt.as_ref().is_some_and(|flag| flag.load(Relaxed)) {
             return Some(StopReason::Interrupt);
         }
@@ -71,6 +71,6 @@ fn available_in_control_group() -> Option<u64> {
 }
 
 /// Resident memory of this process in bytes, where the system tells.
-pub(crate) fn resident_memory() -> Option<u64> {
+pub fn resident_memory() -> Option<u64> {
     size_in("/proc/self/status", "VmRSS:")
 }

@@ -1,7 +1,7 @@
 //! The trait that enables the compact search.
 
 use super::{Fields, Word};
-use crate::checker::{Describe, Evaluator, PropertyResults};
+use crate::{Describe, Evaluator, PropertyResults};
 
 /// A model that can pack its state into a machine word.
 pub trait Compact: Describe<State: Copy + Default, Action: Copy> {

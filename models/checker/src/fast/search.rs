@@ -16,11 +16,11 @@ use super::saved::SavedSearches;
 use super::shard::{self, Candidate, Id, NO_PARENT, SHARDS, Shard};
 use super::word::Word;
 use super::written::Written;
-use crate::checker::counterexample;
-use crate::checker::limits::{StopReason, default_memory_limit};
-use crate::checker::options::{Options, Progress};
-use crate::checker::report::{Counts, Report};
-use crate::checker::{Compact, Evaluator, MAX_ACTION_KINDS, MAX_PROPERTIES};
+use crate::counterexample;
+use crate::limits::{StopReason, default_memory_limit};
+use crate::options::{Options, Progress};
+use crate::report::{Counts, Report};
+use crate::{Compact, Engine, Error, Evaluator, MAX_ACTION_KINDS, MAX_PROPERTIES, OnProgress};
 
 const CHUNK: usize = 2048;
 
@@ -33,30 +33,23 @@ const RECENT: usize = 4096;
 
 const TICK: Duration = Duration::from_millis(50);
 
-pub fn check<M: Compact>(model: &M, options: &Options, progress: &mut dyn FnMut(&Progress)) -> Report {
-    check_with(model, options, None, progress, ORDER_MAX).expect("only reading a saved search can fail")
-}
-
-/// As [`check`], but continues the search that `saved` has for this model, and saves it there again.
-///
-/// # Errors
-/// If the saved search cannot be used. Its file stays as it is.
-pub fn resume<M: Compact>(
+/// Searches a model. With `saved` it continues an earlier search, and saves this one.
+pub fn check<M: Compact>(
     model: &M,
     options: &Options,
-    saved: &mut SavedSearches,
-    progress: &mut dyn FnMut(&Progress),
-) -> Result<Report, String> {
-    check_with(model, options, Some(saved), progress, ORDER_MAX)
+    saved: Option<&mut SavedSearches>,
+    progress: OnProgress<'_>,
+) -> Result<Report, Error> {
+    check_with(model, options, saved, progress, ORDER_MAX)
 }
 
 fn check_with<M: Compact>(
     model: &M,
     options: &Options,
     mut saved: Option<&mut SavedSearches>,
-    progress: &mut dyn FnMut(&Progress),
+    progress: OnProgress<'_>,
     order_max: usize,
-) -> Result<Report, String> {
+) -> Result<Report, Error> {
     let out_of_time = |reason: &StopReason| matches!(reason, StopReason::Interrupt | StopReason::Timeout);
     let search = Search::new(model, options, if M::LOSSLESS { usize::MAX } else { order_max });
     let mut found = search.run(saved.as_deref_mut(), progress)?;
@@ -86,7 +79,7 @@ struct Expansion<W> {
     tally: Tally,
 }
 
-/// Counts, and the first state in breadth-first order that violates each claim.
+/// Counts, and the first state in breadth-first order that violates each property.
 #[derive(Clone, Default, Serialize, Deserialize)]
 struct Tally {
     states: u64,
@@ -202,8 +195,8 @@ impl<'a, M: Compact> Search<'a, M> {
     fn run(
         &self,
         mut saved: Option<&mut SavedSearches>,
-        progress: &mut dyn FnMut(&Progress),
-    ) -> Result<Found, String> {
+        progress: OnProgress<'_>,
+    ) -> Result<Found, Error> {
         let loaded = saved.as_deref_mut().map_or(Ok(None), |saved| self.load(saved))?;
         let mut found = loaded.unwrap_or_else(|| {
             self.seed();
@@ -360,10 +353,10 @@ impl<'a, M: Compact> Search<'a, M> {
                     self.sift(shards, &mut waiting, buckets, written);
                 }
             });
-            count_bits(results.premises, |claim| tally.premises[claim] += 1);
-            count_bits(results.violated, |claim| {
-                tally.violated[claim] += 1;
-                tally.first_violation[claim].get_or_insert(id);
+            count_bits(results.premises, |property| tally.premises[property] += 1);
+            count_bits(results.violated, |property| {
+                tally.violated[property] += 1;
+                tally.first_violation[property].get_or_insert(id);
             });
         }
         self.sift(shards, &mut waiting, buckets, written);
@@ -519,14 +512,14 @@ impl<'a, M: Compact> Search<'a, M> {
         let Tally { states, taken, premises, violated, first_violation } = found.tally.clone();
         let (depth, stopped) = (Some(found.depth()), found.stopped);
         let counts = Counts { states, depth, stopped, taken, premises, violated };
-        let report = Report::new(self.model, self.options, &counts, |claim| {
-            let path = self.path_to(first_violation[claim]?)?;
+        let report = Report::new(self.model, self.options, &counts, |property| {
+            let path = self.path_to(first_violation[property]?)?;
             let is_at =
                 |state: &M::State, word: &M::Word| self.model.pack(&self.representative(*state)) == *word;
-            Some(counterexample::trace(self.model, claim, &counterexample::walk(self.model, &path, is_at)))
+            Some(counterexample::trace(self.model, property, &counterexample::walk(self.model, &path, is_at)))
         });
         let chance = (states as f64).powi(2) / 2f64.powi(M::Word::BITS as i32 + 1);
-        Report { collision_chance: (!M::LOSSLESS).then_some(chance), ..report }
+        Report { engine: Engine::Fast.name(), collision_chance: (!M::LOSSLESS).then_some(chance), ..report }
     }
 
     /// The states on the way to one; `None` if they are not kept.
@@ -564,28 +557,77 @@ fn write<T>(lock: &RwLock<T>) -> std::sync::RwLockWriteGuard<'_, T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kip_966::{Kip966, Limits, REQUESTS, Variant};
+    use crate::{Describe, Fields};
+    use stateright::{Model, Property};
+
+    /// Walks right or up on a square grid. It declares its words to be fingerprints.
+    #[derive(Clone)]
+    struct Grid;
+
+    impl Model for Grid {
+        type State = [u8; 2];
+        type Action = usize;
+
+        fn init_states(&self) -> Vec<[u8; 2]> {
+            vec![[0, 0]]
+        }
+
+        fn actions(&self, point: &[u8; 2], axes: &mut Vec<usize>) {
+            axes.extend((0..2).filter(|&axis| point[axis] < 100));
+        }
+
+        fn next_state(&self, &(mut point): &[u8; 2], axis: usize) -> Option<[u8; 2]> {
+            point[axis] += 1;
+            Some(point)
+        }
+
+        fn properties(&self) -> Vec<Property<Self>> {
+            vec![
+                Property::always("early", |_, point| *point != [1, 0]),
+                Property::always("late", |_, point| *point != [30, 40]),
+                Property::always("last", |_, point| *point != [100, 100]),
+            ]
+        }
+    }
+
+    impl Describe for Grid {
+        fn title(&self) -> String {
+            "grid".to_owned()
+        }
+
+        fn action_kinds(&self) -> Vec<String> {
+            vec!["right".to_owned(), "up".to_owned()]
+        }
+
+        fn action_kind(&self, axis: &usize) -> usize {
+            *axis
+        }
+    }
+
+    impl Compact for Grid {
+        type Word = u64;
+        const LOSSLESS: bool = false;
+
+        fn visit_fields(&self, point: &mut [u8; 2], fields: &mut Fields<u64>) {
+            point.iter_mut().for_each(|coordinate| fields.number(coordinate, 8));
+        }
+
+        fn write(&self, point: &mut [u8; 2], out: &mut Vec<u64>) {
+            out.extend(point.map(u64::from));
+        }
+
+        fn read(&self, numbers: &[u64]) -> [u8; 2] {
+            [numbers[0] as u8, numbers[1] as u8]
+        }
+    }
 
     #[test]
-    fn a_second_search_finds_the_way_to_a_late_violation() {
-        let faults = Limits {
-            brokers: 2,
-            replicas: 2,
-            records: 1,
-            min_isr: 1,
-            isr: 2,
-            stops: 0,
-            wipes: 1,
-            fencings: 1,
-            shrinks: 0,
-            reassignments: 0,
-            spare_last: false,
-        };
-        let model = Kip966::<REQUESTS>::new(Variant::Kafka35, faults).expect("valid");
+    fn a_second_search_finds_the_path_to_a_late_violation() {
+        let model = Grid;
         let check =
             |order_max| check_with(&model, &Options::default(), None, &mut |_| (), order_max).unwrap();
         let report = check(usize::MAX);
-        assert!(report.claims.iter().filter(|claim| claim.counterexample.is_some()).count() > 2);
+        assert!(report.properties.iter().filter(|property| property.counterexample.is_some()).count() > 2);
         assert_eq!(check(1), report);
 
         let folder = tempfile::tempdir().unwrap();

@@ -1,0 +1,288 @@
+//! The command line of `check` and `explore`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::builder::PossibleValuesParser;
+use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, Subcommand, ValueEnum};
+use isrlab_checker::Limits;
+use isrlab_models::CHECKS;
+use isrlab_models::check::{Check, Request};
+use isrlab_models::parameter::{Argument, Parameter, ParameterKind, Values};
+
+const EXIT_CODES: &str = "\
+Exit codes:
+  0  no guarantee is violated. Without a variant, rule or bound: all results are as documented
+  1  a guarantee is violated. Without a variant, rule or bound: a result is not as documented
+  2  invalid options
+  3  incomplete: interrupted, a limit was reached, a file could not be written, or, with --strict,
+     something was never tested
+  4  nothing was checked";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Engine {
+    /// The search of the stateright library
+    Stateright,
+    /// isrlab's compact search: the same results, several times faster
+    Fast,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Format {
+    /// Human-readable text
+    Text,
+    /// One JSON document
+    Json,
+}
+
+/// How much of each counterexample the text shows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Show {
+    /// No counterexamples
+    None,
+    /// Only what is wrong in the final state
+    Ends,
+    /// Each step and what it changed
+    Steps,
+    /// Each step and the whole state after it
+    Full,
+}
+
+// The options of all checks. A doc comment here would become the description of each check.
+#[derive(Args, Clone, Debug)]
+#[command(next_help_heading = "Search")]
+pub struct Common {
+    /// Search engine [default: stateright; fast for replication, kip-966 and --resume]
+    #[arg(long, value_enum)]
+    engine: Option<Engine>,
+    /// Number of threads; it does not affect results [default: all cores]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256))]
+    pub threads: Option<u16>,
+    /// Stop each search after this many distinct states
+    #[arg(long, value_name = "N")]
+    pub max_states: Option<u64>,
+    /// Stop a search that needs more memory, such as 1.5GiB or 800MB [default: 80 % of what is free]
+    #[arg(long, value_name = "SIZE", value_parser = parse_size)]
+    pub max_memory: Option<u64>,
+    /// Stop everything after this time, such as 90s or 5m
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    pub timeout: Option<Duration>,
+    /// Continue the searches in this folder, and save them there when they stop and every 10 minutes
+    #[arg(long, value_name = "DIR")]
+    pub resume: Option<PathBuf>,
+    /// Treat states as equal if only the replica ids differ (faster)
+    #[arg(long)]
+    pub symmetry: bool,
+    /// Exit with 3 if no search takes some action or tests some property
+    #[arg(long)]
+    pub strict: bool,
+    /// Show a counterexample to this property, and write or save only those; repeatable
+    #[arg(long = "property", alias = "claim", value_name = "NAME", help_heading = "Output")]
+    pub properties: Vec<String>,
+    /// Show all counterexamples, in this detail
+    #[arg(long, value_enum, help_heading = "Output")]
+    pub show: Option<Show>,
+    /// Also print each single result, and what each search covered
+    #[arg(long, help_heading = "Output")]
+    pub full: bool,
+    /// Output format
+    #[arg(long, value_enum, default_value_t = Format::Text, help_heading = "Output")]
+    pub format: Format,
+    /// Hide progress
+    #[arg(long, short, help_heading = "Output")]
+    pub quiet: bool,
+    /// Write a JUnit report with a test case for each result
+    #[arg(long, value_name = "FILE", help_heading = "Output")]
+    pub junit: Option<PathBuf>,
+    /// Write every counterexample to this folder, as text, JSON, ITF and, where possible, as a scenario
+    #[arg(long, value_name = "DIR", help_heading = "Output")]
+    pub traces: Option<PathBuf>,
+    /// Write the first counterexample as a scenario for `isrlab replay`
+    #[arg(long, value_name = "FILE", help_heading = "Output")]
+    pub save: Option<PathBuf>,
+    /// Write results.csv, counterexamples and the input of `isrlab report` to this folder
+    #[arg(long, value_name = "DIR", help_heading = "Output")]
+    pub out: Option<PathBuf>,
+}
+
+/// The arguments of `check`.
+pub type CheckArgs = ModelArgs<Common>;
+
+/// The arguments of `explore`.
+pub type ExploreArgs = ModelArgs<Listen>;
+
+#[derive(Args, Clone, Debug)]
+pub struct Listen {
+    /// Port on the loopback address; 0 picks a free one
+    #[arg(long, default_value_t = 3000)]
+    pub port: u16,
+}
+
+/// A subcommand for each check, with the check's parameters and `options` as its options.
+#[derive(Clone, Debug)]
+pub struct ModelArgs<T> {
+    pub check: &'static Check,
+    pub values: Values,
+    pub options: T,
+}
+
+impl CheckArgs {
+    pub fn request(&self) -> Request {
+        let Common { engine, threads, symmetry, max_states, timeout, max_memory, .. } = self.options;
+        Request {
+            values: self.values.clone(),
+            engine: engine.map(|engine| match engine {
+                Engine::Stateright => isrlab_checker::Engine::Stateright,
+                Engine::Fast => isrlab_checker::Engine::Fast,
+            }),
+            threads: threads.map(usize::from),
+            symmetry,
+            limits: Limits { max_states, timeout, max_memory, interrupt: None },
+            resume: self.options.resume.clone(),
+            properties: self.options.properties.clone(),
+        }
+    }
+}
+
+/// The options that all subcommands of `check` or of `explore` share.
+pub trait SharedOptions: Args {
+    /// Returns the subcommands for one check.
+    fn subcommands(check: &Check) -> Vec<Command>;
+}
+
+impl SharedOptions for Common {
+    fn subcommands(check: &Check) -> Vec<Command> {
+        let parameters = check.parameters.iter().filter(|parameter| !parameter.explore_only);
+        let command = Command::new(check.name).about(check.about).args(parameters.map(option));
+        vec![Self::augment_args(command).after_help(EXIT_CODES)]
+    }
+}
+
+impl SharedOptions for Listen {
+    /// The name of each variant is a hidden subcommand, too.
+    fn subcommands(check: &Check) -> Vec<Command> {
+        let command = |name| {
+            let command = Command::new(name).about(check.about).args(check.parameters.iter().map(option));
+            Self::augment_args(command).hide(name != check.name)
+        };
+        variants(check).into_iter().chain([check.name]).map(command).collect()
+    }
+}
+
+fn variants(check: &Check) -> Vec<&'static str> {
+    if let ParameterKind::Names(names) = check.parameters[0].kind { names() } else { Vec::new() }
+}
+
+/// Returns the check with this name, or with a variant of this name.
+fn find_check(name: &str) -> Option<&'static Check> {
+    CHECKS.into_iter().find(|check| check.name == name || variants(check).contains(&name))
+}
+
+fn option(Parameter { name, kind, about, .. }: &Parameter) -> Arg {
+    let arg = Arg::new(name).long(name).help(about);
+    match kind {
+        ParameterKind::Number { default } => {
+            let default = default.map_or(String::new(), |default| format!(" [default: {default}]"));
+            arg.value_name("N").value_parser(clap::value_parser!(u32)).help(format!("{about}{default}"))
+        }
+        ParameterKind::Names(names) => {
+            arg.value_name("NAME").value_parser(PossibleValuesParser::new(names())).action(ArgAction::Append)
+        }
+        ParameterKind::Flag => arg.action(ArgAction::SetTrue),
+    }
+}
+
+impl<T: SharedOptions> FromArgMatches for ModelArgs<T> {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let missing = || clap::Error::new(clap::error::ErrorKind::MissingSubcommand);
+        let (name, matches) = matches.subcommand().ok_or_else(missing)?;
+        let check = find_check(name).ok_or_else(missing)?;
+        let mut values = Values::new(check.parameters);
+        if name != check.name {
+            values.push(&check.parameters[0], Argument::Name(name.to_owned()));
+        }
+        for parameter in check.parameters.iter().filter(|parameter| matches.ids().any(|id| id == parameter.name)) {
+            let mut push = |argument| values.push(parameter, argument);
+            match parameter.kind {
+                ParameterKind::Number { .. } => {
+                    matches.get_one(parameter.name).into_iter().copied().map(Argument::Number).for_each(push);
+                }
+                ParameterKind::Names(_) => {
+                    matches.get_many(parameter.name).into_iter().flatten().cloned().map(Argument::Name).for_each(push);
+                }
+                ParameterKind::Flag if matches.get_flag(parameter.name) => push(Argument::Flag),
+                ParameterKind::Flag => {}
+            }
+        }
+        Ok(Self { check, values, options: T::from_arg_matches(matches)? })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+impl<T: SharedOptions> Subcommand for ModelArgs<T> {
+    fn augment_subcommands(command: Command) -> Command {
+        command.subcommand_required(true).arg_required_else_help(true).subcommands(CHECKS.into_iter().flat_map(T::subcommands))
+    }
+
+    fn augment_subcommands_for_update(command: Command) -> Command {
+        Self::augment_subcommands(command)
+    }
+
+    fn has_subcommand(name: &str) -> bool {
+        find_check(name).is_some()
+    }
+}
+
+/// A quantity that cannot be parsed, with the accepted forms.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("accepted are {0}")]
+struct InvalidQuantity(&'static str);
+
+/// Parses a number with a unit, and multiplies it by the unit's factor in `units`.
+fn parse_with_unit(text: &str, units: &[(&str, u64)], accepted: &'static str) -> Result<u64, InvalidQuantity> {
+    let end = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
+    let (number, unit) = text.split_at(end);
+    let refused = || InvalidQuantity(accepted);
+    let scale = units.iter().find(|(name, _)| *name == unit.trim()).ok_or_else(refused)?.1;
+    let value = number.parse::<f64>().map_err(|_| refused())? * scale as f64;
+    if value.is_finite() && value < u64::MAX as f64 { Ok(value as u64) } else { Err(refused()) }
+}
+
+fn parse_duration(text: &str) -> Result<Duration, InvalidQuantity> {
+    let units = [("ms", 1), ("s", 1000), ("m", 60_000), ("h", 3_600_000)];
+    parse_with_unit(text, &units, "a number and ms, s, m or h, such as 90s").map(Duration::from_millis)
+}
+
+fn parse_size(text: &str) -> Result<u64, InvalidQuantity> {
+    let units = [
+        ("", 1),
+        ("kB", 1000),
+        ("MB", 1_000_000),
+        ("GB", 1_000_000_000),
+        ("KiB", 1 << 10),
+        ("MiB", 1 << 20),
+        ("GiB", 1 << 30),
+    ];
+    parse_with_unit(text, &units, "bytes, or a number and kB, MB, GB, KiB, MiB or GiB, such as 1.5GiB")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sizes_and_durations_have_units() {
+        assert_eq!(parse_size("1.5GiB"), Ok(3 << 29));
+        assert_eq!(parse_size("4096"), Ok(4096));
+        assert_eq!(parse_duration("500ms"), Ok(Duration::from_millis(500)));
+        assert_eq!(parse_duration("2m"), Ok(Duration::from_secs(120)));
+        for text in ["", "5", "5 weeks", "-1s", "1.2.3s"] {
+            assert!(parse_duration(text).expect_err(text).to_string().contains("such as 90s"));
+        }
+        assert!(parse_size("lots").is_err());
+    }
+}

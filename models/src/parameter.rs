@@ -1,0 +1,174 @@
+//! The parameters of a check: their declarations, their values and their ranges.
+
+use std::cell::RefCell;
+use std::ops::RangeInclusive;
+
+use itertools::Itertools;
+
+/// The declaration of a parameter.
+#[derive(Debug)]
+pub struct Parameter {
+    pub name: &'static str,
+    pub kind: ParameterKind,
+    /// The help text.
+    pub about: &'static str,
+    /// Whether it only applies to exploring a model by hand.
+    pub explore_only: bool,
+    /// Whether it selects a variant, a rule or a bound. A check without such parameters is a survey.
+    pub selects: bool,
+}
+
+#[derive(Debug)]
+pub enum ParameterKind {
+    Number { default: Option<u32> },
+    /// Any number of these names. No name means all.
+    Names(fn() -> Vec<&'static str>),
+    Flag,
+}
+
+impl Parameter {
+    const fn new(name: &'static str, kind: ParameterKind, about: &'static str) -> Self {
+        Self { name, kind, about, explore_only: false, selects: true }
+    }
+
+    pub(crate) const fn number(name: &'static str, default: u32, about: &'static str) -> Self {
+        Self::new(name, ParameterKind::Number { default: Some(default) }, about)
+    }
+
+    pub(crate) const fn optional(name: &'static str, about: &'static str) -> Self {
+        Self::new(name, ParameterKind::Number { default: None }, about)
+    }
+
+    pub(crate) const fn names(name: &'static str, names: fn() -> Vec<&'static str>, about: &'static str) -> Self {
+        Self::new(name, ParameterKind::Names(names), about)
+    }
+
+    pub(crate) const fn flag(name: &'static str, about: &'static str) -> Self {
+        Self::new(name, ParameterKind::Flag, about)
+    }
+
+    pub(crate) const fn explore_only(self) -> Self {
+        Self { explore_only: true, ..self }
+    }
+
+    /// Clears [`Parameter::selects`].
+    pub(crate) const fn keeps_survey(self) -> Self {
+        Self { selects: false, ..self }
+    }
+}
+
+/// A value that the user gave for a parameter.
+#[derive(Clone, Debug)]
+pub enum Argument {
+    Number(u32),
+    Name(String),
+    Flag,
+}
+
+/// The values of a check's parameters: the arguments, and defaults for the rest.
+#[derive(Clone, Debug, Default)]
+pub struct Values {
+    parameters: &'static [Parameter],
+    arguments: Vec<(&'static str, Argument)>,
+    /// Warnings about how the arguments were applied.
+    pub(crate) notes: RefCell<Vec<String>>,
+}
+
+impl Values {
+    /// Returns the defaults.
+    pub fn new(parameters: &'static [Parameter]) -> Self {
+        Self { parameters, ..Self::default() }
+    }
+
+    /// Adds an argument, which must match the kind of the parameter.
+    pub fn push(&mut self, parameter: &Parameter, argument: Argument) {
+        self.arguments.push((parameter.name, argument));
+    }
+
+    /// Returns the arguments of one parameter.
+    pub fn arguments(&self, name: &str) -> impl Iterator<Item = &Argument> {
+        self.arguments.iter().filter(move |(given, _)| *given == name).map(|(_, argument)| argument)
+    }
+
+    pub(crate) fn note(&self, note: String) {
+        self.notes.borrow_mut().push(note);
+    }
+
+    /// Returns a number that has a default. See [`Values::optional`].
+    pub(crate) fn number<T: TryFrom<u32> + From<u8>>(&self, name: &str) -> T {
+        self.optional(name).expect("the parameter has a default")
+    }
+
+    /// Returns a `u8` or `u32`. A number that does not fit becomes 255, which is out of every range.
+    /// [`Values::restore_argument`] puts the original into the error.
+    pub(crate) fn optional<T: TryFrom<u32> + From<u8>>(&self, name: &str) -> Option<T> {
+        let parameter = self.parameters.iter().find(|parameter| parameter.name == name)?;
+        let number = match (self.arguments(name).last(), &parameter.kind) {
+            (Some(Argument::Number(number)), _) => *number,
+            (_, ParameterKind::Number { default }) => (*default)?,
+            _ => return None,
+        };
+        Some(T::try_from(number).unwrap_or(u8::MAX.into()))
+    }
+
+    /// Makes an error show the number that the user gave, and not the saturated one.
+    pub(crate) fn restore_argument(&self, mut error: ParameterError) -> ParameterError {
+        if let ParameterError::OutOfRange { name, value, .. } = &mut error
+            && let Some(Argument::Number(given)) = self.arguments(name).last()
+        {
+            *value = *given;
+        }
+        error
+    }
+
+    pub(crate) fn is_given(&self, name: &str) -> bool {
+        self.arguments(name).next().is_some()
+    }
+
+    pub(crate) fn names(&self, parameter: &str) -> Vec<&str> {
+        let names = self.arguments(parameter).filter_map(|argument| match argument {
+            Argument::Name(name) => Some(name.as_str()),
+            _ => None,
+        });
+        names.collect()
+    }
+
+    /// Returns the named items, or all if the parameter has no argument.
+    pub(crate) fn chosen<T: Copy>(&self, parameter: &str, all: &[T], name_of: impl Fn(T) -> &'static str) -> Vec<T> {
+        let names = self.names(parameter);
+        all.iter().copied().filter(|&item| names.is_empty() || names.contains(&name_of(item))).collect()
+    }
+}
+
+/// The reason why a model rejects its parameters. Messages write a parameter as `--name`, like the documentation.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ParameterError {
+    #[error("--{name} {value} is out of range; accepted are {min} to {max}")]
+    OutOfRange { name: &'static str, value: u32, min: u32, max: u32 },
+    #[error("--{name} {value} is out of range; accepted are 1 to {max}, the value of --{other}")]
+    AboveOther { name: &'static str, value: u32, other: &'static str, max: u32 },
+    #[error(
+        "these limits allow {changes} changes of the partition, and the model has room for {max}; \
+         lower --stops, --wipes, --fencings, --shrinks or --reassignments"
+    )]
+    TooManyChanges { changes: u32, max: u32 },
+    #[error(
+        "a state takes {bits} bits, more than {max}; lower --replicas, --log-size, --max-records, \
+         --max-leader-epoch or --crashes"
+    )]
+    StateTooLarge { bits: u32, max: u32 },
+    #[error("--grid chooses the settings; leave out --{0}")]
+    ConflictsWithGrid(&'static str),
+}
+
+/// Checks the value of the parameter `name`.
+pub(crate) fn in_range(name: &'static str, value: impl Into<u32>, range: RangeInclusive<u32>) -> Result<(), ParameterError> {
+    let (value, min, max) = (value.into(), *range.start(), *range.end());
+    if range.contains(&value) { Ok(()) } else { Err(ParameterError::OutOfRange { name, value, min, max }) }
+}
+
+/// Lists the counts that are not 0 with their nouns, as in `2 records, 1 fail-over`.
+pub(crate) fn counted(counts: &[(u32, &str)]) -> String {
+    let counts = counts.iter().filter(|(count, _)| *count > 0);
+    counts.map(|(count, noun)| format!("{count} {noun}{}", if *count == 1 { "" } else { "s" })).join(", ")
+}
