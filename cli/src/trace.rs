@@ -1,20 +1,18 @@
-//! `isrlab trace`.
+//! `isrlab trace`: prints the events in a time window of one run.
 
 use crate::library::refuse;
 use crate::replay::load;
-use crate::trace_args::{Sight, TraceArgs};
+use crate::trace_args::TraceArgs;
 use crate::{interrupt, output};
 use isrlab_reports::folder::WholeFile;
-use isrlab_reports::trace::{self, Filter, Found, Names, Sought, TraceRequest, Traced, Window};
+use isrlab_reports::trace::{self, AnchorQuery, Filter, TraceError, TraceRequest, TraceSummary, Window};
 use isrlab_reports::{ExitCode, ReportError};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::cluster::ClusterSpec;
-use isrlab_sim::engine::SimTime;
 use std::io::{self, BufWriter};
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
-/// Traces a run, and says beside it what there is to know.
 pub fn trace(args: &TraceArgs) -> ExitCode {
     let scenario = match load(&args.scenario, &args.changes) {
         Ok(scenario) => scenario,
@@ -28,9 +26,9 @@ pub fn trace(args: &TraceArgs) -> ExitCode {
     let stop = interrupt::catch();
     let request = match request(args, &scenario, spec, &stop) {
         Ok(request) => request,
-        Err((code, message)) => {
-            output::error(&message);
-            return code;
+        Err(error) => {
+            output::error(&error.to_string());
+            return error.exit_code();
         }
     };
     if args.profile.is_none() && scenario.variants().len() > 1 {
@@ -42,92 +40,43 @@ pub fn trace(args: &TraceArgs) -> ExitCode {
         ));
     }
     match write(args, &request, &stop) {
-        Ok(mut traced) => {
-            traced.judge(&scenario, &profile);
-            for note in traced.notes(&request) {
+        Ok(mut summary) => {
+            summary.evaluate(&scenario, &profile);
+            for note in summary.notes(&request) {
                 output::note(&note);
             }
-            traced.exit_code()
+            summary.exit_code()
         }
         Err(error) => output::failure(&error),
     }
 }
 
-/// What is to be traced, the window looked for if need be.
+/// With `--around`, this runs the simulation once to find the window.
 fn request(
     args: &TraceArgs,
     scenario: &Scenario,
     spec: ClusterSpec,
     stop: &AtomicBool,
-) -> Result<TraceRequest, (ExitCode, String)> {
-    let wrong = |message| (ExitCode::BadInput, message);
-    let filter = Filter::new(&Names::of(&spec), &args.partition, &args.broker, &args.kind).map_err(wrong)?;
-    let seed = args.seed.unwrap_or(scenario.seed());
-    let window = match args.around {
-        Some(sight) => look_around(args, sight, &filter, &spec, seed, stop)?,
-        None => {
-            let at = |duration| SimTime::ZERO + duration;
-            Window::new(args.from.map(at), args.to.map(at), spec.duration).map_err(wrong)?
-        }
-    };
-    Ok(TraceRequest {
+) -> Result<TraceRequest, TraceError> {
+    let mut request = TraceRequest {
         scenario: scenario.name().to_owned(),
-        spec,
-        seed,
-        window,
-        filter,
+        seed: args.seed.unwrap_or(scenario.seed()),
+        filter: Filter::new(&spec, &args.partition, &args.broker, &args.kind)?,
+        window: Window::new(args.from, args.to, spec.duration)?,
         limit: args.limit,
         format: args.format,
-    })
-}
-
-fn look_around(
-    args: &TraceArgs,
-    sight: Sight,
-    filter: &Filter,
-    spec: &ClusterSpec,
-    seed: u64,
-    stop: &AtomicBool,
-) -> Result<Window, (ExitCode, String)> {
-    let around = sight.around();
-    let sought = Sought {
-        around,
-        nth: args.nth,
-        partitions: filter.partitions().to_vec(),
-        brokers: filter.brokers().to_vec(),
+        spec,
     };
-    let (words, profile) = (around.words(), spec.profile.name);
-    let brokers = args.broker.iter().map(|id| format!("broker {id}"));
-    let named: Vec<String> = args.partition.iter().cloned().chain(brokers).collect();
-    let whose = if named.is_empty() { String::new() } else { format!(" of {}", named.join(", ")) };
-    match sought.find(spec, seed, stop) {
-        Found::At(at) => {
-            output::note(&format!("note: {words} {} is at {at}", args.nth));
-            Ok(Window::around(at, args.window, spec.duration))
-        }
-        Found::Only(0) => Err((
-            ExitCode::NothingRan,
-            format!(
-                "--around {words}: no such event{whose} under {profile} with seed {seed} in {}; try another \
-                 --profile, --seed or --duration",
-                spec.duration
-            ),
-        )),
-        Found::Only(count) => Err((
-            ExitCode::BadInput,
-            format!(
-                "--nth {}: {words}{whose} happens {count} times in the run; accepted: 1 to {count}",
-                args.nth
-            ),
-        )),
-        Found::Interrupted => {
-            Err((ExitCode::Inconclusive, format!("interrupted before {words} {} was found", args.nth)))
-        }
+    if let Some(kind) = args.around {
+        let at = AnchorQuery { kind, nth: args.nth }.find(&request, stop)?;
+        output::note(&format!("note: {} {} is at {at}", kind.name(), args.nth));
+        request.window = Window::around(at, args.window, request.spec.duration);
     }
+    Ok(request)
 }
 
 /// Writes the trace to its file, or to standard output.
-fn write(args: &TraceArgs, request: &TraceRequest, stop: &AtomicBool) -> Result<Traced, ReportError> {
+fn write(args: &TraceArgs, request: &TraceRequest, stop: &AtomicBool) -> Result<TraceSummary, ReportError> {
     match args.out.as_deref().filter(|path| *path != Path::new("-")) {
         None => {
             let mut out = BufWriter::new(io::stdout().lock());
@@ -137,12 +86,12 @@ fn write(args: &TraceArgs, request: &TraceRequest, stop: &AtomicBool) -> Result<
         Some(path) => {
             let mut file = WholeFile::begin(path)?;
             let failed = |source| ReportError::io("write", path, source);
-            let traced = trace::trace(request, &mut file, stop).map_err(failed)?;
-            if traced.lines > 0 {
+            let summary = trace::trace(request, &mut file, stop).map_err(failed)?;
+            if summary.lines > 0 {
                 file.keep()?;
-                output::note(&format!("{} lines in {}", traced.lines, path.display()));
+                output::note(&format!("{} lines in {}", summary.lines, path.display()));
             }
-            Ok(traced)
+            Ok(summary)
         }
     }
 }

@@ -1,75 +1,46 @@
-//! JSON Lines: one object a line, the first about the run and the last about how it went.
+//! The JSON Lines format: one object per line, between a `begin` and an `end` object.
 
-use super::export::{Exporter, Footer, Header, Told};
-use super::line::{Line, Value, write_json_text};
+use super::export::{Exporter, TraceSource};
+use super::json::JsonObject;
+use super::line::Line;
 use super::state::State;
+use super::{TraceRequest, TraceSummary};
 use crate::VERSION;
 use isrlab_sim::engine::SimTime;
 use std::io::{self, Write};
 
-/// Writes JSON Lines.
-#[derive(Debug, Default)]
-pub struct JsonLines {
-    row: String,
+pub struct JsonLinesExporter<'a> {
+    pub request: &'a TraceRequest,
+    pub out: &'a mut dyn Write,
 }
 
-impl JsonLines {
-    fn write(
-        &mut self,
-        (at, event): (SimTime, Option<u64>),
-        kind: &str,
-        fields: &[(&'static str, Value)],
-        out: &mut dyn Write,
-    ) -> io::Result<()> {
-        self.row.clear();
-        self.row.push_str("{\"time_ms\":");
-        Value::time(at).write_json(&mut self.row);
-        self.row.push_str(",\"event\":");
-        event.map_or(Value::Null, Value::Count).write_json(&mut self.row);
-        self.row.push_str(",\"kind\":");
-        write_json_text(kind, &mut self.row);
-        for (name, value) in fields {
-            self.row.push_str(",\"");
-            self.row.push_str(name);
-            self.row.push_str("\":");
-            value.write_json(&mut self.row);
-        }
-        self.row.push_str("}\n");
-        out.write_all(self.row.as_bytes())
-    }
+fn common_fields(at: SimTime, event: Option<u64>, kind: &str) -> JsonObject {
+    JsonObject::new().time("time_ms", at).field("event", event).field("kind", kind)
 }
 
-impl Exporter for JsonLines {
-    fn begin(&mut self, header: &Header, out: &mut dyn Write) -> io::Result<()> {
-        let fields = [
-            ("scenario", Value::Text(header.scenario.clone())),
-            ("criterion", Value::Text(header.criterion.clone())),
-            ("seed", Value::Count(header.seed)),
-            ("version", Value::Text(VERSION.to_owned())),
-            ("from_ms", Value::time(header.window.from)),
-            ("until_ms", Value::time(header.window.until)),
-        ];
-        self.write((header.window.from, None), "begin", &fields, out)
+impl Exporter for JsonLinesExporter<'_> {
+    fn begin(&mut self) -> io::Result<()> {
+        let TraceRequest { scenario, spec, seed, window, .. } = self.request;
+        let object = common_fields(window.from, None, "begin")
+            .field("scenario", scenario)
+            .field("criterion", spec.profile.name)
+            .field("seed", seed)
+            .field("version", VERSION)
+            .time("from_ms", window.from)
+            .time("until_ms", window.until);
+        writeln!(self.out, "{object}")
     }
 
-    fn line(
-        &mut self,
-        _: &Header,
-        _: &State,
-        line: &Line,
-        _: Told<'_>,
-        out: &mut dyn Write,
-    ) -> io::Result<()> {
-        self.write((line.at, Some(line.event)), line.kind.name, &line.fields, out)
+    fn line(&mut self, line: &Line<'_>, _: TraceSource<'_>, _: &State) -> io::Result<()> {
+        writeln!(self.out, "{}", common_fields(line.at, Some(line.event), line.kind).extend(&line.fields))
     }
 
-    fn end(&mut self, _: &Header, _: &State, footer: &Footer, out: &mut dyn Write) -> io::Result<()> {
-        let fields = [
-            ("lines", Value::Count(footer.lines)),
-            ("left_out_lines", Value::Count(footer.left_out)),
-            ("events_in_window", Value::Count(footer.events)),
-            ("run", Value::Text(footer.run.to_owned())),
-        ];
-        self.write((footer.until, None), "end", &fields, out)
+    fn end(&mut self, summary: &TraceSummary, _: &State) -> io::Result<()> {
+        let object = common_fields(summary.until, None, "end")
+            .field("lines", summary.lines)
+            .field("left_out_lines", summary.omitted_lines)
+            .field("events_in_window", summary.events)
+            .field("run", if summary.interrupted { "interrupted" } else { "complete" });
+        writeln!(self.out, "{object}")
     }
 }

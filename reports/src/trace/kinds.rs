@@ -1,19 +1,19 @@
-//! The kinds of lines in a trace and the fields of each: the one table from which come the check of
-//! `--kind`, the check of each line's fields, and `docs/reference/trace.md`.
+//! The kinds of lines in a trace, and their fields in JSON Lines.
+//!
+//! These tables define the values of `--kind` and generate `docs/reference/trace.md`.
 
-/// A kind of line.
 #[derive(Clone, Copy, Debug)]
 pub struct Kind {
     pub name: &'static str,
     pub meaning: &'static str,
-    /// The fields that other kinds do not all have.
+    /// Names from [`FIELDS`].
     pub fields: &'static [&'static str],
 }
 
 #[derive(Clone, Copy, Debug)]
 pub struct Field {
     pub name: &'static str,
-    /// Its unit or values.
+    /// The unit, or the possible values.
     pub unit: &'static str,
     pub meaning: &'static str,
 }
@@ -28,7 +28,7 @@ const fn field(name: &'static str, unit: &'static str, meaning: &'static str) ->
 
 /// The fields that every line has.
 #[rustfmt::skip]
-pub const COMMON: [Field; 3] = [
+pub(super) const COMMON: [Field; 3] = [
     field("time_ms", "ms", "Virtual time, with decimals down to the nanosecond."),
     field("event", "number", "The number of the simulator event in the run, from 1. All lines caused by one event have the same number."),
     field("kind", "name", "The kind of the line."),
@@ -38,7 +38,7 @@ const REQUEST: &[&str] =
     &["request", "producer", "partition", "broker", "records", "bytes", "acks", "retries"];
 const FETCH: &[&str] = &["fetch", "follower", "leader", "partitions"];
 
-/// All kinds: first the simulator's events, in their order, then what they cause.
+/// The simulator's events come first, in the simulator's order. Their effects follow.
 #[rustfmt::skip]
 pub const KINDS: [Kind; 45] = [
     kind("request-arises", "A producer creates a request.",
@@ -79,7 +79,7 @@ pub const KINDS: [Kind; 45] = [
         &["what", "broker", "request", "fetch"]),
     kind("request-refused", "A producer cannot create a request because `buffer.memory` is full.",
         &["producer", "partition", "records", "bytes"]),
-    kind("request-waits", "A request waits at its producer, for room on the connection (`max.in.flight.requests.per.connection`) or behind a retry.",
+    kind("request-waits", "A request waits at its producer, for a free slot on the connection (`max.in.flight.requests.per.connection`) or behind a retry.",
         REQUEST),
     kind("request-sent", "A producer sends a request.",
         &["request", "producer", "partition", "broker", "records", "bytes", "acks", "retries", "arrives_ms"]),
@@ -103,15 +103,15 @@ pub const KINDS: [Kind; 45] = [
         &["partition", "broker", "leads", "from_offset", "hw"]),
     kind("fetch-sent", "A follower sends a fetch.",
         &["fetch", "follower", "leader", "partitions", "arrives_ms"]),
-    kind("fetch-read", "The leader reads one partition for a fetch and updates what it knows of the follower.",
+    kind("fetch-read", "The leader reads one partition for a fetch and updates its state of the follower.",
         &["fetch", "follower", "leader", "partition", "fetch_offset", "records", "leo", "hw", "behind_messages"]),
     kind("caught-up", "A fetch updates the follower's last caught-up time on the leader.",
         &["partition", "leader", "follower", "from_ms", "to_ms"]),
-    kind("fetch-waits", "A fetch waits at the leader (in purgatory) because there is less than `replica.fetch.min.bytes`.",
+    kind("fetch-waits", "A fetch waits at the leader (in purgatory) because it found fewer bytes than `replica.fetch.min.bytes`.",
         &["fetch", "follower", "leader", "partitions", "deadline_ms"]),
     kind("fetch-answered-sent", "The leader sends the response to a fetch.",
         &["fetch", "follower", "leader", "partitions", "records", "bytes", "waited_ms", "arrives_ms"]),
-    kind("isr-judged", "The ISR check decides about one follower in the ISR.",
+    kind("isr-judged", "The ISR check evaluates one follower in the ISR.",
         &["partition", "leader", "follower", "lag_ms", "limit_ms", "behind_messages", "limit_messages", "last_caught_up_ms", "known_leo", "out_of_sync"]),
     kind("isr-shrink", "Replicas leave the ISR in one change.",
         &["partition", "leader", "replicas", "cause", "lags_ms", "old_isr", "new_isr", "leo", "hw"]),
@@ -119,7 +119,7 @@ pub const KINDS: [Kind; 45] = [
         &["partition", "leader", "replicas", "cause", "lags_ms", "old_isr", "new_isr", "leo", "hw"]),
     kind("elected", "A leader is elected or re-elected. All replicas know immediately.",
         &["partition", "leader", "former_leader", "leo", "hw"]),
-    kind("election-refused", "An election does not take place: the candidate is dead, outside the ISR, or already the leader.",
+    kind("election-refused", "An election does not take place: the candidate is down, outside the ISR, or already the leader.",
         &["partition", "broker"]),
     kind("truncated", "A replica truncates its log for a new leader.",
         &["partition", "broker", "from_offset", "leo"]),
@@ -133,21 +133,21 @@ pub const KINDS: [Kind; 45] = [
         &["lines", "left_out_lines", "events_in_window", "run"]),
 ];
 
-/// All fields beside [`COMMON`].
+/// The fields that depend on the kind, sorted by name.
 #[rustfmt::skip]
 pub const FIELDS: [Field; 66] = [
     field("acks", "0, 1, all", "`acks` of the producer."),
     field("allowed_from_ms", "ms", "The earliest accepted timestamp, on the broker's clock."),
     field("allowed_to_ms", "ms", "The latest accepted timestamp, on the broker's clock."),
-    field("arrives_ms", "ms", "Virtual time of arrival; null if nobody waits for it."),
+    field("arrives_ms", "ms", "Virtual time of arrival; null if the producer does not wait for the response."),
     field("behind_messages", "records", "The leader's log end offset minus the follower's as the leader knows it; null if unknown."),
     field("broker", "broker id",
         "The broker that receives the request, has the log or high watermark, or is affected by the fault; null if the fault affects no single broker."),
     field("broker_clock_ms", "ms", "The time on the leader's clock."),
     field("by", "leader, fence, unfence, register, shutdown, reassign", "Operation with which the controller changed the leader."),
     field("bytes", "bytes", "Size of the records."),
-    field("cause", "name", "Why the replicas left or joined, one value for each of `replicas`: `lag-time`, `lag-messages` or `fetch`. Of a violation: its cause."),
-    field("change", "name", "What happened to the broker, such as `stopped` or `fenced`."),
+    field("cause", "name", "Why the replicas left or joined, one value for each of `replicas`: `lag-time`, `lag-messages` or `fetch`. For a violation: its cause."),
+    field("change", "name", "The change of the broker's state, such as `stopped` or `fenced`."),
     field("criterion", "name", "The Kafka version or ISR rule."),
     field("deadline_ms", "ms", "Latest virtual time at which the wait ends."),
     field("due_ms", "ms", "Virtual time of the retry."),
@@ -172,7 +172,7 @@ pub const FIELDS: [Field; 66] = [
     field("leader", "broker id", "The leader's broker."),
     field("leader_epoch", "number", "The leader epoch after the change."),
     field("leads", "true, false", "Whether the broker leads the partition."),
-    field("left_out_lines", "number", "Lines of the window that `--limit` left out."),
+    field("left_out_lines", "number", "Lines of the window that `--limit` omitted."),
     field("leo", "offset", "The log end offset after the change; for `fetch-read` the leader's."),
     field("limit_messages", "records", "`replica.lag.max.messages`; null if the ISR rule does not use it."),
     field("limit_ms", "ms", "`replica.lag.time.max.ms`."),
@@ -180,7 +180,7 @@ pub const FIELDS: [Field; 66] = [
     field("mirror", "name", "The mirror."),
     field("new_isr", "broker ids", "The ISR after the change, in the order of the assignment."),
     field("old_isr", "broker ids", "The ISR before the change."),
-    field("out_of_sync", "true, false", "Whether the follower is removed."),
+    field("out_of_sync", "true, false", "Whether the follower is removed from the ISR."),
     field("partition", "name", "The partition, as `topic-number`."),
     field("partitions", "names", "The partitions in the fetch."),
     field("producer", "name", "The producer."),
@@ -190,12 +190,12 @@ pub const FIELDS: [Field; 66] = [
     field("replicas", "broker ids", "The replicas that left or joined."),
     field("reported_messages", "records", "The reported lag; null if unknown."),
     field("request", "number", "The number of the request in the run, in order of creation. Retries keep it."),
-    field("retries", "number", "How often the request was sent before."),
+    field("retries", "number", "Number of earlier attempts."),
     field("rule", "name", "The lag rule."),
-    field("run", "complete, interrupted, violated", "How the run ended within the window."),
+    field("run", "complete, interrupted", "How the run ended within the window."),
     field("scenario", "name", "The scenario."),
     field("seed", "number", "The seed."),
-    field("source", "producer, mirror, fetch", "Who sent the records."),
+    field("source", "producer, mirror, fetch", "The origin of the records."),
     field("step", "name", "The action of the mirror or share group."),
     field("timestamp_ms", "ms", "The timestamp of the first rejected record."),
     field("to_ms", "ms", "The new caught-up time; null if never."),
@@ -206,19 +206,7 @@ pub const FIELDS: [Field; 66] = [
     field("what", "name", "The kind of the postponed event."),
 ];
 
-/// The kind of this name.
-///
-/// # Errors
-/// A message that suggests and lists the kinds there are.
-pub fn find(name: &str) -> Result<&'static Kind, String> {
-    let listed = || KINDS.iter().filter(|kind| !is_frame(kind.name));
-    listed().find(|kind| kind.name == name).ok_or_else(|| {
-        let known: Vec<&str> = listed().map(|kind| kind.name).collect();
-        format!("no kind of line is called '{name}'; there are {}", known.join(", "))
-    })
-}
-
-/// Whether lines of this kind are about the trace, and not part of it.
+/// Returns whether this kind opens or closes a trace instead of describing an event.
 pub fn is_frame(name: &str) -> bool {
     matches!(name, "begin" | "end")
 }
@@ -241,8 +229,5 @@ mod tests {
         let names: BTreeSet<&str> = KINDS.iter().map(|kind| kind.name).collect();
         assert_eq!(names.len(), KINDS.len());
         assert!(EVENT_KINDS.iter().zip(&KINDS).all(|(event, kind)| *event == kind.name));
-        assert!(find("hw-moved").is_ok());
-        assert!(find("hw").unwrap_err().contains("hw-moved, fetch-sent"));
-        assert!(find("end").is_err());
     }
 }

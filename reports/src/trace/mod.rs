@@ -1,14 +1,15 @@
-//! Every event in a window of a run: as text, as JSON Lines, and as
-//! a trace for Perfetto.
+//! Traces: every event in a time window of one run, as text, as JSON Lines or for Perfetto.
 //!
-//! [`trace`] runs one cluster once and hands each [`Line`] of the window to an [`Exporter`]; one
-//! file of code per format, and one table of [`kinds`]. Text and JSON Lines are written as the
-//! run goes: their memory does not grow with the window.
+//! [`trace`] observes the run, turns each event into a line of one of the [`kinds`], and passes the line to the
+//! exporter of the format. Lines are written during the run, so memory does not grow with the window.
 
-mod around;
+mod anchor;
 mod chrome;
+mod describe;
+mod error;
 mod export;
 mod filter;
+mod json;
 mod jsonl;
 pub mod kinds;
 mod line;
@@ -16,166 +17,132 @@ mod names;
 mod reference;
 mod state;
 mod text;
-mod watch;
-mod words;
+mod tracer;
 
-pub use around::{Around, Found, Sought};
-pub use export::{Exporter, Footer, Header, Told};
+pub use anchor::{AnchorKind, AnchorQuery};
+pub use error::TraceError;
 pub use filter::{Filter, Window};
-pub use line::{Line, Value};
-pub use names::{Actor, Names};
 pub use reference::trace_reference;
-pub use state::State;
 
 use crate::ExitCode;
 use crate::document::human;
 use crate::run::{RunStop, simulate};
+use export::Exporter;
 use isrlab_scenarios::Scenario;
 use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{Findings, Violation};
 use isrlab_sim::protocol::Profile;
-use std::cell::Cell;
+use names::Names;
+use state::State;
+use std::cell::OnceCell;
 use std::io::{self, ErrorKind, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
-use watch::TraceWatch;
+use tracer::Tracer;
 
-/// A format of traces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TraceFormat {
-    /// Lines for people.
     Text,
-    /// One JSON object a line.
     JsonLines,
     /// The Trace Event Format of Perfetto and `chrome://tracing`.
     Chrome,
 }
 
 impl TraceFormat {
-    /// The default of `--limit`.
-    pub fn limit(self) -> u64 {
+    fn default_limit(self) -> u64 {
         match self {
             TraceFormat::Text => 10_000,
             TraceFormat::JsonLines => 1_000_000,
             TraceFormat::Chrome => 200_000,
         }
     }
-
-    fn exporter(self) -> Box<dyn Exporter> {
-        match self {
-            TraceFormat::Text => Box::<text::Text>::default(),
-            TraceFormat::JsonLines => Box::<jsonl::JsonLines>::default(),
-            TraceFormat::Chrome => Box::<chrome::Chrome>::default(),
-        }
-    }
 }
 
-/// What to trace.
+/// A run, and the part of it to trace.
 #[derive(Clone, Debug)]
 pub struct TraceRequest {
-    /// The scenario's name.
+    /// Name of the scenario.
     pub scenario: String,
-    /// The cluster, its duration that of the whole run.
     pub spec: ClusterSpec,
-    /// The seed.
     pub seed: u64,
-    /// Which part of the run.
     pub window: Window,
-    /// Which lines of it.
     pub filter: Filter,
-    /// The most lines; by default as many as suit the format.
+    /// Maximum number of lines. The default depends on the format.
     pub limit: Option<u64>,
-    /// How it is written.
     pub format: TraceFormat,
 }
 
-/// What a trace came to.
-#[derive(Debug)]
-pub struct Traced {
-    /// Lines that were shown.
+/// The outcome of [`trace`].
+#[derive(Debug, Default)]
+pub struct TraceSummary {
+    /// Lines written.
     pub lines: u64,
-    /// Lines that belong to the window and were left out, because of the limit.
-    pub left_out: u64,
-    /// When the last line was shown.
-    pub last: SimTime,
-    /// The simulator's events in the window.
+    /// Lines beyond the limit.
+    pub omitted_lines: u64,
+    /// Simulator events in the window.
     pub events: u64,
-    /// How far the run came within the window.
-    pub until: SimTime,
-    /// The run was told to stop before the window's end.
-    pub interrupted: bool,
-    /// The history up to the end of the window.
+    last_line_at: SimTime,
+    /// End of the window, or time of the interruption.
+    until: SimTime,
+    interrupted: bool,
+    /// Covers the run up to the end of the window.
     history: Findings,
-    /// The first violation that sets the exit code; see [`Traced::judge`].
-    pub violation: Option<Violation>,
-    /// The simulator does not take the specification.
-    pub refused: Option<String>,
-    /// The reader went away; nobody waits for the rest.
-    pub abandoned: bool,
+    /// Set by [`TraceSummary::evaluate`].
+    violation: Option<Violation>,
+    /// The reason if the simulator refused to run the cluster.
+    refusal: Option<String>,
+    /// Whether the reader closed the output early, as `head` does.
+    broken_pipe: bool,
 }
 
-impl Traced {
-    /// Looks for a failed self-check, or else for a violated guarantee that the scenario does not expect.
-    pub fn judge(&mut self, scenario: &Scenario, profile: &Profile) {
+impl TraceSummary {
+    /// Finds the violation that decides the exit code: a failed self-check, or else the first violated guarantee
+    /// that the scenario does not expect.
+    pub fn evaluate(&mut self, scenario: &Scenario, profile: &Profile) {
         let unexpected =
-            self.history.forbidden().find(|found| !scenario.expects(profile, found, &self.history));
+            self.history.forbidden().find(|violation| !scenario.expects(profile, violation, &self.history));
         self.violation = self.history.self_check_failure().or(unexpected).copied();
     }
 
-    /// The exit code that tells of it.
     pub fn exit_code(&self) -> ExitCode {
-        if let Some(violation) = self.violation {
-            if violation.property.is_self_check() { ExitCode::Bug } else { ExitCode::Violated }
-        } else if self.refused.is_some() {
-            ExitCode::BadInput
-        } else if self.abandoned {
-            ExitCode::Held
-        } else if self.interrupted || self.left_out > 0 {
-            ExitCode::Inconclusive
-        } else if self.lines == 0 {
-            ExitCode::NothingRan
-        } else {
-            ExitCode::Held
+        match self.violation {
+            Some(violation) if violation.property.is_self_check() => ExitCode::Bug,
+            Some(_) => ExitCode::Violated,
+            None if self.refusal.is_some() => ExitCode::BadInput,
+            None if self.broken_pipe => ExitCode::Held,
+            None if self.interrupted || self.omitted_lines > 0 => ExitCode::Inconclusive,
+            None if self.lines == 0 => ExitCode::NothingRan,
+            None => ExitCode::Held,
         }
     }
 
-    /// What a person should know beside the trace, one sentence or more a line.
+    /// Returns the errors and notes for standard error.
     pub fn notes(&self, request: &TraceRequest) -> Vec<String> {
         let count = |value: u64| human::count(value as f64);
-        let mut notes: Vec<String> = Vec::new();
-        notes.extend(self.refused.as_ref().map(|reason| format!("error: {reason}")));
-        if let Some(violation) = &self.violation {
-            let Violation { property, cause, at, .. } = violation;
+        let mut notes = Vec::from_iter(self.refusal.as_ref().map(|reason| format!("error: {reason}")));
+        if let Some(Violation { property, cause, at, .. }) = self.violation {
             let bug = if property.is_self_check() { "; this is a bug in isrlab" } else { "" };
-            notes.push(format!(
-                "error: {} is violated at {at} (cause: {}){bug}",
-                property.name(),
-                cause.name()
-            ));
+            notes.push(format!("error: {} is violated at {at} (cause: {}){bug}", property.name(), cause.name()));
         }
         if self.interrupted {
             notes.push(format!("error: interrupted at {}: later events are missing", self.until));
         }
-        if self.left_out > 0 {
+        if self.omitted_lines > 0 {
             notes.push(format!(
                 "note: only the first {} of {} lines, up to {}. Narrow the window with --from and --to or --around, \
                  filter with --partition, --broker or --kind, or use --limit none",
                 count(self.lines),
-                count(self.lines + self.left_out),
-                self.last,
+                count(self.lines + self.omitted_lines),
+                self.last_line_at,
             ));
         }
-        let silent = self.lines == 0 && self.refused.is_none() && self.violation.is_none();
-        if silent && !self.interrupted {
+        if self.lines == 0 && notes.is_empty() {
             let Window { from, until } = request.window;
-            let kept = if request.filter.keeps_all() {
-                String::new()
-            } else {
-                " that --partition, --broker and --kind keep".to_owned()
-            };
+            let is_filtered = request.filter != Filter::default();
+            let problem = if is_filtered { "no line matches the filters" } else { "nothing happened" };
             notes.push(format!(
-                "error: nothing{kept} happened from {from} to {until} ({} events there): choose another window with --from \
-                 and --to, or --around",
+                "error: {problem} from {from} to {until} ({} events in the window); choose another window with \
+                 --from and --to, or --around",
                 count(self.events)
             ));
         }
@@ -183,69 +150,45 @@ impl Traced {
     }
 }
 
-/// Runs a cluster to the end of the window and writes the lines of the window to `out`. Nothing is
-/// written if there is no line.
+/// Runs the cluster to the end of the window, or until `stop` is set, and writes the window's lines to `out`.
+///
+/// Writes nothing if there is no line.
 ///
 /// # Errors
-/// If `out` fails; that its reader has gone is no error.
-pub fn trace(request: &TraceRequest, out: &mut dyn Write, stop: &AtomicBool) -> io::Result<Traced> {
-    let limit = request.limit.unwrap_or(request.format.limit());
-    let header = Header {
-        scenario: request.scenario.clone(),
-        criterion: request.spec.profile.name.to_owned(),
-        seed: request.seed,
-        window: request.window,
-        filter: request.filter.clone(),
-        names: Names::of(&request.spec),
+///
+/// Returns the first write error, except for a broken pipe.
+pub fn trace(request: &TraceRequest, out: &mut dyn Write, stop: &AtomicBool) -> io::Result<TraceSummary> {
+    let names = &Names::of(&request.spec);
+    let exporter: Box<dyn Exporter> = match request.format {
+        TraceFormat::Text => Box::new(text::TextExporter::new(request, names, out)),
+        TraceFormat::JsonLines => Box::new(jsonl::JsonLinesExporter { request, out }),
+        TraceFormat::Chrome => Box::new(chrome::ChromeExporter::new(request, names, out)),
     };
-    // What comes after the window is of no interest, and does not change what is in it.
-    let mut spec = request.spec.clone();
-    spec.duration = request.window.until - SimTime::ZERO;
-    let mut exporter = request.format.exporter();
-    let closed = Cell::new(false);
-    let state = State::of(&spec);
-    let mut watch = TraceWatch::new(&header, state, exporter.as_mut(), out, limit, &closed);
+    let spec = ClusterSpec { duration: request.window.until - SimTime::ZERO, ..request.spec.clone() };
+    let mut summary = TraceSummary { until: request.window.until, ..Default::default() };
+    let error = OnceCell::new();
+    let state = State::new(&spec, names);
+    let mut tracer = Tracer { request, names, state, exporter, error: &error, event: 0, summary: &mut summary };
     let mut reached = SimTime::ZERO;
-    let mut keep_going = |now: SimTime| {
+    let mut keep_going = |now| {
         reached = now;
-        !closed.get() && !stop.load(Ordering::Relaxed)
+        error.get().is_none() && !stop.load(Ordering::Relaxed)
     };
-    let run = simulate(&spec, request.seed, None, &mut watch, &mut keep_going);
-    let mut traced = Traced {
-        lines: 0,
-        left_out: 0,
-        last: SimTime::ZERO,
-        events: 0,
-        until: request.window.until,
-        interrupted: false,
-        history: Findings::default(),
-        violation: None,
-        refused: None,
-        abandoned: false,
-    };
-    let how = match run {
-        RunStop::Finished(summary) => {
-            summary.history.violations.iter().for_each(|violation| watch.violated(violation));
-            traced.history = summary.history;
-            "complete"
+    match simulate(&spec, request.seed, None, &mut tracer, &mut keep_going) {
+        RunStop::Finished(run) => {
+            run.history.violations.iter().for_each(|violation| tracer.violation(violation));
+            tracer.summary.history = run.history;
         }
         RunStop::Interrupted(_) => {
-            traced.until = reached;
-            traced.interrupted = true;
-            "interrupted"
+            tracer.summary.until = reached;
+            tracer.summary.interrupted = true;
         }
-        RunStop::Refused(reason) => {
-            traced.refused = Some(reason);
-            "complete"
-        }
-    };
-    traced.lines = watch.lines;
-    traced.left_out = watch.left_out;
-    traced.last = watch.last;
-    traced.events = watch.events;
-    match watch.end(how, traced.until) {
-        Err(error) if error.kind() == ErrorKind::BrokenPipe => traced.abandoned = true,
-        ended => ended?,
+        RunStop::Refused(reason) => tracer.summary.refusal = Some(reason),
     }
-    Ok(traced)
+    tracer.finish();
+    match error.into_inner().map_or_else(|| out.flush(), Err) {
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => summary.broken_pipe = true,
+        result => result?,
+    }
+    Ok(summary)
 }

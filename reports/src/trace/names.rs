@@ -1,152 +1,89 @@
-//! Who is who in a run: names for the numbers that the simulator speaks in.
+//! Maps the simulator's indexes to the names in the scenario.
 
 use crate::layout::Layout;
 use isrlab_sim::cluster::ClusterSpec;
-use isrlab_sim::cluster::spec::{BrokerRef, FaultKind};
+use isrlab_sim::cluster::spec::BrokerRef;
 
-/// Someone who acts in a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+/// A participant of a run. Brokers have their id, the others their index in the [`ClusterSpec`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Actor {
-    /// A producer, by its index in the specification.
     Producer(usize),
-    /// A broker, by its id.
     Broker(i32),
-    /// A MirrorMaker 2 task, by its index.
     Mirror(usize),
-    /// A share group, by its index.
     ShareGroup(usize),
-    /// Whoever brings faults about.
+    /// The fault injector.
     Faults,
 }
 
-/// Names of everyone and everything in a run.
-#[derive(Clone, Debug)]
-pub struct Names {
+pub struct Names<'a> {
+    spec: &'a ClusterSpec,
     layout: Layout,
-    partitions: Vec<String>,
-    producers: Vec<String>,
-    mirrors: Vec<String>,
-    groups: Vec<String>,
-    faults: Vec<String>,
-    fault_brokers: Vec<Option<i32>>,
-    actors: Vec<Actor>,
+    /// Names such as `orders-0`, by cluster-wide partition index.
+    pub partitions: Vec<String>,
 }
 
-impl Names {
-    /// The names in `spec`.
-    pub fn of(spec: &ClusterSpec) -> Self {
+impl<'a> Names<'a> {
+    pub fn of(spec: &'a ClusterSpec) -> Self {
         let layout = Layout::of(spec);
-        let fault_broker = |kind: &FaultKind| match kind.broker() {
+        Names { spec, partitions: layout.partitions.iter().map(ToString::to_string).collect(), layout }
+    }
+
+    /// Returns all actors in the order of the text format's columns.
+    pub fn actors(&self) -> impl Iterator<Item = Actor> {
+        let spec = self.spec;
+        (0..spec.producers.len())
+            .map(Actor::Producer)
+            .chain(spec.brokers.iter().map(|broker| Actor::Broker(broker.id)))
+            .chain((0..spec.lag.mirrors.len()).map(Actor::Mirror))
+            .chain((0..spec.lag.share_groups.len()).map(Actor::ShareGroup))
+            .chain((!spec.faults.is_empty()).then_some(Actor::Faults))
+    }
+
+    /// Returns the broker ids of a partition's replicas, by slot.
+    pub fn replicas(&self, partition: usize) -> &[i32] {
+        &self.layout.partitions[partition].brokers
+    }
+
+    /// Returns the mirror or share group with this name.
+    pub fn lag_actor(&self, name: &str) -> Actor {
+        let lag = &self.spec.lag;
+        match lag.mirrors.iter().position(|mirror| mirror.name == name) {
+            Some(mirror) => Actor::Mirror(mirror),
+            None => Actor::ShareGroup(lag.share_groups.iter().position(|group| group.name == name).unwrap_or(0)),
+        }
+    }
+
+    pub fn fault(&self, fault: usize) -> &'a str {
+        &self.spec.faults[fault].name
+    }
+
+    /// Returns the broker that a fault names by id, if any.
+    pub fn fault_broker(&self, fault: usize) -> Option<i32> {
+        match self.spec.faults[fault].kind.broker() {
             Some(BrokerRef::Id(id)) => Some(id),
             _ => None,
-        };
-        let mut actors: Vec<Actor> = (0..spec.producers.len()).map(Actor::Producer).collect();
-        actors.extend(spec.brokers.iter().map(|broker| Actor::Broker(broker.id)));
-        actors.extend((0..spec.lag.mirrors.len()).map(Actor::Mirror));
-        actors.extend((0..spec.lag.share_groups.len()).map(Actor::ShareGroup));
-        actors.extend((!spec.faults.is_empty()).then_some(Actor::Faults));
-        Names {
-            partitions: layout.partitions.iter().map(ToString::to_string).collect(),
-            layout,
-            producers: spec.producers.iter().map(|producer| producer.name.clone()).collect(),
-            mirrors: spec.lag.mirrors.iter().map(|mirror| mirror.name.clone()).collect(),
-            groups: spec.lag.share_groups.iter().map(|group| group.name.clone()).collect(),
-            faults: spec.faults.iter().map(|fault| fault.name.clone()).collect(),
-            fault_brokers: spec.faults.iter().map(|fault| fault_broker(&fault.kind)).collect(),
-            actors,
         }
     }
 
-    /// Everyone, in the order of the columns: producers, brokers, mirrors, share groups, faults.
-    pub fn actors(&self) -> &[Actor] {
-        &self.actors
-    }
-
-    /// The partitions.
-    pub fn layout(&self) -> &Layout {
-        &self.layout
-    }
-
-    /// A partition as Kafka writes it, `orders-0`, by its number through all topics.
-    pub fn partition(&self, partition: usize) -> &str {
-        &self.partitions[partition]
-    }
-
-    /// The number through all topics of a partition that is written `orders-0`.
-    pub fn find_partition(&self, name: &str) -> Option<usize> {
-        self.partitions.iter().position(|known| known == name)
-    }
-
-    /// All partitions' names, in order.
-    pub fn partitions(&self) -> &[String] {
-        &self.partitions
-    }
-
-    /// All brokers' ids, in order.
-    pub fn brokers(&self) -> Vec<i32> {
-        let ids = self.actors.iter().filter_map(|actor| match actor {
-            Actor::Broker(id) => Some(*id),
-            _ => None,
-        });
-        ids.collect()
-    }
-
-    /// The broker of a replica.
-    pub fn replica(&self, partition: usize, slot: usize) -> i32 {
-        self.layout.partitions[partition].brokers[slot]
-    }
-
-    /// A producer's name.
-    pub fn producer(&self, producer: usize) -> &str {
-        &self.producers[producer]
-    }
-
-    /// A mirror's name.
-    pub fn mirror(&self, mirror: usize) -> &str {
-        &self.mirrors[mirror]
-    }
-
-    /// A share group's name.
-    pub fn group(&self, group: usize) -> &str {
-        &self.groups[group]
-    }
-
-    /// The actor of this name whose lag is watched.
-    pub fn find_lag_actor(&self, name: &str) -> Actor {
-        match self.mirrors.iter().position(|known| known == name) {
-            Some(mirror) => Actor::Mirror(mirror),
-            None => Actor::ShareGroup(self.groups.iter().position(|known| known == name).unwrap_or(0)),
-        }
-    }
-
-    /// A fault's name.
-    pub fn fault(&self, fault: usize) -> &str {
-        &self.faults[fault]
-    }
-
-    /// The broker that a fault is done to, if it is one.
-    pub fn fault_broker(&self, fault: usize) -> Option<i32> {
-        self.fault_brokers[fault]
-    }
-
-    /// What an actor is called: `producer p`, `broker 2`.
-    pub fn actor(&self, actor: Actor) -> String {
+    /// Returns the actor's role and name: `producer p`, `broker 2`.
+    pub fn long(&self, actor: Actor) -> String {
+        let name = self.short(actor);
         match actor {
-            Actor::Producer(producer) => format!("producer {}", self.producer(producer)),
+            Actor::Producer(_) => format!("producer {name}"),
             Actor::Broker(id) => format!("broker {id}"),
-            Actor::Mirror(mirror) => format!("mirror {}", self.mirror(mirror)),
-            Actor::ShareGroup(group) => format!("share group {}", self.group(group)),
-            Actor::Faults => "faults".to_owned(),
+            Actor::Mirror(_) => format!("mirror {name}"),
+            Actor::ShareGroup(_) => format!("share group {name}"),
+            Actor::Faults => name,
         }
     }
 
-    /// The same in a column's head: a producer's, mirror's or group's own name, `b2` for a broker.
+    /// Returns the actor's name in the scenario, or `b2` for broker 2.
     pub fn short(&self, actor: Actor) -> String {
         match actor {
-            Actor::Producer(producer) => self.producer(producer).to_owned(),
+            Actor::Producer(index) => self.spec.producers[index].name.clone(),
             Actor::Broker(id) => format!("b{id}"),
-            Actor::Mirror(mirror) => self.mirror(mirror).to_owned(),
-            Actor::ShareGroup(group) => self.group(group).to_owned(),
+            Actor::Mirror(index) => self.spec.lag.mirrors[index].name.clone(),
+            Actor::ShareGroup(index) => self.spec.lag.share_groups[index].name.clone(),
             Actor::Faults => "faults".to_owned(),
         }
     }

@@ -1,157 +1,117 @@
-//! Text: one line for each thing that happened, in fixed columns, each actor in a column of its own.
+//! The text format: a sequence diagram with one row per line and one column per actor.
 
-use super::export::{Exporter, Footer, Header, Told};
+use super::export::{Exporter, TraceSource};
 use super::kinds::KINDS;
 use super::line::Line;
-use super::names::Actor;
+use super::names::{Actor, Names};
 use super::state::State;
-use crate::document::human;
+use super::{TraceRequest, TraceSummary};
+use crate::document::human::plural;
 use isrlab_sim::engine::SimTime;
-use std::fmt::Write as _;
+use std::fmt::Display;
 use std::io::{self, Write};
 
-/// The most actors that have columns of their own; more are named in two columns instead.
-const LANES_MAX: usize = 12;
-/// The widest head of an actor's column; longer names are cut.
-const HEAD_MAX: usize = 8;
+/// With more actors, each row names its sender and receiver instead.
+const COLUMNS_MAX: usize = 12;
+const HEADING_CHARS_MAX: usize = 8;
 
-/// Writes text.
-#[derive(Debug, Default)]
-pub struct Text {
-    lanes: Vec<Actor>,
-    lane_width: usize,
+pub struct TextExporter<'a> {
+    request: &'a TraceRequest,
+    out: &'a mut dyn Write,
+    /// Empty if there are too many actors.
+    columns: Vec<Actor>,
+    headings: Vec<String>,
+    column_width: usize,
     kind_width: usize,
-    /// A line under construction.
-    row: String,
 }
 
-impl Text {
-    /// The cells of the actors' columns: a message that arrives is an arrow from its sender.
-    fn draw(&self, header: &Header, line: &Line) -> String {
-        if self.lanes.is_empty() {
-            let from = header.names.actor(line.from);
-            let to = line.to.map_or(String::new(), |to| header.names.actor(to));
-            return format!("{from:<20} {} {to:<20}", if line.to.is_some() { '→' } else { ' ' });
-        }
-        let place = |actor: Actor| self.lanes.iter().position(|lane| *lane == actor);
-        let mut cells: Vec<char> = vec![' '; self.lanes.len() * self.lane_width];
-        for lane in 0..self.lanes.len() {
-            cells[lane * self.lane_width] = '·';
-        }
-        let Some(from) = place(line.from).map(|lane| lane * self.lane_width) else {
-            return cells.into_iter().collect();
+impl<'a> TextExporter<'a> {
+    pub fn new(request: &'a TraceRequest, names: &Names<'_>, out: &'a mut dyn Write) -> Self {
+        let partitions = &request.filter.partitions;
+        let is_relevant = |actor: &Actor| match actor {
+            Actor::Broker(id) if !partitions.is_empty() => {
+                partitions.iter().any(|&partition| names.replicas(partition).contains(id))
+            }
+            _ => true,
         };
-        match line.to.and_then(place).map(|lane| lane * self.lane_width) {
-            Some(to) if to > from => {
-                cells[from..to].fill('─');
-                (cells[from], cells[to]) = ('├', '▶');
-            }
-            Some(to) if to < from => {
-                cells[to..from].fill('─');
-                (cells[from], cells[to]) = ('┤', '◀');
-            }
-            _ => cells[from] = if line.departs.is_some() { '○' } else { '●' },
+        let mut columns: Vec<Actor> = names.actors().filter(is_relevant).collect();
+        if columns.len() > COLUMNS_MAX {
+            columns.clear();
         }
-        cells.into_iter().collect()
+        let headings: Vec<String> = columns.iter().map(|&actor| truncate(names.short(actor))).collect();
+        let column_width = headings.iter().map(|heading| heading.chars().count() + 2).fold(6, usize::max);
+        let kind_width = KINDS.iter().map(|kind| kind.name.len()).fold(0, usize::max);
+        TextExporter { request, out, columns, headings, column_width, kind_width }
+    }
+
+    /// Draws the actors' columns. An arriving message is an arrow from its sender.
+    fn diagram(&self, line: &Line<'_>) -> String {
+        if self.columns.is_empty() {
+            let receiver = line.receiver.map(|actor| format!("→ {}", line.names.long(actor)));
+            return format!("{:<20} {:<22}", line.names.long(line.actor), receiver.unwrap_or_default());
+        }
+        let position = |actor| Some(self.columns.iter().position(|&column| column == actor)? * self.column_width);
+        let mut cells = vec![' '; self.columns.len() * self.column_width];
+        cells.iter_mut().step_by(self.column_width).for_each(|cell| *cell = '·');
+        match (position(line.actor), line.receiver.and_then(position)) {
+            (Some(from), Some(to)) if from != to => {
+                cells[from.min(to)..from.max(to)].fill('─');
+                (cells[from], cells[to]) = if from < to { ('├', '▶') } else { ('┤', '◀') };
+            }
+            (Some(from), _) => cells[from] = if line.sends { '○' } else { '●' },
+            (None, _) => {}
+        }
+        String::from_iter(cells)
+    }
+
+    fn row(&mut self, time: &str, event: impl Display, diagram: &str, kind: &str, text: &str) -> io::Result<()> {
+        writeln!(self.out, "{time:>15} {event:>8}  {diagram} {kind:<width$}  {text}", width = self.kind_width)
     }
 }
 
-/// Seconds with all nine decimals: a fixed width up to an hour, and no digit is lost.
+/// Formats a time as seconds with nine decimals.
 fn seconds(at: SimTime) -> String {
     format!("{}.{:09}", at.as_secs(), at.as_nanos() % 1_000_000_000)
 }
 
-fn cut(name: &str) -> String {
-    let count = name.chars().count();
-    if count <= HEAD_MAX {
-        return name.to_owned();
+fn truncate(heading: String) -> String {
+    if heading.chars().count() <= HEADING_CHARS_MAX {
+        return heading;
     }
-    name.chars().take(HEAD_MAX - 1).chain(['…']).collect()
+    heading.chars().take(HEADING_CHARS_MAX - 1).chain(['…']).collect()
 }
 
-impl Exporter for Text {
-    fn begin(&mut self, header: &Header, out: &mut dyn Write) -> io::Result<()> {
-        let names = &header.names;
-        let partitions = header.filter.partitions();
-        let concerned = |actor: &Actor| match actor {
-            Actor::Broker(id) if !partitions.is_empty() => {
-                partitions.iter().any(|&partition| names.layout().partitions[partition].brokers.contains(id))
-            }
-            _ => true,
-        };
-        self.lanes = names.actors().iter().copied().filter(concerned).collect();
-        if self.lanes.len() > LANES_MAX {
-            self.lanes.clear();
-        }
-        let heads: Vec<String> = self.lanes.iter().map(|&actor| cut(&names.short(actor))).collect();
-        let widest = heads.iter().map(|head| head.chars().count()).max().unwrap_or(0);
-        self.lane_width = (widest + 2).max(6);
-        self.kind_width = KINDS.iter().map(|kind| kind.name.len()).max().unwrap_or(0);
-        writeln!(
-            out,
-            "{} under {}, seed {}: from {} to {}",
-            header.scenario, header.criterion, header.seed, header.window.from, header.window.until
-        )?;
-        let legend = if self.lanes.is_empty() {
-            "who acts, and to whom a message arrives"
+impl Exporter for TextExporter<'_> {
+    fn begin(&mut self) -> io::Result<()> {
+        let TraceRequest { scenario, spec, seed, window, .. } = self.request;
+        let (legend, headings) = if self.columns.is_empty() {
+            ("actor, or sender → receiver of a message that arrives", format!("{:<43}", "actors"))
         } else {
-            "● acts, ○ sends, ├─▶ a message arrives"
+            let headings = self.headings.iter().map(|heading| format!("{heading:<0$}", self.column_width));
+            ("● acts, ○ sends, ├─▶ a message arrives", headings.collect())
         };
-        writeln!(out, "{legend}\n")?;
-        let lanes = if self.lanes.is_empty() {
-            format!("{:<43}", "who")
-        } else {
-            heads.iter().fold(String::new(), |mut row, head| {
-                let _ = write!(row, "{head:<width$}", width = self.lane_width);
-                row
-            })
-        };
-        writeln!(
-            out,
-            "{:>15} {:>8}  {lanes} {:<width$}  what",
-            "time in s",
-            "event",
-            "kind",
-            width = self.kind_width
-        )
+        let profile = spec.profile.name;
+        writeln!(self.out, "{scenario} under {profile}, seed {seed}: from {} to {}", window.from, window.until)?;
+        writeln!(self.out, "{legend}\n")?;
+        self.row("time in s", "event", &headings, "kind", "description")
     }
 
-    fn line(
-        &mut self,
-        header: &Header,
-        _: &State,
-        line: &Line,
-        _: Told<'_>,
-        out: &mut dyn Write,
-    ) -> io::Result<()> {
-        self.row.clear();
-        let lanes = self.draw(header, line);
-        let _ = write!(
-            self.row,
-            "{:>15} {:>8}  {lanes} {:<width$}  ",
-            seconds(line.at),
-            line.event,
-            line.kind.name,
-            width = self.kind_width
-        );
-        // A name in a scenario may hold anything; a line stays a line.
-        self.row.extend(line.words.chars().map(|c| if c.is_control() { ' ' } else { c }));
-        self.row.push('\n');
-        out.write_all(self.row.as_bytes())
+    fn line(&mut self, line: &Line<'_>, _: TraceSource<'_>, _: &State) -> io::Result<()> {
+        // Names in a scenario may contain line breaks.
+        let description = line.description.replace(char::is_control, " ");
+        self.row(&seconds(line.at), line.event, &self.diagram(line), line.kind, &description)
     }
 
-    fn end(&mut self, _: &Header, _: &State, footer: &Footer, out: &mut dyn Write) -> io::Result<()> {
-        let count = |value: u64, what: &str| {
-            format!("{} {what}{}", human::count(value as f64), if value == 1 { "" } else { "s" })
-        };
-        write!(out, "\n{} of {}", count(footer.lines, "line"), count(footer.events, "event"))?;
-        if footer.left_out > 0 {
-            write!(out, "; {} more left out", count(footer.left_out, "line"))?;
+    fn end(&mut self, summary: &TraceSummary, _: &State) -> io::Result<()> {
+        let lines = |count: u64| plural(count as f64, "line", "lines");
+        write!(self.out, "\n{} of {}", lines(summary.lines), plural(summary.events as f64, "event", "events"))?;
+        if summary.omitted_lines > 0 {
+            write!(self.out, "; {} omitted", lines(summary.omitted_lines))?;
         }
-        match footer.run {
-            "complete" => writeln!(out),
-            run => writeln!(out, "; the run was {run} at {}", footer.until),
+        if summary.interrupted {
+            write!(self.out, "; the run was interrupted at {}", summary.until)?;
         }
+        writeln!(self.out)
     }
 }
 
@@ -160,9 +120,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_have_a_fixed_width_and_heads_are_cut() {
+    fn times_have_nine_decimals_and_long_headings_are_truncated() {
         assert_eq!(seconds(SimTime::from_nanos(20_030_000_001)), "20.030000001");
-        assert_eq!(cut("producer-of-orders"), "produce…");
-        assert_eq!(cut("p"), "p");
+        assert_eq!(truncate("producer-of-orders".into()), "produce…");
+        assert_eq!(truncate("p".into()), "p");
     }
 }

@@ -1,9 +1,9 @@
-//! Traces: they tell of every event of a run, change nothing of it, and are what their table says.
+//! A trace reports every event of a run, does not change the run, and matches the table of kinds.
 
 use isrlab_reports::ExitCode;
 use isrlab_reports::trace::kinds::{FIELDS, KINDS, is_frame};
 use isrlab_reports::trace::{
-    Filter, Names, TraceFormat, TraceRequest, Traced, Window, trace, trace_reference,
+    Filter, TraceFormat, TraceRequest, TraceSummary, Window, trace, trace_reference,
 };
 use isrlab_scenarios::{Scenario, library};
 use isrlab_sim::Simulation;
@@ -33,7 +33,7 @@ fn request(scenario: &Scenario, format: TraceFormat) -> TraceRequest {
     }
 }
 
-fn traced(request: &TraceRequest) -> (Traced, String) {
+fn traced(request: &TraceRequest) -> (TraceSummary, String) {
     let mut out = Vec::new();
     let traced = trace(request, &mut out, &AtomicBool::new(false)).unwrap();
     (traced, String::from_utf8(out).unwrap())
@@ -148,8 +148,8 @@ fn check_lines(names: &[&str], until: SimTime) -> BTreeSet<String> {
     met
 }
 
-/// What no scenario of the library comes to: a producer out of memory, an election of a broker that is
-/// not in the ISR, logs that are cut.
+/// Covers events that the library lacks: a full producer buffer, an election of a broker outside the ISR, and
+/// truncation.
 const UNUSUAL: &str = r#"title = "unusual"
 duration = "5s"
 brokers = 2
@@ -191,7 +191,7 @@ at = "3s"
 
 #[test]
 #[ignore = "traces whole runs: .ci/full searches"]
-fn a_window_is_what_the_whole_run_has_there() {
+fn a_window_equals_the_same_part_of_the_whole_run() {
     for name in ["kafka-4485-stall", "timestamps-retries", "share-lag"] {
         let mut whole = request(&scenario(name), TraceFormat::JsonLines);
         whole.window.until = SimTime::from_secs(25);
@@ -213,12 +213,11 @@ fn a_window_is_what_the_whole_run_has_there() {
 
 #[test]
 #[ignore = "traces whole runs: .ci/full searches"]
-fn filters_keep_what_they_name_and_drop_the_rest() {
+fn filters_keep_only_matching_lines() {
     let all = request(&scenario("kafka-4485-pauses"), TraceFormat::JsonLines);
-    let names = Names::of(&all.spec);
     let kept = |partitions: &[&str], brokers: &[i32], kinds: &[&str]| {
         let owned = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect::<Vec<String>>();
-        let filter = Filter::new(&names, &owned(partitions), brokers, &owned(kinds)).unwrap();
+        let filter = Filter::new(&all.spec, &owned(partitions), brokers, &owned(kinds)).unwrap();
         parse(&traced(&TraceRequest { filter, ..all.clone() }).1)
     };
     let whole = kept(&[], &[], &[]);
@@ -233,7 +232,7 @@ fn filters_keep_what_they_name_and_drop_the_rest() {
     };
     assert_eq!((shrinks(&whole), shrinks(&of_3)), (12, 6), "brokers 2 and 3 are removed in turn");
     let of_partition = kept(&["orders-0"], &[], &[]);
-    assert!(!of_partition.iter().any(|line| line["kind"] == "isr-check"), "a check is of a broker");
+    assert!(!of_partition.iter().any(|line| line["kind"] == "isr-check"), "a check belongs to no partition");
     assert!(of_partition.len() < whole.len());
 }
 
@@ -247,16 +246,16 @@ fn traces_are_the_same_bytes_every_time() {
 }
 
 #[test]
-fn the_limit_counts_what_it_leaves_out() {
+fn the_limit_counts_omitted_lines() {
     let all = request(&scenario("kafka-4485-stall"), TraceFormat::JsonLines);
     let (whole, _) = traced(&all);
     let cut = TraceRequest { limit: Some(7), ..all };
     let (some, text) = traced(&cut);
-    assert_eq!((some.lines, some.lines + some.left_out), (7, whole.lines));
+    assert_eq!((some.lines, some.lines + some.omitted_lines), (7, whole.lines));
     assert_eq!(some.exit_code(), ExitCode::Inconclusive);
     let lines = parse(&text);
     assert_eq!(lines.len(), 9);
-    assert_eq!(lines[8]["left_out_lines"], some.left_out);
+    assert_eq!(lines[8]["left_out_lines"], some.omitted_lines);
     let notes = some.notes(&cut);
     let note = "note: only the first 7 of 75,767 lines, up to 0.001 s. Narrow the window";
     assert!(notes[0].starts_with(note), "{}", notes[0]);

@@ -1,6 +1,6 @@
 //! Traces for viewers: what the Trace Event Format asks for, checked on whole runs.
 
-use isrlab_reports::trace::{Filter, Names, TraceFormat, TraceRequest, Window, trace};
+use isrlab_reports::trace::{Filter, TraceFormat, TraceRequest, Window, trace};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{NoObserver, RunOptions};
@@ -37,7 +37,7 @@ fn text<'a>(event: &'a Value, field: &str) -> &'a str {
     event[field].as_str().unwrap_or_else(|| panic!("{field} of {event}"))
 }
 
-fn place(event: &Value) -> (u64, u64) {
+fn track(event: &Value) -> (u64, u64) {
     (event["pid"].as_u64().unwrap(), event["tid"].as_u64().unwrap())
 }
 
@@ -67,8 +67,8 @@ fn every_process_and_thread_is_named_once_and_numbers_are_unique() {
         for event in of_phase(events, "M") {
             assert!(event["args"].is_object());
             match text(event, "name") {
-                "process_name" => assert!(processes.insert(place(event).0), "{event}"),
-                "thread_name" => assert!(threads.insert(place(event)), "{event}"),
+                "process_name" => assert!(processes.insert(track(event).0), "{event}"),
+                "thread_name" => assert!(threads.insert(track(event)), "{event}"),
                 other => assert_eq!(other, "process_sort_index"),
             }
         }
@@ -76,7 +76,7 @@ fn every_process_and_thread_is_named_once_and_numbers_are_unique() {
         assert_eq!(tids.len(), threads.len(), "{name}: threads have numbers of their own");
         assert!(tids.is_disjoint(&processes), "{name}: no thread has a process's number");
         for event in events {
-            assert!(processes.contains(&place(event).0) && threads.contains(&place(event)), "{event}");
+            assert!(processes.contains(&track(event).0) && threads.contains(&track(event)), "{event}");
             assert!(["M", "X", "b", "e", "i", "C"].contains(&text(event, "ph")), "{event}");
             assert!(!text(event, "name").is_empty());
         }
@@ -113,7 +113,7 @@ fn time_never_goes_back_on_a_track() {
         for event in events.iter().filter(|event| ["C", "i", "X"].contains(&text(event, "ph"))) {
             let phase = text(event, "ph");
             let counter = if phase == "C" { text(event, "name") } else { "" };
-            let (pid, tid) = place(event);
+            let (pid, tid) = track(event);
             let at = ns(&event["ts"]);
             let before = last.insert((pid, tid, phase, counter), at).unwrap_or(0);
             assert!(before <= at, "{name}: {event} comes after {before} ns");
@@ -123,12 +123,12 @@ fn time_never_goes_back_on_a_track() {
 
 #[test]
 #[ignore = "traces whole runs: .ci/full searches"]
-fn spans_of_a_thread_are_one_after_the_other_or_one_within_the_other() {
+fn spans_of_a_thread_are_disjoint_or_nested() {
     for (name, events) in &*TRACES {
         let mut spans: BTreeMap<(u64, u64), Vec<(u64, u64)>> = BTreeMap::new();
         for event in of_phase(events, "X") {
             let (from, length) = (ns(&event["ts"]), ns(&event["dur"]));
-            spans.entry(place(event)).or_default().push((from, from + length));
+            spans.entry(track(event)).or_default().push((from, from + length));
         }
         assert!(!spans.is_empty());
         for (thread, spans) in spans {
@@ -147,7 +147,7 @@ fn spans_of_a_thread_are_one_after_the_other_or_one_within_the_other() {
 }
 
 #[test]
-fn what_the_viewer_shows_is_what_the_run_counted() {
+fn spans_and_instants_match_the_run_summary() {
     let request = request("kafka-4485-stall");
     let events = events(&request);
     let mut cluster = Simulation::new(&request.spec, request.seed).unwrap();
@@ -170,9 +170,9 @@ fn what_the_viewer_shows_is_what_the_run_counted() {
 }
 
 #[test]
-fn what_a_limit_or_a_filter_leaves_out_is_no_span() {
+fn omitted_lines_produce_no_spans() {
     let whole = request("kafka-4485-stall");
-    let sound = |request: &TraceRequest, fetches: usize| {
+    let check = |request: &TraceRequest, fetches: usize| {
         let events = events(request);
         let spans = of_phase(&events, "X").filter(|event| text(event, "name").starts_with("fetch "));
         assert_eq!(spans.count(), fetches);
@@ -180,14 +180,14 @@ fn what_a_limit_or_a_filter_leaves_out_is_no_span() {
         assert_eq!(begun, of_phase(&events, "e").count());
     };
     let kinds = vec!["fetch-sent".to_owned()];
-    let filter = Filter::new(&Names::of(&whole.spec), &[], &[], &kinds).unwrap();
-    // Of the fetches that were sent, only those that are under way at the end are known to be so.
-    sound(&TraceRequest { filter, ..whole.clone() }, 2);
-    sound(&TraceRequest { limit: Some(1), ..whole }, 0);
+    let filter = Filter::new(&whole.spec, &[], &[], &kinds).unwrap();
+    // Without their responses, only the fetches in flight at the end become spans.
+    check(&TraceRequest { filter, ..whole.clone() }, 2);
+    check(&TraceRequest { limit: Some(1), ..whole }, 0);
 }
 
 #[test]
-fn spans_are_cut_to_the_window_and_say_when_they_began() {
+fn spans_are_clipped_to_the_window_and_keep_their_start_time() {
     let (from, until) = (SimTime::from_millis(19_990), SimTime::from_millis(20_010));
     let request = TraceRequest { window: Window { from, until }, ..request("kafka-4485-stall") };
     let events = events(&request);

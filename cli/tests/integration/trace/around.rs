@@ -1,4 +1,4 @@
-//! Looking around something: found, too few of them, none at all.
+//! `--around` and `--nth`.
 
 use super::refused;
 use crate::common::{KAFKA_13141, Lab};
@@ -22,7 +22,7 @@ fn the_nth_is_found() {
 }
 
 #[test]
-fn filters_hold_for_what_is_looked_for() {
+fn filters_apply_to_the_anchor() {
     let lab = Lab::new();
     let shrink = ["kafka-4485-stall", "--around", "isr-shrink", "--broker"];
     let of_3: Vec<&str> = shrink.into_iter().chain(["3"]).collect();
@@ -38,7 +38,7 @@ fn filters_hold_for_what_is_looked_for() {
 }
 
 #[test]
-fn too_few_and_none_are_told_apart() {
+fn too_few_and_no_anchors_have_different_errors() {
     let lab = Lab::new();
     let nth = ["kafka-4485-stall", "--around", "isr-shrink", "--nth", "7"];
     refused(&lab, 2, &nth, "error: --nth 7: isr-shrink happens 6 times in the run; accepted: 1 to 6\n");
@@ -48,12 +48,12 @@ fn too_few_and_none_are_told_apart() {
 }
 
 #[test]
-fn options_that_do_not_go_together() {
+fn conflicting_options_are_refused() {
     let lab = Lab::new();
     let both = ["kafka-4485-stall", "--around", "isr-shrink", "--from", "1s"];
     refused(&lab, 2, &both, "cannot be used with");
-    refused(&lab, 2, &["kafka-4485-stall", "--nth", "2"], "--around <WHAT>");
-    refused(&lab, 2, &["kafka-4485-stall", "--window", "2s"], "--around <WHAT>");
+    refused(&lab, 2, &["kafka-4485-stall", "--nth", "2"], "--around <EVENT>");
+    refused(&lab, 2, &["kafka-4485-stall", "--window", "2s"], "--around <EVENT>");
     refused(&lab, 2, &["kafka-4485-stall", "--around", "isr-shrink", "--nth", "0"], "0 is not in 1..");
     refused(
         &lab,

@@ -4,7 +4,7 @@ use super::refused;
 use crate::common::Lab;
 
 #[test]
-fn names_that_are_unknown_come_with_those_that_are_known() {
+fn an_unknown_name_lists_the_accepted_ones() {
     let lab = Lab::new();
     let wrong = |options: &[&str], wanted: &str| {
         let args: Vec<&str> = ["kafka-4485-stall"].iter().chain(options).copied().collect();
@@ -18,8 +18,8 @@ fn names_that_are_unknown_come_with_those_that_are_known() {
     wrong(&["--broker", "9"], "--broker 9: the scenario has no such broker; accepted: 1, 2, 3\n");
     wrong(&["--broker", "-1"], "--broker -1: the scenario has no such broker");
     wrong(&["--broker", "two"], "invalid value 'two' for '--broker <ID>'");
-    wrong(&["--kind", "hw"], "--kind hw: no kind of line is called 'hw'; there are request-arises, ");
-    wrong(&["--kind", "end"], "no kind of line is called 'end'");
+    wrong(&["--kind", "hw"], "--kind hw: unknown kind of line; accepted: request-arises, ");
+    wrong(&["--kind", "end"], "--kind end: unknown kind of line");
     wrong(&["--profile", "post"], "no profile or ISR rule is called 'post'");
     wrong(&["--profile", "post-4485", "--profile", "kafka-2.5"], "cannot be used multiple times");
     wrong(&["--set", "replica.lag.tme.max.ms=1"], "did you mean \"replica.lag.time.max.ms\"?");

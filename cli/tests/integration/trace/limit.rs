@@ -1,15 +1,15 @@
-//! A trace that is cut, and a diagram that is refused.
+//! `--limit`.
 
 use super::refused;
 use crate::common::Lab;
 
 #[test]
-fn what_is_left_out_is_counted_and_told() {
+fn omitted_lines_are_counted_and_reported() {
     let lab = Lab::new();
     let got = lab.run(&["trace", "kafka-4485-stall"]).code(3);
     let got = got.err_has("note: only the first 10,000 of 75,767 lines, up to ").err_has("--limit none");
     assert_eq!(got.out.lines().count(), 10_000 + 6);
-    got.out_has("10,000 lines of 30,828 events; 65,767 lines more left out\n");
+    got.out_has("10,000 lines of 30,828 events; 65,767 lines omitted\n");
     let few = ["trace", "kafka-4485-stall", "--format", "jsonl", "--limit", "3"];
     let got = lab.run(&few).code(3).out_has("\"lines\":3,\"left_out_lines\":75764");
     assert_eq!(got.out.lines().count(), 5, "{}", got.shown());
@@ -18,7 +18,7 @@ fn what_is_left_out_is_counted_and_told() {
 }
 
 #[test]
-fn limits_that_are_none() {
+fn invalid_limits_are_refused() {
     let lab = Lab::new();
     for limit in ["0", "-1", "many", ""] {
         refused(&lab, 2, &["kafka-4485-stall", "--limit", limit], "expected a number from 1, or none");

@@ -1,4 +1,4 @@
-//! `isrlab trace`: one file for what it shows, and one for each way in which it can go wrong.
+//! `isrlab trace`: its output, and one file for each kind of error.
 
 mod around;
 mod filter;

@@ -1,4 +1,4 @@
-//! Where a trace goes: whole files, and places that cannot be written.
+//! `--out` and write errors.
 
 use super::refused;
 use crate::common::{Got, Lab};
@@ -25,7 +25,7 @@ fn a_file_has_the_same_bytes_as_standard_output() {
 }
 
 #[test]
-fn places_that_cannot_be_written() {
+fn unwritable_paths_are_reported() {
     let lab = Lab::new();
     let nowhere = with(&["--out", "no/such/folder/trace.txt"]);
     lab.run(&nowhere).code(3).out_is("").err_has("error: failed to write no/such/folder/trace.txt: ");
@@ -35,17 +35,17 @@ fn places_that_cannot_be_written() {
 }
 
 #[test]
-fn a_file_that_was_there_stays_until_a_new_one_is_whole() {
+fn an_existing_file_is_replaced_atomically() {
     let lab = Lab::new();
     lab.write("trace.txt", "before");
-    refused(&lab, 4, &["healthy", "--kind", "elected", "--out", "trace.txt"], "error: nothing that");
+    refused(&lab, 4, &["healthy", "--kind", "elected", "--out", "trace.txt"], "error: no line matches");
     assert_eq!(lab.read("trace.txt"), "before");
     lab.run(&with(&["--out", "trace.txt"])).code(0);
     assert!(lab.read("trace.txt").starts_with("kafka-4485-stall under pre-4485"));
 }
 
 #[test]
-fn a_reader_that_leaves_early_is_no_error() {
+fn a_broken_pipe_is_not_an_error() {
     let lab = Lab::new();
     let mut child = lab
         .command(&["trace", "kafka-4485-stall", "--limit", "none", "--profile", "pre-4485"])

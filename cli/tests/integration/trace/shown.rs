@@ -1,4 +1,4 @@
-//! What a trace shows.
+//! The content of a trace.
 
 use crate::common::Lab;
 use snapbox::{assert_data_eq, file};
@@ -13,8 +13,8 @@ fn the_removal_of_kafka_4485_as_text() {
     assert_data_eq!(&got.out, file!["golden/kafka-4485-stall.txt"].raw());
     let shrink = got.out.lines().find(|line| line.contains(" isr-shrink ")).expect("the removal");
     assert!(shrink.trim_start().starts_with("20.000000000 "), "{shrink}");
-    assert!(shrink.ends_with("broker 2 (lag-time, lag 19,999 ms) leaves: ISR [1,2,3] → [1,3]"), "{shrink}");
-    // Columns are where the head says: every line has its kind at the same place.
+    assert!(shrink.ends_with("broker 2 (lag-time, lag 19,999 ms) leaves: ISR [1, 2, 3] → [1, 3]"), "{shrink}");
+    // The kind of every line is aligned with its heading.
     let mut lines = got.out.lines().skip(3);
     let head: Vec<char> = lines.next().unwrap().chars().collect();
     let at = head.windows(4).position(|four| four == ['k', 'i', 'n', 'd']).unwrap();
@@ -80,7 +80,7 @@ fn more_than_twelve_actors_are_named() {
     let text = crate::common::SMALL.replace("brokers = 2", "brokers = 13");
     lab.write("wide.toml", text);
     let got = lab.run(&["trace", "wide.toml", "--to", "100ms"]).code(0);
-    got.out_has("who acts, and to whom a message arrives").out_has("broker 2             → broker 1");
+    got.out_has("sender → receiver").out_has("broker 2             → broker 1");
 }
 
 #[test]

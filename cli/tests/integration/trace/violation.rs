@@ -32,7 +32,7 @@ fn the_violation_is_the_last_line_in_every_format() {
 }
 
 #[test]
-fn a_violation_before_the_window_is_told_too() {
+fn a_violation_before_the_window_is_reported_too() {
     let lab = Lab::new();
     lab.write("kafka-13141.toml", KAFKA_13141);
     let args = ["trace", "kafka-13141.toml", "--profile", "kafka-3.9-zk", "--from", "5s"];

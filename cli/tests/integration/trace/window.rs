@@ -1,10 +1,10 @@
-//! Windows that are wrong, and windows in which nothing happened.
+//! Invalid and empty windows.
 
 use super::refused;
 use crate::common::{Lab, SMALL};
 
 #[test]
-fn windows_that_are_wrong() {
+fn invalid_windows_are_refused() {
     let lab = Lab::new();
     let wrong = |options: &[&str], wanted: &str| {
         let args: Vec<&str> = ["kafka-4485-stall"].iter().chain(options).copied().collect();
@@ -36,9 +36,9 @@ fn nothing_in_the_window_is_exit_code_4() {
     let empty = ["small.toml", "--from", "0.6ms", "--to", "0.7ms", "--format"];
     for format in ["text", "jsonl", "chrome"] {
         let args: Vec<&str> = empty.iter().copied().chain([format, "--out", "trace"]).collect();
-        refused(&lab, 4, &args, "error: nothing happened from 0.000600 s to 0.000700 s (0 events there)");
+        refused(&lab, 4, &args, "error: nothing happened from 0.000600 s to 0.000700 s (0 events in the window)");
     }
     let filtered = ["small.toml", "--kind", "elected"];
-    refused(&lab, 4, &filtered, "error: nothing that --partition, --broker and --kind keep happened");
+    refused(&lab, 4, &filtered, "error: no line matches the filters");
     assert_eq!(lab.names("."), ["small.toml"], "no file is left behind");
 }

@@ -1,108 +1,73 @@
-//! Counters: offsets, lags, and the size of the ISR.
+//! Counters of a partition: offsets, follower lag and ISR size.
 
-use super::Chrome;
-use super::tracks::Process;
-use crate::trace::export::Header;
+use super::ChromeExporter;
+use super::writer::Process;
 use crate::trace::state::State;
 use isrlab_sim::cluster::trace::{TraceEvent, virtual_ms};
 use isrlab_sim::engine::SimTime;
-use std::io::{self, Write};
+use isrlab_sim::protocol::Offset;
+use std::io;
 
-impl Chrome {
-    pub(super) fn counter(
-        &mut self,
-        process: Process,
-        name: &str,
-        (at, value): (SimTime, i64),
-        header: &Header,
-        out: &mut dyn Write,
-    ) -> io::Result<()> {
-        let place = self.tracks.place(process, "", header, out)?;
-        self.tracks.event("C", at, place, name, &format!("\"args\":{{\"value\":{value}}}"), out)
+impl ChromeExporter<'_> {
+    /// Writes a partition's current counters at the start of the window.
+    pub(super) fn initial_counters(&mut self, partition: usize, state: &State) -> io::Result<()> {
+        let (at, process) = (self.request.window.from, Process::Partition(partition));
+        let current = &state.partitions[partition];
+        let isr_size = current.replicas.iter().filter(|replica| replica.in_isr_since.is_some()).count();
+        self.writer.counter(process, "LEO", at, current.leader_leo())?;
+        self.writer.counter(process, "HW", at, current.high_watermark)?;
+        self.writer.counter(process, "ISR size", at, isr_size as i64)?;
+        self.follower_counters(partition, at, current.leader_leo(), state)
     }
 
-    /// The first line of a partition: its counters as they were at the start of the window.
-    pub(super) fn meet_partition(
-        &mut self,
-        partition: usize,
-        header: &Header,
-        state: &State,
-        out: &mut dyn Write,
-    ) -> io::Result<()> {
-        if !self.partitions.insert(partition) {
-            return Ok(());
-        }
-        let (at, process) = (header.window.from, Process::Partition(partition));
-        let known = state.partition(partition);
-        self.counter(process, "LEO", (at, known.leo_of(known.leader)), header, out)?;
-        self.counter(process, "HW", (at, known.high_watermark), header, out)?;
-        self.counter(process, "ISR size", (at, known.isr_size() as i64), header, out)?;
-        for (slot, &broker) in header.names.layout().partitions[partition].brokers.iter().enumerate() {
-            if broker != known.leader {
-                let behind = known.leo_of(known.leader) - known.replicas[slot].leo;
-                self.counter(process, &behind_track(broker), (at, behind), header, out)?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Counters of the logs of a partition, after a line that moves one of them.
-    pub(super) fn count_log(
-        &mut self,
-        happening: &TraceEvent<'_>,
-        at: SimTime,
-        header: &Header,
-        state: &State,
-        out: &mut dyn Write,
-    ) -> io::Result<()> {
-        match *happening {
+    /// Writes the counters that an event changes.
+    pub(super) fn update_counters(&mut self, event: &TraceEvent<'_>, at: SimTime, state: &State) -> io::Result<()> {
+        let mut counter = |partition, name: &str, value| self.writer.counter(Process::Partition(partition), name, at, value);
+        match *event {
             TraceEvent::Appended { partition, broker, to, .. }
             | TraceEvent::Truncated { partition, broker, to, .. } => {
-                let (process, known) = (Process::Partition(partition), state.partition(partition));
-                if broker != known.leader {
-                    let behind = known.leo_of(known.leader) - to;
-                    return self.counter(process, &behind_track(broker), (at, behind), header, out);
+                let current = &state.partitions[partition];
+                if broker != current.leader {
+                    return counter(partition, &offset_lag_name(broker), current.leader_leo() - to);
                 }
-                self.counter(process, "LEO", (at, to), header, out)?;
-                let brokers = &header.names.layout().partitions[partition].brokers;
-                for (slot, &follower) in brokers.iter().enumerate().filter(|(_, id)| **id != broker) {
-                    let behind = to - known.replicas[slot].leo;
-                    self.counter(process, &behind_track(follower), (at, behind), header, out)?;
-                }
-                Ok(())
+                counter(partition, "LEO", to)?;
+                self.follower_counters(partition, at, to, state)
             }
-            TraceEvent::HighWatermark { partition, leads: true, to, .. } => {
-                self.counter(Process::Partition(partition), "HW", (at, to), header, out)
-            }
+            TraceEvent::HighWatermark { partition, leads: true, to, .. } => counter(partition, "HW", to),
             TraceEvent::Elected { partition, leo, high_watermark, .. } => {
-                let process = Process::Partition(partition);
-                self.counter(process, "LEO", (at, leo), header, out)?;
-                self.counter(process, "HW", (at, high_watermark), header, out)
+                counter(partition, "LEO", leo)?;
+                counter(partition, "HW", high_watermark)
             }
             TraceEvent::FetchRead { ref fetch, partition, before, after, .. } => {
-                let (process, name) = (Process::Partition(partition), lag_track(fetch.follower));
-                let moved = before.last_caught_up != after.last_caught_up;
-                for known in [before, after].into_iter().take(1 + usize::from(moved)) {
-                    if let Some(caught_up) = virtual_ms(known.last_caught_up) {
-                        let lag = at.as_millis() as i64 - caught_up;
-                        self.counter(process, &name, (at, lag), header, out)?;
-                    }
-                }
-                Ok(())
+                // The lag grows between fetches. Two values at the same time show its peak and its drop.
+                let mut caught_up = vec![before.last_caught_up, after.last_caught_up];
+                caught_up.dedup();
+                caught_up.into_iter().filter_map(virtual_ms).try_for_each(|caught_up| {
+                    counter(partition, &time_lag_name(fetch.follower), at.as_millis() as i64 - caught_up)
+                })
             }
             TraceEvent::FollowerChecked { partition, follower, lag_ms: Some(lag), .. } => {
-                let process = Process::Partition(partition);
-                self.counter(process, &lag_track(follower), (at, lag), header, out)
+                counter(partition, &time_lag_name(follower), lag)
             }
             _ => Ok(()),
         }
     }
+
+    /// Writes how many records each follower is behind.
+    fn follower_counters(&mut self, partition: usize, at: SimTime, leader_leo: Offset, state: &State) -> io::Result<()> {
+        let current = &state.partitions[partition];
+        for follower in current.replicas.iter().filter(|replica| replica.broker != current.leader) {
+            let name = offset_lag_name(follower.broker);
+            self.writer.counter(Process::Partition(partition), &name, at, leader_leo - follower.leo)?;
+        }
+        Ok(())
+    }
 }
 
-fn behind_track(broker: i32) -> String {
+fn offset_lag_name(broker: i32) -> String {
     format!("broker {broker} behind (records)")
 }
 
-fn lag_track(broker: i32) -> String {
+fn time_lag_name(broker: i32) -> String {
     format!("broker {broker} not caught up for (ms)")
 }

@@ -1,260 +1,207 @@
-//! The Trace Event Format, which Perfetto and `chrome://tracing` read: brokers, producers and
-//! partitions as processes, fetches and faults as spans, offsets and lags as counters.
+//! The Trace Event Format of Perfetto and `chrome://tracing`.
+//!
+//! Partitions and actors are processes. Requests and faults are spans, and offsets and lags are counters.
 
-mod arguments;
 mod counters;
 mod spans;
-mod tracks;
+mod writer;
 
-use super::export::{Exporter, Footer, Header, Told};
-use super::line::{Line, Value};
-use super::names::Actor;
-use super::state::{OpenFetch, State};
+use super::export::{Exporter, TraceSource};
+use super::json::JsonObject;
+use super::line::Line;
+use super::names::Names;
+use super::state::State;
+use super::{TraceRequest, TraceSummary};
 use crate::VERSION;
-use arguments::Arguments;
 use isrlab_sim::cluster::IsrChangeKind;
-use isrlab_sim::cluster::trace::{FetchView, TraceEvent, RequestView, Subject};
+use isrlab_sim::cluster::trace::{FetchView, Subject, TraceEvent};
+use isrlab_sim::protocol::Acks;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
-use tracks::{Process, Tracks};
+use writer::{EventWriter, Process, Track};
 
-/// A fetch of which a line was shown, and whose end was not.
-#[derive(Clone, Debug)]
-struct SeenFetch {
+/// A span is written when it ends. "Pending" means that one of its lines passed the filter, but not yet its last.
+pub struct ChromeExporter<'a> {
+    request: &'a TraceRequest,
+    names: &'a Names<'a>,
+    writer: EventWriter<'a>,
+    /// By fetcher.
+    pending_fetches: BTreeMap<usize, PendingFetch>,
+    /// Request numbers.
+    pending_requests: BTreeSet<u64>,
+    /// Partitions that have appeared in a line.
+    partitions: BTreeSet<usize>,
+}
+
+#[derive(Clone, Copy)]
+struct PendingFetch {
+    fetcher: usize,
     number: u64,
     follower: i32,
     leader: i32,
 }
 
-/// Writes trace events.
-#[derive(Debug, Default)]
-pub struct Chrome {
-    tracks: Tracks,
-    fetches: BTreeMap<usize, SeenFetch>,
-    /// Requests of which a line was shown, and whose end was not, by their number in the run.
-    requests: BTreeSet<u64>,
-    /// Partitions of which a line was shown.
-    partitions: BTreeSet<usize>,
-}
-
-impl Chrome {
-    fn instant(
-        &mut self,
-        (process, thread): (Process, &str),
-        line: &Line,
-        header: &Header,
-        out: &mut dyn Write,
-    ) -> io::Result<()> {
-        let place = self.tracks.place(process, thread, header, out)?;
-        let scope = if line.kind.name == "violation" { 'g' } else { 't' };
-        let arguments = Arguments::of(line).with("what", &Value::Text(line.words.clone()));
-        let rest = format!("\"s\":\"{scope}\",\"args\":{}", arguments.json());
-        self.tracks.event("i", line.at, place, line.kind.name, &rest, out)
+impl<'a> ChromeExporter<'a> {
+    pub fn new(request: &'a TraceRequest, names: &'a Names<'a>, out: &'a mut dyn Write) -> Self {
+        ChromeExporter {
+            request,
+            names,
+            writer: EventWriter::new(out, names, request.window.from),
+            pending_fetches: BTreeMap::new(),
+            pending_requests: BTreeSet::new(),
+            partitions: BTreeSet::new(),
+        }
     }
 
-    /// Notes who is under way, and writes what is over.
-    fn follow(
-        &mut self,
-        happening: &TraceEvent<'_>,
-        line: &Line,
-        header: &Header,
-        state: &State,
-        out: &mut dyn Write,
-    ) -> io::Result<()> {
-        if let Some(fetch) = fetch_of(happening) {
-            let seen = SeenFetch { number: fetch.number, follower: fetch.follower, leader: fetch.leader };
-            let over = line.kind.name == "fetch-answered";
-            match state.fetch(fetch.fetcher) {
-                Some(open) if over => {
-                    self.fetches.remove(&fetch.fetcher);
+    /// Writes the span that an event ends, or marks its span as pending.
+    fn update_spans(&mut self, event: &TraceEvent<'_>, line: &Line<'_>, state: &State) -> io::Result<()> {
+        match event {
+            TraceEvent::FetchSent { fetch, .. }
+            | TraceEvent::FetchRead { fetch, .. }
+            | TraceEvent::FetchWaits { fetch, .. }
+            | TraceEvent::FetchResponseSent { fetch, .. }
+            | TraceEvent::Handled { subject: Subject::Fetch(fetch), .. } => {
+                let &FetchView { fetcher, number, follower, leader, .. } = fetch;
+                let pending = PendingFetch { fetcher, number, follower, leader };
+                let Some(tracked) = state.fetches.get(&fetcher) else { return Ok(()) };
+                if line.kind == "fetch-answered" {
+                    self.pending_fetches.remove(&fetcher);
                     let records = fetch.partitions().map(|(_, records)| records).sum();
-                    let open = open.clone();
-                    self.fetch(fetch.fetcher, &seen, &open, (line.at, Some(records)), header, out)?;
+                    self.fetch_span(pending, tracked, line.at, Some(records))?;
+                } else if !tracked.is_complete {
+                    self.pending_fetches.insert(fetcher, pending);
                 }
-                Some(open) if !open.over => drop(self.fetches.insert(fetch.fetcher, seen)),
-                _ => {}
             }
-        }
-        if let Some(request) = request_of(happening)
-            && let Some(open) = state.request(request).filter(|open| !open.is_complete)
-        {
-            let over = match line.kind.name {
-                "produce-answered" => request.error.is_none(),
-                "request-failed" => true,
-                "request-answered" => request.acks == isrlab_sim::protocol::Acks::None,
-                _ => false,
-            };
-            if over {
-                self.requests.remove(&open.serial);
-                self.request(open.serial, request, (line.at, true), header, out)?;
-            } else {
-                self.requests.insert(open.serial);
+            TraceEvent::RequestWaits(request)
+            | TraceEvent::RequestSent { request, .. }
+            | TraceEvent::RequestQueued(request)
+            | TraceEvent::ProduceResponseSent { request, .. }
+            | TraceEvent::RequestRetries { request, .. }
+            | TraceEvent::RequestFailed(request)
+            | TraceEvent::Handled { subject: Subject::Request(request), .. } => {
+                let Some(tracked) = state.request(request).filter(|tracked| !tracked.is_complete) else {
+                    return Ok(());
+                };
+                let completes = match line.kind {
+                    "produce-answered" => request.error.is_none(),
+                    "request-answered" => request.acks == Acks::None,
+                    kind => kind == "request-failed",
+                };
+                if completes {
+                    self.pending_requests.remove(&tracked.number);
+                    self.request_span(tracked.number, request, line.at, true)?;
+                } else {
+                    self.pending_requests.insert(tracked.number);
+                }
             }
+            TraceEvent::Handled { kind: "fault-ends", subject: Subject::Fault(fault) } => {
+                self.fault_span(*fault, state.faults[*fault].unwrap_or(self.request.window.from)..line.at)?;
+            }
+            _ => {}
         }
-        self.count_log(happening, line.at, header, state, out)
+        Ok(())
     }
 }
 
-fn fetch_of<'a, 'b>(happening: &'b TraceEvent<'a>) -> Option<&'b FetchView<'a>> {
-    match happening {
-        TraceEvent::FetchSent { fetch, .. }
-        | TraceEvent::FetchRead { fetch, .. }
-        | TraceEvent::FetchWaits { fetch, .. }
-        | TraceEvent::FetchResponseSent { fetch, .. }
-        | TraceEvent::Handled { subject: Subject::Fetch(fetch), .. } => Some(fetch),
-        _ => None,
-    }
+/// Returns the track of a line that is shown as an instant event.
+fn instant_track(line: &Line<'_>) -> Option<Track> {
+    let (actor, partition) = (Process::Actor(line.actor), || Process::Partition(line.partitions[0]));
+    Some(match line.kind {
+        "isr-shrink" | "isr-expand" => partition().track("ISR changes"),
+        "elected" | "election-refused" | "truncated" => partition().track("elections"),
+        "leader-changed" => actor.track("elections"),
+        "isr-judged" => actor.track("ISR check"),
+        "broker-changed" => actor.track("brokers"),
+        "violation" => actor.track("violations"),
+        "fault-starts" => actor.track("fault starts"),
+        "put-aside" => actor.track("deferred by a pause"),
+        "timestamps-rejected" => actor.track("rejected timestamps"),
+        "mirror-step" | "share-step" => actor.track("steps"),
+        "request-refused" | "request-timed-out" | "request-retries" | "request-failed" | "request-dropped"
+        | "request-queued" | "request-waits" => actor.track("errors and waits"),
+        _ => return None,
+    })
 }
 
-fn request_of<'b>(happening: &'b TraceEvent<'_>) -> Option<&'b RequestView> {
-    match happening {
-        TraceEvent::RequestWaits(request)
-        | TraceEvent::RequestSent { request, .. }
-        | TraceEvent::RequestQueued(request)
-        | TraceEvent::ProduceResponseSent { request, .. }
-        | TraceEvent::RequestRetries { request, .. }
-        | TraceEvent::RequestFailed(request)
-        | TraceEvent::Handled { subject: Subject::Request(request), .. } => Some(request),
-        _ => None,
-    }
-}
-
-/// Where instants of a kind are shown; none: it is shown in another way.
-fn instants(line: &Line) -> Option<&'static str> {
-    match line.kind.name {
-        "isr-judged" => Some("ISR check"),
-        "isr-shrink" | "isr-expand" => Some("ISR changes"),
-        "elected" | "election-refused" | "truncated" | "leader-changed" => Some("elections"),
-        "broker-changed" => Some("brokers"),
-        "violation" => Some("violations"),
-        "put-aside" => Some("put aside in a pause"),
-        "timestamps-rejected" => Some("rejected timestamps"),
-        "mirror-step" | "share-step" => Some("steps"),
-        "request-refused" | "request-timed-out" | "request-retries" | "request-failed"
-        | "request-dropped" | "request-queued" | "request-waits" => Some("trouble and waits"),
-        _ => None,
-    }
-}
-
-impl Exporter for Chrome {
-    fn begin(&mut self, header: &Header, out: &mut dyn Write) -> io::Result<()> {
-        let told = Arguments::default()
-            .with("made_by", &Value::Text(format!("isrlab {VERSION}")))
-            .with("scenario", &Value::Text(header.scenario.clone()))
-            .with("criterion", &Value::Text(header.criterion.clone()))
-            .with("seed", &Value::Count(header.seed))
-            .with("from_ms", &Value::time(header.window.from))
-            .with("until_ms", &Value::time(header.window.until));
-        write!(out, "{{\"displayTimeUnit\":\"ms\",\"otherData\":{},\n\"traceEvents\":[", told.json())
+impl Exporter for ChromeExporter<'_> {
+    fn begin(&mut self) -> io::Result<()> {
+        let TraceRequest { scenario, spec, seed, window, .. } = self.request;
+        let metadata = JsonObject::new()
+            .field("made_by", format!("isrlab {VERSION}"))
+            .field("scenario", scenario)
+            .field("criterion", spec.profile.name)
+            .field("seed", seed)
+            .time("from_ms", window.from)
+            .time("until_ms", window.until);
+        write!(self.writer.out, "{{\"displayTimeUnit\":\"ms\",\"otherData\":{metadata},\n\"traceEvents\":[")
     }
 
-    fn line(
-        &mut self,
-        header: &Header,
-        state: &State,
-        line: &Line,
-        told: Told<'_>,
-        out: &mut dyn Write,
-    ) -> io::Result<()> {
+    fn line(&mut self, line: &Line<'_>, source: TraceSource<'_>, state: &State) -> io::Result<()> {
         for &partition in &line.partitions {
-            self.meet_partition(partition, header, state, out)?;
-        }
-        if let Some(thread) = instants(line) {
-            let process = match (line.kind.name, line.partitions.first()) {
-                ("isr-shrink" | "isr-expand" | "elected" | "election-refused" | "truncated", Some(&one)) => {
-                    Process::Partition(one)
-                }
-                _ => Process::of(line.from),
-            };
-            self.instant((process, thread), line, header, out)?;
-        }
-        match told {
-            // A caught-up time that moves comes of the same happening as the read before it.
-            Told::TraceEvent(_) if line.kind.name == "caught-up" => Ok(()),
-            Told::TraceEvent(happening) => {
-                self.follow(happening, line, header, state, out)?;
-                match happening {
-                    TraceEvent::Handled { kind: "fault-ends", subject: Subject::Fault(fault) } => {
-                        let since = state.faults()[*fault].unwrap_or(header.window.from);
-                        self.fault(*fault, (since, line.at), header, out)
-                    }
-                    TraceEvent::Handled { kind: "fault-starts", .. } => {
-                        self.instant((Process::Faults, "begins"), line, header, out)
-                    }
-                    _ => Ok(()),
-                }
+            if self.partitions.insert(partition) {
+                self.initial_counters(partition, state)?;
             }
-            Told::IsrChange(change) => {
-                let known = state.partition(change.partition);
-                let size = change.new_isr.len() as i64;
+        }
+        if let Some(track) = instant_track(line) {
+            // A violation is drawn across all tracks (global scope), the others on their thread.
+            let scope = if line.kind == "violation" { "g" } else { "t" };
+            let arguments =
+                JsonObject::new().field("event", line.event).extend(&line.fields).field("what", &line.description);
+            let fields = JsonObject::new().field("s", scope).raw("args", arguments);
+            self.writer.event("i", line.at, &track, line.kind, &fields)?;
+        }
+        match source {
+            TraceSource::Event(event) => {
+                self.update_spans(event, line, state)?;
+                self.update_counters(event, line.at, state)
+            }
+            TraceSource::IsrChange(change) => {
+                let partition = change.partition;
                 if change.kind == IsrChangeKind::Shrink {
                     for replica in &change.replicas {
-                        let since = known.replicas[replica.slot].in_isr_since.unwrap_or(line.at);
-                        let who = (change.partition, replica.broker);
-                        self.in_isr(who, (since, line.at), header, out)?;
+                        let since = state.partitions[partition].replicas[replica.slot].in_isr_since;
+                        self.isr_span(partition, replica.broker, since.unwrap_or(line.at)..line.at)?;
                     }
                 }
-                let process = Process::Partition(change.partition);
-                self.counter(process, "ISR size", (line.at, size), header, out)
+                self.writer.counter(Process::Partition(partition), "ISR size", line.at, change.new_isr.len() as i64)
             }
-            Told::Other => match (line.kind.name, line.value("rule"), line.value("true_messages")) {
-                ("lag", Some(Value::Text(rule)), Some(Value::Int(truth))) => {
-                    let process = Process::of(line.from);
-                    if let Some(Value::Int(reported)) = line.value("reported_messages") {
-                        self.counter(process, rule, (line.at, *reported), header, out)?;
-                    }
-                    self.counter(process, "true lag", (line.at, *truth), header, out)
+            TraceSource::Lag(sample) => {
+                if let Some(reported) = sample.reported {
+                    self.writer.counter(Process::Actor(line.actor), sample.rule, line.at, reported)?;
                 }
-                _ => Ok(()),
-            },
+                self.writer.counter(Process::Actor(line.actor), "true lag", line.at, sample.truth)
+            }
+            TraceSource::Other => Ok(()),
         }
     }
 
-    fn end(
-        &mut self,
-        header: &Header,
-        state: &State,
-        footer: &Footer,
-        out: &mut dyn Write,
-    ) -> io::Result<()> {
-        for (fetcher, seen) in std::mem::take(&mut self.fetches) {
-            // The end of an earlier fetch is among the lines that were not shown.
-            let same = |open: &&OpenFetch| open.number == seen.number && !open.over;
-            if let Some(open) = state.fetch(fetcher).filter(same) {
-                let open = open.clone();
-                self.fetch(fetcher, &seen, &open, (footer.until.max(open.sent), None), header, out)?;
+    /// Ends all open spans at the end of the window.
+    fn end(&mut self, summary: &TraceSummary, state: &State) -> io::Result<()> {
+        let end = summary.until;
+        for (fetcher, pending) in std::mem::take(&mut self.pending_fetches) {
+            // The filter or the limit may have hidden the end of the pending fetch.
+            let tracked = &state.fetches[&fetcher];
+            if tracked.number == pending.number && !tracked.is_complete {
+                self.fetch_span(pending, tracked, end.max(tracked.sent), None)?;
             }
         }
-        for open in state.requests() {
-            if self.requests.contains(&open.serial) {
-                self.request(open.serial, &open.view, (footer.until, false), header, out)?;
+        for request in state.requests_in_flight() {
+            if self.pending_requests.contains(&request.number) {
+                self.request_span(request.number, &request.view, end, false)?;
             }
         }
-        for partition in self.partitions.clone() {
-            let known = state.partition(partition);
-            for (slot, &broker) in header.names.layout().partitions[partition].brokers.iter().enumerate() {
-                if let Some(since) = known.replicas[slot].in_isr_since {
-                    self.in_isr((partition, broker), (since, footer.until), header, out)?;
+        for partition in std::mem::take(&mut self.partitions) {
+            for replica in &state.partitions[partition].replicas {
+                if let Some(since) = replica.in_isr_since {
+                    self.isr_span(partition, replica.broker, since..end)?;
                 }
             }
         }
-        for (fault, since) in state.faults().iter().enumerate() {
-            if let Some(since) = since.filter(|&since| since <= footer.until) {
-                self.fault(fault, (since, footer.until), header, out)?;
+        for (fault, since) in state.faults.iter().enumerate() {
+            if let Some(since) = since.filter(|&since| since <= end) {
+                self.fault_span(fault, since..end)?;
             }
         }
-        writeln!(out, "\n]}}")
-    }
-}
-
-impl Process {
-    fn of(actor: Actor) -> Self {
-        match actor {
-            Actor::Producer(producer) => Process::Producer(producer),
-            Actor::Broker(id) => Process::Broker(id),
-            Actor::Mirror(mirror) => Process::Mirror(mirror),
-            Actor::ShareGroup(group) => Process::ShareGroup(group),
-            Actor::Faults => Process::Faults,
-        }
+        writeln!(self.writer.out, "\n]}}")
     }
 }
