@@ -4,9 +4,8 @@
 //! or a fault does not move the draws of another.
 //!
 //! The generator is ChaCha with 8 rounds: the same numbers on every platform, a
-//! 256-bit key to hold the derivation below, and no statistical test is known to
-//! tell it from chance. More rounds would only buy a margin against an attacker,
-//! which a simulation does not have.
+//! 256-bit key to hold the derivation below, and no known statistical weakness.
+//! More rounds would only protect against an attacker.
 //!
 //! # Derivation of a stream
 //!
@@ -20,8 +19,7 @@
 //! 3. The four results, little-endian, are the ChaCha key; nonce and counter
 //!    start at 0.
 //!
-//! A test holds the first draws; a change of the derivation is a breaking change
-//! of every recorded run.
+//! A test pins the first draws. Changing the derivation changes every recorded run.
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};

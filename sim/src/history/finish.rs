@@ -3,7 +3,7 @@
 use super::latency::LatencyRecorder;
 use super::replicas::Explanation;
 use super::stream::{Copies, Outcome};
-use super::written::ACKS;
+use super::acks_log::ACKS;
 use super::{Cause, Findings, HistoryChecker, Loss, PartitionHistory, Span, Violation};
 use crate::engine::SimTime;
 use crate::properties::Property;

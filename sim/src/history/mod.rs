@@ -7,6 +7,7 @@
 //! Finding a violation and explaining it are separate steps. If the events do not show the
 //! [`Cause`] of a violation, it is reported as "unknown".
 
+mod acks_log;
 mod cause;
 mod deque;
 mod event;
@@ -20,7 +21,6 @@ mod reader;
 mod replicas;
 mod stream;
 mod waits;
-mod written;
 
 pub use cause::{Allowance, Cause};
 pub use event::{Batch, HistoryEvent, Removal, Replica, Status, Stream};
@@ -40,7 +40,7 @@ use replicas::Replicas;
 use std::ops::Range;
 use stream::{Offer, Outcome, StreamHistory};
 use waits::WaitTracker;
-use written::AcksLog;
+use acks_log::AcksLog;
 
 /// Discarded batches and duplicates of one partition that are closer together than this are reported as one.
 const MERGE_WINDOW: SimDuration = SimDuration::from_secs(10);

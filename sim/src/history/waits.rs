@@ -2,7 +2,7 @@
 
 use super::latency::LatencyRecorder;
 use super::stream::Offer;
-use super::written::ACKS;
+use super::acks_log::ACKS;
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::Acks;
 

@@ -386,7 +386,7 @@ proptest! {
         seed in any::<u64>(),
     ) {
         let mut spec = one_partition(profile.name, 3, 240_000);
-        // With this defect a follower that is ahead of its leader stops for good.
+        // With this defect a follower that is ahead of its leader stops permanently.
         spec.profile.defects = spec.profile.defects.without(&[Defect::Kafka3410]);
         spec.replication.min_insync_replicas = 2;
         spec.producers[0].settings.acks = Acks::All;

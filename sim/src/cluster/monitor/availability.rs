@@ -68,12 +68,16 @@ impl Monitor {
     ) -> Result<Host, Unavailability> {
         let slot = self.partitions[partition].leader.ok_or(Unavailability::NoLeader)?;
         let host = view.config.partitions[partition].hosts[slot];
-        match () {
-            () if view.machines[host.broker.index()].is_paused() => Err(Unavailability::LeaderPaused),
-            () if !view.brokers[host.broker.index()].is_serving() => Err(Unavailability::LeaderStopped),
-            () if view.network.is_cut_off(host.broker, self.producers) => Err(Unavailability::LeaderCutOff),
-            () if !view.replica(partition, slot).state().is_leading() => Err(Unavailability::LeaderNotReady),
-            () => Ok(host),
+        if view.machines[host.broker.index()].is_paused() {
+            Err(Unavailability::LeaderPaused)
+        } else if !view.brokers[host.broker.index()].is_serving() {
+            Err(Unavailability::LeaderStopped)
+        } else if view.network.is_cut_off(host.broker, self.producers) {
+            Err(Unavailability::LeaderCutOff)
+        } else if !view.replica_on(host).state().is_leading() {
+            Err(Unavailability::LeaderNotReady)
+        } else {
+            Ok(host)
         }
     }
 

@@ -193,8 +193,7 @@ impl Monitor {
                         replica: id(replica),
                         span: Span { term, start: end - records, end },
                         batch,
-                    },
-                );
+                    });
                 step(replica.partition(), replica.state(), StepKind::Appended { records }, out.observer);
             }
             Event::HighWatermark { replica, .. } => {
@@ -202,8 +201,7 @@ impl Monitor {
                 record.end_stall(replica.slot(), now, stats);
                 record.behind_since[replica.slot()] =
                     (log.high_watermark < log.log_end_offset).then_some(now);
-                out.history(HistoryEvent::HighWatermark { replica: id(replica), offset: log.high_watermark },
-                );
+                out.history(HistoryEvent::HighWatermark { replica: id(replica), offset: log.high_watermark });
             }
             Event::FetchRead { partition, state, slot, records, log, was_in_isr, is_unchanged, .. } => {
                 let offset = state.follower(slot).log_end_offset;
@@ -234,8 +232,7 @@ impl Monitor {
                 stats.records_truncated_below_hw += (before.high_watermark - to).max(0) as u64;
                 out.observer.truncated(&Truncation { at: now, partition, broker: broker_id, from, to });
                 out.history(HistoryEvent::Truncated { replica: id(replica), to, reason });
-                out.history(HistoryEvent::HighWatermark { replica: id(replica), offset: log.high_watermark },
-                );
+                out.history(HistoryEvent::HighWatermark { replica: id(replica), offset: log.high_watermark });
             }
             Event::Deleted(replica, reason) => {
                 if reason == history::Removal::Reassignment {
@@ -244,8 +241,7 @@ impl Monitor {
                 out.history(HistoryEvent::Truncated { replica: id(replica), to: 0, reason });
             }
             Event::Reconciled { replica, leader, rule } => {
-                out.history(HistoryEvent::Reconciled { replica: id(replica), leader: self.ids[leader], rule },
-                );
+                out.history(HistoryEvent::Reconciled { replica: id(replica), leader: self.ids[leader], rule });
             }
             Event::BecameLeader(replica) | Event::Resigned(replica) => {
                 self.on_role_changed(replica, broker, out)
@@ -298,8 +294,7 @@ impl Monitor {
             }
             Event::ConsumerRewound => stats.consumers.rewinds += 1,
             Event::Stalled(partition, defect) => {
-                out.history(HistoryEvent::Stalled { partition: partition.0, cause: Cause::Defect(defect) },
-                );
+                out.history(HistoryEvent::Stalled { partition: partition.0, cause: Cause::Defect(defect) });
             }
             Event::Violated { partition, property, known_cause } => {
                 let cause = known_cause.map_or(Cause::Unknown, Cause::from);
@@ -411,8 +406,7 @@ impl Monitor {
                 self.partitions[partition].end_stall(slot, now, &mut self.stats);
                 let replica = view.replica(partition, slot);
                 let last = view.history.spans(replica.term(), 0..replica.log().log_end_offset).last();
-                out.history(HistoryEvent::FinalLog { replica: self.id_of(view.config, partition, slot), last },
-                );
+                out.history(HistoryEvent::FinalLog { replica: self.id_of(view.config, partition, slot), last });
             }
         }
         self.stats.duration_ns = now.as_nanos();

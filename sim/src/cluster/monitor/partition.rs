@@ -126,8 +126,7 @@ impl Monitor {
         if let Some(slot) = elected {
             // Without an eligible replica the controller elects the last known leader, whatever the setting says.
             let is_unclean = unclean && config.settings.unclean_leader_election;
-            out.history(HistoryEvent::Elected { replica: self.id_of(config, partition, slot), is_unclean },
-            );
+            out.history(HistoryEvent::Elected { replica: self.id_of(config, partition, slot), is_unclean });
         }
         if leader != former {
             self.stats.leader_changes += 1;

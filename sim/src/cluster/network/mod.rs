@@ -3,7 +3,7 @@
 mod direction;
 
 use super::sampler::Sampler;
-use super::spec::{ClusterSpec, FaultKind, FaultSpec, LinkEnd, LinkSelector, LinkSpec, LinksSpec, Node};
+use super::spec::{BrokerSpec, ClusterSpec, FaultKind, FaultSpec, LinkEnd, LinkSelector, LinkSpec, LinksSpec, Node};
 use crate::engine::{SimTime, Streams};
 use crate::protocol::controller::BrokerId;
 use crate::protocol::node::{Body, ConnectionId, Generation, Message};
@@ -64,8 +64,7 @@ pub(super) struct Network {
     free: Vec<MessageId>,
     faults: Vec<ActiveFault>,
     spec: LinksSpec,
-    /// By broker: its id, and the times of its fetches if they are given.
-    brokers: Vec<(i32, Option<Vec<SimTime>>)>,
+    brokers: Vec<BrokerSpec>,
     streams: Streams,
 }
 
@@ -79,7 +78,7 @@ impl Network {
             free: Vec::new(),
             faults: Vec::new(),
             spec: spec.links.clone(),
-            brokers: spec.brokers.iter().map(|broker| (broker.id, broker.fetch_arrivals.clone())).collect(),
+            brokers: spec.brokers.clone(),
             streams,
         };
         let brokers = (0..).map(BrokerId).zip(spec.brokers.iter().map(|broker| broker.id));
@@ -177,7 +176,8 @@ impl Network {
         let (next, index) = (ConnectionId(self.links.len() as u32), self.fetchers.len() as u32);
         let connection = *self.fetchers.entry((follower, leader, number)).or_insert(next);
         if connection == next {
-            let ((id, script), leader_id) = (self.brokers[follower].clone(), self.brokers[leader].0);
+            let (id, leader_id) = (self.brokers[follower].id, self.brokers[leader].id);
+            let script = self.brokers[follower].fetch_arrivals.clone();
             let (spec, ends) =
                 (self.spec_of(&LinkEnd::Broker(id), leader_id), [id, leader_id].map(Node::Broker));
             let actor = format!("broker {id} fetcher {number}");
@@ -303,7 +303,7 @@ impl Network {
     }
 
     pub fn cannot_fetch(&self, follower: BrokerId, leader: BrokerId) -> bool {
-        let ends = [follower, leader].map(|broker| Node::Broker(self.brokers[broker].0));
+        let ends = [follower, leader].map(|broker| Node::Broker(self.brokers[broker].id));
         self.is_stalled(&ends, |kind| {
             matches!(kind, FaultKind::Partition { .. } | FaultKind::LinkStall { .. })
         })

@@ -276,7 +276,7 @@ pub struct ConsumerSpec {
     pub partition: Option<usize>,
     /// How long it works on one record.
     pub record_time: SimDuration,
-    /// Its settings. Backoffs and the age of metadata are those of the producer.
+    /// The client's settings. Backoffs and the metadata age come from its producer settings.
     pub client: ClientProfile,
 }
 
@@ -285,7 +285,7 @@ pub struct ConsumerSpec {
 pub enum Partitioner {
     /// Always this one.
     Partition(usize),
-    /// Each in turn, from 0.
+    /// Round-robin, starting at partition 0.
     RoundRobin,
 }
 
@@ -339,7 +339,7 @@ pub enum Arrivals {
     Ramp {
         /// When the ramp starts.
         start: SimTime,
-        /// How long it takes.
+        /// The length of the ramp.
         over: SimDuration,
         /// Requests per second at its start; above 0.
         from_per_s: f64,

@@ -72,7 +72,7 @@ impl Fault {
 
 impl Cluster {
     pub(super) fn start_fault(&mut self, index: u32, observer: &mut dyn Observer) {
-        let (now, fault) = (self.environment.scheduler.now(), &mut self.faults[index as usize]);
+        let (now, fault) = (self.now(), &mut self.faults[index as usize]);
         fault.plan(fault.next.zip(fault.spec.every).map(|(at, every)| at + every));
         fault.schedule(index, &mut self.environment.scheduler);
         let spec = fault.spec.clone();
@@ -182,7 +182,7 @@ impl Cluster {
     }
 
     pub(super) fn end_fault(&mut self, index: u32, observer: &mut dyn Observer) {
-        let (now, fault) = (self.environment.scheduler.now(), &mut self.faults[index as usize]);
+        let (now, fault) = (self.now(), &mut self.faults[index as usize]);
         observer.fault(now, index as usize, false);
         observer.history(now, &HistoryEvent::FaultEnded);
         let (id, _) = fault.active.pop_front().expect("the fault has started");
@@ -254,13 +254,13 @@ impl Cluster {
             .controller(observer, |node, cx| node.administer(cx, |controller| controller.prefer_leader(partition, broker)));
         if !is_elected && self.environment.monitor.is_traced {
             let refused = TraceEvent::ElectionRefused { partition: partition.index(), candidate };
-            observer.traced(self.environment.scheduler.now(), &refused);
+            observer.traced(self.now(), &refused);
         }
         is_elected
     }
 
     fn release_metadata(&mut self, fault: u32, id: BrokerId, observer: &mut dyn Observer) {
-        let (now, others) = (self.environment.scheduler.now(), self.controller.release_metadata(id, fault));
+        let (now, others) = (self.now(), self.controller.release_metadata(id, fault));
         // Delays that end together deliver together.
         if others.iter().any(|&other| self.faults[other as usize].active.contains(&(id, now))) {
             return;
@@ -285,7 +285,7 @@ impl Cluster {
                     self.controller(observer, |node, cx| node.administer(cx, |controller| controller.remove_from_isrs(id)));
                 // No other leader is elected, so this fault has no end.
                 if is_removed && leads {
-                    observer.history(self.environment.scheduler.now(), &HistoryEvent::FaultStarted);
+                    observer.history(self.now(), &HistoryEvent::FaultStarted);
                 }
                 is_removed
             }

@@ -108,7 +108,7 @@ impl Cluster {
             let now = if let Some(event) =
                 limit.and_then(|limit| self.environment.scheduler.pop_before(limit.min(end)))
             {
-                let (now, stats) = (self.environment.scheduler.now(), &mut self.environment.monitor.stats);
+                let (now, stats) = (self.now(), &mut self.environment.monitor.stats);
                 (stats.events, work) = (stats.events + 1, work + 1);
                 observer.event_started(now, stats.events);
                 self.dispatch(event, observer);
@@ -134,6 +134,10 @@ impl Cluster {
         summary.exercised.faults =
             self.faults.iter().map(|fault| (fault.spec.name.clone(), fault.applied)).collect();
         (run_end, summary)
+    }
+
+    fn now(&self) -> SimTime {
+        self.environment.scheduler.now()
     }
 
     /// Handles an event, or defers it while its broker is paused.
@@ -195,12 +199,12 @@ impl Cluster {
                 self.deliver(envelope, observer);
             }
         }
-        self.environment.monitor.flush(view!(self), self.environment.scheduler.now(), observer);
+        self.environment.monitor.flush(view!(self), self.now(), observer);
     }
 
     fn deliver(&mut self, envelope: Envelope, observer: &mut dyn Observer) {
         let Envelope { connection, is_request, message } = envelope;
-        let (link, now) = (self.environment.network.link(connection), self.environment.scheduler.now());
+        let (link, now) = (self.environment.network.link(connection), self.now());
         match (link.peer, is_request, link.broker) {
             (Peer::Controller, true, from) => {
                 self.controller(observer, |node, cx| node.on_message(from, message, cx))
@@ -269,7 +273,7 @@ impl Cluster {
     }
 
     fn step_mirror(&mut self, mirror: u32, observer: &mut dyn Observer) {
-        let (view, now) = (view!(self), self.environment.scheduler.now());
+        let (view, now) = (view!(self), self.now());
         if let Some(append) = self.lag.step_mirror(mirror, view, &mut self.environment.monitor, now, observer)
         {
             let log = self.broker(append.leader, observer, |broker, cx| {

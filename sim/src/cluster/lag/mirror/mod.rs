@@ -100,23 +100,23 @@ pub(super) struct Mirror {
     pub(super) source: usize,
     pub(super) target: usize,
     pub(super) timers: TimerQueue<Step>,
-    pub(super) task: SourceTask,
+    task: SourceTask,
     /// The number of times that the task has started.
     generation: u32,
     /// The last flushed offset.
-    pub(super) stored: Option<Offset>,
+    stored: Option<Offset>,
     pub(super) meters: [LagMeter; 4],
     /// By rule: whether it has read an end offset since the source topic was last recreated.
     has_current_end: [bool; 4],
     /// The simulated offset that is offset 0 of the source. Recreating the source moves it to the
     /// high watermark.
     base: Offset,
-    pub(super) in_target: Target,
+    in_target: Target,
     /// The source's log as far as the task has polled it.
     pub(super) polled: (TermId, Offset),
     /// For a scripted mirror: the responses in flight.
-    pub(super) poll: Response,
-    pub(super) sample: Response,
+    poll: Response,
+    sample: Response,
     pub(super) script: ScriptCounts,
 }
 
@@ -172,7 +172,7 @@ impl Mirror {
     }
 
     /// Starts the task from its last flushed offset.
-    pub(super) fn begin(&mut self, now: SimTime) {
+    fn begin(&mut self, now: SimTime) {
         self.generation += 1;
         self.task = SourceTask::start(self.stored, 0);
         for meter in &mut self.meters {
@@ -238,14 +238,14 @@ impl Mirror {
         }
     }
 
-    pub(super) fn on_sampled(&mut self, reading: Reading, now: SimTime) {
+    fn on_sampled(&mut self, reading: Reading, now: SimTime) {
         for (meter, known) in self.meters.iter_mut().zip(&mut self.has_current_end) {
             *known |= meter.sampled(reading, millis(now));
         }
     }
 
     /// Recreates the source topic, whose high watermark is `high_watermark`.
-    pub(super) fn recreate(&mut self, high_watermark: Offset) {
+    fn recreate(&mut self, high_watermark: Offset) {
         self.base = high_watermark;
         self.in_target = Target::default();
         self.has_current_end = [false; 4];
@@ -331,7 +331,7 @@ impl Mirror {
     /// records.
     ///
     /// After an election, `end` can be below the position for a while.
-    pub(super) fn take_poll(&mut self, end: Offset, read_at: SimTime) -> (Offset, bool) {
+    fn take_poll(&mut self, end: Offset, read_at: SimTime) -> (Offset, bool) {
         let from = self.task.position();
         let polled = self.records_in(from, end);
         let ends = polled.first().copied().zip(polled.last().copied());

@@ -97,7 +97,7 @@ pub(super) struct ShareGroup {
     /// The process that leads the partition.
     led_by: Process,
     pub(super) persisted: ShareState,
-    pub(super) log_start: Offset,
+    log_start: Offset,
     /// The time of the next check for expired locks, if any.
     lock_check_at: Option<SimTime>,
     pub(super) reported: ReportedLag,
@@ -111,13 +111,14 @@ pub(super) struct ShareGroup {
     /// When the last write sent arrives.
     last_arrival: SimTime,
     /// For a scripted group: the writes in flight, oldest first.
-    pub(super) in_flight: VecDeque<StateWrite>,
+    in_flight: VecDeque<StateWrite>,
     pub(super) script: ScriptCounts,
 }
 
-pub(super) const ACCEPT: i8 = 1;
-pub(super) const RELEASE: i8 = 2;
-pub(super) const REJECT: i8 = 3;
+// Kafka's ids of the acknowledgement types (KIP-932).
+const ACCEPT: i8 = 1;
+const RELEASE: i8 = 2;
+const REJECT: i8 = 3;
 
 impl ShareGroup {
     pub(super) fn new(
@@ -173,7 +174,7 @@ impl ShareGroup {
         group
     }
 
-    pub(super) fn is_scripted(&self) -> bool {
+    fn is_scripted(&self) -> bool {
         !self.spec.script.is_empty()
     }
 
@@ -193,13 +194,13 @@ impl ShareGroup {
     }
 
     /// Starts a new leader epoch from the persisted state.
-    pub(super) fn take_over(&mut self) {
+    fn take_over(&mut self) {
         self.leader_epoch += 1;
         self.read_state();
     }
 
     /// The leader reads the persisted state.
-    pub(super) fn read_state(&mut self) {
+    fn read_state(&mut self) {
         self.leader = SharePartition::new(self.spec.settings, self.leader_epoch);
         let read = self.persisted.read(self.leader_epoch);
         self.leader.initialize(read, self.log_start).expect("the persisted state is sound");
@@ -221,11 +222,7 @@ impl ShareGroup {
                 self.acknowledge(member, range, first_delivery, now);
             }
             Step::WriteArrives { write, outcome } => {
-                let error = match outcome {
-                    WriteOutcome::Lost => Some(PersisterError::CoordinatorNotAvailable),
-                    WriteOutcome::Arrives => self.apply(&write),
-                    WriteOutcome::ResponseLost => self.apply(&write).or(Some(PersisterError::CoordinatorNotAvailable)),
-                };
+                let error = self.deliver(&write, outcome);
                 self.timers.add(now + self.spec.write_latency, Step::WriteResponse { write, error });
             }
             Step::WriteResponse { write, error } => {
@@ -260,8 +257,17 @@ impl ShareGroup {
         false
     }
 
+    /// Applies a write unless it is lost. Returns the error that the leader will see.
+    fn deliver(&mut self, write: &StateWrite, outcome: WriteOutcome) -> Option<PersisterError> {
+        match outcome {
+            WriteOutcome::Arrives => self.apply(write),
+            WriteOutcome::Lost => Some(PersisterError::CoordinatorNotAvailable),
+            WriteOutcome::ResponseLost => self.apply(write).or(Some(PersisterError::CoordinatorNotAvailable)),
+        }
+    }
+
     /// Applies a write at the share coordinator. Returns the error if it is rejected.
-    pub(super) fn apply(&mut self, write: &StateWrite) -> Option<PersisterError> {
+    fn apply(&mut self, write: &StateWrite) -> Option<PersisterError> {
         let mut write = write.clone();
         if !self.spec.fencing {
             let now = self.persisted.summary();
@@ -274,7 +280,7 @@ impl ShareGroup {
     ///
     /// If the leader epoch or the state epoch has changed, it only returns false. Write numbers
     /// restart with either.
-    pub(super) fn complete_write(&mut self, write: &StateWrite, written: bool) -> bool {
+    fn complete_write(&mut self, write: &StateWrite, written: bool) -> bool {
         let is_current = (write.leader_epoch, write.state_epoch) == self.leader.epochs();
         if is_current {
             self.leader.complete_write(write.number, written);
@@ -282,18 +288,18 @@ impl ShareGroup {
         is_current
     }
 
-    pub(super) fn move_log_start(&mut self, offset: Offset) {
+    fn move_log_start(&mut self, offset: Offset) {
         self.log_start = self.log_start.max(offset);
         self.leader.log_start_moved(offset);
     }
 
-    pub(super) fn alter(&mut self, offset: Offset) {
+    fn alter(&mut self, offset: Offset) {
         self.persisted.alter(offset);
         self.last_lag = None;
     }
 
     /// The group coordinator makes the first of its two reads.
-    pub(super) fn read_first(&mut self, now: SimTime, end: Offset) {
+    fn read_first(&mut self, now: SimTime, end: Offset) {
         let read = match self.spec.first_reading {
             FirstReading::Summary => Read::Summary(self.persisted.summary()),
             FirstReading::EndOffset => Read::EndOffset(end),
@@ -303,7 +309,7 @@ impl ShareGroup {
 
     /// The group coordinator makes the second read and reports the lag. Returns false if there was
     /// no first read.
-    pub(super) fn read_second(&mut self, now: SimTime, end: Offset) -> bool {
+    fn read_second(&mut self, now: SimTime, end: Offset) -> bool {
         let Some((read, read_at)) = self.read.take() else { return false };
         let (summary, end, summary_at, end_at) = match read {
             Read::Summary(summary) => (summary, end, read_at, now),
@@ -378,7 +384,7 @@ impl ShareGroup {
     }
 
     /// Sends a write to the share coordinator. The faults that are active now decide its outcome.
-    pub(super) fn send(&mut self, write: StateWrite, now: SimTime) {
+    fn send(&mut self, write: StateWrite, now: SimTime) {
         self.counts.writes += 1;
         if self.is_scripted() {
             self.in_flight.push_back(write);

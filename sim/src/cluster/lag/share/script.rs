@@ -2,6 +2,7 @@
 //! counterexample.
 
 use super::{millis, ACCEPT, REJECT, RELEASE, ShareGroup};
+use super::writes::WriteOutcome;
 use crate::cluster::spec::ShareStep;
 use crate::engine::SimTime;
 use crate::protocol::Offset;
@@ -30,9 +31,9 @@ impl ShareGroup {
                     self.send(write, now);
                 }
             }
-            ShareStep::WriteArrives => self.end_write(true, true)?,
-            ShareStep::WriteLost => self.end_write(false, false)?,
-            ShareStep::ResponseLost => self.end_write(true, false)?,
+            ShareStep::WriteArrives => self.end_write(WriteOutcome::Arrives)?,
+            ShareStep::WriteLost => self.end_write(WriteOutcome::Lost)?,
+            ShareStep::ResponseLost => self.end_write(WriteOutcome::ResponseLost)?,
             ShareStep::FailOver => self.take_over(),
             ShareStep::MoveLogStart(offset) => {
                 (offset <= end).then_some(())?;
@@ -56,12 +57,11 @@ impl ShareGroup {
     }
 
     /// Completes the oldest write in flight.
-    fn end_write(&mut self, applied: bool, has_response: bool) -> Option<()> {
+    fn end_write(&mut self, outcome: WriteOutcome) -> Option<()> {
         let write = self.in_flight.pop_front()?;
-        let refused = applied && self.apply(&write).is_some();
-        let written = applied && has_response && !refused;
-        self.counts.writes_failed += u64::from(!has_response);
-        self.complete_write(&write, written);
+        let error = self.deliver(&write, outcome);
+        self.counts.writes_failed += u64::from(outcome != WriteOutcome::Arrives);
+        self.complete_write(&write, error.is_none());
         Some(())
     }
 }

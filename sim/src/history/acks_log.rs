@@ -25,7 +25,7 @@ pub(super) struct AcksLog {
 impl AcksLog {
     #[inline]
     pub fn add(&mut self, span: Span, acks: Acks) {
-        // An old leader and a new one can write in turns.
+        // An old leader and a new one can write alternately.
         let last = self.ranges.iter_mut().rev().take(4).find(|range| range.span.term == span.term);
         match last.filter(|last| last.span.end == span.start) {
             Some(last) => {
