@@ -1,5 +1,6 @@
 //! Finds and reads the recordings.
 
+use isrlab_sim::engine::SimDuration;
 use isrlab_validation::recording::Recording;
 use serde_json::Value;
 use std::io::Read;
@@ -39,6 +40,11 @@ pub fn text(value: &Value) -> &str {
 
 pub fn number(value: &Value) -> i64 {
     value.as_i64().expect("an integer")
+}
+
+/// Converts a recorded time to any of the scenario format's durations.
+pub fn millis<T: From<SimDuration>>(ms: i64) -> T {
+    SimDuration::from_millis(ms.try_into().expect("a duration is not negative")).into()
 }
 
 pub fn ids(value: &Value) -> Vec<i32> {

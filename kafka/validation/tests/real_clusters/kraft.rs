@@ -1,7 +1,10 @@
 //! The longer recordings of Kafka 3.9. Each describes its own cluster and load, and its scenario is derived from that.
 
-use crate::files::{decompress, external, ids, json, number};
+use crate::files::{decompress, external, ids, json, millis, number};
 use isrlab_scenarios::Scenario;
+use isrlab_scenarios::file::*;
+use isrlab_sim::engine::SimDuration;
+use isrlab_sim::protocol::Acks;
 use isrlab_validation::Action;
 use isrlab_validation::compare::Comparison;
 use isrlab_validation::compare::calibrate::{recovery_ms, startup_ms};
@@ -11,7 +14,6 @@ use serde::Deserialize;
 use serde_json::Value;
 use snapbox::{Data, assert_data_eq};
 use std::collections::BTreeSet;
-use std::fmt::Write;
 
 const SESSION_MS: i64 = 9_000;
 const HEARTBEAT_MS: i64 = 2_000;
@@ -25,7 +27,7 @@ fn load(mut json: Value) -> (Recording, String) {
     // These recordings also list observations, such as the exit of a process, among their actions.
     json["actions"].as_array_mut().unwrap().retain(|action| Action::deserialize(&action["action"]).is_ok());
     let recording = Recording::deserialize(&json).unwrap();
-    let text = scenario_text(&recording, &json);
+    let text = scenario(&recording, &json).to_toml();
     (recording, text)
 }
 
@@ -45,58 +47,54 @@ fn each_recording_has_its_scenario() {
     }
 }
 
-fn scenario_text(recording: &Recording, json: &Value) -> String {
+const ABOUT: &str = "\
+Three brokers, one topic with six partitions, and Kafka's own producer and consumer. The faults, the heartbeat
+phases and the start-up times are those of the recorded run.
+";
+
+fn scenario(recording: &Recording, json: &Value) -> ScenarioFile {
     let (observed, load, settings) = (&Timeline::from(recording), &json["load"], &json["settings"]);
-    let partitions = 0..recording.produce.len();
-    let replicas = Vec::from_iter(partitions.map(|index| ids(&json["start"][index.to_string()]["replicas"])));
-    let mut text = String::new();
-    let name = &recording.name;
-    let put = |text: &mut String, line: String| writeln!(text, "{line}").expect("a String takes everything");
-    put(&mut text, format!("title = \"Recorded on a real Kafka 3.9 cluster: {name}\"\n"));
-    put(
-        &mut text,
-        "about = \"\"\"\nThree brokers, one topic with six partitions, and Kafka's own producer and consumer. The faults are those of the\n\
-         recorded run. What only the recording can say is taken from it: when each broker sent its heartbeats, and how\n\
-         long a process took to start.\n\"\"\"\n"
-            .to_owned(),
-    );
-    put(&mut text, format!("duration = \"{}ms\"\ncompare = \"kafka-3.9\"\n", load["durationMs"]));
-    put(&mut text, format!("[settings]\n\"min.insync.replicas\" = {}", settings["min.insync.replicas"]));
-    if settings["eligible.leader.replicas.enable"] == true {
-        put(&mut text, "eligible.leader.replicas.version = 1".to_owned());
+    let partitions = recording.produce.len() as u64;
+    let replicas = Vec::from_iter((0..partitions).map(|index| ids(&json["start"][index.to_string()]["replicas"])));
+    let broker = |id| Broker {
+        id,
+        heartbeat_phase: heartbeat_phase(recording, observed, id).map(millis),
+        startup_time: startup_ms(recording, observed, id).map(millis),
+        recovery_time: recovery_ms(recording, observed, id).map(millis),
+        ..Broker::default()
+    };
+    // The recorded producer got one record for each partition at a time, and sent those for one broker together.
+    let arrivals = Arrivals {
+        kind: Some(ArrivalKind::OnOff),
+        interval: Some(SimDuration::from_micros(1).into()),
+        on: Some(SimDuration::from_micros(partitions).into()),
+        off: Some(SimDuration::from_micros(1_000 * number(&load["recordEveryMs"]) as u64 - partitions).into()),
+        ..Arrivals::default()
+    };
+    ScenarioFile {
+        title: format!("Recorded on a real Kafka 3.9 cluster: {}", recording.name),
+        about: Some(ABOUT.into()),
+        duration: millis(number(&load["durationMs"])),
+        compare: vec![Named("kafka-3.9".parse().unwrap())],
+        settings: Some(Settings {
+            min_insync_replicas: Some(number(&settings["min.insync.replicas"]) as u32),
+            eligible_leader_replicas_version: (settings["eligible.leader.replicas.enable"] == true).then_some(1),
+            ..Settings::default()
+        }),
+        brokers: BTreeSet::from_iter(replicas.concat()).into_iter().map(broker).collect(),
+        topics: vec![Topic { name: "t".into(), replicas, ..Topic::default() }],
+        producers: vec![Producer {
+            name: "producer".into(),
+            acks: Some(Named(Acks::All)),
+            linger_ms: Some(Millis(1)),
+            record_bytes: Some(Bytes(number(&load["recordBytes"]) as u64)),
+            arrivals: Some(arrivals),
+            ..Producer::default()
+        }],
+        consumers: vec![Consumer { name: "consumer".into(), ..Consumer::default() }],
+        faults: recording.actions.iter().filter_map(|action| fault(recording, action)).collect(),
+        ..ScenarioFile::default()
     }
-    for broker in BTreeSet::from_iter(replicas.concat()) {
-        put(&mut text, format!("\n[[broker]]\nid = {broker}"));
-        if let Some(phase) = heartbeat_phase(recording, observed, broker) {
-            put(&mut text, format!("\"heartbeat.phase\" = \"{phase}ms\""));
-        }
-        if let Some(startup) = startup_ms(recording, observed, broker) {
-            put(&mut text, format!("\"startup.time\" = \"{startup}ms\""));
-        }
-        if let Some(recovery) = recovery_ms(recording, observed, broker) {
-            put(&mut text, format!("\"recovery.time\" = \"{recovery}ms\""));
-        }
-    }
-    let replicas: Vec<String> = replicas.iter().map(|ids| format!("{ids:?}")).collect();
-    put(&mut text, format!("\n[[topic]]\nname = \"t\"\nreplicas = [{}]", replicas.join(", ")));
-    // The recorded producer was handed a record for each partition at a time, and sent those for one broker together.
-    let count = replicas.len() as i64;
-    put(
-        &mut text,
-        format!(
-            "\n[[producer]]\nname = \"producer\"\ntopic = \"t\"\nacks = \"all\"\n\"linger.ms\" = \"1ms\"\n\"record.bytes\" = {}\n\
-             arrivals = {{ kind = \"on-off\", interval = \"1us\", on = \"{count}us\", off = \"{}us\" }}",
-            load["recordBytes"],
-            1_000 * number(&load["recordEveryMs"]) - count
-        ),
-    );
-    put(&mut text, "\n[[consumer]]\nname = \"consumer\"\ntopic = \"t\"".to_owned());
-    for (index, action) in recording.actions.iter().enumerate() {
-        if let Some(fault) = fault(recording, index, action) {
-            put(&mut text, fault);
-        }
-    }
-    text
 }
 
 /// A broker is fenced 9 s after its last heartbeat. A controller that resumes after a pause fences all brokers, in the
@@ -112,33 +110,28 @@ fn heartbeat_phase(recording: &Recording, observed: &Timeline, broker: i32) -> O
     (0..=HEARTBEAT_MS + 500).contains(&(stopped_ms - last_heartbeat)).then_some(last_heartbeat.rem_euclid(HEARTBEAT_MS))
 }
 
-fn fault(recording: &Recording, index: usize, action: &RecordedAction) -> Option<String> {
-    let later = |kind: Action| {
-        let mut rest = recording.actions[index..].iter();
-        rest.find(|later| later.target == action.target && later.action == kind)
-            .map(|later| later.at_ms - action.at_ms)
+/// Returns the fault that `action` starts.
+fn fault(recording: &Recording, action: &RecordedAction) -> Option<Fault> {
+    let time_until = |kind: Action| {
+        let mut later = recording.actions.iter().filter(|other| other.at_ms >= action.at_ms);
+        let end = later.find(|other| other.target == action.target && other.action == kind)?;
+        Some(millis(end.at_ms - action.at_ms))
     };
-    let restart =
-        later(Action::Start).map(|after| format!("\n\"restart.after\" = \"{after}ms\"")).unwrap_or_default();
-    let (kind, rest) = match (action.action, action.broker()) {
-        (Action::Kill, Some(_)) => ("crash", restart),
-        (Action::Terminate, Some(_)) => ("shutdown", restart),
-        (Action::Pause, Some(_)) => ("pause", format!("\nfor = \"{}ms\"", later(Action::Resume)?)),
-        (Action::Kill, None) => {
-            let back = recording.controller_active_ms()? - action.at_ms;
-            ("controller-failover", format!("\nhow = \"crash\"\nfor = \"{back}ms\""))
-        }
-        (Action::Pause, None) => {
-            ("controller-failover", format!("\nhow = \"pause\"\nfor = \"{}ms\"", later(Action::Resume)?))
-        }
+    let base = Fault { at: millis(action.at_ms), broker: action.broker().map(BrokerRef::Id), ..Fault::default() };
+    let Some(id) = action.broker() else {
+        let (how, length) = match action.action {
+            Action::Kill => (FailoverCause::Crash, millis(recording.controller_active_ms()? - action.at_ms)),
+            Action::Pause => (FailoverCause::Pause, time_until(Action::Resume)?),
+            _ => return None,
+        };
+        let name = "controller-failover".into();
+        return Some(Fault { name, kind: FaultKind::ControllerFailover, how: Some(how), length: Some(length), ..base });
+    };
+    let (name, kind, length, restart_after) = match action.action {
+        Action::Kill => ("crash", FaultKind::Crash, None, time_until(Action::Start)),
+        Action::Terminate => ("shutdown", FaultKind::Shutdown, None, time_until(Action::Start)),
+        Action::Pause => ("pause", FaultKind::Pause, Some(time_until(Action::Resume)?), None),
         _ => return None,
     };
-    let (target, name) = match action.broker() {
-        Some(broker) => (format!("\nbroker = {broker}"), format!("{kind}-{broker}")),
-        None => (String::new(), kind.to_owned()),
-    };
-    Some(format!(
-        "\n[[fault]]\nname = \"{name}\"\nkind = \"{kind}\"{target}\nat = \"{}ms\"{rest}",
-        action.at_ms
-    ))
+    Some(Fault { name: format!("{name}-{id}"), kind, length, restart_after, ..base })
 }

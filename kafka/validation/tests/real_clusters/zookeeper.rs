@@ -1,8 +1,10 @@
 //! Recordings of Kafka 0.10 clusters with ZooKeeper: their scenarios and tolerances.
 
-use crate::files::{decompress, external, ids, json, number, text};
+use crate::files::{decompress, external, ids, json, millis, number, text};
 use crate::page::seconds;
 use isrlab_scenarios::Scenario;
+use isrlab_scenarios::file::*;
+use isrlab_sim::engine::SimDuration;
 use isrlab_validation::compare::timeline::{ChangedBy, IsrEvent, PartitionTimeline};
 use isrlab_validation::compare::simulate::simulate;
 use isrlab_validation::compare::tolerance::isr_changes;
@@ -60,7 +62,7 @@ impl Run {
         let phases =
             if json["answer_delay_ms"].as_object().is_some_and(|delays| delays.is_empty()) { 1 } else { 4 };
         let runs = (0..phases).map(|phase| {
-            let scenario = scenario(json, phase, &name);
+            let scenario = Scenario::parse(&scenario(json, phase).to_toml(), &name).unwrap();
             let mut timeline = simulate(&scenario, scenario.seed()).unwrap().partitions.remove(0);
             timeline.isr.iter_mut().for_each(|event| event.at_ms -= START_MS);
             (differences(json, &recorded, &timeline), timeline)
@@ -122,101 +124,112 @@ fn differences(json: &Value, recorded: &[IsrEvent], timeline: &PartitionTimeline
     found
 }
 
-fn scenario(json: &Value, phase: i64, name: &str) -> Scenario {
-    let mut out = String::new();
-    let load = &json["load"];
+/// `phase` is the time of a delayed follower's first fetch, in quarters of its fetch interval.
+fn scenario(json: &Value, phase: i64) -> ScenarioFile {
     let version = text(&json["version"]).rsplit_once('.').expect("a version").0;
-    let mut put = |line: String| writeln!(out, "{line}").expect("writing to a String cannot fail");
-    put(format!("title = {}", json["what"]));
-    put(format!("duration = \"{}ms\"\ncompare = \"kafka-{version}\"", START_MS + number(&json["end_ms"])));
-    put("[settings]".to_owned());
-    for (key, value) in json["settings"].as_object().expect("settings") {
-        put(format!("\"{key}\" = {value}"));
-    }
-    let delay = |broker: i64| json["answer_delay_ms"][broker.to_string()].as_i64();
-    let brokers = ids(&json["replicas"]);
-    for &broker in &brokers {
-        put(format!("[[broker]]\nid = {broker}"));
-        let mut checks =
-            json["isr_checks_ms"][broker.to_string()].as_array().into_iter().flatten().map(number);
-        if let Some(check) = checks.find(|&at| at >= 0) {
-            put(format!("\"isr.check.first\" = \"{}ms\"", START_MS + check));
+    let settings = json["settings"].as_object().expect("settings").iter();
+    let settings = Vec::from_iter(settings.map(|(key, value)| (key.as_str(), value.to_string())));
+    let replicas = ids(&json["replicas"]);
+    let local = Link { latency: Some(LINK_LATENCY.into()), ..Link::default() };
+    let mut file = ScenarioFile {
+        title: text(&json["what"]).into(),
+        duration: millis(START_MS + number(&json["end_ms"])),
+        compare: vec![Named(format!("kafka-{version}").parse().unwrap())],
+        settings: Some(Settings::from_properties(settings.iter().map(|(key, value)| (*key, value.as_str()))).unwrap()),
+        topics: vec![Topic { name: "t".into(), replicas: vec![replicas.clone()], ..Topic::default() }],
+        links: [("follower".into(), local.clone()), ("producer".into(), local)].into(),
+        producers: producers(json),
+        ..ScenarioFile::default()
+    };
+    for id in replicas {
+        let delay = json["answer_delay_ms"][id.to_string()].as_i64();
+        let mut checks = json["isr_checks_ms"][id.to_string()].as_array().into_iter().flatten().map(number);
+        file.brokers.push(Broker {
+            id,
+            isr_check_first: checks.find(|&at| at >= 0).map(|at| millis(START_MS + at)),
+            first_fetch: delay.map(|delay| millis((FETCH_WAIT_MS + delay) * phase / 4)),
+            startup_time: startup_time(json, id.into()).map(millis),
+            ..Broker::default()
+        });
+        if let Some(delay) = delay {
+            let link = Link { client_broker: Some(id), response_latency: Some(millis(delay)), ..Link::default() };
+            file.links.insert(format!("to{id}"), link);
         }
-        if let Some(delay) = delay(broker.into()) {
-            put(format!("\"first.fetch\" = \"{}ms\"", (FETCH_WAIT_MS + delay) * phase / 4));
-        }
-        if let Some(startup) = startup_time(json, broker.into()) {
-            put(format!("\"startup.time\" = \"{startup}ms\""));
-        }
-    }
-    put(format!("[[topic]]\nname = \"t\"\nreplicas = {brokers:?}"));
-    put(format!("[link.follower]\nlatency = \"{LINK_LATENCY}\"\n[link.producer]\nlatency = \"{LINK_LATENCY}\""));
-    for (broker, delay) in json["answer_delay_ms"].as_object().expect("delays") {
-        put(format!("[link.to{broker}]\n\"client.broker\" = {broker}\n\"response.latency\" = \"{delay}ms\""));
-    }
-    let producers = load["producers"].as_i64().unwrap_or(1);
-    let gap_us = load["requests_per_s"].as_i64().map_or(3_600_000_000, |rate| 1_000_000 * producers / rate);
-    let acks = load["acks"].as_str().unwrap_or("1");
-    let until = START_MS + load["stop_ms"].as_i64().unwrap_or(number(&json["end_ms"]));
-    for producer in 0..producers {
-        let first = 1_000 * START_MS + gap_us * producer / producers;
-        let arrivals = match load["arrivals"].as_str() {
-            Some("poisson") => {
-                format!("kind = \"poisson\", start = \"{START_MS}ms\", mean = \"{gap_us}us\"")
-            }
-            _ => format!("kind = \"constant\", first = \"{first}us\", interval = \"{gap_us}us\""),
-        };
-        put(format!(
-            "[[producer]]\nname = \"p{producer}\"\ntopic = \"t\"\nacks = \"{acks}\"\n\"records.per.request\" = 1\n\
-             arrivals = {{ {arrivals}, until = \"{until}ms\" }}"
-        ));
     }
     // A real load has gaps, in which a distant follower catches up.
-    for (index, gap) in
-        load["measured"]["gaps_between_answers_ms"].as_array().into_iter().flatten().enumerate()
-    {
-        if number(&gap[1]) < 1_000 {
-            for producer in 0..producers {
-                put(format!(
-                    "[[fault]]\nname = \"gap-{index}-{producer}\"\nkind = \"link-stall\"\n\
-                     \"client.producer\" = \"p{producer}\"\nat = \"{}ms\"\nfor = \"{}ms\"",
-                    START_MS + number(&gap[0]),
-                    gap[1]
-                ));
-            }
-        }
+    let gaps = json["load"]["measured"]["gaps_between_answers_ms"].as_array().into_iter().flatten();
+    for (index, gap) in gaps.enumerate().filter(|(_, gap)| number(&gap[1]) < 1_000) {
+        file.faults.extend(file.producers.iter().enumerate().map(|(producer_index, producer)| Fault {
+            name: format!("gap-{index}-{producer_index}"),
+            kind: FaultKind::LinkStall,
+            client_producer: Some(producer.name.clone()),
+            at: millis(START_MS + number(&gap[0])),
+            length: Some(millis(number(&gap[1]))),
+            ..Fault::default()
+        }));
     }
+    file.faults.extend(process_faults(json));
+    file
+}
+
+fn producers(json: &Value) -> Vec<Producer> {
+    let load = &json["load"];
+    let count = load["producers"].as_u64().unwrap_or(1);
+    let gap_us = load["requests_per_s"].as_u64().map_or(3_600_000_000, |rate| 1_000_000 * count / rate);
+    let gap = Some(SimDuration::from_micros(gap_us).into());
+    let until = Some(millis(START_MS + load["stop_ms"].as_i64().unwrap_or(number(&json["end_ms"]))));
+    let producer = |index| {
+        let mut arrivals = Arrivals { until, ..Arrivals::default() };
+        if load["arrivals"] == "poisson" {
+            arrivals = Arrivals { kind: Some(ArrivalKind::Poisson), start: Some(millis(START_MS)), mean: gap, ..arrivals };
+        } else {
+            let first = Some(SimDuration::from_micros(1_000 * START_MS as u64 + gap_us * index / count).into());
+            arrivals = Arrivals { kind: Some(ArrivalKind::Constant), first, interval: gap, ..arrivals };
+        }
+        Producer {
+            name: format!("p{index}"),
+            acks: Some(Named(load["acks"].as_str().unwrap_or("1").parse().unwrap())),
+            records_per_request: Some(1),
+            arrivals: Some(arrivals),
+            ..Producer::default()
+        }
+    };
+    (0..count).map(producer).collect()
+}
+
+fn process_faults(json: &Value) -> Vec<Fault> {
     let actions = json["actions"].as_array().expect("actions");
+    let mut faults = Vec::new();
     for (index, action) in actions.iter().enumerate() {
         let at = number(&action["t_ms"]);
-        let later = |kind: &str| {
-            let mut rest = actions[index..].iter();
-            let found = rest.find(|later| later["broker"] == action["broker"] && later["action"] == kind)?;
-            Some(number(&found["t_ms"]) - at)
+        let time_until = |kind: &str| {
+            let mut later = actions[index..].iter();
+            let end = later.find(|other| other["broker"] == action["broker"] && other["action"] == kind)?;
+            Some(number(&end["t_ms"]) - at)
         };
-        let restart =
-            later("start").map(|after| format!("\"restart.after\" = \"{after}ms\"")).unwrap_or_default();
-        let (kind, rest) = match text(&action["action"]) {
-            "SIGSTOP" => {
-                ("pause", format!("for = \"{}ms\"", later("SIGCONT").unwrap_or(number(&json["end_ms"]) - at)))
-            }
-            "SIGKILL" => ("crash", restart),
-            "SIGTERM" => ("shutdown", restart),
+        let (name, kind, length, restart_after) = match text(&action["action"]) {
+            "SIGSTOP" => ("pause", FaultKind::Pause, time_until("SIGCONT").or(Some(number(&json["end_ms"]) - at)), None),
+            "SIGKILL" => ("crash", FaultKind::Crash, None, time_until("start")),
+            "SIGTERM" => ("shutdown", FaultKind::Shutdown, None, time_until("start")),
             _ => continue,
         };
-        put(format!(
-            "[[fault]]\nname = \"{kind}-{index}\"\nkind = \"{kind}\"\nbroker = {}\nat = \"{}ms\"\n{rest}",
-            action["broker"],
-            START_MS + at
-        ));
+        faults.push(Fault {
+            name: format!("{name}-{index}"),
+            kind,
+            broker: Some(BrokerRef::Id(number(&action["broker"]) as i32)),
+            at: millis(START_MS + at),
+            length: length.map(millis),
+            restart_after: restart_after.map(millis),
+            ..Fault::default()
+        });
     }
-    Scenario::parse(&out, name).unwrap_or_else(|problems| panic!("{problems}"))
+    faults
 }
 
 /// `replica.fetch.wait.max.ms`: an idle follower sends a fetch at this interval.
 const FETCH_WAIT_MS: i64 = 500;
 /// Latency on the recorded machine.
-const LINK_LATENCY: &str = "500us";
+const LINK_LATENCY: SimDuration = SimDuration::from_micros(500);
 
 /// Returns the time from a broker's start until the controller logged its registration.
 fn startup_time(json: &Value, broker: i64) -> Option<i64> {
