@@ -5,7 +5,7 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use crate::check::{CheckArgs, ExploreArgs};
 use isrlab_reports::folder::Shard;
-use isrlab_reports::run::plottable;
+use isrlab_runner::{plottable};
 use isrlab_sim::protocol::Profile;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;

@@ -3,9 +3,9 @@
 use crate::args::{Format, LogsArgs};
 use crate::progress::Bar;
 use crate::{interrupt, library, output, replay};
-use isrlab_reports::folder::{Folder, FolderKind, Replace, WholeFile, write_results};
+use isrlab_reports::folder::{Folder, FolderKind, Replace, AtomicFile, write_results};
 use isrlab_reports::logs::{Logs, Settings, Trial};
-use isrlab_reports::run::{Control, quoted};
+use isrlab_runner::{Control, quoted};
 use isrlab_reports::{ExitCode, ReportError, document};
 use std::path::{Path, PathBuf};
 
@@ -67,7 +67,7 @@ fn try_logs(args: &LogsArgs, settings: Settings) -> Result<ExitCode, ReportError
         let scenario = logs.scenario(&args.profile, min_isr);
         let scenario =
             scenario.map_err(|problem| ReportError::refused(format!("--to-scenario: {problem}")))?;
-        WholeFile::write(path, scenario.as_bytes())?;
+        AtomicFile::write(path, scenario.as_bytes())?;
         if args.what_if.is_empty() {
             logs.assumptions(&args.profile).into_iter().for_each(output::note);
         }

@@ -49,8 +49,8 @@ fn main() -> std::process::ExitCode {
             );
             ExitCode::BadInput
         }
-        Command::Worker { round, until_eof } => remote::worker(&round, until_eof),
-        Command::SlurmMerge { round } => remote::slurm::merge_job(&round),
+        Command::Worker { round, until_eof } => remote::worker(&round, until_eof).unwrap_or_else(|error| output::failure(&error)),
+        Command::SlurmMerge { round } => remote::merge_job(&round).unwrap_or_else(|error| output::failure(&error)),
         Command::Schema => library::print_schema(),
         Command::Completions { shell } => {
             let mut script = Vec::new();

@@ -22,7 +22,10 @@ pub fn error(message: &str) {
 
 /// Prints an error and returns its exit code.
 pub fn failure(error: &ReportError) -> ExitCode {
-    self::error(&error.to_string());
+    match error {
+        ReportError::Detached { .. } => note(&error.to_string()),
+        _ => self::error(&error.to_string()),
+    }
     error.exit_code()
 }
 

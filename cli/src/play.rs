@@ -4,8 +4,8 @@ use crate::args::{Changes, PlayArgs};
 use crate::http::{self, Request, StatusCode};
 use crate::{output, replay};
 use isrlab_playground::{Backend, WORKER, answer, page, percent};
-use isrlab_reports::folder::WholeFile;
-use isrlab_reports::run::{Control, Progress};
+use isrlab_reports::folder::AtomicFile;
+use isrlab_runner::{Control, Progress};
 use isrlab_reports::{ExitCode, ReportError};
 use std::hash::{BuildHasher, RandomState};
 use std::net::{Ipv4Addr, TcpListener};
@@ -100,7 +100,7 @@ fn export(folder: &Path, module: Option<&Path>, page: &str) -> Result<ExitCode, 
     let files: [(&str, &[u8]); 3] =
         [("isrlab.wasm", &module), ("worker.js", WORKER.as_bytes()), ("index.html", page.as_bytes())];
     for (name, content) in files {
-        WholeFile::write(&folder.join(name), content)?;
+        AtomicFile::write(&folder.join(name), content)?;
     }
     let text = format!(
         "{}\nServe this folder with any web server; browsers do not load the simulator from a file.\n",

@@ -1,7 +1,7 @@
 //! Progress: a bar on a terminal, lines elsewhere, and nothing for short runs.
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use isrlab_reports::run::Progress;
+use isrlab_runner::{Progress};
 use std::io::IsTerminal;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};

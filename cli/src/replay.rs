@@ -5,8 +5,9 @@ use crate::library::refuse;
 use crate::progress::Bar;
 use crate::{interrupt, output};
 use isrlab_reports::folder::{Replace, Seeds};
-use isrlab_reports::run::{self, Control};
-use isrlab_reports::{ClusterSimulator, ExitCode, Plan, document};
+use isrlab_runner::{Control, cores};
+use isrlab_reports::{ExitCode, document};
+use isrlab_runner::{ClusterSimulator, Plan};
 use isrlab_scenarios::{Diagnostics, Properties, Scenario, library};
 use isrlab_sim::protocol::Profile;
 use std::path::{Path, PathBuf};
@@ -32,7 +33,7 @@ pub fn replay(args: &ReplayArgs) -> ExitCode {
     let bar = Bar::new(!args.wanted.quiet);
     let stop = interrupt::catch();
     let control = Control { stop: &stop, progress: &|progress| bar.update(progress) };
-    let report = run::replay(&plan, &ClusterSimulator, control);
+    let report = isrlab_reports::output::replay(&plan, &ClusterSimulator, control);
     bar.finish();
     match report {
         Ok(report) => {
@@ -100,10 +101,6 @@ pub fn chosen(profiles: &[Profile]) -> Vec<Profile> {
         }
     }
     chosen
-}
-
-pub fn cores() -> usize {
-    std::thread::available_parallelism().map_or(1, |cores| cores.get())
 }
 
 /// `isrlab-out/NAME`. Characters that a file system may reject, or that lead out of the folder, are

@@ -3,9 +3,9 @@
 use crate::args::{Format, ReportArgs};
 use crate::progress::Bar;
 use crate::{interrupt, output};
-use isrlab_reports::folder::{FolderKind, REPORT_FILE, WholeFile};
-use isrlab_reports::run::Control;
-use isrlab_reports::{ExitCode, ReportError, document};
+use isrlab_reports::folder::{FolderKind, REPORT_FILE, AtomicFile};
+use isrlab_runner::{Control};
+use isrlab_reports::{ExitCode, ReportError};
 use serde_json::json;
 use std::path::{Path, PathBuf};
 
@@ -29,12 +29,12 @@ fn write(args: &ReportArgs) -> Result<(PathBuf, FolderKind, usize), ReportError>
     let bar = Bar::new(!args.quiet);
     let stop = interrupt::catch();
     let control = Control { stop: &stop, progress: &|progress| bar.update(progress) };
-    let page = document::folder_page(&args.folder, control);
+    let page = isrlab_reports::output::folder_page(&args.folder, control);
     bar.finish();
     let (kind, page) = page?;
     let path = args.out.clone().unwrap_or_else(|| args.folder.join(REPORT_FILE));
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     std::fs::create_dir_all(folder).map_err(|source| ReportError::io("create folder", folder, source))?;
-    WholeFile::write(&path, page.as_bytes())?;
+    AtomicFile::write(&path, page.as_bytes())?;
     Ok((path, kind, page.len()))
 }

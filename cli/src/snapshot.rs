@@ -3,7 +3,7 @@
 use crate::args::{Format, profile};
 use crate::output;
 use isrlab_kafka::snapshot::{Error, Snapshot, Tools};
-use isrlab_reports::folder::WholeFile;
+use isrlab_reports::folder::AtomicFile;
 use isrlab_reports::{ExitCode, ReportError, document};
 use isrlab_sim::protocol::Profile;
 use std::collections::BTreeSet;
@@ -102,7 +102,7 @@ fn try_snapshot(args: &SnapshotArgs) -> Result<ExitCode, ReportError> {
         let scenario = scenario
             .map_err(|problem| ReportError::refused(format!("no scenario was written: {problem}")))?;
         let path = args.to_scenario.clone().map_or_else(free_path, Ok)?;
-        WholeFile::write(&path, scenario.as_bytes())?;
+        AtomicFile::write(&path, scenario.as_bytes())?;
         output::note(&format!("Wrote {0}; isrlab replay {0} simulates it", path.display()));
     }
     Ok(code)

@@ -3,13 +3,14 @@
 use crate::args::{MergeArgs, SweepArgs, Wanted};
 use crate::library::refuse;
 use crate::progress::Bar;
-use crate::replay::{chosen, cores, default_folder, load, print_notes};
+use crate::replay::{chosen, default_folder, load, print_notes};
 use crate::{interrupt, output};
 use isrlab_reports::document::{self, SweepReport};
 use isrlab_reports::folder::{DATASET, FolderKind, Replace, Seeds};
-use isrlab_reports::run::shards::{Sharded, dataset_of_table};
-use isrlab_reports::run::{self, Control, default_plots};
-use isrlab_reports::{ClusterSimulator, ExitCode, Plan, ReportError};
+use isrlab_reports::output::SweepFiles;
+use isrlab_runner::remote::Sweep;
+use isrlab_runner::shards::add_dataset;
+use isrlab_runner::{Control, ExitCode, Plan, ReportError, SweepResult, cores, default_plots};
 use isrlab_scenarios::{Axis, VaryError};
 
 pub fn sweep(args: &SweepArgs) -> ExitCode {
@@ -29,32 +30,25 @@ pub fn sweep(args: &SweepArgs) -> ExitCode {
 }
 
 /// Without a plan, the sweep is resumed.
-fn run(args: &SweepArgs, plan: Option<&Plan>, control: Control<'_>) -> Result<SweepReport, ReportError> {
-    args.remote.check()?;
-    let threads = args.threads.map_or_else(cores, |threads| threads.get());
-    let resumed = || args.resume.as_deref().expect("the command line has a scenario or --resume");
-    let open = || match plan {
-        Some(plan) => Sharded::begin(plan.clone(), control.stop).map(Some),
-        None => Sharded::open(resumed(), threads),
-    };
-    let mut report = match (args.remote.sweep(args.resume.as_deref(), &open, control)?, plan) {
-        (Some(report), _) => report,
-        (None, Some(plan)) => run::sweep(plan, &ClusterSimulator, control)?,
-        (None, None) => run::resume(resumed(), threads, &ClusterSimulator, control)?,
-    };
-    if args.remote.dataset && report.manifest.is_finished() {
-        dataset_of_table(&report.folder)?;
-        report.notes.push(format!("The data set is {}", report.folder.join(DATASET).display()));
+fn run(args: &SweepArgs, plan: Option<&Plan>, control: Control<'_>) -> Result<SweepResult, ReportError> {
+    let sweep = plan.map(Sweep::New).unwrap_or_else(|| Sweep::Resumed {
+        folder: args.resume.as_deref().expect("the command line has a scenario or --resume"),
+        threads: args.threads.map_or_else(cores, |threads| threads.get()),
+    });
+    let mut result = args.remote.run(sweep, control)?;
+    if args.remote.dataset && result.manifest.is_finished() {
+        add_dataset(&result.folder, &SweepFiles)?;
+        result.notes.push(format!("The data set is {}", result.folder.join(DATASET).display()));
     }
-    Ok(report)
+    Ok(result)
 }
 
 pub fn merge(args: &MergeArgs) -> ExitCode {
-    end(run::merge(&args.folders, &args.out), &args.wanted)
+    end(isrlab_runner::merge(&args.folders, &args.out, &SweepFiles), &args.wanted)
 }
 
-fn end(report: Result<SweepReport, ReportError>, wanted: &Wanted) -> ExitCode {
-    match report {
+fn end(result: Result<SweepResult, ReportError>, wanted: &Wanted) -> ExitCode {
+    match result.and_then(SweepReport::try_from) {
         Ok(report) => wanted.report(&document::sweep(&report), report.cases(), report.exit_code()),
         Err(error) => output::failure(&error),
     }

@@ -4,7 +4,7 @@ use crate::library::refuse;
 use crate::replay::load;
 use crate::trace_args::TraceArgs;
 use crate::{interrupt, output};
-use isrlab_reports::folder::WholeFile;
+use isrlab_reports::folder::AtomicFile;
 use isrlab_reports::trace::{self, AnchorQuery, Filter, TraceError, TraceRequest, TraceSummary, Window};
 use isrlab_reports::{ExitCode, ReportError};
 use isrlab_scenarios::Scenario;
@@ -84,11 +84,11 @@ fn write(args: &TraceArgs, request: &TraceRequest, stop: &AtomicBool) -> Result<
             trace::trace(request, &mut out, stop).map_err(failed)
         }
         Some(path) => {
-            let mut file = WholeFile::begin(path)?;
+            let mut file = AtomicFile::create(path)?;
             let failed = |source| ReportError::io("write", path, source);
             let summary = trace::trace(request, &mut file, stop).map_err(failed)?;
             if summary.lines > 0 {
-                file.keep()?;
+                file.commit()?;
                 output::note(&format!("{} lines in {}", summary.lines, path.display()));
             }
             Ok(summary)

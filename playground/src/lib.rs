@@ -16,8 +16,9 @@ pub use page::{Backend, WORKER, page};
 use film::Film;
 use isrlab_reports::document::{self, Section};
 use isrlab_reports::figure::{self, Figure};
-use isrlab_reports::run::{self, Control, Progress};
-use isrlab_reports::{ClusterSimulator, Plan, ReportError};
+use isrlab_runner::{Control, Progress};
+use isrlab_reports::{ReportError};
+use isrlab_runner::{ClusterSimulator, Plan};
 use isrlab_scenarios::{Scenario, keys_of, library};
 use isrlab_sim::protocol::Profile;
 use serde::{Deserialize, Serialize};
@@ -141,7 +142,7 @@ fn shown(text: &str, name: &str, profiles: &[String], control: Control<'_>) -> R
         plan.threads = plan.profiles.len();
     }
     let (report, recording) =
-        run::record(&plan, &ClusterSimulator, control).map_err(|error| match error {
+        isrlab_reports::output::record(&plan, &ClusterSimulator, control).map_err(|error| match error {
             ReportError::Interrupted => "The run was stopped.".to_owned(),
             error => error.to_string(),
         })?;

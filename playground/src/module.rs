@@ -2,7 +2,7 @@
 // A function that a browser calls has a name that nothing else may have, which the lint calls unsafe.
 #![allow(unsafe_code)]
 
-use isrlab_reports::run::Control;
+use isrlab_runner::{Control};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Mutex, PoisonError};
 

@@ -6,8 +6,8 @@
 
 use cpu_time::ProcessTime;
 use isrlab_reports::folder::{FolderKind, Seeds};
-use isrlab_reports::run::{self, Control, default_plots};
-use isrlab_reports::{ClusterSimulator, Plan};
+use isrlab_runner::{Control, default_plots};
+use isrlab_runner::{ClusterSimulator, Plan};
 use isrlab_scenarios::Scenario;
 use std::sync::atomic::AtomicBool;
 use std::time::Instant;
@@ -30,7 +30,7 @@ fn measure(threads: usize, seeds: u64) -> (f64, f64, usize) {
     };
     let control = Control { stop: &AtomicBool::new(false), progress: &|_| {} };
     let (wall, cpu) = (Instant::now(), ProcessTime::now());
-    let report = run::sweep(&plan, &ClusterSimulator, control).expect("the sweep runs");
+    let report = isrlab_runner::SweepRunner { simulator: &ClusterSimulator, reporter: &isrlab_reports::output::SweepFiles, control }.start(&plan).expect("the sweep runs");
     (wall.elapsed().as_secs_f64(), cpu.elapsed().as_secs_f64(), report.manifest.runs_finished)
 }
 

@@ -1,39 +1,32 @@
-//! Everything that leaves a run of isrlab: tables, figures, documents, traces.
+//! Turns results into bytes: tables, figures, documents and traces.
 //!
-//! [`run`] runs a plan once and keeps a [`Recording`](recording::Recording) of it. Tables are
-//! written during the run; figures and documents are made from the recording.
+//! [`output`] writes the folder of a replay or sweep. Tables are written during a run. Figures and
+//! documents are made afterwards, from a [`Recording`](recording::Recording) or from the tables.
 //!
 //! | module | content |
 //! |---|---|
-//! | [`run`] | runs many simulations in order: plan, journal, resume, merge, results |
-//! | [`recording`] | what is kept of a run |
-//! | [`table`] | CSV and Parquet files, one file of code per table |
-//! | [`figure`] | figures, one file of code per figure |
+//! | [`output`] | the files of replays and sweeps |
+//! | [`results`], [`stats`] | metrics, violations and expectations over many runs |
+//! | [`recording`] | the time series and incidents of one run |
+//! | [`table`] | CSV and Parquet files, one source file per table |
+//! | [`figure`] | figures, one source file per figure |
 //! | [`document`] | results as text, HTML and JSON |
-//! | [`logs`] | what the logs of real brokers say about ISRs and leaders |
 //! | [`ci`] | results as JUnit XML and GitHub annotations |
 //! | [`trace`] | every event in a part of one run |
-//! | [`folder`] | the result folder, its manifest and locks |
 //!
 //! The same scenario, seed and version give the same bytes on every machine and with any number of
 //! threads. No output contains a wall-clock time.
 
 pub mod ci;
 pub mod document;
-pub mod error;
 pub mod figure;
-pub mod folder;
-pub mod judge;
-pub mod layout;
 pub mod logs;
+pub mod output;
 pub mod recording;
-pub mod run;
+pub mod results;
 pub mod stats;
 pub mod table;
 pub mod trace;
 
-pub use error::ReportError;
-pub use judge::{ExitCode, VerdictKind};
-pub use run::{ClusterSimulator, Plan, Report, RunStop, Simulator};
-
-pub const VERSION: &str = env!("CARGO_PKG_VERSION");
+pub use isrlab_runner::{ExitCode, ReportError, VERSION, VerdictKind, folder, judge, layout};
+pub use results::Report;

@@ -14,8 +14,8 @@ use isrlab_checker::{PropertyKind, Verdict};
 use isrlab_models::check::{Cell, Results};
 use isrlab_models::parameter::Argument;
 use isrlab_reports::document::{CheckResults, CheckView, Counterexample, Detail};
-use isrlab_reports::folder::{Folder, FolderKind, Replace, WholeFile, write_results};
-use isrlab_reports::run::quoted;
+use isrlab_reports::folder::{Folder, FolderKind, Replace, AtomicFile, write_results};
+use isrlab_runner::quoted;
 use isrlab_reports::{ExitCode, ReportError};
 use progress::ProgressPrinter;
 use serde::Deserialize;
@@ -136,7 +136,7 @@ fn write_counterexamples(common: &Common, results: &Results) -> Result<(), Repor
     if let Some(folder) = &common.traces {
         std::fs::create_dir_all(folder).map_err(|source| ReportError::io("create folder", folder, source))?;
         for (name, content) in counterexample_files(results, &common.properties, true) {
-            WholeFile::write(&folder.join(name), &content)?;
+            AtomicFile::write(&folder.join(name), &content)?;
         }
     }
     if let Some(file) = &common.save {
@@ -145,7 +145,7 @@ fn write_counterexamples(common: &Common, results: &Results) -> Result<(), Repor
         let scenario = scenario
             .ok_or_else(|| ReportError::refused("--save: there is no counterexample to the selected properties"))?
             .map_err(|error| ReportError::refused(format!("--save: {error}")))?;
-        WholeFile::write(file, scenario.as_bytes())?;
+        AtomicFile::write(file, scenario.as_bytes())?;
     }
     Ok(())
 }

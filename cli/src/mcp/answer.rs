@@ -2,7 +2,7 @@
 
 use super::request::{models, options_of};
 use super::workspace::Ended;
-use isrlab_reports::folder::WholeFile;
+use isrlab_reports::folder::AtomicFile;
 use isrlab_scenarios::{Scenario, library};
 use isrlab_sim::protocol::Profile;
 use rmcp::model::{CallToolResult, ContentBlock, Resource};
@@ -107,7 +107,7 @@ enum Status {
 /// Saves the whole result in the folder, and returns its summary.
 pub fn write(ended: &Ended, folder: &Path) -> Result<CallToolResult, String> {
     let json = &ended.json;
-    WholeFile::write(&folder.join(RESULT), format!("{json:#}\n").as_bytes())
+    AtomicFile::write(&folder.join(RESULT), format!("{json:#}\n").as_bytes())
         .map_err(|error| error.to_string())?;
     let findings = findings(json);
     let notes = ended.stderr.lines().filter(|line| line.starts_with("note: ")).map(str::to_owned);

@@ -2,7 +2,7 @@
 
 use crate::common::Lab;
 use isrlab_reports::document::human;
-use isrlab_reports::run::Control;
+use isrlab_runner::{Control};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};

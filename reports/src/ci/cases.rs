@@ -1,10 +1,10 @@
 //! Results as test cases: one for each expectation, and one for the properties.
 
 use crate::document::SweepReport;
-use crate::error::ReportError;
+use crate::ReportError;
 use crate::folder::Skipped;
 use crate::judge::{ExitCode, VerdictKind};
-use crate::run::{CellViolation, Report};
+use crate::results::{CellViolation, Report};
 use std::collections::BTreeMap;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -78,7 +78,7 @@ impl Report {
                     "{} is violated with seed {}: {}",
                     found.first.property,
                     found.seed,
-                    found.first.facts()
+                    crate::results::violation_facts(&found.first)
                 )
             };
             let all = cell.violations.iter().map(line).collect::<Vec<_>>().join("\n");

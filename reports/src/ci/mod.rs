@@ -6,8 +6,8 @@ mod github;
 pub use cases::{Case, Outcome};
 pub use github::annotations;
 
-use crate::error::ReportError;
-use crate::folder::WholeFile;
+use crate::ReportError;
+use crate::folder::AtomicFile;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use std::path::Path;
 
@@ -34,7 +34,7 @@ pub fn write_junit(path: &Path, name: &str, cases: &[Case]) -> Result<(), Report
     let mut report = Report::new(format!("isrlab {name}"));
     report.add_test_suites(suites);
     let text = report.to_string().expect("a String takes everything");
-    WholeFile::write(path, format!("{}\n", text.trim_end()).as_bytes())
+    AtomicFile::write(path, format!("{}\n", text.trim_end()).as_bytes())
 }
 
 fn status(outcome: &Outcome) -> TestCaseStatus {

@@ -3,7 +3,7 @@
 use super::sequence::{Counterexample, shown};
 use super::{Block, Cell, Document, Head, Item, Mark, Place, Section, Table, Verdict, human, sections};
 use crate::ci::{Case, Outcome};
-use crate::error::ReportError;
+use crate::ReportError;
 use crate::folder::{CheckManifest, Source};
 use serde::Deserialize;
 use serde_json::Value;

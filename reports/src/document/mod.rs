@@ -19,6 +19,7 @@ mod sweep_report;
 pub(crate) mod text;
 mod verdict;
 
+pub(crate) use check::page as check_page;
 pub use check::{CheckResults, CheckView, Detail};
 pub use logs::{logs, logs_files};
 pub(crate) use replay::grouped;
@@ -28,12 +29,8 @@ pub use snapshot::snapshot;
 pub use sweep::{seeds_in_words, sweep, sweep_page};
 pub use sweep_report::{Failure, MetricColumns, SweepReport};
 
-use crate::error::ReportError;
 use crate::figure::Figure;
-use crate::folder::{FolderKind, Source};
-use crate::run;
 use serde_json::Value;
-use std::path::Path;
 
 pub struct Document {
     /// `replay`, `sweep` or `check`.
@@ -210,24 +207,6 @@ impl Table {
         }
         taken
     }
-}
-
-/// The page of a folder that isrlab wrote.
-pub fn folder_page(folder: &Path, control: run::Control<'_>) -> Result<(FolderKind, String), ReportError> {
-    let source = Source::open(folder)?;
-    let page = match source.kind {
-        FolderKind::Replay => {
-            let repeated = run::repeat(folder, control)?;
-            replay_page(&repeated.report, &repeated.recording, repeated.notes)
-        }
-        FolderKind::Sweep => sweep_page(&source)?,
-        FolderKind::Check => check::page(&source)?,
-        FolderKind::Logs => {
-            let problem = "holds results of isrlab logs, and their page; run isrlab logs again for a new one";
-            return Err(ReportError::input(folder, None, problem));
-        }
-    };
-    Ok((source.kind, page))
 }
 
 impl Document {

@@ -7,7 +7,7 @@ use crate::VERSION;
 use crate::figure::{self, Figure};
 use crate::judge::{ExitCode, VerdictKind};
 use crate::recording::Recording;
-use crate::run::{CellResult, ExpectationResult, Report};
+use crate::results::{CellResult, ExpectationResult, Report};
 use crate::stats::{Interval, Moments, wilson_interval};
 use isrlab_sim::cluster::{METRICS, Metric};
 use isrlab_sim::engine::SimTime;

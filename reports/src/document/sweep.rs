@@ -3,11 +3,11 @@
 use super::replay::mark;
 use super::{Block, Cell, Document, Head, Item, Mark, Place, Section, Table, Verdict, human, sections};
 use super::{MetricColumns, SweepReport, grouped, skipped, sweep_report::MAIN, verdict};
-use crate::error::ReportError;
+use crate::ReportError;
 use crate::figure::{self, Quantity};
 use crate::folder::{Manifest, RunState, Source};
 use crate::judge::{ExitCode, VerdictKind};
-use crate::run::{default_plots, quoted};
+use isrlab_runner::{default_plots, quoted};
 use serde_json::{Value, json};
 
 /// Rows of the table of cells, and rows and characters of a table in a terminal.

@@ -1,10 +1,10 @@
 //! What a sweep found, read back from its tables: for text, pages and plots alike.
 
-use crate::error::ReportError;
+use crate::ReportError;
 use crate::figure::Quantity;
 use crate::folder::{Manifest, RunState};
 use crate::judge::{ExitCode, VerdictKind, ViolationKind};
-use crate::run::point_of;
+use isrlab_runner::{point_of};
 use crate::table::read_rows;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

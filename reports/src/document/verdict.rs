@@ -4,7 +4,7 @@ use super::replay::{expectation_kinds, finished, grouped, mean, names, rules};
 use super::{Block, Item, Mark, Place, Section, Verdict, human, sections};
 use crate::judge::{ExitCode, VerdictKind, ViolationKind};
 use crate::recording::Impact;
-use crate::run::{CellResult, CellViolation, Report};
+use crate::results::{CellResult, CellViolation, Report};
 use crate::stats::wilson_interval;
 use isrlab_sim::properties::Property;
 
@@ -314,8 +314,8 @@ pub fn violations(report: &Report) -> Option<Section> {
         };
         let facts = found.iter().map(|&(CellViolation { first, seed, runs, .. }, variant)| {
             match variant.runs_finished {
-                1 => (first.facts(), variant),
-                all => (format!("in {runs} of {all} runs; with seed {seed} {}", first.facts()), variant),
+                1 => (crate::results::violation_facts(first), variant),
+                all => (format!("in {runs} of {all} runs; with seed {seed} {}", crate::results::violation_facts(first)), variant),
             }
         });
         let mut details: Vec<String> =

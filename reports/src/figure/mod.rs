@@ -27,7 +27,7 @@ pub use scale::{Scale, Spread, Unit};
 pub use sweep::{meaning, regions, show, sweep, sweep_files};
 
 use crate::recording::{FaultRecording, Recording, RunRecording};
-use crate::run::Report;
+use crate::results::{Report};
 use serde::{Serialize, Serializer};
 
 #[derive(Clone, Debug, PartialEq, Serialize)]

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::VERSION;
 use crate::document::{MetricColumns, SweepReport, human};
-use crate::run::SHARES;
+use isrlab_runner::{SHARES};
 use isrlab_sim::cluster::Metric;
 use std::collections::BTreeMap;
 

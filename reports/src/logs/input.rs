@@ -2,7 +2,7 @@
 
 use super::line::{Found, KINDS, read};
 use super::text::time;
-use crate::error::ReportError;
+use crate::ReportError;
 use flate2::read::MultiGzDecoder;
 use memchr::memmem::Finder;
 use std::collections::HashSet;

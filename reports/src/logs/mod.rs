@@ -17,7 +17,7 @@ pub use settings::Settings;
 pub use text::{clock, time};
 pub use what_if::Trial;
 
-use crate::error::ReportError;
+use crate::ReportError;
 use std::collections::HashSet;
 use std::io::Write;
 use std::path::PathBuf;

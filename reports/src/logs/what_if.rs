@@ -1,9 +1,11 @@
 //! Would another setting or version have helped? The failures in the logs are simulated with and without it.
 
 use super::Logs;
-use crate::error::ReportError;
+use crate::ReportError;
 use crate::folder::Seeds;
-use crate::run::{CellResult, ClusterSimulator, Control, Plan, replay};
+use crate::output::replay;
+use crate::results::CellResult;
+use isrlab_runner::{ClusterSimulator, Control, Plan};
 use crate::stats::Moments;
 use isrlab_scenarios::Scenario;
 use isrlab_sim::protocol::Profile;

@@ -2,7 +2,7 @@
 
 use super::rows::Digits;
 use super::{Columns, Table};
-use crate::run::MetricStats;
+use crate::results::{MetricStats};
 use crate::stats::{Interval, wilson_interval};
 
 #[derive(Default)]

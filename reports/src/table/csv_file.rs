@@ -1,9 +1,9 @@
 //! CSV files that are open for appending.
 
-use super::{Chunk, Column, Rows, Table, Writer, columns_of, identity_columns};
-use crate::error::ReportError;
-use crate::folder::{FileEntry, Folder, FolderKind, Hashed};
-use crate::run::Plan;
+use super::{Chunk, Column, Rows, Table, Writer, omitted_columns, plan_columns};
+use crate::ReportError;
+use crate::folder::{FileEntry, Folder, Hashed};
+use isrlab_runner::{Plan};
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
@@ -84,13 +84,11 @@ pub struct TableFile<T: Table> {
 
 impl<T: Table> TableFile<T> {
     pub fn create(folder: Option<&Folder>, plan: &Plan, has_seed: bool) -> Result<Self, ReportError> {
-        let omit = plan.omitted_columns();
-        let axes = (plan.kind == FolderKind::Sweep).then_some(plan.axes.as_slice());
-        let columns = columns_of::<T>(identity_columns(axes, has_seed), &omit);
+        let (omit, columns) = (omitted_columns(plan), plan_columns::<T>(plan, has_seed));
         Ok(TableFile { writer: Writer::new(&omit), file: CsvFile::create(folder, T::NAME, &columns)? })
     }
 
-    /// Adds a row that begins with the fields of [`identity_columns`].
+    /// Adds a row that begins with the fields of [`identity_columns`](super::identity_columns).
     pub fn push(&mut self, identity: &[String], row: &T::Row<'_>) -> Result<(), ReportError> {
         self.writer.push_of(identity, row);
         if self.writer.rows().waiting() > 32 * 1024 { self.flush() } else { Ok(()) }

@@ -2,7 +2,7 @@
 
 use super::rows::Digits;
 use super::{Columns, Table};
-use crate::run::ExpectationResult;
+use crate::results::{ExpectationResult};
 use crate::stats::{Interval, share_bounds};
 
 #[derive(Default)]

@@ -17,6 +17,7 @@ mod observed;
 mod overview;
 #[cfg(feature = "parquet")]
 mod parquet;
+mod plan;
 mod produce_latency;
 mod read;
 mod reference;
@@ -37,6 +38,7 @@ pub use parquet::{write_parquet, write_parquet_rows};
 pub use read::read_rows;
 pub use reference::{csv_reference, sweep_reference};
 pub use rows::{Chunk, Millis, Rows};
+pub(crate) use plan::{identity_fields, omitted_columns, plan_columns, used_metrics};
 pub use runs::{Runs, Summary, is_unused};
 
 use crate::judge::RunViolation;

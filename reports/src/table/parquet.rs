@@ -2,7 +2,7 @@
 
 use super::{Column, Kind};
 use crate::VERSION;
-use crate::error::ReportError;
+use crate::ReportError;
 use crate::folder::{FileEntry, Folder};
 use parquet::basic::{Compression, ConvertedType, LogicalType, Repetition, Type as Physical};
 use parquet::data_type::{ByteArray, ByteArrayType, DoubleType, Int64Type};

@@ -1,6 +1,6 @@
 //! Reads CSV files back, with errors that name file, line and column.
 
-use crate::error::ReportError;
+use crate::ReportError;
 use crate::folder::open_member;
 use serde::de::DeserializeOwned;
 use std::fs::File;

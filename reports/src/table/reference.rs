@@ -4,7 +4,7 @@ use super::{
     Cells, Column, EVENT_TABLES, Expectations, Failures, Kind, Runs, Summary, Table, columns_of,
     identity_columns,
 };
-use crate::run::SHARES;
+use isrlab_runner::{SHARES};
 use isrlab_scenarios::Axis;
 use isrlab_sim::cluster::METRICS;
 use std::fmt::Write;

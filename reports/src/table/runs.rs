@@ -2,7 +2,7 @@
 
 use super::{Column, Columns, Kind, Millis, Rows, Table};
 use crate::judge::{ExitCode, VerdictKind};
-use crate::run::RunRecord;
+use isrlab_runner::{RunRecord};
 use isrlab_sim::cluster::metric::Unit;
 use isrlab_sim::cluster::{ClusterSpec, METRICS, Metric, MetricValue};
 

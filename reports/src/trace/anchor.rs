@@ -2,7 +2,7 @@
 
 use super::names::Names;
 use super::{TraceError, TraceRequest};
-use crate::run::{RunStop, simulate};
+use isrlab_runner::{ClusterSimulator, RunStop, Simulator};
 use isrlab_sim::cluster::{IsrChange, IsrChangeKind, Observer, TraceEvent};
 use isrlab_sim::engine::SimTime;
 use std::cell::RefCell;
@@ -54,7 +54,7 @@ impl AnchorQuery {
         let (names, matches) = (Names::of(spec), RefCell::new(Vec::new()));
         let mut search = Search { kind: self.kind, request, names: &names, matches: &matches };
         let mut keep_going = |_| (matches.borrow().len() as u64) < self.nth && !stop.load(Ordering::Relaxed);
-        let run = simulate(spec, *seed, None, &mut search, &mut keep_going);
+        let run = ClusterSimulator.run(spec, *seed, None, &mut search, &mut keep_going);
         let mut matches = matches.into_inner();
         if let (RunStop::Finished(summary), AnchorKind::Violation) = (&run, self.kind) {
             let violations = summary.history.violations.iter();

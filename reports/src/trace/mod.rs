@@ -26,7 +26,7 @@ pub use reference::trace_reference;
 
 use crate::ExitCode;
 use crate::document::human;
-use crate::run::{RunStop, simulate};
+use isrlab_runner::{ClusterSimulator, RunStop, Simulator};
 use export::Exporter;
 use isrlab_scenarios::Scenario;
 use isrlab_sim::cluster::ClusterSpec;
@@ -174,7 +174,7 @@ pub fn trace(request: &TraceRequest, out: &mut dyn Write, stop: &AtomicBool) -> 
         reached = now;
         error.get().is_none() && !stop.load(Ordering::Relaxed)
     };
-    match simulate(&spec, request.seed, None, &mut tracer, &mut keep_going) {
+    match ClusterSimulator.run(&spec, request.seed, None, &mut tracer, &mut keep_going) {
         RunStop::Finished(run) => {
             run.history.violations.iter().for_each(|violation| tracer.violation(violation));
             tracer.summary.history = run.history;

@@ -1,8 +1,9 @@
 //! What the tests share: small clusters, a simulator that follows a script.
 
 use isrlab_reports::folder::Seeds;
-use isrlab_reports::run::{self, Control};
-use isrlab_reports::{Plan, Report, ReportError, RunStop, Simulator};
+use isrlab_runner::{Control};
+use isrlab_reports::{Report, ReportError};
+use isrlab_runner::{Plan, RunStop, Simulator};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::cluster::{
     ClusterSpec, Exercised, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, Observer,
@@ -63,11 +64,15 @@ pub fn plan_of(
 
 /// Runs a replay without an interrupt.
 pub fn run(plan: &Plan, simulator: &dyn Simulator) -> Result<Report, ReportError> {
-    run::replay(plan, simulator, control(&AtomicBool::new(false)))
+    isrlab_reports::output::replay(plan, simulator, control(&AtomicBool::new(false)))
 }
 
 pub fn control(stop: &AtomicBool) -> Control<'_> {
     Control { stop, progress: &|_| {} }
+}
+
+pub fn sweeps<'a>(simulator: &'a dyn Simulator, stop: &'a AtomicBool) -> isrlab_runner::SweepRunner<'a> {
+    isrlab_runner::SweepRunner { simulator, reporter: &isrlab_reports::output::SweepFiles, control: control(stop) }
 }
 
 /// A simulator that follows a script.
@@ -89,7 +94,7 @@ where
         spec: &ClusterSpec,
         seed: u64,
         _: Option<SimDuration>,
-        observer: &mut run::Watch<'_>,
+        observer: &mut dyn isrlab_sim::cluster::Observer,
         keep_going: &mut dyn FnMut(SimTime) -> bool,
     ) -> RunStop {
         (self.0)(spec, seed, observer, keep_going)

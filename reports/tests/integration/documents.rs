@@ -1,7 +1,8 @@
 //! Results as people and programs read them.
 
 use crate::common::{plan, run};
-use isrlab_reports::{ClusterSimulator, Plan, Report, VERSION, document};
+use isrlab_reports::{Report, VERSION, document};
+use isrlab_runner::{ClusterSimulator, Plan};
 use isrlab_scenarios::Scenario;
 use snapbox::{assert_data_eq, file};
 

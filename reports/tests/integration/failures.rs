@@ -2,11 +2,12 @@
 
 use crate::common::{DEMO, plan, plan_of, run, script, short_run};
 use isrlab_reports::folder::Replace;
-use isrlab_reports::{ExitCode, ReportError, RunStop};
+use isrlab_reports::{ExitCode, ReportError};
+use isrlab_runner::{RunStop};
 use std::fs;
 use std::path::Path;
 
-fn finished() -> impl isrlab_reports::Simulator {
+fn finished() -> impl isrlab_runner::Simulator {
     script(|_, _, observer, _| RunStop::Finished(short_run(observer)))
 }
 

@@ -1,7 +1,8 @@
 //! The figures of replays.
 
 use crate::common::{plan_of, run};
-use isrlab_reports::{ClusterSimulator, Plan, VERSION};
+use isrlab_reports::{VERSION};
+use isrlab_runner::{ClusterSimulator, Plan};
 use isrlab_scenarios::Scenario;
 use snapbox::{assert_data_eq, file};
 

@@ -1,7 +1,7 @@
 //! Every file of a replay, byte for byte.
 
 use crate::common::{DEMO, contents, plan, plan_of, read_csv, run, script, short_run};
-use isrlab_reports::RunStop;
+use isrlab_runner::{RunStop};
 use isrlab_reports::folder::Manifest;
 use isrlab_reports::table::{Column, EVENT_TABLES, csv_reference};
 use snapbox::data::DataFormat;

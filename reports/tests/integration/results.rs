@@ -2,7 +2,8 @@
 
 use crate::common::{DEMO, plan, plan_of, run, script, short_run, violating};
 use isrlab_reports::ci::Outcome;
-use isrlab_reports::{ClusterSimulator, ExitCode, Plan, Report, RunStop, VerdictKind};
+use isrlab_reports::{ExitCode, Report, VerdictKind};
+use isrlab_runner::{ClusterSimulator, Plan, RunStop};
 use isrlab_sim::cluster::RunSummary;
 use isrlab_sim::properties::Property;
 

@@ -1,8 +1,9 @@
 //! The bytes of a replay do not depend on threads, and stay whole when it is interrupted.
 
 use crate::common::{contents, control, plan, read_csv, run, sample, script, short_run, summary};
-use isrlab_reports::run::{self, Control, Progress};
-use isrlab_reports::{ClusterSimulator, ExitCode, RunStop};
+use isrlab_runner::{Control, Progress};
+use isrlab_reports::{ExitCode};
+use isrlab_runner::{ClusterSimulator, RunStop};
 use isrlab_sim::cluster::RunSummary;
 use isrlab_sim::engine::SimTime;
 use std::sync::Mutex;
@@ -90,7 +91,7 @@ fn an_interrupted_replay_has_whole_rows_and_says_what_is_missing() {
         });
         let folder = tempfile::tempdir().unwrap();
         let plan = plan(&["pre-4485"], 9, threads, Some(folder.path().to_owned()));
-        let report = run::replay(&plan, &simulator, control(&stop)).unwrap();
+        let report = isrlab_reports::output::replay(&plan, &simulator, control(&stop)).unwrap();
         assert_eq!(report.exit_code(), ExitCode::Inconclusive);
         assert_eq!((report.manifest.runs_finished, report.missing_total), (2, 7));
         let missing: Vec<_> = report.missing.iter().map(|run| (run.seed, run.reached_ns)).collect();
@@ -129,7 +130,7 @@ fn progress_comes_to_the_whole() {
     let control =
         Control { stop: &AtomicBool::new(false), progress: &|progress| *last.lock().unwrap() = *progress };
     let plan = plan(&["pre-4485", "post-4485"], 2, 1, None);
-    run::replay(&plan, &ClusterSimulator, control).unwrap();
+    isrlab_reports::output::replay(&plan, &ClusterSimulator, control).unwrap();
     let last = *last.lock().unwrap();
     assert_eq!((last.runs, last.runs_done), (4, 4));
     assert_eq!((last.virtual_ns, last.virtual_ns_done), (120_000_000_000, 120_000_000_000));

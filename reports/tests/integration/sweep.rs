@@ -2,13 +2,15 @@
 
 mod shards;
 
-use crate::common::{contents, control, read_csv, script, summary, violating};
+use crate::common::{contents, sweeps, read_csv, script, summary, violating};
 use isrlab_reports::ci::Outcome;
 use isrlab_reports::document::SweepReport;
 use isrlab_reports::folder::{Folder, FolderKind, Replace, Seeds};
-use isrlab_reports::run::{self, default_plots};
+use isrlab_reports::output::SweepFiles;
+use isrlab_runner::default_plots;
 use isrlab_reports::table::sweep_reference;
-use isrlab_reports::{ClusterSimulator, ExitCode, Plan, ReportError, RunStop, Simulator};
+use isrlab_reports::{ExitCode, ReportError};
+use isrlab_runner::{ClusterSimulator, Plan, RunStop, Simulator};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::engine::{SimDuration, SimTime};
@@ -65,6 +67,10 @@ fn of_text(text: &str, out: PathBuf, vary: &[&str], seeds: u64) -> Plan {
     }
 }
 
+fn merge(folders: &[PathBuf], out: &Path) -> Result<SweepReport, ReportError> {
+    isrlab_runner::merge(folders, out, &SweepFiles)?.try_into()
+}
+
 fn text_of(report: &SweepReport) -> String {
     isrlab_reports::document::sweep(report).text()
 }
@@ -80,11 +86,11 @@ fn run(plan: &Plan) -> SweepReport {
 }
 
 fn run_by(plan: &Plan, simulator: &dyn Simulator) -> Result<SweepReport, ReportError> {
-    run::sweep(plan, simulator, control(&AtomicBool::new(false)))
+    sweeps(simulator, &AtomicBool::new(false)).start(plan)?.try_into()
 }
 
 fn resume(folder: &Path, simulator: &dyn Simulator) -> Result<SweepReport, ReportError> {
-    run::resume(folder, 2, simulator, control(&AtomicBool::new(false)))
+    sweeps(simulator, &AtomicBool::new(false)).resume(folder, 2)?.try_into()
 }
 
 #[test]
@@ -166,19 +172,19 @@ fn shards_merge_to_the_bytes_of_the_whole() {
             .collect();
         folders.rotate_left(1);
         let out = lab.path().join(format!("merged{count}"));
-        let report = run::merge(&folders, &out).unwrap();
+        let report = merge(&folders, &out).unwrap();
         assert_eq!(report.manifest.runs_finished, 24);
         assert!(contents(&out) == wanted, "{count} shards merge to other bytes");
-        let missing = run::merge(&folders[1..], &lab.path().join("m")).err().unwrap().to_string();
+        let missing = merge(&folders[1..], &lab.path().join("m")).err().unwrap().to_string();
         assert!(missing.contains(&format!("shard 2/{count} is missing")), "{missing}");
         folders.push(folders[0].clone());
-        let twice = run::merge(&folders, &lab.path().join("m")).err().unwrap().to_string();
+        let twice = merge(&folders, &lab.path().join("m")).err().unwrap().to_string();
         assert!(twice.contains("is given twice"), "{twice}");
         assert!(!lab.path().join("m").exists(), "a refused merge leaves nothing");
     }
     let shards = [lab.path().join("1of2"), lab.path().join("2of2")];
     let kept = contents(&shards[0]);
-    let into = run::merge(&shards, &shards[0].join("../1of2")).err().unwrap().to_string();
+    let into = merge(&shards, &shards[0].join("../1of2")).err().unwrap().to_string();
     assert!(into.contains("is one of the shards") && contents(&shards[0]) == kept, "{into}");
     let runs = shards[1].join("runs.csv");
     let good = std::fs::read_to_string(&runs).unwrap();
@@ -188,19 +194,19 @@ fn shards_merge_to_the_bytes_of_the_whole() {
         (String::new(), "was changed or cut off"),
     ] {
         std::fs::write(&runs, text).unwrap();
-        let message = run::merge(&shards, &lab.path().join("m")).err().unwrap().to_string();
+        let message = merge(&shards, &lab.path().join("m")).err().unwrap().to_string();
         assert!(message.contains("runs.csv") && message.contains(wanted), "{message}");
         assert!(!lab.path().join("m").exists());
     }
     std::fs::remove_file(&runs).unwrap();
-    let message = run::merge(&shards, &lab.path().join("m")).err().unwrap().to_string();
+    let message = merge(&shards, &lab.path().join("m")).err().unwrap().to_string();
     assert!(message.contains("runs.csv") && message.contains("is missing"), "{message}");
     std::fs::write(&runs, good).unwrap();
     let mut other = plan(lab.path().join("other"), &VARY, 3);
     other.shard = "2/2".parse().unwrap();
     run(&other);
     let mixed = [lab.path().join("1of2"), out(&other).to_owned()];
-    let message = run::merge(&mixed, &lab.path().join("m")).err().unwrap().to_string();
+    let message = merge(&mixed, &lab.path().join("m")).err().unwrap().to_string();
     assert!(message.contains("do not belong to the same sweep"), "{message}");
 }
 
@@ -224,7 +230,7 @@ impl Simulator for Counting<'_> {
         spec: &ClusterSpec,
         seed: u64,
         sample_every: Option<SimDuration>,
-        observer: &mut run::Watch<'_>,
+        observer: &mut dyn isrlab_sim::cluster::Observer,
         keep_going: &mut dyn FnMut(SimTime) -> bool,
     ) -> RunStop {
         let stop = ClusterSimulator.run(spec, seed, sample_every, observer, keep_going);
@@ -249,7 +255,7 @@ fn an_interrupted_sweep_resumes_and_repeats_no_run() {
         cut.threads = threads;
         let stop = AtomicBool::new(false);
         let first = Counting::new(stop_at, &stop);
-        let report = run::sweep(&cut, &first, control(&stop)).unwrap();
+        let report: SweepReport = sweeps(&first, &stop).start(&cut).unwrap().try_into().unwrap();
         let journaled = report.manifest.runs_finished;
         assert!(journaled >= 1.min(stop_at));
         if journaled < 36 {
@@ -282,7 +288,7 @@ fn a_sweep_killed_at_any_byte_of_its_journal_resumes_to_the_same_bytes() {
     // A sweep that was stopped late, as a source of journals that end anywhere.
     let cut = plan(lab.path().join("cut"), &VARY[..1], 2);
     let stop = AtomicBool::new(false);
-    run::sweep(&cut, &Counting::new(9, &stop), control(&stop)).unwrap();
+    sweeps(&Counting::new(9, &stop), &stop).start(&cut).unwrap();
     let journal = std::fs::read(out(&cut).join("journal.jsonl")).unwrap();
     for step in 0..=23 {
         let folder = lab.path().join(format!("killed{step}"));
@@ -304,7 +310,7 @@ fn what_cannot_be_resumed_says_why_and_stays_untouched() {
     let lab = tempfile::tempdir().unwrap();
     let cut = plan(lab.path().join("cut"), &VARY[..1], 2);
     let stop = AtomicBool::new(false);
-    run::sweep(&cut, &Counting::new(5, &stop), control(&stop)).unwrap();
+    sweeps(&Counting::new(5, &stop), &stop).start(&cut).unwrap();
     let journal = out(&cut).join("journal.jsonl");
     let kept = std::fs::read_to_string(&journal).unwrap();
     let header = kept.lines().next().unwrap();
@@ -474,7 +480,7 @@ fn a_sweep_at_work_is_not_restarted_by_another() {
     let lab = tempfile::tempdir().unwrap();
     let mut cut = plan(lab.path().join("s"), &VARY, 2);
     let stop = AtomicBool::new(false);
-    run::sweep(&cut, &Counting::new(5, &stop), control(&stop)).unwrap();
+    sweeps(&Counting::new(5, &stop), &stop).start(&cut).unwrap();
     let kept = contents(out(&cut));
     let at_work = Folder::open(out(&cut)).unwrap();
     cut.replace = Replace::Unfinished;
@@ -680,7 +686,7 @@ fn a_moved_folder_is_finished_from_its_manifest_alone() {
     let wanted = contents(out(&plan));
     plan.out = Some(lab.path().join("cut"));
     let stop = AtomicBool::new(false);
-    run::sweep(&plan, &Counting::new(5, &stop), control(&stop)).unwrap();
+    sweeps(&Counting::new(5, &stop), &stop).start(&plan).unwrap();
     let moved = lab.path().join("elsewhere");
     std::fs::rename(out(&plan), &moved).unwrap();
     std::fs::write(moved.join(".isrlab-killed"), "half a file").unwrap();
@@ -698,8 +704,8 @@ fn an_unfinished_shard_says_how_many_runs_are_there() {
     let lab = tempfile::tempdir().unwrap();
     let cut = plan(lab.path().join("s"), &VARY, 2);
     let stop = AtomicBool::new(false);
-    let report = run::sweep(&cut, &Counting::new(5, &stop), control(&stop)).unwrap();
-    let message = run::merge(&[out(&cut).to_owned()], &lab.path().join("m")).err().unwrap().to_string();
+    let report: SweepReport = sweeps(&Counting::new(5, &stop), &stop).start(&cut).unwrap().try_into().unwrap();
+    let message = merge(&[out(&cut).to_owned()], &lab.path().join("m")).err().unwrap().to_string();
     assert!(message.contains(&format!("({} of 24 runs)", report.manifest.runs_finished)), "{message}");
 }
 

@@ -1,10 +1,10 @@
 //! The memory of a sweep does not grow with the number of its runs.
 
-use crate::common::{control, script, summary};
+use crate::common::{sweeps, script, summary};
 use crate::{EXCLUSIVE, allocator};
 use isrlab_reports::folder::{FolderKind, Seeds};
-use isrlab_reports::run::{self, default_plots};
-use isrlab_reports::{Plan, RunStop};
+use isrlab_runner::{default_plots};
+use isrlab_runner::{Plan, RunStop};
 use isrlab_scenarios::Scenario;
 use std::sync::atomic::AtomicBool;
 
@@ -28,7 +28,7 @@ fn peak(seeds: u64) -> usize {
         RunStop::Finished(summary)
     });
     let stop = AtomicBool::new(false);
-    let (report, peak) = allocator::peak_of(|| run::sweep(&plan, &simulator, control(&stop)).unwrap());
+    let (report, peak) = allocator::peak_of(|| sweeps(&simulator, &stop).start(&plan).unwrap());
     assert_eq!(report.manifest.runs_finished as u64, seeds);
     peak
 }

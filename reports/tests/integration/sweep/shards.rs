@@ -1,26 +1,25 @@
 //! Sweeps on many workers, without an engine. `cli/python/tests` has the tests on Slurm and Dask.
 
 use super::*;
-use isrlab_reports::run::Watch;
-use isrlab_reports::run::shards::{Sharded, Workers, runs_done, work};
+use isrlab_runner::shards::{Sharded, Worker, Workers, runs_done};
 
-static GO_ON: AtomicBool = AtomicBool::new(false);
+static NO_STOP: AtomicBool = AtomicBool::new(false);
 
 /// Counts runs, and sets `stop` after `limit` of them.
 #[derive(Default)]
-struct Mortal {
+struct Stopping {
     runs: AtomicUsize,
     limit: usize,
     stop: AtomicBool,
 }
 
-impl Simulator for Mortal {
+impl Simulator for Stopping {
     fn run(
         &self,
         spec: &ClusterSpec,
         seed: u64,
         every: Option<SimDuration>,
-        watch: &mut Watch<'_>,
+        watch: &mut dyn isrlab_sim::cluster::Observer,
         keep_going: &mut dyn FnMut(SimTime) -> bool,
     ) -> RunStop {
         let ended = ClusterSimulator.run(spec, seed, every, watch, keep_going);
@@ -30,13 +29,17 @@ impl Simulator for Mortal {
 }
 
 fn round(sweep: &Sharded) -> PathBuf {
-    sweep.next_round(Workers { count: 3, short_shards: false }, false, &ClusterSimulator).unwrap().unwrap().0
+    sweep.next_round(Workers { count: 3, short_shards: false }, false).unwrap().unwrap().folder
+}
+
+fn work(round: &Path, simulator: &dyn Simulator, stop: &AtomicBool) -> Result<(), ReportError> {
+    Worker { simulator, reporter: &SweepFiles, stop, after_run: &|| {} }.work(round)
 }
 
 /// Returns the number of runs that the worker did.
 fn work_up_to(limit: usize, round: &Path) -> usize {
-    let worker = Mortal { limit, ..Mortal::default() };
-    work(round, &worker, &worker.stop, &|| {}).unwrap();
+    let worker = Stopping { limit, ..Stopping::default() };
+    work(round, &worker, &worker.stop).unwrap();
     worker.runs.into_inner()
 }
 
@@ -52,25 +55,25 @@ fn lab() -> (tempfile::TempDir, Plan, Vec<(String, Vec<u8>)>) {
 #[test]
 fn a_sweep_moves_to_workers_that_die_and_no_run_is_repeated() {
     let (_lab, plan, wanted) = lab();
-    let here = Mortal { limit: 5, ..Mortal::default() };
-    run::sweep(&plan, &here, control(&here.stop)).unwrap();
+    let here = Stopping { limit: 5, ..Stopping::default() };
+    sweeps(&here, &here.stop).start(&plan).unwrap();
     // With several threads, a journal has gaps and is out of order.
     let journal = out(&plan).join("journal.jsonl");
     let text = std::fs::read_to_string(&journal).unwrap();
     let lines: Vec<&str> = text.split_inclusive('\n').collect();
     std::fs::write(&journal, [0, 5, 1, 4].map(|at| lines[at]).concat()).unwrap();
-    let sweep = Sharded::open(out(&plan), 1).unwrap().unwrap();
+    let sweep = Sharded::open(sweeps(&ClusterSimulator, &NO_STOP), out(&plan), 1).unwrap().unwrap();
     assert_eq!(work_up_to(7, &round(&sweep)), 7);
     assert_eq!(runs_done(out(&plan)).unwrap(), 10);
     assert_eq!(work_up_to(100, &round(&sweep)), 26);
-    sweep.merge(&GO_ON).unwrap();
+    sweep.merge().unwrap();
     assert!(contents(out(&plan)) == wanted);
 }
 
 #[test]
 fn a_worker_that_was_taken_for_dead_duplicates_no_row() {
     let (_lab, plan, wanted) = lab();
-    let sweep = Sharded::begin(plan.clone(), &GO_ON).unwrap();
+    let sweep = Sharded::start(sweeps(&ClusterSimulator, &NO_STOP), plan.clone()).unwrap();
     let late = round(&sweep);
     work_up_to(4, &round(&sweep));
     work_up_to(10, &round(&sweep));
@@ -83,17 +86,17 @@ fn a_worker_that_was_taken_for_dead_duplicates_no_row() {
 #[test]
 fn a_worker_of_another_version_refuses() {
     let (_lab, plan, _) = lab();
-    let round = round(&Sharded::begin(plan, &GO_ON).unwrap());
-    let order = std::fs::read_to_string(round.join("order.json")).unwrap();
-    std::fs::write(round.join("order.json"), order.replace(isrlab_reports::VERSION, "0.0.1")).unwrap();
-    let error = work(&round, &ClusterSimulator, &GO_ON, &|| {}).unwrap_err();
+    let round = round(&Sharded::start(sweeps(&ClusterSimulator, &NO_STOP), plan).unwrap());
+    let order = std::fs::read_to_string(round.join("round.json")).unwrap();
+    std::fs::write(round.join("round.json"), order.replace(isrlab_reports::VERSION, "0.0.1")).unwrap();
+    let error = work(&round, &ClusterSimulator, &NO_STOP).unwrap_err();
     assert!(error.to_string().contains("the sweep needs 0.0.1"), "{error}");
 }
 
 #[test]
 fn a_damaged_journal_is_named_and_the_advice_helps() {
     let (_lab, plan, wanted) = lab();
-    let round = round(&Sharded::begin(plan.clone(), &GO_ON).unwrap());
+    let round = round(&Sharded::start(sweeps(&ClusterSimulator, &NO_STOP), plan.clone()).unwrap());
     work_up_to(100, &round);
     let journal = round.join("0.jsonl");
     let text = std::fs::read_to_string(&journal).unwrap();

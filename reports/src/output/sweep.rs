@@ -1,0 +1,232 @@
+//! The files of a sweep.
+//!
+//! Figures and Parquet files are made from the CSV files. So a sweep, a resumed sweep and a merge of
+//! shards give the same bytes.
+
+use super::{dataset, write_figures};
+use crate::document::SweepReport;
+use crate::folder::{FileEntry, Folder, Manifest, RunState, open_member};
+use crate::judge::{ExitCode, RunViolation, VerdictKind};
+use crate::results::{CellResult, violation_facts};
+use crate::table::{
+    CellRow, Cells, Column, CsvFile, Expectations, FailureRow, Failures, Rows, Runs, Table, TableFile, identity_fields, plan_columns, used_metrics,
+};
+use crate::{ReportError, figure};
+use isrlab_runner::{Plan, RunRecord, SHARES, SweepReporter, SweepWriter, VisitRecord};
+use std::ops::Range;
+use std::path::Path;
+
+/// Writes the tables and figures of a sweep. [`SweepReport::read`] reads them back.
+pub struct SweepFiles;
+
+impl SweepReporter for SweepFiles {
+    fn file_names(&self, plan: &Plan) -> Vec<String> {
+        let tables = tables(plan).map(|(name, _)| name);
+        let mut files = tables.map(|name| format!("{name}.csv")).to_vec();
+        if cfg!(feature = "parquet") {
+            files.extend(tables.map(|name| format!("{name}.parquet")));
+        }
+        for svg in figure::sweep_files(&plan.plots, plan.axes.len(), draws_regions(plan)) {
+            files.extend(cfg!(feature = "png").then(|| svg.replace(".svg", ".png")));
+            files.push(svg);
+        }
+        files
+    }
+
+    fn writer<'a>(&self, plan: &'a Plan, folder: &Folder) -> Result<Box<dyn SweepWriter + 'a>, ReportError> {
+        Ok(Box::new(Tables {
+            plan,
+            runs: TableFile::create(Some(folder), plan, true)?,
+            cells: TableFile::create(Some(folder), plan, false)?,
+            expectations: TableFile::create(Some(folder), plan, false)?,
+            failures: TableFile::create(Some(folder), plan, true)?,
+            cell: CellResult::new("", 0),
+        }))
+    }
+
+    fn merge(&self, plan: &Plan, shards: &[&Path], out: &Folder) -> Result<Vec<FileEntry>, ReportError> {
+        tables(plan).iter().map(|(name, columns)| merge_table(plan, name, columns, shards, out)).collect()
+    }
+
+    fn finish(&self, plan: &Plan, folder: &Folder, manifest: &mut Manifest) -> Result<(), ReportError> {
+        let report = SweepReport::read(folder.path(), manifest, Vec::new())?;
+        #[cfg(feature = "parquet")]
+        {
+            use rayon::prelude::*;
+            let copies = tables(plan).into_par_iter();
+            let copies = copies.map(|(name, columns)| crate::table::write_parquet(folder, name, &columns));
+            manifest.files.extend(copies.collect::<Result<Vec<_>, _>>()?);
+        }
+        manifest.files.extend(write_figures(folder, figure::sweep(&report, draws_regions(plan)))?);
+        manifest.state = if report.runs_violated > 0 { RunState::Violated } else { RunState::Complete };
+        Ok(())
+    }
+
+    fn write_dataset(
+        &self,
+        plan: &Plan,
+        runs: Range<usize>,
+        records: &dyn Fn(&mut VisitRecord<'_>) -> Result<(), ReportError>,
+        target: &Path,
+    ) -> Result<(), ReportError> {
+        dataset::write_records(plan, runs, records, target)
+    }
+
+    fn export_dataset(&self, plan: &Plan, sweep: &Folder, target: &Path) -> Result<(), ReportError> {
+        let table = sweep.file("runs.csv");
+        let rows = csv::Reader::from_path(&table).map_err(|error| ReportError::io("read", &table, error.into()))?;
+        dataset::write_rows(plan, 0..plan.runs(), rows, target)
+    }
+}
+
+impl TryFrom<isrlab_runner::SweepResult> for SweepReport {
+    type Error = ReportError;
+
+    fn try_from(result: isrlab_runner::SweepResult) -> Result<Self, ReportError> {
+        let report = SweepReport::read(&result.folder, &result.manifest, result.notes)?;
+        Ok(SweepReport { replaced: result.replaced, ..report })
+    }
+}
+
+/// Whether the sweep draws the map of flapping regions. Under a fault, a replica that leaves the ISR
+/// and returns is not flapping, so the map then needs `--plot flapped`.
+fn draws_regions(plan: &Plan) -> bool {
+    plan.axes.len() > 1
+        && (plan.plots.iter().any(|metric| metric == "flapped")
+            || plan.specs().iter().all(|spec| spec.faults.is_empty()))
+}
+
+/// The names and columns of the CSV files, in the order of the manifest.
+fn tables(plan: &Plan) -> [(&'static str, Vec<Column>); 4] {
+    [
+        (Runs::NAME, plan_columns::<Runs>(plan, true)),
+        (Cells::NAME, plan_columns::<Cells>(plan, false)),
+        (Expectations::NAME, plan_columns::<Expectations>(plan, false)),
+        (Failures::NAME, plan_columns::<Failures>(plan, true)),
+    ]
+}
+
+/// Interleaves the rows of the shards by cell.
+fn merge_table(
+    plan: &Plan,
+    name: &str,
+    columns: &[Column],
+    shards: &[&Path],
+    out: &Folder,
+) -> Result<FileEntry, ReportError> {
+    let mut sources = Vec::new();
+    for folder in shards {
+        let path = folder.join(format!("{name}.csv"));
+        let file = open_member(&path)?.ok_or_else(|| ReportError::input(&path, None, "is missing"))?;
+        sources.push((csv::Reader::from_reader(file).into_records().peekable(), path));
+    }
+    let mut file = CsvFile::create(Some(out), name, columns)?;
+    let mut rows = Rows::default();
+    for cell in 0..plan.cells_in_all() {
+        let (records, path) = &mut sources[cell % shards.len()];
+        let cell = cell.to_string();
+        let is_of_cell = |record: &Result<csv::StringRecord, csv::Error>| {
+            record.as_ref().map_or(true, |record| record.get(0) == Some(&cell))
+        };
+        while let Some(record) = records.next_if(is_of_cell) {
+            let record = record.map_err(|error| ReportError::input(path, None, error.to_string()))?;
+            record.iter().for_each(|field| rows.text(field));
+            rows.end();
+        }
+        if rows.waiting() > 32 * 1024 {
+            file.push(&rows.take())?;
+        }
+    }
+    file.push(&rows.take())?;
+    Ok(file.entry())
+}
+
+/// Writes the rows of runs in the order of the grid.
+struct Tables<'a> {
+    plan: &'a Plan,
+    runs: TableFile<Runs>,
+    cells: TableFile<Cells>,
+    expectations: TableFile<Expectations>,
+    failures: TableFile<Failures>,
+    /// The runs of the current cell so far.
+    cell: CellResult,
+}
+
+impl Tables<'_> {
+    fn flush(&mut self) -> Result<(), ReportError> {
+        self.runs.flush()?;
+        self.cells.flush()?;
+        self.expectations.flush()?;
+        self.failures.flush()
+    }
+
+    fn add_failures(
+        &mut self,
+        identity: &[String],
+        record: &RunRecord,
+        command: impl Fn() -> String,
+    ) -> Result<(), ReportError> {
+        let fails = |found: &&_| RunViolation::exit_code(found, self.plan.strict) != ExitCode::Held;
+        for found in record.outcome.violations().iter().filter(fails) {
+            let (kind, what, at_ns) = (found.kind.name(), &found.property, Some(found.at_ns));
+            let row = FailureRow {
+                kind,
+                what,
+                at_ns,
+                got: &violation_facts(found),
+                wanted: found.sentence(),
+                command: &command(),
+            };
+            self.failures.push(identity, &row)?;
+        }
+        let verdicts = record.outcome.verdicts().iter();
+        for verdict in verdicts.filter(|verdict| verdict.kind == VerdictKind::Violated) {
+            let known = self.plan.scenario.expectations().iter().find(|known| known.index() == verdict.index);
+            // An expectation about a share of the runs tolerates some in which it does not hold.
+            if let Some(known) = known.filter(|known| known.share().is_none()) {
+                let (what, got, wanted) = (known.that(), &verdict.got, &verdict.wanted);
+                let row =
+                    FailureRow { kind: "expectation", what, at_ns: None, got, wanted, command: &command() };
+                self.failures.push(identity, &row)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn end_cell(&mut self, number: usize) -> Result<(), ReportError> {
+        let cell = std::mem::replace(&mut self.cell, CellResult::new("", 0));
+        let identity = identity_fields(self.plan, number, None);
+        let runs = cell.runs_finished;
+        for (share, &hits) in SHARES.iter().zip(&cell.hits).filter(|_| runs > 0) {
+            self.cells.push(&identity, &CellRow::Share { name: share.name, runs, hits })?;
+        }
+        for (index, metric) in used_metrics(self.plan) {
+            let (name, unit, stats) = (metric.name, metric.unit.name(), &cell.metrics[index]);
+            if stats.moments.count() > 0 {
+                self.cells.push(&identity, &CellRow::Metric { name, unit, stats })?;
+            }
+        }
+        cell.expectations.iter().try_for_each(|known| self.expectations.push(&identity, &known))
+    }
+}
+
+impl SweepWriter for Tables<'_> {
+    fn write(&mut self, record: &RunRecord) -> Result<(), ReportError> {
+        let (cell, seed) = self.plan.run(record.run);
+        let identity = identity_fields(self.plan, cell, Some(seed));
+        self.runs.push(&identity, &record)?;
+        let plan = self.plan;
+        self.add_failures(&identity, record, || plan.repeat_command(cell, seed))?;
+        self.cell.add(self.plan, record);
+        if (record.run + 1).is_multiple_of(self.plan.seeds.count as usize) {
+            self.end_cell(cell)?;
+        }
+        // Users can watch the files grow.
+        if record.run.is_multiple_of(64) { self.flush() } else { Ok(()) }
+    }
+
+    fn close(mut self: Box<Self>) -> Result<Vec<FileEntry>, ReportError> {
+        self.flush()?;
+        Ok(vec![self.runs.entry(), self.cells.entry(), self.expectations.entry(), self.failures.entry()])
+    }
+}

@@ -1,0 +1,341 @@
+//! The results of a replay, and the statistics of one cell.
+
+use crate::document::human;
+use crate::folder::Manifest;
+use crate::judge::{ExitCode, RunViolation, VerdictKind};
+use crate::recording::{BrokerEvent, Incident};
+use crate::stats::{Moments, Quantiles, share_bounds};
+use isrlab_runner::{Cell, Plan, RunDetails, RunOutcome, RunRecord, SHARES};
+use isrlab_scenarios::ShareRule;
+use isrlab_sim::cluster::{Exercised, METRICS};
+use isrlab_sim::history::Cause;
+use isrlab_sim::properties::Property;
+use serde::Serialize;
+
+/// One metric over the runs of a cell.
+#[derive(Clone, Debug, Default)]
+pub struct MetricStats {
+    pub moments: Moments,
+    pub quantiles: Quantiles,
+}
+
+/// The runs of a scenario with the same values under one profile. Its memory does not grow with
+/// the number of runs.
+#[derive(Clone, Debug)]
+pub struct CellResult {
+    /// The profile or criterion.
+    pub name: String,
+    pub partitions: usize,
+    /// In the order of their first runs.
+    pub violations: Vec<CellViolation>,
+    /// The properties that no run tested, with the reason in the first run.
+    pub untested: Vec<(Property, String)>,
+    /// The most partitions that were unhealthy at the end of a run.
+    pub unhealthy_at_end: u32,
+    /// Runs that reached their end.
+    pub runs_finished: u64,
+    /// In the order of [`METRICS`].
+    pub metrics: Vec<MetricStats>,
+    /// Runs in which each of [`SHARES`] happened.
+    pub hits: [u64; SHARES.len()],
+    /// In the order of the scenario.
+    pub expectations: Vec<ExpectationResult>,
+    /// Sums over all runs.
+    pub exercised: Exercised,
+    /// Of the first run of a replay, as is the next field.
+    pub incidents: Vec<Incident>,
+    pub broker_events: Vec<BrokerEvent>,
+}
+
+/// One expectation over the runs of a cell.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ExpectationResult {
+    /// The number of the `[[expect]]` block in the scenario, from 0.
+    pub index: usize,
+    /// As a sentence.
+    pub expectation: String,
+    /// `file:line`.
+    pub place: String,
+    /// The share of runs in which it must hold; `None` for all runs.
+    pub share: Option<ShareRule>,
+    pub held: u64,
+    pub premise_never_met: u64,
+    pub violated: u64,
+    pub inconclusive: u64,
+    /// The first run with the worst verdict.
+    pub first: FirstCase,
+}
+
+/// One run, and what an expectation found in it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FirstCase {
+    pub seed: u64,
+    pub got: String,
+    pub wanted: String,
+    /// What must happen for the expectation to mean anything.
+    pub premise: String,
+    /// Repeats the run.
+    pub command: String,
+}
+
+impl ExpectationResult {
+    pub fn runs(&self) -> u64 {
+        self.held + self.premise_never_met + self.violated + self.inconclusive
+    }
+
+    /// The worst verdict of any run; or, for an expectation about a share of the runs, the verdict
+    /// on that share.
+    pub fn kind(&self) -> VerdictKind {
+        match (self.share, self.worst()) {
+            (Some(rule), VerdictKind::Held | VerdictKind::Violated) => {
+                let bounds = share_bounds(self.held + self.premise_never_met, self.runs(), rule.confidence);
+                if bounds.low >= rule.share {
+                    VerdictKind::Held
+                } else if bounds.high < rule.share {
+                    VerdictKind::Violated
+                } else {
+                    VerdictKind::Inconclusive
+                }
+            }
+            (_, worst) => worst,
+        }
+    }
+
+    fn worst(&self) -> VerdictKind {
+        VerdictKind::worst(self.violated, self.inconclusive, self.held)
+    }
+
+    fn add(&mut self, kind: VerdictKind, case: impl FnOnce() -> FirstCase) {
+        let before = (self.runs() > 0).then(|| self.worst());
+        match kind {
+            VerdictKind::Held => self.held += 1,
+            VerdictKind::PremiseNeverMet => self.premise_never_met += 1,
+            VerdictKind::Violated => self.violated += 1,
+            VerdictKind::Inconclusive => self.inconclusive += 1,
+        }
+        if before != Some(self.worst()) {
+            self.first = case();
+        }
+    }
+}
+
+impl CellResult {
+    pub(crate) fn new(name: &str, partitions: usize) -> Self {
+        CellResult {
+            name: name.to_owned(),
+            partitions,
+            violations: Vec::new(),
+            untested: Vec::new(),
+            unhealthy_at_end: 0,
+            broker_events: Vec::new(),
+            runs_finished: 0,
+            metrics: METRICS.iter().map(|_| MetricStats::default()).collect(),
+            hits: [0; SHARES.len()],
+            expectations: Vec::new(),
+            exercised: Exercised::default(),
+            incidents: Vec::new(),
+        }
+    }
+
+    /// The values of a metric that exists.
+    pub fn metric(&self, name: &str) -> &Moments {
+        let index = METRICS.iter().position(|metric| metric.name == name);
+        &self.metrics[index.unwrap_or_else(|| panic!("there is no metric {name}"))].moments
+    }
+
+    /// Runs in which one of [`SHARES`] happened.
+    pub fn hits(&self, name: &str) -> u64 {
+        let index = SHARES.iter().position(|share| share.name == name);
+        self.hits[index.unwrap_or_else(|| panic!("there is no share {name}"))]
+    }
+
+    pub(crate) fn add(&mut self, plan: &Plan, record: &RunRecord) {
+        let RunOutcome::Finished { verdicts, violations, details, .. } = &record.outcome else { return };
+        let (cell, seed) = plan.run(record.run);
+        let RunDetails { exercised, untested, unhealthy_at_end } = details;
+        if self.runs_finished == 0 {
+            self.untested.clone_from(untested);
+        }
+        self.untested.retain(|(property, _)| untested.iter().any(|(own, _)| own == property));
+        self.unhealthy_at_end = self.unhealthy_at_end.max(*unhealthy_at_end);
+        for found in violations {
+            match self.violations.iter_mut().find(|known| known.first.is_like(found)) {
+                Some(known) => known.runs += 1,
+                None => {
+                    let command = plan.repeat_command(cell, seed);
+                    self.violations.push(CellViolation { first: found.clone(), seed, runs: 1, command });
+                }
+            }
+        }
+        self.runs_finished += 1;
+        for (index, stats) in self.metrics.iter_mut().enumerate() {
+            if let Some(value) = record.outcome.metric(index) {
+                let value = value.as_f64();
+                stats.moments.add(value);
+                stats.quantiles.add(value);
+                for (hits, share) in self.hits.iter_mut().zip(&SHARES) {
+                    *hits += u64::from(share.metric == METRICS[index].name && value > 0.0);
+                }
+            }
+        }
+        for verdict in verdicts {
+            let at = self.expectations.iter().position(|known| known.index == verdict.index);
+            let at = at.unwrap_or_else(|| {
+                self.expectations.push(before_runs(plan, verdict.index));
+                self.expectations.len() - 1
+            });
+            let case = || FirstCase {
+                seed,
+                got: verdict.got.clone(),
+                wanted: verdict.wanted.clone(),
+                premise: verdict.premise.clone(),
+                command: plan.repeat_command(cell, seed),
+            };
+            self.expectations[at].add(verdict.kind, case);
+        }
+        let sum = &mut self.exercised;
+        add_counts(&mut sum.events, &exercised.events);
+        add_counts(&mut sum.faults, &exercised.faults);
+        sum.isr_checks += exercised.isr_checks;
+        sum.join_attempts += exercised.join_attempts;
+        sum.invariant_checks += exercised.invariant_checks;
+        sum.hw_within_isr_premise += exercised.hw_within_isr_premise;
+        sum.acks_all_acknowledged += exercised.acks_all_acknowledged;
+    }
+}
+
+/// An expectation of the scenario before any run.
+fn before_runs(plan: &Plan, index: usize) -> ExpectationResult {
+    let known = plan.scenario.expectations().iter().find(|known| known.index() == index);
+    let [got, wanted, premise, command] = Default::default();
+    ExpectationResult {
+        index,
+        expectation: known.map_or(String::new(), |known| known.that().to_owned()),
+        place: known.map_or(String::new(), |known| plan.scenario.place(known)),
+        share: known.and_then(|known| known.share()),
+        held: 0,
+        premise_never_met: 0,
+        violated: 0,
+        inconclusive: 0,
+        first: FirstCase { seed: 0, got, wanted, premise, command },
+    }
+}
+
+/// Adds counts by name; names keep the order in which they first came.
+fn add_counts<N: PartialEq + Clone>(sums: &mut Vec<(N, u64)>, counts: &[(N, u64)]) {
+    for (name, count) in counts {
+        match sums.iter_mut().find(|(known, _)| known == name) {
+            Some((_, sum)) => *sum += count,
+            None => sums.push((name.clone(), *count)),
+        }
+    }
+}
+
+/// A violation that happened in some runs of a cell.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct CellViolation {
+    /// As it was in the first of them.
+    #[serde(flatten)]
+    pub first: RunViolation,
+    pub seed: u64,
+    pub runs: u64,
+    /// Repeats that run.
+    pub command: String,
+}
+
+/// A run that was interrupted or never started.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct MissingRun {
+    pub criterion: String,
+    pub seed: u64,
+    /// Virtual time up to which there are rows; `None` if the run never started.
+    pub reached_ns: Option<u64>,
+}
+
+/// What a replay found.
+#[derive(Clone, Debug)]
+pub struct Report {
+    /// What ran: scenario, seeds, command, number of runs, files.
+    pub manifest: Manifest,
+    pub title: String,
+    /// The scenario's own description, in paragraphs.
+    pub about: String,
+    /// By profile.
+    pub cells: Vec<CellResult>,
+    /// The first missing runs.
+    pub missing: Vec<MissingRun>,
+    pub missing_total: usize,
+    /// Where the files are, if any were written.
+    pub folder: Option<std::path::PathBuf>,
+    /// Whether files of an earlier result were replaced.
+    pub replaced: bool,
+}
+
+/// Something that the scenario has and that never happened: it proves nothing.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct NotExercised {
+    pub criterion: String,
+    /// A sentence without a full stop.
+    pub what: String,
+}
+
+impl Report {
+    pub fn violations(&self) -> impl Iterator<Item = &CellViolation> {
+        self.cells.iter().flat_map(|cell| &cell.violations)
+    }
+
+    pub fn exit_code(&self) -> ExitCode {
+        let strict = self.manifest.strict;
+        let is_untested = !self.not_exercised().is_empty() || !self.manifest.skipped.is_empty();
+        let is_incomplete = self.missing_total > 0 || strict && is_untested;
+        let expectations = self.cells.iter().flat_map(|cell| &cell.expectations);
+        let codes = (self.violations().map(|found| found.first.exit_code(strict)))
+            .chain(expectations.map(|found| found.kind().exit_code(strict)))
+            .chain(is_incomplete.then_some(ExitCode::Inconclusive))
+            .chain(self.nothing_ran().then_some(ExitCode::NothingRan));
+        ExitCode::worst(codes)
+    }
+
+    /// Whether no run handled a single event.
+    pub fn nothing_ran(&self) -> bool {
+        let mut counts = self.cells.iter().flat_map(|cell| &cell.exercised.events);
+        self.missing_total == 0 && counts.all(|(_, count)| *count == 0)
+    }
+
+    pub fn not_exercised(&self) -> Vec<NotExercised> {
+        let ran = self.cells.iter().filter(|cell| cell.runs_finished > 0);
+        ran.flat_map(|cell| {
+            let faults = cell.exercised.faults.iter().filter(|(_, count)| *count == 0);
+            let faults = faults.map(|(name, _)| format!("fault '{name}' never happened"));
+            let premises =
+                cell.expectations.iter().filter(|known| known.kind() == VerdictKind::PremiseNeverMet);
+            let premises =
+                premises.map(|known| format!("expectation '{}' was never tested", known.expectation));
+            faults.chain(premises).map(|what| NotExercised { criterion: cell.name.clone(), what })
+        })
+        .collect()
+    }
+}
+
+impl From<&Cell> for CellResult {
+    fn from(cell: &Cell) -> Self {
+        CellResult::new(cell.spec.profile.name, cell.layout.partitions.len())
+    }
+}
+
+/// `3 records in orders-0, first at 20.000 s; cause: KAFKA-1211`.
+pub fn violation_facts(violation: &RunViolation) -> String {
+    let records = match violation.records {
+        0 => String::new(),
+        records => human::plural(records as f64, "record", "records") + " ",
+    };
+    let others = match violation.partitions - 1 {
+        0 => String::new(),
+        others => format!(" and {}", human::plural(others as f64, "other partition", "other partitions")),
+    };
+    let at = human::time(violation.at_ns as f64 / 1e6);
+    let cause = if violation.cause == Cause::Unknown.name() { "cause" } else { "cause:" };
+    let allowed =
+        violation.allowed_by.as_ref().map_or_else(String::new, |setting| format!("; allowed by {setting}"));
+    format!("{records}in {}{others}, first at {at}; {cause} {}{allowed}", violation.partition, violation.cause)
+}

@@ -1,0 +1,64 @@
+//! The error of runs and of their files.
+
+use crate::exit::ExitCode;
+use std::io;
+use std::path::{Path, PathBuf};
+
+/// Each variant maps to an [exit code](Self::exit_code). The message follows `error: `.
+#[derive(Debug, thiserror::Error)]
+pub enum ReportError {
+    /// `action` is a verb. `advice` is empty or starts with `; `.
+    #[error("failed to {action} {}: {source}{advice}", path.display())]
+    Io { action: &'static str, path: PathBuf, source: io::Error, advice: &'static str },
+    /// A file has invalid content.
+    #[error("{}{}: {problem}", path.display(), line.map(|line| format!(", line {line}")).unwrap_or_default())]
+    Input { path: PathBuf, line: Option<u64>, problem: String },
+    /// The request is invalid, so a retry would fail again.
+    #[error("{0}")]
+    Refused(String),
+    /// Work on a cluster ended early. A retry may succeed.
+    #[error("{0}")]
+    Incomplete(String),
+    #[error("interrupted before there was a result")]
+    Interrupted,
+    /// Slurm jobs were submitted, and the user chose not to wait for them.
+    #[error("Wait for the result with isrlab sweep --resume {folder} --on slurm\nCancel the jobs with scancel --name {job_name}")]
+    Detached { folder: String, job_name: String },
+}
+
+impl ReportError {
+    pub fn io(action: &'static str, path: &Path, source: io::Error) -> Self {
+        ReportError::Io { action, path: path.to_owned(), source, advice: "" }
+    }
+
+    /// An error while results were written to their folder.
+    pub fn results(action: &'static str, path: &Path, source: io::Error) -> Self {
+        let advice = match source.kind() {
+            io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
+                "; every row in the CSV files is whole, but rows are missing: free some space, or choose another \
+                 folder with --out, and run the command again"
+            }
+            io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => {
+                "; choose another folder with --out"
+            }
+            _ => "",
+        };
+        ReportError::Io { action, path: path.to_owned(), source, advice }
+    }
+
+    pub fn input(path: &Path, line: Option<u64>, problem: impl Into<String>) -> Self {
+        ReportError::Input { path: path.to_owned(), line, problem: problem.into() }
+    }
+
+    pub fn refused(message: impl Into<String>) -> Self {
+        ReportError::Refused(message.into())
+    }
+
+    pub fn exit_code(&self) -> ExitCode {
+        match self {
+            ReportError::Input { .. } | ReportError::Refused(_) => ExitCode::BadInput,
+            _ => ExitCode::Inconclusive,
+        }
+    }
+}
+

@@ -1,0 +1,322 @@
+//! `manifest.json`: the files of a folder and the command that reproduces them. It has no date,
+//! host name or wall time, so the same run gives the same bytes.
+
+use super::{Folder, Replace, read_member};
+use crate::ExitCode;
+use crate::VERSION;
+use crate::ReportError;
+use isrlab_scenarios::InputFile;
+use serde::{Deserialize, Deserializer, Serialize};
+use sha2::{Digest, Sha256};
+use std::fmt;
+use std::path::Path;
+use std::str::FromStr;
+
+pub const MANIFEST: &str = "manifest.json";
+
+/// Marks a manifest as isrlab's.
+pub const MADE_BY: &str = "isrlab";
+
+/// The command that wrote a folder.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum FolderKind {
+    #[default]
+    Replay,
+    /// A sweep, or one shard of it.
+    Sweep,
+    Check,
+    /// Results of `isrlab logs`.
+    Logs,
+}
+
+impl FolderKind {
+    pub fn name(self) -> &'static str {
+        match self {
+            FolderKind::Replay => "replay",
+            FolderKind::Sweep => "sweep",
+            FolderKind::Check => "check",
+            FolderKind::Logs => "log report",
+        }
+    }
+}
+
+/// The state of a replay, sweep or check.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum RunState {
+    /// It is running, or was killed.
+    #[default]
+    Unfinished,
+    /// Some runs are missing. The files have no partial rows.
+    Interrupted,
+    /// All runs ended, some with a violated invariant.
+    Violated,
+    Complete,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FileEntry {
+    pub file: String,
+    /// Rows of a CSV file, without the header.
+    pub rows: Option<u64>,
+    /// The digest of a finished file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sha256: Option<String>,
+}
+
+impl FileEntry {
+    /// A file that is not written yet.
+    pub fn planned(file: &str) -> Self {
+        FileEntry { file: file.to_owned(), ..FileEntry::default() }
+    }
+}
+
+/// Consecutive seeds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Seeds {
+    pub first: u64,
+    pub count: u64,
+}
+
+/// Also accepts a list of seeds, which older manifests have.
+impl<'de> Deserialize<'de> for Seeds {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let value = serde_json::Value::deserialize(deserializer)?;
+        let number = |value: Option<&serde_json::Value>| value.and_then(serde_json::Value::as_u64);
+        let seeds = match value.as_array() {
+            Some(list) => number(list.first()).zip(Some(list.len() as u64)),
+            None => number(value.get("first")).zip(number(value.get("count"))),
+        };
+        let (first, count) =
+            seeds.ok_or_else(|| serde::de::Error::custom("seeds have no first and count"))?;
+        Ok(Seeds { first, count })
+    }
+}
+
+/// The part of a sweep that one of several machines runs: every `count`-th cell, from the
+/// `index`-th on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Shard {
+    /// From 1 to `count`.
+    pub index: usize,
+    pub count: usize,
+}
+
+impl Default for Shard {
+    fn default() -> Self {
+        Shard { index: 1, count: 1 }
+    }
+}
+
+impl fmt::Display for Shard {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.index, self.count)
+    }
+}
+
+impl FromStr for Shard {
+    type Err = ReportError;
+
+    fn from_str(text: &str) -> Result<Self, ReportError> {
+        let numbers = text.split_once('/').map(|(index, count)| (index.trim().parse(), count.trim().parse()));
+        match numbers {
+            Some((Ok(index), Ok(count))) if (1..=count).contains(&index) => Ok(Shard { index, count }),
+            _ => Err(ReportError::refused("expected K/N with 1 ≤ K ≤ N, such as 1/4 for the first of four shards")),
+        }
+    }
+}
+
+/// A key that a sweep varies.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VariedKey {
+    pub key: String,
+    /// `KEY=…` as the user wrote it.
+    pub given: String,
+    /// Its column in the tables.
+    pub column: String,
+    pub unit: Option<String>,
+    /// As `--set` takes them.
+    pub values: Vec<String>,
+}
+
+/// A recorded file that the scenario reads.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Input {
+    pub file: String,
+    pub sha256: String,
+    pub text: String,
+}
+
+/// An expectation that applies to no run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Skipped {
+    pub expectation: String,
+    /// `file:line`.
+    pub place: String,
+    /// A clause, such as `no run uses kafka-3.9`.
+    pub reason: String,
+}
+
+/// The manifest of a replay or sweep.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Manifest {
+    pub made_by: String,
+    pub version: String,
+    pub kind: FolderKind,
+    pub state: RunState,
+    /// The command that reproduces the results.
+    pub command: String,
+    pub scenario: String,
+    /// The library name or path of the scenario.
+    pub scenario_reference: String,
+    pub scenario_text: String,
+    /// The files that the scenario reads. With them, the manifest alone can repeat the run.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub inputs: Vec<Input>,
+    /// `KEY=VALUE` as `--set` takes them.
+    pub overrides: Vec<String>,
+    /// The varied keys; the last varies fastest. A replay has none.
+    pub vary: Vec<VariedKey>,
+    pub profiles: Vec<String>,
+    pub seeds: Seeds,
+    pub shard: Shard,
+    /// The metrics, or shares of runs, that a sweep draws.
+    pub plots: Vec<String>,
+    pub skipped: Vec<Skipped>,
+    /// The client settings that differ between the profiles of a replay, such as `acks 1 or all`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub client_differences: Vec<String>,
+    pub strict: bool,
+    /// Virtual length of a run.
+    pub duration_ns: u64,
+    pub sample_every_ns: Option<u64>,
+    pub cells: usize,
+    pub runs: usize,
+    pub runs_finished: usize,
+    pub files: Vec<FileEntry>,
+}
+
+impl Manifest {
+    pub fn is_finished(&self) -> bool {
+        matches!(self.state, RunState::Complete | RunState::Violated)
+    }
+
+    pub fn write(&self, folder: &Folder) -> Result<(), ReportError> {
+        write_json(folder, self)
+    }
+
+    /// The manifest in a folder; `None` if isrlab wrote none.
+    pub fn find(folder: &Path) -> Result<Option<Self>, ReportError> {
+        let Some(text) = read_member(&folder.join(MANIFEST))? else { return Ok(None) };
+        let manifest = serde_json::from_slice::<Manifest>(&text).ok();
+        Ok(manifest.filter(|manifest| manifest.made_by == MADE_BY))
+    }
+
+    /// The manifest of a sweep.
+    pub fn of_sweep(folder: &Path) -> Result<Self, ReportError> {
+        let none = |reason: &str| {
+            ReportError::refused(format!("{} holds no sweep to continue: {reason}", folder.display()))
+        };
+        match read_member(&folder.join(MANIFEST))? {
+            None => Err(none(&format!("it has no {MANIFEST}"))),
+            Some(text) => match serde_json::from_slice::<Manifest>(&text) {
+                Err(error) => Err(none(&format!("its {MANIFEST} cannot be read: {error}"))),
+                Ok(manifest) if manifest.made_by != MADE_BY || manifest.kind != FolderKind::Sweep => {
+                    Err(none(&format!("its {MANIFEST} is that of a {}", manifest.kind.name())))
+                }
+                Ok(manifest) => Ok(manifest),
+            },
+        }
+    }
+
+    /// Checks that a new result may replace this one.
+    pub(super) fn check_replaceable(
+        &self,
+        path: &Path,
+        kind: FolderKind,
+        scenario: &str,
+        replace: Replace,
+    ) -> Result<(), ReportError> {
+        let path = path.display();
+        if self.kind == FolderKind::Sweep && !self.is_finished() && replace != Replace::Unfinished {
+            return Err(ReportError::refused(format!(
+                "{path} holds an unfinished sweep; nothing was changed: finish it with isrlab sweep --resume {path}, \
+                 start again with isrlab sweep … --restart, or choose another folder with --out"
+            )));
+        }
+        let is_same = self.kind == kind && (self.scenario == scenario || kind == FolderKind::Check);
+        if is_same || replace != Replace::Same {
+            return Ok(());
+        }
+        let force = if kind == FolderKind::Check { "" } else { ", or replace it with --force" };
+        let of = if self.scenario.is_empty() { String::new() } else { format!(" of {}", self.scenario) };
+        Err(ReportError::refused(format!(
+            "{path} holds a {}{of}; nothing was changed: choose another folder with --out{force}",
+            self.kind.name()
+        )))
+    }
+}
+
+/// The SHA-256 digest as hexadecimal digits.
+pub(crate) fn digest(bytes: &[u8]) -> String {
+    format!("{:x}", Sha256::digest(bytes))
+}
+
+impl From<&Input> for InputFile {
+    fn from(input: &Input) -> Self {
+        InputFile { name: input.file.clone(), text: input.text.as_str().into() }
+    }
+}
+
+fn write_json(folder: &Folder, manifest: &impl Serialize) -> Result<(), ReportError> {
+    let mut text = serde_json::to_string_pretty(manifest).expect("a manifest is plain data");
+    text.push('\n');
+    folder.write(MANIFEST, text.as_bytes()).map(drop)
+}
+
+/// The manifest of a model check.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CheckManifest {
+    pub made_by: String,
+    pub version: String,
+    pub kind: FolderKind,
+    pub state: RunState,
+    /// `isr`, `replication`, …
+    pub check: String,
+    pub command: String,
+    pub exit_code: u8,
+    pub files: Vec<FileEntry>,
+}
+
+/// Writes the results of a model check, or of logs, into their folder.
+pub fn write_results(
+    folder: &Folder,
+    kind: FolderKind,
+    check: &str,
+    command: &str,
+    exit_code: u8,
+    files: Vec<(String, Vec<u8>)>,
+) -> Result<(), ReportError> {
+    let mut manifest = CheckManifest {
+        made_by: MADE_BY.to_owned(),
+        version: VERSION.to_owned(),
+        kind,
+        state: RunState::Unfinished,
+        check: check.to_owned(),
+        command: command.to_owned(),
+        exit_code,
+        files: files.iter().map(|(name, _)| FileEntry::planned(name)).collect(),
+    };
+    // The manifest comes first, so that the folder is recognised as isrlab's from then on.
+    write_json(folder, &manifest)?;
+    let written = files.iter().map(|(name, content)| folder.write(name, content));
+    manifest.files = written.collect::<Result<_, _>>()?;
+    manifest.state = match exit_code {
+        code if code == ExitCode::Held as u8 => RunState::Complete,
+        code if code == ExitCode::Violated as u8 => RunState::Violated,
+        _ => RunState::Interrupted,
+    };
+    write_json(folder, &manifest)
+}

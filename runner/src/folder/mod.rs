@@ -1,0 +1,316 @@
+//! The folder of a replay, sweep or check: its lock, its manifest and its files.
+//!
+//! Functions that touch the disk fail with [`ReportError::Io`].
+
+mod manifest;
+mod read;
+mod atomic_file;
+
+pub(crate) use manifest::digest;
+pub use manifest::{
+    CheckManifest, FileEntry, FolderKind, Input, MADE_BY, MANIFEST, Manifest, RunState, Seeds, Shard,
+    Skipped, VariedKey, write_results,
+};
+pub use read::{Source, check_files};
+pub use atomic_file::AtomicFile;
+
+use crate::ReportError;
+use sha2::{Digest, Sha256};
+use std::fs::{self, File, TryLockError};
+use std::io::{self, ErrorKind, Write};
+use std::path::{Component, Path, PathBuf};
+
+/// The page that `isrlab replay` and `isrlab report` write.
+pub const REPORT_FILE: &str = "report.html";
+
+/// The folder with the journals of a sweep on a cluster, until they are merged.
+pub const SHARDS: &str = "journal.shards";
+
+/// The folder with the runs of a sweep as partitioned Parquet.
+pub const DATASET: &str = "runs.dataset";
+
+/// The prefix of temporary files.
+const TEMPORARY: &str = ".isrlab-";
+
+/// Which new results may replace an earlier result in the folder.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Replace {
+    /// A new result of the same kind and scenario.
+    #[default]
+    Same,
+    /// Any new result (`--force`).
+    Any,
+    /// Any new result, even if a sweep in the folder is unfinished (`--restart`).
+    Unfinished,
+}
+
+/// A folder that this process alone writes to.
+#[derive(Debug)]
+pub struct Folder {
+    path: PathBuf,
+    /// Whether an earlier result was replaced.
+    pub replaced: bool,
+    /// Locked as long as it is open.
+    _lock: Option<File>,
+}
+
+impl Folder {
+    /// Creates the folder, or removes the files of an earlier result from it. Other files stay.
+    pub fn claim(
+        path: &Path,
+        kind: FolderKind,
+        scenario: &str,
+        replace: Replace,
+    ) -> Result<Self, ReportError> {
+        match fs::metadata(path) {
+            Ok(metadata) if !metadata.is_dir() => {
+                return Err(ReportError::refused(format!(
+                    "{} is a file, not a folder; choose a folder for the results with --out",
+                    path.display()
+                )));
+            }
+            Ok(_) => {}
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                fs::create_dir_all(path)
+                    .map_err(|source| ReportError::results("create folder", path, source))?;
+            }
+            Err(source) => return Err(ReportError::io("access", path, source)),
+        }
+        let mut folder = Folder::open(path)?;
+        let mut entries = fs::read_dir(path).map_err(|source| ReportError::io("list", path, source))?;
+        if entries.next().is_none() {
+            return Ok(folder);
+        }
+        let Some(earlier) = Manifest::find(path)? else {
+            return Err(ReportError::refused(format!(
+                "folder {} is not empty and was not written by isrlab (it has no {MANIFEST} by isrlab); nothing was \
+                 changed: empty it, or choose another folder with --out",
+                path.display()
+            )));
+        };
+        earlier.check_replaceable(path, kind, scenario, replace)?;
+        if earlier.kind == FolderKind::Sweep {
+            folder.remove_tree(SHARDS)?;
+            folder.remove_tree(DATASET)?;
+        }
+        // The manifest goes last: until then the folder is recognised as isrlab's.
+        let listed = earlier.files.iter().map(|entry| entry.file.as_str()).filter(|file| is_plain_name(file));
+        for name in listed.chain([REPORT_FILE, MANIFEST]) {
+            folder.remove(name)?;
+        }
+        folder.remove_temporary_files()?;
+        folder.replaced = true;
+        Ok(folder)
+    }
+
+    /// Locks a folder and changes nothing in it.
+    pub fn open(path: &Path) -> Result<Self, ReportError> {
+        // Not every system locks folders. That is no reason not to write to one.
+        let lock = File::open(path).ok();
+        if let Some(Err(TryLockError::WouldBlock)) = lock.as_ref().map(File::try_lock) {
+            return Err(ReportError::refused(format!(
+                "another process is writing to {}; wait for it, or choose another folder with --out",
+                path.display()
+            )));
+        }
+        Ok(Folder { path: path.to_owned(), replaced: false, _lock: lock })
+    }
+
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    pub fn file(&self, name: &str) -> PathBuf {
+        self.path.join(name)
+    }
+
+    /// Removes a file, if it exists.
+    pub fn remove(&self, name: &str) -> Result<(), ReportError> {
+        let file = self.file(name);
+        // A read-only file system would also refuse to remove a missing file.
+        if fs::symlink_metadata(&file).is_err_and(|error| error.kind() == ErrorKind::NotFound) {
+            return Ok(());
+        }
+        fs::remove_file(&file).map_err(|source| ReportError::io("remove", &file, source))
+    }
+
+    /// Removes a folder with its content, if it exists. Links are not followed.
+    pub fn remove_tree(&self, name: &str) -> Result<(), ReportError> {
+        let tree = self.file(name);
+        match fs::remove_dir_all(&tree) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+            removed => removed.map_err(|source| ReportError::io("remove", &tree, source)),
+        }
+    }
+
+    /// Removes the temporary files of a process that was killed.
+    pub fn remove_temporary_files(&self) -> Result<(), ReportError> {
+        let entries =
+            fs::read_dir(&self.path).map_err(|source| ReportError::io("list", &self.path, source))?;
+        for entry in entries.flatten() {
+            if let Some(name) = entry.file_name().to_str().filter(|name| name.starts_with(TEMPORARY)) {
+                self.remove(name)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Creates a file to append to. A link of that name is replaced, not followed.
+    pub fn create(&self, name: &str) -> Result<File, ReportError> {
+        self.remove(name)?;
+        let file = self.file(name);
+        File::options()
+            .read(true)
+            .write(true)
+            .create_new(true)
+            .open(&file)
+            .map_err(|source| ReportError::results("create", &file, source))
+    }
+
+    /// Writes a file atomically.
+    pub fn write(&self, name: &str, content: &[u8]) -> Result<FileEntry, ReportError> {
+        self.write_by(name, |file| file.write_all(content))
+    }
+
+    /// Writes a file atomically, through a callback.
+    pub fn write_by(
+        &self,
+        name: &str,
+        write: impl FnOnce(&mut Hashed<&mut File>) -> io::Result<()>,
+    ) -> Result<FileEntry, ReportError> {
+        let path = self.file(name);
+        let failed = |source| ReportError::results("write", &path, source);
+        let mut file = temporary_file(&self.path).map_err(failed)?;
+        let mut hashed = Hashed::new(file.as_file_mut());
+        write(&mut hashed).map_err(failed)?;
+        let sha256 = hashed.digest();
+        file.persist(&path).map_err(|error| failed(error.error))?;
+        Ok(FileEntry { file: name.to_owned(), rows: None, sha256: Some(sha256) })
+    }
+}
+
+/// The largest JSON file that is read.
+const JSON_BYTES_MAX: u64 = 256 * 1024 * 1024;
+
+/// Opens a file in a result folder; `None` if it does not exist.
+///
+/// # Errors
+/// If it is not a regular file: a pipe would block, and a link may lead anywhere.
+pub fn open_member(path: &Path) -> Result<Option<File>, ReportError> {
+    match fs::symlink_metadata(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        Err(source) => Err(ReportError::io("access", path, source)),
+        Ok(metadata) if !metadata.is_file() => {
+            Err(ReportError::input(path, None, "is not a regular file, and isrlab writes no others"))
+        }
+        Ok(_) => File::open(path).map(Some).map_err(|source| ReportError::io("open", path, source)),
+    }
+}
+
+/// The content of a small file in a result folder; `None` if it does not exist.
+fn read_member(path: &Path) -> Result<Option<Vec<u8>>, ReportError> {
+    let Some(file) = open_member(path)? else { return Ok(None) };
+    let size = file.metadata().map_or(0, |metadata| metadata.len());
+    if size > JSON_BYTES_MAX {
+        let problem = format!("has {size} bytes; at most {JSON_BYTES_MAX} are read");
+        return Err(ReportError::input(path, None, problem));
+    }
+    fs::read(path).map(Some).map_err(|source| ReportError::io("read", path, source))
+}
+
+/// A writer that computes the SHA-256 digest of all bytes that pass through it.
+#[derive(Debug)]
+pub struct Hashed<W> {
+    inner: W,
+    hash: Sha256,
+}
+
+impl<W: Write> Hashed<W> {
+    pub fn new(inner: W) -> Self {
+        Hashed { inner, hash: Sha256::new() }
+    }
+
+    pub fn inner(&mut self) -> &mut W {
+        &mut self.inner
+    }
+
+    pub fn digest(&self) -> String {
+        format!("{:x}", self.hash.clone().finalize())
+    }
+}
+
+impl<W: Write> Write for Hashed<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let written = self.inner.write(bytes)?;
+        self.hash.update(&bytes[..written]);
+        Ok(written)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.inner.flush()
+    }
+}
+
+/// A file to rename when it is complete.
+fn temporary_file(folder: &Path) -> io::Result<tempfile::NamedTempFile> {
+    tempfile::Builder::new().prefix(TEMPORARY).permissions(plain_file_permissions()).tempfile_in(folder)
+}
+
+/// The permissions of a file created by an ordinary program, before the umask. A temporary file
+/// would be readable by its owner only.
+#[cfg(unix)]
+fn plain_file_permissions() -> fs::Permissions {
+    use std::os::unix::fs::PermissionsExt;
+    fs::Permissions::from_mode(0o666)
+}
+
+#[cfg(not(unix))]
+fn plain_file_permissions() -> fs::Permissions {
+    fs::metadata(std::env::temp_dir()).expect("the folder for temporary files exists").permissions()
+}
+
+/// Whether a name from a manifest is that of a file in the folder itself. A manifest is only text
+/// and must not lead elsewhere.
+fn is_plain_name(name: &str) -> bool {
+    let mut components = Path::new(name).components();
+    matches!((components.next(), components.next()), (Some(Component::Normal(part)), None) if part == name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_names_in_the_folder_count() {
+        for name in ["../a", "/etc/passwd", "a/b", "", "..", "a/"] {
+            assert!(!is_plain_name(name), "{name}");
+        }
+        assert!(is_plain_name("a.csv"));
+    }
+
+    #[test]
+    fn a_folder_has_one_writer() {
+        let folder = tempfile::tempdir().unwrap();
+        let first = Folder::open(folder.path()).unwrap();
+        let second = Folder::open(folder.path()).unwrap_err().to_string();
+        assert!(second.starts_with("another process is writing to "), "{second}");
+        drop(first);
+        // A process that another test starts may hold a copy of the lock for a moment.
+        while Folder::open(folder.path()).is_err() {
+            std::thread::yield_now();
+        }
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn links_in_the_folder_are_replaced() {
+        let (lab, precious) = (tempfile::tempdir().unwrap(), tempfile::NamedTempFile::new().unwrap());
+        let folder = Folder::open(lab.path()).unwrap();
+        for name in ["timeline.csv", REPORT_FILE] {
+            std::os::unix::fs::symlink(precious.path(), folder.file(name)).unwrap();
+        }
+        folder.create("timeline.csv").unwrap().write_all(b"rows").unwrap();
+        folder.write(REPORT_FILE, b"page").unwrap();
+        assert_eq!(fs::read(precious.path()).unwrap(), b"");
+    }
+}

@@ -1,0 +1,186 @@
+//! Judges one run: its violations, its expectations, and the exit code that follows from them.
+
+pub use crate::exit::ExitCode;
+use crate::plan::Cell;
+use isrlab_scenarios::ExpectationObserver;
+use isrlab_sim::cluster::RunSummary;
+use isrlab_sim::history::{Cause, Findings};
+use isrlab_sim::properties::Property;
+use serde::{Deserialize, Serialize};
+
+/// The verdict on an expectation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum VerdictKind {
+    /// It held, and there was something to check.
+    Held,
+    /// It held because its subject never happened.
+    PremiseNeverMet,
+    Violated,
+    /// More runs are needed.
+    Inconclusive,
+}
+
+impl VerdictKind {
+    /// The worst of several verdicts. A premise counts as met if it was met once.
+    pub fn worst(violated: u64, inconclusive: u64, held: u64) -> Self {
+        if violated > 0 {
+            VerdictKind::Violated
+        } else if inconclusive > 0 {
+            VerdictKind::Inconclusive
+        } else if held == 0 {
+            VerdictKind::PremiseNeverMet
+        } else {
+            VerdictKind::Held
+        }
+    }
+
+    pub fn exit_code(self, strict: bool) -> ExitCode {
+        match self {
+            VerdictKind::Violated => ExitCode::Violated,
+            VerdictKind::Inconclusive => ExitCode::Inconclusive,
+            VerdictKind::PremiseNeverMet if strict => ExitCode::Inconclusive,
+            _ => ExitCode::Held,
+        }
+    }
+
+    pub fn name(self) -> &'static str {
+        match self {
+            VerdictKind::Held => "held",
+            VerdictKind::PremiseNeverMet => "premise-never-met",
+            VerdictKind::Violated => "violated",
+            VerdictKind::Inconclusive => "inconclusive",
+        }
+    }
+}
+
+/// The verdict on one expectation in one run.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct RunVerdict {
+    /// The number of the `[[expect]]` block in the scenario, from 0.
+    pub index: usize,
+    pub kind: VerdictKind,
+    pub got: String,
+    pub wanted: String,
+    /// What must happen for the expectation to mean anything.
+    pub premise: String,
+}
+
+/// The verdicts on a run that reached its end.
+pub fn verdicts(cell: &Cell, observer: &ExpectationObserver, summary: &RunSummary) -> Vec<RunVerdict> {
+    let verdicts = cell.scenario.evaluate(&cell.spec.profile, observer, summary);
+    let verdicts = verdicts.into_iter().map(|verdict| RunVerdict {
+        index: verdict.index,
+        kind: match (verdict.held, verdict.premise_held) {
+            (false, _) => VerdictKind::Violated,
+            (true, false) => VerdictKind::PremiseNeverMet,
+            (true, true) => VerdictKind::Held,
+        },
+        got: verdict.got,
+        wanted: verdict.wanted,
+        premise: verdict.premise,
+    });
+    verdicts.collect()
+}
+
+/// The rows of the table of verdicts in docs/reference/verdicts.md, the most serious first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ViolationKind {
+    /// isrlab contradicted itself.
+    SelfCheck,
+    /// Kafka did not keep a guarantee.
+    Guarantee,
+    /// Records were lost, and the settings allow that.
+    AllowedLoss,
+}
+
+impl ViolationKind {
+    pub fn name(self) -> &'static str {
+        match self {
+            ViolationKind::SelfCheck => "self-check",
+            ViolationKind::Guarantee => "guarantee",
+            ViolationKind::AllowedLoss => "allowed-loss",
+        }
+    }
+}
+
+/// The violations of one property in one run that have the same cause, over all partitions.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RunViolation {
+    pub kind: ViolationKind,
+    /// The name of a [`Property`].
+    pub property: String,
+    /// The name of a [`Cause`].
+    pub cause: String,
+    /// The setting that allows it, such as `acks=1`.
+    pub allowed_by: Option<String>,
+    /// Whether an `[[expect]]` table of the scenario expects it.
+    pub expected: bool,
+    /// When and where it first happened.
+    pub at_ns: u64,
+    pub partition: String,
+    pub partitions: u64,
+    /// 0 if the property is not about records.
+    pub records: u64,
+}
+
+impl RunViolation {
+    pub fn exit_code(&self, strict: bool) -> ExitCode {
+        match self.kind {
+            ViolationKind::SelfCheck => ExitCode::Bug,
+            _ if self.expected => ExitCode::Held,
+            ViolationKind::AllowedLoss if !strict => ExitCode::Held,
+            _ => ExitCode::Violated,
+        }
+    }
+
+    /// Whether both are of the same property, for the same reason, and count the same.
+    pub fn is_like(&self, other: &RunViolation) -> bool {
+        (&self.property, &self.cause, &self.allowed_by, self.expected)
+            == (&other.property, &other.cause, &other.allowed_by, other.expected)
+    }
+
+    /// The statement of the property.
+    pub fn sentence(&self) -> &'static str {
+        Property::ALL
+            .iter()
+            .find(|property| property.name() == self.property)
+            .map_or("", |found| found.sentence())
+    }
+
+    /// The explanation of the cause, in whole sentences.
+    pub fn explanation(&self) -> &'static str {
+        Cause::all().find(|cause| cause.name() == self.cause).map_or("", |found| found.describe().1)
+    }
+}
+
+/// The violations of a run that reached its end, the most serious first.
+pub fn violations(cell: &Cell, findings: &Findings) -> Vec<RunViolation> {
+    let mut merged: Vec<RunViolation> = Vec::new();
+    for violation in &findings.violations {
+        let found = RunViolation {
+            kind: match violation.allowed_by {
+                _ if violation.property.is_self_check() => ViolationKind::SelfCheck,
+                None => ViolationKind::Guarantee,
+                Some(_) => ViolationKind::AllowedLoss,
+            },
+            property: violation.property.name().to_owned(),
+            cause: violation.cause.name().to_owned(),
+            allowed_by: violation.allowed_by.map(|setting| setting.to_string()),
+            expected: cell.scenario.expects(&cell.spec.profile, violation, findings),
+            at_ns: violation.at.as_nanos(),
+            partition: cell.layout.partitions[violation.partition].to_string(),
+            partitions: 1,
+            records: violation.records,
+        };
+        match merged.iter_mut().find(|known| known.is_like(&found)) {
+            Some(known) => {
+                (known.partitions, known.records) = (known.partitions + 1, known.records + found.records)
+            }
+            None => merged.push(found),
+        }
+    }
+    merged.sort_by_key(|found| (found.expected, found.kind, found.records == 0));
+    merged
+}

@@ -1,0 +1,44 @@
+//! Runs many simulations and delivers their results in order.
+//!
+//! A [`Plan`] is a scenario with profiles, varied keys and seeds. [`run_all`] runs a plan once, as a
+//! replay does. A [`SweepRunner`] also keeps a journal, so a sweep can be resumed, split into
+//! [`shards`] and sent to Slurm or Dask ([`remote`]).
+//!
+//! This crate knows no table and no figure. It passes each finished run to an [`Output`], which
+//! `isrlab-reports` implements.
+//!
+//! Results do not depend on threads, shards or interrupts. Memory does not grow with the number of runs.
+
+mod drive;
+mod error;
+mod exit;
+pub mod folder;
+mod journal;
+pub mod judge;
+pub mod layout;
+mod output;
+mod plan;
+mod record;
+pub mod remote;
+mod share;
+mod simulate;
+mod sweep;
+
+pub use drive::{Control, Progress, run_all};
+pub use error::ReportError;
+pub use exit::ExitCode;
+pub use judge::VerdictKind;
+pub use output::{Output, RunContext, RunObserver, RunOutput, SweepReporter, SweepWriter, VisitRecord};
+pub use plan::{Cell, Plan, default_plots, plottable, point_of, quoted};
+pub use record::{RunDetails, RunOutcome, RunRecord};
+pub use share::{SHARES, Share};
+pub use simulate::{ClusterSimulator, RunStop, Simulator};
+pub use sweep::{SweepResult, SweepRunner, merge, shards};
+
+/// The version of isrlab, as manifests record it.
+pub const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+/// The number of cores that this process may use.
+pub fn cores() -> usize {
+    std::thread::available_parallelism().map_or(1, |cores| cores.get())
+}

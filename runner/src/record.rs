@@ -1,0 +1,161 @@
+//! The result of one run, as a journal stores it.
+
+use crate::judge::{RunVerdict, RunViolation};
+use isrlab_sim::cluster::{Exercised, METRICS, MetricValue, RunSummary};
+use isrlab_sim::properties::Property;
+use serde::{Deserialize, Serialize};
+
+/// One line of a sweep's journal.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct RunRecord {
+    /// The number of the run within its shard.
+    pub run: usize,
+    pub outcome: RunOutcome,
+}
+
+impl RunRecord {
+    /// Whether a journal of `runs` runs can have the run.
+    pub(super) fn belongs_to(&self, runs: usize) -> bool {
+        let is_complete = match &self.outcome {
+            RunOutcome::Finished { metrics, .. } => metrics.len() == METRICS.len(),
+            RunOutcome::Interrupted { .. } => false,
+        };
+        is_complete && self.run < runs
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum RunOutcome {
+    Finished {
+        duration_ns: u64,
+        /// In the order of [`METRICS`].
+        metrics: Vec<Option<ExactValue>>,
+        verdicts: Vec<RunVerdict>,
+        violations: Vec<RunViolation>,
+        /// Only a replay reports it, and a replay has no journal.
+        #[serde(skip)]
+        details: RunDetails,
+    },
+    /// Only a replay keeps an interrupted run.
+    Interrupted { reached_ns: u64 },
+}
+
+/// The coverage and final health of a run.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct RunDetails {
+    pub exercised: Exercised,
+    /// Each property that the run did not test, with the reason.
+    pub untested: Vec<(Property, String)>,
+    /// A number of partitions.
+    pub unhealthy_at_end: u32,
+}
+
+/// A [`MetricValue`] that survives a round trip through JSON exactly.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub enum ExactValue {
+    #[serde(rename = "c")]
+    Count(i64),
+    #[serde(rename = "n")]
+    Nanos(u64),
+    #[serde(rename = "m")]
+    Millis(i64),
+    /// The bits of the `f64`.
+    #[serde(rename = "r")]
+    PerSecond(u64),
+}
+
+impl From<MetricValue> for ExactValue {
+    fn from(value: MetricValue) -> Self {
+        match value {
+            MetricValue::Count(count) => ExactValue::Count(count),
+            MetricValue::Nanos(nanos) => ExactValue::Nanos(nanos),
+            MetricValue::Millis(millis) => ExactValue::Millis(millis),
+            MetricValue::PerSecond(rate) => ExactValue::PerSecond(rate.to_bits()),
+        }
+    }
+}
+
+impl From<ExactValue> for MetricValue {
+    fn from(number: ExactValue) -> Self {
+        match number {
+            ExactValue::Count(count) => MetricValue::Count(count),
+            ExactValue::Nanos(nanos) => MetricValue::Nanos(nanos),
+            ExactValue::Millis(millis) => MetricValue::Millis(millis),
+            ExactValue::PerSecond(bits) => MetricValue::PerSecond(f64::from_bits(bits)),
+        }
+    }
+}
+
+impl RunOutcome {
+    pub(crate) fn finished(summary: &RunSummary, verdicts: Vec<RunVerdict>, violations: Vec<RunViolation>) -> Self {
+        let metrics = METRICS.iter().map(|metric| (metric.value)(summary).map(ExactValue::from)).collect();
+        let details = RunDetails {
+            exercised: summary.exercised.clone(),
+            untested: summary.history.untested(),
+            unhealthy_at_end: summary.history.health.unhealthy_at_end,
+        };
+        RunOutcome::Finished { duration_ns: summary.duration_ns, metrics, verdicts, violations, details }
+    }
+
+    pub fn violations(&self) -> &[RunViolation] {
+        match self {
+            RunOutcome::Finished { violations, .. } => violations,
+            RunOutcome::Interrupted { .. } => &[],
+        }
+    }
+
+    /// Virtual time at which the run ended.
+    pub fn end_ns(&self) -> u64 {
+        match self {
+            RunOutcome::Finished { duration_ns, .. } => *duration_ns,
+            RunOutcome::Interrupted { reached_ns } => *reached_ns,
+        }
+    }
+
+    /// The value of a metric by its index in [`METRICS`].
+    pub fn metric(&self, index: usize) -> Option<MetricValue> {
+        match self {
+            RunOutcome::Finished { metrics, .. } => metrics[index].map(MetricValue::from),
+            _ => None,
+        }
+    }
+
+    pub fn verdicts(&self) -> &[RunVerdict] {
+        match self {
+            RunOutcome::Finished { verdicts, .. } => verdicts,
+            _ => &[],
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::judge::VerdictKind;
+
+    #[test]
+    fn a_record_survives_json() {
+        let rates = [0.1 + 0.2, 1.0 / 3.0, 7e15 + 0.5, 5e-324];
+        let mut metrics: Vec<Option<ExactValue>> =
+            rates.iter().map(|rate| Some(MetricValue::PerSecond(*rate).into())).collect();
+        metrics.extend([None, Some(ExactValue::Nanos(u64::MAX)), Some(ExactValue::Count(i64::MIN))]);
+        let verdict = RunVerdict {
+            index: 3,
+            kind: VerdictKind::Violated,
+            got: "a \"quoted\"\nline".into(),
+            wanted: "日".into(),
+            premise: String::new(),
+        };
+        let outcome = RunOutcome::Finished {
+            duration_ns: u64::MAX,
+            metrics,
+            verdicts: vec![verdict],
+            violations: vec![],
+            details: RunDetails::default(),
+        };
+        let record = RunRecord { run: 17, outcome };
+        let text = serde_json::to_string(&record).unwrap();
+        assert!(!text.contains('\n'));
+        assert_eq!(serde_json::from_str::<RunRecord>(&text).unwrap(), record);
+    }
+}

@@ -1,0 +1,27 @@
+//! Shares of runs, which a sweep reports beside its metrics.
+
+/// The share of runs in which something happened, that is, in which a metric is above 0.
+pub struct Share {
+    pub name: &'static str,
+    pub doc: &'static str,
+    /// The name of the metric in [`METRICS`](isrlab_sim::cluster::METRICS).
+    pub metric: &'static str,
+}
+
+/// The shares that a sweep reports for each cell.
+pub static SHARES: [Share; 5] = [
+    Share { name: "flapped", doc: "a removed replica returned to the ISR.", metric: "isr_flaps" },
+    Share { name: "shrunk", doc: "a replica was removed from the ISR.", metric: "isr_shrinks" },
+    Share {
+        name: "under_min_isr",
+        doc: "a partition had fewer in-sync replicas than `min.insync.replicas`.",
+        metric: "under_min_isr_ms",
+    },
+    Share {
+        name: "hw_stalled",
+        doc: "a high watermark stood still below the log end for more than a second.",
+        metric: "hw_stalls",
+    },
+    Share { name: "requests_lost", doc: "a producer gave up a request.", metric: "requests_failed" },
+];
+
