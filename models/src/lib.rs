@@ -7,16 +7,19 @@
 //! Each of the other modules is one model. This crate parses no arguments and prints nothing.
 
 pub mod async_isr;
+mod bit_set;
 pub mod check;
 pub mod http;
 pub mod isr;
 pub mod kip_966;
-mod lag_scenario;
+mod lag_script;
+mod macros;
 pub mod mirror_lag;
 pub mod parameter;
 pub mod replication;
 mod script;
 pub mod share_lag;
+mod text;
 pub mod timestamps;
 
 pub use script::{Replay, ReplayError};

@@ -64,8 +64,7 @@ impl Observer for Eyes {
 /// seen of the rule.
 fn mirror_violates(claim: &str, rule: MirrorRule, all: &[Seen]) -> bool {
     let [before @ .., now] = all else { return false };
-    let bound =
-        i64::from(rule.staleness_bound().or(MirrorRule::ALL[0].staleness_bound()).expect("a poll has one"));
+    let bound = i64::from(rule.staleness_bound());
     match claim {
         "never-negative" => now.reported.is_some_and(|lag| lag < 0),
         "never-below-now" => now.reported.is_some_and(|lag| lag < now.truth),

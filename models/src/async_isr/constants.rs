@@ -1,7 +1,8 @@
-//! The bound of a check.
+//! The bound of a search.
 
 use crate::parameter::{ParameterError, in_range};
 
+/// The size of the model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct AsyncIsrConstants {
     /// Replicas, 1 to 4; the first is the leader.
@@ -13,17 +14,16 @@ pub struct AsyncIsrConstants {
 }
 
 impl AsyncIsrConstants {
-    pub const MAX_REPLICAS: usize = 4;
-    pub const MAX_OFFSET: u32 = 7;
-    pub const MAX_VERSION: usize = 6;
+    pub(super) const MAX_REPLICAS: usize = 4;
+    pub(super) const MAX_VERSION: usize = 6;
 
     pub const fn new(replicas: u32, max_offset: u32, max_version: u32) -> Self {
         Self { replicas, max_offset, max_version }
     }
 
-    pub fn validate(self) -> Result<(), ParameterError> {
+    pub(super) fn validate(self) -> Result<(), ParameterError> {
         in_range("replicas", self.replicas, 1..=Self::MAX_REPLICAS as u32)?;
-        in_range("max-offset", self.max_offset, 0..=Self::MAX_OFFSET)?;
+        in_range("max-offset", self.max_offset, 0..=7)?;
         in_range("max-version", self.max_version, 0..=Self::MAX_VERSION as u32)
     }
 }

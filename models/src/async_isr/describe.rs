@@ -1,35 +1,26 @@
-//! The model in words, and its states under other names for the followers.
+//! Labels, variables and conclusions of counterexamples.
+
+use isrlab_checker::trace::{PathStep, Value, Variable};
+use isrlab_checker::{Compact, Describe, PropertyInfo};
 
 use super::constants::AsyncIsrConstants;
-use super::model::{AsyncIsr, AsyncIsrAction};
-use super::model::{AsyncIsrActionDiscriminants, PROPERTY};
+use super::model::{AsyncIsr, AsyncIsrAction, PROPERTY};
 use super::state::AsyncIsrState;
-use crate::script::{Replay, ReplayError};
-use isrlab_checker::Compact;
-use isrlab_checker::{Describe, PropertyInfo, variant_names};
-use crate::replication::orders;
-use isrlab_checker::trace::Trace;
-use isrlab_checker::trace::{PathStep, Value, Variable};
+use crate::bit_set::{members, permutations};
+use crate::macros::action_kinds_from_variants;
 
-const CONTROLLER: &str = "controller";
 const LEADER: &str = "leader 1";
 
-fn members(isr: u8) -> impl Iterator<Item = u8> {
-    (0..u8::BITS as u8).filter(move |replica| isr >> replica & 1 == 1)
-}
-
 fn isr_value(isr: u8) -> Value {
-    Value::Set(members(isr).map(|replica| Value::from(i64::from(replica) + 1)).collect())
+    Value::set(members(isr).map(|replica| replica + 1))
 }
 
-fn follower_name(replica: u8) -> String {
-    format!("follower {}", replica + 1)
+fn request_text(isr: u8, version: u8) -> String {
+    format!("AlterPartition(ISR {}, for version {version})", isr_value(isr))
 }
 
-impl Replay for AsyncIsr {
-    fn scenario(&self, counterexample: &Trace) -> Result<String, ReplayError> {
-        super::scenario::scenario(self, counterexample)
-    }
+fn replica_name(replica: u8) -> String {
+    if replica == 0 { LEADER.to_owned() } else { format!("follower {}", replica + 1) }
 }
 
 impl Describe for AsyncIsr {
@@ -37,18 +28,12 @@ impl Describe for AsyncIsr {
         vec![PROPERTY.info]
     }
 
-    fn action_kinds(&self) -> Vec<String> {
-        variant_names::<AsyncIsrAction>()
-    }
+    action_kinds_from_variants!();
 
-    fn action_kind(&self, action: &AsyncIsrAction) -> usize {
-        AsyncIsrActionDiscriminants::from(action) as usize
-    }
-
-    /// Followers are alike: the least of the words that their renamings give.
+    /// Followers are interchangeable, so this is the renaming that packs to the lowest word.
     fn canonical(&self, state: &AsyncIsrState) -> AsyncIsrState {
-        let renamed = self.renamings(state).map(|state| (self.pack(&state), state));
-        renamed.min_by_key(|(word, _)| *word).map_or(*state, |(_, state)| state)
+        let orders = permutations(self.constants.replicas as usize - 1);
+        orders.iter().map(|order| state.rename_followers(order)).min_by_key(|state| self.pack(state)).unwrap_or(*state)
     }
 
     fn title(&self) -> String {
@@ -75,8 +60,7 @@ impl Describe for AsyncIsr {
     }
 
     fn participants(&self) -> Vec<String> {
-        let followers = (1..self.constants.replicas as u8).map(follower_name);
-        [CONTROLLER.to_owned(), LEADER.to_owned()].into_iter().chain(followers).collect()
+        ["controller".to_owned()].into_iter().chain((0..self.constants.replicas as u8).map(replica_name)).collect()
     }
 
     fn action_label(&self, from: &AsyncIsrState, action: &AsyncIsrAction) -> String {
@@ -84,26 +68,22 @@ impl Describe for AsyncIsr {
         match *action {
             AsyncIsrAction::ControllerShrinkIsr { replica } => format!(
                 "the controller considers {} failed: ISR {} as version {}",
-                follower_name(replica),
+                replica_name(replica),
                 isr_value(from.controller_isr & !(1 << replica)),
                 version + 1
             ),
-            AsyncIsrAction::ControllerHandleRequest { isr } => format!(
-                "the controller grants AlterPartition(ISR {}, for version {version}) as version {}",
-                isr_value(isr),
-                version + 1
-            ),
+            AsyncIsrAction::ControllerHandleRequest { isr } => {
+                format!("the controller grants {} as version {}", request_text(isr, version), version + 1)
+            }
             AsyncIsrAction::LeaderRequestShrink { replica } => format!(
-                "{LEADER} asks to remove {}: AlterPartition(ISR {}, for version {})",
-                follower_name(replica),
-                isr_value(from.leader_isr & !(1 << replica)),
-                from.leader_version
+                "{LEADER} asks to remove {}: {}",
+                replica_name(replica),
+                request_text(from.leader_isr & !(1 << replica), from.leader_version)
             ),
             AsyncIsrAction::LeaderRequestExpand { replica } => format!(
-                "{LEADER} asks to add {}: AlterPartition(ISR {}, for version {})",
-                follower_name(replica),
-                isr_value(from.leader_isr | 1 << replica),
-                from.leader_version
+                "{LEADER} asks to add {}: {}",
+                replica_name(replica),
+                request_text(from.leader_isr | 1 << replica, from.leader_version)
             ),
             AsyncIsrAction::Write => format!("{LEADER} appends the record at offset {}", from.offsets[0]),
             AsyncIsrAction::LeaderHandleUpdate { version } => format!(
@@ -112,89 +92,48 @@ impl Describe for AsyncIsr {
             ),
             AsyncIsrAction::Replicate { replica } => format!(
                 "{} fetches the record at offset {}",
-                follower_name(replica),
+                replica_name(replica),
                 from.offsets[usize::from(replica)]
             ),
         }
     }
 
     fn variables(&self, state: &AsyncIsrState) -> Vec<Variable> {
-        let versions = 0..=self.constants.max_version as usize;
-        let requests = versions.clone().flat_map(|version| {
-            members(state.requests[version]).map(move |others| {
-                Value::from(format!(
-                    "AlterPartition(ISR {}, for version {version})",
-                    isr_value(others << 1 | 1)
-                ))
-            })
-        });
-        let updates = (1..=usize::from(state.controller_version)).map(|version| {
-            Value::from(format!("ISR {}, version {version}", isr_value(state.updates[version])))
-        });
+        let requests = (0..=self.constants.max_version as u8)
+            .flat_map(|version| state.requested_isrs(version).map(move |isr| request_text(isr, version)));
+        let updates = (1..=usize::from(state.controller_version))
+            .map(|version| format!("ISR {}, version {version}", isr_value(state.updates[version])));
         let mut variables = vec![
             Variable::new("controller: ISR", isr_value(state.controller_isr)),
-            Variable::new("controller: version", u32::from(state.controller_version)),
+            Variable::new("controller: version", state.controller_version),
             Variable::new("leader: ISR", isr_value(state.leader_isr)),
-            Variable::new("leader: version", u32::from(state.leader_version)),
+            Variable::new("leader: version", state.leader_version),
             Variable::new("leader: pending ISR", isr_value(state.pending_isr)),
-            Variable::new("leader: high watermark", u32::from(state.high_watermark())),
-            Variable::new("requests", Value::Seq(requests.collect())),
-            Variable::new("updates", Value::Seq(updates.collect())),
+            Variable::new("leader: high watermark", state.high_watermark()),
+            Variable::new("requests", Value::seq(requests)),
+            Variable::new("updates", Value::seq(updates)),
         ];
-        variables.extend((0..self.constants.replicas as u8).map(|replica| {
-            let offset = u32::from(state.offsets[usize::from(replica)]);
-            let name = if replica == 0 { LEADER.to_owned() } else { follower_name(replica) };
-            Variable::new(format!("{name}: log end offset"), offset)
-        }));
+        for (replica, offset) in (0..self.constants.replicas as u8).zip(state.offsets) {
+            variables.push(Variable::new(format!("{}: log end offset", replica_name(replica)), offset));
+        }
         variables
     }
 
     fn conclusion(&self, _: usize, path: &[PathStep<AsyncIsrState, AsyncIsrAction>]) -> Vec<String> {
         let Some(last) = path.last().map(|step| &step.state) else { return Vec::new() };
-        let high_watermark = last.high_watermark();
-        let lacking = members(last.controller_isr)
-            .map(|replica| (replica, last.offsets[usize::from(replica)]))
-            .find(|&(_, offset)| offset < high_watermark);
-        let Some((replica, offset)) = lacking else { return Vec::new() };
-        let since = path.len() - path.iter().rev().take_while(|m| m.state.high_watermark() > offset).count();
+        let Some(replica) = last.member_below_high_watermark() else { return Vec::new() };
+        let offset = last.offsets[usize::from(replica)];
+        let since = path.len() - path.iter().rev().take_while(|step| step.state.high_watermark() > offset).count();
         vec![
             format!(
                 "The record at offset {offset} is acknowledged to producers with acks=all and visible to \
                  consumers since step {since}: below the leader's high watermark."
             ),
             format!(
-                "{} is in the controller's ISR, so that it can be elected, and does not have it: its log \
+                "Follower {} is in the controller's ISR, so that it can be elected, and does not have it: its log \
                  ends at offset {offset}.",
-                follower_name(replica).replacen('f', "F", 1)
+                replica + 1
             ),
         ]
     }
-}
-
-impl AsyncIsr {
-    /// The state under every renaming of the followers; the leader stays the first.
-    pub(super) fn renamings(&self, state: &AsyncIsrState) -> impl Iterator<Item = AsyncIsrState> {
-        let state = *state;
-        orders(self.constants.replicas as usize - 1).into_iter().map(move |order| rename(&state, &order))
-    }
-}
-
-fn rename(state: &AsyncIsrState, order: &[u8]) -> AsyncIsrState {
-    let others = |set: u8| {
-        let moved = order.iter().enumerate().map(|(old, new)| (set >> old & 1) << new);
-        moved.fold(0, |all, one| all | one)
-    };
-    let isr = |isr: u8| others(isr >> 1) << 1 | (isr & 1);
-    let mut next = AsyncIsrState {
-        controller_isr: isr(state.controller_isr),
-        leader_isr: isr(state.leader_isr),
-        pending_isr: isr(state.pending_isr),
-        updates: state.updates.map(isr),
-        requests: state.requests.map(|asked| members(asked).fold(0, |all, set| all | 1 << others(set))),
-        ..*state
-    };
-    for (old, &new) in order.iter().enumerate() {
-        next.offsets[usize::from(new) + 1] = state.offsets[old + 1];
-    }
-    next
 }

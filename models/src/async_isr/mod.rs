@@ -1,10 +1,8 @@
-//! ISR changes in flight between leader and controller (KIP-497, AlterIsr / AlterPartition).
+//! Model of ISR changes in flight between leader and controller (KIP-497, AlterPartition).
 //!
-//! One leader that never changes. It asks the controller for a change of the ISR and goes on
-//! working; the controller may shrink the ISR by itself meanwhile. Requests and updates carry the
-//! version of the ISR they were made for; they may arrive late, again, or never. Until the leader
-//! knows, it must count every replica that may be in the ISR: its high watermark is the lowest
-//! offset over the ISR *and* the pending ISR.
+//! The leader never changes. It requests an ISR change and continues to work, while the controller may shrink the ISR
+//! on its own. Requests and updates carry the version of the ISR, and may arrive late, twice or never. Until the
+//! leader gets an update, its high watermark is the lowest offset in the ISR *and* the pending ISR.
 
 mod constants;
 mod describe;
@@ -13,5 +11,5 @@ mod scenario;
 mod state;
 
 pub use constants::AsyncIsrConstants;
-pub use model::{AsyncIsr, AsyncIsrAction, AsyncIsrVariant, VALID_HIGH_WATERMARK};
+pub use model::{AsyncIsr, AsyncIsrAction, AsyncIsrVariant};
 pub use state::AsyncIsrState;

@@ -1,18 +1,15 @@
-//! The model.
+//! The steps and the property of the model.
 
-use crate::parameter::ParameterError;
 use isrlab_checker::{Compact, Evaluator, Fields, PropertyDef, PropertyInfo, PropertyResults, properties_of};
 use stateright::{Model, Property};
 use strum::{EnumDiscriminants, IntoStaticStr, VariantArray, VariantNames};
 
 use super::constants::AsyncIsrConstants;
-use super::state::AsyncIsrState;
+use super::state::{AsyncIsrState, LEADER};
+use crate::macros::actions_from_steps;
+use crate::parameter::ParameterError;
 
-pub const VALID_HIGH_WATERMARK: &str = "valid-high-watermark";
-
-const LEADER: u8 = 0b1;
-
-/// What the leader does while a shrink that it has requested is in flight.
+/// The leader's behaviour while its request to shrink the ISR is in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, IntoStaticStr, VariantArray)]
 pub enum AsyncIsrVariant {
     /// It still counts the replica to be removed (KIP-497).
@@ -23,7 +20,7 @@ pub enum AsyncIsrVariant {
     ShrinkImmediately,
 }
 
-/// Replicas are numbered from 0 here, and from 1 in words.
+/// A step of the model. Replicas are numbered from 0 here, and from 1 in reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EnumDiscriminants, VariantNames)]
 #[strum(serialize_all = "kebab-case")]
 pub enum AsyncIsrAction {
@@ -53,19 +50,15 @@ pub enum AsyncIsrAction {
 
 pub(super) const PROPERTY: PropertyDef<AsyncIsr> = PropertyDef {
     info: PropertyInfo::guarantee(
-        VALID_HIGH_WATERMARK,
+        "valid-high-watermark",
         "every member of the controller's ISR has all records below the leader's high watermark",
         "the leader's high watermark is above 0, and a follower is in the controller's ISR",
     ),
     premise: |_, state| state.high_watermark() > 0 && state.controller_isr != LEADER,
-    holds: |_, state| {
-        let high_watermark = state.high_watermark();
-        (0..)
-            .zip(state.offsets)
-            .all(|(index, offset)| state.controller_isr >> index & 1 == 0 || offset >= high_watermark)
-    },
+    holds: |_, state| state.member_below_high_watermark().is_none(),
 };
 
+/// The model of one variant within one bound.
 #[derive(Clone, Debug)]
 pub struct AsyncIsr {
     pub(super) variant: AsyncIsrVariant,
@@ -73,12 +66,14 @@ pub struct AsyncIsr {
 }
 
 impl AsyncIsr {
+    /// # Errors
+    /// If a constant is out of range.
     pub fn new(variant: AsyncIsrVariant, constants: AsyncIsrConstants) -> Result<Self, ParameterError> {
         constants.validate()?;
         Ok(Self { variant, constants })
     }
 
-    /// The controller writes a new ISR, under a new version, and tells it.
+    /// The controller stores a new ISR under the next version, and sends an update. `None` at the highest version.
     fn controller_writes(&self, state: &AsyncIsrState, isr: u8) -> Option<AsyncIsrState> {
         let version = state.controller_version + 1;
         if u32::from(version) > self.constants.max_version {
@@ -91,19 +86,11 @@ impl AsyncIsr {
         Some(next)
     }
 
-    /// The leader asks for `isr`; until it hears, whoever is in there may be in the ISR.
-    fn leader_asks(state: &AsyncIsrState, isr: u8) -> AsyncIsrState {
+    /// The leader requests `isr`. Until the next update, each of its members may be in the ISR.
+    fn leader_requests(state: &AsyncIsrState, isr: u8) -> AsyncIsrState {
         let mut next = *state;
         next.requests[usize::from(state.leader_version)] |= 1 << (isr >> 1);
         next.pending_isr |= isr;
-        next
-    }
-
-    fn leader_asks_to_shrink(&self, state: &AsyncIsrState, isr: u8) -> AsyncIsrState {
-        let mut next = Self::leader_asks(state, isr);
-        if self.variant == AsyncIsrVariant::ShrinkImmediately {
-            next.leader_isr = isr;
-        }
         next
     }
 
@@ -119,16 +106,18 @@ impl AsyncIsr {
                 visit(AsyncIsrAction::ControllerShrinkIsr { replica }, next);
             }
             if state.leader_isr & bit != 0 {
-                let next = self.leader_asks_to_shrink(state, state.leader_isr & !bit);
+                let isr = state.leader_isr & !bit;
+                let mut next = Self::leader_requests(state, isr);
+                if self.variant == AsyncIsrVariant::ShrinkImmediately {
+                    next.leader_isr = isr;
+                }
                 visit(AsyncIsrAction::LeaderRequestShrink { replica }, next);
             } else if state.offsets[usize::from(replica)] >= state.high_watermark() {
-                let next = Self::leader_asks(state, state.leader_isr | bit);
+                let next = Self::leader_requests(state, state.leader_isr | bit);
                 visit(AsyncIsrAction::LeaderRequestExpand { replica }, next);
             }
         }
-        let asked = state.requests[usize::from(state.controller_version)];
-        for others in (0..u8::BITS as u8).filter(|n| asked >> n & 1 == 1) {
-            let isr = others << 1 | LEADER;
+        for isr in state.requested_isrs(state.controller_version) {
             if let Some(next) = self.controller_writes(state, isr) {
                 visit(AsyncIsrAction::ControllerHandleRequest { isr }, next);
             }
@@ -159,23 +148,13 @@ impl Model for AsyncIsr {
     type State = AsyncIsrState;
     type Action = AsyncIsrAction;
 
-    /// Version 0, everyone in the ISR, nothing written, nothing sent.
+    /// All replicas are in the ISR of version 0, and the logs are empty.
     fn init_states(&self) -> Vec<AsyncIsrState> {
         let everyone = (1 << self.constants.replicas) - 1;
         vec![AsyncIsrState { controller_isr: everyone, leader_isr: everyone, ..Default::default() }]
     }
 
-    fn actions(&self, state: &AsyncIsrState, actions: &mut Vec<AsyncIsrAction>) {
-        self.for_each_step(state, &mut |action, _| actions.push(action));
-    }
-
-    fn next_state(&self, state: &AsyncIsrState, action: AsyncIsrAction) -> Option<AsyncIsrState> {
-        let mut found = None;
-        self.for_each_step(state, &mut |enabled, next| {
-            found = if enabled == action { Some(next) } else { found }
-        });
-        found
-    }
+    actions_from_steps!();
 
     fn properties(&self) -> Vec<Property<Self>> {
         properties_of([PROPERTY])

@@ -1,35 +1,65 @@
-//! The state, and how it is packed.
+//! The state and its packed form.
 
-use super::constants::AsyncIsrConstants;
 use isrlab_checker::Fields;
 
+use super::constants::AsyncIsrConstants;
+use crate::bit_set::{indexes, members, permute};
+
+/// The leader's bit in an ISR.
+pub(super) const LEADER: u8 = 0b1;
 const VERSIONS: usize = AsyncIsrConstants::MAX_VERSION + 1;
 
-/// Who is in the ISR as of which version, and all messages ever sent. ISRs are bit sets.
+/// The ISR on both sides, and all messages ever sent. ISRs are bit sets.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct AsyncIsrState {
     pub controller_isr: u8,
     pub controller_version: u8,
-    /// The ISR that the leader last learnt from the controller.
+    /// The ISR in the latest update that the leader has received.
     pub leader_isr: u8,
     pub leader_version: u8,
-    /// Everyone who is in an ISR that the leader has asked for since; empty if it has not.
+    /// The union of the ISRs that the leader has requested since that update.
     pub pending_isr: u8,
     /// Each replica's log end offset, as the leader knows it.
     pub offsets: [u8; AsyncIsrConstants::MAX_REPLICAS],
-    /// By version, which ISRs the leader has asked for: bit *n* for the ISR of the followers in
-    /// *n* (the leader is in every ISR, so its bit is left out).
+    /// The ISRs that the leader has requested, by version. Bit *n* stands for the set of followers *n*. The leader is
+    /// in every ISR, so its bit is left out.
     pub requests: [u8; VERSIONS],
-    /// By version, the ISR that the controller told. Versions not reached are 0.
+    /// The ISR that the controller has sent, by version. Future versions are 0.
     pub updates: [u8; VERSIONS],
 }
 
 impl AsyncIsrState {
-    /// The high watermark: the lowest offset of all who are, or may be, in the ISR.
-    pub fn high_watermark(&self) -> u8 {
-        let may_be_in_isr = self.leader_isr | self.pending_isr;
-        let offsets = self.offsets.iter().enumerate();
-        offsets.filter(|(i, _)| may_be_in_isr >> i & 1 == 1).map(|(_, &o)| o).min().unwrap_or(0)
+    /// Returns the lowest offset of the replicas that are in the ISR or may be in it.
+    pub(super) fn high_watermark(&self) -> u8 {
+        indexes((self.leader_isr | self.pending_isr).into()).map(|replica| self.offsets[replica]).min().unwrap_or(0)
+    }
+
+    /// Returns a member of the controller's ISR that lacks a committed record.
+    pub(super) fn member_below_high_watermark(&self) -> Option<u8> {
+        let high_watermark = self.high_watermark();
+        members(self.controller_isr).find(|&replica| self.offsets[usize::from(replica)] < high_watermark)
+    }
+
+    pub(super) fn requested_isrs(&self, version: u8) -> impl Iterator<Item = u8> {
+        members(self.requests[usize::from(version)]).map(|followers| followers << 1 | LEADER)
+    }
+
+    /// Gives follower `old` the place `order[old]`. The first follower has place 0.
+    pub(super) fn rename_followers(&self, order: &[u8]) -> Self {
+        let followers = |set: u8| permute(set.into(), order) as u8;
+        let isr = |isr: u8| followers(isr >> 1) << 1 | (isr & LEADER);
+        let mut next = Self {
+            controller_isr: isr(self.controller_isr),
+            leader_isr: isr(self.leader_isr),
+            pending_isr: isr(self.pending_isr),
+            updates: self.updates.map(isr),
+            requests: self.requests.map(|sets| members(sets).fold(0, |all, set| all | 1 << followers(set))),
+            ..*self
+        };
+        for (old, &new) in order.iter().enumerate() {
+            next.offsets[usize::from(new) + 1] = self.offsets[old + 1];
+        }
+        next
     }
 
     pub(super) fn visit_fields(&mut self, constants: AsyncIsrConstants, fields: &mut Fields) {

@@ -132,3 +132,13 @@ impl StateSpace {
         Self { condition: Some(condition), when: when.to_owned(), ..self }
     }
 }
+
+/// A named set of faults under which each variant of a model is searched.
+#[derive(Clone, Copy)]
+pub(crate) struct Condition<Constants> {
+    pub name: &'static str,
+    /// Its phrase in the summary, such as "after a restart".
+    pub when: &'static str,
+    /// The model's constants, apart from its size.
+    pub faults: Constants,
+}

@@ -1,10 +1,12 @@
+//! The steps of the model.
+
 use strum::{EnumDiscriminants, VariantNames};
 
-use super::message::{Alter, Altered, Fetch, Fetched, Message, Register, Registered};
-use super::set::{Brokers, Id};
+use super::message::{AlterPartitionRequest, AlterPartitionResponse, FetchRequest, FetchResponse, RegistrationRequest, RegistrationResponse};
+use super::set::{BrokerSet, Id};
 
-/// A message is the word that stands for it in the network. Where the controller may elect one of several,
-/// `leader` says who leads afterwards.
+/// A step of the model. `leader` in a controller's action is the leader afterwards: an election can have several
+/// outcomes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, EnumDiscriminants, VariantNames)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Action {
@@ -17,16 +19,12 @@ pub enum Action {
         broker: Id,
         leader: Id,
     },
-    TakeFetch {
-        message: u64,
-    },
-    TakeFetchReply {
-        message: u64,
-    },
+    HandleFetch(FetchRequest),
+    HandleFetchResponse(FetchResponse),
     /// A leader proposes an ISR without `removed`, and with every follower that has caught up.
     SendAlter {
         broker: Id,
-        removed: Brokers,
+        removed: BrokerSet,
     },
     /// A follower outside the ISR has not been caught up for `replica.lag.time.max.ms`, and the leader's high watermark
     /// no longer waits for it.
@@ -39,13 +37,11 @@ pub enum Action {
     KeepWaiting {
         broker: Id,
     },
-    TakeAlter {
-        message: u64,
+    HandleAlter {
+        request: AlterPartitionRequest,
         leader: Id,
     },
-    TakeAlterReply {
-        message: u64,
-    },
+    HandleAlterResponse(AlterPartitionResponse),
     /// A broker reads a record of the metadata log.
     ReadMetadata {
         broker: Id,
@@ -65,13 +61,11 @@ pub enum Action {
     Start {
         broker: Id,
     },
-    Register {
-        message: u64,
+    HandleRegistration {
+        request: RegistrationRequest,
         leader: Id,
     },
-    TakeRegistration {
-        message: u64,
-    },
+    HandleRegistrationResponse(RegistrationResponse),
     /// The controller fences a broker that has not stopped.
     Fence {
         broker: Id,
@@ -82,14 +76,14 @@ pub enum Action {
         leader: Id,
     },
     Reassign {
-        adding: Brokers,
-        removing: Brokers,
+        adding: BrokerSet,
+        removing: BrokerSet,
         leader: Id,
     },
 }
 
 impl Action {
-    /// The broker that acts, or whose request the controller handles; `None` for a reassignment.
+    /// Returns the broker that acts, or that the controller acts on. `None` for a reassignment.
     pub fn broker(&self) -> Option<Id> {
         Some(match *self {
             Self::Write { broker, .. }
@@ -103,19 +97,10 @@ impl Action {
             | Self::Start { broker }
             | Self::Fence { broker, .. }
             | Self::Unfence { broker, .. } => broker,
-            Self::TakeFetch { message }
-            | Self::TakeFetchReply { message }
-            | Self::TakeAlter { message, .. }
-            | Self::TakeAlterReply { message }
-            | Self::Register { message, .. }
-            | Self::TakeRegistration { message } => match Message::of(message) {
-                Message::Register(Register { broker, .. })
-                | Message::Registered(Registered { broker, .. })
-                | Message::Alter(Alter { broker, .. })
-                | Message::Altered(Altered { request: Alter { broker, .. }, .. })
-                | Message::Fetch(Fetch { to: broker, .. })
-                | Message::Fetched(Fetched { to: broker, .. }) => broker,
-            },
+            Self::HandleFetch(FetchRequest { to, .. }) | Self::HandleFetchResponse(FetchResponse { to, .. }) => to,
+            Self::HandleAlter { request, .. } | Self::HandleAlterResponse(AlterPartitionResponse { request, .. }) => request.broker,
+            Self::HandleRegistration { request, .. } => request.broker,
+            Self::HandleRegistrationResponse(response) => response.broker,
             Self::Reassign { .. } => return None,
         })
     }

@@ -1,21 +1,22 @@
-//! The model in words. Offsets count from 0 here, as in Kafka; in the model they count from 1.
+//! Labels, variables and conclusions of counterexamples. They count offsets from 0 like Kafka, not from 1.
 
-use super::action::ActionDiscriminants;
-use super::properties::{PROPERTIES, WITHOUT_ELR};
-use super::scenario::scenario;
-use crate::script::{Replay, ReplayError};
-use isrlab_checker::PropertyResults;
-use isrlab_checker::{Describe, PropertyInfo, variant_names};
-use isrlab_checker::trace::Trace;
-use stateright::Model;
 use std::cmp::Ordering;
 
-use super::action::Action;
-use super::message::{Alter, Altered, Fetch, Fetched, Message, Register, Registered};
-use super::model::{EVERYTHING, Kip966};
-use super::set::{Brokers, Id, NOBODY};
-use super::state::{Broker, Log, Partition, Record, Role, State, Status};
 use isrlab_checker::trace::{PathStep, Value, Variable};
+use isrlab_checker::{Describe, PropertyInfo, PropertyResults};
+use stateright::Model;
+
+use super::action::Action;
+use super::log::{Log, Record};
+use super::message::{AlterPartitionRequest, AlterPartitionResponse, FetchRequest, FetchResponse, Message, RegistrationRequest, RegistrationResponse};
+use super::model::Kip966;
+use super::properties::{PROPERTIES, WITHOUT_ELR};
+use super::set::{BrokerSet, Id, NO_BROKER};
+use super::state::{ALL_MESSAGES, Broker, Partition, Role, State, Status};
+use super::symmetry;
+use crate::bit_set::members;
+use crate::macros::action_kinds_from_variants;
+use crate::text::capitalize;
 
 const PRODUCER: usize = 0;
 const CONTROLLER: usize = 1;
@@ -25,50 +26,48 @@ fn column(id: Id) -> usize {
 }
 
 fn name(id: Id) -> String {
-    if id == NOBODY { "nobody".to_owned() } else { format!("broker {id}") }
+    if id == NO_BROKER { "nobody".to_owned() } else { format!("broker {id}") }
 }
 
-fn ids(brokers: Brokers) -> Value {
-    Value::Set(brokers.ids().map(|id| Value::from(u32::from(id))).collect())
-}
-
-fn values(bits: u8) -> Value {
-    Value::Set(
-        (1..8).filter(|value| bits >> value & 1 == 1).map(|value| Value::from(record(value))).collect(),
-    )
+fn ids(brokers: BrokerSet) -> Value {
+    Value::set(brokers.ids())
 }
 
 fn record(value: u8) -> String {
     format!("record {value}")
 }
 
+/// Formats a bit set of values as `record 1 and record 2`.
+fn record_list(values: u8) -> String {
+    members(values).map(record).collect::<Vec<_>>().join(" and ")
+}
+
 fn records(log: &Log) -> Value {
-    let text = |record: Record| Value::from(format!("record {} (epoch {})", record.value(), record.epoch()));
-    Value::Seq(log.records().map(text).collect())
+    Value::seq(log.records().map(|record| format!("record {} (epoch {})", record.value(), record.epoch())))
 }
 
 fn message_text(message: Message) -> String {
     match message {
-        Message::Register(Register { broker, broker_epoch, incarnation }) => {
+        Message::Registration(RegistrationRequest { broker, broker_epoch, incarnation }) => {
             let after = if broker_epoch == 0 { "an unclean" } else { "a clean" };
             format!("registration of broker {broker} after {after} stop (incarnation {incarnation})")
         }
-        Message::Registered(Registered { broker, broker_epoch, .. }) => {
+        Message::RegistrationResponse(RegistrationResponse { broker, broker_epoch, .. }) => {
             format!("broker epoch {broker_epoch} for broker {broker}")
         }
-        Message::Alter(request) => alter_text(&request),
-        Message::Altered(Altered { request, result }) => match result {
-            Altered::INELIGIBLE => format!("INELIGIBLE_REPLICA for {}", alter_text(&request)),
-            Altered::FENCED => format!("FENCED for {}", alter_text(&request)),
+        Message::AlterPartition(request) => alter_text(&request),
+        Message::AlterPartitionResponse(AlterPartitionResponse { request, result }) => match result {
+            AlterPartitionResponse::INELIGIBLE => format!("INELIGIBLE_REPLICA for {}", alter_text(&request)),
+            AlterPartitionResponse::FENCED => format!("FENCED for {}", alter_text(&request)),
             epoch => format!("partition epoch {epoch} for {}", alter_text(&request)),
         },
-        Message::Fetch(Fetch { from, to, offset, leader_epoch, .. }) => {
+        Message::Fetch(FetchRequest { from, to, offset, leader_epoch, .. }) => {
             format!(
                 "fetch from broker {from} to broker {to} (offset {}, leader epoch {leader_epoch})",
                 offset - 1
             )
         }
-        Message::Fetched(Fetched { from, to, high_watermark, record, .. }) => {
+        Message::FetchResponse(FetchResponse { from, to, high_watermark, record, .. }) => {
             let records = if record == Record::default() { "no record" } else { "a record" };
             format!(
                 "response from broker {from} to broker {to} ({records}, high watermark {})",
@@ -78,41 +77,29 @@ fn message_text(message: Message) -> String {
     }
 }
 
-fn alter_text(request: &Alter) -> String {
-    let Alter { broker, isr, partition_epoch, .. } = request;
+fn alter_text(request: &AlterPartitionRequest) -> String {
+    let AlterPartitionRequest { broker, isr, partition_epoch, .. } = request;
     format!("AlterPartition(ISR {}, partition epoch {partition_epoch}) from broker {broker}", ids(*isr))
 }
 
-/// The partition after a decision of the controller.
+/// Describes the partition after a decision of the controller.
 fn outcome(partition: &Partition) -> String {
     let Partition { leader, isr, elr, leader_epoch, .. } = partition;
     let elr = if elr.is_empty() { String::new() } else { format!(", ELR {}", ids(*elr)) };
-    let leader = if *leader == NOBODY { "no leader".to_owned() } else { format!("leader {leader}") };
+    let leader = if *leader == NO_BROKER { "no leader".to_owned() } else { format!("leader {leader}") };
     format!("{leader} (epoch {leader_epoch}), ISR {}{elr}", ids(*isr))
 }
 
-impl<const DONE: usize> Replay for Kip966<DONE> {
-    fn scenario(&self, counterexample: &Trace) -> Result<String, ReplayError> {
-        scenario(self, counterexample)
-    }
-}
-
-impl<const DONE: usize> Describe for Kip966<DONE> {
+impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
     fn property_info(&self) -> Vec<PropertyInfo> {
         PROPERTIES[..if self.rules.elr { PROPERTIES.len() } else { WITHOUT_ELR }].to_vec()
     }
 
-    fn evaluate(&self, state: &State<DONE>) -> PropertyResults {
+    fn evaluate(&self, state: &State<PROCESSED>) -> PropertyResults {
         self.evaluate_all(state)
     }
 
-    fn action_kinds(&self) -> Vec<String> {
-        variant_names::<Action>()
-    }
-
-    fn action_kind(&self, action: &Action) -> usize {
-        ActionDiscriminants::from(action) as usize
-    }
+    action_kinds_from_variants!();
 
     fn has_kind(&self, kind: &str) -> bool {
         let is_released = self.released.is_some();
@@ -120,13 +107,13 @@ impl<const DONE: usize> Describe for Kip966<DONE> {
         match kind {
             "stop" => self.limits.stops > 0,
             "wipe" => self.limits.wipes > 0,
-            "start" | "register" | "take-registration" => stops,
+            "start" | "handle-registration" | "handle-registration-response" => stops,
             "fence" => self.limits.fencings > 0 || is_released && stops,
             // A replica outside the ISR is fenced at first.
             "unfence" => {
                 self.limits.fencings > 0 || self.limits.isr < self.limits.replicas || is_released && stops
             }
-            // Otherwise fetches make leaders propose ISRs.
+            // With the simulator's rules, a fetch proposes an expansion in the same step.
             "send-alter" => !is_released || self.limits.shrinks > 0,
             "stop-waiting" => is_released,
             "keep-waiting" => is_released && self.limits.replicas > self.limits.min_isr,
@@ -135,12 +122,12 @@ impl<const DONE: usize> Describe for Kip966<DONE> {
         }
     }
 
-    fn canonical(&self, state: &State<DONE>) -> State<DONE> {
-        self.representative(state)
+    fn canonical(&self, state: &State<PROCESSED>) -> State<PROCESSED> {
+        symmetry::representative(state, &self.renamings)
     }
 
     fn title(&self) -> String {
-        let all = if DONE == EVERYTHING { ", with all messages" } else { "" };
+        let all = if PROCESSED == ALL_MESSAGES { ", with all messages" } else { "" };
         format!("kip-966 {}, {}{all}", self.variant.name(), self.bound())
     }
 
@@ -154,106 +141,63 @@ impl<const DONE: usize> Describe for Kip966<DONE> {
     }
 
     fn message(&self, action: &Action) -> Option<(usize, usize)> {
-        let of = |message: u64| match Message::of(message) {
-            Message::Register(Register { broker, .. }) | Message::Alter(Alter { broker, .. }) => {
-                (column(broker), CONTROLLER)
-            }
-            Message::Registered(Registered { broker, .. })
-            | Message::Altered(Altered { request: Alter { broker, .. }, .. }) => (CONTROLLER, column(broker)),
-            Message::Fetch(Fetch { from, to, .. }) | Message::Fetched(Fetched { from, to, .. }) => {
-                (column(from), column(to))
-            }
-        };
+        let own = action.broker().map_or(CONTROLLER, column);
         Some(match *action {
-            Action::Write { broker, .. } => (PRODUCER, column(broker)),
-            Action::TakeFetch { message }
-            | Action::TakeFetchReply { message }
-            | Action::TakeAlter { message, .. }
-            | Action::TakeAlterReply { message }
-            | Action::Register { message, .. }
-            | Action::TakeRegistration { message } => of(message),
-            Action::ReadMetadata { broker, .. } => (CONTROLLER, column(broker)),
-            Action::SendFetch { broker, .. }
-            | Action::SendAlter { broker, .. }
-            | Action::KeepWaiting { broker }
-            | Action::StopWaiting { broker, .. }
-            | Action::Stop { broker, .. }
-            | Action::Wipe { broker, .. }
-            | Action::Start { broker } => (column(broker), column(broker)),
-            Action::Fence { .. } | Action::Unfence { .. } | Action::Reassign { .. } => {
-                (CONTROLLER, CONTROLLER)
-            }
+            Action::Write { .. } => (PRODUCER, own),
+            Action::HandleFetch(FetchRequest { from, .. }) | Action::HandleFetchResponse(FetchResponse { from, .. }) => (column(from), own),
+            Action::HandleAlter { .. } | Action::HandleRegistration { .. } => (own, CONTROLLER),
+            Action::HandleAlterResponse(_) | Action::HandleRegistrationResponse(_) | Action::ReadMetadata { .. } => (CONTROLLER, own),
+            Action::Fence { .. } | Action::Unfence { .. } | Action::Reassign { .. } => (CONTROLLER, CONTROLLER),
+            _ => (own, own),
         })
     }
 
-    fn action_label(&self, from: &State<DONE>, action: &Action) -> String {
+    fn action_label(&self, from: &State<PROCESSED>, action: &Action) -> String {
         let next = self.next_state(from, *action).expect("the action is enabled");
-        let decided = |what: String| {
-            if next.metadata_len() > from.metadata_len() {
-                format!("{what}: {}", outcome(&next.partition()))
-            } else {
-                what
-            }
-        };
-        let waits = self.released.is_some() && next.unfenced == from.unfenced;
-        let fenced = if waits { "" } else { ", and the controller fences it" };
+        let has_changed = next.metadata_len > from.metadata_len;
+        let is_fenced_later = self.released.is_some() && next.unfenced == from.unfenced;
+        let fenced = if is_fenced_later { "" } else { ", and the controller fences it" };
+        let decided =
+            |label: String| if has_changed { format!("{label}: {}", outcome(&next.partition())) } else { label };
         let (acknowledged, refused) = (next.acknowledged & !from.acknowledged, next.refused & !from.refused);
         let label = match *action {
             Action::Write { broker, value } => format!("broker {broker} appends {}", record(value)),
             Action::SendFetch { broker, leader } => {
                 format!("broker {broker} sends a fetch to broker {leader}")
             }
-            Action::TakeFetch { message } => match Message::of(message) {
-                Message::Fetch(Fetch { from: follower, to, offset, .. }) => {
-                    let answers = format!(
-                        "broker {to} answers the fetch of broker {follower} for offset {}",
-                        offset - 1
-                    );
-                    let [before, after] = [from, &next].map(|state| state.broker(to).proposal);
-                    match (after != before && after != 0).then(|| Message::of(after)) {
-                        Some(Message::Alter(request)) => {
-                            format!("{answers}, and proposes the ISR {}", ids(request.isr))
-                        }
-                        _ => answers,
-                    }
+            Action::HandleFetch(FetchRequest { from: follower, to, offset, .. }) => {
+                let label = format!("broker {to} answers the fetch of broker {follower} for offset {}", offset - 1);
+                match next.broker(to).last_proposal().filter(|&new| Some(new) != from.broker(to).last_proposal()) {
+                    Some(request) => format!("{label}, and proposes the ISR {}", ids(request.isr)),
+                    None => label,
                 }
-                other => message_text(other),
-            },
-            Action::TakeFetchReply { message } => match Message::of(message) {
-                Message::Fetched(Fetched { from: leader, to, record: copied, .. }) => {
-                    let [before, after] = [from, &next].map(|state| state.broker(to).log.end() - 1);
-                    let effect = match after.cmp(&before) {
-                        Ordering::Less => format!(" and truncates its log from {before} to {after}"),
-                        Ordering::Equal => String::new(),
-                        Ordering::Greater => format!(" and appends {}", record(copied.value())),
-                    };
-                    format!("broker {to} receives the response of broker {leader}{effect}")
-                }
-                other => message_text(other),
-            },
-            Action::SendAlter { broker, .. } => match Message::of(next.broker(broker).proposal) {
-                Message::Alter(request) => format!("broker {broker} proposes the ISR {}", ids(request.isr)),
-                other => message_text(other),
-            },
-            Action::TakeAlter { message, .. } => match Message::of(message) {
-                Message::Alter(Alter { broker, isr, .. }) if next.metadata_len() > from.metadata_len() => {
-                    decided(format!("the controller accepts the ISR {} of broker {broker}", ids(isr)))
-                }
-                other => format!("the controller refuses {}", message_text(other)),
-            },
-            Action::TakeAlterReply { message } => match Message::of(message) {
-                Message::Altered(reply) => {
-                    let answer = if reply.is_error() { "refused" } else { "accepted" };
-                    let broker = reply.request.broker;
-                    format!("broker {broker} learns that its ISR {} is {answer}", ids(reply.request.isr))
-                }
-                other => message_text(other),
-            },
+            }
+            Action::HandleFetchResponse(FetchResponse { from: leader, to, record: copied, .. }) => {
+                let [before, after] = [from, &next].map(|state| state.broker(to).log.end() - 1);
+                let effect = match after.cmp(&before) {
+                    Ordering::Less => format!(" and truncates its log from {before} to {after}"),
+                    Ordering::Equal => String::new(),
+                    Ordering::Greater => format!(" and appends {}", record(copied.value())),
+                };
+                format!("broker {to} receives the response of broker {leader}{effect}")
+            }
+            Action::SendAlter { broker, .. } => {
+                let request = next.broker(broker).last_proposal().expect("the step sends a proposal");
+                format!("broker {broker} proposes the ISR {}", ids(request.isr))
+            }
+            Action::HandleAlter { request: AlterPartitionRequest { broker, isr, .. }, .. } if has_changed => {
+                decided(format!("the controller accepts the ISR {} of broker {broker}", ids(isr)))
+            }
+            Action::HandleAlter { request, .. } => format!("the controller refuses {}", alter_text(&request)),
+            Action::HandleAlterResponse(response @ AlterPartitionResponse { request, .. }) => {
+                let result = if response.is_error() { "refused" } else { "accepted" };
+                format!("broker {} learns that its ISR {} is {result}", request.broker, ids(request.isr))
+            }
             Action::ReadMetadata { broker, record } if record == from.broker(broker).metadata_read => {
                 format!("broker {broker} learns that brokers {} are active", ids(from.unfenced))
             }
             Action::ReadMetadata { broker, record } => {
-                format!("broker {broker} learns of {}", outcome(&from.record(record)))
+                format!("broker {broker} learns of {}", outcome(&from.metadata_record(record)))
             }
             Action::KeepWaiting { broker } => {
                 format!("broker {broker} still waits for a follower that is behind and not in the ISR")
@@ -269,18 +213,8 @@ impl<const DONE: usize> Describe for Kip966<DONE> {
                 decided(format!("broker {broker} crashes and loses its log{fenced}"))
             }
             Action::Start { broker } => format!("broker {broker} starts again"),
-            Action::Register { message, .. } => match Message::of(message) {
-                Message::Register(Register { broker, .. }) => {
-                    decided(format!("the controller registers broker {broker}"))
-                }
-                other => message_text(other),
-            },
-            Action::TakeRegistration { message } => match Message::of(message) {
-                Message::Registered(Registered { broker, .. }) => {
-                    format!("broker {broker} learns that it is registered")
-                }
-                other => message_text(other),
-            },
+            Action::HandleRegistration { request, .. } => decided(format!("the controller registers broker {}", request.broker)),
+            Action::HandleRegistrationResponse(response) => format!("broker {} learns that it is registered", response.broker),
             Action::Fence { broker, .. } => decided(format!("the controller fences broker {broker}")),
             Action::Unfence { broker, .. } => decided(format!("the controller unfences broker {broker}")),
             Action::Reassign { adding, removing, .. } => decided(format!(
@@ -289,14 +223,14 @@ impl<const DONE: usize> Describe for Kip966<DONE> {
                 ids(removing)
             )),
         };
-        let told =
-            [(acknowledged, "acknowledged"), (refused, "refused")].into_iter().filter(|(all, _)| *all != 0);
-        told.fold(label, |label, (all, answer)| format!("{label}; {} is {answer}", names(all)))
+        let results =
+            [(acknowledged, "acknowledged"), (refused, "refused")].into_iter().filter(|(values, _)| *values != 0);
+        results.fold(label, |label, (values, result)| format!("{label}; {} is {result}", record_list(values)))
     }
 
-    fn variables(&self, state: &State<DONE>) -> Vec<Variable> {
+    fn variables(&self, state: &State<PROCESSED>) -> Vec<Variable> {
         let partition = state.partition();
-        let network = state.network.iter().map(|&word| Value::from(message_text(Message::of(word))));
+        let network = state.network.iter().map(|&word| message_text(Message::unpack(word)));
         let last_known = if self.released.is_some() {
             "controller: last known leader"
         } else {
@@ -304,37 +238,30 @@ impl<const DONE: usize> Describe for Kip966<DONE> {
         };
         let mut variables = vec![
             Variable::new("controller: leader", name(partition.leader)),
-            Variable::new("controller: leader epoch", u32::from(partition.leader_epoch)),
-            Variable::new("controller: partition epoch", u32::from(state.partition_epoch())),
+            Variable::new("controller: leader epoch", partition.leader_epoch),
+            Variable::new("controller: partition epoch", state.partition_epoch()),
             Variable::new("controller: replicas", ids(partition.replicas)),
             Variable::new("controller: ISR", ids(partition.isr)),
             Variable::new("controller: ELR", ids(partition.elr)),
             Variable::new(last_known, ids(partition.last_known_elr)),
             Variable::new("controller: unfenced", ids(state.unfenced)),
-            Variable::new("producer: acknowledged", values(state.acknowledged)),
-            Variable::new("producer: refused", values(state.refused)),
+            Variable::new("producer: acknowledged", Value::set(members(state.acknowledged).map(record))),
+            Variable::new("producer: refused", Value::set(members(state.refused).map(record))),
             Variable::new("consumers: can read", records(&state.consumed)),
-            Variable::new("network", Value::Seq(network.collect())),
+            Variable::new("network", Value::seq(network)),
         ];
         for id in state.ids() {
-            let broker = state.broker(id);
-            let Broker { status, role, log, high_watermark, metadata, .. } = broker;
-            let status = match status {
-                Status::Running => "running",
-                Status::Starting => "starting",
-                Status::Stopped => "stopped",
-                Status::Wiped => "stopped, log lost",
-            };
+            let Broker { status, role, log, high_watermark, metadata, .. } = state.broker(id);
             let role = match role {
                 Role::None => "none".to_owned(),
                 Role::Follower => format!("follower of broker {}", metadata.leader),
                 Role::Leader => format!("leader of epoch {}", metadata.leader_epoch),
             };
             let parts = [
-                ("status", Value::from(status)),
+                ("status", Value::from(<&str>::from(status))),
                 ("role", Value::from(role)),
                 ("log", records(log)),
-                ("high watermark", Value::from(u32::from(high_watermark - 1))),
+                ("high watermark", Value::from(high_watermark - 1)),
                 ("ISR that it knows", ids(metadata.isr)),
                 ("ISR that it waits for", ids(metadata.maximal_isr)),
             ];
@@ -343,10 +270,10 @@ impl<const DONE: usize> Describe for Kip966<DONE> {
         variables
     }
 
-    fn conclusion(&self, claim: usize, path: &[PathStep<State<DONE>, Action>]) -> Vec<String> {
+    fn conclusion(&self, property: usize, path: &[PathStep<State<PROCESSED>, Action>]) -> Vec<String> {
         let Some(last) = path.last().map(|step| &step.state) else { return Vec::new() };
-        let since = |is: &dyn Fn(&State<DONE>) -> bool| {
-            path.iter().position(|step| is(&step.state)).unwrap_or_default()
+        let since = |condition: &dyn Fn(&State<PROCESSED>) -> bool| {
+            path.iter().position(|step| condition(&step.state)).unwrap_or_default()
         };
         let partition = last.partition();
         let readable = || {
@@ -366,12 +293,11 @@ impl<const DONE: usize> Describe for Kip966<DONE> {
             *role == Role::Leader && metadata.leader_epoch == partition.leader_epoch
         };
         let leader = last.ids().find(leads).unwrap_or(partition.leader);
-        match claim {
+        match property {
             0 => {
-                let left = last.ids().fold(0, |left, id| left | last.broker(id).log.values());
-                let lost = last.acknowledged & !left;
+                let lost = last.lost_values();
                 let step = since(&|state| state.acknowledged & lost != 0);
-                let lost = capital(&names(lost));
+                let lost = capitalize(&record_list(lost));
                 vec![
                     format!("{lost} was acknowledged in step {step}."),
                     "No broker has it any more.".to_owned(),
@@ -401,15 +327,4 @@ impl<const DONE: usize> Describe for Kip966<DONE> {
             _ => vec![format!("The ISR is {}, and the ELR is {}.", ids(partition.isr), ids(partition.elr))],
         }
     }
-}
-
-/// `record 1 and record 2`.
-fn names(bits: u8) -> String {
-    let all = (1..8).filter(|value| bits >> value & 1 == 1).map(record);
-    all.collect::<Vec<_>>().join(" and ")
-}
-
-fn capital(text: &str) -> String {
-    let mut letters = text.chars();
-    letters.next().map_or(String::new(), |first| first.to_uppercase().chain(letters).collect())
 }

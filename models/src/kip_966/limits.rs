@@ -1,18 +1,21 @@
-//! How large the model is, and which faults may happen how often.
+//! The bound of the model: its size, and how often each fault may happen.
 
-use super::state::{BROKERS_MAX, METADATA_MAX, VALUES_MAX};
+use super::log::VALUES_MAX;
+use super::set::BROKERS_MAX;
+use super::state::METADATA_MAX;
 use crate::parameter::{ParameterError, counted, in_range};
 
+/// The bound of a search. Each field is the option of `isrlab check kip-966` with the same name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Limits {
     pub brokers: u32,
-    /// Replicas of the partition at first.
+    /// Initial number of replicas.
     pub replicas: u32,
     /// Records that the producer writes, each once.
     pub records: u32,
     /// `min.insync.replicas`
     pub min_isr: u32,
-    /// Members of the ISR at first.
+    /// Initial size of the ISR.
     pub isr: u32,
     /// Stops of a broker that keep its log.
     pub stops: u32,
@@ -39,42 +42,30 @@ impl Limits {
         ])
     }
 
-    /// `changes`: how often a broker that is fenced can change the partition.
-    pub fn validate(self, changes: u32) -> Result<(), ParameterError> {
-        let Self {
-            brokers,
-            replicas,
-            records,
-            min_isr,
-            isr,
-            stops,
-            wipes,
-            fencings,
-            shrinks,
-            reassignments,
-            ..
-        } = self;
+    /// `changes_per_fencing` is the most metadata records that one fenced broker can cause.
+    pub(super) fn validate(self, changes_per_fencing: u32) -> Result<(), ParameterError> {
+        let Self { brokers, replicas, isr, stops, wipes, fencings, shrinks, reassignments, .. } = self;
         in_range("replicas", replicas, 1..=BROKERS_MAX as u32)?;
         in_range("brokers", brokers, 1..=BROKERS_MAX as u32)?;
-        in_range("records", records, 0..=VALUES_MAX.into())?;
+        in_range("records", self.records, 0..=VALUES_MAX.into())?;
         in_range("stops", stops, 0..=9)?;
         in_range("wipes", wipes, 0..=9)?;
         in_range("fencings", fencings, 0..=9)?;
         in_range("shrinks", shrinks, 0..=9)?;
         in_range("reassignments", reassignments, 0..=9)?;
-        let most = [
+        let upper_bounds = [
             ("replicas", replicas, "brokers", brokers),
             ("isr", isr, "replicas", replicas),
-            ("min-isr", min_isr, "isr", isr),
+            ("min-isr", self.min_isr, "isr", isr),
         ];
-        for (name, value, other, most) in most {
-            if !(1..=most).contains(&value) {
-                return Err(ParameterError::AboveOther { name, value, other, max: most });
+        for (name, value, other, max) in upper_bounds {
+            if !(1..=max).contains(&value) {
+                return Err(ParameterError::AboveOther { name, value, other, max });
             }
         }
         let changes = 1
             + (replicas - isr)
-            + changes * (stops + wipes + fencings)
+            + changes_per_fencing * (stops + wipes + fencings)
             + brokers * shrinks
             + (brokers + 2) * reassignments;
         if changes > METADATA_MAX as u32 {

@@ -1,42 +1,43 @@
-//! Messages between brokers and the controller. Each fits into a word, so that a set of them is small.
+//! Messages between brokers and the controller. Each packs into a `u64`, which keeps states small.
 
-use super::set::{Brokers, Id};
-use super::state::{BROKERS_MAX, Record};
 use isrlab_checker::Fields;
+
+use super::log::Record;
+use super::set::{BROKERS_MAX, BrokerSet, Id};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Message {
-    Register(Register),
-    Registered(Registered),
-    Alter(Alter),
-    Altered(Altered),
-    Fetch(Fetch),
-    Fetched(Fetched),
+    Registration(RegistrationRequest),
+    RegistrationResponse(RegistrationResponse),
+    AlterPartition(AlterPartitionRequest),
+    AlterPartitionResponse(AlterPartitionResponse),
+    Fetch(FetchRequest),
+    FetchResponse(FetchResponse),
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Register {
+pub struct RegistrationRequest {
     pub broker: Id,
-    /// Of the life before, if it ended cleanly; else 0.
+    /// The epoch of the previous incarnation after a clean shutdown, else 0.
     pub broker_epoch: u8,
     pub incarnation: u8,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Registered {
+pub struct RegistrationResponse {
     pub broker: Id,
     pub broker_epoch: u8,
     pub incarnation: u8,
-    /// Records of the metadata log when the controller took the request.
+    /// Length of the metadata log at the registration.
     pub metadata_len: u8,
 }
 
-/// AlterPartition: a leader proposes an ISR.
+/// A leader proposes an ISR.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Alter {
+pub struct AlterPartitionRequest {
     pub broker: Id,
-    pub isr: Brokers,
-    /// The broker epoch of each member by id; 0 for those that were in the ISR already.
+    pub isr: BrokerSet,
+    /// The broker epoch of each member, at index `id - 1`. 0 skips the check.
     pub epochs: [u8; BROKERS_MAX],
     pub leader_epoch: u8,
     pub partition_epoch: u8,
@@ -44,15 +45,15 @@ pub struct Alter {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Altered {
-    pub request: Alter,
-    /// The new partition epoch, or one of the two errors.
+pub struct AlterPartitionResponse {
+    pub request: AlterPartitionRequest,
+    /// The new partition epoch, [`Self::INELIGIBLE`] or [`Self::FENCED`].
     pub result: u8,
 }
 
-impl Altered {
+impl AlterPartitionResponse {
     pub const INELIGIBLE: u8 = 0;
-    /// No change has partition epoch 1: that is the first.
+    /// Cannot be mistaken for a new partition epoch, because epochs start at 1.
     pub const FENCED: u8 = 1;
 
     pub fn is_error(self) -> bool {
@@ -61,7 +62,7 @@ impl Altered {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Fetch {
+pub struct FetchRequest {
     pub from: Id,
     pub to: Id,
     pub broker_epoch: u8,
@@ -72,58 +73,59 @@ pub struct Fetch {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Fetched {
-    /// The leader, or who was taken for it.
+pub struct FetchResponse {
+    /// The broker that the follower takes for the leader.
     pub from: Id,
     pub to: Id,
+    /// One of the error constants, or 0.
     pub error: u8,
     pub leader_epoch: u8,
     pub offset: u8,
-    /// Where the leader's log ends for the follower's latest epoch, if the logs diverge; offset 0 if not.
+    /// The end of the follower's last epoch in the leader's log. The offset is 0 if the logs do not diverge.
     pub diverging_epoch: u8,
     pub diverging_offset: u8,
     pub high_watermark: u8,
     pub record: Record,
 }
 
-impl Fetched {
+impl FetchResponse {
     pub const NOT_LEADER: u8 = 1;
     pub const UNKNOWN_EPOCH: u8 = 2;
     pub const FENCED_EPOCH: u8 = 3;
 }
 
-const EPOCH: u32 = 5;
-const ID: u32 = 3;
-const OFFSET: u32 = 4;
-const SET: u32 = 5;
+const EPOCH_BITS: u32 = 5;
+const ID_BITS: u32 = 3;
+const OFFSET_BITS: u32 = 4;
+const SET_BITS: u32 = 5;
 
-impl Alter {
+impl AlterPartitionRequest {
     fn visit_fields(&mut self, fields: &mut Fields<u64>) {
-        fields.number(&mut self.broker, ID);
-        fields.number(&mut self.isr.0, SET);
-        self.epochs.iter_mut().for_each(|epoch| fields.number(epoch, EPOCH));
+        fields.number(&mut self.broker, ID_BITS);
+        fields.number(&mut self.isr.0, SET_BITS);
+        self.epochs.iter_mut().for_each(|epoch| fields.number(epoch, EPOCH_BITS));
         for epoch in [&mut self.leader_epoch, &mut self.partition_epoch, &mut self.broker_epoch] {
-            fields.number(epoch, EPOCH);
+            fields.number(epoch, EPOCH_BITS);
         }
     }
 }
 
 impl Message {
     #[inline]
-    pub fn word(mut self) -> u64 {
+    pub fn pack(mut self) -> u64 {
         Fields::pack(|fields| self.visit_fields(fields))
     }
 
     #[inline]
-    pub fn of(word: u64) -> Self {
+    pub fn unpack(word: u64) -> Self {
         let mut message = match word & 7 {
-            1 => Self::Register(Register::default()),
-            2 => Self::Registered(Registered::default()),
-            3 => Self::Alter(Alter::default()),
-            4 => Self::Altered(Altered::default()),
-            5 => Self::Fetch(Fetch::default()),
-            6 => Self::Fetched(Fetched::default()),
-            _ => unreachable!("{word} is no message"),
+            1 => Self::Registration(RegistrationRequest::default()),
+            2 => Self::RegistrationResponse(RegistrationResponse::default()),
+            3 => Self::AlterPartition(AlterPartitionRequest::default()),
+            4 => Self::AlterPartitionResponse(AlterPartitionResponse::default()),
+            5 => Self::Fetch(FetchRequest::default()),
+            6 => Self::FetchResponse(FetchResponse::default()),
+            _ => unreachable!("{word} is not a packed message"),
         };
         Fields::unpack(word, |fields| message.visit_fields(fields));
         message
@@ -131,48 +133,48 @@ impl Message {
 
     fn visit_fields(&mut self, fields: &mut Fields<u64>) {
         let mut kind = match self {
-            Self::Register(_) => 1,
-            Self::Registered(_) => 2,
-            Self::Alter(_) => 3,
-            Self::Altered(_) => 4,
+            Self::Registration(_) => 1,
+            Self::RegistrationResponse(_) => 2,
+            Self::AlterPartition(_) => 3,
+            Self::AlterPartitionResponse(_) => 4,
             Self::Fetch(_) => 5,
-            Self::Fetched(_) => 6,
+            Self::FetchResponse(_) => 6,
         };
         fields.number(&mut kind, 3);
         match self {
-            Self::Register(Register { broker, broker_epoch, incarnation }) => {
-                fields.number(broker, ID);
-                fields.number(broker_epoch, EPOCH);
-                fields.number(incarnation, EPOCH);
+            Self::Registration(RegistrationRequest { broker, broker_epoch, incarnation }) => {
+                fields.number(broker, ID_BITS);
+                fields.number(broker_epoch, EPOCH_BITS);
+                fields.number(incarnation, EPOCH_BITS);
             }
-            Self::Registered(Registered { broker, broker_epoch, incarnation, metadata_len }) => {
-                fields.number(broker, ID);
-                fields.number(broker_epoch, EPOCH);
-                fields.number(incarnation, EPOCH);
-                fields.number(metadata_len, EPOCH);
+            Self::RegistrationResponse(RegistrationResponse { broker, broker_epoch, incarnation, metadata_len }) => {
+                fields.number(broker, ID_BITS);
+                fields.number(broker_epoch, EPOCH_BITS);
+                fields.number(incarnation, EPOCH_BITS);
+                fields.number(metadata_len, EPOCH_BITS);
             }
-            Self::Alter(request) => request.visit_fields(fields),
-            Self::Altered(Altered { request, result }) => {
+            Self::AlterPartition(request) => request.visit_fields(fields),
+            Self::AlterPartitionResponse(AlterPartitionResponse { request, result }) => {
                 request.visit_fields(fields);
-                fields.number(result, EPOCH);
+                fields.number(result, EPOCH_BITS);
             }
-            Self::Fetch(Fetch { from, to, broker_epoch, leader_epoch, offset, last_epoch }) => {
-                fields.number(from, ID);
-                fields.number(to, ID);
-                fields.number(broker_epoch, EPOCH);
-                fields.number(leader_epoch, EPOCH);
-                fields.number(offset, OFFSET);
-                fields.number(last_epoch, EPOCH);
+            Self::Fetch(FetchRequest { from, to, broker_epoch, leader_epoch, offset, last_epoch }) => {
+                fields.number(from, ID_BITS);
+                fields.number(to, ID_BITS);
+                fields.number(broker_epoch, EPOCH_BITS);
+                fields.number(leader_epoch, EPOCH_BITS);
+                fields.number(offset, OFFSET_BITS);
+                fields.number(last_epoch, EPOCH_BITS);
             }
-            Self::Fetched(fetched) => {
-                fields.number(&mut fetched.from, ID);
-                fields.number(&mut fetched.to, ID);
+            Self::FetchResponse(fetched) => {
+                fields.number(&mut fetched.from, ID_BITS);
+                fields.number(&mut fetched.to, ID_BITS);
                 fields.number(&mut fetched.error, 2);
-                fields.number(&mut fetched.leader_epoch, EPOCH);
-                fields.number(&mut fetched.offset, OFFSET);
-                fields.number(&mut fetched.diverging_epoch, EPOCH);
-                fields.number(&mut fetched.diverging_offset, OFFSET);
-                fields.number(&mut fetched.high_watermark, OFFSET);
+                fields.number(&mut fetched.leader_epoch, EPOCH_BITS);
+                fields.number(&mut fetched.offset, OFFSET_BITS);
+                fields.number(&mut fetched.diverging_epoch, EPOCH_BITS);
+                fields.number(&mut fetched.diverging_offset, OFFSET_BITS);
+                fields.number(&mut fetched.high_watermark, OFFSET_BITS);
                 fields.number(&mut fetched.record.0, u8::BITS);
             }
         }

@@ -1,24 +1,24 @@
-//! KIP-966, eligible leader replicas: what it promises, and the protocol before it.
+//! Model of KIP-966 (eligible leader replicas), and of the protocol before it.
 //!
-//! One partition, `acks=all`, no time. The controller is a single node. Brokers crash with and without their
-//! logs, are fenced, and register again; the network delivers messages late and in any order.
+//! It has one partition, `acks=all`, a single controller node and no time. Brokers crash with or without their
+//! logs, are fenced, and register again. The network delivers messages late and in any order.
 //!
-//! The rules and the state spaces are those of Jack Vanlightly's specification of this protocol, state for
-//! state: the tests hold the counts and the shortest counterexamples that TLC gives for it.
+//! The rules follow Jack Vanlightly's TLA+ specification. The tests compare state counts and shortest
+//! counterexamples with TLC's. The variant `as-released` runs the simulator's rules instead.
 
+use isrlab_checker::{Engine, Verdict};
 use strum::VariantArray;
 
-use crate::check::Results;
 use crate::check::summary::{guarantees, listed, violated_when};
-use crate::check::{Check, StateSpace};
+use crate::check::{Check, Results, StateSpace};
 use crate::parameter::{Parameter, ParameterError, Values};
-use isrlab_checker::Engine;
 
 mod action;
 mod broker;
 mod controller;
 mod describe;
 mod limits;
+mod log;
 mod message;
 mod model;
 mod properties;
@@ -27,17 +27,18 @@ mod scenario;
 mod set;
 mod state;
 mod symmetry;
+mod transitions;
 mod variant;
 
 pub use action::Action;
 pub use limits::Limits;
-pub use model::{EVERYTHING, Kip966, REQUESTS};
-pub use state::State;
-pub use variant::{Rules, Variant};
+pub use model::Kip966;
+pub use state::{ALL_MESSAGES, ALTER_REQUESTS, State};
+pub use variant::Variant;
 
 pub static CHECK: Check = Check {
     name: "kip-966",
-    about: "What eligible leader replicas (KIP-966) promise, and whether it is true",
+    about: "Guarantees of eligible leader replicas (KIP-966)",
     parameters: &[
         Parameter::names(
             "variant",
@@ -46,9 +47,9 @@ pub static CHECK: Check = Check {
              protocol before KIP-966. no-...: KIP-966 without one of its checks. Repeatable. Without any of the bounds \
              below, each variant is searched at bounds that show its flaws",
         ),
-        Parameter::number("replicas", 2, "Replicas of the partition at first (1 to 4)"),
+        Parameter::number("replicas", 2, "Initial number of replicas (1 to 4)"),
         Parameter::optional("brokers", "Number of brokers, up to 4 [default: as many as replicas]"),
-        Parameter::optional("isr", "Members of the ISR at first [default: all replicas]"),
+        Parameter::optional("isr", "Initial size of the ISR [default: all replicas]"),
         Parameter::number("min-isr", 2, "min.insync.replicas; at most --isr"),
         Parameter::number("records", 1, "Records that the producer writes (0 to 7)"),
         Parameter::number("stops", 0, "How often a broker may stop and keep its log"),
@@ -59,7 +60,7 @@ pub static CHECK: Check = Check {
         Parameter::flag("spare-last", "Never let the last member of the ISR lose its log"),
         Parameter::flag(
             "all-messages",
-            "Count states as different if only messages differ that were processed long ago (slower, same answers)",
+            "Also distinguish states by the messages already processed (slower, same results)",
         ).keeps_survey(),
     ],
     models,
@@ -84,14 +85,14 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
         spare_last: values.is_given("spare-last"),
     };
     let has_bound =
-        CHECK.parameters[1..].iter().any(|setting| setting.selects && values.is_given(setting.name));
+        CHECK.parameters[1..].iter().any(|parameter| parameter.selects && values.is_given(parameter.name));
     let mut models = Vec::new();
     for variant in values.chosen("variant", Variant::VARIANTS, Variant::name) {
         for limits in if has_bound { vec![limits] } else { default_bounds(variant, limits) } {
             let space = if values.is_given("all-messages") {
-                StateSpace::new(variant.name(), Kip966::<EVERYTHING>::new(variant, limits)?)
+                StateSpace::new(variant.name(), Kip966::<ALL_MESSAGES>::new(variant, limits)?)
             } else {
-                StateSpace::new(variant.name(), Kip966::<REQUESTS>::new(variant, limits)?)
+                StateSpace::new(variant.name(), Kip966::<ALTER_REQUESTS>::new(variant, limits)?)
             };
             let needs_bound =
                 !has_bound && matches!(variant, Variant::AsReleased | Variant::NoPartitionEpoch);
@@ -117,16 +118,16 @@ fn default_bounds(variant: Variant, common: Limits) -> Vec<Limits> {
     }
 }
 
-fn summarize(answers: &Results) -> Vec<String> {
+fn summarize(results: &Results) -> Vec<String> {
     let released = Variant::AsReleased.name();
     let cells =
-        answers.matrix.iter().filter(|cell| cell.variant == released && cell.property == properties::NOT_LOST);
-    let headline = cells.clone().any(|cell| cell.verdict == isrlab_checker::Verdict::Violated).then(|| {
+        results.matrix.iter().filter(|cell| cell.variant == released && cell.property == properties::NOT_LOST);
+    let headline = cells.clone().any(|cell| cell.verdict == Verdict::Violated).then(|| {
         let sentence = format!(
             "Kafka 4.4 ({released}) can lose acknowledged records {}",
             listed(&violated_when(cells), "or")
         );
         format!("{}.", sentence.trim_end())
     });
-    headline.into_iter().chain(guarantees(answers)).collect()
+    headline.into_iter().chain(guarantees(results)).collect()
 }

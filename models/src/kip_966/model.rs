@@ -1,172 +1,142 @@
-//! The model: a variant within its limits.
+//! The model type, its initial state, and the delivery of messages.
 
-use super::action::Action;
-use super::limits::Limits;
-use super::message::Message;
-use super::released::Released;
-use super::set::Brokers;
-use super::state::{Log, Metadata, Partition, Registration, Role, State};
-use super::symmetry::{Renaming, renamings};
-use super::variant::{Rules, Variant};
-use crate::parameter::ParameterError;
 use isrlab_checker::{Compact, Describe, Evaluator, Fields, Indexed, PropertyResults, indexed_properties};
 use stateright::{Model, Property};
 
-/// Messages taken out of the network that matter: AlterPartition requests, which are not sent twice.
-pub const REQUESTS: usize = 24;
-/// All messages taken out of the network.
-pub const EVERYTHING: usize = 120;
+use super::action::Action;
+use super::limits::Limits;
+use super::log::Log;
+use super::message::Message;
+use super::released::Released;
+use super::set::BrokerSet;
+use super::state::{Metadata, Partition, Registration, Role, State, Visit};
+use super::symmetry::{Renaming, renamings};
+use super::variant::{Rules, Variant};
+use crate::macros::actions_from_steps;
+use crate::parameter::ParameterError;
 
-/// `DONE` is [`REQUESTS`], or [`EVERYTHING`] for a state that also holds messages that nobody looks at again.
-/// There are more such states, and they behave the same.
+/// The model of one variant within one bound. [`State`] explains `PROCESSED`.
 #[derive(Clone, Debug)]
-pub struct Kip966<const DONE: usize> {
+pub struct Kip966<const PROCESSED: usize> {
     pub(super) variant: Variant,
     pub(super) rules: Rules,
-    /// Decides instead of `rules`.
-    pub(super) released: Option<Released>,
+    /// The simulator's rules. If present, they replace `rules`.
+    pub(super) released: Option<Released<PROCESSED>>,
     pub(super) limits: Limits,
     pub(super) renamings: Vec<Renaming>,
 }
 
-impl<const DONE: usize> Kip966<DONE> {
+impl<const PROCESSED: usize> Kip966<PROCESSED> {
+    /// # Errors
+    /// If a limit is out of range, or the limits allow more changes than the metadata log holds.
     pub fn new(variant: Variant, limits: Limits) -> Result<Self, ParameterError> {
         let is_released = variant == Variant::AsReleased;
-        // It leaves, it returns, and it joins the ISR again. Kafka also removes it from the ELR when it registers.
+        // A fenced broker leaves the ISR, returns, and rejoins. Kafka also removes it from the ELR when it registers.
         limits.validate(if is_released { 4 } else { 3 })?;
-        let released = is_released.then(|| Released::new(limits.min_isr));
+        let released = is_released.then(|| Released::new(limits));
         let renamings = renamings(&limits, is_released);
         Ok(Self { variant, rules: variant.rules(), released, limits, renamings })
     }
 
-    /// The state without a message, which is taken out of the network.
-    pub(super) fn without(&self, state: &State<DONE>, place: usize) -> State<DONE> {
-        let mut next = *state;
-        self.take(&mut next, place);
-        next
-    }
-
-    pub(super) fn take(&self, state: &mut State<DONE>, place: usize) {
-        let word = state.network.remove(place);
-        let matters = self.released.is_none() && matches!(Message::of(word), Message::Alter(_));
-        if DONE == EVERYTHING || matters {
-            state.done.insert(word);
-        }
-    }
-
     /// Calls `visit` with each enabled action and its next state.
-    pub fn for_each_step(&self, state: &State<DONE>, visit: &mut dyn FnMut(Action, State<DONE>)) {
+    pub fn for_each_step(&self, state: &State<PROCESSED>, visit: Visit<'_, PROCESSED>) {
         for id in state.ids() {
             self.broker_steps(state, id, visit);
         }
-        for place in 0..state.network.len() {
-            self.deliver(state, place, visit);
+        for index in 0..state.network.len() {
+            self.deliver(state, index, visit);
         }
         self.fencings(state, visit);
         self.reassignments(state, visit);
     }
 
-    fn deliver(&self, state: &State<DONE>, place: usize, visit: &mut dyn FnMut(Action, State<DONE>)) {
-        let message = state.network[place];
-        let (action, next) = match Message::of(message) {
-            Message::Register(request) => {
-                return self.register(state, place, request, |leader, next| {
-                    visit(Action::Register { message, leader }, next);
+    /// Delivers the message at `index` in the network, if its receiver can handle it now.
+    fn deliver(&self, state: &State<PROCESSED>, index: usize, visit: Visit<'_, PROCESSED>) {
+        let (action, next) = match Message::unpack(state.network[index]) {
+            Message::Registration(request) => {
+                return self.register(state, index, request, |leader, next| {
+                    visit(Action::HandleRegistration { request, leader }, next);
                 });
             }
-            Message::Alter(request) => {
-                return self.alter(state, place, request, |leader, next| {
-                    visit(Action::TakeAlter { message, leader }, next);
+            Message::AlterPartition(request) => {
+                return self.alter_partition(state, index, request, |leader, next| {
+                    visit(Action::HandleAlter { request, leader }, next);
                 });
             }
-            Message::Registered(reply) => {
-                (Action::TakeRegistration { message }, self.registered(state, place, reply))
+            Message::RegistrationResponse(response) => {
+                (Action::HandleRegistrationResponse(response), self.handle_registration_response(state, index, response))
             }
-            Message::Altered(reply) => {
-                (Action::TakeAlterReply { message }, self.altered(state, place, reply))
-            }
-            Message::Fetch(request) => {
-                (Action::TakeFetch { message }, self.fetched_from(state, place, request))
-            }
-            Message::Fetched(reply) => {
-                (Action::TakeFetchReply { message }, self.fetched(state, place, reply))
-            }
+            Message::AlterPartitionResponse(response) => (Action::HandleAlterResponse(response), self.handle_alter_response(state, index, response)),
+            Message::Fetch(request) => (Action::HandleFetch(request), self.handle_fetch(state, index, request)),
+            Message::FetchResponse(response) => (Action::HandleFetchResponse(response), self.handle_fetch_response(state, index, response)),
         };
-        next.into_iter().for_each(|next| visit(action, next));
+        if let Some(next) = next {
+            visit(action, next);
+        }
     }
 }
 
-impl<const DONE: usize> Model for Kip966<DONE> {
-    type State = State<DONE>;
+impl<const PROCESSED: usize> Model for Kip966<PROCESSED> {
+    type State = State<PROCESSED>;
     type Action = Action;
 
-    /// Broker 1 leads. Replicas outside the ISR know of an earlier one that had all of them.
-    fn init_states(&self) -> Vec<State<DONE>> {
+    /// Broker 1 leads. Replicas outside the ISR are fenced, and still have the metadata from when they were in it.
+    fn init_states(&self) -> Vec<State<PROCESSED>> {
         let [brokers, replicas, isr] =
             [self.limits.brokers, self.limits.replicas, self.limits.isr].map(|number| number as u8);
-        let (all, members) = (Brokers::first(replicas), Brokers::first(isr));
+        let (all, members) = (BrokerSet::first(replicas), BrokerSet::first(isr));
         let mut state = State {
-            brokers_len: brokers,
+            broker_count: brokers,
             last_broker_epoch: brokers,
             next_incarnation: brokers + 1,
             first_epoch: if isr == replicas { 1 } else { 2 },
+            unfenced: BrokerSet::first(brokers) - (all - members),
             ..State::default()
         };
-        state.change(Partition {
+        state.append_metadata(Partition {
             replicas: all,
             isr: members,
             leader: 1,
             leader_epoch: 1,
             ..Partition::default()
         });
-        let known = state.learned(1);
+        let known = state.metadata_at(1);
         let earlier = Metadata { isr: all, maximal_isr: all, partition_epoch: 1, ..known };
         for id in state.ids() {
-            let is_outside = (all - members).has(id);
-            state.register(id, Registration { broker_epoch: id, incarnation: id });
+            let is_outside = (all - members).contains(id);
+            *state.registration_mut(id) = Registration { broker_epoch: id, incarnation: id };
             let broker = state.broker_mut(id);
             (broker.epoch, broker.incarnation, broker.registered) = (id, id, true);
             broker.high_watermark = 1;
             broker.metadata_read = u8::from(!is_outside);
             if id == 1 {
                 (broker.role, broker.epoch_start) = (Role::Leader, 1);
-                broker.active = if self.released.is_some() { members } else { Brokers::NONE };
+                broker.active = if self.released.is_some() { members } else { BrokerSet::EMPTY };
             } else {
-                broker.fetcher(1).start(Log::default());
-                broker.role = if all.has(id) { Role::Follower } else { Role::None };
+                broker.fetcher_mut(1).start(Log::default());
+                broker.role = if all.contains(id) { Role::Follower } else { Role::None };
             }
-            if all.has(id) {
+            if all.contains(id) {
                 broker.metadata = if is_outside { earlier } else { known };
             }
         }
-        state.unfenced = state.unfenced - (all - members);
         vec![state]
     }
 
-    fn actions(&self, state: &State<DONE>, actions: &mut Vec<Action>) {
-        self.for_each_step(state, &mut |action, _| actions.push(action));
-    }
-
-    fn next_state(&self, state: &State<DONE>, action: Action) -> Option<State<DONE>> {
-        let mut found = None;
-        self.for_each_step(state, &mut |enabled, next| {
-            found = if enabled == action { Some(next) } else { found }
-        });
-        found
-    }
+    actions_from_steps!();
 
     fn properties(&self) -> Vec<Property<Self>> {
         indexed_properties(self)
     }
 }
 
-impl<const DONE: usize> Indexed for Kip966<DONE> {
-    fn condition(&self, index: usize, state: &State<DONE>) -> bool {
+impl<const PROCESSED: usize> Indexed for Kip966<PROCESSED> {
+    fn condition(&self, index: usize, state: &State<PROCESSED>) -> bool {
         self.evaluate(state).condition(index)
     }
 }
 
-impl<const DONE: usize> Compact for Kip966<DONE> {
+impl<const PROCESSED: usize> Compact for Kip966<PROCESSED> {
     type Word = u64;
 
     const LOSSLESS: bool = false;
@@ -174,22 +144,22 @@ impl<const DONE: usize> Compact for Kip966<DONE> {
     fn expand(
         &self,
         _: &Evaluator<Self>,
-        state: &State<DONE>,
-        mut visit: impl FnMut(Action, State<DONE>),
+        state: &State<PROCESSED>,
+        mut visit: impl FnMut(Action, State<PROCESSED>),
     ) -> PropertyResults {
         self.for_each_step(state, &mut visit);
         self.evaluate_all(state)
     }
 
-    fn visit_fields(&self, state: &mut State<DONE>, fields: &mut Fields<u64>) {
+    fn visit_fields(&self, state: &mut State<PROCESSED>, fields: &mut Fields<u64>) {
         fields.word(&mut state.fingerprint());
     }
 
-    fn write(&self, state: &mut State<DONE>, out: &mut Vec<u64>) {
+    fn write(&self, state: &mut State<PROCESSED>, out: &mut Vec<u64>) {
         state.write(out);
     }
 
-    fn read(&self, written: &[u64]) -> State<DONE> {
+    fn read(&self, written: &[u64]) -> State<PROCESSED> {
         State::read(written)
     }
 }

@@ -1,13 +1,14 @@
-//! The properties.
+//! The safety properties of KIP-966.
+
+use isrlab_checker::{PropertyInfo, PropertyResults};
 
 use super::model::Kip966;
-use super::set::NOBODY;
-use super::state::{Broker, Role, State, Status};
-use isrlab_checker::{PropertyInfo, PropertyResults};
+use super::set::NO_BROKER;
+use super::state::{Broker, State, Status};
 
 pub const NOT_LOST: &str = "not-lost-globally";
 
-/// The properties in the order of their bits. Those from [`WITHOUT_ELR`] on are about eligible leader replicas.
+/// The properties, in the order of their result bits. Those from [`WITHOUT_ELR`] on only apply with an ELR.
 pub(super) const PROPERTIES: [PropertyInfo; 8] = [
     PropertyInfo::guarantee(
         NOT_LOST,
@@ -52,35 +53,36 @@ pub(super) const PROPERTIES: [PropertyInfo; 8] = [
     ),
 ];
 
+/// Number of properties of a variant without an ELR.
 pub(super) const WITHOUT_ELR: usize = 6;
 
-impl<const DONE: usize> Kip966<DONE> {
+impl<const PROCESSED: usize> Kip966<PROCESSED> {
     #[inline]
-    pub(super) fn evaluate_all(&self, state: &State<DONE>) -> PropertyResults {
+    pub(super) fn evaluate_all(&self, state: &State<PROCESSED>) -> PropertyResults {
         let partition = state.partition();
-        let read = state.consumed.end();
-        let runs = |id| state.broker(id).status == Status::Running;
-        let holds = |broker: &Broker, values: u8| values & !broker.log.values() == 0;
-        let everywhere = state.ids().fold(0, |values, id| values | state.broker(id).log.values());
+        let consumed_end = state.consumed.end();
+        let has_committed = consumed_end > 1;
+        let is_running = |id| state.broker(id).status == Status::Running;
+        let lacks_acknowledged = |broker: &Broker| state.acknowledged & !broker.log.values() != 0;
+        let lacks_committed = |broker: &Broker| broker.log.end() < consumed_end;
 
         let leader =
-            (partition.leader != NOBODY && runs(partition.leader)).then(|| state.broker(partition.leader));
-        let lacks = |broker: &Broker| broker.log.end() < read;
-        let mut candidates = (partition.isr | partition.elr).ids().filter(|&id| runs(id)).peekable();
+            (partition.leader != NO_BROKER && is_running(partition.leader)).then(|| state.broker(partition.leader));
+        let candidates = partition.isr | partition.elr;
+        let running_candidates = || candidates.ids().filter(|&id| is_running(id)).map(|id| state.broker(id));
 
         let brokers = || state.ids().map(|id| state.broker(id));
-        let leads = |broker: &&Broker| {
-            broker.role == Role::Leader
-                && broker.status == Status::Running
-                && broker.metadata.leader_epoch == partition.leader_epoch
+        let current_leaders = || {
+            brokers().filter(|broker| broker.is_running_leader() && broker.metadata.leader_epoch == partition.leader_epoch)
         };
-        let consistent =
-            |broker: &Broker| state.consumed.records().eq(broker.log.records().take(usize::from(read) - 1));
+        let has_current_leader = current_leaders().next().is_some();
+        let starts_with_consumed = |broker: &Broker| {
+            state.consumed.records().eq(broker.log.records().take(usize::from(consumed_end) - 1))
+        };
         let waits_for_all = |broker: &Broker| {
             let known = &broker.metadata;
-            let candidates = partition.isr | partition.elr;
             (broker.pending_proposal().is_some() || known.maximal_isr == known.isr)
-                && (self.rules.elr && self.is_below_min(known.isr) || candidates.is_within(known.maximal_isr))
+                && (self.rules.elr && self.is_under_min_isr(known.isr) || candidates.is_subset(known.maximal_isr))
         };
 
         let (mut compared, mut differ) = (false, false);
@@ -93,27 +95,25 @@ impl<const DONE: usize> Kip966<DONE> {
             }
         }
 
-        let nobody = self.rules.elr && (partition.isr | partition.elr).is_empty();
-        let is_valid = (partition.isr | partition.elr).is_within(partition.replicas)
+        let has_no_candidate = self.rules.elr && candidates.is_empty();
+        let is_valid = candidates.is_subset(partition.replicas)
             && (partition.isr & partition.elr).is_empty()
-            && (partition.elr.is_empty() || self.is_below_min(partition.isr));
+            && (partition.elr.is_empty() || self.is_under_min_isr(partition.isr));
+        // The premise and the violation of each property.
         PropertyResults::of([
-            (state.acknowledged != 0, state.acknowledged & !everywhere != 0),
+            (state.acknowledged != 0, state.lost_values() != 0),
             (
-                read > 1 && leader.is_some(),
-                read > 1 && leader.is_some_and(|leader| lacks(leader) || !holds(leader, state.acknowledged)),
+                has_committed && leader.is_some(),
+                has_committed && leader.is_some_and(|leader| lacks_committed(leader) || lacks_acknowledged(leader)),
             ),
             (
-                read > 1 && candidates.peek().is_some(),
-                read > 1 && candidates.any(|id| lacks(state.broker(id))),
+                has_committed && running_candidates().next().is_some(),
+                has_committed && running_candidates().any(lacks_committed),
             ),
-            (
-                read > 1 && brokers().any(|b| leads(&b)),
-                brokers().filter(leads).any(|leader| !consistent(leader)),
-            ),
+            (has_committed && has_current_leader, !current_leaders().all(starts_with_consumed)),
             (compared, differ),
-            (brokers().any(|b| leads(&b)), brokers().filter(leads).any(|leader| !waits_for_all(leader))),
-            (nobody, nobody && u32::from(partition.last_known_elr.len()) != self.limits.min_isr),
+            (has_current_leader, !current_leaders().all(waits_for_all)),
+            (has_no_candidate, has_no_candidate && u32::from(partition.last_known_elr.len()) != self.limits.min_isr),
             (!partition.elr.is_empty(), !is_valid),
         ])
     }

@@ -2,33 +2,46 @@
 
 use std::ops::{BitAnd, BitOr, Sub};
 
-/// A broker's id, from 1 on; 0 is no broker.
+use crate::bit_set::members;
+
+/// A broker id. The first is 1.
 pub type Id = u8;
 
-pub const NOBODY: Id = 0;
+pub const NO_BROKER: Id = 0;
+pub const BROKERS_MAX: usize = 4;
 
-/// A set of brokers: bit `id` for each. Bit 0 is never set, so no set contains [`NOBODY`].
+/// A set of brokers, with bit `id` for each. Bit 0 is never set, so no set contains [`NO_BROKER`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Brokers(pub u8);
+pub struct BrokerSet(pub u8);
 
-impl Brokers {
-    pub const NONE: Self = Self(0);
+impl BrokerSet {
+    pub const EMPTY: Self = Self(0);
 
     pub fn only(id: Id) -> Self {
         Self(1 << id & !1)
     }
 
-    /// Brokers 1 to `count`.
+    /// Returns brokers 1 to `count`.
     pub fn first(count: u8) -> Self {
         Self(((2u16 << count) - 2) as u8)
     }
 
     #[inline]
-    pub fn has(self, id: Id) -> bool {
+    pub fn with(self, id: Id) -> Self {
+        self | Self::only(id)
+    }
+
+    #[inline]
+    pub fn without(self, id: Id) -> Self {
+        self - Self::only(id)
+    }
+
+    #[inline]
+    pub fn contains(self, id: Id) -> bool {
         self.0 >> id & 1 == 1
     }
 
-    pub fn is_within(self, other: Self) -> bool {
+    pub fn is_subset(self, other: Self) -> bool {
         (self - other).is_empty()
     }
 
@@ -42,15 +55,10 @@ impl Brokers {
 
     #[inline]
     pub fn ids(self) -> impl Iterator<Item = Id> {
-        let mut rest = self.0;
-        std::iter::from_fn(move || {
-            let id = (rest != 0).then_some(rest.trailing_zeros() as Id)?;
-            rest &= rest - 1;
-            Some(id)
-        })
+        members(self.0)
     }
 
-    /// All subsets, the empty one first.
+    /// Returns all subsets, the empty one first.
     pub fn subsets(self) -> impl Iterator<Item = Self> {
         let mut next = Some(0u8);
         std::iter::from_fn(move || {
@@ -61,7 +69,13 @@ impl Brokers {
     }
 }
 
-impl BitOr for Brokers {
+impl FromIterator<Id> for BrokerSet {
+    fn from_iter<I: IntoIterator<Item = Id>>(ids: I) -> Self {
+        ids.into_iter().fold(Self::EMPTY, Self::with)
+    }
+}
+
+impl BitOr for BrokerSet {
     type Output = Self;
 
     fn bitor(self, other: Self) -> Self {
@@ -69,7 +83,7 @@ impl BitOr for Brokers {
     }
 }
 
-impl BitAnd for Brokers {
+impl BitAnd for BrokerSet {
     type Output = Self;
 
     fn bitand(self, other: Self) -> Self {
@@ -77,7 +91,7 @@ impl BitAnd for Brokers {
     }
 }
 
-impl Sub for Brokers {
+impl Sub for BrokerSet {
     type Output = Self;
 
     fn sub(self, other: Self) -> Self {
@@ -90,10 +104,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_subset_comes_once() {
-        let subsets: Vec<u8> = Brokers(0b1010).subsets().map(|subset| subset.0).collect();
+    fn subsets_are_listed_once_each() {
+        let subsets: Vec<u8> = BrokerSet(0b1010).subsets().map(|subset| subset.0).collect();
         assert_eq!(subsets, [0, 0b0010, 0b1000, 0b1010]);
-        assert_eq!(Brokers::NONE.subsets().count(), 1);
-        assert_eq!(Brokers::first(4), Brokers(0b11110));
+        assert_eq!(BrokerSet::EMPTY.subsets().count(), 1);
+        assert_eq!(BrokerSet::first(4), BrokerSet(0b11110));
     }
 }

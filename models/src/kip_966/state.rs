@@ -1,90 +1,40 @@
-//! A state: what the controller, each broker and the network hold, and what producers and consumers saw.
+//! The state of the controller, the brokers, the network and the clients.
 
 use std::hash::{Hash, Hasher};
 
-use super::message::{Alter, Message};
-use super::set::{Brokers, Id};
+use super::action::Action;
+use super::log::{Log, Record};
+use super::message::{AlterPartitionRequest, Message};
+use super::set::{BROKERS_MAX, BrokerSet, Id};
 
-pub const BROKERS_MAX: usize = 4;
-pub const VALUES_MAX: u8 = 7;
-/// Most records in the metadata log. Partition epochs fit into five bits then.
+/// Maximum length of the metadata log. Partition epochs then fit into five bits.
 pub const METADATA_MAX: usize = 30;
+/// Capacity of [`State::processed`] when it keeps only AlterPartition requests, which a leader does not repeat.
+pub const ALTER_REQUESTS: usize = 24;
+/// Capacity of [`State::processed`] when it keeps all messages. This gives more states with the same behaviour.
+pub const ALL_MESSAGES: usize = 120;
 const MESSAGES_MAX: usize = 24;
 
-/// A record of the partition: the leader epoch and the value. 0 is no record.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Record(pub u8);
+/// Callback for each enabled action and its next state.
+pub type Visit<'a, const PROCESSED: usize> = &'a mut dyn FnMut(Action, State<PROCESSED>);
 
-impl Record {
-    pub fn new(epoch: u8, value: u8) -> Self {
-        Self(epoch << 3 | value)
-    }
-
-    pub fn epoch(self) -> u8 {
-        self.0 >> 3
-    }
-
-    pub fn value(self) -> u8 {
-        self.0 & 7
-    }
-}
-
-/// Records from offset 1 on.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Log(pub [u8; 8]);
-
-impl Log {
-    /// The log end offset: one above the last record.
-    #[inline]
-    pub fn end(self) -> u8 {
-        (u64::BITS - u64::from_le_bytes(self.0).leading_zeros()).div_ceil(8) as u8 + 1
-    }
-
-    pub fn at(self, offset: u8) -> Record {
-        Record(self.0[usize::from(offset) - 1])
-    }
-
-    pub fn append(&mut self, record: Record) {
-        self.0[usize::from(self.end()) - 1] = record.0;
-    }
-
-    /// Removes the records from `offset` on.
-    pub fn truncate(&mut self, offset: u8) {
-        self.0[usize::from(offset.max(1)) - 1..].fill(0);
-    }
-
-    pub fn records(&self) -> impl Iterator<Item = Record> {
-        self.0.iter().take_while(|&&record| record != 0).map(|&record| Record(record))
-    }
-
-    /// The epoch of the last record, or 0.
-    pub fn last_epoch(self) -> u8 {
-        self.records().last().map_or(0, Record::epoch)
-    }
-
-    /// The values in it, one bit each.
-    pub fn values(self) -> u8 {
-        self.records().fold(0, |values, record| values | 1 << record.value())
-    }
-}
-
-/// The partition as the controller's metadata log has it. Its partition epoch follows from its place there.
+/// A record of the metadata log. Its position there determines the partition epoch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Partition {
-    pub replicas: Brokers,
-    pub isr: Brokers,
-    pub elr: Brokers,
-    pub last_known_elr: Brokers,
-    pub adding: Brokers,
-    pub removing: Brokers,
+    pub replicas: BrokerSet,
+    pub isr: BrokerSet,
+    pub elr: BrokerSet,
+    pub last_known_elr: BrokerSet,
+    pub adding: BrokerSet,
+    pub removing: BrokerSet,
     pub leader: Id,
     pub leader_epoch: u8,
 }
 
 impl Partition {
-    /// All of it in 32 bits: four for each set, three for the leader, five for the epoch.
+    /// Packs it into 32 bits: four for each set, three for the leader, five for the epoch.
     #[inline]
-    fn packed(self) -> u32 {
+    fn pack(self) -> u32 {
         let Self { replicas, isr, elr, last_known_elr, adding, removing, leader, leader_epoch } = self;
         let sets = [replicas, isr, elr, last_known_elr, adding, removing];
         let sets = sets.iter().fold(0, |word, set| word << 4 | u32::from(set.0 >> 1));
@@ -92,8 +42,8 @@ impl Partition {
     }
 
     #[inline]
-    fn of(word: u32) -> Self {
-        let set = |place: u32| Brokers((word >> (28 - 4 * place) & 15) as u8 * 2);
+    fn unpack(word: u32) -> Self {
+        let set = |index: u32| BrokerSet((word >> (28 - 4 * index) & 15) as u8 * 2);
         Self {
             replicas: set(0),
             isr: set(1),
@@ -107,19 +57,20 @@ impl Partition {
     }
 }
 
-/// What a broker knows of the partition.
+/// A broker's view of the partition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Metadata {
-    pub replicas: Brokers,
-    pub isr: Brokers,
+    pub replicas: BrokerSet,
+    pub isr: BrokerSet,
     /// The ISR together with the one that the leader has proposed.
-    pub maximal_isr: Brokers,
+    pub maximal_isr: BrokerSet,
     pub leader: Id,
     pub leader_epoch: u8,
     pub partition_epoch: u8,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
 pub enum Status {
     #[default]
     Running,
@@ -127,6 +78,7 @@ pub enum Status {
     /// Stopped, with its log.
     Stopped,
     /// Stopped, and its log is lost.
+    #[strum(serialize = "stopped, log lost")]
     Wiped,
 }
 
@@ -138,31 +90,32 @@ pub enum Role {
     Leader,
 }
 
-/// A fetcher towards one other broker.
+/// A follower's fetcher for one source broker.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Fetcher {
     /// The offset to fetch next; 0 if the partition is not fetched from there.
     pub offset: u8,
     pub last_epoch: u8,
+    /// It backs off after an error.
     pub delayed: bool,
-    /// A request is under way.
+    /// A request is in flight.
     pub pending: bool,
 }
 
 impl Fetcher {
-    /// No longer fetches the partition. A request that is under way stays so.
+    /// Stops fetching. A request in flight is not cancelled.
     pub fn stop(&mut self) {
         *self = Self { pending: self.pending, ..Self::default() };
     }
 
-    /// Fetches what comes after `log`.
+    /// Starts fetching at the end of `log`.
     pub fn start(&mut self, log: Log) {
         let (offset, last_epoch) = (log.end(), log.last_epoch());
         *self = Self { offset, last_epoch, delayed: false, pending: self.pending };
     }
 }
 
-/// What a leader knows of another replica.
+/// A leader's view of another replica.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Peer {
     /// Its log end offset; 0 if unknown.
@@ -179,47 +132,48 @@ pub struct Broker {
     pub incarnation: u8,
     pub log: Log,
     pub high_watermark: u8,
-    /// Where the log ended when it became leader; 0 if it is not.
+    /// Its log end offset when it became leader; 0 if it does not lead.
     pub epoch_start: u8,
     /// The first offset that it wrote as leader; 0 if none.
     pub first_written: u8,
     pub metadata: Metadata,
-    /// Brokers that may join the ISR, as far as this leader knows. Only `as-released` has this.
-    pub active: Brokers,
+    /// Brokers that this leader considers eligible for the ISR. Only used by `as-released`.
+    pub active: BrokerSet,
     /// Followers behind the high watermark count as caught up in this leader's next step.
     pub keeps_waiting: bool,
-    /// Records of the metadata log that it has read.
+    /// Number of the last metadata record that it has read.
     pub metadata_read: u8,
-    /// The AlterPartition request that it waits for, as a word; 0 if none.
+    /// The packed AlterPartition request in flight; 0 if none.
     pub proposal: u64,
-    fetchers: [Fetcher; BROKERS_MAX],
+    /// By source broker, at index `id - 1`.
+    pub fetchers: [Fetcher; BROKERS_MAX],
     peers: [Peer; BROKERS_MAX],
 }
 
 impl Broker {
-    pub fn fetcher(&mut self, towards: Id) -> &mut Fetcher {
-        &mut self.fetchers[usize::from(towards) - 1]
+    pub fn fetcher(&self, source: Id) -> Fetcher {
+        self.fetchers[usize::from(source) - 1]
     }
 
-    pub fn fetchers(&self) -> &[Fetcher; BROKERS_MAX] {
-        &self.fetchers
+    pub fn fetcher_mut(&mut self, source: Id) -> &mut Fetcher {
+        &mut self.fetchers[usize::from(source) - 1]
     }
 
-    pub fn fetchers_mut(&mut self) -> &mut [Fetcher; BROKERS_MAX] {
-        &mut self.fetchers
+    pub fn stop_fetchers(&mut self) {
+        self.fetchers.iter_mut().for_each(Fetcher::stop);
     }
 
     pub fn peer(&self, id: Id) -> Peer {
         self.peers[usize::from(id) - 1]
     }
 
-    pub fn set_peer(&mut self, id: Id, peer: Peer) {
-        self.peers[usize::from(id) - 1] = peer;
+    pub fn peer_mut(&mut self, id: Id) -> &mut Peer {
+        &mut self.peers[usize::from(id) - 1]
     }
 
-    pub fn forget_peers_outside(&mut self, known: Brokers) {
+    pub fn forget_peers_outside(&mut self, known: BrokerSet) {
         for (id, peer) in (1..).zip(&mut self.peers) {
-            if !known.has(id) {
+            if !known.contains(id) {
                 *peer = Peer::default();
             }
         }
@@ -229,24 +183,44 @@ impl Broker {
         matches!(self.status, Status::Running | Status::Starting)
     }
 
-    /// The proposal, unless a newer partition epoch has overtaken it.
-    pub fn pending_proposal(&self) -> Option<Alter> {
-        match (self.proposal != 0).then(|| Message::of(self.proposal))? {
-            Message::Alter(request) if request.partition_epoch >= self.metadata.partition_epoch => {
-                Some(request)
-            }
+    pub fn is_running_leader(&self) -> bool {
+        self.status == Status::Running && self.role == Role::Leader
+    }
+
+    /// Appends a producer's record.
+    pub fn append_as_leader(&mut self, record: Record) {
+        if self.first_written == 0 {
+            self.first_written = self.log.end();
+        }
+        self.log.append(record);
+    }
+
+    /// Returns an AlterPartition request for `isr`, without the broker epochs of its members.
+    pub fn alter_request(&self, id: Id, isr: BrokerSet) -> AlterPartitionRequest {
+        let Metadata { leader_epoch, partition_epoch, .. } = self.metadata;
+        AlterPartitionRequest { broker: id, isr, epochs: [0; BROKERS_MAX], leader_epoch, partition_epoch, broker_epoch: self.epoch }
+    }
+
+    pub fn last_proposal(&self) -> Option<AlterPartitionRequest> {
+        match (self.proposal != 0).then(|| Message::unpack(self.proposal))? {
+            Message::AlterPartition(request) => Some(request),
             _ => None,
         }
     }
 
-    fn visit_fields(&mut self, list: &mut impl List) {
+    /// Returns the last proposal, unless a newer partition epoch has made it obsolete.
+    pub fn pending_proposal(&self) -> Option<AlterPartitionRequest> {
+        self.last_proposal().filter(|request| request.partition_epoch >= self.metadata.partition_epoch)
+    }
+
+    fn visit_fields(&mut self, visitor: &mut impl WordVisitor) {
         const STATUSES: [Status; 4] = [Status::Running, Status::Starting, Status::Stopped, Status::Wiped];
         const ROLES: [Role; 3] = [Role::None, Role::Follower, Role::Leader];
         let mut state = self.status as u8
             | (self.role as u8) << 2
             | u8::from(self.registered) << 4
             | u8::from(self.keeps_waiting) << 5;
-        list.bytes([
+        visitor.bytes([
             &mut state,
             &mut self.epoch,
             &mut self.incarnation,
@@ -260,10 +234,10 @@ impl Broker {
         self.role = ROLES[usize::from(state >> 2 & 3)];
         self.registered = state >> 4 & 1 == 1;
         self.keeps_waiting = state >> 5 == 1;
-        let under_way = |fetcher: &Fetcher| u8::from(fetcher.delayed) | u8::from(fetcher.pending) << 1;
-        let mut flags = self.fetchers.iter().rev().fold(0, |flags, fetcher| flags << 2 | under_way(fetcher));
+        let flags_of = |fetcher: &Fetcher| u8::from(fetcher.delayed) | u8::from(fetcher.pending) << 1;
+        let mut flags = self.fetchers.iter().rev().fold(0, |flags, fetcher| flags << 2 | flags_of(fetcher));
         let Metadata { replicas, isr, maximal_isr, leader, leader_epoch, .. } = &mut self.metadata;
-        list.bytes([
+        visitor.bytes([
             &mut replicas.0,
             &mut isr.0,
             &mut maximal_isr.0,
@@ -273,33 +247,31 @@ impl Broker {
             &mut self.active.0,
             &mut 0,
         ]);
-        for (place, fetcher) in self.fetchers.iter_mut().enumerate() {
-            let flags = flags >> (2 * place);
+        for (index, fetcher) in self.fetchers.iter_mut().enumerate() {
+            let flags = flags >> (2 * index);
             (fetcher.delayed, fetcher.pending) = (flags & 1 == 1, flags >> 1 & 1 == 1);
         }
-        let mut log = u64::from_le_bytes(self.log.0);
-        list.word(&mut log);
-        self.log.0 = log.to_le_bytes();
-        list.word(&mut self.proposal);
-        list.pairs(&mut self.fetchers, |fetcher| (&mut fetcher.offset, &mut fetcher.last_epoch));
-        list.pairs(&mut self.peers, |peer| (&mut peer.end, &mut peer.broker_epoch));
+        visitor.bytes(self.log.0.each_mut());
+        visitor.word(&mut self.proposal);
+        visitor.pairs(&mut self.fetchers, |fetcher| (&mut fetcher.offset, &mut fetcher.last_epoch));
+        visitor.pairs(&mut self.peers, |peer| (&mut peer.end, &mut peer.broker_epoch));
     }
 }
 
-/// A short list of words; unused places are 0.
+/// A sorted set of up to `MAX` packed messages. Unused entries are 0.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub struct Words<const MAX: usize> {
+pub struct MessageSet<const MAX: usize> {
     words: [u64; MAX],
     len: u8,
 }
 
-impl<const MAX: usize> Default for Words<MAX> {
+impl<const MAX: usize> Default for MessageSet<MAX> {
     fn default() -> Self {
         Self { words: [0; MAX], len: 0 }
     }
 }
 
-impl<const MAX: usize> std::ops::Deref for Words<MAX> {
+impl<const MAX: usize> std::ops::Deref for MessageSet<MAX> {
     type Target = [u64];
 
     fn deref(&self) -> &[u64] {
@@ -307,38 +279,37 @@ impl<const MAX: usize> std::ops::Deref for Words<MAX> {
     }
 }
 
-impl<const MAX: usize> Words<MAX> {
-    /// Adds a word to a sorted list, unless it is there.
+impl<const MAX: usize> MessageSet<MAX> {
     pub fn insert(&mut self, word: u64) {
-        if let Err(place) = self.binary_search(&word) {
+        if let Err(index) = self.binary_search(&word) {
             let len = usize::from(self.len);
             assert!(len < MAX, "more than {MAX} messages: lower the limits of the model");
-            self.words.copy_within(place..len, place + 1);
-            self.words[place] = word;
+            self.words.copy_within(index..len, index + 1);
+            self.words[index] = word;
             self.len += 1;
         }
     }
 
-    pub fn remove(&mut self, place: usize) -> u64 {
-        let word = self.words[place];
+    pub fn remove(&mut self, index: usize) -> u64 {
+        let word = self.words[index];
         let len = usize::from(self.len);
-        self.words.copy_within(place + 1..len, place);
+        self.words.copy_within(index + 1..len, index);
         self.len -= 1;
         self.words[len - 1] = 0;
         word
     }
 
-    /// A sorted list of other words.
-    pub fn map(&self, of: impl Fn(u64) -> u64) -> Self {
+    /// Returns the set with `f` applied to each message.
+    pub fn map(&self, f: impl Fn(u64) -> u64) -> Self {
         let mut mapped = *self;
         let words = &mut mapped.words[..usize::from(self.len)];
-        words.iter_mut().for_each(|word| *word = of(*word));
+        words.iter_mut().for_each(|word| *word = f(*word));
         words.sort_unstable();
         mapped
     }
 
-    fn visit_fields(&mut self, list: &mut impl List) {
-        self.words[..usize::from(self.len)].iter_mut().for_each(|word| list.word(word));
+    fn visit_fields(&mut self, visitor: &mut impl WordVisitor) {
+        self.words[..usize::from(self.len)].iter_mut().for_each(|word| visitor.word(word));
     }
 }
 
@@ -349,66 +320,40 @@ pub struct Registration {
     pub incarnation: u8,
 }
 
-/// `DONE` is how many messages that were taken out of the network a state can remember.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub struct State<const DONE: usize> {
-    pub brokers_len: u8,
+/// A state of the model. `PROCESSED` is [`ALTER_REQUESTS`] or [`ALL_MESSAGES`].
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub struct State<const PROCESSED: usize> {
+    pub broker_count: u8,
     pub last_broker_epoch: u8,
     pub next_incarnation: u8,
     /// How often each fault has happened.
-    pub kept: u8,
-    pub wiped: u8,
-    pub fenced: u8,
-    pub shrunk: u8,
-    pub reassigned: u8,
-    pub unfenced: Brokers,
-    /// Values, one bit each.
+    pub stops: u8,
+    pub wipes: u8,
+    pub fencings: u8,
+    pub shrinks: u8,
+    pub reassignments: u8,
+    pub unfenced: BrokerSet,
+    /// Record values that the producer has sent, as a bit set like the next two fields.
     pub sent: u8,
     pub acknowledged: u8,
     pub refused: u8,
-    /// What consumers have been able to read. Its end is the highest high watermark ever.
+    /// The records that consumers have been able to read. It ends at the highest high watermark so far.
     pub consumed: Log,
     pub(super) registrations: [Registration; BROKERS_MAX],
     pub(super) brokers: [Broker; BROKERS_MAX],
-    /// The metadata log, each record packed; an even number of places.
+    /// The metadata log, each record packed. The capacity is even, because two records share a word.
     pub(super) metadata: [u32; METADATA_MAX],
     pub(super) metadata_len: u8,
     /// The partition epoch of the first metadata record.
     pub first_epoch: u8,
-    pub network: Words<MESSAGES_MAX>,
-    pub done: Words<DONE>,
+    pub network: MessageSet<MESSAGES_MAX>,
+    /// Messages that were taken out of the network.
+    pub processed: MessageSet<PROCESSED>,
 }
 
-impl<const DONE: usize> Default for State<DONE> {
-    fn default() -> Self {
-        Self {
-            brokers_len: 0,
-            last_broker_epoch: 0,
-            next_incarnation: 0,
-            kept: 0,
-            wiped: 0,
-            fenced: 0,
-            shrunk: 0,
-            reassigned: 0,
-            unfenced: Brokers::NONE,
-            sent: 0,
-            acknowledged: 0,
-            refused: 0,
-            consumed: Log::default(),
-            registrations: Default::default(),
-            brokers: Default::default(),
-            metadata: [0; METADATA_MAX],
-            metadata_len: 0,
-            first_epoch: 0,
-            network: Words::default(),
-            done: Words::default(),
-        }
-    }
-}
-
-impl<const DONE: usize> State<DONE> {
+impl<const PROCESSED: usize> State<PROCESSED> {
     pub fn ids(&self) -> std::ops::RangeInclusive<Id> {
-        1..=self.brokers_len
+        1..=self.broker_count
     }
 
     #[inline]
@@ -425,69 +370,68 @@ impl<const DONE: usize> State<DONE> {
         self.registrations[usize::from(id) - 1]
     }
 
-    /// Whether the controller knows the process that a broker runs now.
-    pub fn is_known(&self, id: Id) -> bool {
+    /// Whether the broker's current incarnation is the registered one.
+    pub fn is_registered(&self, id: Id) -> bool {
         self.registration(id).incarnation == self.broker(id).incarnation
     }
 
-    pub fn register(&mut self, id: Id, registration: Registration) {
-        self.registrations[usize::from(id) - 1] = registration;
-        self.unfenced = self.unfenced | Brokers::only(id);
+    pub fn registration_mut(&mut self, id: Id) -> &mut Registration {
+        &mut self.registrations[usize::from(id) - 1]
+    }
+
+    pub fn send(&mut self, message: Message) {
+        self.network.insert(message.pack());
     }
 
     /// Replaces each record of the metadata log.
-    pub fn map_metadata(&mut self, of: impl Fn(Partition) -> Partition) {
+    pub fn map_metadata(&mut self, f: impl Fn(Partition) -> Partition) {
         let records = &mut self.metadata[..usize::from(self.metadata_len)];
-        records.iter_mut().for_each(|record| *record = of(Partition::of(*record)).packed());
+        records.iter_mut().for_each(|record| *record = f(Partition::unpack(*record)).pack());
     }
 
-    /// Record number `number` of the metadata log, counted from 1.
+    /// Returns a record of the metadata log. The first has number 1.
     #[inline]
-    pub fn record(&self, number: u8) -> Partition {
-        Partition::of(self.metadata[usize::from(number) - 1])
+    pub fn metadata_record(&self, number: u8) -> Partition {
+        Partition::unpack(self.metadata[usize::from(number) - 1])
     }
 
-    pub fn metadata_len(&self) -> u8 {
-        self.metadata_len
-    }
-
-    /// The partition as it is now.
+    /// Returns the latest record of the metadata log.
     #[inline]
     pub fn partition(&self) -> Partition {
-        self.record(self.metadata_len)
+        self.metadata_record(self.metadata_len)
     }
 
     pub fn partition_epoch(&self) -> u8 {
         self.first_epoch + self.metadata_len - 1
     }
 
-    pub fn change(&mut self, partition: Partition) {
-        let place = usize::from(self.metadata_len);
-        assert!(place < METADATA_MAX, "the limits of the model are too high for its metadata log");
-        self.metadata[place] = partition.packed();
+    pub fn append_metadata(&mut self, partition: Partition) {
+        let index = usize::from(self.metadata_len);
+        assert!(index < METADATA_MAX, "the limits of the model are too high for its metadata log");
+        self.metadata[index] = partition.pack();
         self.metadata_len += 1;
     }
 
-    /// What a broker learns from record number `number`.
-    pub fn learned(&self, number: u8) -> Metadata {
-        let Partition { replicas, isr, leader, leader_epoch, .. } = self.record(number);
+    /// Returns the view of a broker that has read this record of the metadata log.
+    pub fn metadata_at(&self, number: u8) -> Metadata {
+        let Partition { replicas, isr, leader, leader_epoch, .. } = self.metadata_record(number);
         let partition_epoch = self.first_epoch + number - 1;
         Metadata { replicas, isr, maximal_isr: isr, leader, leader_epoch, partition_epoch }
     }
 
-    /// Lists the whole state, to be written or read.
-    fn visit_fields(&mut self, list: &mut impl List) {
-        list.bytes([
-            &mut self.brokers_len,
+    /// Visits the whole state, to hash, write or read it.
+    fn visit_fields(&mut self, visitor: &mut impl WordVisitor) {
+        visitor.bytes([
+            &mut self.broker_count,
             &mut self.last_broker_epoch,
             &mut self.next_incarnation,
-            &mut self.kept,
-            &mut self.wiped,
-            &mut self.fenced,
-            &mut self.shrunk,
-            &mut self.reassigned,
+            &mut self.stops,
+            &mut self.wipes,
+            &mut self.fencings,
+            &mut self.shrinks,
+            &mut self.reassignments,
         ]);
-        list.bytes([
+        visitor.bytes([
             &mut self.unfenced.0,
             &mut self.sent,
             &mut self.acknowledged,
@@ -495,30 +439,28 @@ impl<const DONE: usize> State<DONE> {
             &mut self.first_epoch,
             &mut self.metadata_len,
             &mut self.network.len,
-            &mut self.done.len,
+            &mut self.processed.len,
         ]);
-        let mut consumed = u64::from_le_bytes(self.consumed.0);
-        list.word(&mut consumed);
-        self.consumed.0 = consumed.to_le_bytes();
-        list.pairs(&mut self.registrations, |known| (&mut known.broker_epoch, &mut known.incarnation));
-        let brokers = usize::from(self.brokers_len);
-        self.brokers[..brokers].iter_mut().for_each(|broker| broker.visit_fields(list));
+        visitor.bytes(self.consumed.0.each_mut());
+        visitor.pairs(&mut self.registrations, |known| (&mut known.broker_epoch, &mut known.incarnation));
+        let brokers = usize::from(self.broker_count);
+        self.brokers[..brokers].iter_mut().for_each(|broker| broker.visit_fields(visitor));
         let records = usize::from(self.metadata_len).next_multiple_of(2);
         for pair in self.metadata[..records].chunks_exact_mut(2) {
             let mut word = u64::from(pair[0]) | u64::from(pair[1]) << 32;
-            list.word(&mut word);
+            visitor.word(&mut word);
             (pair[0], pair[1]) = (word as u32, (word >> 32) as u32);
         }
-        self.network.visit_fields(list);
-        self.done.visit_fields(list);
+        self.network.visit_fields(visitor);
+        self.processed.visit_fields(visitor);
     }
 
-    /// A fingerprint of the whole state.
+    /// Hashes the whole state. It only takes `&mut self` to share the field order with [`Self::read`].
     #[inline]
     pub fn fingerprint(&mut self) -> u64 {
         let mut fingerprint = Fingerprint(0);
         self.visit_fields(&mut fingerprint);
-        // The highest number stands for no state.
+        // `u64::MAX` marks a free slot in the search's table.
         (fingerprint.0 as u64).min(u64::MAX - 1)
     }
 
@@ -533,32 +475,30 @@ impl<const DONE: usize> State<DONE> {
     }
 }
 
-impl<const DONE: usize> Hash for State<DONE> {
+impl<const PROCESSED: usize> Hash for State<PROCESSED> {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         { *self }.fingerprint().hash(hasher);
     }
 }
 
-impl<const DONE: usize> std::fmt::Debug for State<DONE> {
+impl<const PROCESSED: usize> std::fmt::Debug for State<PROCESSED> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "State({:#x})", { *self }.fingerprint())
     }
 }
 
-/// Goes through the words of a state, to write them or to replace them.
-trait List {
+/// Reads or replaces the 64-bit words of a state.
+trait WordVisitor {
     fn word(&mut self, word: &mut u64);
 
     #[inline]
     fn bytes(&mut self, bytes: [&mut u8; 8]) {
-        let mut word = u64::from_le_bytes([
-            *bytes[0], *bytes[1], *bytes[2], *bytes[3], *bytes[4], *bytes[5], *bytes[6], *bytes[7],
-        ]);
+        let mut word = u64::from_le_bytes(bytes.each_ref().map(|byte| **byte));
         self.word(&mut word);
         bytes.into_iter().zip(word.to_le_bytes()).for_each(|(byte, new)| *byte = new);
     }
 
-    /// Two bytes of each item.
+    /// Visits two bytes of each item.
     #[inline]
     fn pairs<T>(&mut self, items: &mut [T; BROKERS_MAX], of: impl Fn(&mut T) -> (&mut u8, &mut u8)) {
         let [(a, b), (c, d), (e, f), (g, h)] = items.each_mut().map(of);
@@ -570,7 +510,7 @@ trait List {
 /// The lower half depends on all bits.
 struct Fingerprint(u128);
 
-impl List for Fingerprint {
+impl WordVisitor for Fingerprint {
     #[inline]
     fn word(&mut self, word: &mut u64) {
         /// An odd number without structure (2¹²⁸ divided by the golden ratio).
@@ -582,7 +522,7 @@ impl List for Fingerprint {
 
 struct Writer<'a>(&'a mut Vec<u64>);
 
-impl List for Writer<'_> {
+impl WordVisitor for Writer<'_> {
     #[inline]
     fn word(&mut self, word: &mut u64) {
         self.0.push(*word);
@@ -591,10 +531,10 @@ impl List for Writer<'_> {
 
 struct Reader<'a>(&'a [u64]);
 
-impl List for Reader<'_> {
+impl WordVisitor for Reader<'_> {
     #[inline]
     fn word(&mut self, word: &mut u64) {
-        let (first, rest) = self.0.split_first().expect("a state was written whole");
+        let (first, rest) = self.0.split_first().expect("the words hold a complete state");
         (*word, self.0) = (*first, rest);
     }
 }

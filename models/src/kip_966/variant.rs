@@ -1,16 +1,16 @@
-//! The protocols, as sets of rules.
+//! The variants of the protocol, as sets of rules.
 
 use strum::{IntoStaticStr, VariantArray};
 
-/// What distinguishes the variants. Each rule is a check of its own, so that one can be taken away.
+/// The checks of KIP-966. A variant turns some of them off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Rules {
     /// Whether there are eligible leader replicas. If not, the last member never leaves the ISR.
     pub elr: bool,
     /// The high watermark does not rise while the ISR is smaller than `min.insync.replicas`.
     pub strict_min_isr: bool,
-    /// The controller removes a broker from ISR and ELR that registers after an unclean stop.
-    pub notices_unclean_stops: bool,
+    /// The controller removes a broker from ISR and ELR when it registers after an unclean shutdown.
+    pub detects_unclean_shutdown: bool,
     /// The controller compares the broker epochs of new members of the ISR.
     pub compares_broker_epochs: bool,
     /// The controller compares the partition epoch of a proposed ISR.
@@ -24,21 +24,22 @@ pub struct Rules {
 const ELR: Rules = Rules {
     elr: true,
     strict_min_isr: true,
-    notices_unclean_stops: true,
+    detects_unclean_shutdown: true,
     compares_broker_epochs: true,
     compares_partition_epoch: true,
     joins_at_high_watermark: true,
     joins_at_epoch_start: true,
 };
 
+/// A version of the protocol. The `No…` variants are KIP-966 without one of its checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, IntoStaticStr, VariantArray)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Variant {
     /// KIP-966.
     Elr,
-    /// Kafka 4.4: the rules are those of the simulator. Those of [`Variant::rules`] only decide which claims there are.
+    /// Kafka 4.4, with the simulator's rules.
     AsReleased,
-    /// The protocol before it.
+    /// The protocol before KIP-966.
     #[strum(serialize = "kafka-3.5")]
     Kafka35,
     NoMinIsrGuard,
@@ -54,12 +55,13 @@ impl Variant {
         self.into()
     }
 
-    pub fn rules(self) -> Rules {
+    /// For `AsReleased`, these rules only select the properties.
+    pub(super) fn rules(self) -> Rules {
         match self {
             Self::Elr | Self::AsReleased => ELR,
-            Self::Kafka35 => Rules { elr: false, strict_min_isr: false, notices_unclean_stops: false, ..ELR },
+            Self::Kafka35 => Rules { elr: false, strict_min_isr: false, detects_unclean_shutdown: false, ..ELR },
             Self::NoMinIsrGuard => Rules { strict_min_isr: false, ..ELR },
-            Self::NoUncleanCheck => Rules { notices_unclean_stops: false, ..ELR },
+            Self::NoUncleanCheck => Rules { detects_unclean_shutdown: false, ..ELR },
             Self::NoBrokerEpoch => Rules { compares_broker_epochs: false, ..ELR },
             Self::NoPartitionEpoch => Rules { compares_partition_epoch: false, ..ELR },
             Self::NoHighWatermarkCheck => Rules { joins_at_high_watermark: false, ..ELR },

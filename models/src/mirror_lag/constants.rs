@@ -1,10 +1,21 @@
-//! The rule and the bound of a check.
+//! The rules, the timing and the bound of the model.
 
 use isrlab_sim::protocol::mirror::LagRule;
 
 use crate::parameter::{ParameterError, in_range};
 
-/// A rule, with what matters to its model.
+/// Maximum ticks from a poll's response to the next poll.
+pub(super) const POLL_PERIOD: u8 = 1;
+/// Maximum ticks that a response is in flight.
+pub(super) const RESPONSE_TIME: u8 = 1;
+/// Maximum ticks from one sample to the next.
+pub(super) const SAMPLE_PERIOD: u8 = 2;
+/// Ticks after which [`MirrorRule::EndOffsetsExpiring`] forgets the LRO.
+pub(super) const TIME_TO_LIVE: u8 = 2;
+/// Ages stop growing here, above every rule's staleness bound. That keeps the state space finite.
+pub(super) const AGE_MAX: u8 = 6;
+
+/// A way to calculate the lag. LRO is the last replicated source offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum MirrorRule {
     /// A rule that never forgets the LRO.
@@ -22,9 +33,6 @@ impl MirrorRule {
         Self::EndOffsetsExpiring,
     ];
 
-    /// Ticks after which [`MirrorRule::EndOffsetsExpiring`] forgets the LRO.
-    pub const TIME_TO_LIVE: u8 = 2;
-
     pub fn lag_rule(self) -> LagRule {
         match self {
             Self::Plain(rule) => rule,
@@ -40,30 +48,24 @@ impl MirrorRule {
     }
 
     /// Whether end offsets are sampled on a timer.
-    pub fn samples(self) -> bool {
+    pub(super) fn samples(self) -> bool {
         self.lag_rule() == LagRule::EndOffsets
     }
 
-    /// Whether the LRO's age matters.
-    pub fn expires(self) -> bool {
+    pub(super) fn expires(self) -> bool {
         self == Self::EndOffsetsExpiring
     }
 
-    /// The greatest age in ticks of the end offset that a report goes by, where there is one: a
-    /// poll's answer is read at the source, is under way, is used until the next one is there,
-    /// which is asked for after a poll period and under way as long; a sample's period runs from
-    /// sample to sample. `last-polled` goes by what it polled last, however long ago.
-    pub fn staleness_bound(self) -> Option<u8> {
-        match self.lag_rule() {
-            LagRule::Jira | LagRule::JiraCorrected => {
-                Some(MirrorConstants::POLL_PERIOD + 2 * MirrorConstants::ANSWER_TIME)
-            }
-            LagRule::EndOffsets => Some(MirrorConstants::SAMPLE_PERIOD + MirrorConstants::ANSWER_TIME),
-            LagRule::LastPolled => None,
-        }
+    /// Returns the maximum age in ticks of the end offset behind a report.
+    ///
+    /// A poll's end offset is in flight, and is then used for a poll period and until the next response arrives.
+    /// `last-polled` has no bound of its own, so it is checked against that of a poll.
+    pub fn staleness_bound(self) -> u8 {
+        if self.samples() { SAMPLE_PERIOD + RESPONSE_TIME } else { POLL_PERIOD + 2 * RESPONSE_TIME }
     }
 }
 
+/// The size of the model, and the faults that may happen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct MirrorConstants {
     /// Offsets of the source log, 1 to 4.
@@ -72,23 +74,14 @@ pub struct MirrorConstants {
     pub gaps: u32,
     /// Restarts of the task, 0 to 2.
     pub restarts: u32,
-    /// Times the source topic is deleted and made again, 0 or 1.
+    /// Times the source topic is deleted and recreated, 0 or 1.
     pub recreations: u32,
     /// Whether the producer's callbacks come in any order.
     pub any_order: bool,
 }
 
 impl MirrorConstants {
-    /// Most ticks from the answer of a poll to the next poll.
-    pub const POLL_PERIOD: u8 = 1;
-    /// Most ticks that an answer is under way.
-    pub const ANSWER_TIME: u8 = 1;
-    /// Most ticks from one sample to the next.
-    pub const SAMPLE_PERIOD: u8 = 2;
-    /// Ages are counted up to here.
-    pub const AGE_MAX: u8 = 6;
-
-    /// Nothing but records and one restart.
+    /// Returns a bound without faults.
     pub const fn plain(offsets: u32) -> Self {
         Self { offsets, gaps: 0, restarts: 0, recreations: 0, any_order: false }
     }

@@ -1,10 +1,9 @@
-//! MirrorMaker 2's replication offset lag: four rules, what each can be trusted with.
+//! Model of MirrorMaker 2's replication offset lag (KIP-971), for each rule that calculates it.
 //!
-//! One source partition, one source task, one rule. The task polls, hands records to the producer
-//! and is told of each by a callback; the end offset reaches the rule in the answer to a poll, or,
-//! for `end-offsets`, in the answer to a sample on a timer. Results take time, which is counted in
-//! ticks, so that the age of what a rule goes by has a bound. The task and the rule are those of
-//! [`isrlab_sim::protocol::mirror`].
+//! It has one source partition and one source task. The task polls records, sends them to the producer, and gets a
+//! callback for each. The rule gets the source's end offset from each poll, or for `end-offsets` from a periodic
+//! sample. Responses take time, counted in ticks, so the age of an end offset has a bound. The task and the rules are
+//! those of [`isrlab_sim::protocol::mirror`].
 //!
 //! ```
 //! use isrlab_models::mirror_lag::{MirrorConstants, MirrorLag, MirrorRule};
@@ -17,28 +16,31 @@
 //! # Ok::<(), isrlab_models::parameter::ParameterError>(())
 //! ```
 
-use crate::check::summary::{NO_FAULTS, monotonicity};
-use crate::check::{Check, StateSpace};
-use crate::parameter::Parameter;
 use isrlab_checker::Engine;
+
+use crate::check::summary::{NO_FAULTS, monotonicity};
+use crate::check::{Check, Condition, StateSpace};
+use crate::parameter::Parameter;
 
 mod constants;
 mod describe;
 mod model;
 mod properties;
+mod scenario;
 mod state;
 
 pub use constants::{MirrorConstants, MirrorRule};
 pub use model::{MirrorAction, MirrorLag};
 pub use state::MirrorState;
 
-/// The name of each condition, and its phrase in the summary.
-const CONDITIONS: [(&str, &str); 5] = [
-    ("plain", NO_FAULTS),
-    ("gaps", "with offset gaps"),
-    ("restart", "after a restart"),
-    ("source-recreated", "in a recreated topic"),
-    ("any-order", "with reordered callbacks"),
+const PLAIN: MirrorConstants = MirrorConstants::plain(0);
+
+const CONDITIONS: [Condition<MirrorConstants>; 5] = [
+    Condition { name: "plain", when: NO_FAULTS, faults: PLAIN },
+    Condition { name: "gaps", when: "with offset gaps", faults: MirrorConstants { gaps: 1, ..PLAIN } },
+    Condition { name: "restart", when: "after a restart", faults: MirrorConstants { restarts: 1, ..PLAIN } },
+    Condition { name: "source-recreated", when: "in a recreated topic", faults: MirrorConstants { recreations: 1, ..PLAIN } },
+    Condition { name: "any-order", when: "with reordered callbacks", faults: MirrorConstants { any_order: true, ..PLAIN } },
 ];
 
 pub static CHECK: Check = Check {
@@ -52,32 +54,25 @@ pub static CHECK: Check = Check {
         ),
         Parameter::names(
             "condition",
-            || CONDITIONS.map(|(name, _)| name).to_vec(),
+            || CONDITIONS.map(|condition| condition.name).to_vec(),
             "Check only this condition; repeatable",
         ),
         Parameter::number("offsets", 3, "Number of offsets in the source log (1 to 4)"),
     ],
     models: |values| {
-        let plain = MirrorConstants::plain(values.number("offsets"));
         let mut models = Vec::new();
-        for condition in values.chosen("condition", &CONDITIONS, |(name, _)| name) {
-            let constants = match condition.0 {
-                "gaps" => MirrorConstants { gaps: 1, ..plain },
-                "restart" => MirrorConstants { restarts: 1, ..plain },
-                "source-recreated" => MirrorConstants { recreations: 1, ..plain },
-                "any-order" => MirrorConstants { any_order: true, ..plain },
-                _ => plain,
-            };
+        for condition in values.chosen("condition", &CONDITIONS, |condition| condition.name) {
+            let constants = MirrorConstants { offsets: values.number("offsets"), ..condition.faults };
             for rule in values.chosen("rule", &MirrorRule::ALL, MirrorRule::name) {
                 models.push(
                     StateSpace::new(rule.name(), MirrorLag::new(rule, constants)?)
-                        .under(condition.0, condition.1),
+                        .under(condition.name, condition.when),
                 );
             }
         }
         Ok(models)
     },
     engine: Engine::Stateright,
-    summarize: |answers| monotonicity(answers, None),
+    summarize: |results| monotonicity(results, None),
     custom_search: None,
 };

@@ -1,41 +1,48 @@
-//! The model: what can happen, and what it does.
+//! The steps of the model.
 
-use super::properties::PROPERTIES;
-use crate::parameter::ParameterError;
 use isrlab_checker::{Compact, Fields, properties_of};
 use isrlab_sim::protocol::Offset;
-use isrlab_sim::protocol::mirror::{LagMeter, LagRule, Reading, SourceTask};
+use isrlab_sim::protocol::mirror::{SourceTask};
 use stateright::{Model, Property};
 use strum::{EnumDiscriminants, VariantNames};
 
-use super::constants::{MirrorConstants, MirrorRule};
-use super::state::{MirrorState, below, offsets, older};
+use super::constants::{AGE_MAX, MirrorConstants, MirrorRule, POLL_PERIOD, RESPONSE_TIME, SAMPLE_PERIOD};
+use super::properties::PROPERTIES;
+use super::state::{MirrorState, Response};
+use crate::bit_set::{below, members};
+use crate::parameter::ParameterError;
 
+/// A step of the model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EnumDiscriminants, VariantNames)]
 #[strum(serialize_all = "kebab-case")]
 pub enum MirrorAction {
     Produce,
     /// An offset of the source holds no record.
     Gap,
+    /// The producers stop for good.
     Stop,
-    AnswerPoll,
+    /// The source reads its end offset for a poll.
+    ServePoll,
     PollReturns,
     /// The producer's callback runs.
     Acknowledge {
         offset: u8,
     },
+    /// The task stores its committable offset.
     Flush,
-    /// The task restarts; records in flight still reach the target, or do not.
+    /// The task restarts. `written` is whether the records in flight still reach the target.
     Restart {
         written: bool,
     },
-    /// The source answers a sample of its end offset.
-    AnswerSample,
+    /// The source reads its end offset for a sample.
+    ServeSample,
     SampleReturns,
+    /// The source topic is deleted and recreated.
     Recreate,
     Tick,
 }
 
+/// The model of one rule within one bound.
 #[derive(Clone, Debug)]
 pub struct MirrorLag {
     pub(super) rule: MirrorRule,
@@ -43,70 +50,58 @@ pub struct MirrorLag {
 }
 
 impl MirrorLag {
+    /// # Errors
+    /// If a constant is out of range.
     pub fn new(rule: MirrorRule, constants: MirrorConstants) -> Result<Self, ParameterError> {
         constants.validate()?;
         Ok(Self { rule, constants })
     }
 
-    pub fn rule(&self) -> MirrorRule {
-        self.rule
-    }
-
-    /// Gives the rule something, and remembers what its report did.
-    fn update(&self, state: &mut MirrorState, act: impl FnOnce(&mut LagMeter)) {
-        let mut meter = state.meter(self.rule);
-        act(&mut meter);
-        state.set_meter(&meter, self.rule);
-    }
-
-    /// An answer with the end offset `end`, read `age` ticks ago, reaches the rule.
-    fn take_end(&self, state: &mut MirrorState, end: u8, age: u8, records: Option<(u8, u8)>, sample: bool) {
-        let before = *state;
-        let log_end = Reading { offset: Offset::from(end), at: -i64::from(age) };
-        self.update(state, |meter| {
-            if sample {
-                meter.sampled(log_end, 0);
-            } else {
-                let ends = records.map(|(first, last)| (Offset::from(first), Offset::from(last)));
-                meter.polled(log_end, ends);
-            }
-        });
-        let took = sample || !self.rule.samples();
-        let computed = took && (self.rule.lag_rule() != LagRule::LastPolled || records.is_some());
-        if computed {
+    /// Tracks the history that the properties need after the rule got the end offset `end`. `is_recomputed` is whether
+    /// the rule calculated a new lag from it.
+    fn record_end_offset(state: &mut MirrorState, end: u8, is_recomputed: bool) {
+        if is_recomputed {
             state.seen_end = end;
-            // An answer does not say when it was read; one that shows the last end was read then
-            // or later.
-            state.seen_in_quiet = before.quiet && before.end == end;
+            // A response does not say when it was read. If it has the final end offset, it counts as read after the stop.
+            state.seen_in_quiet = state.quiet && state.end == end;
             state.seen_this_topic = true;
             if state.seen_in_quiet && state.reported().is_some() {
-                state.rose_in_quiet |= before.quiet_code != 0 && state.reported_code > before.quiet_code;
+                state.rose_in_quiet |= state.quiet_code != 0 && state.reported_code > state.quiet_code;
                 state.quiet_code = state.reported_code;
             }
         }
-        if took && state.quiet && state.is_done() {
-            state.answers_since_done = (state.answers_since_done + 1).min(2);
+        if state.quiet && state.is_done() {
+            state.responses_since_done = (state.responses_since_done + 1).min(2);
         }
     }
 
-    fn poll_returns(&self, state: &MirrorState, end: u8, age: u8) -> MirrorState {
-        let mut next = *state;
-        next.poll = None;
-        next.since_poll = 0;
+    fn sample_returns(&self, state: &MirrorState, response: Response) -> MirrorState {
+        let mut next = MirrorState { sample: None, ..*state };
+        let is_recomputed = next.update_meter(self.rule, |meter| meter.sampled(response.reading(), 0));
+        Self::record_end_offset(&mut next, response.end, is_recomputed);
+        next
+    }
+
+    fn poll_returns(&self, state: &MirrorState, response: Response) -> MirrorState {
+        let end = response.end;
+        let mut next = MirrorState { poll: None, since_poll: 0, ..*state };
         let mut task = next.task();
         if end < next.position {
-            // The position is beyond the log: it is another topic, or was truncated.
+            // The position is beyond the end of the log, because the topic was recreated.
             task.reset(0);
         }
         let from = task.position() as u8;
-        let polled = next.records & below(end) & !below(from);
-        task.polled(offsets(polled).map(Offset::from), Offset::from(end));
+        let polled = || members(state.records & below(end) & !below(from)).map(Offset::from);
+        task.polled(polled(), Offset::from(end));
         next.set_task(&task);
-        let records = offsets(polled).next().zip(offsets(polled).last());
+        let first_and_last = polled().next().zip(polled().last());
         if !next.is_done() {
-            next.answers_since_done = 0;
+            next.responses_since_done = 0;
         }
-        self.take_end(&mut next, end, age, records, false);
+        let is_recomputed = next.update_meter(self.rule, |meter| meter.polled(response.reading(), first_and_last));
+        if !self.rule.samples() {
+            Self::record_end_offset(&mut next, end, is_recomputed);
+        }
         next
     }
 
@@ -116,7 +111,7 @@ impl MirrorLag {
         task.acknowledged(Offset::from(offset));
         next.set_task(&task);
         next.in_target |= 1 << offset;
-        self.update(&mut next, |meter| meter.replicated(Offset::from(offset), 0));
+        next.update_meter(self.rule, |meter| meter.replicated(Offset::from(offset), 0));
         next.lro_went_back |= state.lro.zip(next.lro).is_some_and(|(before, after)| after < before);
         next
     }
@@ -131,9 +126,9 @@ impl MirrorLag {
         next.since_poll = 0;
         next.sample = None;
         next.since_sample = 0;
-        next.answers_since_done = 0;
+        next.responses_since_done = 0;
         next.set_task(&SourceTask::start(state.stored.map(Offset::from), 0));
-        self.update(&mut next, |meter| meter.task_started(state.stored.map(Offset::from), 0));
+        next.update_meter(self.rule, |meter| meter.task_started(state.stored.map(Offset::from), 0));
         next.seen_end = 0;
         next.seen_in_quiet = false;
         next.seen_this_topic = false;
@@ -154,19 +149,18 @@ impl MirrorLag {
         }
     }
 
-    /// Whether no answer is overdue: time goes on only then.
+    /// Time only advances while no response, poll or sample is overdue.
     fn may_tick(&self, state: &MirrorState) -> bool {
-        let on_time =
-            |answer: Option<(u8, u8)>| answer.is_none_or(|(_, age)| age < MirrorConstants::ANSWER_TIME);
-        let polls = state.poll.is_some() || state.since_poll < MirrorConstants::POLL_PERIOD;
-        let samples = on_time(state.sample) && state.since_sample < MirrorConstants::SAMPLE_PERIOD;
+        let on_time = |response: Option<Response>| response.is_none_or(|response| response.age < RESPONSE_TIME);
+        let polls = state.poll.is_some() || state.since_poll < POLL_PERIOD;
+        let samples = on_time(state.sample) && state.since_sample < SAMPLE_PERIOD;
         on_time(state.poll) && polls && (!self.rule.samples() || samples)
     }
 
     fn tick(&self, state: &MirrorState) -> MirrorState {
         let mut next = *state;
-        for answer in [&mut next.poll, &mut next.sample].into_iter().flatten() {
-            answer.1 += 1;
+        for response in [&mut next.poll, &mut next.sample].into_iter().flatten() {
+            response.age += 1;
         }
         if next.poll.is_none() {
             next.since_poll += 1;
@@ -175,10 +169,10 @@ impl MirrorLag {
             next.since_sample += 1;
         }
         if next.leo.is_some() {
-            older(&mut next.leo_age);
+            next.leo_age = (next.leo_age + 1).min(AGE_MAX);
         }
         if next.lro.is_some() && self.rule.expires() {
-            older(&mut next.lro_age);
+            next.lro_age = (next.lro_age + 1).min(AGE_MAX);
         }
         next
     }
@@ -192,7 +186,7 @@ impl Model for MirrorLag {
     type State = MirrorState;
     type Action = MirrorAction;
 
-    /// An empty source, and a task that starts for the first time.
+    /// The source is empty, and the task starts for the first time.
     fn init_states(&self) -> Vec<MirrorState> {
         vec![MirrorState::default()]
     }
@@ -209,8 +203,8 @@ impl Model for MirrorLag {
                 actions.push(MirrorAction::Recreate);
             }
         }
-        actions.push(if state.poll.is_none() { MirrorAction::AnswerPoll } else { MirrorAction::PollReturns });
-        let waiting = offsets(state.in_flight & !state.acknowledged);
+        actions.push(if state.poll.is_none() { MirrorAction::ServePoll } else { MirrorAction::PollReturns });
+        let waiting = members(state.in_flight & !state.acknowledged);
         let callbacks = waiting.take(if constants.any_order { usize::MAX } else { 1 });
         actions.extend(callbacks.map(|offset| MirrorAction::Acknowledge { offset }));
         if u32::from(state.restarts) < constants.restarts {
@@ -220,7 +214,7 @@ impl Model for MirrorLag {
         }
         if self.rule.samples() {
             actions.push(if state.sample.is_none() {
-                MirrorAction::AnswerSample
+                MirrorAction::ServeSample
             } else {
                 MirrorAction::SampleReturns
             });
@@ -229,6 +223,7 @@ impl Model for MirrorLag {
     }
 
     fn next_state(&self, state: &MirrorState, action: MirrorAction) -> Option<MirrorState> {
+        let response = Some(Response { end: state.end, age: 0 });
         Some(match action {
             MirrorAction::Produce => {
                 MirrorState { end: state.end + 1, records: state.records | 1 << state.end, ..*state }
@@ -236,20 +231,13 @@ impl Model for MirrorLag {
             MirrorAction::Gap => MirrorState { end: state.end + 1, ..*state },
             MirrorAction::Stop => MirrorState { quiet: true, ..*state },
             MirrorAction::Recreate => Self::recreate(state),
-            MirrorAction::AnswerPoll => MirrorState { poll: Some((state.end, 0)), ..*state },
-            MirrorAction::PollReturns => state.poll.map(|(end, age)| self.poll_returns(state, end, age))?,
+            MirrorAction::ServePoll => MirrorState { poll: response, ..*state },
+            MirrorAction::PollReturns => self.poll_returns(state, state.poll?),
             MirrorAction::Acknowledge { offset } => self.acknowledge(state, offset),
             MirrorAction::Flush => MirrorState { stored: state.committable, ..*state },
             MirrorAction::Restart { written } => self.restart(state, written),
-            MirrorAction::AnswerSample => {
-                MirrorState { sample: Some((state.end, 0)), since_sample: 0, ..*state }
-            }
-            MirrorAction::SampleReturns => {
-                let (end, age) = state.sample?;
-                let mut next = MirrorState { sample: None, ..*state };
-                self.take_end(&mut next, end, age, None, true);
-                next
-            }
+            MirrorAction::ServeSample => MirrorState { sample: response, since_sample: 0, ..*state },
+            MirrorAction::SampleReturns => self.sample_returns(state, state.sample?),
             MirrorAction::Tick => self.tick(state),
         })
     }

@@ -1,9 +1,9 @@
-//! The properties.
+//! The properties of a reported lag.
 
-use super::constants::MirrorRule;
+use isrlab_checker::{PropertyDef, PropertyInfo};
+
 use super::model::MirrorLag;
 use super::state::MirrorState;
-use isrlab_checker::{PropertyDef, PropertyInfo};
 
 const KNOWN: &str = "the rule reports a number";
 const KNOWN_OF_TOPIC: &str = "the rule reports a number, from an end offset of the topic that is there";
@@ -78,7 +78,7 @@ pub(super) const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
             KNOWN_OF_TOPIC,
         ),
         premise: |_, state| lag_of_this_topic(state).is_some(),
-        holds: |model, state| lag_of_this_topic(state).is_none() || state.leo_age <= staleness_bound(model),
+        holds: |model, state| lag_of_this_topic(state).is_none() || state.leo_age <= model.rule.staleness_bound(),
     },
     PropertyDef {
         info: PropertyInfo::probe(
@@ -87,7 +87,7 @@ pub(super) const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
             KNOWN_OF_TOPIC,
         ),
         premise: |_, state| lag_of_this_topic(state).is_some(),
-        holds: |model, state| lag_of_this_topic(state).is_none() || state.leo_age < staleness_bound(model),
+        holds: |model, state| lag_of_this_topic(state).is_none() || state.leo_age < model.rule.staleness_bound(),
     },
 ];
 
@@ -97,13 +97,5 @@ fn lag_of_this_topic(state: &MirrorState) -> Option<i64> {
 }
 
 fn is_settled(state: &MirrorState) -> bool {
-    state.quiet && state.is_done() && state.in_target != 0 && state.answers_since_done == 2
-}
-
-/// Returns the rule's bound in ticks. A rule without one is held to that of a poll.
-fn staleness_bound(model: &MirrorLag) -> u8 {
-    let bound =
-        model.rule.staleness_bound().or(MirrorRule::ALL[0].staleness_bound()).expect("a poll has a bound");
-    debug_assert!(bound < super::MirrorConstants::AGE_MAX);
-    bound
+    state.quiet && state.is_done() && state.in_target != 0 && state.responses_since_done == 2
 }

@@ -1,16 +1,35 @@
-//! The state, and how it is packed. Offsets are small; sets of offsets are bits.
+//! The state and its packed form. Sets of offsets are bit sets.
 
+use isrlab_checker::Fields;
 use isrlab_sim::protocol::Offset;
 use isrlab_sim::protocol::mirror::{LagMeter, MeterState, Reading, SourceTask};
 
-use super::constants::{MirrorConstants, MirrorRule};
-use isrlab_checker::Fields;
+use super::constants::{MirrorRule, TIME_TO_LIVE};
+use crate::bit_set::{below, members};
 
-/// An answer under way: what its end offset was, and for how many ticks it has been so.
-pub type Answer = Option<(u8, u8)>;
+/// A response in flight from the source.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Response {
+    pub end: u8,
+    /// Ticks since the source read its end offset.
+    pub age: u8,
+}
 
+impl Response {
+    pub(super) fn reading(self) -> Reading {
+        reading(self.end, self.age)
+    }
+}
+
+/// The time is always 0 for the rule, so a reading has a negative time.
+fn reading(offset: u8, age: u8) -> Reading {
+    Reading { offset: offset.into(), at: -i64::from(age) }
+}
+
+/// The source, the target, the task and the rule, with the history that the properties need.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct MirrorState {
+    /// The source's log end offset.
     pub end: u8,
     /// Offsets of the source log that hold a record.
     pub records: u8,
@@ -20,72 +39,70 @@ pub struct MirrorState {
     pub quiet: bool,
     pub recreated: u8,
     pub restarts: u8,
+    /// The next offset that the task polls.
     pub position: u8,
-    /// Records handed to the producer, from the first that is not acknowledged on.
+    /// Records sent to the producer, starting with the first unacknowledged one.
     pub in_flight: u8,
-    /// Those among them that are acknowledged.
+    /// The subset of `in_flight` that is acknowledged.
     pub acknowledged: u8,
-    /// What a flush would store.
+    /// The offset that a flush would store.
     pub committable: Option<u8>,
-    /// What the offset store has.
+    /// The offset in the offset store.
     pub stored: Option<u8>,
-    /// A poll's answer under way.
-    pub poll: Answer,
-    /// Ticks since the last poll was answered.
+    pub poll: Option<Response>,
+    /// Ticks since the last poll returned.
     pub since_poll: u8,
-    /// A sample's answer under way.
-    pub sample: Answer,
+    pub sample: Option<Response>,
     /// Ticks since the last sample was taken.
     pub since_sample: u8,
-    /// The rule's end offset; none: not known. For `last-polled` the last polled offset.
+    /// The rule's log end offset, if known. For `last-polled` it is the last polled offset.
     pub leo: Option<u8>,
-    /// Its age in ticks.
+    /// In ticks.
     pub leo_age: u8,
-    /// The source's end offset when that was read.
+    /// The source's end offset at the time `leo` was read.
     pub seen_end: u8,
-    /// It was read after the producers had stopped.
+    /// `leo` was read after the producers had stopped.
     pub seen_in_quiet: bool,
-    /// It was read of the topic that is there now.
+    /// `leo` was read from the current source topic, not from a deleted one.
     pub seen_this_topic: bool,
     /// The rule's last replicated offset.
     pub lro: Option<u8>,
-    /// Its age in ticks, where that matters.
+    /// In ticks. Always 0 if the LRO does not expire.
     pub lro_age: u8,
-    /// What the rule reports, plus 8; 0: unknown.
+    /// The reported lag plus [`REPORT_ZERO`]; 0 if it is unknown.
     pub(super) reported_code: u8,
-    /// The last report by an end offset read in the quiet, coded as `reported_code`; it outlives
-    /// a restart.
+    /// The last `reported_code` with `seen_in_quiet`. It survives a restart.
     pub(super) quiet_code: u8,
-    /// The report has risen between two end offsets that were both read in the quiet.
+    /// The reported lag rose between two end offsets that were both read after the producers had stopped.
     pub rose_in_quiet: bool,
-    /// The LRO has gone back within a task's life.
+    /// The LRO decreased without a restart.
     pub lro_went_back: bool,
-    /// Results that came since everything was in the target and acknowledged, up to 2.
-    pub answers_since_done: u8,
+    /// Responses that arrived since [`Self::is_done`], up to 2.
+    pub responses_since_done: u8,
 }
 
-/// Reports from −8 to 7 fit.
+/// The code of a lag of 0. Lags from −7 to 7 fit into four bits.
 const REPORT_ZERO: i64 = 8;
 
 impl MirrorState {
-    /// What the rule reports; none: unknown.
+    /// Returns the lag that the rule reports, if it is known.
     pub fn reported(&self) -> Option<i64> {
         (self.reported_code != 0).then(|| i64::from(self.reported_code) - REPORT_ZERO)
     }
 
-    /// Records of the source log below `end` that are not in the target.
+    /// Counts the records of the source below `end` that are not in the target.
     pub fn missing_below(&self, end: u8) -> i64 {
         i64::from((self.records & !self.in_target & below(end)).count_ones())
     }
 
-    /// Everything is in the target, and the task knows it.
+    /// Whether all records are in the target and acknowledged.
     pub fn is_done(&self) -> bool {
         self.position >= self.end && self.in_flight == 0 && self.missing_below(self.end) == 0
     }
 
     pub(super) fn task(&self) -> SourceTask {
-        let flight = offsets(self.in_flight).map(|at| (Offset::from(at), self.acknowledged >> at & 1 == 1));
-        SourceTask::restored(Offset::from(self.position), self.committable.map(Offset::from), flight)
+        let in_flight = members(self.in_flight).map(|at| (Offset::from(at), self.acknowledged >> at & 1 == 1));
+        SourceTask::restored(Offset::from(self.position), self.committable.map(Offset::from), in_flight)
     }
 
     pub(super) fn set_task(&mut self, task: &SourceTask) {
@@ -98,21 +115,15 @@ impl MirrorState {
         }
     }
 
-    /// The rule at work; the time now is 0, readings were made before.
-    pub(super) fn meter(&self, rule: MirrorRule) -> LagMeter {
-        let reading = |offset: Option<u8>, age: u8| {
-            offset.map(|offset| Reading { offset: Offset::from(offset), at: -i64::from(age) })
-        };
+    /// Restores the rule's lag meter, applies `update` to it, and stores the result.
+    pub(super) fn update_meter<T>(&mut self, rule: MirrorRule, update: impl FnOnce(&mut LagMeter) -> T) -> T {
         let state = MeterState {
-            leo: reading(self.leo, self.leo_age),
-            lro: reading(self.lro, self.lro_age),
+            leo: self.leo.map(|leo| reading(leo, self.leo_age)),
+            lro: self.lro.map(|lro| reading(lro, self.lro_age)),
             reported: self.reported(),
         };
-        let time_to_live = rule.expires().then_some(i64::from(MirrorRule::TIME_TO_LIVE));
-        LagMeter::restored(rule.lag_rule(), time_to_live, state)
-    }
-
-    pub(super) fn set_meter(&mut self, meter: &LagMeter, rule: MirrorRule) {
+        let mut meter = LagMeter::restored(rule.lag_rule(), rule.expires().then_some(TIME_TO_LIVE.into()), state);
+        let result = update(&mut meter);
         let state = meter.state();
         let age = |reading: Option<Reading>| reading.map_or(0, |reading| (-reading.at) as u8);
         self.leo = state.leo.map(|leo| leo.offset as u8);
@@ -120,6 +131,7 @@ impl MirrorState {
         self.lro = state.lro.map(|lro| lro.offset as u8);
         self.lro_age = if rule.expires() { age(state.lro) } else { 0 };
         self.reported_code = state.reported.map_or(0, |lag| (lag + REPORT_ZERO) as u8);
+        result
     }
 
     pub(super) fn visit_fields(&mut self, fields: &mut Fields) {
@@ -134,9 +146,9 @@ impl MirrorState {
         fields.number(&mut self.acknowledged, 4);
         fields.optional(&mut self.committable, 3);
         fields.optional(&mut self.stored, 3);
-        answer(&mut self.poll, fields);
+        visit_response(&mut self.poll, fields);
         fields.number(&mut self.since_poll, 3);
-        answer(&mut self.sample, fields);
+        visit_response(&mut self.sample, fields);
         fields.number(&mut self.since_sample, 3);
         fields.optional(&mut self.leo, 3);
         fields.number(&mut self.leo_age, 3);
@@ -149,26 +161,14 @@ impl MirrorState {
         fields.number(&mut self.quiet_code, 4);
         fields.flag(&mut self.rose_in_quiet);
         fields.flag(&mut self.lro_went_back);
-        fields.number(&mut self.answers_since_done, 2);
+        fields.number(&mut self.responses_since_done, 2);
     }
 }
 
-/// The bits below an offset.
-pub(super) fn below(end: u8) -> u8 {
-    ((1u16 << end) - 1) as u8
-}
-
-pub(super) fn offsets(set: u8) -> impl Iterator<Item = u8> {
-    (0..8).filter(move |at| set >> at & 1 == 1)
-}
-
-pub(super) fn older(age: &mut u8) {
-    *age = (*age + 1).min(MirrorConstants::AGE_MAX);
-}
-
-fn answer(value: &mut Answer, fields: &mut Fields) {
-    let (mut end, mut age) = value.unwrap_or((7, 0));
+fn visit_response(response: &mut Option<Response>, fields: &mut Fields) {
+    const NO_RESPONSE: u8 = 7;
+    let Response { mut end, mut age } = response.unwrap_or(Response { end: NO_RESPONSE, age: 0 });
     fields.number(&mut end, 3);
     fields.number(&mut age, 2);
-    *value = (end != 7).then_some((end, age));
+    *response = (end != NO_RESPONSE).then_some(Response { end, age });
 }

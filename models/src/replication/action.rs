@@ -1,6 +1,8 @@
+//! The steps of the model.
+
 use strum::{EnumDiscriminants, VariantNames};
 
-/// Replicas are numbered from 0 here, and from 1 in words.
+/// A step of the model. Replicas are numbered from 0 here, and from 1 in reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EnumDiscriminants, VariantNames)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Action {
@@ -8,17 +10,17 @@ pub enum Action {
     ControllerShrinkIsr { replica: u8 },
     /// The controller makes another member of the ISR leader.
     ElectLeader { leader: u8 },
-    /// A replica receives the request that makes it leader.
+    /// A replica receives the LeaderAndIsr request that makes it leader.
     BecomeLeader { replica: u8, epoch: u8 },
-    /// A replica receives a request that makes another one its leader.
+    /// A replica receives a LeaderAndIsr request that names another leader.
     BecomeFollower { replica: u8, epoch: u8 },
-    /// A replica that believes itself leader appends a record.
+    /// A presumed leader appends a record.
     Write { leader: u8 },
     /// A follower copies the next record.
     Fetch { follower: u8, leader: u8 },
-    /// A follower truncates because its fetch showed that it must.
+    /// A follower truncates because its fetch showed that the logs diverge.
     Truncate { follower: u8, leader: u8 },
-    /// A replica that believes itself leader raises its high watermark by one.
+    /// A presumed leader raises its high watermark by one.
     RaiseHighWatermark { leader: u8 },
     /// The true leader removes a follower from the ISR.
     LeaderShrinkIsr { leader: u8, replica: u8 },

@@ -1,37 +1,35 @@
-//! The model in words: labels of actions, variables of a state, and what a counterexample means.
+//! Labels, variables and conclusions of counterexamples.
+
+use isrlab_checker::trace::{PathStep, Value, Variable};
+use isrlab_checker::{Describe, PropertyInfo, PropertyResults, Word};
+use stateright::Model;
 
 use super::action::Action;
-use super::action::ActionDiscriminants;
 use super::constants::Constants;
 use super::model::{Replication, State};
 use super::properties::{self, PROPERTIES};
-use super::scenario;
-use super::steps::members;
 use super::variant::TruncateWhen;
 use super::view::View;
-use crate::script::{Replay, ReplayError};
-use isrlab_checker::{Describe, PropertyInfo, variant_names};
-use isrlab_checker::{PropertyResults, Word};
-use isrlab_checker::trace::Trace;
-use isrlab_checker::trace::{PathStep, Value, Variable};
-use stateright::Model;
+use crate::bit_set::indexes;
+use crate::macros::action_kinds_from_variants;
+use crate::text::capitalize;
 
-fn replica_name(replica: usize) -> String {
-    format!("replica {}", replica + 1)
+fn replica_name(replica: impl Into<usize>) -> String {
+    format!("replica {}", replica.into() + 1)
 }
 
 fn isr_value(isr: u32) -> Value {
-    Value::Set(members(isr).map(|member| Value::from(member as i64 + 1)).collect())
+    Value::set(indexes(isr).map(|member| member as u32 + 1))
 }
 
-/// A leader plus 1, 0 for none.
+/// `leader` is an index plus 1, or 0 for none.
 fn leader_text(leader: u32) -> String {
     if leader == 0 { "none".to_owned() } else { leader.to_string() }
 }
 
-/// An epoch plus 1, 0 for none.
-fn epoch_value(epoch: u32) -> Value {
-    Value::Int(i64::from(epoch) - 1)
+/// Returns a replica's leader epoch, or -1 if it has none.
+fn epoch_of(view: &View<'_>, replica: usize) -> i64 {
+    i64::from(view.replica(replica).epoch) - 1
 }
 
 fn request_text(view: &View<'_>, epoch: usize) -> String {
@@ -40,24 +38,18 @@ fn request_text(view: &View<'_>, epoch: usize) -> String {
     format!("LeaderAndIsr(epoch {epoch}, leader {leader}, ISR {isr})")
 }
 
-/// The record that a slot of a log holds; slots hold an id plus 1.
-fn record_text(view: &View<'_>, slot: u32) -> String {
-    format!("record {} (epoch {})", slot - 1, view.epoch_of_slot(slot))
+/// `record` is an id plus 1, as stored in a log.
+fn record_text(view: &View<'_>, record: u32) -> String {
+    format!("record {} (epoch {})", record - 1, view.record_epoch(record))
 }
 
-/// A replica that presumes leadership, and whether it is right.
-fn leader_name(view: &View<'_>, leader: usize) -> String {
-    let epoch = i64::from(view.replicas()[leader].epoch) - 1;
-    if view.is_true_leader(leader) {
+/// Names a presumed leader, and says so if it is not the true leader.
+fn leader_name(view: &View<'_>, leader: u8) -> String {
+    let epoch = epoch_of(view, leader.into());
+    if view.is_true_leader(leader.into()) {
         format!("leader {} (epoch {epoch})", leader + 1)
     } else {
         format!("replica {}, which still believes that it leads epoch {epoch},", leader + 1)
-    }
-}
-
-impl<W: Word> Replay for Replication<W> {
-    fn scenario(&self, counterexample: &Trace) -> Result<String, ReplayError> {
-        scenario::scenario(self, counterexample)
     }
 }
 
@@ -70,14 +62,7 @@ impl<W: Word> Describe for Replication<W> {
         properties::evaluate(&self.view(*state))
     }
 
-    fn action_kinds(&self) -> Vec<String> {
-        variant_names::<Action>()
-    }
-
-    #[inline]
-    fn action_kind(&self, action: &Action) -> usize {
-        ActionDiscriminants::from(action) as usize
-    }
+    action_kinds_from_variants!();
 
     fn has_kind(&self, kind: &str) -> bool {
         match kind {
@@ -90,7 +75,7 @@ impl<W: Word> Describe for Replication<W> {
     }
 
     fn canonical(&self, state: &State<W>) -> State<W> {
-        self.least_renaming(*state)
+        self.renamings(*state).min().unwrap_or(*state)
     }
 
     fn title(&self) -> String {
@@ -123,8 +108,9 @@ impl<W: Word> Describe for Replication<W> {
             Action::Fetch { follower, leader } | Action::Truncate { follower, leader } => {
                 (column(leader), column(follower))
             }
-            Action::RaiseHighWatermark { leader } => (column(leader), column(leader)),
-            Action::Checkpoint { replica } | Action::Crash { replica } => (column(replica), column(replica)),
+            Action::RaiseHighWatermark { leader: replica } | Action::Checkpoint { replica } | Action::Crash { replica } => {
+                (column(replica), column(replica))
+            }
             Action::LeaderShrinkIsr { leader, .. } | Action::LeaderExpandIsr { leader, .. } => {
                 (column(leader), CONTROLLER)
             }
@@ -140,287 +126,207 @@ impl<W: Word> Describe for Replication<W> {
         let outcome = self.next_state(&from, action).expect("the action is enabled");
         let (before, after) = (self.view(from), self.view(outcome));
         let latest = || request_text(&after, after.requests().len() - 1);
-        let new_isr = || isr_value(after.quorum_isr);
+        let new_isr = isr_value(after.quorum_isr);
+        let truncation = |replica: u8| {
+            let (from, to) = (before.replica(replica).end_offset, after.replica(replica).end_offset);
+            if from == to { String::new() } else { format!(", truncating its log from {from} to {to}") }
+        };
         match action {
-            Action::ControllerShrinkIsr { replica } => format!(
-                "the controller considers {} failed and writes {}",
-                replica_name(replica.into()),
-                latest()
-            ),
-            Action::ElectLeader { leader } => {
-                format!("the controller elects {} and writes {}", replica_name(leader.into()), latest())
+            Action::ControllerShrinkIsr { replica } => {
+                format!("the controller considers {} failed and writes {}", replica_name(replica), latest())
             }
-            Action::BecomeLeader { replica, epoch } => format!(
-                "{} receives {} and becomes leader",
-                replica_name(replica.into()),
-                request_text(&before, epoch.into())
-            ),
+            Action::ElectLeader { leader } => {
+                format!("the controller elects {} and writes {}", replica_name(leader), latest())
+            }
+            Action::BecomeLeader { replica, epoch } => {
+                format!("{} receives {} and becomes leader", replica_name(replica), request_text(&before, epoch.into()))
+            }
             Action::BecomeFollower { replica, epoch } => format!(
                 "{} receives {} and becomes follower{}",
-                replica_name(replica.into()),
+                replica_name(replica),
                 request_text(&before, epoch.into()),
-                truncation_text(&before, &after, replica.into())
+                truncation(replica)
             ),
             Action::Write { leader } => format!(
                 "{} appends record {} at offset {}",
-                leader_name(&before, leader.into()),
+                leader_name(&before, leader),
                 before.next_record,
-                before.replicas()[usize::from(leader)].end_offset
+                before.replica(leader).end_offset
             ),
-            Action::Fetch { follower, leader } => format!(
-                "{} fetches {} from {}",
-                replica_name(follower.into()),
-                fetched_text(&before, follower.into(), leader.into()),
-                replica_name(leader.into())
-            ),
+            Action::Fetch { follower, leader } => {
+                let offset = before.replica(follower).end_offset;
+                let record = record_text(&before, before.record_at(leader.into(), offset));
+                format!("{} fetches {record} at offset {offset} from {}", replica_name(follower), replica_name(leader))
+            }
             Action::Truncate { follower, leader } => format!(
                 "{} learns from its fetch to {} that their logs differ{}",
-                replica_name(follower.into()),
-                replica_name(leader.into()),
-                truncation_text(&before, &after, follower.into())
+                replica_name(follower),
+                replica_name(leader),
+                truncation(follower)
             ),
             Action::RaiseHighWatermark { leader } => format!(
                 "{} raises its high watermark to {}",
-                leader_name(&before, leader.into()),
-                after.replicas()[usize::from(leader)].high_watermark
+                leader_name(&before, leader),
+                after.replica(leader).high_watermark
             ),
             Action::Checkpoint { replica } => format!(
                 "{} writes its high watermark {} to its checkpoint",
-                replica_name(replica.into()),
-                after.replicas()[usize::from(replica)].high_watermark
+                replica_name(replica),
+                after.replica(replica).high_watermark
             ),
             Action::Crash { replica } => format!(
                 "{} crashes and restarts with high watermark {}",
-                replica_name(replica.into()),
-                after.replicas()[usize::from(replica)].high_watermark
+                replica_name(replica),
+                after.replica(replica).high_watermark
             ),
             Action::LeaderShrinkIsr { leader, replica } => format!(
-                "{} removes {} from the ISR, which is now {}",
-                leader_name(&before, leader.into()),
-                replica_name(replica.into()),
-                new_isr()
+                "{} removes {} from the ISR, which is now {new_isr}",
+                leader_name(&before, leader),
+                replica_name(replica)
             ),
             Action::LeaderExpandIsr { leader, replica } => format!(
-                "{} adds {} to the ISR, which is now {}",
-                leader_name(&before, leader.into()),
-                replica_name(replica.into()),
-                new_isr()
+                "{} adds {} to the ISR, which is now {new_isr}",
+                leader_name(&before, leader),
+                replica_name(replica)
             ),
         }
     }
 
     fn variables(&self, &state: &State<W>) -> Vec<Variable> {
         let view = self.view(state);
-        let requests = (0..view.requests().len()).map(|epoch| Value::from(request_text(&view, epoch)));
+        let requests = (0..view.requests().len()).map(|epoch| request_text(&view, epoch));
         let mut variables = vec![
-            Variable::new("quorum: leader epoch", epoch_value(view.quorum_epoch)),
+            Variable::new("quorum: leader epoch", i64::from(view.quorum_epoch) - 1),
             Variable::new("quorum: leader", leader_text(view.quorum_leader)),
             Variable::new("quorum: ISR", isr_value(view.quorum_isr)),
-            Variable::new("requests", Value::Seq(requests.collect())),
+            Variable::new("requests", Value::seq(requests)),
             Variable::new("records written", view.next_record),
         ];
         if self.has_history() {
-            let ever = members(view.committed).map(|id| Value::from(id as i64));
-            variables.push(Variable::new("records ever committed", Value::Set(ever.collect())));
+            let committed = indexes(view.committed).map(|id| id as u32);
+            variables.push(Variable::new("records ever committed", Value::set(committed)));
         }
-        for (i, replica) in view.replicas().iter().enumerate() {
-            let name = replica_name(i);
-            let records = (0..replica.end_offset)
-                .map(|offset| Value::from(record_text(&view, view.layout.slot(replica.log, offset))));
-            let parts = [
-                ("leader epoch", epoch_value(replica.epoch)),
-                ("leader", Value::from(leader_text(replica.leader))),
-                ("ISR", isr_value(replica.isr)),
-                ("high watermark", Value::from(replica.high_watermark)),
-                ("log", Value::Seq(records.collect())),
-            ];
-            variables.extend(
-                parts.into_iter().map(|(part, value)| Variable::new(format!("{name}: {part}"), value)),
-            );
+        for (index, replica) in view.replicas().iter().enumerate() {
+            let name = |part| format!("{}: {part}", replica_name(index));
+            let records = (0..replica.end_offset).map(|offset| record_text(&view, view.record_at(index, offset)));
+            variables.extend([
+                Variable::new(name("leader epoch"), epoch_of(&view, index)),
+                Variable::new(name("leader"), leader_text(replica.leader)),
+                Variable::new(name("ISR"), isr_value(replica.isr)),
+                Variable::new(name("high watermark"), replica.high_watermark),
+                Variable::new(name("log"), Value::seq(records)),
+            ]);
             if self.constants.crashes > 0 {
-                let checkpoint = self.layout.replicas[i].checkpoint.get(state.0);
-                variables.push(Variable::new(format!("{name}: checkpoint"), checkpoint));
+                variables.push(Variable::new(name("checkpoint"), self.layout.replicas[index].checkpoint.get(state.0)));
             }
         }
         variables
     }
 
-    fn conclusion(&self, claim: usize, path: &[PathStep<State<W>, Action>]) -> Vec<String> {
+    fn conclusion(&self, property: usize, path: &[PathStep<State<W>, Action>]) -> Vec<String> {
         let views: Vec<_> = path.iter().map(|step| self.view(step.state)).collect();
-        let conclusion = match claim {
-            0 | 1 => missing_from_isr(&views, claim == 0),
-            2 => divergence(&views),
-            _ => lost_by_later_leader(&views),
+        let conclusion = match property {
+            0 | 1 => explain_missing_record(&views, property == 0),
+            2 => explain_divergence(&views),
+            _ => explain_lost_record(&views),
         };
-        conclusion.unwrap_or_else(|| vec!["the last state does not violate the claim".to_owned()])
+        conclusion.unwrap_or_default()
     }
 }
 
-fn truncation_text(before: &View<'_>, after: &View<'_>, replica: usize) -> String {
-    let (from, to) = (before.replicas()[replica].end_offset, after.replicas()[replica].end_offset);
-    if from == to { String::new() } else { format!(", truncating its log from {from} to {to}") }
-}
-
-fn fetched_text(view: &View<'_>, follower: usize, leader: usize) -> String {
-    let offset = view.replicas()[follower].end_offset;
-    let slot = view.layout.slot(view.replicas()[leader].log, offset);
-    format!("{} at offset {offset}", record_text(view, slot))
-}
-
-/// What a replica's log has at an offset; 0 for nothing.
-fn slot(view: &View<'_>, replica: usize, offset: u32) -> u32 {
-    let replica = &view.replicas()[replica];
-    if offset < replica.end_offset { view.layout.slot(replica.log, offset) } else { 0 }
-}
-
-/// What a replica has where it should have another record.
-fn instead(view: &View<'_>, replica: usize, offset: u32) -> String {
-    match slot(view, replica, offset) {
-        0 => format!("does not have it: its log ends at offset {}", view.replicas()[replica].end_offset),
+/// Says what a replica has at an offset instead of the expected record.
+fn actual_text(view: &View<'_>, replica: usize, offset: u32) -> String {
+    match view.record_at(replica, offset) {
+        0 => format!("does not have it: its log ends at offset {}", view.replica(replica).end_offset),
         other => format!("holds {} at that offset instead", record_text(view, other)),
     }
 }
 
-/// When the record in `slot` was first below the high watermark of a replica that presumed
-/// leadership: the step, and which replica.
-fn first_exposure(views: &[View<'_>], offset: u32, record: u32) -> Option<(usize, usize)> {
-    views.iter().enumerate().find_map(|(step, view)| {
-        let exposes = |&replica: &usize| {
-            view.presumes_leadership(replica)
-                && view.replicas()[replica].high_watermark > offset
-                && slot(view, replica, offset) == record
-        };
-        (0..view.count).find(exposes).map(|replica| (step, replica))
-    })
+/// Whether a replica has this record at `offset`, below its high watermark.
+fn has_committed(view: &View<'_>, replica: usize, offset: u32, record: u32) -> bool {
+    view.replica(replica).high_watermark > offset && view.record_at(replica, offset) == record
 }
 
-fn missing_from_isr(views: &[View<'_>], weak: bool) -> Option<Vec<String>> {
+/// Returns the step since which `condition` has been true.
+fn true_since(views: &[View<'_>], condition: impl Fn(&View<'_>) -> bool) -> usize {
+    views.iter().rposition(|view| !condition(view)).map_or(0, |step| step + 1)
+}
+
+/// Explains a violation of `weak-isr`, or else of `strong-isr`.
+fn explain_missing_record(views: &[View<'_>], weak: bool) -> Option<Vec<String>> {
     let last = views.last()?;
-    let leaders = (0..last.count).filter(|&replica| last.presumes_leadership(replica));
-    for leader in leaders {
-        let l = &last.replicas()[leader];
+    for leader in (0..last.count).filter(|&replica| last.presumes_leadership(replica)) {
         let (isr, whose) = if weak {
-            (l.isr, format!("the ISR that {} believes in", replica_name(leader)))
+            (last.replica(leader).isr, format!("the ISR that {} believes in", replica_name(leader)))
         } else {
             (last.quorum_isr, "the quorum's ISR, so that it can be elected".to_owned())
         };
-        for offset in 0..l.high_watermark {
-            // A leader that lost the record itself: what it had there before.
-            let held = views.iter().rev().map(|view| slot(view, leader, offset)).find(|&r| r != 0);
-            let record = held?;
-            let without = members(isr).find(|&member| slot(last, member, offset) != record);
-            let without = without.or_else(|| (slot(last, leader, offset) != record).then_some(leader));
-            if let Some(member) = without {
-                return Some(vec![
-                    exposure_text(views, offset, record),
-                    format!(
-                        "{}, a member of {whose}, {}.",
-                        capital(&replica_name(member)),
-                        instead(last, member, offset)
-                    ),
-                ]);
-            }
+        for offset in 0..last.replica(leader).high_watermark {
+            let record = last.record_at(leader, offset);
+            let Some(member) = indexes(isr).find(|&member| last.record_at(member, offset) != record) else { continue };
+            let (step, committer) = views.iter().enumerate().find_map(|(step, view)| {
+                let mut leaders = (0..view.count).filter(|&replica| view.presumes_leadership(replica));
+                Some((step, leaders.find(|&leader| has_committed(view, leader, offset, record))?))
+            })?;
+            return Some(vec![
+                format!(
+                    "{} at offset {offset} is acknowledged to producers with acks=all and visible to \
+                     consumers since step {step}: below the high watermark of {}, leader of epoch {}.",
+                    capitalize(&record_text(last, record)),
+                    replica_name(committer),
+                    epoch_of(&views[step], committer)
+                ),
+                format!("Replica {}, a member of {whose}, {}.", member + 1, actual_text(last, member, offset)),
+            ]);
         }
     }
     None
 }
 
-/// A record as it was when last in a log; a state forgets the epochs of records that are in none.
-fn record_once_held(views: &[View<'_>], record: u32) -> String {
-    let holds = |view: &&View<'_>| {
-        (0..view.count).any(|replica| {
-            let log = &view.replicas()[replica];
-            (0..log.end_offset).any(|offset| slot(view, replica, offset) == record)
-        })
-    };
-    let view = views.iter().rev().find(holds).unwrap_or(&views[views.len() - 1]);
-    record_text(view, record)
-}
-
-fn exposure_text(views: &[View<'_>], offset: u32, record: u32) -> String {
-    let record_text = record_once_held(views, record);
-    match first_exposure(views, offset, record) {
-        None => format!("{} at offset {offset} counts as committed.", capital(&record_text)),
-        Some((step, replica)) => {
-            let epoch = i64::from(views[step].replicas()[replica].epoch) - 1;
-            format!(
-                "{} at offset {offset} is acknowledged to producers with acks=all and visible to \
-                 consumers since step {step}: below the high watermark of {}, leader of epoch {epoch}.",
-                capital(&record_text),
-                replica_name(replica)
-            )
-        }
-    }
-}
-
-fn divergence(views: &[View<'_>]) -> Option<Vec<String>> {
+fn explain_divergence(views: &[View<'_>]) -> Option<Vec<String>> {
     let last = views.last()?;
-    for a in 0..last.count {
-        for b in a + 1..last.count {
-            let high_watermark = |replica: usize| last.replicas()[replica].high_watermark;
-            for offset in 0..high_watermark(a).min(high_watermark(b)) {
-                let (on_a, on_b) = (slot(last, a, offset), slot(last, b, offset));
-                if on_a != on_b && on_a != 0 && on_b != 0 {
-                    let side = |replica, record| {
-                        format!(
-                            "{} holds {} at offset {offset}, below its high watermark since step {}.",
-                            capital(&replica_name(replica)),
-                            record_text(last, record),
-                            committed_since(views, replica, offset, record)
-                        )
-                    };
-                    return Some(vec![side(a, on_a), side(b, on_b)]);
-                }
-            }
-        }
-    }
-    None
+    let mut pairs = (0..last.count).flat_map(|a| (a + 1..last.count).map(move |b| (a, b)));
+    pairs.find_map(|(a, b)| {
+        let mut committed = 0..last.replica(a).high_watermark.min(last.replica(b).high_watermark);
+        let offset = committed.find(|&offset| last.record_at(a, offset) != last.record_at(b, offset))?;
+        let side = |replica| {
+            let record = last.record_at(replica, offset);
+            format!(
+                "Replica {} holds {} at offset {offset}, below its high watermark since step {}.",
+                replica + 1,
+                record_text(last, record),
+                true_since(views, |view| has_committed(view, replica, offset, record))
+            )
+        };
+        Some(vec![side(a), side(b)])
+    })
 }
 
-/// From which step to the end a replica has had this record below its high watermark.
-fn committed_since(views: &[View<'_>], replica: usize, offset: u32, record: u32) -> usize {
-    let has = |view: &View<'_>| {
-        view.replicas()[replica].high_watermark > offset && slot(view, replica, offset) == record
-    };
-    views.len() - views.iter().rev().take_while(|view| has(view)).count()
-}
-
-fn lost_by_later_leader(views: &[View<'_>]) -> Option<Vec<String>> {
+/// Explains a violation of `committed-is-forever`.
+fn explain_lost_record(views: &[View<'_>]) -> Option<Vec<String>> {
     let last = views.last()?;
     let leader = last.true_leader()?;
-    let committed = |view: &View<'_>, id: usize| {
-        let by = view.true_leader()?;
-        let offsets = 0..view.replicas()[by].high_watermark;
-        offsets
-            .map(|offset| (offset, slot(view, by, offset)))
-            .find(|&(_, slot)| slot as usize == id + 1)
-            .map(|(offset, _)| (offset, by))
-    };
-    let held: Vec<u32> =
-        (0..last.replicas()[leader].end_offset).map(|offset| slot(last, leader, offset)).collect();
-    let lost = members(last.committed).find(|&id| !held.contains(&(id as u32 + 1)))?;
-    let found = views.iter().enumerate().find_map(|(step, view)| Some((step, committed(view, lost)?)));
-    let (step, (offset, by)) = found?;
-    let since = views.len() - views.iter().rev().take_while(|v| v.is_true_leader(leader)).count();
-    let epoch = |view: &View<'_>, replica: usize| i64::from(view.replicas()[replica].epoch) - 1;
+    let lost = last.committed & !last.records_below(leader, last.replica(leader).end_offset);
+    let record = indexes(lost).next()? as u32 + 1;
+    let (step, committer, offset) = views.iter().enumerate().find_map(|(step, view)| {
+        let committer = view.true_leader()?;
+        let mut committed = 0..view.replica(committer).high_watermark;
+        Some((step, committer, committed.find(|&offset| view.record_at(committer, offset) == record)?))
+    })?;
     Some(vec![
         format!(
             "{} at offset {offset} was committed in step {step} by {}, the true leader of epoch {}: \
              acknowledged to producers with acks=all and visible to consumers.",
-            capital(&record_once_held(views, lost as u32 + 1)),
-            replica_name(by),
-            epoch(&views[step], by)
+            capitalize(&record_text(&views[step], record)),
+            replica_name(committer),
+            epoch_of(&views[step], committer)
         ),
         format!(
-            "{}, the true leader of epoch {} since step {since}, {}.",
-            capital(&replica_name(leader)),
-            epoch(last, leader),
-            instead(last, leader, offset)
+            "Replica {}, the true leader of epoch {} since step {}, {}.",
+            leader + 1,
+            epoch_of(last, leader),
+            true_since(views, |view| view.is_true_leader(leader)),
+            actual_text(last, leader, offset)
         ),
     ])
-}
-
-fn capital(text: &str) -> String {
-    let mut letters = text.chars();
-    letters.next().map_or(String::new(), |first| first.to_uppercase().chain(letters).collect())
 }

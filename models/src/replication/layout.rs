@@ -1,12 +1,15 @@
-//! Where each part of a state lies in its word.
+//! The position of each field in a packed state.
 //!
-//! A state is small because much of it follows from the rest: there is one request for each epoch,
-//! so a replica's leader follows from its epoch, and the quorum's leader from its own; a record's
-//! epoch follows from its id; a log's end follows from its records.
+//! Derived values are not stored. Each epoch has one LeaderAndIsr request, so an epoch determines its leader. A record's
+//! id determines its epoch, and a log's records determine its end offset.
 
-use super::constants::Constants;
+use std::array;
+
 use isrlab_checker::Word;
 
+use super::constants::Constants;
+
+/// A range of bits in a packed state.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Field {
     pub shift: u32,
@@ -28,7 +31,7 @@ impl Field {
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ReplicaFields {
-    /// The records, offset 0 lowest; each is an id plus 1, or 0 beyond the end.
+    /// The records, with offset 0 in the lowest bits. Each is an id plus 1, or 0 beyond the end.
     pub log: Field,
     pub high_watermark: Field,
     /// Leader epoch plus 1; 0 is none.
@@ -36,10 +39,11 @@ pub(super) struct ReplicaFields {
     pub isr: Field,
     /// The high watermark on its disk. This field and the next have no bits without crashes.
     pub checkpoint: Field,
-    /// The quorum's epoch, plus 1, when it crashed; 0 once it has taken a request again.
+    /// The quorum's epoch plus 1 at its last crash; 0 once it has handled a request again.
     pub crashed_in: Field,
 }
 
+/// A LeaderAndIsr request.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct RequestFields {
     /// Replica plus 1; 0 is none.
@@ -50,9 +54,9 @@ pub(super) struct RequestFields {
 #[derive(Clone, Debug)]
 pub(super) struct Layout {
     pub replicas: [ReplicaFields; Constants::MAX_REPLICAS],
-    /// By epoch. Requests of epochs not reached are 0.
+    /// By epoch. Requests of future epochs are 0.
     pub requests: [RequestFields; Constants::MAX_EPOCHS],
-    /// By record id. Epochs of records that are in no log (not yet, or no longer) are 0.
+    /// By record id. The epoch of a record that is in no log is 0.
     pub record_epochs: [Field; Constants::MAX_RECORDS],
     /// Epoch plus 1; 0 is none.
     pub quorum_epoch: Field,
@@ -62,74 +66,57 @@ pub(super) struct Layout {
     pub committed: Field,
     /// Crashes so far.
     pub crashes: Field,
-    pub slot_bits: u32,
+    /// Width of one record in a log.
+    pub record_bits: u32,
     /// The log end offset by the number of significant bits of the log.
     pub end_by_bits: [u8; 33],
-    bits: u32,
+    /// Width of the whole state.
+    pub bits: u32,
 }
 
-/// Bits for the values 0 to `most`.
-fn bits_for(most: u32) -> u32 {
-    u32::BITS - most.leading_zeros()
+/// Returns the number of bits that the values 0 to `max` need.
+fn bits_for(max: u32) -> u32 {
+    u32::BITS - max.leading_zeros()
 }
 
 impl Layout {
     pub fn new(constants: Constants, history: bool) -> Self {
         let Constants { replicas, log_size, max_records, max_leader_epoch, crashes } = constants;
         let mut bits = 0;
-        let mut field = |width: u32| {
-            let mask = u32::try_from((1u64 << width) - 1).expect("a field has at most 32 bits");
-            let field = Field { shift: bits, mask };
+        let mut field = |is_used: bool, width: u32| {
+            let width = if is_used { width } else { 0 };
+            let field = Field { shift: bits, mask: ((1u64 << width) - 1) as u32 };
             bits += width;
             field
         };
-        let slot_bits = bits_for(max_records);
+        let record_bits = bits_for(max_records);
         let epoch_bits = bits_for(max_leader_epoch + 1);
-        let mut layout = Self {
-            replicas: Default::default(),
-            requests: Default::default(),
-            record_epochs: Default::default(),
-            quorum_epoch: Field::default(),
-            quorum_isr: Field::default(),
-            next_record: Field::default(),
-            committed: Field::default(),
-            crashes: Field::default(),
-            slot_bits,
-            end_by_bits: [0; 33],
-            bits: 0,
-        };
-        for replica in &mut layout.replicas[..replicas as usize] {
-            replica.log = field(log_size * slot_bits);
-            replica.high_watermark = field(bits_for(log_size));
-            replica.epoch = field(epoch_bits);
-            replica.isr = field(replicas);
-            if crashes > 0 {
-                replica.checkpoint = field(bits_for(log_size));
-                replica.crashed_in = field(epoch_bits);
-            }
+        Self {
+            replicas: array::from_fn(|index| {
+                let exists = index < replicas as usize;
+                ReplicaFields {
+                    log: field(exists, log_size * record_bits),
+                    high_watermark: field(exists, bits_for(log_size)),
+                    epoch: field(exists, epoch_bits),
+                    isr: field(exists, replicas),
+                    checkpoint: field(exists && crashes > 0, bits_for(log_size)),
+                    crashed_in: field(exists && crashes > 0, epoch_bits),
+                }
+            }),
+            requests: array::from_fn(|epoch| {
+                let exists = epoch <= max_leader_epoch as usize;
+                RequestFields { leader: field(exists, bits_for(replicas)), isr: field(exists, replicas) }
+            }),
+            record_epochs: array::from_fn(|id| field(id < max_records as usize, bits_for(max_leader_epoch))),
+            quorum_epoch: field(true, epoch_bits),
+            quorum_isr: field(true, replicas),
+            next_record: field(true, bits_for(max_records)),
+            committed: field(history, max_records),
+            crashes: field(true, bits_for(crashes)),
+            record_bits,
+            end_by_bits: array::from_fn(|significant| (significant as u32).div_ceil(record_bits.max(1)) as u8),
+            bits,
         }
-        for request in &mut layout.requests[..=max_leader_epoch as usize] {
-            request.leader = field(bits_for(replicas));
-            request.isr = field(replicas);
-        }
-        for epoch in &mut layout.record_epochs[..max_records as usize] {
-            *epoch = field(bits_for(max_leader_epoch));
-        }
-        layout.quorum_epoch = field(epoch_bits);
-        layout.quorum_isr = field(replicas);
-        layout.next_record = field(bits_for(max_records));
-        layout.committed = field(if history { max_records } else { 0 });
-        layout.crashes = field(bits_for(crashes));
-        layout.bits = bits;
-        for significant in 0..=log_size * slot_bits {
-            layout.end_by_bits[significant as usize] =
-                significant.checked_div(slot_bits).map_or(0, |_| significant.div_ceil(slot_bits)) as u8;
-        }
-        layout
-    }
-
-    pub fn bits(&self) -> u32 {
-        self.bits
     }
 
     #[inline]
@@ -137,15 +124,15 @@ impl Layout {
         u32::from(self.end_by_bits[(u32::BITS - log.leading_zeros()) as usize])
     }
 
-    /// A log cut to its first `records` records.
+    /// Truncates a log to its first `records` records.
     #[inline]
     pub fn first_records(&self, log: u32, records: u32) -> u32 {
-        log & (1u64 << (records * self.slot_bits)).wrapping_sub(1) as u32
+        log & (1u64 << (records * self.record_bits)).wrapping_sub(1) as u32
     }
 
-    /// What stands at an offset of a log: an id plus 1, or 0.
+    /// Returns the id plus 1 of the record at `offset`, or 0 beyond the end of the log.
     #[inline]
-    pub fn slot(&self, log: u32, offset: u32) -> u32 {
-        (log >> (offset * self.slot_bits)) & ((1 << self.slot_bits) - 1)
+    pub fn record_at(&self, log: u32, offset: u32) -> u32 {
+        (log >> (offset * self.record_bits)) & ((1 << self.record_bits) - 1)
     }
 }

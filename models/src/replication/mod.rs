@@ -1,43 +1,41 @@
-//! Five generations of log truncation and fencing, from truncating to the high watermark to
-//! KIP-320.
+//! Model of five generations of log truncation and fencing, from truncating to the high watermark to KIP-320.
 //!
-//! One partition, no time. The controller elects leaders and shrinks the ISR; each of its
-//! decisions is a LeaderAndIsr request that any replica may take late, again, or never. So two
-//! replicas may think themselves leader at once, and that is where the generations differ: in
-//! where a new follower truncates its log ([`isrlab_sim::protocol::truncation`]), and in what a
-//! leader asks of a follower before it counts it ([`Fencing`]).
+//! It has one partition and no time. The controller elects leaders and shrinks the ISR. Each decision is a
+//! LeaderAndIsr request, which a replica may receive late or never. The generations differ in where a new follower
+//! truncates ([`isrlab_sim::protocol::truncation`]), and in what a leader requires of a follower ([`Fencing`]).
 //!
-//! The state spaces are those of the specification that Kafka's committers published for these
-//! generations, state for state: the tests hold the counts that TLC gives for it.
+//! The model follows the TLA+ specification by Kafka's committers, and the tests compare its state counts with TLC's.
+//! Three terms come from there:
+//!
+//! - The *quorum* is ZooKeeper, which stores the current leader, epoch and ISR.
+//! - A *presumed leader* is a replica whose latest request made it leader. There can be several.
+//! - The *true leader* is the presumed leader in the quorum's epoch.
 
+use isrlab_checker::Engine;
 use strum::VariantArray;
 
 use crate::async_isr::{AsyncIsr, AsyncIsrConstants, AsyncIsrVariant};
-use crate::check::summary;
-use crate::check::{Check, StateSpace};
+use crate::check::{Check, StateSpace, summary};
 use crate::parameter::{Parameter, ParameterError, Values};
-use isrlab_checker::Engine;
 
 mod action;
+#[cfg(test)]
+mod conformance;
 mod constants;
 mod describe;
 mod layout;
 mod model;
 mod properties;
 mod scenario;
-#[cfg(test)]
-mod simulated;
 mod steps;
 mod symmetry;
 mod variant;
 mod view;
 
-pub(crate) use symmetry::orders;
-
 pub use action::Action;
 pub use constants::Constants;
 pub use model::{Replication, State};
-pub use properties::{COMMITTED_IS_FOREVER, NO_DIVERGENCE, STRONG_ISR, WEAK_ISR};
+pub use properties::{STRONG_ISR, WEAK_ISR};
 pub use variant::{Fencing, Rules, TruncateWhen, Variant};
 
 pub static CHECK: Check = Check {
@@ -63,7 +61,7 @@ pub static CHECK: Check = Check {
         ),
         Parameter::number("max-offset", 3, "kip-497: highest log end offset (0 to 7)"),
         Parameter::number("max-version", 3, "kip-497: highest version of the ISR (0 to 6)"),
-        Parameter::flag("history", "Remember in each state which records were ever committed").explore_only(),
+        Parameter::flag("history", "Track in each state which records were ever committed").explore_only(),
     ],
     models,
     engine: Engine::Fast,
@@ -81,9 +79,8 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
     };
     let mut models = Vec::new();
     for variant in values.chosen("variant", &Variant::ALL, Variant::name) {
-        // The first three claims are judged, and their states counted, without history.
+        // Only committed-is-forever needs history. The other properties are also checked without it, like in TLC.
         for history in [false, true].into_iter().filter(|&history| history || !values.is_given("history")) {
-            constants.validate()?;
             let space = match Replication::<u64>::new(variant, constants, history) {
                 Ok(narrow) => StateSpace::new(variant.name(), narrow),
                 Err(_) => StateSpace::new(variant.name(), Replication::<u128>::new(variant, constants, history)?),
@@ -95,7 +92,7 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
     for variant in values.chosen("variant", AsyncIsrVariant::VARIANTS, Into::into) {
         match AsyncIsr::new(variant, constants) {
             Ok(model) => models.push(StateSpace::new(variant.into(), model)),
-            // These models do not go as far as the others.
+            // The KIP-497 model accepts smaller bounds than the others.
             Err(error) if values.names("variant").is_empty() => {
                 values.note(format!("{} is left out: {error}", <&str>::from(variant)));
             }

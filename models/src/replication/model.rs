@@ -1,72 +1,64 @@
-//! The model: a variant, its bound, and the packed states.
+//! The model type and its packed state.
 
-use crate::parameter::ParameterError;
-use isrlab_checker::{
-    Compact, Describe, Evaluator, Fields, Indexed, PropertyResults, Word, indexed_properties,
-};
-use stateright::{Model, Property};
-use std::fmt;
 use std::marker::PhantomData;
+
+use isrlab_checker::{Compact, Describe, Evaluator, Fields, Indexed, PropertyResults, Word, indexed_properties};
+use stateright::{Model, Property};
 
 use super::action::Action;
 use super::constants::Constants;
 use super::layout::Layout;
 use super::properties;
-use super::symmetry::orders;
 use super::variant::{Rules, Variant};
 use super::view::View;
+use crate::bit_set::permutations;
+use crate::macros::actions_from_steps;
+use crate::parameter::ParameterError;
 
-/// A state of the model, packed. Only the model that made it can read it.
-#[derive(Clone, Copy, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
+/// A packed state. Only the model that created it can read it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct State<W>(pub(super) W);
-
-impl<W: fmt::Debug> fmt::Debug for State<W> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "State({:?})", self.0)
-    }
-}
 
 /// The replication model of one variant within one bound.
 ///
-/// `W` is the word that a state is packed in: `u64` where it fits, else `u128`.
+/// `W` is the integer type of a packed state: `u64` if it fits, else `u128`.
 #[derive(Clone, Debug)]
 pub struct Replication<W> {
     pub(super) name: String,
     pub(super) rules: Rules,
     pub(super) constants: Constants,
     pub(super) layout: Layout,
-    pub(super) orders: Vec<Vec<u8>>,
+    pub(super) permutations: Vec<Vec<u8>>,
     word: PhantomData<W>,
 }
 
 impl<W: Word> Replication<W> {
-    /// The model of `variant`.
+    /// With `history`, a state also tracks which records a true leader ever committed. `committed-is-forever` needs
+    /// that, and it enlarges the state space.
     ///
-    /// With `history` a state also holds which records were ever committed by a true leader, which
-    /// the fourth claim needs; the state space grows accordingly.
+    /// # Errors
+    /// If a constant is out of range, or a state does not fit into `W`.
     pub fn new(variant: Variant, constants: Constants, history: bool) -> Result<Self, ParameterError> {
         let rules = Rules { handles_out_of_range: constants.crashes > 0, ..variant.rules() };
         Self::with_rules(variant.name(), rules, constants, history)
     }
 
+    /// Like [`Self::new`], for any combination of rules.
     pub fn with_rules(name: &str, rules: Rules, constants: Constants, history: bool) -> Result<Self, ParameterError> {
         constants.validate()?;
         let layout = Layout::new(constants, history);
-        if layout.bits() >= W::BITS {
-            return Err(ParameterError::StateTooLarge { bits: layout.bits(), max: W::BITS - 1 });
+        // One bit stays free, because a word of all ones marks an empty slot in the search's table.
+        if layout.bits >= W::BITS {
+            return Err(ParameterError::StateTooLarge { bits: layout.bits, max: W::BITS - 1 });
         }
         Ok(Self {
             name: name.to_owned(),
             rules,
             constants,
             layout,
-            orders: orders(constants.replicas as usize),
+            permutations: permutations(constants.replicas as usize),
             word: PhantomData,
         })
-    }
-
-    pub fn bits(&self) -> u32 {
-        self.layout.bits()
     }
 
     pub(super) fn has_history(&self) -> bool {
@@ -75,7 +67,7 @@ impl<W: Word> Replication<W> {
 
     /// Calls `visit` with each enabled action and its next state.
     fn for_each_step(&self, state: &State<W>, visit: &mut dyn FnMut(Action, State<W>)) {
-        self.steps(*state, visit);
+        self.steps(*state, &self.view(*state), visit);
     }
 
     #[inline]
@@ -88,23 +80,13 @@ impl<W: Word> Model for Replication<W> {
     type State = State<W>;
     type Action = Action;
 
-    /// No epoch yet, no leader, everyone in the quorum's ISR, nothing anywhere else.
+    /// There is no epoch and no leader yet, and all replicas are in the quorum's ISR.
     fn init_states(&self) -> Vec<State<W>> {
         let everyone = (1 << self.constants.replicas) - 1;
         vec![State(self.layout.quorum_isr.set(W::default(), everyone))]
     }
 
-    fn actions(&self, state: &State<W>, actions: &mut Vec<Action>) {
-        self.for_each_step(state, &mut |action, _| actions.push(action));
-    }
-
-    fn next_state(&self, state: &State<W>, action: Action) -> Option<State<W>> {
-        let mut found = None;
-        self.for_each_step(state, &mut |enabled, next| {
-            found = if enabled == action { Some(next) } else { found }
-        });
-        found
-    }
+    actions_from_steps!();
 
     fn properties(&self) -> Vec<Property<Self>> {
         indexed_properties(self)
@@ -125,10 +107,10 @@ impl<W: Word> Compact for Replication<W> {
         &self,
         _: &Evaluator<Self>,
         state: &State<W>,
-        mut visit: impl FnMut(Action, State<W>),
+        visit: impl FnMut(Action, State<W>),
     ) -> PropertyResults {
         let view = self.view(*state);
-        self.steps_from(*state, &view, &mut visit);
+        self.steps(*state, &view, visit);
         properties::evaluate(&view)
     }
 
@@ -161,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_packing_and_the_claims_rely_on_is_true_in_every_state() {
+    fn logs_have_no_holes_and_each_record_has_one_offset() {
         for variant in Variant::ALL {
             let model = Replication::<u64>::new(variant, Constants::new(2, 2, 2, 2), true).expect("fits");
             let states = reachable(&model);
@@ -171,12 +153,12 @@ mod tests {
                 for replica in view.replicas() {
                     assert!(replica.high_watermark <= replica.end_offset);
                     for offset in 0..replica.end_offset {
-                        let slot = model.layout.slot(replica.log, offset);
-                        assert!(slot >= 1 && slot <= view.next_record, "a log has no holes");
-                        let places = view.replicas().iter().map(|other| {
-                            (0..other.end_offset).find(|&at| model.layout.slot(other.log, at) == slot)
+                        let record = model.layout.record_at(replica.log, offset);
+                        assert!(record >= 1 && record <= view.next_record, "a log has no holes");
+                        let offsets = view.replicas().iter().map(|other| {
+                            (0..other.end_offset).find(|&at| model.layout.record_at(other.log, at) == record)
                         });
-                        assert!(places.flatten().all(|place| place == offset), "a record has one offset");
+                        assert!(offsets.flatten().all(|other| other == offset), "a record has one offset");
                     }
                 }
             }
@@ -184,7 +166,17 @@ mod tests {
     }
 
     #[test]
-    fn renamed_states_have_one_representative_and_are_judged_alike() {
+    fn errors_name_the_constant_and_the_accepted_range() {
+        let model = |constants| Replication::<u128>::new(Variant::Kip320, constants, true);
+        let text = |constants| model(constants).expect_err("invalid").to_string();
+        assert_eq!(text(Constants::new(0, 2, 2, 2)), "--replicas 0 is out of range; accepted are 1 to 8");
+        assert_eq!(text(Constants::new(2, 2, 2, 15)), "--max-leader-epoch 15 is out of range; accepted are 0 to 14");
+        assert!(text(Constants::new(8, 8, 14, 14)).contains("bits"));
+        assert!(model(Constants::new(3, 3, 3, 3)).is_ok());
+    }
+
+    #[test]
+    fn renamed_states_have_one_representative_and_the_same_results() {
         let constants = Constants { crashes: 1, ..Constants::new(3, 1, 1, 1) };
         let model = Replication::<u64>::new(Variant::TruncateToHw, constants, true).expect("fits");
         for state in reachable(&model) {

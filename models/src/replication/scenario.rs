@@ -1,18 +1,19 @@
-//! A counterexample as a scenario: a simulated cluster of the variant's version takes the same steps.
+//! Converts a counterexample into a scenario in which a cluster of the variant's Kafka version takes the same steps.
 
+use isrlab_checker::trace::Trace;
+use isrlab_checker::{Word, retrace};
 use isrlab_sim::protocol::FollowerTruncation;
 
 use super::action::Action;
 use super::model::Replication;
-use super::steps::members;
 use super::variant::Variant;
 use super::view::View;
-use isrlab_checker::{Word, retrace};
-use crate::script::{ReplayError, Script, Stage, in_some_order};
-use isrlab_checker::trace::Trace;
+use crate::bit_set::indexes;
+use crate::script::{Replay, ReplayError, Script, Stage, in_some_order};
 
-/// After a crash, a ZooKeeper session of 6 s lasts at least this long, and ends within the next time.
+/// A crashed broker's ZooKeeper session of 6 s survives at least this long.
 const SESSION_LASTS_MS: u64 = 3_600;
+/// After this much more time, the session has expired.
 const SESSION_ENDS_MS: u64 = 5_200;
 const STARTUP_MS: u64 = 200;
 
@@ -25,71 +26,74 @@ struct Step<'a> {
 
 impl Step<'_> {
     fn truncates(&self, replica: u8) -> bool {
-        let end = |view: &View<'_>| view.replicas()[usize::from(replica)].end_offset;
+        let end = |view: &View<'_>| view.replica(replica).end_offset;
         end(&self.after) < end(&self.before)
     }
 
-    /// The epoch for which a follower truncates although its leader stays the same. Kafka does not do that.
+    /// Returns the epoch if a follower truncates although its leader stays the same. Kafka does not do that.
     fn needs_other_leader(&self) -> Option<usize> {
         let Action::BecomeFollower { replica, epoch } = self.action else { return None };
-        let leader = |view: &View<'_>| view.replicas()[usize::from(replica)].leader;
+        let leader = |view: &View<'_>| view.replica(replica).leader;
         (self.truncates(replica) && leader(&self.before) == leader(&self.after)).then_some(epoch.into())
     }
 }
 
-pub(super) fn scenario<W: Word>(model: &Replication<W>, trace: &Trace) -> Result<String, ReplayError> {
-    let (profile, defect) = match Variant::ALL.into_iter().find(|variant| variant.name() == model.name) {
-        Some(Variant::TruncateToHw) => ("kafka-0.10.2", None),
-        Some(Variant::Kip101) => ("kafka-1.1", None),
-        Some(Variant::Kip279) => ("kafka-2.0", None),
-        Some(draft @ Variant::Kip320FirstTry) => ("kafka-2.0.1", Some(draft.name())),
-        Some(Variant::Kip320) => ("kafka-2.1", None),
-        None => return Err(ReplayError::NoProfile(model.name.clone())),
-    };
-    let path = retrace(model, trace).ok_or(ReplayError::InvalidTrace)?;
-    let last = model.view(path[path.len() - 1].state);
-    let mut replicas: Vec<u8> = (1..=last.count as u8).collect();
-    replicas.sort_by_key(|&id| last.requests().first().is_none_or(|first| first.leader != id));
-    let log_ends: Vec<u32> =
-        replicas.iter().map(|&id| last.replicas()[usize::from(id) - 1].end_offset).collect();
-    let stage = Stage { profile, defect, fixed_in: None, brokers: last.count as u32, replicas, min_isr: 1 };
-    in_some_order(model, &path, |steps| {
-        let steps = steps.iter().map(|step| Step {
-            number: step.number,
-            action: step.action,
-            before: model.view(step.before),
-            after: model.view(step.after),
-        });
-        let steps: Vec<Step<'_>> = steps.collect();
-        let save = |postponed| {
-            let mut writer = Writer {
-                script: Script::default(),
-                asks_leader: model.rules.truncation != FollowerTruncation::ToHighWatermark,
-                detours: steps.iter().filter_map(Step::needs_other_leader).collect(),
-                obstacle: None,
-                postponed,
-            };
-            steps.iter().for_each(|step| writer.take(step));
-            writer
-                .script
-                .confirmed(&stage, trace, &log_ends)
-                .map_err(|error| writer.obstacle.unwrap_or(error))
+impl<W: Word> Replay for Replication<W> {
+    fn scenario(&self, trace: &Trace) -> Result<String, ReplayError> {
+        let (profile, defect) = match Variant::ALL.into_iter().find(|variant| variant.name() == self.name) {
+            Some(Variant::TruncateToHw) => ("kafka-0.10.2", None),
+            Some(Variant::Kip101) => ("kafka-1.1", None),
+            Some(Variant::Kip279) => ("kafka-2.0", None),
+            Some(draft @ Variant::Kip320FirstTry) => ("kafka-2.0.1", Some(draft.name())),
+            Some(Variant::Kip320) => ("kafka-2.1", None),
+            None => return Err(ReplayError::NoProfile(self.name.clone())),
         };
-        save(None).or_else(|error| save(Some(Vec::new())).map_err(|_| error))
-    })
+        let path = retrace(self, trace).ok_or(ReplayError::InvalidTrace)?;
+        let last = self.view(path[path.len() - 1].state);
+        let mut replicas: Vec<u8> = (1..=last.count as u8).collect();
+        replicas.sort_by_key(|&id| last.requests().first().is_none_or(|first| first.leader != id));
+        let log_ends: Vec<u32> =
+            replicas.iter().map(|&id| last.replicas()[usize::from(id) - 1].end_offset).collect();
+        let stage = Stage { profile, defect, fixed_in: None, brokers: last.count as u32, replicas, min_isr: 1 };
+        in_some_order(self, &path, |steps| {
+            let steps = steps.iter().map(|step| Step {
+                number: step.number,
+                action: step.action,
+                before: self.view(step.before),
+                after: self.view(step.after),
+            });
+            let steps: Vec<Step<'_>> = steps.collect();
+            let save = |postponed| {
+                let mut writer = Writer {
+                    script: Script::default(),
+                    asks_leader: self.rules.truncation != FollowerTruncation::ToHighWatermark,
+                    detours: steps.iter().filter_map(Step::needs_other_leader).collect(),
+                    obstacle: None,
+                    postponed,
+                };
+                steps.iter().for_each(|step| writer.take(step));
+                writer
+                    .script
+                    .confirmed(&stage, trace, &log_ends)
+                    .map_err(|error| writer.obstacle.unwrap_or(error))
+            };
+            save(None).or_else(|error| save(Some(Vec::new())).map_err(|_| error))
+        })
+    }
 }
 
-/// Numbers the decision of an epoch. The number below is for a detour.
+/// Returns the number of the controller's decision that starts an epoch. The number below it is kept for a detour.
 fn decision(epoch: usize) -> usize {
     2 * epoch + 1
 }
 
 struct Writer {
     script: Script,
+    /// Whether a follower asks the leader where to truncate (KIP-101 and later).
     asks_leader: bool,
-    /// Epochs that must follow one with another leader.
+    /// Epochs before which leadership must move away and back.
     detours: Vec<usize>,
-    /// The first step that Kafka cannot take at its place.
+    /// The first step that Kafka cannot take in this order.
     obstacle: Option<ReplayError>,
     /// Followers that leave the ISR only when the high watermark has to rise. `None` removes them immediately.
     postponed: Option<Vec<u8>>,
@@ -115,8 +119,8 @@ impl Writer {
                 for follower in self.postponed.iter_mut().flat_map(std::mem::take) {
                     script.time_out(leader + 1, follower);
                 }
-                let followers = step.after.replicas()[usize::from(leader)].isr & !(1 << leader);
-                members(followers).for_each(|follower| script.report_offset(follower as u8 + 1));
+                let followers = step.after.replica(leader).isr & !(1 << leader);
+                indexes(followers).for_each(|follower| script.report_offset(follower as u8 + 1));
             }
             Action::LeaderShrinkIsr { leader, replica } => match &mut self.postponed {
                 // An ISR check also removes a member that has joined without catching up.
@@ -181,7 +185,7 @@ impl Writer {
         script.note("the controller pauses during the restart, so the replica stays in the ISR.");
         script.hold(replica + 1, decision(after.requests().len()) - 1);
         let crash = script.begin("crash", broker.clone(), "restart.after");
-        if after.replicas()[usize::from(replica)].high_watermark == 0 {
+        if after.replica(replica).high_watermark == 0 {
             script.fault("delete-checkpoints", broker);
         }
         script.now += SESSION_LASTS_MS;

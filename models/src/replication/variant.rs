@@ -3,36 +3,36 @@
 use isrlab_sim::protocol::FollowerTruncation;
 use strum::IntoStaticStr;
 
-/// What a leader asks of a follower before it believes what the follower's fetch offset says.
+/// The condition under which a leader trusts a follower's fetch offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Fencing {
-    /// Nothing: the follower names it as leader, and its log is long enough.
+    /// The follower only has to name it as leader.
     None,
-    /// KIP-320 as first drafted: also, the last record before the offset is of the same epoch in
-    /// both logs.
+    /// KIP-320 as first drafted: the last record before the offset has the same epoch in both logs.
     LastEpoch,
     /// KIP-320 as released: the follower is in exactly the leader's epoch.
     LeaderEpoch,
 }
 
+/// The moment at which a follower truncates its log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum TruncateWhen {
     BecomingFollower,
-    /// On becoming follower, and only from a leader that leads in that very epoch.
+    /// On becoming follower, and only if the leader is in the same epoch.
     BecomingFollowerOfSameEpoch,
     Fetching,
 }
 
-/// What distinguishes one generation from another. Each rule is a piece of its own, so that tests
-/// can take one away.
+/// The rules in which the generations differ. Tests change one at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Rules {
     pub truncation: FollowerTruncation,
     pub truncate_when: TruncateWhen,
+    /// Applies to fetches that copy records.
     pub fetch: Fencing,
-    /// What must be known of the ISR's members before the high watermark rises.
+    /// Applies to the ISR's members before the high watermark rises.
     pub high_watermark: Fencing,
-    /// What must be known of a follower to keep it in the ISR, or to take it in.
+    /// Applies to a follower that stays in the ISR or joins it.
     pub isr: Fencing,
     /// Whether the ISR can grow only when the leader's high watermark is at the end of its log or
     /// at a record of its own epoch.
@@ -43,9 +43,10 @@ pub struct Rules {
     pub handles_out_of_range: bool,
 }
 
+/// A generation of the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, IntoStaticStr)]
 pub enum Variant {
-    /// Before 0.11: truncate to the own high watermark.
+    /// Before 0.11: a follower truncates to its own high watermark.
     #[strum(serialize = "truncate-to-hw")]
     TruncateToHw,
     /// KIP-101 (0.11): ask the leader for the end of the latest epoch.

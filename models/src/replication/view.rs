@@ -1,5 +1,6 @@
-//! A state taken apart, for reading.
+//! An unpacked, read-only view of a state.
 
+use isrlab_checker::Word;
 use isrlab_sim::protocol::FollowerTruncation;
 use isrlab_sim::protocol::log::NO_EPOCH;
 use isrlab_sim::protocol::truncation::{EndOfEpoch, EpochLog};
@@ -7,7 +8,6 @@ use isrlab_sim::protocol::truncation::{EndOfEpoch, EpochLog};
 use super::constants::Constants;
 use super::layout::Layout;
 use super::variant::Fencing;
-use isrlab_checker::Word;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ReplicaView {
@@ -46,7 +46,7 @@ impl<'a> View<'a> {
     #[inline]
     pub fn new<W: Word>(layout: &'a Layout, constants: Constants, word: W) -> Self {
         let quorum_epoch = layout.quorum_epoch.get(word);
-        // Filled in where it lies: a copy of this would cost more than reading the word does.
+        // The view is filled in place, because copying it would cost more than unpacking the word.
         let mut view = Self {
             layout,
             count: constants.replicas as usize,
@@ -84,7 +84,7 @@ impl<'a> View<'a> {
         view
     }
 
-    /// The leader, plus 1, of an epoch plus 1: 0 where there is none.
+    /// Returns the leader of an epoch. Both numbers are one too high, so that 0 can mean none.
     #[inline]
     fn leader_of(&self, epoch: u32) -> u32 {
         match epoch.checked_sub(1) {
@@ -99,6 +99,23 @@ impl<'a> View<'a> {
     }
 
     #[inline]
+    pub fn replica(&self, index: impl Into<usize>) -> &ReplicaView {
+        &self.replicas[index.into()]
+    }
+
+    /// Returns the id plus 1 of the record at `offset` in a replica's log, or 0 beyond its end.
+    #[inline]
+    pub fn record_at(&self, replica: usize, offset: u32) -> u32 {
+        self.layout.record_at(self.replicas[replica].log, offset)
+    }
+
+    /// Returns the ids of a replica's records below `end`, as a bit set. `end` is at most its log end offset.
+    #[inline]
+    pub fn records_below(&self, replica: usize, end: u32) -> u32 {
+        (0..end).fold(0, |records, offset| records | 1 << (self.record_at(replica, offset) - 1))
+    }
+
+    #[inline]
     pub fn requests(&self) -> &[RequestView] {
         &self.requests[..self.quorum_epoch as usize]
     }
@@ -108,28 +125,27 @@ impl<'a> View<'a> {
         self.replicas[replica].leader as usize == replica + 1
     }
 
-    /// Whether a replica is the leader that the quorum names, in the quorum's epoch. (Leaders
-    /// follow from epochs, so the epoch is enough.)
+    /// Whether the quorum names this replica as leader, and the replica is in the quorum's epoch.
     #[inline]
     pub fn is_true_leader(&self, replica: usize) -> bool {
         self.quorum_leader as usize == replica + 1 && self.replicas[replica].epoch == self.quorum_epoch
     }
 
-    /// The true leader, if the one that the quorum names has learnt of it.
+    /// Returns `None` if the quorum has no leader, or that leader has not received its request yet.
     #[inline]
     pub fn true_leader(&self) -> Option<usize> {
         let leader = (self.quorum_leader as usize).checked_sub(1)?;
         self.is_true_leader(leader).then_some(leader)
     }
 
-    /// The epoch of the record that a slot of a log holds; slots hold an id plus 1.
+    /// `record` is an id plus 1, as stored in a log.
     #[inline]
-    pub fn epoch_of_slot(&self, slot: u32) -> u32 {
-        u32::from(self.record_epochs[slot as usize])
+    pub fn record_epoch(&self, record: u32) -> u32 {
+        u32::from(self.record_epochs[record as usize])
     }
 
-    /// A log for a truncation rule. KIP-101 compares epochs. The specification of the later ones compares
-    /// records, which comes to the same if each record counts as an epoch of its own.
+    /// Returns a replica's log as input for a truncation rule. KIP-101 compares epochs. The specification of the later
+    /// rules compares records, so for them each record counts as an epoch of its own.
     #[inline]
     pub fn log(&self, replica: usize, rule: FollowerTruncation) -> LogView<'_> {
         let compares_records = rule != FollowerTruncation::EpochEnd;
@@ -138,9 +154,7 @@ impl<'a> View<'a> {
 
     /// Whether a leader may count a follower as having all records below `offset`.
     ///
-    /// Without fencing *any* record just below `offset` will do: the same one is not asked for. The
-    /// leader's own log always reaches `offset`, which is its end, its high watermark, or one above
-    /// where it has a record.
+    /// Without fencing, the follower's records need not be the same as the leader's.
     #[inline]
     pub fn is_caught_up(&self, fencing: Fencing, leader: usize, follower: usize, offset: u32) -> bool {
         let (l, f) = (&self.replicas[leader], &self.replicas[follower]);
@@ -150,25 +164,18 @@ impl<'a> View<'a> {
         match fencing {
             Fencing::None => true,
             Fencing::LastEpoch => {
-                offset == 0 || (l.end_offset >= offset && self.same_epoch_at(l, f, offset - 1))
+                let last_epoch = |replica| self.record_epoch(self.record_at(replica, offset - 1));
+                offset == 0 || (l.end_offset >= offset && last_epoch(leader) == last_epoch(follower))
             }
             Fencing::LeaderEpoch => f.epoch == l.epoch,
         }
-    }
-
-    #[inline]
-    fn same_epoch_at(&self, a: &ReplicaView, b: &ReplicaView, offset: u32) -> bool {
-        let epoch = |replica: &ReplicaView| self.epoch_of_slot(self.layout.slot(replica.log, offset));
-        epoch(a) == epoch(b)
     }
 
     /// Whether a leader's high watermark is at its log's end, or at a record of its own epoch.
     #[inline]
     pub fn high_watermark_reached_own_epoch(&self, leader: usize) -> bool {
         let l = &self.replicas[leader];
-        l.high_watermark == l.end_offset
-            || (l.high_watermark < l.end_offset
-                && self.epoch_of_slot(self.layout.slot(l.log, l.high_watermark)) + 1 == l.epoch)
+        l.high_watermark == l.end_offset || self.record_epoch(self.record_at(leader, l.high_watermark)) + 1 == l.epoch
     }
 }
 
@@ -181,15 +188,15 @@ pub(super) struct LogView<'a> {
 impl EpochLog for LogView<'_> {
     #[inline]
     fn end_of_epoch(&self, epoch: i32) -> EndOfEpoch {
-        let of = |offset: u32| {
-            let record = self.view.layout.slot(self.replica.log, offset);
-            let epoch = self.view.epoch_of_slot(record);
+        let epoch_at = |offset: u32| {
+            let record = self.view.layout.record_at(self.replica.log, offset);
+            let epoch = self.view.record_epoch(record);
             if self.compares_records { (epoch << 4 | record) as i32 } else { epoch as i32 }
         };
-        let end = (0..self.replica.end_offset).find(|&offset| of(offset) > epoch);
+        let end = (0..self.replica.end_offset).find(|&offset| epoch_at(offset) > epoch);
         let end = end.unwrap_or(self.replica.end_offset);
         // A replica can lead an earlier epoch after it has copied records of a later one.
-        let latest = if self.compares_records { (0..end).map(of).max() } else { end.checked_sub(1).map(of) };
+        let latest = if self.compares_records { (0..end).map(epoch_at).max() } else { end.checked_sub(1).map(epoch_at) };
         EndOfEpoch { epoch: latest.unwrap_or(NO_EPOCH), end: end.into() }
     }
 }

@@ -1,4 +1,4 @@
-//! The variant and the bound of a check.
+//! The variants and the bound of the model.
 
 use std::fmt;
 
@@ -11,7 +11,7 @@ use crate::parameter::{ParameterError, counted, in_range};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
 pub enum ShareVariant {
-    /// KIP-1226: the summary first, then the end offset; no defect.
+    /// KIP-1226: the group coordinator reads the summary first, then the end offset.
     #[strum(serialize = "kip-1226")]
     Kip1226,
     /// The end offset first, then the summary.
@@ -42,7 +42,7 @@ impl ShareVariant {
         self.into()
     }
 
-    pub fn settings(self) -> ShareSettings {
+    pub(super) fn settings(self) -> ShareSettings {
         ShareSettings {
             delivery_count_limit: ShareConstants::DELIVERIES,
             max_record_locks: ShareConstants::RECORDS_MAX,
@@ -56,25 +56,33 @@ impl ShareVariant {
     }
 }
 
+/// The size of the model, and how often each fault may happen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ShareConstants {
+    /// Records produced, 1 to 3.
     pub records: u32,
+    /// Changes of the leader, 0 to 2.
     pub failovers: u32,
+    /// Failed writes to the share coordinator, 0 to 2.
     pub failures: u32,
-    /// Whether a failed write may have been applied: only its answer is lost.
-    pub lost_answers: bool,
+    /// Whether a failed write may have been applied, with only its response lost.
+    pub lost_responses: bool,
+    /// Moves of the log start offset, 0 to 2.
     pub log_moves: u32,
+    /// Resets of the group's offset, 0 or 1.
     pub alterations: u32,
 }
 
 impl ShareConstants {
-    pub const DELIVERIES: u16 = 2;
-    pub const RECORDS_MAX: u32 = 3;
-    /// Writes under way at the same time.
-    pub const WRITES: usize = 2;
+    /// `group.share.delivery.count.limit`
+    pub(super) const DELIVERIES: u16 = 2;
+    pub(super) const RECORDS_MAX: u32 = 3;
+    /// Maximum writes in flight.
+    pub(super) const WRITES: usize = 2;
 
+    /// Returns a bound without faults.
     pub const fn plain(records: u32) -> Self {
-        Self { records, failovers: 0, failures: 0, lost_answers: false, log_moves: 0, alterations: 0 }
+        Self { records, failovers: 0, failures: 0, lost_responses: false, log_moves: 0, alterations: 0 }
     }
 
     pub(super) fn validate(self) -> Result<(), ParameterError> {
@@ -88,8 +96,8 @@ impl ShareConstants {
 
 impl fmt::Display for ShareConstants {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { records, failovers, failures, lost_answers, log_moves, alterations } = self;
-        let write = if *lost_answers { "lost write response" } else { "failed write" };
+        let Self { records, failovers, failures, lost_responses, log_moves, alterations } = self;
+        let write = if *lost_responses { "lost write response" } else { "failed write" };
         f.write_str(&counted(&[
             (*records, "record"),
             (*failovers, "fail-over"),

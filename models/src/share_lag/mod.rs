@@ -1,35 +1,37 @@
-//! The lag of a share partition (KIP-1226): what it can be trusted with.
+//! Model of the lag of a share partition (KIP-1226).
 //!
-//! One share partition, its leader, the share coordinator behind its fences, and the group
-//! coordinator that reads a summary and then the end offset. Members acquire, acknowledge and let
-//! locks expire; writes are under way, late, lost, or lost only on the way back; leaders fail; the
-//! log start moves; the group's offset is altered. All steps are those of
-//! [`isrlab_sim::protocol::share`].
+//! It has one share partition with its leader, the share coordinator, and the group coordinator, which reads the
+//! summary and then the end offset. A member acquires and acknowledges records, or lets their locks expire. Writes to
+//! the share coordinator can be late or lost, and so can their responses. Leaders fail, the log start moves, and the
+//! group's offset is reset. The rules are those of [`isrlab_sim::protocol::share`].
+
+use isrlab_checker::Engine;
 
 use crate::check::summary::{NO_FAULTS, monotonicity};
-use crate::check::{Check, StateSpace};
+use crate::check::{Check, Condition, StateSpace};
 use crate::parameter::Parameter;
-use isrlab_checker::Engine;
 
 mod constants;
 mod describe;
 mod model;
 mod properties;
+mod scenario;
 mod state;
 mod steps;
 
 pub use constants::{ShareConstants, ShareVariant};
 pub use model::{ShareAction, ShareLag};
-pub use state::{PersistedState, RecordSlot, ShareLagState, WriteUnderWay};
+pub use state::ShareLagState;
 
-/// The name of each condition, and its phrase in the summary.
-const CONDITIONS: [(&str, &str); 6] = [
-    ("plain", NO_FAULTS),
-    ("fail-over", "after a fail-over"),
-    ("write-lost", "after a lost write"),
-    ("answer-lost", "after a lost response"),
-    ("log-start-moves", "after a deletion"),
-    ("altered", "after an offset reset"),
+const PLAIN: ShareConstants = ShareConstants::plain(0);
+
+const CONDITIONS: [Condition<ShareConstants>; 6] = [
+    Condition { name: "plain", when: NO_FAULTS, faults: PLAIN },
+    Condition { name: "fail-over", when: "after a fail-over", faults: ShareConstants { failovers: 1, ..PLAIN } },
+    Condition { name: "write-lost", when: "after a lost write", faults: ShareConstants { failures: 1, ..PLAIN } },
+    Condition { name: "answer-lost", when: "after a lost response", faults: ShareConstants { failures: 1, lost_responses: true, ..PLAIN } },
+    Condition { name: "log-start-moves", when: "after a deletion", faults: ShareConstants { log_moves: 1, ..PLAIN } },
+    Condition { name: "altered", when: "after an offset reset", faults: ShareConstants { alterations: 1, ..PLAIN } },
 ];
 
 pub static CHECK: Check = Check {
@@ -43,33 +45,25 @@ pub static CHECK: Check = Check {
         ),
         Parameter::names(
             "condition",
-            || CONDITIONS.map(|(name, _)| name).to_vec(),
+            || CONDITIONS.map(|condition| condition.name).to_vec(),
             "Check only this condition; repeatable",
         ),
         Parameter::number("records", 2, "Number of records produced (1 to 3)"),
     ],
     models: |values| {
-        let plain = ShareConstants::plain(values.number("records"));
         let mut models = Vec::new();
-        for condition in values.chosen("condition", &CONDITIONS, |(name, _)| name) {
-            let constants = match condition.0 {
-                "fail-over" => ShareConstants { failovers: 1, ..plain },
-                "write-lost" => ShareConstants { failures: 1, ..plain },
-                "answer-lost" => ShareConstants { failures: 1, lost_answers: true, ..plain },
-                "log-start-moves" => ShareConstants { log_moves: 1, ..plain },
-                "altered" => ShareConstants { alterations: 1, ..plain },
-                _ => plain,
-            };
+        for condition in values.chosen("condition", &CONDITIONS, |condition| condition.name) {
+            let constants = ShareConstants { records: values.number("records"), ..condition.faults };
             for variant in values.chosen("variant", &ShareVariant::ALL, ShareVariant::name) {
                 models.push(
                     StateSpace::new(variant.name(), ShareLag::new(variant, constants)?)
-                        .under(condition.0, condition.1),
+                        .under(condition.name, condition.when),
                 );
             }
         }
         Ok(models)
     },
     engine: Engine::Stateright,
-    summarize: |answers| monotonicity(answers, Some(ShareVariant::Kip1226.name())),
+    summarize: |results| monotonicity(results, Some(ShareVariant::Kip1226.name())),
     custom_search: None,
 };

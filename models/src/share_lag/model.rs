@@ -1,21 +1,24 @@
-//! The model: what can happen.
+//! The steps of the model.
 
-use super::properties::{self, PROPERTIES};
-use crate::parameter::ParameterError;
 use isrlab_checker::{Compact, Fields, properties_of};
 use isrlab_sim::protocol::Offset;
-use isrlab_sim::protocol::share::{AcknowledgeBatch, OffsetRange, RecordState};
+use isrlab_sim::protocol::share::{AcknowledgeBatch, OffsetRange, RecordState, StateSummary, lag_of};
 use stateright::{Model, Property};
 use strum::{EnumDiscriminants, VariantNames};
 
 use super::constants::{ShareConstants, ShareVariant};
-use super::state::{PersistedState, ShareLagState};
-use super::steps::{MEMBER, below, code_of};
+use super::properties::PROPERTIES;
+use super::state::{PersistedState, Reading, ShareLagState};
+use super::steps::{MEMBER, WriteOutcome};
+use crate::bit_set::below;
+use crate::parameter::ParameterError;
 
+/// A step of the model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EnumDiscriminants, VariantNames)]
 #[strum(serialize_all = "kebab-case")]
 pub enum ShareAction {
     Produce,
+    /// From now on nothing is produced or altered.
     Stop,
     Acquire {
         offset: u8,
@@ -26,18 +29,20 @@ pub enum ShareAction {
     Release {
         offset: u8,
     },
+    /// A record's acquisition lock expires.
     Expire {
         offset: u8,
     },
-    /// The oldest write reaches the share coordinator, and its answer the leader.
+    /// The oldest write reaches the share coordinator, and its response reaches the leader.
     WriteArrives,
     WriteLost,
-    /// The oldest write is applied, but its answer is lost.
-    AnswerLost,
+    /// The oldest write is applied, but its response is lost.
+    ResponseLost,
     FailOver,
     MoveLogStart {
         offset: u8,
     },
+    /// An administrator resets the group's offset.
     Alter {
         offset: u8,
     },
@@ -45,9 +50,11 @@ pub enum ShareAction {
     ReadAgain,
     /// The group coordinator makes the first of its two readings.
     FirstReading,
-    Answer,
+    /// The group coordinator makes its second reading, and reports the lag.
+    SecondReading,
 }
 
+/// The model of one variant within one bound.
 #[derive(Clone, Debug)]
 pub struct ShareLag {
     pub(super) variant: ShareVariant,
@@ -55,30 +62,39 @@ pub struct ShareLag {
 }
 
 impl ShareLag {
+    /// # Errors
+    /// If a constant is out of range.
     pub fn new(variant: ShareVariant, constants: ShareConstants) -> Result<Self, ParameterError> {
         constants.validate()?;
         Ok(Self { variant, constants })
     }
 
-    pub fn variant(&self) -> ShareVariant {
-        self.variant
+    /// Returns the lag that the group coordinator would report after a second reading now. `None` before the first
+    /// reading, or if the delivery complete count is unknown.
+    pub(super) fn lag_if_reported(&self, state: &ShareLagState) -> Option<i64> {
+        let first = state.read?;
+        let (start, count, end) = match self.variant {
+            ShareVariant::EndFirst => (state.persisted.start_offset, state.persisted.count, first.offset),
+            _ => (first.offset, first.count, state.log_end),
+        };
+        let summary = StateSummary {
+            state_epoch: 0,
+            leader_epoch: 0,
+            start_offset: start.into(),
+            delivery_complete_count: count?.into(),
+        };
+        Some(lag_of(&summary, end.into()))
     }
 
-    /// The lag that the group coordinator would answer if it made the second of its two readings
-    /// now; none: it has not made the first, or the count is not known.
-    pub fn lag_if_answered(&self, state: &ShareLagState) -> Option<i64> {
-        properties::answer(state, self.variant)
+    /// Counts the records that are still to be delivered.
+    pub(super) fn undelivered(&self, state: &ShareLagState) -> i64 {
+        state.partition(self.variant).undelivered(state.log_end.into())
     }
 
-    pub fn undelivered(&self, state: &ShareLagState) -> i64 {
-        properties::truth(state, self.variant)
-    }
-
-    /// Returns the first of the group coordinator's two readings.
-    fn first_reading(&self, state: &ShareLagState) -> (u8, u8) {
+    fn first_reading(&self, state: &ShareLagState) -> Reading {
         match self.variant {
-            ShareVariant::EndFirst => (state.log_end, 0),
-            _ => (state.persisted.start_offset, state.persisted.count),
+            ShareVariant::EndFirst => Reading { offset: state.log_end, count: None },
+            _ => Reading { offset: state.persisted.start_offset, count: state.persisted.count },
         }
     }
 
@@ -88,7 +104,7 @@ impl ShareLag {
             actions.push(ShareAction::Acquire { offset: next as u8 });
         }
         for (offset, record) in (0..).zip(&state.records) {
-            if record.state == code_of(RecordState::Acquired) && offset >= state.start_offset {
+            if record.state == Some(RecordState::Acquired) && offset >= state.start_offset {
                 actions.extend([ShareAction::Accept { offset }, ShareAction::Release { offset }]);
             }
             actions.extend(record.locked.then_some(ShareAction::Expire { offset }));
@@ -97,9 +113,9 @@ impl ShareLag {
 
     fn fault_actions(&self, state: &ShareLagState, actions: &mut Vec<ShareAction>) {
         let constants = self.constants;
-        if state.writes[0].there && u32::from(state.failures) < constants.failures {
+        if state.writes[0].is_some() && u32::from(state.failures) < constants.failures {
             actions.push(ShareAction::WriteLost);
-            actions.extend(constants.lost_answers.then_some(ShareAction::AnswerLost));
+            actions.extend(constants.lost_responses.then_some(ShareAction::ResponseLost));
         }
         if u32::from(state.leader_epoch) < constants.failovers {
             actions.push(ShareAction::FailOver);
@@ -111,10 +127,7 @@ impl ShareLag {
                 (state.log_start + 1..=state.log_end).map(|offset| ShareAction::MoveLogStart { offset }),
             );
         }
-        let held = state
-            .records
-            .iter()
-            .any(|record| record.pending || record.state == code_of(RecordState::Acquired));
+        let held = state.records.iter().any(|record| record.pending || record.state == Some(RecordState::Acquired));
         if !state.quiet && !held && u32::from(state.persisted.state_epoch) < constants.alterations {
             actions.extend((state.log_start..=state.log_end).map(|offset| ShareAction::Alter { offset }));
         }
@@ -122,7 +135,7 @@ impl ShareLag {
 
     /// `kind` is Kafka's acknowledge type: 1 accepts, 2 releases.
     fn acknowledge(&self, state: &ShareLagState, offset: u8, kind: i8) -> Option<ShareLagState> {
-        state.lead(self.variant, true, |partition| {
+        state.update_partition(self.variant, true, |partition| {
             let batch = AcknowledgeBatch::all(offset.into(), offset.into(), kind);
             partition.acknowledge(MEMBER, &[batch]).expect("the member holds the record")
         })
@@ -133,13 +146,13 @@ impl Model for ShareLag {
     type State = ShareLagState;
     type Action = ShareAction;
 
-    /// Nothing produced; the group starts at 0, initialised before or after the upgrade.
+    /// The log is empty and the group starts at 0. A state from before KIP-1226 has no delivery complete count.
     fn init_states(&self) -> Vec<ShareLagState> {
         let start = |count| ShareLagState {
             persisted: PersistedState { count, ..Default::default() },
             ..Default::default()
         };
-        vec![start(1), start(0)]
+        vec![start(Some(0)), start(None)]
     }
 
     fn actions(&self, state: &ShareLagState, actions: &mut Vec<ShareAction>) {
@@ -149,12 +162,12 @@ impl Model for ShareLag {
             actions.push(ShareAction::Stop);
         }
         self.member_actions(state, actions);
-        actions.extend(state.writes[0].there.then_some(ShareAction::WriteArrives));
+        actions.extend(state.writes[0].map(|_| ShareAction::WriteArrives));
         self.fault_actions(state, actions);
         if state.read != Some(self.first_reading(state)) || !state.read_is_current {
             actions.push(ShareAction::FirstReading);
         }
-        actions.extend(self.lag_if_answered(state).map(|_| ShareAction::Answer));
+        actions.extend(self.lag_if_reported(state).map(|_| ShareAction::SecondReading));
     }
 
     fn next_state(&self, state: &ShareLagState, action: ShareAction) -> Option<ShareLagState> {
@@ -165,7 +178,7 @@ impl Model for ShareLag {
                 next = ShareLagState { quiet: true, read: None, read_is_current: false, ..next }
             }
             ShareAction::Acquire { offset } => {
-                next = state.lead(variant, false, |partition| {
+                next = state.update_partition(variant, false, |partition| {
                     partition.acquire(MEMBER, 1, &[OffsetRange::new(offset.into(), offset.into())], -1);
                     None
                 })?;
@@ -173,13 +186,11 @@ impl Model for ShareLag {
             ShareAction::Accept { offset } => next = self.acknowledge(state, offset, 1)?,
             ShareAction::Release { offset } => next = self.acknowledge(state, offset, 2)?,
             ShareAction::Expire { offset } => {
-                next = state.lead(variant, false, |partition| partition.expire_at(offset.into()))?
+                next = state.update_partition(variant, false, |partition| partition.expire_at(offset.into()))?
             }
-            ShareAction::WriteArrives => next = state.end_write(variant, true, true),
-            ShareAction::WriteLost | ShareAction::AnswerLost => {
-                next.failures += 1;
-                next = next.end_write(variant, action == ShareAction::AnswerLost, false);
-            }
+            ShareAction::WriteArrives => next = state.end_write(variant, WriteOutcome::Delivered)?,
+            ShareAction::WriteLost => next = state.end_write(variant, WriteOutcome::RequestLost)?,
+            ShareAction::ResponseLost => next = state.end_write(variant, WriteOutcome::ResponseLost)?,
             ShareAction::FailOver => {
                 next.leader_epoch += 1;
                 next.read_state(variant);
@@ -189,7 +200,7 @@ impl Model for ShareLag {
                 next.log_start = offset;
                 next.log_moves += 1;
                 next.done |= below(offset);
-                next = next.lead(variant, false, |partition| {
+                next = next.update_partition(variant, false, |partition| {
                     partition.log_start_moved(offset.into());
                     None
                 })?;
@@ -203,12 +214,12 @@ impl Model for ShareLag {
             ShareAction::FirstReading => {
                 (next.read, next.read_is_current) = (Some(self.first_reading(state)), true)
             }
-            ShareAction::Answer => {
+            ShareAction::SecondReading => {
                 (next.read, next.read_is_current) = (None, false);
                 if state.quiet {
-                    let code = (self.lag_if_answered(state)?.max(0) + 1) as u8;
-                    next.rose_in_quiet |= state.answered != 0 && code > state.answered;
-                    next.answered = code;
+                    let lag = self.lag_if_reported(state)?.max(0) as u8;
+                    next.rose_in_quiet |= state.last_quiet_lag.is_some_and(|last| lag > last);
+                    next.last_quiet_lag = Some(lag);
                 }
             }
         }

@@ -1,13 +1,12 @@
-//! The properties.
+//! The properties of the reported lag and of the share partition.
 
-use isrlab_sim::protocol::Offset;
-use isrlab_sim::protocol::share::{RecordState, StateSummary, UNKNOWN_COUNT, UNKNOWN_LAG, lag_of};
+use isrlab_checker::{PropertyDef, PropertyInfo};
+use isrlab_sim::protocol::share::RecordState;
 
 use super::constants::ShareVariant;
 use super::model::ShareLag;
 use super::state::{RecordSlot, ShareLagState};
-use super::steps::{below, code_of};
-use isrlab_checker::{PropertyDef, PropertyInfo};
+use crate::bit_set::below;
 
 pub(super) const PROPERTIES: [PropertyDef<ShareLag>; 8] = [
     PropertyDef {
@@ -19,7 +18,7 @@ pub(super) const PROPERTIES: [PropertyDef<ShareLag>; 8] = [
         ),
         premise: is_current,
         holds: |model, state| {
-            !is_current(model, state) || model.lag_if_answered(state) == Some(model.undelivered(state))
+            !is_current(model, state) || model.lag_if_reported(state) == Some(model.undelivered(state))
         },
     },
     PropertyDef {
@@ -28,8 +27,8 @@ pub(super) const PROPERTIES: [PropertyDef<ShareLag>; 8] = [
             "the lag is never negative",
             "the group coordinator can report a lag",
         ),
-        premise: |model, state| model.lag_if_answered(state).is_some(),
-        holds: |model, state| model.lag_if_answered(state).is_none_or(|lag| lag >= 0),
+        premise: |model, state| model.lag_if_reported(state).is_some(),
+        holds: |model, state| model.lag_if_reported(state).is_none_or(|lag| lag >= 0),
     },
     PropertyDef {
         info: PropertyInfo::guarantee(
@@ -37,10 +36,10 @@ pub(super) const PROPERTIES: [PropertyDef<ShareLag>; 8] = [
             "the lag is never below the number of records still to be delivered",
             "the group coordinator can report a lag, and the group's offset is not being altered",
         ),
-        premise: |model, state| is_settled(state) && model.lag_if_answered(state).is_some(),
+        premise: |model, state| is_settled(state) && model.lag_if_reported(state).is_some(),
         holds: |model, state| {
             !is_settled(state)
-                || model.lag_if_answered(state).is_none_or(|lag| lag >= model.undelivered(state))
+                || model.lag_if_reported(state).is_none_or(|lag| lag >= model.undelivered(state))
         },
     },
     PropertyDef {
@@ -58,7 +57,7 @@ pub(super) const PROPERTIES: [PropertyDef<ShareLag>; 8] = [
             "lag is monotone: while nothing is produced or altered, the reported lag never rises",
             "a lag was reported after the producers stopped",
         ),
-        premise: |_, state| state.answered != 0,
+        premise: |_, state| state.last_quiet_lag.is_some(),
         holds: |_, state| !state.rose_in_quiet,
     },
     PropertyDef {
@@ -76,7 +75,7 @@ pub(super) const PROPERTIES: [PropertyDef<ShareLag>; 8] = [
             "the persisted delivery complete count alone never falls",
             "the persisted count is above 0",
         ),
-        premise: |_, state| state.persisted.count > 1,
+        premise: |_, state| state.persisted.count > Some(0),
         holds: |_, state| !state.count_fell,
     },
     PropertyDef {
@@ -90,46 +89,21 @@ pub(super) const PROPERTIES: [PropertyDef<ShareLag>; 8] = [
     },
 ];
 
-/// What the group coordinator would answer if the second of its two readings were made now.
-pub(super) fn answer(state: &ShareLagState, variant: ShareVariant) -> Option<i64> {
-    let first = state.read?;
-    let persisted = (state.persisted.start_offset, state.persisted.count);
-    let ((start, count), end) = match variant {
-        ShareVariant::EndFirst => (persisted, first.0),
-        _ => (first, state.log_end),
-    };
-    let summary = StateSummary {
-        state_epoch: 0,
-        leader_epoch: 0,
-        start_offset: Offset::from(start),
-        delivery_complete_count: if count == 0 { UNKNOWN_COUNT } else { Offset::from(count - 1) },
-    };
-    if count == 0 {
-        debug_assert_eq!(lag_of(&summary, Offset::from(end)), UNKNOWN_LAG);
-        return None;
-    }
-    Some(lag_of(&summary, Offset::from(end)))
-}
-
-pub(super) fn truth(state: &ShareLagState, variant: ShareVariant) -> i64 {
-    state.partition(variant).undelivered(Offset::from(state.log_end))
-}
-
 /// Whether the leader has the state epoch of the share coordinator.
 fn is_settled(state: &ShareLagState) -> bool {
     state.state_epoch == state.persisted.state_epoch
 }
 
-/// Whether a lag can be reported, and nothing that it rests on is out of date.
+/// Whether a lag can be reported, and all of its inputs are up to date.
 fn is_current(model: &ShareLag, state: &ShareLagState) -> bool {
     let reading_is_current = match model.variant {
-        ShareVariant::EndFirst => state.read.is_some_and(|read| read.0 == state.log_end),
+        ShareVariant::EndFirst => state.read.is_some_and(|read| read.offset == state.log_end),
         _ => state.read_is_current,
     };
-    model.lag_if_answered(state).is_some()
+    model.lag_if_reported(state).is_some()
         && is_settled(state)
         && reading_is_current
-        && !state.writes[0].there
+        && state.writes[0].is_none()
         && !state.write_failed
         && state.persisted.start_offset >= state.log_start
 }
@@ -137,12 +111,9 @@ fn is_current(model: &ShareLag, state: &ShareLagState) -> bool {
 /// Returns the offsets that are neither finished nor tracked, as bits.
 fn lost_records(state: &ShareLagState) -> u8 {
     let in_flight = below(state.end_offset) & !below(state.start_offset);
-    let tracked = (0..state.records.len())
-        .filter(|&at| state.records[at].state != 0)
-        .fold(0, |set, at| set | 1u8 << at);
-    below(state.start_offset) & !state.done | in_flight & !tracked
+    below(state.start_offset) & !state.done | in_flight & !state.tracked()
 }
 
 fn acquired(state: &ShareLagState) -> impl Iterator<Item = &RecordSlot> {
-    state.records.iter().filter(|record| record.state == code_of(RecordState::Acquired))
+    state.records.iter().filter(|record| record.state == Some(RecordState::Acquired))
 }

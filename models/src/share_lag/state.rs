@@ -1,91 +1,140 @@
-//! The state, and how it is packed.
+//! The state and its packed form.
+
+use isrlab_checker::Fields;
+use isrlab_sim::protocol::share::{OffsetRange, RecordState, StateBatch};
 
 use super::constants::ShareConstants;
-use isrlab_checker::Fields;
 
 const RECORDS: usize = ShareConstants::RECORDS_MAX as usize;
 
-/// A record as the leader sees it.
+/// The leader's view of a record.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct RecordSlot {
-    /// 0: not in flight; else 1 + the position of its state among Available, Acquired,
-    /// Acknowledged, Archived.
-    pub state: u8,
+    /// `None` if the record is not in flight.
+    pub state: Option<RecordState>,
     pub deliveries: u8,
-    /// A write is under way that is to make the state lasting.
+    /// The write that persists `state` is in flight.
     pub pending: bool,
     /// Its acquisition lock has not expired.
     pub locked: bool,
 }
 
-/// A write on its way to the share coordinator: one record each.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct WriteUnderWay {
-    pub there: bool,
+/// A write of one record's state to the share coordinator.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct InFlightWrite {
     pub leader_epoch: u8,
-    /// The state epoch that leader knew.
     pub state_epoch: u8,
     pub start_offset: u8,
+    /// The delivery complete count.
     pub count: u8,
     pub offset: u8,
-    /// The record's new state, as in [`RecordSlot::state`].
-    pub state: u8,
+    pub state: RecordState,
     pub deliveries: u8,
-    /// The record waits for it: not so when a lock expired.
+    /// The record is pending until this write ends. False for the write after an expired lock.
     pub awaited: bool,
 }
 
-/// What the share coordinator keeps.
+/// The packed form of a free slot in [`ShareLagState::writes`].
+const NO_WRITE: InFlightWrite = InFlightWrite {
+    leader_epoch: 0,
+    state_epoch: 0,
+    start_offset: 0,
+    count: 0,
+    offset: 0,
+    state: RecordState::Available,
+    deliveries: 0,
+    awaited: false,
+};
+
+/// The share coordinator's state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct PersistedState {
-    /// The last leader that read or wrote.
+    /// The epoch of the last leader that read or wrote.
     pub leader_epoch: u8,
     pub state_epoch: u8,
     pub start_offset: u8,
-    /// The delivery complete count, plus 1; 0: not known.
-    pub count: u8,
-    /// Each record's state, as in [`RecordSlot::state`]; 0: nothing is kept of it.
-    pub states: [u8; RECORDS],
+    /// The delivery complete count, if it is known.
+    pub count: Option<u8>,
+    /// By offset. `None` if nothing is stored for the record.
+    pub states: [Option<RecordState>; RECORDS],
     pub deliveries: [u8; RECORDS],
 }
 
-/// Log, leader, share coordinator, group coordinator and what has been.
+impl PersistedState {
+    /// Returns a batch for each stored record from the start offset on.
+    pub(super) fn batches(&self) -> impl Iterator<Item = StateBatch> {
+        (self.start_offset..RECORDS as u8).filter_map(|offset| {
+            let index = usize::from(offset);
+            Some(batch(offset, self.states[index]?, self.deliveries[index]))
+        })
+    }
+}
+
+/// Returns a batch of one record.
+pub(super) fn batch(offset: u8, state: RecordState, deliveries: u8) -> StateBatch {
+    StateBatch { range: OffsetRange::new(offset.into(), offset.into()), state, delivery_count: deliveries.into() }
+}
+
+/// The group coordinator's first reading: the summary, or for `end-offset-first` the log end offset.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Reading {
+    pub offset: u8,
+    /// The summary's delivery complete count, if it is known.
+    pub count: Option<u8>,
+}
+
+/// The log, the leader and both coordinators, with the history that the properties need.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ShareLagState {
     pub log_start: u8,
     pub log_end: u8,
+    /// Nothing is produced or altered any more.
     pub quiet: bool,
     pub leader_epoch: u8,
-    /// The state epoch as the leader knows it.
+    /// The leader's copy of the state epoch.
     pub state_epoch: u8,
+    /// The share-partition start offset (SPSO).
     pub start_offset: u8,
-    /// SPEO, exclusive.
+    /// The share-partition end offset (SPEO), exclusive.
     pub end_offset: u8,
     pub records: [RecordSlot; RECORDS],
-    /// Writes under way, the older first.
-    pub writes: [WriteUnderWay; ShareConstants::WRITES],
+    /// The oldest first.
+    pub writes: [Option<InFlightWrite>; ShareConstants::WRITES],
     pub persisted: PersistedState,
-    /// The summary that the group coordinator has read (start offset; count plus 1), before it
-    /// knows the end offset. With the end offset first: that, and 0.
-    pub read: Option<(u8, u8)>,
-    /// What it reads now is what the share coordinator has now.
+    pub read: Option<Reading>,
+    /// The share coordinator's summary has not changed since `read`.
     pub read_is_current: bool,
-    /// The last lag answered, plus 1; 0: none yet, or not since the producers stopped.
-    pub answered: u8,
+    /// The last lag reported while `quiet`.
+    pub last_quiet_lag: Option<u8>,
+    /// Failed writes so far.
     pub failures: u8,
     pub log_moves: u8,
+    /// The leader's last write failed.
     pub write_failed: bool,
-    /// Records that are done with: terminal and lasting, or gone from the log, or below what the
-    /// offset was altered to.
+    /// Bit set of the finished records: in a persisted terminal state, deleted from the log, or below a reset offset.
     pub done: u8,
-    /// The highest SPSO since the last alteration.
+    /// The highest SPSO since the last reset.
     pub start_offset_max: u8,
-    /// A lag answered in the quiet was higher than the one before.
+    /// A lag reported while `quiet` was higher than the previous one.
     pub rose_in_quiet: bool,
+    /// The persisted delivery complete count has decreased, other than by a reset.
     pub count_fell: bool,
 }
 
+fn visit_record_state(state: &mut Option<RecordState>, fields: &mut Fields) {
+    const STATES: [RecordState; 4] =
+        [RecordState::Available, RecordState::Acquired, RecordState::Acknowledged, RecordState::Archived];
+    let mut index = STATES.iter().position(|&known| Some(known) == *state).map(|index| index as u8);
+    fields.optional(&mut index, 3);
+    *state = index.map(|index| STATES[usize::from(index)]);
+}
+
 impl ShareLagState {
+    /// Returns the offsets that the leader tracks, as a bit set.
+    pub(super) fn tracked(&self) -> u8 {
+        (0..).zip(&self.records).fold(0, |set, (offset, record)| set | u8::from(record.state.is_some()) << offset)
+    }
+
     pub(super) fn visit_fields(&mut self, fields: &mut Fields) {
         fields.number(&mut self.log_start, 2);
         fields.number(&mut self.log_end, 2);
@@ -95,35 +144,36 @@ impl ShareLagState {
         fields.number(&mut self.start_offset, 2);
         fields.number(&mut self.end_offset, 2);
         for record in &mut self.records {
-            fields.number(&mut record.state, 3);
+            visit_record_state(&mut record.state, fields);
             fields.number(&mut record.deliveries, 2);
             fields.flag(&mut record.pending);
             fields.flag(&mut record.locked);
         }
-        for write in &mut self.writes {
-            fields.flag(&mut write.there);
+        for slot in &mut self.writes {
+            let (mut state, mut write) = (slot.map(|write| write.state), slot.unwrap_or(NO_WRITE));
+            visit_record_state(&mut state, fields);
             fields.number(&mut write.leader_epoch, 2);
             fields.number(&mut write.state_epoch, 1);
             fields.number(&mut write.start_offset, 2);
             fields.number(&mut write.count, 2);
             fields.number(&mut write.offset, 2);
-            fields.number(&mut write.state, 3);
             fields.number(&mut write.deliveries, 2);
             fields.flag(&mut write.awaited);
+            *slot = state.map(|state| InFlightWrite { state, ..write });
         }
         fields.number(&mut self.persisted.leader_epoch, 2);
         fields.number(&mut self.persisted.state_epoch, 1);
         fields.number(&mut self.persisted.start_offset, 2);
-        fields.number(&mut self.persisted.count, 3);
-        self.persisted.states.iter_mut().for_each(|state| fields.number(state, 3));
+        fields.optional(&mut self.persisted.count, 3);
+        self.persisted.states.iter_mut().for_each(|state| visit_record_state(state, fields));
         self.persisted.deliveries.iter_mut().for_each(|count| fields.number(count, 2));
-        let (mut there, (mut start, mut count)) = (self.read.is_some(), self.read.unwrap_or_default());
-        fields.flag(&mut there);
-        fields.number(&mut start, 2);
-        fields.number(&mut count, 3);
-        self.read = there.then_some((start, count));
+        let (mut has_read, mut read) = (self.read.is_some(), self.read.unwrap_or_default());
+        fields.flag(&mut has_read);
+        fields.number(&mut read.offset, 2);
+        fields.optional(&mut read.count, 3);
+        self.read = has_read.then_some(read);
         fields.flag(&mut self.read_is_current);
-        fields.number(&mut self.answered, 3);
+        fields.optional(&mut self.last_quiet_lag, 3);
         fields.number(&mut self.failures, 2);
         fields.number(&mut self.log_moves, 2);
         fields.flag(&mut self.write_failed);

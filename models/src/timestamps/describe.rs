@@ -1,18 +1,18 @@
-//! The model in words.
+//! Labels, variables and conclusions of counterexamples.
 
-use super::model::TimestampActionDiscriminants;
-use super::model::{TimestampAction, TimestampConstants, Timestamps, WRAPPING};
-use super::properties;
-use super::state::{Entry, TimestampState};
-use isrlab_checker::{Describe, PropertyInfo, variant_names};
 use isrlab_checker::trace::{PathStep, Value, Variable};
+use isrlab_checker::{Describe, PropertyInfo};
 use stateright::Model;
+
+use super::model::{TimestampAction, TimestampConstants, Timestamps};
+use super::properties;
+use super::state::{Entry, TimestampState, WRAPPING};
+use crate::macros::action_kinds_from_variants;
 
 fn broker(number: u8) -> String {
     format!("broker {}", number + 1)
 }
 
-/// A time; one far before all others by how it is made.
 fn time(time: i64) -> String {
     if time == WRAPPING { "−2⁶³ + 1".to_owned() } else { time.to_string().replacen('-', "−", 1) }
 }
@@ -35,13 +35,7 @@ impl Describe for Timestamps {
         properties::of(&self.variant).iter().map(|property| property.info).collect()
     }
 
-    fn action_kinds(&self) -> Vec<String> {
-        variant_names::<TimestampAction>()
-    }
-
-    fn action_kind(&self, action: &TimestampAction) -> usize {
-        TimestampActionDiscriminants::from(action) as usize
-    }
+    action_kinds_from_variants!();
 
     fn has_kind(&self, kind: &str) -> bool {
         kind != "step-back" || self.variant.clock_steps_back
@@ -71,11 +65,10 @@ impl Describe for Timestamps {
                 broker(1 - from.leader)
             ),
             TimestampAction::Produce { first, second, compressed } => {
-                let times: Vec<i64> = std::iter::once(first).chain(second).collect();
                 let rejected = self.next_state(from, *action).is_some_and(|next| next.rejected.is_some());
                 let outcome = if rejected { "rejects" } else { "appends" };
                 let form = if compressed { "a compressed batch" } else { "a batch" };
-                let times: Vec<String> = times.into_iter().map(time).collect();
+                let times: Vec<String> = std::iter::once(first).chain(second).map(time).collect();
                 format!(
                     "{}, whose clock reads {}, {outcome} {form} with the time{} {}",
                     broker(from.leader),
@@ -88,38 +81,32 @@ impl Describe for Timestamps {
     }
 
     fn variables(&self, state: &TimestampState) -> Vec<Variable> {
-        let log = state.records().iter().map(|record| Value::from(entry(record)));
         vec![
             Variable::new("broker 1: clock", state.clocks[0]),
             Variable::new("broker 2: clock", state.clocks[1]),
             Variable::new("leader", broker(state.leader)),
-            Variable::new("leader epoch", u32::from(state.epoch)),
-            Variable::new("log", Value::Seq(log.collect())),
+            Variable::new("leader epoch", state.epoch),
+            Variable::new("log", Value::seq(state.records().iter().map(entry))),
         ]
     }
 
-    fn conclusion(&self, claim: usize, path: &[PathStep<TimestampState, TimestampAction>]) -> Vec<String> {
-        let Some(state) = path.last().map(|step| step.state) else { return Vec::new() };
-        let records = state.records();
-        let fallen = records.windows(2).position(|pair| pair[1].stored < pair[0].stored);
-        let fall = fallen.map(|place| {
-            let (before, after) = (records[place], records[place + 1]);
+    fn conclusion(&self, property: usize, path: &[PathStep<TimestampState, TimestampAction>]) -> Vec<String> {
+        let records = path[path.len() - 1].state.records();
+        let decrease = records.windows(2).position(|pair| pair[1].stored < pair[0].stored).map(|offset| {
             format!(
-                "The record at offset {} has the time {}, and the next one has the earlier time {}.",
-                place,
-                time(before.stored),
-                time(after.stored)
+                "The record at offset {offset} has the time {}, and the next one has the earlier time {}.",
+                time(records[offset].stored),
+                time(records[offset + 1].stored)
             )
         });
-        match self.property_info()[claim].name {
-            "append-time-rises" | "append-time-rises-in-epoch" => fall.into_iter().collect(),
-            "lookup-by-own-times" => fall
+        let numbered = records.iter().enumerate();
+        match self.property_info()[property].name {
+            "append-time-rises" | "append-time-rises-in-epoch" => decrease.into_iter().collect(),
+            "lookup-by-own-times" => decrease
                 .into_iter()
                 .chain(["A search that assumes sorted times skips the first match.".to_owned()])
                 .collect(),
-            "create-time-within-limits" => records
-                .iter()
-                .enumerate()
+            "create-time-within-limits" => numbered
                 .filter(|(_, record)| record.stored < 0)
                 .map(|(offset, record)| {
                     format!(
@@ -130,19 +117,16 @@ impl Describe for Timestamps {
                     )
                 })
                 .collect(),
-            "rejected-leaves-log" | "whole-batch-or-nothing" => {
-                let broken = records.iter().enumerate().find(|(_, record)| record.batch_size == 2);
-                broken
-                    .map(|(offset, record)| {
-                        format!(
-                            "The record at offset {offset} is number {} of a rejected batch of 2, and the other one is \
-                             missing.",
-                            record.batch_index + 1
-                        )
-                    })
-                    .into_iter()
-                    .collect()
-            }
+            "rejected-leaves-log" | "whole-batch-or-nothing" => numbered
+                .filter(|(_, record)| record.batch_size == 2)
+                .take(1)
+                .map(|(offset, record)| {
+                    format!(
+                        "The record at offset {offset} is number {} of a rejected batch of 2, and the other one is missing.",
+                        record.batch_index + 1
+                    )
+                })
+                .collect(),
             _ => Vec::new(),
         }
     }

@@ -1,16 +1,15 @@
-//! Broker timestamps (KIP-32, KAFKA-3026), driven through the protocol's own [`validate`].
+//! Model of how leaders validate and assign record timestamps (KIP-32, KAFKA-3026), using the protocol's [`validate`].
 //!
-//! One partition on two brokers whose clocks go on independently, and so differ by anything within
-//! the bound. Producers send batches of one or two records, compressed or not, with any times;
-//! leadership moves to the other broker, which has everything. The history of each record (what was
-//! sent, what the leader's clock read) stays in the state, so that the claims can be judged by it.
+//! It has one partition on two brokers, whose clocks advance independently. Producers send batches of one or two
+//! records, compressed or not, with any timestamps. Leadership can move to the other broker, which has all records.
+//! Each stored record keeps its original timestamp and the leader's clock, so that the properties can compare them.
 //!
 //! [`validate`]: isrlab_sim::protocol::timestamp::validate
 
-use crate::check::summary;
-use crate::check::{Check, StateSpace};
-use crate::parameter::Parameter;
 use isrlab_checker::Engine;
+
+use crate::check::{Check, StateSpace, summary};
+use crate::parameter::Parameter;
 
 mod describe;
 mod model;
@@ -19,7 +18,7 @@ mod state;
 mod variant;
 
 pub use model::{TimestampAction, TimestampConstants, Timestamps};
-pub use state::{Entry, TimestampState};
+pub use state::TimestampState;
 pub use variant::TimestampVariant;
 
 impl crate::Replay for Timestamps {}

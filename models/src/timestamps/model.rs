@@ -1,4 +1,4 @@
-//! The model.
+//! The steps of the model.
 
 use isrlab_checker::{Compact, Fields, properties_of};
 use isrlab_sim::protocol::timestamp::{Compression, NO_TIMESTAMP, SentBatch, SentRecord, validate};
@@ -6,14 +6,16 @@ use stateright::{Model, Property};
 use strum::{EnumDiscriminants, VariantNames};
 
 use super::properties;
-use super::state::{Entry, RECORDS_MAX, TimestampState};
+use super::state::{Entry, RECORDS_MAX, TimestampState, WRAPPING};
 use super::variant::TimestampVariant;
 use crate::parameter::{ParameterError, in_range};
 
+/// The size of the model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct TimestampConstants {
-    /// The last tick of a clock, 1 to 4; producers write times up to one more.
+    /// The last tick of a clock, 1 to 4. Producers send timestamps up to one tick later.
     pub max_clock: u8,
+    /// Maximum records in the log, 1 to 4.
     pub max_records: u8,
     /// The highest leader epoch, 0 to 3; the first is 0.
     pub max_epoch: u8,
@@ -25,7 +27,7 @@ impl TimestampConstants {
     }
 }
 
-/// Brokers are numbered from 0 here, and from 1 in words.
+/// A step of the model. Brokers are numbered from 0 here, and from 1 in reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EnumDiscriminants, VariantNames)]
 #[strum(serialize_all = "kebab-case")]
 pub enum TimestampAction {
@@ -37,19 +39,18 @@ pub enum TimestampAction {
     },
     /// A batch of one or two records reaches the leader.
     Produce {
-        /// The times that the producer wrote.
+        /// The producer's timestamps.
         first: i64,
         second: Option<i64>,
         compressed: bool,
     },
+    /// Leadership moves to the other broker.
     Elect,
 }
 
 const STEPS_BACK_MAX: u8 = 1;
 
-/// The time that makes Kafka's difference wrap around when the clock is at 1.
-pub(super) const WRAPPING: i64 = i64::MIN + 1;
-
+/// The model of one variant within one bound.
 #[derive(Clone)]
 pub struct Timestamps {
     pub(super) variant: TimestampVariant,
@@ -57,6 +58,8 @@ pub struct Timestamps {
 }
 
 impl Timestamps {
+    /// # Errors
+    /// If a constant is out of range.
     pub fn new(variant: TimestampVariant, constants: TimestampConstants) -> Result<Self, ParameterError> {
         in_range("max-clock", constants.max_clock, 1..=4)?;
         in_range("max-records", constants.max_records, 1..=RECORDS_MAX as u32)?;
@@ -64,7 +67,7 @@ impl Timestamps {
         Ok(Self { variant, constants })
     }
 
-    /// The times that producers write. With LogAppendTime nobody looks at them: two will do.
+    /// Returns the timestamps that producers may send. LogAppendTime ignores them, so two are enough there.
     fn times(&self) -> Vec<i64> {
         let last = i64::from(self.constants.max_clock) + 1;
         let mut times = if self.variant.is_create_time() {
@@ -82,8 +85,7 @@ impl Timestamps {
         let codec = if compressed { Compression::Gzip } else { Compression::None };
         let batch = SentBatch::new(codec, &records);
         let clock = state.leader_clock();
-        let mut next = *state;
-        next.rejected = None;
+        let mut next = TimestampState { rejected: None, ..*state };
         let entry = |index: usize, record: &SentRecord| Entry {
             sent: record.timestamp,
             stored: record.timestamp,
@@ -106,22 +108,15 @@ impl Timestamps {
                 }
             }
             Err(error) => {
-                let bad = |index: usize| error.records.iter().any(|record| record.index == index);
+                let is_valid = |index: usize| error.records.iter().all(|record| record.index != index);
                 if self.variant.keeps_good_records {
-                    let good = records.iter().enumerate().filter(|(index, _)| !bad(*index));
-                    good.for_each(|(index, record)| next.append(entry(index, record)));
+                    let valid = records.iter().enumerate().filter(|(index, _)| is_valid(*index));
+                    valid.for_each(|(index, record)| next.append(entry(index, record)));
                 }
-                next.rejected = Some(next.log != state.log || next.length != state.length);
+                next.rejected = Some(next.length != state.length);
             }
         }
         next
-    }
-}
-
-impl TimestampState {
-    fn append(&mut self, entry: Entry) {
-        self.log[usize::from(self.length)] = entry;
-        self.length += 1;
     }
 }
 
@@ -129,7 +124,7 @@ impl Model for Timestamps {
     type State = TimestampState;
     type Action = TimestampAction;
 
-    /// Both clocks at 0, the first broker leads, nothing is written.
+    /// Both clocks are at 0, the first broker leads, and the log is empty.
     fn init_states(&self) -> Vec<TimestampState> {
         vec![TimestampState::default()]
     }

@@ -1,12 +1,12 @@
-//! The properties. They read the history that each record carries.
+//! The properties of stored timestamps.
 
+use isrlab_checker::{PropertyDef, PropertyInfo};
 use isrlab_sim::properties::timestamps::{create_time_within_limits, log_append_time_is_monotonic};
 use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, TimeIndex, TimestampRules};
 
 use super::model::Timestamps;
 use super::state::{Entry, TimestampState};
 use super::variant::TimestampVariant;
-use isrlab_checker::{PropertyDef, PropertyInfo};
 
 const OUT_OF_ORDER: &str = "a stored time is below the one before it";
 
@@ -75,9 +75,10 @@ const WRAPPER: PropertyDef<Timestamps> = PropertyDef {
     premise: |_, state| state.records().iter().any(|entry| entry.header.is_some()),
     holds: |model, state| {
         let records = state.records();
-        records
-            .iter()
-            .all(|entry| entry.header.is_none_or(|time| time == due(&model.variant, records, entry)))
+        let is_right = |(offset, entry): (usize, &Entry)| {
+            entry.header.is_none_or(|time| time == expected_header(&model.variant, records, offset))
+        };
+        records.iter().enumerate().all(is_right)
     },
 };
 
@@ -102,6 +103,7 @@ const LOOKUPS: [PropertyDef<Timestamps>; 2] = [
     },
 ];
 
+/// Returns the properties that apply to a variant.
 pub(super) fn of(variant: &TimestampVariant) -> Vec<PropertyDef<Timestamps>> {
     let of_type = if variant.is_create_time() { CREATE_TIME } else { LOG_APPEND_TIME };
     let wrapper = (!variant.keeps_good_records).then_some(WRAPPER);
@@ -117,7 +119,7 @@ fn rises(pair: &[Entry]) -> bool {
     log_append_time_is_monotonic(pair[0].stored, pair[1].stored)
 }
 
-/// Batches follow one another, each from its first record to its last.
+/// Whether the log consists of complete batches, each with its records in order.
 fn are_whole_batches(records: &[Entry]) -> bool {
     let mut rest = records;
     while let Some(first) = rest.first() {
@@ -132,16 +134,16 @@ fn are_whole_batches(records: &[Entry]) -> bool {
     true
 }
 
-/// What the wrapper or header of the batch of `entry` has to carry.
-fn due(variant: &TimestampVariant, records: &[Entry], entry: &Entry) -> i64 {
+/// Returns the timestamp that belongs in the wrapper or header of the batch that contains `offset`.
+fn expected_header(variant: &TimestampVariant, records: &[Entry], offset: usize) -> i64 {
+    let entry = &records[offset];
     if !variant.is_create_time() {
         return entry.clock;
     }
     if variant.policy.rules == TimestampRules::Kafka3026 {
         return NO_TIMESTAMP;
     }
-    let place = records.iter().position(|other| std::ptr::eq(other, entry)).unwrap_or(0);
-    let first = place - usize::from(entry.batch_index);
+    let first = offset - usize::from(entry.batch_index);
     let batch = &records[first..first + usize::from(entry.batch_size)];
     batch.iter().fold(NO_TIMESTAMP, |max, entry| max.max(entry.sent))
 }
@@ -150,31 +152,30 @@ fn is_out_of_order(state: &TimestampState) -> bool {
     state.records().windows(2).any(|pair| pair[1].stored < pair[0].stored)
 }
 
-/// Whether a search finds, for each time that is stored and each beside one, what reading the
-/// whole log finds.
+/// Whether `search` agrees with a scan of the whole log, for each stored timestamp and the next higher one.
 fn finds_the_first(state: &TimestampState, search: fn(&[Entry], i64) -> Option<usize>) -> bool {
     let records = state.records();
-    let asked = records.iter().flat_map(|entry| [entry.stored, entry.stored.saturating_add(1)]);
-    // Nobody asks for a time before 1970.
-    asked.filter(|time| *time >= 0).all(|time| {
+    let targets = records.iter().flat_map(|entry| [entry.stored, entry.stored.saturating_add(1)]);
+    // Clients cannot search for a time before 1970.
+    targets.filter(|time| *time >= 0).all(|time| {
         let scanned = records.iter().position(|entry| entry.stored >= time);
         search(records, time) == scanned
     })
 }
 
-/// As Kafka does: the largest time so far of whole batches tells where to begin.
+/// Searches like Kafka: a time index of the running maximum of whole batches gives the offset to start at.
 fn by_running_maximum(records: &[Entry], time: i64) -> Option<usize> {
     let mut index = TimeIndex::default();
-    for (place, entry) in records.iter().enumerate() {
+    for (offset, entry) in records.iter().enumerate() {
         let is_last = entry.batch_index + 1 == entry.batch_size;
-        index.observe(entry.batch_max, place as i64 + 1, is_last);
+        index.observe(entry.batch_max, offset as i64 + 1, is_last);
     }
     let times = (0i64..).zip(records.iter().map(|entry| entry.stored));
     index.lookup(time, times).map(|offset| offset as usize)
 }
 
-/// A binary search, as if times rose.
+/// Searches by bisection, which assumes sorted timestamps.
 fn by_own_times(records: &[Entry], time: i64) -> Option<usize> {
-    let place = records.partition_point(|entry| entry.stored < time);
-    (place < records.len()).then_some(place)
+    let offset = records.partition_point(|entry| entry.stored < time);
+    (offset < records.len()).then_some(offset)
 }

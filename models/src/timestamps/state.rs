@@ -1,25 +1,25 @@
-//! The state: a log with its history, and the clocks.
+//! The state and its packed form.
 
+use isrlab_checker::Fields;
 use isrlab_sim::protocol::timestamp::NO_TIMESTAMP;
 
-use super::model::WRAPPING;
-use isrlab_checker::Fields;
-
 pub const RECORDS_MAX: usize = 4;
-pub const BROKERS: usize = 2;
+const BROKERS: usize = 2;
+/// A timestamp whose 64-bit difference to a clock at 1 wraps around.
+pub const WRAPPING: i64 = i64::MIN + 1;
 
-/// One stored record, and how it came there.
+/// A stored record with its history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Entry {
-    /// The time that its producer wrote.
+    /// The producer's timestamp.
     pub sent: i64,
     pub stored: i64,
     /// The leader's clock at the append.
     pub clock: i64,
     pub epoch: u8,
-    /// Records of its batch as sent.
+    /// Number of records in its batch, as sent.
     pub batch_size: u8,
-    /// Its place in the batch as sent.
+    /// Its index in that batch.
     pub batch_index: u8,
     /// The time in the wrapper or header of its batch, if the batch was compressed.
     pub header: Option<i64>,
@@ -27,6 +27,7 @@ pub struct Entry {
     pub batch_max: i64,
 }
 
+/// The clocks, the leader and the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct TimestampState {
     pub clocks: [i64; BROKERS],
@@ -35,7 +36,7 @@ pub struct TimestampState {
     pub leader: u8,
     pub epoch: u8,
     pub length: u8,
-    /// The log, the same on both brokers; unused places are as by default.
+    /// The log, the same on both brokers. Entries from `length` on have default values.
     pub log: [Entry; RECORDS_MAX],
     /// Whether the last step rejected a batch, and if so, whether the log changed.
     pub rejected: Option<bool>,
@@ -50,22 +51,27 @@ impl TimestampState {
         self.clocks[usize::from(self.leader)]
     }
 
+    pub(super) fn append(&mut self, entry: Entry) {
+        self.log[usize::from(self.length)] = entry;
+        self.length += 1;
+    }
+
     pub(super) fn visit_fields(&mut self, fields: &mut Fields) {
-        self.clocks.iter_mut().for_each(|clock| time(clock, fields));
+        self.clocks.iter_mut().for_each(|clock| visit_time(clock, fields));
         fields.number(&mut self.steps_back, 1);
         fields.number(&mut self.leader, 1);
         fields.number(&mut self.epoch, 2);
         fields.number(&mut self.length, 3);
         for entry in &mut self.log {
             for value in [&mut entry.sent, &mut entry.stored, &mut entry.clock, &mut entry.batch_max] {
-                time(value, fields);
+                visit_time(value, fields);
             }
             fields.number(&mut entry.epoch, 2);
             fields.number(&mut entry.batch_size, 2);
             fields.number(&mut entry.batch_index, 1);
             let (mut compressed, mut header) = (entry.header.is_some(), entry.header.unwrap_or(0));
             fields.flag(&mut compressed);
-            time(&mut header, fields);
+            visit_time(&mut header, fields);
             entry.header = compressed.then_some(header);
         }
         let mut rejected = self.rejected.map(u8::from);
@@ -74,8 +80,8 @@ impl TimestampState {
     }
 }
 
-/// Times go from −1 to one above the last tick, and there is one that makes a difference wrap around.
-fn time(value: &mut i64, fields: &mut Fields) {
+/// Packs a timestamp into three bits. It is [`WRAPPING`], or between −1 and one above the last tick.
+fn visit_time(value: &mut i64, fields: &mut Fields) {
     const WRAPPING_CODE: u8 = 7;
     let mut code = if *value == WRAPPING { WRAPPING_CODE } else { (*value - NO_TIMESTAMP) as u8 };
     fields.number(&mut code, 3);

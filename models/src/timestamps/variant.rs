@@ -1,17 +1,17 @@
-//! The variants: whose rules, which type, and what goes wrong.
+//! The variants: Kafka version, timestamp type, and fault.
 
 use isrlab_sim::protocol::timestamp::{TimestampLimits, TimestampPolicy, TimestampRules, TimestampType};
 
-/// A topic's policy, and what its brokers and producers do.
+/// A topic's timestamp policy, and the faults of its brokers and producers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct TimestampVariant {
     pub name: &'static str,
-    /// The policy. Limits are in ticks of the brokers' clocks.
+    /// Its limits are in ticks of the brokers' clocks.
     pub policy: TimestampPolicy,
     /// Producers also send a time so far back that Kafka's 64-bit difference wraps around.
     pub wraps: bool,
     pub clock_steps_back: bool,
-    /// A broker that is not Kafka's: of a rejected batch it appends the good records.
+    /// A deliberate defect that Kafka does not have: the broker appends the valid records of a rejected batch.
     pub keeps_good_records: bool,
 }
 

@@ -8,7 +8,7 @@ use crate::common::Grid;
 use isrlab_models::async_isr::{AsyncIsr, AsyncIsrConstants, AsyncIsrVariant};
 use isrlab_checker::{Checker, SavedSearches};
 use isrlab_checker::{Compact, Engine, Limits, Options, Report, StopReason, Verdict, check};
-use isrlab_models::kip_966::{self, Kip966, Limits as Faults, REQUESTS};
+use isrlab_models::kip_966::{self, Kip966, Limits as Faults, ALTER_REQUESTS};
 use isrlab_models::replication::{Constants, Replication, Variant};
 use isrlab_models::timestamps::{TimestampConstants, TimestampVariant, Timestamps};
 use strum::VariantArray;
@@ -115,7 +115,7 @@ fn engines_agree_on_kip_966() {
         spare_last: false,
     };
     for variant in kip_966::Variant::VARIANTS.iter().copied() {
-        let model = |faults| Kip966::<REQUESTS>::new(variant, faults).expect("valid");
+        let model = |faults| Kip966::<ALTER_REQUESTS>::new(variant, faults).expect("valid");
         assert_engines_agree(&model(Faults { wipes: 1, ..none }));
         // Two followers and two records may swap names.
         let alike = model(Faults { brokers: 3, replicas: 3, isr: 3, min_isr: 2, records: 2, ..none });

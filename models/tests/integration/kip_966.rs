@@ -3,7 +3,7 @@
 
 use crate::command::results;
 use isrlab_checker::{Describe, Verdict};
-use isrlab_models::kip_966::{Action, Kip966, Limits, REQUESTS, Variant};
+use isrlab_models::kip_966::{Action, Kip966, Limits, ALTER_REQUESTS, Variant};
 use stateright::Model;
 use strum::{VariantArray, VariantNames};
 
@@ -147,8 +147,12 @@ fn kafka_can_commit_a_record_that_a_member_of_the_isr_lacks() {
 fn kind(name: &str) -> &str {
     match name {
         "Metadata" => "read-metadata",
-        "AlterReply" => "take-alter-reply",
-        "RegistrationReply" => "take-registration",
+        "AlterReply" => "handle-alter-response",
+        "RegistrationReply" => "handle-registration-response",
+        "Register" => "handle-registration",
+        "TakeFetch" => "handle-fetch",
+        "TakeFetchReply" => "handle-fetch-response",
+        "TakeAlter" => "handle-alter",
         "Keep" => "stop",
         _ => name,
     }
@@ -180,7 +184,7 @@ fn the_counterexamples_of_the_specification_are_possible() {
         };
         let variant =
             Variant::VARIANTS.iter().find(|one| one.name() == variant_name(columns[0])).expect("known");
-        let model = Kip966::<REQUESTS>::new(*variant, limits).expect("valid");
+        let model = Kip966::<ALTER_REQUESTS>::new(*variant, limits).expect("valid");
         let mut states = model.init_states();
         for step in steps.split_whitespace() {
             let (name, broker) = step.trim_end_matches(')').split_once('(').unwrap_or((step, ""));

@@ -7,7 +7,7 @@
 use std::collections::{HashSet, VecDeque};
 
 use isrlab_checker::{Compact, Describe};
-use isrlab_models::kip_966::{Action, Kip966, Limits, REQUESTS, State, Variant};
+use isrlab_models::kip_966::{Action, Kip966, Limits, ALTER_REQUESTS, State, Variant};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::{
     Arrivals, BrokerRef, BrokerSpec, ClusterSpec, FaultKind, FaultSpec, LinkEnd, LinkSelector, LinkSpec,
@@ -24,7 +24,7 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use stateright::Model as _;
 
-type Model = Kip966<REQUESTS>;
+type Model = Kip966<ALTER_REQUESTS>;
 
 /// The test fails if the search for a path needs more states.
 const STATES_MAX: usize = 300_000;
@@ -71,15 +71,15 @@ struct Observation {
 
 impl Observation {
     /// Whether the model may take a step on the way to what was seen. Messages travel unseen.
-    fn may_take(&self, from: &State<REQUESTS>, action: &Action, to: &State<REQUESTS>) -> bool {
+    fn may_take(&self, from: &State<ALTER_REQUESTS>, action: &Action, to: &State<ALTER_REQUESTS>) -> bool {
         let has = |set: u8, broker: u8| set >> broker & 1 == 1;
-        let end = |state: &State<REQUESTS>, broker: u8| i64::from(state.broker(broker).log.end()) - 1;
+        let end = |state: &State<ALTER_REQUESTS>, broker: u8| i64::from(state.broker(broker).log.end()) - 1;
         match *action {
             Action::Write { broker, value } => {
                 value == (from.sent | 1).trailing_ones() as u8
                     && end(to, broker) <= self.seen.ends[usize::from(broker)]
             }
-            Action::TakeFetchReply { .. } => to.ids().all(|broker| {
+            Action::HandleFetchResponse(_) => to.ids().all(|broker| {
                 let (before, after, seen) =
                     (end(from, broker), end(to, broker), self.seen.ends[usize::from(broker)]);
                 after == before || (before.min(seen)..=before.max(seen)).contains(&after)
@@ -94,8 +94,8 @@ impl Observation {
             Action::Start { broker } => has(self.seen.running, broker),
             Action::Fence { broker, .. } => !has(self.seen.unfenced, broker),
             Action::Unfence { broker, .. } => has(self.seen.unfenced, broker),
-            Action::Register { .. } => action.broker().is_some_and(|broker| has(self.registered, broker)),
-            Action::TakeAlter { .. } => {
+            Action::HandleRegistration { request, .. } => has(self.registered, request.broker),
+            Action::HandleAlter { .. } => {
                 to.partition_epoch() == from.partition_epoch() || to.partition().isr.0 == self.seen.isr
             }
             // Followers never stay behind for `replica.lag.time.max.ms` in these runs.
@@ -110,7 +110,7 @@ impl Observation {
         self.seen == other.seen && known(&self.view) == known(&other.view)
     }
 
-    fn fits(&self, state: &State<REQUESTS>) -> bool {
+    fn fits(&self, state: &State<ALTER_REQUESTS>) -> bool {
         let partition = state.partition();
         let up = state.ids().filter(|&id| state.broker(id).is_up()).fold(0, |up, id| up | 1 << id);
         let ends = state
@@ -439,7 +439,7 @@ fn a_crash_and_the_fencing_that_follows_are_two_steps() {
     assert!(followed.observations.len() > 10);
     assert_eq!((followed.seen.leader, followed.seen.isr), (2, 0b110));
     assert_eq!(followed.seen.ends[1..3], [2, 2]);
-    let kinds = ["wipe", "fence", "start", "register", "unfence", "take-alter", "write"];
+    let kinds = ["wipe", "fence", "start", "handle-registration", "unfence", "handle-alter", "write"];
     for kind in kinds {
         assert!(has_kind(taken, kind), "{kind}");
     }

@@ -17,6 +17,24 @@ pub enum Value {
     Set(Vec<Value>),
 }
 
+impl Value {
+    /// Returns a [`Value::Seq`] of the items.
+    pub fn seq(items: impl IntoIterator<Item: Into<Self>>) -> Self {
+        Self::Seq(items.into_iter().map(Into::into).collect())
+    }
+
+    /// Returns a [`Value::Set`] of the items, in their order.
+    pub fn set(items: impl IntoIterator<Item: Into<Self>>) -> Self {
+        Self::Set(items.into_iter().map(Into::into).collect())
+    }
+}
+
+impl From<u8> for Value {
+    fn from(value: u8) -> Self {
+        Self::Int(i64::from(value))
+    }
+}
+
 impl From<i64> for Value {
     fn from(value: i64) -> Self {
         Self::Int(value)

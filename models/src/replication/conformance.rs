@@ -1,25 +1,19 @@
-//! Random runs of the simulator, followed step by step in the model of their version.
+//! Conformance test: the model must allow every step of random runs of the simulator.
 
 use isrlab_sim::Simulation;
+use isrlab_sim::cluster::spec::{Arrivals, BrokerSpec, FaultKind, FaultSpec, LinkSpec, LinksSpec, Node, PartitionSpec, PartitionStart, ProducerSpec, RecordedArrival, ReplicationSettings, TopicSpec};
 use isrlab_sim::cluster::trace::{AppendSource, TraceEvent};
-use isrlab_sim::cluster::spec::{
-    Arrivals, BrokerSpec, FaultKind, FaultSpec, LinkSpec, LinksSpec, Node, PartitionSpec, PartitionStart,
-    ProducerSpec, RecordedArrival, ReplicationSettings, TopicSpec,
-};
-use isrlab_sim::cluster::{
-    LocalRoleChange, BrokerChange, BrokerChangeKind, ClusterSpec, IsrChange, IsrChangeKind, LeaderChange, Observer,
-    RunOptions,
-};
+use isrlab_sim::cluster::{BrokerChange, BrokerChangeKind, ClusterSpec, IsrChange, IsrChangeKind, LeaderChange, LocalRoleChange, Observer, RunOptions};
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use isrlab_sim::protocol::profile::Defect;
 use isrlab_sim::protocol::{FollowerTruncation, Offset, Profile};
+use stateright::Model;
 
 use super::view::ReplicaView;
 use super::{Action, Constants, Fencing, Replication, Rules, State, Variant};
-use stateright::Model;
 
 const HOUR: SimDuration = SimDuration::from_secs(3_600);
-/// Microseconds in which the elections happen. Each crash adds twice as many.
+/// Length in microseconds of the phase with elections. Each crash adds two more phases.
 const PHASE: u64 = 15_000_000;
 
 #[derive(Clone, Copy)]
@@ -29,12 +23,12 @@ struct Size {
     crashes: u32,
 }
 
-/// The model, which takes every step that the simulator takes.
-struct Shadow {
+/// Observes a run, and takes each of its steps in the model.
+struct ModelObserver {
     model: Replication<u128>,
     state: State<u128>,
     path: Vec<Action>,
-    /// The model's epoch for each of the simulator. The model needs two to replace a dead leader.
+    /// The model's epoch for each epoch of the simulator. The model needs two epochs to replace a dead leader.
     epochs: Vec<u8>,
     truncations: u32,
     /// Crashes that lowered a high watermark, but not to 0.
@@ -43,13 +37,13 @@ struct Shadow {
     unspecified: u32,
 }
 
-impl Shadow {
+impl ModelObserver {
     fn new(variant: Variant, Size { records, elections, crashes }: Size) -> Self {
         let constants = Constants { crashes, ..Constants::new(2, records, records, elections + 2 * crashes) };
         let rules = Rules { handles_out_of_range: true, ..variant.rules() };
         let model = Replication::with_rules(variant.name(), rules, constants, false).expect("fits");
         let state = model.init_states()[0];
-        let mut shadow = Shadow {
+        let mut observer = ModelObserver {
             model,
             state,
             path: Vec::new(),
@@ -58,9 +52,9 @@ impl Shadow {
             fallbacks: 0,
             unspecified: 0,
         };
-        shadow.decide(Action::ElectLeader { leader: 0 });
-        shadow.take(Action::BecomeLeader { replica: 0, epoch: 0 });
-        shadow
+        observer.decide(Action::ElectLeader { leader: 0 });
+        observer.take(Action::BecomeLeader { replica: 0, epoch: 0 });
+        observer
     }
 
     fn take(&mut self, action: Action) {
@@ -86,7 +80,7 @@ impl Shadow {
         self.model.layout.replicas[usize::from(replica)].crashed_in.get(self.state.0)
     }
 
-    /// A replica has learned that the other one leads. That shows only when it fetches or truncates.
+    /// Lets a replica follow the other one. The simulator only reveals that when the replica fetches or truncates.
     fn follow(&mut self, broker: i32) {
         let (own, leader) = (self.replica(broker), self.replica(3 - broker));
         let view = self.model.view(self.state);
@@ -114,7 +108,7 @@ impl Shadow {
     }
 }
 
-impl Observer for Shadow {
+impl Observer for ModelObserver {
     fn wants_trace(&self) -> bool {
         true
     }
@@ -153,15 +147,15 @@ impl Observer for Shadow {
         }
     }
 
-    fn role_changed(&mut self, belief: &LocalRoleChange) {
-        if belief.leads {
-            let (replica, epoch) = (belief.broker as u8 - 1, self.epochs[belief.leader_epoch as usize]);
+    fn role_changed(&mut self, change: &LocalRoleChange) {
+        if change.leads {
+            let (replica, epoch) = (change.broker as u8 - 1, self.epochs[change.leader_epoch as usize]);
             self.take(Action::BecomeLeader { replica, epoch });
         }
     }
 
-    fn traced(&mut self, _: SimTime, happening: &TraceEvent<'_>) {
-        match *happening {
+    fn traced(&mut self, _: SimTime, event: &TraceEvent<'_>) {
+        match *event {
             TraceEvent::Appended { broker, source: AppendSource::Request(_), from, to, .. } => {
                 (from..to).for_each(|_| self.take(Action::Write { leader: broker as u8 - 1 }));
             }
@@ -180,8 +174,8 @@ impl Observer for Shadow {
             }
             TraceEvent::Truncated { broker, to, .. } => {
                 self.truncations += 1;
-                let is_ahead = |shadow: &Self| Offset::from(shadow.replica(broker).end_offset) > to;
-                // It may take several questions to the leader.
+                let is_ahead = |observer: &Self| Offset::from(observer.replica(broker).end_offset) > to;
+                // The follower may need several OffsetForLeaderEpoch requests.
                 if is_ahead(self) {
                     self.follow(broker);
                 }
@@ -203,8 +197,8 @@ impl Observer for Shadow {
     }
 }
 
-/// Two brokers that lead in turn and learn of it at random times, and a producer with a few records. Then
-/// brokers crash, one at a time.
+/// Builds a cluster of two brokers that lead in turn and get their metadata late, with a producer of a few records.
+/// After the elections, brokers crash one at a time.
 fn cluster(profile: &str, size: Size, mut random: impl FnMut(u64) -> u64) -> ClusterSpec {
     let profile: Profile = profile.parse().expect("a profile");
     // No specification has KAFKA-7164, and only that of KIP-101 has KAFKA-7415.
@@ -238,7 +232,7 @@ fn cluster(profile: &str, size: Size, mut random: impl FnMut(u64) -> u64) -> Clu
         let (from, to) = (vec![Node::Controller], vec![Node::Broker(broker)]);
         let length = time(5_000_000) - SimTime::ZERO;
         let kind = FaultKind::Partition { from, to, both_ways: false, length };
-        faults.push(fault(format!("late news {broker}"), time(PHASE), kind));
+        faults.push(fault(format!("late metadata {broker}"), time(PHASE), kind));
     }
     for (number, broker) in (0..).zip(crashed) {
         let restart_after = Some(time(PHASE) - SimTime::ZERO);
@@ -281,19 +275,19 @@ fn cluster(profile: &str, size: Size, mut random: impl FnMut(u64) -> u64) -> Clu
     }
 }
 
-/// Follows random runs of a version, and returns the shadow of each.
-fn follow_runs(profile: &str, variant: Variant, size: Size) -> Vec<Shadow> {
+/// Follows random runs of a version, and returns the observer of each.
+fn follow_runs(profile: &str, variant: Variant, size: Size) -> Vec<ModelObserver> {
     let follow = |seed: u64| {
         let mut drawn = seed;
         let spec = cluster(profile, size, |below| {
             drawn = drawn.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
             (drawn >> 33) % below
         });
-        let mut shadow = Shadow::new(variant, size);
-        let mut cluster = Simulation::new(&spec, seed).expect("a sound cluster");
-        let run = cluster.run(&RunOptions::default(), &mut shadow, &mut |_| true);
-        run.unwrap_or_else(|broken| panic!("{profile}, seed {seed}: {broken}"));
-        shadow
+        let mut observer = ModelObserver::new(variant, size);
+        let mut cluster = Simulation::new(&spec, seed).expect("a valid cluster");
+        let run = cluster.run(&RunOptions::default(), &mut observer, &mut |_| true);
+        run.unwrap_or_else(|error| panic!("{profile}, seed {seed}: {error}"));
+        observer
     };
     (0..1_000).map(follow).collect()
 }
