@@ -1,19 +1,19 @@
-//! `isrlab play`.
+//! `isrlab play`: serves the playground, or exports it as a static site.
 
 use crate::args::{Changes, PlayArgs};
 use crate::http::{self, Request, StatusCode};
 use crate::{output, replay};
-use isrlab_playground::{Backend, WORKER, answer, page, percent};
+use isrlab_playground::{Backend, WORKER, page, percent_done, respond};
 use isrlab_reports::folder::AtomicFile;
-use isrlab_runner::{Control, Progress};
 use isrlab_reports::{ExitCode, ReportError};
+use isrlab_runner::{Control, Progress};
 use std::hash::{BuildHasher, RandomState};
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-const QUESTION_BYTES_MAX: usize = 8 * 1024 * 1024;
+const REQUEST_BYTES_MAX: usize = 8 * 1024 * 1024;
 const MODULE: &str = "isrlab_playground.wasm";
 
 pub fn play(args: &PlayArgs) -> ExitCode {
@@ -21,77 +21,81 @@ pub fn play(args: &PlayArgs) -> ExitCode {
         None => (String::new(), String::new()),
         Some(reference) => match replay::load(reference, &Changes::default()) {
             Ok(scenario) => (scenario.name().to_owned(), scenario.source_text().to_owned()),
-            Err(problems) => {
-                output::error(&problems.to_string());
+            Err(error) => {
+                output::error(&error.to_string());
                 return ExitCode::BadInput;
             }
         },
     };
-    let done = match &args.export {
-        Some(folder) => export(folder, args.module.as_deref(), &page(Backend::Module, &name, &text)),
+    let result = match &args.export {
+        Some(folder) => export(folder, args.module.as_deref(), &page(Backend::Wasm, &name, &text)),
         None => serve(args.port, page(Backend::Server, &name, &text)),
     };
-    done.unwrap_or_else(|error| output::failure(&error))
+    result.unwrap_or_else(|error| output::failure(&error))
 }
 
-/// Serves the page on this machine until Ctrl-C. Only who knows the address gets an answer, and only
-/// pages from here: other web sites that a browser shows know neither.
+/// Serves the page on the loopback address until Ctrl-C.
+///
+/// Other web sites in the same browser must not reach the server. So the URL has a random path, and the `Host`
+/// header is checked against DNS rebinding.
 fn serve(port: u16, page: String) -> Result<ExitCode, ReportError> {
-    let listener =
-        TcpListener::bind((Ipv4Addr::LOCALHOST, port)).and_then(|found| Ok((found.local_addr()?, found)));
-    let (address, listener) = listener.map_err(|error| {
-        ReportError::refused(format!("cannot listen on port {port}: {error}; choose another one with --port"))
-    })?;
+    let cannot_listen =
+        |error| ReportError::refused(format!("cannot listen on port {port}: {error}; choose another one with --port"));
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(cannot_listen)?;
+    let address = listener.local_addr().map_err(cannot_listen)?;
     let random = || RandomState::new().hash_one(0);
     let root = format!("/{:016x}{:016x}/", random(), random());
     let hosts = [address.to_string(), format!("localhost:{}", address.port())];
-    let url = format!("http://{address}{root}");
-    // What stops the run that is under way.
-    let running: Mutex<Arc<AtomicBool>> = Mutex::default();
-    let done = AtomicU32::new(0);
-    output::result(&format!("The playground is at {url}\n"), ExitCode::Held);
-    output::note("Ctrl-C stops it.");
+    output::result(&format!("The playground is at http://{address}{root}\n"), ExitCode::Held);
+    output::note("Press Ctrl-C to stop.");
+    let runs = Runs::default();
     let handler = move |Request { method, path, host, body }| {
-        let known = path.strip_prefix(&root).filter(|_| hosts.contains(&host));
-        match (method.as_str(), known) {
-            ("GET", Some("")) => http::response(StatusCode::OK, "text/html; charset=utf-8", page.clone()),
-            ("POST", Some("progress")) => http::response(
-                StatusCode::OK,
-                "application/json",
-                done.load(Ordering::Relaxed).to_string(),
-            ),
-            ("POST", Some(question @ ("answer" | "stop"))) => {
-                let stop = Arc::new(AtomicBool::new(false));
-                let mut running = running.lock().unwrap_or_else(PoisonError::into_inner);
-                std::mem::replace(&mut *running, stop.clone()).store(true, Ordering::Relaxed);
-                drop(running);
-                done.store(0, Ordering::Relaxed);
-                let progress = &|progress: &Progress| done.store(percent(progress), Ordering::Relaxed);
-                let found = match question {
-                    "answer" => answer(&String::from_utf8_lossy(&body), Control { stop: &stop, progress }),
-                    _ => "{}".to_owned(),
-                };
-                http::response(StatusCode::OK, "application/json", found)
+        let json = match (method.as_str(), path.strip_prefix(&root).filter(|_| hosts.contains(&host))) {
+            ("GET", Some("")) => return http::response(StatusCode::OK, "text/html; charset=utf-8", page.clone()),
+            ("POST", Some("request")) => runs.respond(&String::from_utf8_lossy(&body)),
+            ("POST", Some("progress")) => runs.percent_done.load(Ordering::Relaxed).to_string(),
+            ("POST", Some("stop")) => {
+                runs.stop_current();
+                "{}".to_owned()
             }
-            _ => http::response(
-                StatusCode::NOT_FOUND,
-                "text/plain",
-                "The address of the page is the one that isrlab play prints.\n",
-            ),
-        }
+            _ => return http::response(StatusCode::NOT_FOUND, "text/plain", "Use the URL that isrlab play printed.\n"),
+        };
+        http::response(StatusCode::OK, "application/json", json)
     };
-    http::serve(listener, QUESTION_BYTES_MAX, handler)
-        .map_err(|error| ReportError::refused(format!("cannot start the server: {error}")))?;
+    http::serve(listener, REQUEST_BYTES_MAX, handler).map_err(cannot_listen)?;
     Ok(ExitCode::Held)
 }
 
+/// Keeps one simulation running at a time: a new request stops the previous one.
+#[derive(Default)]
+struct Runs {
+    stop_flag: Mutex<Arc<AtomicBool>>,
+    percent_done: AtomicU32,
+}
+
+impl Runs {
+    /// Returns the stop flag for the next run.
+    fn stop_current(&self) -> Arc<AtomicBool> {
+        let mut flag = self.stop_flag.lock().unwrap_or_else(PoisonError::into_inner);
+        std::mem::take(&mut *flag).store(true, Ordering::Relaxed);
+        self.percent_done.store(0, Ordering::Relaxed);
+        flag.clone()
+    }
+
+    fn respond(&self, request: &str) -> String {
+        let progress = &|progress: &Progress| self.percent_done.store(percent_done(progress), Ordering::Relaxed);
+        respond(request, isrlab_runner::cores(), Control { stop: &self.stop_current(), progress })
+    }
+}
+
+/// Writes a static site that runs the simulator in the browser.
 fn export(folder: &Path, module: Option<&Path>, page: &str) -> Result<ExitCode, ReportError> {
-    let beside = || std::env::current_exe().ok().and_then(|program| Some(program.parent()?.join(MODULE)));
-    let path = module.map(Path::to_owned).or_else(beside).unwrap_or_else(|| PathBuf::from(MODULE));
+    let next_to_program = || std::env::current_exe().ok().and_then(|program| Some(program.parent()?.join(MODULE)));
+    let path = module.map(Path::to_owned).or_else(next_to_program).unwrap_or_else(|| PathBuf::from(MODULE));
     let module = std::fs::read(&path).map_err(|error| {
         ReportError::refused(format!(
-            "cannot read the simulator for browsers, {}: {error}\nMake it from the source with\n  rustup target add \
-             wasm32-unknown-unknown\n  cargo build -p isrlab-playground --target wasm32-unknown-unknown --profile web\nand name \
+            "cannot read the WebAssembly module {}: {error}\nBuild it with\n  rustup target add \
+             wasm32-unknown-unknown\n  cargo build -p isrlab-playground --target wasm32-unknown-unknown --profile web\nand pass \
              it with --module target/wasm32-unknown-unknown/web/{MODULE}",
             path.display()
         ))
@@ -103,7 +107,7 @@ fn export(folder: &Path, module: Option<&Path>, page: &str) -> Result<ExitCode, 
         AtomicFile::write(&folder.join(name), content)?;
     }
     let text = format!(
-        "{}\nServe this folder with any web server; browsers do not load the simulator from a file.\n",
+        "{}\nServe this folder with any web server; browsers do not load WebAssembly from file: URLs.\n",
         folder.display()
     );
     Ok(output::result(&text, ExitCode::Held))

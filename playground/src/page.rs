@@ -1,31 +1,27 @@
-//! The page itself.
+//! Assembles the HTML page from the files in `web/`.
 
 use isrlab_reports::document::html::{FIGURE, Frame, PAGE};
 use maud::{PreEscaped, html};
 
-/// Runs the module beside the page, so that the page stays alive.
+/// The content of `worker.js`, which [`Backend::Wasm`] needs.
 pub const WORKER: &str = include_str!("../web/worker.js");
-const TEXT: &str = include_str!("../web/text.js");
-const ACTS: &str = include_str!("../web/acts.js");
-const CLUSTER: &str = include_str!("../web/cluster.js");
-const SCRIPT: &str = include_str!("../web/play.js");
-const STYLE: &str = include_str!("../web/play.css");
-const MAIN: &str = include_str!("../web/play.html");
 
-/// Who answers the page's questions.
+/// The place where the page's simulations run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Backend {
-    /// `isrlab play`, at the address `answer`.
+    /// In `isrlab play`, which serves the page.
     Server,
-    /// The module `isrlab.wasm`, in the worker `worker.js`.
-    Module,
+    /// In the browser. `isrlab.wasm` and `worker.js` must be next to the page.
+    Wasm,
 }
 
-/// The page. It first shows the scenario `name` with this text; both may be empty.
+/// Returns the HTML of a page that opens the scenario `name` with the TOML `text`.
+///
+/// If both are empty, the page opens a healthy cluster of three brokers.
 pub fn page(backend: Backend, name: &str, text: &str) -> String {
     let (backend, allows) = match backend {
         Backend::Server => ("server", "; connect-src 'self'"),
-        Backend::Module => ("module", " 'wasm-unsafe-eval'; connect-src 'self'; worker-src 'self'"),
+        Backend::Wasm => ("wasm", " 'wasm-unsafe-eval'; connect-src 'self'; worker-src 'self'"),
     };
     let frame = Frame {
         kind: "play",
@@ -37,10 +33,18 @@ pub fn page(backend: Backend, name: &str, text: &str) -> String {
         },
         main: html! {
             div #start data-backend=(backend) data-name=(name) data-text=(text) {}
-            (PreEscaped(MAIN))
+            (PreEscaped(include_str!("../web/play.html")))
         },
-        style: STYLE,
-        scripts: &[PAGE, FIGURE, TEXT, ACTS, CLUSTER, SCRIPT],
+        style: include_str!("../web/play.css"),
+        scripts: &[
+            PAGE,
+            FIGURE,
+            include_str!("../web/format.js"),
+            include_str!("../web/backend.js"),
+            include_str!("../web/fault-actions.js"),
+            include_str!("../web/cluster.js"),
+            include_str!("../web/play.js"),
+        ],
         allows,
     };
     frame.page()

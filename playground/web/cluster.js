@@ -1,114 +1,314 @@
-// Draws the cluster of one run at one time.
+// Draws the cluster of one playback (src/playback.rs) at one time.
 "use strict";
-isrlab.cluster = (() => {
-  const { el, button, acts } = isrlab, { last, duration } = isrlab.figure, { seconds } = isrlab.text;
-  const CARDS_MAX = 6, ROWS_MAX = 6, ACTS_SHOWN = 4;
-  const at = (list, time) => list.findLast(([since]) => since <= time)?.[1];
-  const during = (time) => ([from, until]) => from <= time && time < until;
-  const count = new Intl.NumberFormat("en", { maximumFractionDigits: 0 }).format, rounded = new Intl.NumberFormat("en", { maximumSignificantDigits: 3 }).format;
-  const some = (names) => (names.length > 6 ? `${names.slice(0, 5).join(", ")} and ${count(names.length - 5)} others` : names.join(", "));
-  const styled = (name, node) => Object.assign(node, { className: name });
+isrlab.drawCluster = (() => {
+  const { el, button, faultActions } = isrlab;
+  const { last, duration } = isrlab.figure;
+  const { seconds } = isrlab.format;
 
+  /** With more brokers, all get a tile and only three get a card. */
+  const CARDS_MAX = 6;
+  const ROWS_MAX = 6;
+  const BUTTONS_MAX = 4;
+
+  /** Looks up a time in a list of [since, value] pairs. */
+  const valueAt = (steps, time) => steps.findLast(([since]) => since <= time)?.[1];
+  /** Returns a test of whether a [from, until, …] interval contains the time. */
+  const contains =
+    (time) =>
+    ([from, until]) =>
+      from <= time && time < until;
+  const count = new Intl.NumberFormat("en", { maximumFractionDigits: 0 }).format;
+  const rounded = new Intl.NumberFormat("en", { maximumSignificantDigits: 3 }).format;
+  const countIf = (list, test) => count(list.filter(test).length);
+  const abbreviate = (names) =>
+    names.length > 6
+      ? `${names.slice(0, 5).join(", ")} and ${count(names.length - 5)} others`
+      : names.join(", ");
+  const withClass = (className, node) => Object.assign(node, { className });
+
+  /** Status and CSS class of a broker after each kind of change. After the others it is running. */
   const STARTING = ["starting", "unsure"];
-  const STATES = { stopped: ["stopped", "bad"], paused: ["paused", "bad"], started: STARTING, registered: STARTING, "registration-refused": STARTING, "shutting-down": ["shutting down", "unsure"] };
-  function brokerAt({ id, changes }, time) {
-    let now = null, isFenced = false;
-    for (const [since, what] of changes) {
-      if (since > time) break;
-      if (what.endsWith("fenced")) isFenced = what === "fenced";
-      if (what !== "fenced") now = STATES[what];
-    }
-    const [words, mark] = now ?? ["running", isFenced ? "unsure" : ""];
-    return { id, isFenced, mark, words: isFenced ? `${words}, fenced` : words, isEverHit: changes.length > 0 };
-  }
+  const STATUSES = {
+    stopped: ["stopped", "bad"],
+    paused: ["paused", "bad"],
+    started: STARTING,
+    registered: STARTING,
+    "registration-refused": STARTING,
+    "shutting-down": ["shutting down", "unsure"],
+  };
 
-  function partitionAt({ name, brokers, history }, time) {
-    if (!history) return { name, brokers, leader: brokers[0], isr: brokers, stale: [], logs: {}, rank: 0 };
-    const member = history.replicas.map(({ isr }) => at(isr, time)), sample = Math.max(0, last(history.at, time));
-    const outage = history.outages.find(during(time)), stale = history.stale_leaders.filter(during(time)).map((span) => span[2]);
+  function brokerAt({ id, changes }, time) {
+    let latest = null;
+    let isFenced = false;
+    for (const [since, change] of changes) {
+      if (since > time) break;
+      if (change.endsWith("fenced")) isFenced = change === "fenced";
+      if (change !== "fenced") latest = STATUSES[change];
+    }
+    const [status, tone] = latest ?? ["running", isFenced ? "unsure" : ""];
     return {
-      name, outage, stale, leader: at(history.leaders, time),
-      brokers: brokers.filter((_, slot) => member[slot] !== null), isr: brokers.filter((_, slot) => member[slot]),
-      logs: Object.fromEntries(brokers.map((id, slot) => [id, history.replicas[slot].log[sample]])),
-      rank: (outage || stale.length > 0 ? 4 : 0) + (member.includes(false) ? 2 : 0) + (history.at.length > 0 ? 1 : 0),
+      id,
+      isFenced,
+      tone,
+      status: isFenced ? `${status}, fenced` : status,
+      hasChanges: changes.length > 0,
     };
   }
 
-  const card = (title, words, mark, ...parts) => el("article", { class: `node ${mark}` }, el("h3", {}, title, el("span", { text: words })), ...parts);
-  const facts = (...pairs) => el("dl", {}, ...pairs.flatMap(([name, value]) => [el("dt", { text: name }), el("dd", { text: value })]));
-  const buttons = ({ page }, target, all) => el("div", { class: "acts" },
-    ...all.slice(0, ACTS_SHOWN).map((act) => button(act[0], `${act[0]} ${target}. ${act[1]}`, () => page.act(act, target))),
-    all.length > ACTS_SHOWN ? button("More…", `More faults of ${target}`, () => page.offer(target, all.slice(ACTS_SHOWN))) : null);
-
-  function writable({ partitions }) {
-    const stuck = partitions.filter(({ outage }) => outage), reasons = {}, fine = partitions.filter(({ outage, stale }) => !outage && stale.length === 0).length;
-    for (const { name, outage: [from, , why] } of stuck) (reasons[why] ??= { from, names: [] }).names.push(name);
-    const stale = partitions.filter(({ stale }) => stale.length > 0).map(({ name }) => name);
-    return el("ul", { class: "chips", "aria-label": "What producers see" },
-      ...Object.entries(reasons).map(([why, { from, names }]) => el("li", { class: "bad", text: `Producers cannot write ${some(names)}: ${why}, since ${seconds(from)}` })),
-      stale.length > 0 ? el("li", { class: "unsure", text: `Producers may still be sending to a replaced leader of ${some(stale)}` }) : null,
-      fine > 0 ? el("li", { class: "good", text: fine === partitions.length ? "Producers can write to all partitions" : `Producers can write to ${count(fine)} of ${count(partitions.length)} partitions` }) : null);
+  /** A card with too many partitions shows those with the highest `priority`. */
+  function partitionAt({ name, brokers, history }, time) {
+    if (!history)
+      return {
+        name,
+        brokers,
+        leader: brokers[0],
+        isr: brokers,
+        staleLeaders: [],
+        offsets: {},
+        priority: 0,
+      };
+    const isInIsr = history.replicas.map(({ isr }) => valueAt(isr, time));
+    const sample = Math.max(0, last(history.sample_times, time));
+    const outage = history.outages.find(contains(time));
+    const staleLeaders = history.stale_leaders.filter(contains(time)).map(([, , broker]) => broker);
+    return {
+      name,
+      outage,
+      staleLeaders,
+      leader: valueAt(history.leaders, time),
+      brokers: brokers.filter((_, slot) => isInIsr[slot] !== null),
+      isr: brokers.filter((_, slot) => isInIsr[slot]),
+      offsets: Object.fromEntries(
+        brokers.map((id, slot) => [id, history.replicas[slot].offsets[sample]]),
+      ),
+      priority:
+        (outage || staleLeaders.length > 0 ? 4 : 0) +
+        (isInIsr.includes(false) ? 2 : 0) +
+        (history.sample_times.length > 0 ? 1 : 0),
+    };
   }
 
-  function controller(view) {
-    const { film, time, brokers, partitions } = view, isDown = film.no_controller.some(during(time));
-    const such = (list, test) => count(list.filter(test).length);
-    return card(film.has_zookeeper ? "Controller (ZooKeeper)" : "Controller (KRaft)", isDown ? "down" : "active", isDown ? "bad" : "",
-      facts(["FencedBrokerCount", such(brokers, ({ isFenced }) => isFenced)],
-        ["UnderReplicatedPartitions", such(partitions, ({ leader, isr, brokers }) => leader !== null && isr.length < brokers.length)],
-        ["OfflinePartitionsCount", such(partitions, ({ leader }) => leader === null)]),
-      buttons(view, "controller", acts.controller()));
+  const card = (title, subtitle, tone, ...children) =>
+    el(
+      "article",
+      { class: `node ${tone}` },
+      el("h3", {}, title, el("span", { text: subtitle })),
+      ...children,
+    );
+  const metricList = (metrics) =>
+    el(
+      "dl",
+      {},
+      ...Object.entries(metrics).flatMap(([name, value]) => [
+        el("dt", { text: name }),
+        el("dd", { text: value }),
+      ]),
+    );
+
+  function actionButtons({ controls }, target, actions) {
+    const buttons = actions
+      .slice(0, BUTTONS_MAX)
+      .map((action) =>
+        button(action.label, `${action.label} ${target}. ${action.description}`, () =>
+          controls.addFault(action, target),
+        ),
+      );
+    if (actions.length > BUTTONS_MAX) {
+      buttons.push(
+        button("More…", `More faults of ${target}`, () =>
+          controls.openMenu(target, actions.slice(BUTTONS_MAX)),
+        ),
+      );
+    }
+    return el("div", { class: "actions" }, ...buttons);
   }
 
-  function clients({ film: { producers, consumers, traffic, interval }, time }) {
-    const index = Math.min(traffic.length - 1, Math.floor(time / interval)), now = traffic[index];
-    const rate = (number) => `${rounded(number * 1000 / interval)}/s`;
-    const when = () => el("p", { class: "hint", text: `From ${seconds(index * interval)} to ${seconds((index + 1) * interval)}` });
+  function producerStatus({ partitions }) {
+    const outagesByReason = {};
+    for (const { name, outage } of partitions.filter(({ outage }) => outage)) {
+      const [from, , reason] = outage;
+      (outagesByReason[reason] ??= { from, names: [] }).names.push(name);
+    }
+    const stale = partitions
+      .filter(({ staleLeaders }) => staleLeaders.length > 0)
+      .map(({ name }) => name);
+    const healthy = partitions.filter(
+      ({ outage, staleLeaders }) => !outage && staleLeaders.length === 0,
+    ).length;
+    const list = el("ul", { class: "chips", "aria-label": "What producers see" });
+    const add = (tone, text) => list.append(el("li", { class: tone, text }));
+    for (const [reason, { from, names }] of Object.entries(outagesByReason)) {
+      add(
+        "bad",
+        `Producers cannot write to ${abbreviate(names)}: ${reason}, since ${seconds(from)}`,
+      );
+    }
+    if (stale.length > 0)
+      add("unsure", `Producers may still be sending to a replaced leader of ${abbreviate(stale)}`);
+    const share =
+      healthy === partitions.length ? "all" : `${count(healthy)} of ${count(partitions.length)}`;
+    if (healthy > 0) add("good", `Producers can write to ${share} partitions`);
+    return list;
+  }
+
+  function controllerCard(view) {
+    const { playback, time, brokers, partitions } = view;
+    const isDown = playback.controller_outages.some(contains(time));
+    return card(
+      `Controller (${playback.has_zookeeper ? "ZooKeeper" : "KRaft"})`,
+      isDown ? "down" : "active",
+      isDown ? "bad" : "",
+      metricList({
+        FencedBrokerCount: countIf(brokers, ({ isFenced }) => isFenced),
+        UnderReplicatedPartitions: countIf(
+          partitions,
+          ({ leader, isr, brokers }) => leader !== null && isr.length < brokers.length,
+        ),
+        OfflinePartitionsCount: countIf(partitions, ({ leader }) => leader === null),
+      }),
+      actionButtons(view, "controller", faultActions.ofController),
+    );
+  }
+
+  function clientCards({ playback: { producers, consumers, traffic, interval }, time }) {
+    const index = Math.min(traffic.length - 1, Math.floor(time / interval));
+    const { acknowledged, errors, wait_max, consumed } = traffic[index];
+    const rate = (number) => `${rounded((number * 1000) / interval)}/s`;
+    const period = `From ${seconds(index * interval)} to ${seconds((index + 1) * interval)}`;
+    const clientCard = (title, names, tone, metrics) =>
+      names.length === 0
+        ? null
+        : card(
+            title,
+            abbreviate(names),
+            tone,
+            metricList(metrics),
+            el("p", { class: "hint", text: period }),
+          );
     return [
-      producers.length === 0 ? null : card("Producers", some(producers), now.errors > 0 ? "bad" : now.acknowledged > 0 ? "" : "unsure",
-        facts(["acknowledged records", rate(now.acknowledged)], ["errors", rate(now.errors)], ["longest wait", now.wait_max > 0 ? duration(now.wait_max) : "–"]), when()),
-      consumers.length === 0 ? null : card("Consumers", some(consumers), now.read > 0 ? "" : "unsure", facts(["records-consumed-rate", rate(now.read)]), when()),
+      clientCard("Producers", producers, errors > 0 ? "bad" : acknowledged > 0 ? "" : "unsure", {
+        "acknowledged records": rate(acknowledged),
+        errors: rate(errors),
+        "longest wait": wait_max > 0 ? duration(wait_max) : "–",
+      }),
+      clientCard("Consumers", consumers, consumed > 0 ? "" : "unsure", {
+        "records-consumed-rate": rate(consumed),
+      }),
     ];
   }
 
-  function replica({ page }, id, { name, leader, isr, stale, logs }) {
-    const [role, mark] = leader === id ? ["leads", "leads"] : stale.includes(id) ? ["believes it leads", "leads out"] : isr.includes(id) ? ["in the ISR", ""] : ["not in the ISR", "out"];
-    const offer = () => page.offer(name, acts.partition(name, leader, isr.filter((member) => member !== leader)));
-    return el("tr", { class: mark }, el("td", {}, styled("jump", button(name, `${name} on broker ${id}: move or break its leader`, offer))), el("td", { text: role }),
-      ...(logs[id]?.map(count) ?? ["–", "–"]).map((text) => el("td", { text })));
+  /** Returns the role of a broker's replica, and its CSS classes. */
+  function roleOf(id, { leader, isr, staleLeaders }) {
+    if (leader === id) return ["leader", "leader"];
+    if (staleLeaders.includes(id)) return ["stale leader", "leader out"];
+    return isr.includes(id) ? ["in the ISR", ""] : ["not in the ISR", "out"];
   }
 
-  function links({ film, time, page }, id, peers) {
-    const has = (end, node) => (end.length === 0 ? node !== "controller" : end.includes(String(node)));
-    const faults = film.link_faults.filter(({ windows }) => windows.some(during(time)));
-    const nodes = { controller: ["controller"], clients: [...film.producers, ...film.consumers] };
-    return el("p", { class: "links" }, "Links: ", ...[...peers, "controller", "clients"].filter((to) => nodes[to]?.length !== 0).map((to) => {
-      const state = faults.find(({ ends: [one, two] }) => (has(one, id) && has(two, to)) || (has(one, to) && has(two, id)))?.state;
+  function replicaRow({ controls }, id, partition) {
+    const { name, leader, isr, offsets } = partition;
+    const [role, classes] = roleOf(id, partition);
+    const candidates = isr.filter((member) => member !== leader);
+    const openMenu = () =>
+      controls.openMenu(name, faultActions.ofPartition(name, leader, candidates));
+    const link = withClass(
+      "jump",
+      button(name, `${name} on broker ${id}: move or break its leader`, openMenu),
+    );
+    const cells = [link, role, ...(offsets[id]?.map(count) ?? ["–", "–"])];
+    return el("tr", { class: classes }, ...cells.map((content) => el("td", {}, content)));
+  }
+
+  function linkButtons({ playback, time, controls }, id, peers) {
+    const includes = (end, node) =>
+      end.length === 0 ? node !== "controller" : end.includes(String(node));
+    const faults = playback.link_faults.filter(({ windows }) => windows.some(contains(time)));
+    const groups = {
+      controller: ["controller"],
+      clients: [...playback.producers, ...playback.consumers],
+    };
+    const peersAndGroups = [
+      ...peers,
+      ...Object.keys(groups).filter((name) => groups[name].length > 0),
+    ];
+    const buttons = peersAndGroups.map((to) => {
+      const fault = faults.find(
+        ({ ends: [a, b] }) =>
+          (includes(a, id) && includes(b, to)) || (includes(a, to) && includes(b, id)),
+      );
       const target = `link ${id} to ${to}`;
-      return styled(state ? "jump out" : "jump", button(state ? `${to} (${state})` : `${to}`, `Break the ${target}${state ? ` (${state})` : ""}`, () => page.offer(target, acts.link(id, nodes[to] ?? to))));
-    }));
+      const status = fault ? ` (${fault.state})` : "";
+      const openMenu = () => controls.openMenu(target, faultActions.ofLink(id, groups[to] ?? to));
+      return withClass(
+        fault ? "jump out" : "jump",
+        button(to + status, `Break the ${target}${status}`, openMenu),
+      );
+    });
+    return el("p", { class: "links" }, "Links: ", ...buttons);
   }
 
-  function broker(view, { id, words, mark }) {
-    const own = view.partitions.filter(({ brokers }) => brokers.includes(id)), isCut = own.length > ROWS_MAX;
-    const rows = isCut ? own.toSorted((a, b) => b.rank - a.rank).slice(0, ROWS_MAX) : own;
-    const peers = [...new Set(rows.flatMap(({ brokers }) => brokers))].filter((peer) => peer !== id).sort((a, b) => a - b);
-    const head = el("tr", {}, ...[["partition"], ["role"], ["LEO", "Log end offset"], ["HW", "High watermark"]].map(([text, title]) => el("th", { text, title })));
-    const sum = `${count(own.length)} replicas: ${count(own.filter(({ leader }) => leader === id).length)} lead, ${count(own.filter(({ isr }) => !isr.includes(id)).length)} not in the ISR. Affected ones first.`;
-    const made = card(`Broker ${id}`, words, mark, el("table", {}, el("thead", {}, head), el("tbody", {}, ...rows.map((row) => replica(view, id, row)))),
-      isCut ? el("p", { class: "hint", text: sum }) : null, links(view, id, peers), buttons(view, `broker ${id}`, acts.broker(id)));
-    made.dataset.broker = id;
-    return made;
+  function brokerCard(view, { id, status, tone }) {
+    const hosted = view.partitions.filter(({ brokers }) => brokers.includes(id));
+    const isAbridged = hosted.length > ROWS_MAX;
+    const rows = isAbridged
+      ? hosted.toSorted((a, b) => b.priority - a.priority).slice(0, ROWS_MAX)
+      : hosted;
+    const peers = [...new Set(rows.flatMap(({ brokers }) => brokers))]
+      .filter((peer) => peer !== id)
+      .sort((a, b) => a - b);
+    const headings = [["partition"], ["role"], ["LEO", "Log end offset"], ["HW", "High watermark"]];
+    const head = el(
+      "thead",
+      {},
+      el("tr", {}, ...headings.map(([text, title]) => el("th", { text, title }))),
+    );
+    const leaders = countIf(hosted, ({ leader }) => leader === id);
+    const outOfSync = countIf(hosted, ({ isr }) => !isr.includes(id));
+    const summary = `${count(hosted.length)} replicas: ${leaders} lead, ${outOfSync} not in the ISR. Affected ones first.`;
+    const node = card(
+      `Broker ${id}`,
+      status,
+      tone,
+      el(
+        "table",
+        {},
+        head,
+        el("tbody", {}, ...rows.map((partition) => replicaRow(view, id, partition))),
+      ),
+      isAbridged ? el("p", { class: "hint", text: summary }) : null,
+      linkButtons(view, id, peers),
+      actionButtons(view, `broker ${id}`, faultActions.ofBroker(id)),
+    );
+    node.dataset.broker = id;
+    return node;
   }
 
-  /** `page` holds the chosen broker and handles clicks. */
-  return (film, time, page) => {
-    const brokers = film.brokers.map((one) => brokerAt(one, time)), isLarge = brokers.length > CARDS_MAX;
-    const view = { film, time, page, brokers, partitions: film.partitions.map((one) => partitionAt(one, time)) };
-    const rank = ({ id, mark, isEverHit }) => (id === page.chosen ? 3 : mark ? 2 : Number(isEverHit));
-    const shown = isLarge ? brokers.toSorted((a, b) => rank(b) - rank(a)).slice(0, 3) : brokers;
-    const tile = ({ id, mark, words }) => styled(mark, button(`${id}`, `Show broker ${id}: ${words}`, () => page.choose(id)));
-    return [writable(view), isLarge ? el("div", { class: "tiles", role: "group", "aria-label": "All brokers" }, ...brokers.map(tile)) : null,
-      el("div", { class: "grid" }, ...shown.map((one) => broker(view, one))), el("div", { class: "grid" }, controller(view), ...clients(view))];
+  /** Returns a list of elements. `controls` (in play.js) holds the selected broker and handles clicks. */
+  return (playback, time, controls) => {
+    const brokers = playback.brokers.map((broker) => brokerAt(broker, time));
+    const partitions = playback.partitions.map((partition) => partitionAt(partition, time));
+    const view = { playback, time, controls, brokers, partitions };
+    const isLarge = brokers.length > CARDS_MAX;
+    const priority = ({ id, tone, hasChanges }) =>
+      id === controls.selectedBroker ? 3 : tone ? 2 : Number(hasChanges);
+    const withCards = isLarge
+      ? brokers.toSorted((a, b) => priority(b) - priority(a)).slice(0, 3)
+      : brokers;
+    const tile = ({ id, tone, status }) =>
+      withClass(
+        tone,
+        button(`${id}`, `Show broker ${id}: ${status}`, () => controls.selectBroker(id)),
+      );
+    return [
+      producerStatus(view),
+      isLarge
+        ? el(
+            "div",
+            { class: "tiles", role: "group", "aria-label": "All brokers" },
+            ...brokers.map(tile),
+          )
+        : null,
+      el("div", { class: "grid" }, ...withCards.map((broker) => brokerCard(view, broker))),
+      el("div", { class: "grid" }, controllerCard(view), ...clientCards(view)),
+    ];
   };
 })();

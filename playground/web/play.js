@@ -1,409 +1,711 @@
-// The playground. The text of the scenario is all there is: each click changes it, and the simulator runs again.
+// The playground's page. The scenario's TOML text is its only model: each click edits the text and runs it again.
+// Times are milliseconds of virtual time.
 "use strict";
 (() => {
-  const { el, button, select } = isrlab, { Figure, decoded, duration } = isrlab.figure;
-  const { written, seconds, withValue, withFault, withNewFault, setting, withSetting } = isrlab.text;
+  const { el, button, select, drawCluster } = isrlab;
+  const { Figure, decoded, duration } = isrlab.figure;
+  const { seconds, tomlDuration } = isrlab.format;
+
   const VERSIONS_MAX = 4;
-  const $ = (id) => document.getElementById(id), start = $("start").dataset;
-  const state = { name: start.name, text: start.text, profiles: [], at: null, fault: null, follow: null, shown: null };
+  /** An entry in the lists of versions that compares with the run before the last change. */
+  const PREVIOUS_RUN = "before the last change";
+  /** Times closer than this are equal. */
+  const EPSILON = 1e-6;
 
-  const complain = (problem) => Object.assign($("problem"), { hidden: !problem, textContent: problem ?? "" });
+  const $ = (id) => document.getElementById(id);
+  const initial = $("start").dataset;
+  const backend = isrlab.backends[initial.backend]();
 
-  // Who answers: the server that sent this page, or the simulator in a worker.
-  const ask = start.backend === "server" ? server() : module();
-  function server() {
-    const post = async (path, body) => (await fetch(path, { method: "POST", body })).json();
-    return { answer: (question) => post("answer", JSON.stringify(question)), stop: () => post("stop", ""), progress: () => post("progress", "") };
+  const state = {
+    /** Empty for the user's own scenario. */
+    name: initial.name,
+    text: initial.text,
+    /** The text as it was opened. */
+    originalText: null,
+    /** The Kafka versions to run. If empty, the scenario decides. */
+    profiles: [],
+    allProfiles: [],
+    /** The latest successful response to a run request. */
+    run: null,
+    /** The time that the cluster shows; null until the scenario has run. */
+    time: null,
+    /** Index into `run.faults`. */
+    selectedFault: null,
+    /** Start of a fault that was just added. */
+    newFaultTime: null,
+    /** The first playback of the newest undo step, and of the one before. */
+    currentPlayback: null,
+    previousPlayback: null,
+    showsPreviousRun: false,
+  };
+
+  const showProblem = (problem) =>
+    Object.assign($("problem"), { hidden: !problem, textContent: problem ?? "" });
+  const eventTimes = () => state.run.playbacks.flatMap(({ events }) => events.map(({ at }) => at));
+
+  // ---- Editing and running
+
+  /** The top of the undo stack is the current scenario. */
+  const undoStack = [];
+  const redoStack = [];
+  let pendingEdits = [];
+  let isRunning = false;
+  let isRunQueued = false;
+
+  /** Queues an edit (src/edit.rs). A preview is not an undo step, and the next edit replaces it. */
+  function edit(change, isPreview = false) {
+    pendingEdits = [...pendingEdits.filter((pending) => !pending.isPreview), { change, isPreview }];
+    run();
   }
-  function module() {
-    let worker = null, percent = 0;
-    const waiting = [], fail = (problem) => waiting.splice(0).forEach((done) => done({ problem }));
-    function begin() {
-      worker = new Worker("worker.js");
-      worker.onmessage = ({ data }) => { if (typeof data === "number") percent = data; else waiting.shift()(JSON.parse(data)); };
-      worker.onerror = () => fail("The simulator does not run in this browser.");
+
+  const editFault = (index, key, value, isPreview) =>
+    edit({ type: "set_fault_key", index, key, value }, isPreview);
+
+  /** Returns an error message if an edit fails. */
+  async function applyPendingEdits() {
+    while (pendingEdits.length > 0) {
+      const { change, isPreview } = pendingEdits.shift();
+      const before = state.text;
+      const { text, problem } = await backend.send({ type: "edit", text: before, edit: change });
+      if (problem) return problem;
+      // The user may have opened another scenario in the meantime.
+      if (state.text !== before) continue;
+      state.text = text;
+      if (!isPreview) pushUndoStep();
     }
-    begin();
-    return {
-      answer: (question) => new Promise((resolve) => { percent = 0; waiting.push(resolve); worker.postMessage(JSON.stringify(question)); }),
-      stop: () => { worker.terminate(); begin(); fail("The run was stopped."); },
-      progress: async () => percent,
-    };
+    return null;
   }
 
-  const faults = () => isrlab.text.faults(state.text);
-  const setFault = (index, table) => withFault(state.text, index, table);
+  function pushUndoStep() {
+    const { name, text, profiles } = state;
+    if (text === undoStack.at(-1)?.text) return;
+    state.previousPlayback = state.currentPlayback;
+    undoStack.push({ name, text, profiles });
+    redoStack.length = 0;
+  }
 
-  // Clicks on the cluster.
-  const page = {
-    chosen: null,
-    choose(broker) { page.chosen = broker; goTo(state.at); },
-    /** Adds a fault at the time that is shown. */
-    act([title, , keys], target) {
-      const names = faults().map(({ name }) => name), at = Math.min(Math.ceil(state.at), state.shown.duration_ms - 1);
-      const word = `${title} ${target}`.toLowerCase().replaceAll(" ", "-");
-      let name = word;
-      for (let i = 2; names.includes(name); i++) name = `${word}-${i}`;
-      state.fault = names.length;
-      state.follow = at;
-      change(withNewFault(state.text, { name, at: written(at), ...keys }));
+  function replaceText(text) {
+    pendingEdits = [];
+    state.text = text;
+    state.profiles = [];
+    pushUndoStep();
+    return run();
+  }
+
+  /** Undoes or redoes one change. */
+  function moveUndoStep(from, to) {
+    if (from.length <= (from === undoStack ? 1 : 0)) return;
+    pendingEdits = [];
+    to.push(from.pop());
+    Object.assign(state, undoStack.at(-1), { selectedFault: null });
+    $("scenario").value = state.name;
+    run();
+  }
+
+  /** Opens a scenario. Without `text`, it loads the scenario from the library. */
+  async function open(name, text) {
+    state.originalText = text ?? (await backend.send({ type: "open", name })).text;
+    Object.assign(state, { name, time: null, selectedFault: null });
+    figure?.close();
+    figure = null;
+    await replaceText(state.originalText);
+  }
+
+  /** Runs the scenario. All calls during a run share one further run. */
+  async function run() {
+    isRunQueued = true;
+    if (isRunning) return;
+    isRunning = true;
+    document.body.ariaBusy = "true";
+    while (isRunQueued) {
+      isRunQueued = false;
+      await runOnce();
+    }
+    isRunning = false;
+    document.body.ariaBusy = "false";
+  }
+
+  async function runOnce() {
+    const editProblem = await applyPendingEdits();
+    const progressTimer = setInterval(async () => {
+      $("busy").hidden = false;
+      $("progress").value = await backend.progress();
+    }, 300);
+    const { text, name, profiles } = state;
+    const response = await backend.send({ type: "run", text, name: name || "mine", profiles });
+    clearInterval(progressTimer);
+    $("busy").hidden = true;
+    $("progress").value = 0;
+    showProblem(response.problem ?? editProblem);
+    $("cluster").hidden = Boolean(response.problem) && !state.run;
+    $("undo").disabled = undoStack.length < 2;
+    $("redo").disabled = redoStack.length === 0;
+    if (document.activeElement !== $("text")) $("text").value = state.text;
+    // Showing an outdated response would reset the versions that the user has chosen since.
+    if (response.problem || profiles !== state.profiles) return;
+    if (text === undoStack.at(-1)?.text) state.currentPlayback = response.playbacks[0];
+    state.profiles = response.playbacks.map(({ profile }) => profile);
+    if (state.showsPreviousRun && state.previousPlayback) {
+      response.playbacks.push({ ...state.previousPlayback, profile: PREVIOUS_RUN });
+    }
+    await showRun(response);
+  }
+
+  /** Handles clicks on the cluster. */
+  const controls = {
+    selectedBroker: null,
+    selectBroker(id) {
+      controls.selectedBroker = id;
+      seek(state.time);
     },
-    offer(target, acts) {
-      $("menu-title").textContent = `At ${seconds(state.at)}: ${target}`;
-      $("menu-acts").replaceChildren(...acts.flatMap((act) => [el("button", { text: act[0], onclick: () => page.act(act, target) }), el("span", { text: act[1] })]));
+    /** Adds the action's fault at the current time. */
+    addFault({ label, fault }, target) {
+      const name = `${label} ${target}`.toLowerCase().replaceAll(" ", "-");
+      state.selectedFault = state.run.faults.length;
+      state.newFaultTime = Math.min(Math.ceil(state.time), state.run.duration_ms - 1);
+      edit({ type: "add_fault", fault: { name, at: tomlDuration(state.newFaultTime), ...fault } });
+    },
+    openMenu(target, actions) {
+      const row = (action) => [
+        el("button", { text: action.label, onclick: () => controls.addFault(action, target) }),
+        el("span", { text: action.description }),
+      ];
+      $("menu-title").textContent = `At ${seconds(state.time)}: ${target}`;
+      $("menu-actions").replaceChildren(...actions.flatMap(row));
       $("menu").showModal();
     },
   };
 
-  // Running. While one run is under way, only the newest change waits.
-  const past = [], future = [];
-  const BEFORE = "the last change undone";
-  let busy = false, waits = false;
-  function change(text, isFinal = true) {
-    if (isFinal && text !== past.at(-1)?.text) {
-      state.before = past.length > 0 ? state.committed : null;
-      past.push({ name: state.name, text, profiles: state.profiles });
-      future.length = 0;
-    }
-    state.text = text;
-    return run();
-  }
-  function step(from, to) {
-    const least = from === past ? 1 : 0;
-    if (from.length <= least) return;
-    to.push(from.pop());
-    Object.assign(state, past.at(-1), { fault: null });
-    $("scenario").value = state.name;
-    run();
-  }
-  async function run() {
-    if (busy) { waits = true; return; }
-    busy = true;
-    document.body.ariaBusy = "true";
-    const slow = setInterval(async () => { $("busy").hidden = false; $("progress").value = await ask.progress().catch(() => 0); }, 300);
-    const { text, name, profiles } = state;
-    const answer = await ask.answer({ ask: "run", text, name: name || "mine", profiles }).catch((error) => ({ problem: `No answer: ${error.message}. Is isrlab play still running?` }));
-    clearInterval(slow);
-    $("busy").hidden = true;
-    $("progress").value = 0;
-    complain(answer.problem);
-    $("cluster").hidden = Boolean(answer.problem) && !state.shown;
-    $("undo").disabled = past.length < 2; $("redo").disabled = future.length === 0;
-    if (document.activeElement !== $("text")) $("text").value = state.text;
-    // An answer to an older question must not undo the choices of the one that waits.
-    if (!answer.problem && profiles === state.profiles) {
-      if (text === past.at(-1)?.text) state.committed = answer.films[0];
-      if (state.besideBefore && state.before) answer.films.push({ ...state.before, profile: BEFORE });
-      await show(answer);
-    }
-    busy = false;
-    if (waits) { waits = false; await run(); } else document.body.ariaBusy = "false";
-  }
+  // ---- Showing a run
 
-  let figure = null, saving = 0;
-  /** Puts everything into the address: a reload shows the same again. */
-  const save = () => history.replaceState(null, "", "#" + link(JSON.stringify({ name: state.name, text: state.text, profiles: state.profiles, at: state.at })));
-  async function show(answer) {
-    const first = state.at === null, known = state.shown?.films.map(({ profile }) => profile);
-    state.shown = answer;
-    state.profiles = answer.films.map(({ profile }) => profile).filter((name) => name !== BEFORE);
+  let figure = null;
+  let linkTimer = 0;
+
+  async function showRun(response) {
+    const { playbacks, duration_ms } = response;
+    const isFirstRun = state.time === null;
+    const earlierProfiles = isFirstRun ? [] : state.run.playbacks.map(({ profile }) => profile);
+    state.run = response;
     showVersions();
     showSetting();
-    $("title").textContent = answer.title;
-    $("verdict").innerHTML = answer.verdict;
-    $("time").max = answer.duration_ms;
-    const events = answer.films.flatMap(({ events }) => events);
-    if (first) state.at = events.length > 0 ? events[0].at : answer.duration_ms / 4;
-    $("difference").replaceChildren(...answer.films.slice(1).map((film) => el("p", { text: difference(answer.films[0], film) })));
-    writeStory(answer);
+    $("title").textContent = response.title;
+    $("verdict").innerHTML = response.verdict;
+    $("time").max = duration_ms;
+    $("difference").replaceChildren(
+      ...playbacks.slice(1).map((other) => el("p", { text: firstDifference(playbacks[0], other) })),
+    );
+    buildStory();
     showFaults();
-    // A new fault is shown from its first effect on.
-    if (state.follow !== null) state.at = events.map(({ at }) => at).find((at) => at >= state.follow && at < state.follow + 1000) ?? state.follow;
-    state.follow = null;
-    goTo(Math.min(state.at, answer.duration_ms));
-    const options = state.profiles.map((profile) => ` --profile ${profile}`).join("");
-    const isLibrary = state.name && state.text === state.opened;
-    clearTimeout(saving);
-    saving = setTimeout(save, 500);
-    $("line").textContent = `isrlab replay ${isLibrary ? state.name : "mine.toml"}${options}`;
-    $("command").dataset.copy = $("line").textContent;
-    // The rest is further down the page, so the cluster is painted first. A hidden tab paints nothing.
-    await new Promise((done) => { requestAnimationFrame(() => setTimeout(done)); setTimeout(done, 100); });
+    if (isFirstRun) state.time = eventTimes()[0] ?? duration_ms / 4;
+    // Jump to the first effect of a new fault, if that comes within a second.
+    const start = state.newFaultTime;
+    if (start !== null)
+      state.time = eventTimes().find((at) => at >= start && at < start + 1000) ?? start;
+    state.newFaultTime = null;
+    seek(Math.min(state.time, duration_ms));
+    showCommand();
+    clearTimeout(linkTimer);
+    linkTimer = setTimeout(saveLink, 500);
+    // Paint the cluster before the parts further down. The timeout is for hidden tabs, which get no frames.
+    await new Promise((resolve) => {
+      requestAnimationFrame(() => setTimeout(resolve));
+      setTimeout(resolve, 100);
+    });
     showEvents();
-    showTables(answer, first ? [] : known);
-    showTimeline(answer);
-    markEvents();
+    showTables(earlierProfiles);
+    showTimeline();
+    highlightCurrentEvent();
   }
 
-  /** `known` are the versions whose changed values get a note. */
-  function showTables(answer, known) {
-    const before = metrics();
-    $("results").innerHTML = answer.results;
-    for (const [name, cell] of metrics()) {
-      if (!known.includes(name.split(" ")[0])) continue;
-      // A column that is 0 everywhere is left out.
-      const was = before.get(name)?.firstChild.textContent ?? "0";
-      if (was !== cell.firstChild.textContent && cell.classList.contains("num")) cell.append(el("small", { text: `was ${was}` }));
+  function showCommand() {
+    const scenario = state.name && state.text === state.originalText ? state.name : "mine.toml";
+    const command = `isrlab replay ${scenario}${state.profiles.map((profile) => ` --profile ${profile}`).join("")}`;
+    $("command").textContent = command;
+    $("copy-command").dataset.copy = command;
+  }
+
+  /** Maps "version metric" to its cell in the last table, which has one row per version. */
+  function metricCells() {
+    const rows = [...$("results").querySelectorAll("table")].at(-1)?.tBodies[0].rows ?? [];
+    const entries = ({ cells }) =>
+      [...cells].map((cell) => [`${cells[0].textContent} ${cell.dataset.head}`, cell]);
+    return new Map([...rows].flatMap(entries));
+  }
+
+  /** Shows the results, with the previous value of each number that has changed. */
+  function showTables(earlierProfiles) {
+    const earlierCells = metricCells();
+    $("results").innerHTML = state.run.results;
+    for (const [key, cell] of metricCells()) {
+      if (!earlierProfiles.includes(key.split(" ")[0]) || !cell.classList.contains("num")) continue;
+      // The table omits a column that is 0 in every row.
+      const earlier = earlierCells.get(key)?.firstChild.textContent ?? "0";
+      if (earlier !== cell.firstChild.textContent)
+        cell.append(el("small", { text: `was ${earlier}` }));
     }
   }
 
-  function showTimeline(answer) {
-    const view = figure && !figure.isWhole && figure.whole[1] === answer.duration_ms ? [figure.from, figure.to] : null;
+  function showTimeline() {
+    const { timeline, duration_ms } = state.run;
+    const zoom =
+      figure && !figure.isWhole && figure.whole[1] === duration_ms
+        ? [figure.from, figure.to]
+        : null;
     figure?.close();
     const host = el("div", { class: "figure" });
     $("figure").replaceChildren(host);
-    $("timeline").hidden = !answer.timeline;
-    figure = answer.timeline ? new Figure(host, decoded(answer.timeline)) : null;
-    if (view) figure.set(...view);
-    host.addEventListener("chosen", ({ detail }) => goTo(detail));
-    figure?.keep(state.at);
+    $("timeline").hidden = !timeline;
+    figure = timeline ? new Figure(host, decoded(timeline)) : null;
+    if (zoom) figure?.set(...zoom);
+    host.addEventListener("chosen", ({ detail }) => seek(detail));
+    figure?.keep(state.time);
   }
 
-  /** The cells of the last table, which has a row for each version and a column for each metric. */
-  const metrics = () => new Map([...([...$("results").querySelectorAll("table")].at(-1)?.tBodies[0].rows ?? [])]
-    .flatMap(({ cells }) => [...cells].map((cell) => [`${cells[0].textContent} ${cell.dataset.head}`, cell])));
-
-  /** The first moment at which two versions differ. */
-  function difference(one, two) {
-    // Heartbeats begin at random times, so that the controller acts up to a second or two earlier or later.
-    const deed = ({ what }) => what.replace(/, after .*| \(.*/, "");
-    const alone = (film, other) => film.events.find((event) => !other.events.some((known) => deed(known) === deed(event) && Math.abs(known.at - event.at) < 2000));
-    const [first] = [alone(one, two), alone(two, one)].filter(Boolean).sort((a, b) => a.at - b.at);
-    const when = ({ profile, events }) => {
-      const found = events.filter((event) => deed(event) === deed(first)).sort((a, b) => Math.abs(a.at - first.at) - Math.abs(b.at - first.at))[0];
-      return `${profile}: ${found ? `at ${seconds(found.at)}` : "never"}`;
+  /** Describes the first event that only one of two playbacks has. */
+  function firstDifference(left, right) {
+    // Heartbeats start at random times, so the controller may act this much earlier or later.
+    const TOLERANCE = 2000;
+    const withoutDetails = ({ summary }) => summary.replace(/, after .*| \(.*/, "");
+    const similar = ({ events }, event) =>
+      events.filter((other) => withoutDetails(other) === withoutDetails(event));
+    const firstUnmatched = ({ events }, other) =>
+      events.find(
+        (event) => !similar(other, event).some(({ at }) => Math.abs(at - event.at) < TOLERANCE),
+      );
+    const [first] = [firstUnmatched(left, right), firstUnmatched(right, left)]
+      .filter(Boolean)
+      .sort((a, b) => a.at - b.at);
+    if (!first)
+      return `${left.profile} and ${right.profile} have the same events, at nearly the same times.`;
+    const timeIn = (playback) => {
+      const [nearest] = similar(playback, first).sort(
+        (a, b) => Math.abs(a.at - first.at) - Math.abs(b.at - first.at),
+      );
+      return `${playback.profile}: ${nearest ? `at ${seconds(nearest.at)}` : "never"}`;
     };
-    return first ? `First difference – ${deed(first)}. ${when(one)}; ${when(two)}.` : `The same happens in ${one.profile} and ${two.profile}, at nearly the same times.`;
+    return `First difference – ${withoutDetails(first)}. ${timeIn(left)}; ${timeIn(right)}.`;
   }
 
+  /** Shows one list for each version in the run, and an empty one for adding a version. */
   function showVersions() {
-    const chosen = [...state.profiles, ...(state.besideBefore ? [BEFORE] : [])], lists = () => [...$("versions").querySelectorAll("select")];
-    const wanted = [...chosen, ""].slice(0, VERSIONS_MAX);
-    if (lists().map(({ value }) => value).join() === wanted.join()) return;
-    const focused = lists().indexOf(document.activeElement), versions = state.versions.map((name) => [name, name]);
-    const changed = () => {
-      const names = new Set(lists().map(({ value }) => value).filter(Boolean));
-      state.besideBefore = names.delete(BEFORE);
-      state.profiles = past.at(-1).profiles = [...names];
+    const lists = () => [...$("versions").querySelectorAll("select")];
+    const values = () => lists().map(({ value }) => value);
+    const wanted = [...state.profiles, ...(state.showsPreviousRun ? [PREVIOUS_RUN] : []), ""].slice(
+      0,
+      VERSIONS_MAX,
+    );
+    if (values().join() === wanted.join()) return;
+    const onChange = () => {
+      const names = new Set(values().filter(Boolean));
+      state.showsPreviousRun = names.delete(PREVIOUS_RUN);
+      state.profiles = undoStack.at(-1).profiles = [...names];
       run();
     };
-    $("versions").replaceChildren(...wanted.map((name, index) =>
-      (index === 0 ? select("Kafka ", versions, name, changed) : select("beside ", [["", "nothing"], [BEFORE, BEFORE], ...versions], name, changed))));
+    const versions = state.allProfiles.map((name) => [name, name]);
+    const comparisons = [["", "nothing"], [PREVIOUS_RUN, PREVIOUS_RUN], ...versions];
+    const focused = lists().indexOf(document.activeElement);
+    $("versions").replaceChildren(
+      select("Kafka ", versions, wanted[0], onChange),
+      ...wanted.slice(1).map((name) => select("compare with ", comparisons, name, onChange)),
+    );
     lists()[focused]?.focus();
   }
 
-  const chosenSetting = () => $("key").value.split(" ");
   function showSetting() {
-    $("value").value = setting(state.text, ...chosenSetting()) ?? "";
+    const [table, key] = $("key").value.split(" ");
+    $("value").value = state.run?.settings[table][key] ?? "";
     $("meaning").textContent = $("key").selectedOptions[0].dataset.about.replaceAll("`", "");
   }
 
-  // The story: the scenario's own paragraphs, then each event with its reasons.
-  let story = [], storyStep = 0;
-  function writeStory({ about, films }) {
-    const paragraphs = about.replace(/`(.+?)`|\*(\w.*?)\*/g, "$1$2").split(/\n\n+/).filter(Boolean).map((text) => ({ text }));
-    const events = films.flatMap(({ profile, events }) => events.map(({ at, what, why }) =>
-      ({ at, head: `${seconds(at)}${films.length > 1 ? `, ${profile}` : ""}: ${what}. `, text: why.join(" ") })));
-    story = [...paragraphs, ...events.sort((a, b) => a.at - b.at)];
-    tell(0);
-  }
-  function tell(index) {
-    storyStep = index;
-    $("story").hidden = story.length === 0;
-    $("told").replaceChildren(el("b", { text: story[index]?.head }), story[index]?.text ?? "");
-    $("step").textContent = `Step ${index + 1} of ${story.length}`;
-    $("back").disabled = index === 0; $("next").disabled = index >= story.length - 1;
-  }
-  function turn(by) {
-    tell(storyStep + by);
-    if ("at" in story[storyStep]) goTo(story[storyStep].at);
+  /** Returns one element for each playback, with a heading if there are several. */
+  function perPlayback(draw) {
+    const { playbacks } = state.run;
+    const heading = ({ profile }) => (playbacks.length > 1 ? el("h3", { text: profile }) : null);
+    return playbacks.map((playback) =>
+      el("div", { class: "playback" }, heading(playback), ...draw(playback)),
+    );
   }
 
   function showEvents() {
-    const { films } = state.shown;
-    $("events").replaceChildren(...films.map(({ profile, events }) => el("div", {}, films.length > 1 ? el("h3", { text: profile }) : null,
-      el("ol", { tabindex: "0" }, ...events.map(({ at, what, why, mark }) => {
-        const jump = el("button", { class: "jump", text: seconds(at), title: "Show the cluster at this time", onclick: () => goTo(at) });
-        return el("li", { class: mark, "data-at": at }, jump, " ", what, why.length > 0 ? el("details", {}, el("summary", { text: "Why?" }), el("ul", {}, ...why.map((text) => el("li", { text })))) : null);
-      }), events.length === 0 ? el("li", { text: "Nothing: every replica stays in the ISR, and producers can always write." }) : null))));
+    const item = ({ at, summary, causes, tone }) => {
+      const jump = el("button", {
+        class: "jump",
+        text: seconds(at),
+        title: "Show the cluster at this time",
+        onclick: () => seek(at),
+      });
+      const details = el(
+        "details",
+        {},
+        el("summary", { text: "Why?" }),
+        el("ul", {}, ...causes.map((text) => el("li", { text }))),
+      );
+      return el(
+        "li",
+        { class: tone, "data-at": at },
+        jump,
+        " ",
+        summary,
+        causes.length > 0 ? details : null,
+      );
+    };
+    const none = () => [
+      el("li", {
+        text: "Nothing: every replica stays in the ISR, and producers can always write.",
+      }),
+    ];
+    const list = ({ events }) => [
+      el("ol", { tabindex: "0" }, ...(events.length > 0 ? events.map(item) : none())),
+    ];
+    $("events").replaceChildren(...perPlayback(list));
   }
 
-  function goTo(time) {
-    state.at = time;
+  // ---- The story: the scenario's own paragraphs, then each event with its causes
+
+  let story = [];
+  let storyIndex = 0;
+
+  function buildStory() {
+    const { about, playbacks } = state.run;
+    const withoutMarkdown = about.replace(/`(.+?)`|\*(\w.*?)\*/g, "$1$2");
+    const paragraphs = withoutMarkdown
+      .split(/\n\n+/)
+      .filter(Boolean)
+      .map((text) => ({ text }));
+    const events = playbacks.flatMap(({ profile, events }) =>
+      events.map(({ at, summary, causes }) => ({
+        at,
+        heading: `${seconds(at)}${playbacks.length > 1 ? `, ${profile}` : ""}: ${summary}. `,
+        text: causes.join(" "),
+      })),
+    );
+    story = [...paragraphs, ...events.sort((a, b) => a.at - b.at)];
+    showStoryStep(0);
+  }
+
+  function showStoryStep(index) {
+    storyIndex = index;
+    $("story").hidden = story.length === 0;
+    $("story-text").replaceChildren(
+      el("b", { text: story[index]?.heading }),
+      story[index]?.text ?? "",
+    );
+    $("step").textContent = `Step ${index + 1} of ${story.length}`;
+    $("back").disabled = index === 0;
+    $("next").disabled = index >= story.length - 1;
+  }
+
+  function advanceStory(steps) {
+    showStoryStep(storyIndex + steps);
+    if ("at" in story[storyIndex]) seek(story[storyIndex].at);
+  }
+
+  // ---- Moving through time
+
+  function seek(time) {
+    state.time = time;
     $("time").value = time;
     $("time").setAttribute("aria-valuetext", seconds(time));
     $("now").textContent = seconds(time);
     figure?.keep(time);
-    const { films } = state.shown;
-    const label = $("brokers").contains(document.activeElement) ? document.activeElement.ariaLabel : null;
-    // What lasts until the end of the run is still shown at the end.
-    const cluster = (film) => isrlab.cluster(film, Math.min(time, state.shown.duration_ms - 1e-3), page);
-    $("brokers").replaceChildren(...films.map((film) => el("div", { class: "film" }, films.length > 1 ? el("h3", { text: film.profile }) : null, ...cluster(film))));
-    if (label) [...$("brokers").querySelectorAll("button")].find((button) => button.ariaLabel === label)?.focus({ preventScroll: true });
-    markEvents();
+    const focusedLabel =
+      $("brokers").contains(document.activeElement) && document.activeElement.ariaLabel;
+    // Intervals exclude their end, so the end of the run is drawn as the moment before it.
+    const drawnTime = Math.min(time, state.run.duration_ms - 1e-3);
+    $("brokers").replaceChildren(
+      ...perPlayback((playback) => drawCluster(playback, drawnTime, controls)),
+    );
+    if (focusedLabel) {
+      const buttons = [...$("brokers").querySelectorAll("button")];
+      buttons.find(({ ariaLabel }) => ariaLabel === focusedLabel)?.focus({ preventScroll: true });
+    }
+    highlightCurrentEvent();
   }
 
-  function markEvents() {
+  function highlightCurrentEvent() {
     for (const list of $("events").querySelectorAll("ol")) {
-      const now = [...list.children].findLast(({ dataset }) => Number(dataset.at) <= state.at + 1e-6);
-      if (now?.classList.contains("now") ?? !list.querySelector(".now")) continue;
-      list.querySelector(".now")?.classList.remove("now");
-      now?.classList.add("now");
-      list.scrollTop = now ? now.offsetTop - list.offsetTop - 60 : 0;
+      const current =
+        [...list.children].findLast(({ dataset }) => Number(dataset.at) <= state.time + EPSILON) ??
+        null;
+      const highlighted = list.querySelector(".now");
+      if (current === highlighted) continue;
+      highlighted?.classList.remove("now");
+      current?.classList.add("now");
+      list.scrollTop = current ? current.offsetTop - list.offsetTop - 60 : 0;
     }
   }
 
-  // Faults are bars below the slider.
-  function showFaults() {
-    const whole = state.shown.duration_ms, hadFocus = $("faults").contains(document.activeElement);
-    $("faults").replaceChildren(...faults().map(({ name, at, lasts }, index) => {
-      const bar = button(state.shown.idle_faults.includes(name) ? `no effect: ${name}` : name, `${name}: starts at ${seconds(at)}${lasts ? `, lasts ${duration(lasts)}` : ""}. Drag it, or its end; or select it to edit`, () => { state.fault = state.fault === index ? null : index; showFaults(); });
-      bar.style.left = `${100 * at / whole}%`;
-      bar.style.width = `${Math.min(100 - 100 * at / whole, 100 * (lasts ?? whole) / whole)}%`;
-      bar.style.top = `${3 + 26 * (index % 4)}px`;
-      bar.setAttribute("aria-pressed", state.fault === index);
-      bar.addEventListener("pointerdown", (event) => drag(event, index));
-      bar.addEventListener("keydown", (event) => {
-        const by = { ArrowLeft: -1000, ArrowRight: 1000 }[event.key];
-        if (!by) return;
-        event.preventDefault();
-        state.fault = index;
-        change(setFault(index, withValue(faults()[index].table, "at", written(Math.max(0, Math.min(whole - 1000, at + by))))));
-      });
-      return bar;
-    }), ...repeated());
-    $("faults").style.height = `${32 + 26 * Math.min(3, Math.max(0, faults().length - 1))}px`;
-    if (hadFocus) $("faults").children[state.fault ?? 0]?.focus({ preventScroll: true });
-    const chosen = faults()[state.fault];
-    $("fault").hidden = !chosen;
-    if (!chosen || $("fault").contains(document.activeElement)) return;
-    const field = (label, key, ms) => el("label", {}, `${label} `, el("input", { value: ms === null ? "" : written(ms), onchange: ({ target }) => {
-      // 40 means 40 s.
-      const text = target.value.replaceAll(" ", ""), time = /^[\d.]+$/.test(text) ? `${text}s` : text;
-      change(setFault(state.fault, withValue(faults()[state.fault].table, key, time || null)));
-    } }));
-    const endNow = button("End now", "End the fault, or start the broker again, at the time that is shown", () => {
-      const { table, key, at } = faults()[state.fault];
-      if (state.at <= at) return complain("First move the slider to a time after the start of the fault.");
-      endNow.blur();
-      change(setFault(state.fault, withValue(table, key, written(Math.max(1, state.at - at)))));
-    });
-    $("fault").replaceChildren(el("b", { text: chosen.name }), field("starts at", "at", chosen.at), ...(chosen.lasts === 0 ? [] : [field(chosen.key === "for" ? "lasts" : "starts again after", chosen.key, chosen.lasts), endNow]),
-      button("Delete", `Delete the fault ${chosen.name}`, () => { const index = state.fault; state.fault = null; change(setFault(index, "")); }));
-  }
-  /** The later times of faults that repeat. */
-  function repeated() {
-    const whole = state.shown.duration_ms, bands = state.shown.timeline?.panels[0]?.bands ?? [];
-    return bands.flatMap(({ windows }) => windows.slice(1)).map(([from, to]) => el("span", { class: "again", style: `left:${100 * from / whole}%;width:${100 * (to - from) / whole}%` }));
-  }
-  function drag(event, index) {
-    const bar = event.currentTarget, box = bar.getBoundingClientRect(), { at, lasts, key } = faults()[index], whole = state.shown.duration_ms;
-    const isEnd = lasts > 0 && box.right - event.clientX < 8, scale = whole / $("faults").clientWidth;
-    let hasMoved = false;
-    const moved = ({ clientX }) => {
-      const by = Math.round((clientX - event.clientX) * scale / 100) * 100, table = faults()[index].table;
-      if (Math.abs(clientX - event.clientX) < 3 && !hasMoved) return null;
-      hasMoved = true;
-      return setFault(index, isEnd ? withValue(table, key, written(Math.max(100, lasts + by))) : withValue(table, "at", written(Math.max(0, Math.min(whole - 100, at + by)))));
-    };
-    const move = (event) => { const text = moved(event); if (text) change(text, false); };
-    const end = (event) => {
-      removeEventListener("pointermove", move); removeEventListener("pointerup", end);
-      const text = moved(event);
-      if (text) { state.fault = index; change(text); }
-    };
-    addEventListener("pointermove", move); addEventListener("pointerup", end);
-  }
-
-  // Controls.
-  let playing = null;
-  function play() {
-    if (playing) { cancelAnimationFrame(playing); playing = null; $("run").textContent = "▶ Play"; return; }
-    $("run").textContent = "❚❚ Pause";
-    // The whole run in half a minute.
-    let before = performance.now();
-    if (state.at >= state.shown.duration_ms) state.at = 0;
-    const frame = (now) => {
-      const from = Math.min(state.shown.duration_ms, state.at + Math.max(0, now - before) * state.shown.duration_ms / 30_000);
-      before = now;
-      goTo(from);
-      if (from < state.shown.duration_ms) playing = requestAnimationFrame(frame); else play();
-    };
-    playing = requestAnimationFrame(frame);
-  }
-  function toEvent(direction) {
-    const times = state.shown.films.flatMap(({ events }) => events.map(({ at }) => at)).sort((a, b) => a - b);
-    const target = direction > 0 ? times.find((at) => at > state.at + 1e-6) : times.findLast((at) => at < state.at - 1e-6);
+  function seekEvent(direction) {
+    const times = eventTimes().sort((a, b) => direction * (a - b));
+    const target = times.find((at) => direction * (at - state.time) > EPSILON);
     if (target === undefined) return;
-    tell(story.findIndex(({ at }) => at === target));
-    goTo(target);
+    showStoryStep(story.findIndex(({ at }) => at === target));
+    seek(target);
   }
-  async function open(name, text) {
-    const found = text ?? (await ask.answer({ ask: "open", name })).text;
-    Object.assign(state, { name, profiles: [], at: null, fault: null });
-    figure?.close();
-    figure = null;
-    state.opened = found;
-    await change(found);
-  }
-  const link = (text) => btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join("")).replace(/\+/g, "-").replace(/\//g, "_").replace(/=+$/, "");
-  const linked = (text) => new TextDecoder().decode(Uint8Array.from(atob(text.replace(/-/g, "+").replace(/_/g, "/")), (c) => c.charCodeAt(0)));
 
-  const isLink = () => location.hash.length > 1 && !$(location.hash.slice(1));
-  addEventListener("hashchange", () => { if (isLink()) location.reload(); });
-  $("time").addEventListener("input", ({ target }) => goTo(Number(target.value)));
-  $("run").addEventListener("click", play);
-  $("before").addEventListener("click", () => toEvent(-1));
-  $("after").addEventListener("click", () => toEvent(1));
-  $("undo").addEventListener("click", () => step(past, future));
-  $("redo").addEventListener("click", () => step(future, past));
-  $("apply").addEventListener("click", () => { state.profiles = []; change($("text").value); });
-  $("scenario").addEventListener("change", ({ target }) => open(target.value));
-  $("back").addEventListener("click", () => turn(-1));
-  $("next").addEventListener("click", () => turn(1));
-  $("stop").addEventListener("click", ask.stop);
-  // Playing replaces the buttons in every frame, so a click would never end.
-  $("brokers").addEventListener("pointerdown", () => { if (playing) play(); });
-  $("key").addEventListener("change", showSetting);
-  $("setting").addEventListener("submit", (event) => {
+  /** The requested animation frame; null while paused. */
+  let animation = null;
+
+  /** Plays the whole run in 30 s of real time. */
+  function togglePlay() {
+    $("play").textContent = animation ? "▶ Play" : "❚❚ Pause";
+    if (animation) {
+      cancelAnimationFrame(animation);
+      animation = null;
+      return;
+    }
+    if (state.time >= state.run.duration_ms) state.time = 0;
+    let lastFrame = performance.now();
+    const frame = (now) => {
+      const end = state.run.duration_ms;
+      seek(Math.min(end, state.time + (Math.max(0, now - lastFrame) * end) / 30_000));
+      lastFrame = now;
+      if (state.time < end) animation = requestAnimationFrame(frame);
+      else togglePlay();
+    };
+    animation = requestAnimationFrame(frame);
+  }
+
+  // ---- Faults: bars below the slider, and a form for the selected one
+
+  const BAR_ROWS = 4;
+  const BAR_ROW_HEIGHT = 26;
+
+  function barStyle(from, until) {
+    const end = state.run.duration_ms;
+    return `left:${(100 * from) / end}%;width:${(100 * (Math.min(until, end) - from)) / end}%`;
+  }
+
+  /** Formats a fault's start, limited to the run without its last `margin` milliseconds. */
+  const clampedStart = (at, margin) =>
+    tomlDuration(Math.max(0, Math.min(state.run.duration_ms - margin, at)));
+
+  function showFaults() {
+    const { faults, timeline } = state.run;
+    const hadFocus = $("faults").contains(document.activeElement);
+    const repetitions = (timeline?.panels[0]?.bands ?? []).flatMap(({ windows }) =>
+      windows.slice(1),
+    );
+    $("faults").replaceChildren(
+      ...faults.map(faultBar),
+      ...repetitions.map(([from, until]) =>
+        el("span", { class: "repetition", style: barStyle(from, until) }),
+      ),
+    );
+    $("faults").style.height = `${6 + BAR_ROW_HEIGHT * Math.min(BAR_ROWS, faults.length || 1)}px`;
+    if (hadFocus) $("faults").children[state.selectedFault ?? 0]?.focus({ preventScroll: true });
+    const selected = faults[state.selectedFault];
+    $("fault").hidden = !selected;
+    if (selected && !$("fault").contains(document.activeElement))
+      showFaultForm(selected, state.selectedFault);
+  }
+
+  function faultBar({ name, at, length }, index) {
+    const label = state.run.ineffective_faults.includes(name) ? `no effect: ${name}` : name;
+    const timing = `starts at ${seconds(at)}${length ? `, lasts ${duration(length)}` : ""}`;
+    const bar = button(
+      label,
+      `${name}: ${timing}. Drag it or its end, or select it to edit it`,
+      () => {
+        state.selectedFault = state.selectedFault === index ? null : index;
+        showFaults();
+      },
+    );
+    bar.style.cssText = `${barStyle(at, at + (length ?? Infinity))};top:${3 + BAR_ROW_HEIGHT * (index % BAR_ROWS)}px`;
+    bar.setAttribute("aria-pressed", state.selectedFault === index);
+    bar.addEventListener("pointerdown", (event) => dragFault(event, index));
+    bar.addEventListener("keydown", (event) => {
+      const shift = { ArrowLeft: -1000, ArrowRight: 1000 }[event.key];
+      if (!shift) return;
+      event.preventDefault();
+      state.selectedFault = index;
+      editFault(index, "at", clampedStart(at + shift, 1000));
+    });
+    return bar;
+  }
+
+  function showFaultForm({ name, at, length, length_key }, index) {
+    function field(label, key, ms) {
+      const onchange = ({ target }) => {
+        // A number without a unit is in seconds.
+        const text = target.value.replaceAll(" ", "");
+        editFault(index, key, /^[\d.]+$/.test(text) ? `${text}s` : text);
+      };
+      return el(
+        "label",
+        {},
+        `${label} `,
+        el("input", { value: ms === null ? "" : tomlDuration(ms), onchange }),
+      );
+    }
+    const endNow = button(
+      "End now",
+      "End the fault, or restart the broker, at the current time",
+      () => {
+        // The form is not redrawn while it has the focus, so `at` may be outdated.
+        const elapsed = state.time - state.run.faults[index].at;
+        if (elapsed <= 0)
+          return showProblem("First move the slider to a time after the start of the fault.");
+        endNow.blur();
+        editFault(index, length_key, tomlDuration(Math.max(1, elapsed)));
+      },
+    );
+    const remove = button("Delete", `Delete the fault ${name}`, () => {
+      state.selectedFault = null;
+      // A second click would delete the next fault.
+      remove.remove();
+      edit({ type: "remove_fault", index });
+    });
+    const lengthField = field(
+      length_key === "for" ? "lasts" : "restarts after",
+      length_key,
+      length,
+    );
+    $("fault").replaceChildren(
+      el("b", { text: name }),
+      field("starts at", "at", at),
+      ...(length === 0 ? [] : [lengthField, endNow]),
+      remove,
+    );
+  }
+
+  /** Moves a fault, or changes its length if the pointer is on its right end. */
+  function dragFault({ clientX: startX, currentTarget: bar }, index) {
+    const STEP = 100;
+    const { at, length, length_key } = state.run.faults[index];
+    const isResize = length > 0 && bar.getBoundingClientRect().right - startX < 8;
+    const msPerPixel = state.run.duration_ms / $("faults").clientWidth;
+    let hasMoved = false;
+    function update({ clientX }, isPreview) {
+      hasMoved ||= Math.abs(clientX - startX) >= 3;
+      if (!hasMoved) return;
+      if (!isPreview) state.selectedFault = index;
+      const shift = Math.round(((clientX - startX) * msPerPixel) / STEP) * STEP;
+      if (isResize)
+        editFault(index, length_key, tomlDuration(Math.max(STEP, length + shift)), isPreview);
+      else editFault(index, "at", clampedStart(at + shift, STEP), isPreview);
+    }
+    const onMove = (event) => update(event, true);
+    const onUp = (event) => {
+      removeEventListener("pointermove", onMove);
+      update(event, false);
+    };
+    addEventListener("pointermove", onMove);
+    addEventListener("pointerup", onUp, { once: true });
+  }
+
+  // ---- Links: the URL's fragment holds the scenario as JSON in base64url
+
+  const hasLink = () => location.hash.length > 1 && !$(location.hash.slice(1));
+
+  function saveLink() {
+    const { name, text, profiles, time } = state;
+    const bytes = new TextEncoder().encode(JSON.stringify({ name, text, profiles, at: time }));
+    const base64 = btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
+    history.replaceState(
+      null,
+      "",
+      `#${base64.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "")}`,
+    );
+  }
+
+  /** Returns null if there is no valid link. */
+  function readLink() {
+    try {
+      const binary = atob(location.hash.slice(1).replaceAll("-", "+").replaceAll("_", "/"));
+      const link = JSON.parse(
+        new TextDecoder().decode(Uint8Array.from(binary, (char) => char.charCodeAt(0))),
+      );
+      return typeof link.text === "string" ? link : null;
+    } catch {
+      return null;
+    }
+  }
+
+  // ---- Event listeners and startup
+
+  const on = (id, type, listener) => $(id).addEventListener(type, listener);
+  on("time", "input", ({ target }) => seek(Number(target.value)));
+  on("play", "click", togglePlay);
+  on("previous-event", "click", () => seekEvent(-1));
+  on("next-event", "click", () => seekEvent(1));
+  on("undo", "click", () => moveUndoStep(undoStack, redoStack));
+  on("redo", "click", () => moveUndoStep(redoStack, undoStack));
+  on("apply", "click", () => replaceText($("text").value));
+  on("scenario", "change", ({ target }) => open(target.value));
+  on("back", "click", () => advanceStory(-1));
+  on("next", "click", () => advanceStory(1));
+  on("stop", "click", backend.stop);
+  // Each frame replaces the buttons, so a click on one would never complete.
+  on("brokers", "pointerdown", () => animation && togglePlay());
+  on("key", "change", showSetting);
+  on("setting", "submit", (event) => {
     event.preventDefault();
-    change(withSetting(state.text, ...chosenSetting(), $("value").value.trim() || null));
+    const [table, key] = $("key").value.split(" ");
+    edit({ type: "set_setting", table, key, value: $("value").value.trim() });
   });
-  $("fault").addEventListener("submit", (event) => event.preventDefault());
-  $("save").addEventListener("click", () => {
+  on("fault", "submit", (event) => event.preventDefault());
+  on("save", "click", () => {
     const url = URL.createObjectURL(new Blob([state.text], { type: "text/plain" }));
     el("a", { href: url, download: "mine.toml" }).click();
     setTimeout(() => URL.revokeObjectURL(url), 1000);
   });
-  $("open").addEventListener("change", async ({ target }) => { if (target.files[0]) open("", await target.files[0].text()); });
-  $("share").addEventListener("click", async () => {
-    save();
-    try { await navigator.clipboard.writeText(location.href); $("share").textContent = "Copied"; } catch { $("share").textContent = "The link is in the address bar"; }
-    setTimeout(() => { $("share").textContent = "Copy a link"; }, 1600);
+  on("open", "change", async ({ target }) => {
+    if (target.files[0]) open("", await target.files[0].text());
   });
+  on("share", "click", async () => {
+    saveLink();
+    try {
+      await navigator.clipboard.writeText(location.href);
+      $("share").textContent = "Copied";
+    } catch {
+      $("share").textContent = "The link is in the address bar";
+    }
+    setTimeout(() => ($("share").textContent = "Copy a link"), 1600);
+  });
+  addEventListener("hashchange", () => hasLink() && location.reload());
   addEventListener("keydown", (event) => {
-    if (event.target.closest("input:not([type=range]), textarea, select, summary, .figure, button")) { if (!(event.ctrlKey || event.metaKey)) return; }
-    if (event.target.closest("textarea")) return;
-    const isUndo = (event.ctrlKey || event.metaKey) && event.key.toLowerCase() === "z";
-    if (isUndo) { event.preventDefault(); $(event.shiftKey ? "redo" : "undo").click(); }
-    if (event.key === " " && state.shown) { event.preventDefault(); play(); }
+    const { target, key } = event;
+    if (target.closest("textarea")) return;
+    if ((event.ctrlKey || event.metaKey) && key.toLowerCase() === "z") {
+      event.preventDefault();
+      $(event.shiftKey ? "redo" : "undo").click();
+    } else if (
+      key === " " &&
+      state.run &&
+      !target.closest("input:not([type=range]), select, summary, .figure, button")
+    ) {
+      event.preventDefault();
+      togglePlay();
+    }
   });
 
-  (async () => {
-    const { scenarios, profiles, settings } = await ask.answer({ ask: "choices" });
-    $("scenario").append(el("option", { value: "", text: "My cluster" }), ...scenarios.map(([name, title]) => el("option", { value: name, text: `${name}: ${title}`, selected: name === state.name })));
-    state.versions = profiles;
-    $("key").append(...settings.map(([table, keys]) => el("optgroup", { label: table },
-      ...keys.map(([key, about]) => el("option", { value: `${table} ${key}`, text: key, "data-about": about })))));
-    let sent = null;
-    try { sent = JSON.parse(linked(location.hash.slice(1))); } catch { /* Reported below. */ }
-    if (typeof sent?.text !== "string") sent = null;
-    const isDamaged = !sent && isLink();
-    await open(sent?.name ?? state.name, sent?.text ?? (state.text || undefined));
-    if (sent?.profiles?.length > 0) { state.profiles = sent.profiles; await run(); }
-    if (state.shown && sent?.at > 0) goTo(Math.min(sent.at, state.shown.duration_ms));
+  async function start() {
+    const { scenarios, profiles, settings } = await backend.send({ type: "options" });
+    state.allProfiles = profiles;
+    $("scenario").append(
+      el("option", { value: "", text: "My cluster" }),
+      ...scenarios.map(([name, title]) =>
+        el("option", { value: name, text: `${name}: ${title}`, selected: name === state.name }),
+      ),
+    );
+    for (const [table, keys] of settings) {
+      const options = keys.map(([key, about]) =>
+        el("option", { value: `${table} ${key}`, text: key, "data-about": about }),
+      );
+      $("key").append(el("optgroup", { label: table }, ...options));
+    }
+    const link = readLink();
+    const isLinkDamaged = !link && hasLink();
+    await open(link?.name ?? state.name, link?.text ?? (state.text || undefined));
+    if (link?.profiles?.length > 0) {
+      state.profiles = link.profiles;
+      await run();
+    }
+    if (state.run && link?.at > 0) seek(Math.min(link.at, state.run.duration_ms));
     $("scenario").value = state.name;
-    if (isDamaged) complain("This link is damaged. Ask for a new one.");
+    if (isLinkDamaged) showProblem("This link is damaged. Ask for a new one.");
     document.body.dataset.ready = "true";
-  })();
+  }
+  start();
 })();

@@ -1,12 +1,14 @@
-// Runs the simulator beside the page.
+// Runs the WebAssembly module off the main thread; src/wasm.rs is the other side.
+// It posts numbers (progress in percent), and one JSON string in response to each request.
 "use strict";
-// A number is the progress of a run, and a string is its answer.
-const page = { progress: (percent) => postMessage(percent) };
-const module = WebAssembly.instantiateStreaming(fetch("isrlab.wasm"), { page }).then(({ instance }) => instance.exports);
+const imports = { page: { progress: (percent) => postMessage(percent) } };
+const loaded = WebAssembly.instantiateStreaming(fetch("isrlab.wasm"), imports);
 onmessage = async ({ data }) => {
-  const { room, answer, place, memory } = await module, question = new TextEncoder().encode(data);
-  const at = room(question.length);
-  new Uint8Array(memory.buffer).set(question, at);
-  const length = answer();
-  postMessage(new TextDecoder().decode(new Uint8Array(memory.buffer, place(), length)));
+  const { alloc, respond, response_ptr, memory } = (await loaded).instance.exports;
+  const request = new TextEncoder().encode(data);
+  // Each call may grow the memory, which replaces `memory.buffer`.
+  const address = alloc(request.length);
+  new Uint8Array(memory.buffer).set(request, address);
+  const length = respond();
+  postMessage(new TextDecoder().decode(new Uint8Array(memory.buffer, response_ptr(), length)));
 };

@@ -52,7 +52,7 @@ async function tour(page) {
       await page.locator("#versions select").last().selectOption(version);
       await expect(page.locator("#difference")).toContainText(`${version}:`);
     }
-    await expect(page.locator(".film")).toHaveCount(3);
+    await expect(page.locator(".playback")).toHaveCount(3);
   });
 
   await test.step("a cut link loses records with acks=1", async () => {
@@ -60,9 +60,9 @@ async function tour(page) {
     await expectEvent(page, "Nothing: every replica");
     await button(broker(page, 1), "controller").click();
     await button(page.getByRole("dialog"), "Cut").click();
-    await expectEvent(page, "Broker 1 still believes");
+    await expectEvent(page, "Broker 1 still acts as the leader");
     await seek(page, 45);
-    await expect(broker(page, 1)).toContainText("believes it leads");
+    await expect(broker(page, 1)).toContainText("stale leader");
     await expect(broker(page, 1)).toContainText("controller (cut)");
     await expect(events).not.toContainText(/ lost/);
     await page.locator("#key").selectOption("[[producer]] acks");
@@ -99,7 +99,7 @@ async function tour(page) {
     await expect(events.locator("li").first()).toContainText("Broker 2 leaves the ISR");
     await expect(events.locator("li").first()).toContainText("KAFKA-4485 changed this rule");
     for (let step = 0; step < 5; step++) await button(page, "Next").click();
-    await expect(page.locator("#told")).toContainText("Broker 2 joins the ISR");
+    await expect(page.locator("#story-text")).toContainText("Broker 2 joins the ISR");
     await expect(page.locator("#now")).toContainText("20.030 s");
   });
 }
@@ -107,13 +107,13 @@ async function tour(page) {
 /** Builds a request to run the scenario in the editor with two versions. */
 async function runRequest(page) {
   const text = await page.getByLabel("Scenario as TOML").inputValue();
-  return JSON.stringify({ ask: "run", text, name: SCENARIO, profiles: ["kafka-0.10.1", "kafka-4.4"] });
+  return JSON.stringify({ type: "run", text, name: SCENARIO, profiles: ["kafka-0.10.1", "kafka-4.4"] });
 }
 
-const askServer = (page, request) =>
-  page.evaluate(async (body) => (await fetch("answer", { method: "POST", body })).text(), request);
+const sendToServer = (page, request) =>
+  page.evaluate(async (body) => (await fetch("request", { method: "POST", body })).text(), request);
 
-const askModule = (page, request) =>
+const sendToModule = (page, request) =>
   page.evaluate(
     (message) =>
       new Promise((resolve) => {
@@ -128,7 +128,7 @@ const askModule = (page, request) =>
 test("the playground works with the server", async ({ serverUrl, open }) => {
   const page = await open(serverUrl);
   await tour(page);
-  const response = await askServer(page, await runRequest(page));
+  const response = await sendToServer(page, await runRequest(page));
   expect(response.length).toBeGreaterThan(10_000);
 });
 
@@ -138,12 +138,12 @@ test(
   async ({ moduleUrl, serverUrl, open }) => {
     const modulePage = await open(moduleUrl);
     await tour(modulePage);
-    const fromModule = await askModule(modulePage, await runRequest(modulePage));
+    const fromModule = await sendToModule(modulePage, await runRequest(modulePage));
 
     const serverPage = await open(serverUrl);
     await serverPage.locator("#scenario").selectOption(SCENARIO);
     await expectEvent(serverPage, "KAFKA-4485");
-    const fromServer = await askServer(serverPage, await runRequest(serverPage));
+    const fromServer = await sendToServer(serverPage, await runRequest(serverPage));
     expect(fromServer.length).toBeGreaterThan(10_000);
     expect(fromModule).toBe(fromServer);
   },
@@ -182,6 +182,18 @@ test("faults can be edited and shared", async ({ serverUrl, open }) => {
   await expectEvent(await open(link), "55.000 s Broker 1: started");
   const damaged = await open(link.slice(0, -20));
   await expect(damaged.getByRole("alert")).toContainText("This link is damaged");
+});
+
+test("edits understand any TOML syntax and keep comments", async ({ serverUrl, open }) => {
+  const page = await open(serverUrl);
+  const fault = "[[fault]]\nname = 'gc'\nkind = 'pause'\nbroker = 1\nat = '10s' # Early.\nfor = '60s'\n";
+  await editScenario(page, { "[[topic]]": `${fault}\n[[topic]]` });
+  await expectEvent(page, "Broker 1: paused");
+  await button(page, "gc").click();
+  await expect(page.locator("#fault").getByLabel("lasts")).toHaveValue("60s");
+  await button(page, "gc").press("ArrowRight");
+  await expectEvent(page, "11.000 s Broker 1: paused");
+  await expect(page.getByLabel("Scenario as TOML")).toHaveValue(/at = "11s" # Early.\nfor = '60s'/);
 });
 
 /**

@@ -239,9 +239,9 @@ proptest! {
         prop_assert_eq!(max("o/overview.csv", "produce_wait_max_ms"), wait);
         prop_assert_eq!(max("o/incidents.csv", "unavailable_max_ms"), metric("unavailable_ms_max"));
 
-        let question = json!({ "ask": "run", "text": scenario, "name": "s", "profiles": [] }).to_string();
+        let request = json!({ "type": "run", "text": scenario, "name": "s", "profiles": [] }).to_string();
         let control = Control { stop: &false.into(), progress: &|_| {} };
-        let playground: Value = serde_json::from_str(&isrlab_playground::answer(&question, control)).unwrap();
+        let playground: Value = serde_json::from_str(&isrlab_playground::respond(&request, 1, control)).unwrap();
         let mut wanted = Vec::new();
         if lost > 0.0 {
             wanted.push(format!("{} of {} acknowledged records lost", human::count(lost), human::count(metric("records_acked"))));

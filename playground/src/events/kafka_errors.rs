@@ -1,10 +1,10 @@
-//! What the errors of brokers and controllers mean.
+//! One-sentence explanations of Kafka's error codes.
 
 use isrlab_sim::protocol::ProduceError;
 use isrlab_sim::protocol::controller::kraft::ControllerError;
 
-/// Explains a produce error with this name; `None` stands for a batch that the producer gave up.
-pub fn of_produce(name: Option<&str>) -> &'static str {
+/// Takes Kafka's name of the error, or `None` for a batch that the producer gave up on.
+pub fn explain_produce_error(name: Option<&str>) -> &'static str {
     use ProduceError::*;
     match ProduceError::ALL.into_iter().find(|error| Some(error.name()) == name) {
         None => {
@@ -32,7 +32,8 @@ pub fn of_produce(name: Option<&str>) -> &'static str {
     }
 }
 
-pub fn of_isr_change(error: ControllerError) -> &'static str {
+/// Explains why the controller refuses an ISR change.
+pub fn explain_controller_error(error: ControllerError) -> &'static str {
     use ControllerError::*;
     match error {
         FencedLeaderEpoch => "The controller has started a newer leader epoch.",
@@ -43,6 +44,6 @@ pub fn of_isr_change(error: ControllerError) -> &'static str {
         StaleBrokerEpoch => "The broker has registered again since it sent the request.",
         NotController => "The request reached a controller that has been replaced.",
         NewLeaderElected => "The change completed a reassignment, which moved the leadership.",
-        _ => "The request does not fit the controller's state of the partition.",
+        _ => "The request does not match the controller's state of the partition.",
     }
 }

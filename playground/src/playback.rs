@@ -1,28 +1,29 @@
-//! What the cluster looks like at each time of a run.
+//! The data from which the page draws the cluster at any time of a run (`web/cluster.js`).
 
-use crate::events::{Event, broker_events, events, reason_in_words};
+use crate::events::{Event, broker_events, describe_outage, events};
+use crate::ms;
 use isrlab_reports::layout::Layout;
 use isrlab_reports::recording::{PartitionRecording, Recording, RunRecording};
 use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::cluster::spec::{FaultKind, LinkEnd, LinkSelector, Node};
 use serde::Serialize;
 
-/// Samples of all partitions together that the page gets.
+/// Limits the samples that the page gets, summed over all partitions.
 const SAMPLES_MAX: usize = 20_000;
 
-/// One run. All times are milliseconds.
+/// One run. All times are milliseconds, and intervals are (from, until).
 #[derive(Serialize)]
-pub struct Film {
+pub struct Playback {
     profile: &'static str,
     has_zookeeper: bool,
     brokers: Vec<Broker>,
     partitions: Vec<Partition>,
     producers: Vec<String>,
     consumers: Vec<String>,
+    /// Length of each interval of `traffic`.
     interval: f64,
     traffic: Vec<Traffic>,
-    /// When there was no active controller.
-    no_controller: Vec<(f64, f64)>,
+    controller_outages: Vec<(f64, f64)>,
     link_faults: Vec<LinkFault>,
     events: Vec<Event>,
 }
@@ -33,45 +34,45 @@ struct Traffic {
     acknowledged: u64,
     errors: u64,
     wait_max: f64,
-    read: u64,
+    consumed: u64,
 }
 
 #[derive(Serialize)]
 struct Broker {
     id: i32,
-    /// What happened to it, and when.
+    /// Times and names of its state changes, such as `fenced`.
     changes: Vec<(f64, &'static str)>,
 }
 
 #[derive(Serialize)]
 struct Partition {
     name: String,
-    /// The first one leads at the start.
+    /// The first broker is the initial leader.
     brokers: Vec<i32>,
-    /// Large clusters have none for partitions in which nothing happened.
+    /// Large clusters omit it for partitions without changes.
     #[serde(skip_serializing_if = "Option::is_none")]
     history: Option<History>,
 }
 
 #[derive(Serialize)]
 struct History {
-    /// Who led from when on.
+    /// Each leader, with the time of its election.
     leaders: Vec<(f64, Option<i32>)>,
-    /// When a replaced leader still believed that it led.
+    /// Intervals in which a replaced leader still acted as the leader, with its broker id.
     stale_leaders: Vec<(f64, f64, i32)>,
-    /// When it could not be written, and why.
+    /// Intervals in which producers could not write, with the reason.
     outages: Vec<(f64, f64, String)>,
-    /// Sampling times. Large clusters only keep the samples of the partitions with the most changes.
-    at: Vec<f64>,
+    /// Large clusters only keep the samples of the partitions with the most changes.
+    sample_times: Vec<f64>,
     replicas: Vec<Replica>,
 }
 
 #[derive(Serialize)]
 struct Replica {
-    /// Whether it was in the ISR, from when on; `None` while the broker has no replica.
+    /// ISR membership from each time on; `None` while the broker has no replica.
     isr: Vec<(f64, Option<bool>)>,
     /// Log end offset and high watermark at each sampling time.
-    log: Vec<(i64, i64)>,
+    offsets: Vec<(i64, i64)>,
 }
 
 /// A fault of the links between two groups of nodes. An empty group is every broker and client.
@@ -82,16 +83,12 @@ struct LinkFault {
     windows: Vec<(f64, f64)>,
 }
 
-pub(crate) fn ms(ns: u64) -> f64 {
-    ns as f64 / 1e6
-}
-
-impl Film {
-    pub(crate) fn of(spec: &ClusterSpec, recording: &Recording, run: &RunRecording) -> Film {
+impl Playback {
+    pub fn of(spec: &ClusterSpec, recording: &Recording, run: &RunRecording) -> Playback {
         let changes: Vec<_> = broker_events(run).collect();
         let broker = |id: i32| {
-            let own = changes.iter().filter(|(_, of, _)| *of == id);
-            Broker { id, changes: own.map(|(at, _, what)| (ms(*at), *what)).collect() }
+            let changes = changes.iter().filter(|(_, broker, _)| *broker == id);
+            Broker { id, changes: changes.map(|(at, _, change)| (ms(*at), *change)).collect() }
         };
         let layout = Layout::of(spec);
         let recorded = recording.all_partitions(run);
@@ -106,10 +103,10 @@ impl Film {
         });
         let failovers =
             faults.clone().filter(|(kind, _)| matches!(kind, FaultKind::ControllerFailover { .. }));
-        Film {
+        Playback {
             profile: spec.profile.name,
             has_zookeeper: spec.profile.controller.has_zookeeper(),
-            brokers: spec.brokers.iter().map(|known| broker(known.id)).collect(),
+            brokers: spec.brokers.iter().map(|spec| broker(spec.id)).collect(),
             partitions: partitions.collect(),
             producers: spec.producers.iter().map(|producer| producer.name.clone()).collect(),
             consumers: spec.consumers.iter().map(|consumer| consumer.name.clone()).collect(),
@@ -117,30 +114,30 @@ impl Film {
             traffic: run
                 .overview
                 .iter()
-                .map(|(_, own)| Traffic {
-                    acknowledged: own.acknowledged,
-                    errors: own.errors,
-                    wait_max: ms(own.wait_max.as_nanos()),
-                    read: own.read,
+                .map(|(_, totals)| Traffic {
+                    acknowledged: totals.acknowledged,
+                    errors: totals.errors,
+                    wait_max: ms(totals.wait_max.as_nanos()),
+                    consumed: totals.read,
                 })
                 .collect(),
             link_faults: faults.filter_map(|(kind, windows)| LinkFault::of(kind, windows)).collect(),
-            no_controller: failovers.flat_map(|(_, windows)| windows).collect(),
+            controller_outages: failovers.flat_map(|(_, windows)| windows).collect(),
             events: events(spec, run, &layout, &recorded),
         }
     }
 }
 
 impl History {
-    /// Keeps every Nth sample.
-    fn of(partition: &PartitionRecording, every: usize) -> Option<History> {
+    /// Keeps one sample in `stride`.
+    fn of(partition: &PartitionRecording, stride: usize) -> Option<History> {
         let PartitionRecording { samples, story, stale_leaders, .. } = partition;
         let replicas = samples.replicas.iter().map(|replica| Replica {
             isr: replica.isr.iter().map(|&(at, is_in)| (ms(at), is_in)).collect(),
-            log: replica.log.iter().copied().step_by(every).collect(),
+            offsets: replica.log.iter().copied().step_by(stride).collect(),
         });
         let outages =
-            story.unwritable.iter().map(|&(from, to, reason)| (ms(from), ms(to), reason_in_words(reason)));
+            story.unwritable.iter().map(|&(from, to, reason)| (ms(from), ms(to), describe_outage(reason)));
         (!samples.replicas.is_empty()).then(|| History {
             leaders: story.leaders.iter().map(|&(at, leader)| (ms(at), leader)).collect(),
             stale_leaders: stale_leaders
@@ -148,7 +145,7 @@ impl History {
                 .map(|&(from, to, broker)| (ms(from), ms(to), broker))
                 .collect(),
             outages: outages.collect(),
-            at: samples.at.iter().copied().step_by(every).map(ms).collect(),
+            sample_times: samples.at.iter().copied().step_by(stride).map(ms).collect(),
             replicas: replicas.collect(),
         })
     }

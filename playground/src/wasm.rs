@@ -1,0 +1,38 @@
+//! The WebAssembly exports. `web/worker.js` calls `alloc`, writes a request, calls `respond`, and reads the response.
+// The lint counts `no_mangle` and `extern` blocks as unsafe code.
+#![allow(unsafe_code)]
+
+use isrlab_runner::Control;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Mutex, PoisonError};
+
+#[link(wasm_import_module = "page")]
+unsafe extern "C" {
+    safe fn progress(percent: u32);
+}
+
+/// Holds the request, then the response.
+static BUFFER: Mutex<Vec<u8>> = Mutex::new(Vec::new());
+
+/// Reserves memory for a request and returns its address.
+#[unsafe(no_mangle)]
+pub extern "C" fn alloc(bytes: usize) -> *const u8 {
+    let mut buffer = BUFFER.lock().unwrap_or_else(PoisonError::into_inner);
+    *buffer = vec![0; bytes];
+    buffer.as_ptr()
+}
+
+/// Replaces the request with its response, and returns the length in bytes.
+#[unsafe(no_mangle)]
+pub extern "C" fn respond() -> usize {
+    let mut buffer = BUFFER.lock().unwrap_or_else(PoisonError::into_inner);
+    let request = String::from_utf8_lossy(&buffer).into_owned();
+    let control = Control { stop: &AtomicBool::new(false), progress: &|done| progress(crate::percent_done(done)) };
+    *buffer = crate::respond(&request, 1, control).into_bytes();
+    buffer.len()
+}
+
+#[unsafe(no_mangle)]
+pub extern "C" fn response_ptr() -> *const u8 {
+    BUFFER.lock().unwrap_or_else(PoisonError::into_inner).as_ptr()
+}
