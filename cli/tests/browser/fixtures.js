@@ -19,9 +19,11 @@ export const PHONE_DARK = { name: "phone-dark", ...phone, colorScheme: "dark" };
 export const VIEWS = [DESKTOP, DESKTOP_DARK, PHONE, PHONE_DARK];
 
 /** Reads a path from the environment. A relative path starts where the user ran npm. */
-const envPath = (name) => process.env[name] && path.resolve(process.env.INIT_CWD ?? "", process.env[name]);
+const envPath = (name) =>
+  process.env[name] && path.resolve(process.env.INIT_CWD ?? "", process.env[name]);
 
-const PROGRAM = envPath("ISRLAB") || fileURLToPath(new URL("../../../target/debug/isrlab", import.meta.url));
+const PROGRAM =
+  envPath("ISRLAB") || fileURLToPath(new URL("../../../target/debug/isrlab", import.meta.url));
 
 export const test = base.extend({
   /** Runs isrlab in the test's own directory, checks the exit code and returns stdout. */
@@ -62,7 +64,9 @@ export const test = base.extend({
   moduleUrl: async ({ isrlab }, use, testInfo) => {
     const module = envPath("ISRLAB_PLAY_MODULE");
     if (!module)
-      throw new Error("ISRLAB_PLAY_MODULE is not set; docs/guides/play.md explains how to build the module");
+      throw new Error(
+        "ISRLAB_PLAY_MODULE is not set; docs/guides/play.md explains how to build the module",
+      );
     isrlab(["play", "--export", "site", "--module", module]);
     const files = {
       "/": ["index.html", "text/html"],
@@ -72,7 +76,9 @@ export const test = base.extend({
     const server = createServer(({ url }, response) => {
       if (!files[url]) return response.writeHead(404).end();
       const [name, type] = files[url];
-      response.writeHead(200, { "Content-Type": type }).end(readFileSync(testInfo.outputPath("site", name)));
+      response
+        .writeHead(200, { "Content-Type": type })
+        .end(readFileSync(testInfo.outputPath("site", name)));
     });
     await once(server.listen(0, "127.0.0.1"), "listening");
     await use(`http://127.0.0.1:${server.address().port}/`);
@@ -83,7 +89,9 @@ export const test = base.extend({
   complaints: async ({}, use) => {
     const complaints = [];
     await use(complaints);
-    expect(complaints, "exceptions, console messages, log entries and foreign requests").toEqual([]);
+    expect(complaints, "exceptions, console messages, log entries and foreign requests").toEqual(
+      [],
+    );
   },
 
   /** Opens a URL in a new window, closes the previous window and returns the drawn page. */
@@ -99,7 +107,8 @@ export const test = base.extend({
       page = await browser.newPage({ ...contextOptions, ...view });
       // A report may load only itself. The playground may also load from its own site.
       const isReport = url.startsWith("file:");
-      const isOwn = (target) => (isReport ? target === url : target.startsWith(new URL(".", url).href));
+      const isOwn = (target) =>
+        isReport ? target === url : target.startsWith(new URL(".", url).href);
       page.on("pageerror", (error) => complaints.push(`exception: ${error.stack || error}`));
       // This event includes the browser's own log entries, such as policy violations and failed loads.
       page.on("console", (message) => complaints.push(`console: ${message.text()}`));
@@ -118,7 +127,9 @@ export const test = base.extend({
 
 /** Waits for two animation frames, so that pending changes are drawn. */
 export const nextPaint = (page) =>
-  page.evaluate(() => new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve))));
+  page.evaluate(
+    () => new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve))),
+  );
 
 /** Saves a screenshot named after the test, if ISRLAB_SCREENSHOTS is set. */
 export async function saveScreenshot(page, suffix) {

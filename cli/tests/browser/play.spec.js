@@ -1,7 +1,14 @@
 // The playground, with `isrlab play` as the backend and with the WebAssembly module.
 
 import { expect } from "@playwright/test";
-import { SCENARIO, VIEWS, drag, expectNoHorizontalScroll, saveScreenshot, test } from "./fixtures.js";
+import {
+  SCENARIO,
+  VIEWS,
+  drag,
+  expectNoHorizontalScroll,
+  saveScreenshot,
+  test,
+} from "./fixtures.js";
 
 const broker = (page, id) => page.locator(`[data-broker="${id}"]`).first();
 const button = (parent, text) => parent.locator(`button:text-is("${text}")`);
@@ -107,7 +114,12 @@ async function tour(page) {
 /** Builds a request to run the scenario in the editor with two versions. */
 async function runRequest(page) {
   const text = await page.getByLabel("Scenario as TOML").inputValue();
-  return JSON.stringify({ type: "run", text, name: SCENARIO, profiles: ["kafka-0.10.1", "kafka-4.4"] });
+  return JSON.stringify({
+    type: "run",
+    text,
+    name: SCENARIO,
+    profiles: ["kafka-0.10.1", "kafka-4.4"],
+  });
 }
 
 const sendToServer = (page, request) =>
@@ -186,7 +198,8 @@ test("faults can be edited and shared", async ({ serverUrl, open }) => {
 
 test("edits understand any TOML syntax and keep comments", async ({ serverUrl, open }) => {
   const page = await open(serverUrl);
-  const fault = "[[fault]]\nname = 'gc'\nkind = 'pause'\nbroker = 1\nat = '10s' # Early.\nfor = '60s'\n";
+  const fault =
+    "[[fault]]\nname = 'gc'\nkind = 'pause'\nbroker = 1\nat = '10s' # Early.\nfor = '60s'\n";
   await editScenario(page, { "[[topic]]": `${fault}\n[[topic]]` });
   await expectEvent(page, "Broker 1: paused");
   await button(page, "gc").click();
@@ -251,5 +264,7 @@ async function benchmark(open, url, backend) {
 // These measurements need a release build and an idle machine.
 test.describe("time from click to picture", { tag: "@benchmark" }, () => {
   test("with the server", ({ open, serverUrl }) => benchmark(open, serverUrl, "server"));
-  test("with the module", { tag: "@wasm" }, ({ open, moduleUrl }) => benchmark(open, moduleUrl, "module"));
+  test("with the module", { tag: "@wasm" }, ({ open, moduleUrl }) =>
+    benchmark(open, moduleUrl, "module"),
+  );
 });

@@ -14,10 +14,14 @@ const CHROMIUM_NAMES = ["chromium", "chromium-browser", "google-chrome", "google
 
 function findChromium() {
   const directories = process.env.PATH.split(path.delimiter);
-  const candidates = CHROMIUM_NAMES.flatMap((name) => directories.map((dir) => path.join(dir, name)));
+  const candidates = CHROMIUM_NAMES.flatMap((name) =>
+    directories.map((dir) => path.join(dir, name)),
+  );
   const found = candidates.find(existsSync);
   if (!found)
-    throw new Error(`none of ${CHROMIUM_NAMES.join(", ")} is on PATH; install one or set ISRLAB_CHROMIUM`);
+    throw new Error(
+      `none of ${CHROMIUM_NAMES.join(", ")} is on PATH; install one or set ISRLAB_CHROMIUM`,
+    );
   return found;
 }
 
