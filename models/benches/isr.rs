@@ -1,15 +1,11 @@
-//! States a second and memory of `check isr`: exploring, bounding, and the checker's second opinion.
+//! States a second and memory of `check isr`: exploring, bounding, and the checker's cross-check.
 //!
 //! `cargo bench --bench isr` prints one line a measurement; times are of one thread.
 
 use std::time::Instant;
 
 use isrlab_checker::{Engine, Limits, Options, check};
-use isrlab_models::isr::answer::answer;
-use isrlab_models::isr::graph::Graph;
-use isrlab_models::isr::measure::Measure;
-use isrlab_models::isr::model::Watch;
-use isrlab_models::isr::setting::{Behaviour, Setting};
+use isrlab_models::isr::{Behaviour, Graph, Measure, Setting, IsrModel, exact_bound};
 use isrlab_sim::protocol::IsrCriterion;
 
 fn main() {
@@ -24,13 +20,14 @@ fn main() {
     report("explore", graph.states().len() as u64, started);
 
     let started = Instant::now();
-    let answers = answer(&setting, &Measure::ALL, &Limits::default()).expect("no limit");
-    report("explore and bound every measure", answers.graph.states().len() as u64, started);
+    let bounds = Measure::ALL.map(|measure| exact_bound(&graph, measure));
+    std::hint::black_box(bounds);
+    report("bound every measure", graph.states().len() as u64, started);
 
-    let watch = Watch { setting, measure: Measure::Outside, bound: 2 * setting.gap };
+    let model = IsrModel { setting, measure: Measure::Outside, bound: 2 * setting.gap };
     for engine in [Engine::Fast, Engine::Stateright] {
         let started = Instant::now();
-        let report_of = check(&watch, &Options { engine, ..Options::default() }, &mut |_| {});
+        let report_of = check(&model, &Options { engine, ..Options::default() }, &mut |_| {});
         report(&format!("check one bound with {}", engine.name()), report_of.distinct_states, started);
     }
     if let Some(peak) = peak_kib() {

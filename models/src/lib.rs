@@ -9,7 +9,6 @@
 pub mod async_isr;
 mod bit_set;
 pub mod check;
-pub mod http;
 pub mod isr;
 pub mod kip_966;
 mod lag_script;

@@ -7,11 +7,11 @@ use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
-use isrlab_models::http::{self, Request};
 use isrlab_reports::ReportError;
 use stateright::Model;
 
 use super::args::ExploreArgs;
+use crate::http::{self, Request, Response, StatusCode};
 
 /// The longest wait for stateright's server to start listening.
 const START_TIMEOUT: Duration = Duration::from_secs(10);
@@ -29,14 +29,17 @@ pub fn serve(args: &ExploreArgs) -> Result<(), ReportError> {
     let (address, listener) = listen(args.options.port)?;
     // stateright binds its port itself, so only find a free one.
     let (server, _) = listen(0)?;
-    std::thread::spawn(move || http::serve(&listener, 0, move |request| forward(request, server)));
+    let proxy = move |request| {
+        forward(&request, server).unwrap_or_else(|error| http::response(StatusCode::BAD_GATEWAY, "text/plain", error.to_string()))
+    };
+    let model = checker.explorer_model();
+    std::thread::spawn(move || model.checker().serve(server));
     crate::output::note(&format!("exploring {} at http://{address}/ (stop with Ctrl-C)", checker.title));
-    checker.explorer_model().checker().serve(server);
-    Ok(())
+    http::serve(listener, 0, proxy).map_err(|error| ReportError::refused(format!("failed to serve: {error}")))
 }
 
 /// Buffers the whole response, so that a slow client does not block the server.
-fn forward(request: &Request, server: SocketAddr) -> io::Result<Vec<u8>> {
+fn forward(request: &Request, server: SocketAddr) -> io::Result<Response> {
     let end = Instant::now() + START_TIMEOUT;
     let mut stream = loop {
         match TcpStream::connect(server) {
@@ -45,8 +48,18 @@ fn forward(request: &Request, server: SocketAddr) -> io::Result<Vec<u8>> {
         }
     };
     let Request { method, path, .. } = request;
-    write!(stream, "{method} {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")?;
-    let mut response = Vec::new();
-    stream.read_to_end(&mut response)?;
+    // An HTTP/1.0 response is never chunked.
+    write!(stream, "{method} {path} HTTP/1.0\r\nHost: localhost\r\n\r\n")?;
+    let mut bytes = Vec::new();
+    stream.read_to_end(&mut bytes)?;
+    let mut headers = [httparse::EMPTY_HEADER; 16];
+    let mut response = httparse::Response::new(&mut headers);
+    let Ok(httparse::Status::Complete(body_start)) = response.parse(&bytes) else {
+        return Err(io::ErrorKind::InvalidData.into());
+    };
+    let status = StatusCode::from_u16(response.code.unwrap_or_default()).map_err(io::Error::other)?;
+    // stateright sends no content types. Browsers detect those of its files.
+    let mut response = Response::new(bytes[body_start..].to_vec().into());
+    *response.status_mut() = status;
     Ok(response)
 }

@@ -7,9 +7,7 @@ use std::time::Duration;
 
 use crate::common::Lab;
 use isrlab_checker::{Compact, Options};
-use isrlab_models::isr::measure::Measure;
-use isrlab_models::isr::model::Watch;
-use isrlab_models::isr::setting::Setting;
+use isrlab_models::isr::{Measure, Setting, IsrModel};
 use isrlab_models::replication::{Constants, Replication, Variant};
 use isrlab_sim::protocol::IsrCriterion;
 use serde_json::Value;
@@ -47,7 +45,7 @@ fn the_name_of_a_variant_selects_it() {
     }
 }
 
-/// Follows the counterexample to the model's first claim, page by page.
+/// Follows the counterexample to the model's first property, page by page.
 fn follow<M: Compact>(model: &M, address: SocketAddr) {
     let report = isrlab_checker::check(model, &Options::default(), &mut |_| ());
     let trace = report.properties[0].counterexample.as_ref().expect("violated");
@@ -80,9 +78,9 @@ fn get(address: SocketAddr, path: &str) -> (String, String) {
         tries += 1;
     };
     write!(stream, "GET {path} HTTP/1.0\r\nHost: localhost\r\n\r\n").expect("sent");
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).expect("text");
-    let (head, body) = answer.split_once("\r\n\r\n").expect("a head and a body");
+    let mut response = String::new();
+    stream.read_to_string(&mut response).expect("text");
+    let (head, body) = response.split_once("\r\n\r\n").expect("a head and a body");
     (head.lines().next().expect("a status line").to_owned(), body.to_owned())
 }
 
@@ -113,7 +111,7 @@ fn the_isr_model_takes_its_numbers() {
     let server = serve("isr --lag 3 --gap 2");
     let address = server.address;
     let setting = Setting { lag: 3, period: 3, ..Setting::of(IsrCriterion::Pre4485) };
-    follow(&Watch { setting, measure: Measure::DiligentRemoved, bound: 0 }, address);
+    follow(&IsrModel { setting, measure: Measure::DiligentRemoved, bound: 0 }, address);
 }
 
 /// Requests that stateright's own server aborts on, waits for, or takes into memory.
@@ -127,13 +125,16 @@ fn no_request_ends_it() {
         stream.set_read_timeout(Some(Duration::from_secs(20))).expect("a time");
         // It may close the connection before it has read all of this.
         let _ = stream.write_all(request);
-        let mut answer = Vec::new();
-        let _ = stream.read_to_end(&mut answer);
-        String::from_utf8_lossy(&answer).lines().next().unwrap_or_default().to_owned()
+        let mut response = Vec::new();
+        let _ = stream.read_to_end(&mut response);
+        String::from_utf8_lossy(&response).lines().next().unwrap_or_default().to_owned()
     };
-    assert!(send(b"GET / HTTP/1.1\r\nContent-Length: 99999999999999\r\n\r\n").contains("200"));
-    assert!(send(b"POST /.none HTTP/1.1\r\nContent-Length: 99999999999999\r\n\r\n").contains("404"));
-    assert!(send(b"GET / HTTP/1.1\r\nHost: loc").contains("408"));
+    assert!(send(b"GET / HTTP/1.1\r\nContent-Length: 99999999999999\r\n\r\nx").contains("413"));
+    assert!(send(b"POST /.none HTTP/1.1\r\nContent-Length: 99999999999999\r\n\r\nx").contains("413"));
+    assert!(send(b"POST /.none HTTP/1.1\r\n\r\n").contains("404"));
+    let started = std::time::Instant::now();
+    send(b"GET / HTTP/1.1\r\nHost: loc");
+    assert!(started.elapsed() < Duration::from_secs(15), "an unfinished request is not timed out");
     assert!(send(b"\x16\x03\x01\r\n\r\n").contains("400"));
     send(&[b"GET / HTTP/1.1\r\nX: ", &vec![b'x'; 10_000_000][..]].concat());
     let (status, _) = get(address, "/.states/99999999999999999999/1/2/3");

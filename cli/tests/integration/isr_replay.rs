@@ -3,14 +3,7 @@
 use crate::common::Lab;
 use crate::counterexample::{parse, run};
 use isrlab_checker::{Engine, Limits, Options};
-use isrlab_models::isr::answer::answer;
-use isrlab_models::isr::expected::{expected, table};
-use isrlab_models::isr::grid::grid_settings;
-use isrlab_models::isr::measure::Measure;
-use isrlab_models::isr::refutation::Refutation;
-use isrlab_models::isr::scenario::{micros, scenario};
-use isrlab_models::isr::schedule::{Event, Schedule, Snapshot, Timed};
-use isrlab_models::isr::setting::Setting;
+use isrlab_models::isr::{Event, Graph, Measure, Refutation, Schedule, Setting, Snapshot, TABLE, TimedEvent, exact_bound, expected, grid_settings, scenario};
 use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::cluster::{Observer, Sample, Step, StepKind};
 use isrlab_sim::engine::SimTime;
@@ -37,8 +30,8 @@ impl Observer for Follower<'_> {
             self.differences.push(format!("a step too many: {:?} at {}", step.kind, step.at));
             return;
         };
-        let found = seen(&self.schedule.setting, step, &wanted.after);
-        let same_time = step.at == SimTime::from_nanos(1_000 * micros(wanted));
+        let found = snapshot(&self.schedule.setting, step, &wanted.after);
+        let same_time = step.at == SimTime::from_nanos(1_000 * wanted.micros());
         if !same_time || !is_event(step.kind, wanted) || found != wanted.after {
             self.differences
                 .push(format!("step {}: {step:?} gives {found:?}, not {wanted:?}", self.next + 1));
@@ -49,20 +42,20 @@ impl Observer for Follower<'_> {
 
 /// What the simulator's leader knows, in the model's words. What the followers hold is seen by
 /// the scenario's own expectations, after the answer.
-fn seen(setting: &Setting, step: &Step<'_>, wanted: &Snapshot) -> Snapshot {
+fn snapshot(setting: &Setting, step: &Step<'_>, wanted: &Snapshot) -> Snapshot {
     let followers = || (1..=usize::from(setting.followers)).map(|slot| step.leader.follower(slot));
     let cap = i64::from(setting.caught_up_cap());
     Snapshot {
         log_end_offset: step.leader.log_end_offset(),
         high_watermark: step.leader.high_watermark(),
         isr: step.leader.isr(),
-        known: followers().map(|follower| follower.log_end_offset).collect(),
-        held: wanted.held.clone(),
+        known_leo: followers().map(|follower| follower.log_end_offset).collect(),
+        actual_leo: wanted.actual_leo.clone(),
         caught_up_age: followers().map(|follower| follower.caught_up_age(step.clock_ms).min(cap)).collect(),
     }
 }
 
-fn is_event(kind: StepKind, wanted: &Timed) -> bool {
+fn is_event(kind: StepKind, wanted: &TimedEvent) -> bool {
     match (kind, wanted.event) {
         (StepKind::Appended { records }, Event::Append(wanted)) => records == i64::from(wanted),
         (StepKind::Fetched { slot, .. }, Event::Fetch(wanted)) => slot == usize::from(wanted),
@@ -95,10 +88,10 @@ fn replay_refutation(refutation: &Refutation) -> Vec<String> {
 
 /// The refutation behind an answer, if any claim about it can be refuted.
 fn refutation(setting: &Setting, measure: Measure) -> Option<Refutation> {
-    let results = answer(setting, &[measure], &Limits::default()).expect("no limit");
-    let extent = &results.answers[0].bound.extent;
+    let graph = Graph::explore(setting, &Limits::default()).expect("no limit");
+    let extent = &exact_bound(&graph, measure).extent;
     let options = Options { engine: Engine::Fast, ..Options::default() };
-    Refutation::of_answer(setting, measure, extent, &options).expect("no limit")
+    Refutation::of_extent(setting, measure, extent, &options).expect("no limit")
 }
 
 /// Replays the refutations of these questions; how many there were, and what differed.
@@ -118,7 +111,7 @@ fn replay_all(questions: &[(Setting, Measure)]) -> (usize, Vec<String>) {
 #[test]
 fn the_simulator_follows_a_refutation_of_every_line_of_the_table() {
     let grid = grid_settings();
-    let speaks_of = |line: &isrlab_models::isr::expected::Expectation| {
+    let speaks_of = |line: &isrlab_models::isr::Expectation| {
         let applies = |setting: &&Setting| {
             line.measure.applies(setting)
                 && expected(setting, line.measure).is_some_and(|found| std::ptr::eq(found, line))
@@ -126,7 +119,7 @@ fn the_simulator_follows_a_refutation_of_every_line_of_the_table() {
         // Some lines have nothing to refute in the smallest setting that they speak of.
         grid.iter().filter(applies).take(3).map(|setting| (*setting, line.measure)).collect::<Vec<_>>()
     };
-    let questions: Vec<(Setting, Measure)> = table().iter().flat_map(speaks_of).collect();
+    let questions: Vec<(Setting, Measure)> = TABLE.iter().flat_map(speaks_of).collect();
     let (replayed, differences) = replay_all(&questions);
     assert_eq!(differences, Vec::<String>::new());
     assert!(replayed > 100, "{replayed} of {}", questions.len());
@@ -167,7 +160,7 @@ fn a_saved_counterexample_replays_and_a_changed_one_does_not() {
     lab.run(&["replay", "saved.toml", "--no-files"]).code(0).out_has("the check removes follower 1");
 
     let text = lab.read("saved.toml");
-    assert!(text.contains("Claim: whether a diligent follower is ever removed"), "{text}");
+    assert!(text.contains("Property: whether a diligent follower is ever removed"), "{text}");
     let at = text.find("shrinks = [\"").expect("it is removed");
     let end = at + text[at..].find('\n').expect("a line");
     lab.write("saved.toml", format!("{}shrinks = []{}", &text[..at], &text[end..]));

@@ -50,6 +50,6 @@ fn what_a_cluster_does_not_show_is_not_saved() {
         "check kip-966 --variant elr --replicas 3 --min-isr 3 --wipes 0 --fencings 2 --max-states 100000";
     let args: Vec<&str> = line.split(' ').chain(["--quiet", "--save", "saved.toml"]).collect();
     let lab = Lab::new();
-    lab.run(&args).code(1).err_has("does not show isr-elr-valid: the claim is not about records");
+    lab.run(&args).code(1).err_has("does not show isr-elr-valid: the property is not about records");
     assert!(!lab.path("saved.toml").exists());
 }

@@ -115,7 +115,9 @@ fn replay_all(line: &str) -> usize {
     let mut differences = Vec::new();
     let mut replayed = 0;
     for cell in &results.matrix {
-        let Some(found) = results.trace(cell) else { continue };
+        if results.trace(cell).is_none() {
+            continue;
+        }
         let place = format!("{}, {}", cell.model, cell.property);
         let text = results.scenario(cell).unwrap_or_else(|error| panic!("{place}: {error}"));
         let text = text.expect("there is a counterexample");

@@ -1,16 +1,16 @@
-//! From the states on a violating path to a trace that can be read.
+//! Builds a [`Trace`] from the states on a violating path, and the reverse.
 
 use super::Describe;
 use crate::trace::{Change, ViolatedProperty, PropertyValue, Message, PathStep, Step, Trace};
 
-/// A path of the model through `states`, with the actions between them.
+/// Returns a path of the model through `states`, with the actions between them.
 ///
-/// `same` says whether a state is the wanted one. With symmetry the wanted ones are representatives, whose
-/// replicas change names from one to the next; what comes back is a path of the model itself that runs
-/// through the same classes.
+/// `same` compares a state with an element of `states`. With symmetry these are representatives, in
+/// which names can change from step to step. The result is a path of the model itself through the
+/// same classes.
 ///
 /// # Panics
-/// If there is no such path: the model's steps are not the same at every call.
+/// If there is no such path. The model is then not deterministic.
 pub(super) fn walk<M: Describe, S>(
     model: &M,
     states: &[S],
@@ -31,8 +31,7 @@ pub(super) fn walk<M: Describe, S>(
     path
 }
 
-/// The path that a trace of this model shows, with its states and actions as they are. `None` if it
-/// is not a trace of this model.
+/// Returns the states and actions of a counterexample, or `None` if it is not from this model.
 pub fn retrace<M: Describe>(model: &M, trace: &Trace) -> Option<Vec<PathStep<M::State, M::Action>>> {
     let (first, steps) = trace.steps.split_first()?;
     model.init_states().into_iter().filter(|state| model.variables(state) == first.state).find_map(|state| {
@@ -50,17 +49,14 @@ pub fn retrace<M: Describe>(model: &M, trace: &Trace) -> Option<Vec<PathStep<M::
     })
 }
 
-/// The trace of a path that violates property number `property` in its last state.
+/// Describes a path whose last state violates the property with index `property`.
 pub fn trace<M: Describe>(model: &M, property: usize, path: &[PathStep<M::State, M::Action>]) -> Trace {
     let properties = model.property_info();
     let (participants, kinds) = (model.participants(), model.action_kinds());
     let mut steps: Vec<Step> = Vec::with_capacity(path.len());
     for (number, step) in path.iter().enumerate() {
         let state = model.variables(&step.state);
-        let changed = match steps.last() {
-            None => Vec::new(),
-            Some(before) => Change::between(&before.state, &state),
-        };
+        let changed = steps.last().map_or(Vec::new(), |before| Change::between(&before.state, &state));
         let (action, kind, message) = match (&step.action, number.checked_sub(1)) {
             (Some(action), Some(before)) => {
                 let from = &path[before].state;

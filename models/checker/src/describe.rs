@@ -55,11 +55,13 @@ pub trait Describe: Searchable + Clone {
     /// Returns the index of an action's kind in [`Describe::action_kinds`].
     fn action_kind(&self, action: &Self::Action) -> usize;
 
-    /// Whether this variant has actions of that kind. A kind that it has and never takes is reported.
+    /// Whether this variant has actions of that kind. Reports list the kinds that it has and never
+    /// takes.
     fn has_kind(&self, _kind: &str) -> bool {
         true
     }
 
+    /// Describes an action that is taken in the state `from`.
     fn action_label(&self, _from: &Self::State, action: &Self::Action) -> String {
         self.format_action(action)
     }
@@ -109,6 +111,8 @@ pub fn indexed_properties<M: Indexed + Describe>(model: &M) -> Vec<Property<M>> 
 pub struct Evaluator<M: Model>(Vec<[Condition<M>; 2]>);
 
 impl<M: Describe> Evaluator<M> {
+    /// Looks up the conditions once.
+    ///
     /// # Panics
     /// If the description names a property that the model does not have.
     pub fn new(model: &M) -> Self {
@@ -121,6 +125,7 @@ impl<M: Describe> Evaluator<M> {
         Self(model.property_info().into_iter().map(pair).collect())
     }
 
+    /// Evaluates all properties in one state.
     pub fn evaluate(&self, model: &M, state: &M::State) -> PropertyResults {
         PropertyResults::of(
             self.0.iter().map(|[premise, holds]| (premise(model, state), !holds(model, state))),

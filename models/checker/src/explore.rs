@@ -1,17 +1,19 @@
-//! stateright's Explorer with labels and states that a person can read.
+//! Adapts a model to stateright's Explorer, with readable labels and states.
 
 use std::collections::HashMap;
 use std::fmt;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use itertools::Itertools;
 use stateright::{Expectation, Model, Property};
 
 use super::{Describe, Indexed};
 
-/// A model whose states are numbers. With it stateright's server is compiled only once.
+/// A model whose states are numbers. It erases the types, so stateright's server is compiled only
+/// once.
 trait Numbered: Send + Sync {
-    fn starts(&self) -> Vec<usize>;
+    fn init_states(&self) -> Vec<usize>;
     /// Returns the label and the next state of each enabled action.
     fn steps(&self, state: usize) -> Vec<(String, usize)>;
     fn text(&self, state: usize) -> String;
@@ -19,7 +21,7 @@ trait Numbered: Send + Sync {
     fn condition(&self, index: usize, state: usize) -> bool;
 }
 
-/// A model, and the states that were shown. Their numbers are their fingerprints in this process.
+/// A model and the states that were shown so far, by their hash.
 struct StateTable<M: Describe> {
     model: M,
     properties: Vec<Property<M>>,
@@ -39,7 +41,7 @@ impl<M: Describe> StateTable<M> {
 }
 
 impl<M: Describe> Numbered for StateTable<M> {
-    fn starts(&self) -> Vec<usize> {
+    fn init_states(&self) -> Vec<usize> {
         self.model.init_states().into_iter().map(|state| self.number(state)).collect()
     }
 
@@ -52,8 +54,7 @@ impl<M: Describe> Numbered for StateTable<M> {
 
     fn text(&self, state: usize) -> String {
         let variables = self.model.variables(&self.state(state));
-        let lines = variables.iter().map(|variable| format!("{} = {}", variable.name, variable.value));
-        lines.collect::<Vec<_>>().join("\n")
+        variables.iter().map(|variable| format!("{} = {}", variable.name, variable.value)).join("\n")
     }
 
     fn properties(&self) -> Vec<(Expectation, &'static str)> {
@@ -65,12 +66,11 @@ impl<M: Describe> Numbered for StateTable<M> {
     }
 }
 
-/// A state or an action that carries its own description: the Explorer prints them without asking the
-/// model.
+/// A state or an action with its text. The Explorer prints it with [`Debug`], without the model.
 #[derive(Clone, PartialEq, Hash)]
 pub struct Labeled {
     text: String,
-    /// The state, or the one that the action leads to.
+    /// The number of the state, or of the action's next state.
     state: usize,
 }
 
@@ -104,7 +104,7 @@ impl Model for ExplorerModel {
     type Action = Labeled;
 
     fn init_states(&self) -> Vec<Labeled> {
-        self.0.starts().into_iter().map(|state| self.describe(state)).collect()
+        self.0.init_states().into_iter().map(|state| self.describe(state)).collect()
     }
 
     fn actions(&self, state: &Labeled, actions: &mut Vec<Labeled>) {

@@ -4,26 +4,24 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64};
 
+use itertools::Itertools;
 use stateright::{Model, Property};
 
 use crate::{Describe, Evaluator, Indexed, MAX_ACTION_KINDS, MAX_PROPERTIES};
 
 /// Counters of a search. One thread writes them, and another reads them for progress.
 #[derive(Default)]
-pub(super) struct Meter {
+pub(super) struct Counters {
     pub stop: AtomicBool,
     pub states: AtomicU64,
+    /// Transitions by action kind.
     pub taken: [AtomicU64; MAX_ACTION_KINDS],
+    /// States in which the premise is true, by property.
     pub premises: [AtomicU64; MAX_PROPERTIES],
+    /// Violating states, by property.
     pub violated: [AtomicU64; MAX_PROPERTIES],
     /// The properties for which the current state is the first violation, as bits.
     first_violations: AtomicU32,
-}
-
-impl Meter {
-    pub fn transitions(&self) -> u64 {
-        self.taken.iter().map(|count| count.load(Relaxed)).sum()
-    }
 }
 
 /// Adds 1 and returns the old value. With one writer, this needs no locked instruction.
@@ -40,7 +38,7 @@ pub(super) struct Instrumented<M: Describe> {
     pub evaluator: Evaluator<M>,
     pub symmetry: bool,
     pub max_states: u64,
-    pub meter: Arc<Meter>,
+    pub counters: Arc<Counters>,
 }
 
 impl<M: Describe> Instrumented<M> {
@@ -50,31 +48,31 @@ impl<M: Describe> Instrumented<M> {
 
     /// Counts and evaluates a state. As a property that always holds, it also keeps the search going.
     fn visit(&self, state: &M::State) -> bool {
-        let meter = &*self.meter;
+        let counters = &*self.counters;
         let mut first_violations = 0;
-        if meter.states.load(Relaxed) >= self.max_states {
-            meter.stop.store(true, Relaxed);
+        if counters.states.load(Relaxed) >= self.max_states {
+            counters.stop.store(true, Relaxed);
         }
-        if !meter.stop.load(Relaxed) {
-            increment(&meter.states);
+        if !counters.stop.load(Relaxed) {
+            increment(&counters.states);
             let results = self.evaluator.evaluate(&self.model, state);
             for index in 0..(u32::BITS - (results.premises | results.violated).leading_zeros()) as usize {
                 if results.premises >> index & 1 == 1 {
-                    increment(&meter.premises[index]);
+                    increment(&counters.premises[index]);
                 }
-                if results.violated >> index & 1 == 1 && increment(&meter.violated[index]) == 0 {
+                if results.violated >> index & 1 == 1 && increment(&counters.violated[index]) == 0 {
                     first_violations |= 1 << index;
                 }
             }
         }
-        meter.first_violations.store(first_violations, Relaxed);
+        counters.first_violations.store(first_violations, Relaxed);
         true
     }
 }
 
 impl<M: Describe> Indexed for Instrumented<M> {
     fn condition(&self, index: usize, _: &M::State) -> bool {
-        self.meter.first_violations.load(Relaxed) >> index & 1 == 0
+        self.counters.first_violations.load(Relaxed) >> index & 1 == 0
     }
 }
 
@@ -84,14 +82,13 @@ impl<M: Describe> Model for Instrumented<M> {
 
     fn init_states(&self) -> Vec<M::State> {
         // stateright visits an initial state once for each time that it is listed.
-        let mut seen = std::collections::HashSet::new();
         let states = self.model.init_states().into_iter().map(|state| self.representative(state));
-        states.filter(|state| self.model.within_boundary(state) && seen.insert(state.clone())).collect()
+        states.filter(|state| self.model.within_boundary(state)).unique().collect()
     }
 
     fn actions(&self, state: &M::State, actions: &mut Vec<M::Action>) {
         // stateright ignores its own time limit on one thread. So a stopped search drains its queue instead.
-        if !self.meter.stop.load(Relaxed) {
+        if !self.counters.stop.load(Relaxed) {
             self.model.actions(state, actions);
         }
     }
@@ -99,7 +96,7 @@ impl<M: Describe> Model for Instrumented<M> {
     fn next_state(&self, state: &M::State, action: M::Action) -> Option<M::State> {
         let next =
             self.model.next_state(state, action.clone()).filter(|next| self.model.within_boundary(next))?;
-        increment(&self.meter.taken[self.model.action_kind(&action)]);
+        increment(&self.counters.taken[self.model.action_kind(&action)]);
         Some(self.representative(next))
     }
 

@@ -1,25 +1,28 @@
-//! Limits that end a search, and the reason they give.
+//! Limits on the states, time and memory of a search.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-/// What may end a search before the whole space is visited. All hold on any number of threads.
+/// Limits that stop a search before it is complete. They apply on any number of threads.
 #[derive(Clone, Debug, Default)]
 pub struct Limits {
-    /// Most distinct states to visit, exactly.
+    /// The exact maximum of distinct states to visit.
     pub max_states: Option<u64>,
-    /// Longest wall-clock time. A search notices within about 50 ms.
+    /// The maximum wall-clock time. A search stops within about 50 ms.
     pub timeout: Option<Duration>,
-    /// Most memory in bytes: of the search's own tables in the fast engine, of the whole process
-    /// under stateright (Linux only there). `None` is [`default_memory_limit`].
+    /// The maximum memory in bytes; `None` means [`default_memory_limit`].
+    ///
+    /// The fast engine counts its own tables. stateright's search counts the whole process, on
+    /// Linux only.
     pub max_memory: Option<u64>,
-    /// Set from outside (a signal handler) to stop.
+    /// The search stops when another thread or a signal handler sets this flag.
     pub interrupt: Option<Arc<AtomicBool>>,
 }
 
 impl Limits {
-    /// The limit that a search has reached, if any; the states are counted elsewhere.
+    /// Returns the limit that a search has reached, other than `max_states`. `memory` returns the
+    /// bytes in use.
     pub fn reached(&self, started: Instant, memory: fn() -> Option<u64>) -> Option<StopReason> {
         if self.interrupt.as_ref().is_some_and(|flag| flag.load(Relaxed)) {
             return Some(StopReason::Interrupt);
@@ -32,6 +35,7 @@ impl Limits {
     }
 }
 
+/// The limit that stopped a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, strum::Display)]
 #[serde(rename_all = "kebab-case")]
 pub enum StopReason {
@@ -46,15 +50,14 @@ pub enum StopReason {
     Interrupt,
 }
 
-/// The memory a search may take when nobody said: four fifths of what the system (and the control
-/// group, if there is one) has free, so that a search stops rather than be killed. In bytes; 2 GiB
-/// where the system does not tell.
+/// Returns 80 % of the free memory in bytes, or 2 GiB if that is unknown. It respects the limit of
+/// a Linux control group, so that a search stops before the kernel kills it.
 pub fn default_memory_limit() -> u64 {
     let free = [size_in("/proc/meminfo", "MemAvailable:"), available_in_control_group()];
     free.into_iter().flatten().min().map_or(2 << 30, |free| free / 5 * 4)
 }
 
-/// Bytes, from a line of a file in `/proc` that counts in kB.
+/// Reads a size in kB from a file in `/proc`, and returns it in bytes.
 fn size_in(file: &str, name: &str) -> Option<u64> {
     let text = std::fs::read_to_string(file).ok()?;
     let line = text.lines().find_map(|line| line.strip_prefix(name))?;
@@ -70,7 +73,7 @@ fn available_in_control_group() -> Option<u64> {
     Some(read("memory.max")?.saturating_sub(read("memory.current")?))
 }
 
-/// Resident memory of this process in bytes, where the system tells.
+/// Returns the resident memory of this process in bytes; `None` on systems other than Linux.
 pub fn resident_memory() -> Option<u64> {
     size_in("/proc/self/status", "VmRSS:")
 }

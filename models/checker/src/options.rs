@@ -4,12 +4,14 @@ use std::time::Duration;
 
 use super::limits::Limits;
 
+/// The implementation of a search. Both give the same counts, verdicts and lengths of
+/// counterexamples.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, strum::IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Engine {
-    /// The search of the stateright library
+    /// stateright's breadth-first search, on one thread.
     Stateright,
-    /// isrlab's compact search: the same results, several times faster
+    /// A parallel breadth-first search over packed states. It needs [`Compact`](crate::Compact).
     Fast,
 }
 
@@ -19,12 +21,13 @@ impl Engine {
     }
 }
 
+/// The options of a search.
 #[derive(Clone, Debug)]
 pub struct Options {
     pub engine: Engine,
     /// Threads of the fast engine, at least 1. No result depends on it.
     pub threads: usize,
-    /// Visit one state of each set that differs by a renaming only.
+    /// Whether to visit only [canonical](crate::Describe::canonical) states.
     pub symmetry: bool,
     /// Whether to report a shortest counterexample for each violated property.
     pub counterexamples: bool,
@@ -32,7 +35,7 @@ pub struct Options {
 }
 
 impl Default for Options {
-    /// The fast engine on one thread, the whole space, counterexamples, no limits.
+    /// Selects the fast engine on one thread, with counterexamples and without limits.
     fn default() -> Self {
         Self {
             engine: Engine::Fast,
@@ -50,23 +53,24 @@ pub type OnProgress<'a> = &'a mut dyn FnMut(&Progress);
 /// The counters of a running search.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
+    /// Distinct states visited.
     pub states: u64,
     /// The part of `states` that earlier runs have visited.
     pub resumed: u64,
     pub transitions: u64,
     /// Depth reached, in states from the initial one (which counts as 1).
     pub depth: u32,
-    /// States found and not yet visited, where the engine knows.
+    /// States in the queue. Only the fast engine reports them.
     pub pending: Option<u64>,
-    /// An estimate of the states that are not yet visited, found or not.
+    /// An estimate of all states that are still to be visited.
     pub left: Option<u64>,
-    /// Bytes of memory held by the search, where the engine knows.
+    /// Bytes of memory in use, if known.
     pub memory: Option<u64>,
     pub elapsed: Duration,
 }
 
 impl Progress {
-    /// Distinct states visited per second; 0 before the clock has moved.
+    /// Returns the distinct states per second of this run, or 0 if no time has passed.
     pub fn states_per_second(&self) -> f64 {
         let seconds = self.elapsed.as_secs_f64();
         if seconds > 0.0 { (self.states - self.resumed) as f64 / seconds } else { 0.0 }

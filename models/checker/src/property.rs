@@ -5,20 +5,22 @@ use stateright::{Model, Property};
 
 use crate::MAX_PROPERTIES;
 
+/// The meaning of a violation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PropertyKind {
-    /// It should hold. A violation sets the exit code.
+    /// It should hold, and a violation fails the check.
     Guarantee,
-    /// A question, such as a bound that is one too tight. A violation is only reported.
+    /// It tests a hypothesis, such as a tighter bound. A violation is only reported.
     Probe,
 }
 
 /// The description of an `always` property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PropertyInfo {
-    /// The name of the `always` property, as used on the command line (`strong-isr`).
+    /// The name of the `always` property, in kebab case.
     pub name: &'static str,
+    /// The property as a sentence, in lower case and without a full stop.
     pub statement: &'static str,
     /// The name of the `sometimes` property that is true in the states that test it. Empty if every state does.
     pub premise: &'static str,
@@ -35,6 +37,7 @@ impl PropertyInfo {
     }
 }
 
+/// A predicate on states, as stateright takes it.
 pub type Condition<M> = fn(&M, &<M as Model>::State) -> bool;
 
 /// One row of a model's table of properties. Rows with the same [`PropertyInfo::premise`] need the same `premise`.
@@ -89,7 +92,8 @@ impl PropertyResults {
         results
     }
 
-    /// Index 2*i* is whether property *i* holds, and 2*i* + 1 is its premise.
+    /// Implements [`Indexed::condition`]. Index 2*i* is whether property *i* holds, and 2*i* + 1 is
+    /// its premise.
     pub fn condition(self, index: usize) -> bool {
         let bits = if index.is_multiple_of(2) { !self.violated } else { self.premises };
         bits >> (index / 2) & 1 == 1

@@ -1,4 +1,4 @@
-//! The answer of a check.
+//! The result of a search.
 
 use serde::Serialize;
 use strum::IntoStaticStr;
@@ -6,7 +6,7 @@ use strum::IntoStaticStr;
 use crate::trace::Trace;
 use crate::{Describe, MAX_ACTION_KINDS, MAX_PROPERTIES, Options, PropertyKind, StopReason};
 
-/// Ordered so that the largest of several verdicts summarises them.
+/// The result for one property. The largest of several verdicts summarizes them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, IntoStaticStr, strum::EnumString)]
 #[serde(rename_all = "kebab-case")]
 #[strum(serialize_all = "kebab-case")]
@@ -26,16 +26,18 @@ impl Verdict {
     }
 }
 
-/// What a search counted: states by property, and actions taken by kind.
+/// The counters of a finished search. The arrays are indexed by action kind or by property.
 pub(super) struct Counts {
     pub states: u64,
     pub depth: Option<u32>,
+    /// `None` if the search is complete.
     pub stopped: Option<StopReason>,
     pub taken: [u64; MAX_ACTION_KINDS],
     pub premises: [u64; MAX_PROPERTIES],
     pub violated: [u64; MAX_PROPERTIES],
 }
 
+/// The number of transitions with one kind of action.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ActionCount {
     pub kind: String,
@@ -43,7 +45,7 @@ pub struct ActionCount {
 }
 
 impl ActionCount {
-    /// Names the counts of the kinds that the model has.
+    /// Pairs counts, in the order of [`Describe::action_kinds`], with the kinds that the model has.
     pub fn of<M: Describe>(model: &M, taken: impl IntoIterator<Item = u64>) -> Vec<Self> {
         let kinds = model.action_kinds().into_iter().zip(taken);
         let counts = kinds.map(|(kind, taken)| Self { kind, taken });
@@ -51,6 +53,7 @@ impl ActionCount {
     }
 }
 
+/// The result for one property. It starts with the fields of [`PropertyInfo`](crate::PropertyInfo).
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct PropertyReport {
     pub name: &'static str,
@@ -62,23 +65,26 @@ pub struct PropertyReport {
     pub premise_states: u64,
     /// Distinct states visited in which the property was false.
     pub violating_states: u64,
-    /// A shortest counterexample, unless none was asked for or a limit came first.
+    /// A shortest counterexample, if it was requested and no limit prevented it.
     pub counterexample: Option<Trace>,
 }
 
 impl PropertyReport {
+    /// Returns the length of the counterexample in states, including the initial one.
     pub fn counterexample_states(&self) -> Option<usize> {
         self.counterexample.as_ref().map(|trace| trace.steps.len())
     }
 }
 
-/// The answer of a check. It holds nothing that depends on the clock.
+/// The result of a search. It contains nothing that depends on the clock.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Report {
+    /// See [`Describe::title`].
     pub model: String,
+    /// See [`Describe::bound`].
     pub bound: String,
     pub engine: &'static str,
-    /// Whether states that differ by a renaming were taken as one.
+    /// See [`Options::symmetry`].
     pub symmetry: bool,
     /// Distinct states visited (representatives only, with symmetry).
     pub distinct_states: u64,
@@ -86,8 +92,8 @@ pub struct Report {
     /// States on the longest of the shortest paths, the initial one included. `None` if unknown.
     pub depth: Option<u32>,
     pub stopped: Option<StopReason>,
-    /// Upper bound of the chance that two states were taken as one because their fingerprints of b bits
-    /// are equal (n² / 2ᵇ⁺¹); `None` if states themselves were compared.
+    /// An upper bound on the probability that two of the n states had the same fingerprint of b
+    /// bits: n² / 2ᵇ⁺¹. `None` if the search compared whole states.
     pub collision_chance: Option<f64>,
     pub actions: Vec<ActionCount>,
     #[serde(rename = "claims")]
@@ -95,12 +101,12 @@ pub struct Report {
 }
 
 impl Report {
-    /// `refute` finds the counterexample to a violated property.
+    /// `counterexample` returns the counterexample to the property with the given index.
     pub(super) fn new<M: Describe>(
         model: &M,
         options: &Options,
         counts: &Counts,
-        mut refute: impl FnMut(usize) -> Option<Trace>,
+        mut counterexample: impl FnMut(usize) -> Option<Trace>,
     ) -> Report {
         let properties = model.property_info().into_iter().enumerate().map(|(i, property)| PropertyReport {
             name: property.name,
@@ -115,7 +121,7 @@ impl Report {
             },
             premise_states: counts.premises[i],
             violating_states: counts.violated[i],
-            counterexample: if options.counterexamples && counts.violated[i] > 0 { refute(i) } else { None },
+            counterexample: if options.counterexamples && counts.violated[i] > 0 { counterexample(i) } else { None },
         });
         Report {
             model: model.title(),
@@ -132,6 +138,7 @@ impl Report {
         }
     }
 
+    /// Whether the search has visited every reachable state.
     pub fn is_complete(&self) -> bool {
         self.stopped.is_none()
     }
@@ -140,8 +147,7 @@ impl Report {
         self.properties.iter().find(|property| property.name == name)
     }
 
-    /// What was never exercised, one sentence each: actions never taken and premises never true.
-    /// A report with any of these says less than it seems to.
+    /// Describes each action that was never taken and each premise that was never true.
     pub fn unexercised(&self) -> Vec<String> {
         let actions = self.actions.iter().filter(|action| action.taken == 0);
         let properties = self.properties.iter().filter(|property| property.premise_states == 0);

@@ -1,9 +1,7 @@
-//! The results that the models are held to: the tables in `models/expected`.
+//! The expected results: the tables in `models/expected`.
 //!
-//! A row is one property of one model within one bound. A check fails when any result changes, in either
-//! direction: a violation that is no longer found is a change like a new one.
-
-use std::fmt;
+//! A row is about one property of one model within one bound. Any change fails a survey, even a
+//! violation that is no longer found.
 
 use isrlab_checker::{PropertyReport, Report, Verdict};
 
@@ -24,31 +22,24 @@ pub struct Expectation {
     pub depth: u32,
     pub property: String,
     pub verdict: Verdict,
-    /// States of a shortest counterexample, if it does not.
+    /// The number of states of a shortest counterexample, if it is violated.
     pub counterexample_states: Option<usize>,
 }
 
 /// How a result compares with the table.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, strum::Display)]
 pub enum Comparison {
+    #[strum(to_string = "as expected")]
     AsExpected,
-    /// The table says something else: what, in words.
+    /// The result differs, as described.
+    #[strum(to_string = "CHANGED: {0}")]
     Changed(String),
-    /// The search ended early, and what it saw does not contradict the table.
+    /// The search ended early, and its results so far agree with the table.
+    #[strum(to_string = "unfinished")]
     Unfinished,
     /// The table has no such row.
+    #[strum(to_string = "no expected result for these limits")]
     NotInTable,
-}
-
-impl fmt::Display for Comparison {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::AsExpected => f.write_str("as expected"),
-            Self::Changed(what) => write!(f, "CHANGED: {what}"),
-            Self::Unfinished => f.write_str("unfinished"),
-            Self::NotInTable => f.write_str("no expected result for these limits"),
-        }
-    }
 }
 
 impl serde::Serialize for Comparison {
@@ -57,6 +48,7 @@ impl serde::Serialize for Comparison {
     }
 }
 
+/// Returns the rows of all tables.
 pub fn table() -> Vec<Expectation> {
     TABLES.iter().flat_map(|table| table.lines().skip(1)).map(row).collect()
 }

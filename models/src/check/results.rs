@@ -24,10 +24,10 @@ pub struct Results {
     pub sentences: Vec<Sentence>,
     /// The engine and the bounds, in sentences.
     pub searched: Vec<String>,
-    /// Whether the single results were asked for, and not only the sentences.
+    /// Whether the user asked for `matrix`, and not only for the sentences.
     pub detailed: bool,
     pub tables: Tables,
-    /// The single results, in the order to show them.
+    /// The individual results, in display order.
     pub matrix: Vec<Cell>,
     /// One for each state space that was searched.
     pub reports: Vec<Report>,

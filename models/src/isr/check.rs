@@ -8,11 +8,12 @@ use isrlab_sim::protocol::IsrCriterion;
 use itertools::Itertools;
 use strum::VariantNames;
 
-use super::answer::{Answer, answer};
-use super::bound::Extent;
-use super::grid::{default_settings, grid_settings, resets};
+use super::bound::{Bound, exact_bound};
+use super::expected::{Predicted, expected};
+use super::graph::Graph;
+use super::grid::{default_settings, grid_settings, with_starts_and_behaviours};
 use super::measure::Measure;
-use super::model::Watch;
+use super::model::IsrModel;
 use super::promises::{self, Row};
 use super::question::Question;
 use super::refutation::Refutation;
@@ -22,7 +23,7 @@ use super::step::Action;
 use super::verify::{CrossCheck, verify};
 use crate::check::summary::listed;
 use crate::check::{Cell, Check, CheckError, Comparison, Request, Results, Search, StateSpace, Tables};
-use crate::parameter::{Parameter, ParameterError, Values, in_range};
+use crate::parameter::{Parameter, ParameterError, Values};
 use crate::script::{Replay, ReplayError};
 use isrlab_checker::{
     ActionCount, Describe, Engine, Options, PropertyReport, Report, StopReason, Verdict,
@@ -94,47 +95,41 @@ pub static CHECK: Check = Check {
         .explore_only(),
         Parameter::number("bound", 0, "Limit to test for this quantity").explore_only(),
     ],
-    models: explored,
+    models: model_to_explore,
     engine: Engine::Stateright,
     summarize: promises::summarize,
-    custom_search: Some(answer_all),
+    custom_search: Some(search_all),
 };
 
-/// The settings that the numbers on the command line describe.
-fn own_settings(values: &Values) -> Vec<Setting> {
+/// Returns the settings for the given numbers, with every rule, start and behaviour.
+fn custom_settings(values: &Values) -> Vec<Setting> {
     let number = |name, default: u8| values.optional(name).unwrap_or(default);
     let backlog = values.number("backlog");
     let reads = values.optional("reads").map(|records| LimitedReads { records, backlog });
     let mut settings = Vec::new();
     for criterion in IsrCriterion::ALL {
-        // A lag time that is refused later must not be divided here.
+        // A lag time of 0 is rejected later, and must not cause a division by zero here.
         let base = Setting::of(criterion).with_lag(number("lag", 4).max(1));
         for followers in values.optional("followers").map_or(1..=2, |count| count..=count) {
-            for start in Start::ALL {
-                for reset in resets(criterion, start) {
-                    settings.extend(Behaviour::ALL.map(|behaviour| Setting {
-                        followers,
-                        start,
-                        reset,
-                        behaviour,
-                        reads,
-                        alike: reads.is_some(),
-                        lag: number("lag", 4),
-                        gap: number("gap", (base.lag / 2).max(1)),
-                        writes: number("writes", 1),
-                        steady: values.is_given("steady"),
-                        messages_max: values.number("messages"),
-                        period: number("period", base.period),
-                        ..base
-                    }));
-                }
-            }
+            let setting = Setting {
+                followers,
+                reads,
+                alike: reads.is_some(),
+                lag: number("lag", 4),
+                gap: number("gap", (base.lag / 2).max(1)),
+                writes: number("writes", 1),
+                steady: values.is_given("steady"),
+                messages_max: values.number("messages"),
+                period: number("period", base.period),
+                ..base
+            };
+            settings.extend(with_starts_and_behaviours(setting, true));
         }
     }
     settings
 }
 
-/// Whether the single bounds are asked for, and not only the promises.
+/// Whether the individual bounds are requested, and not only the promises.
 fn is_detailed(values: &Values) -> bool {
     ["all", "grid", "question"].iter().any(|name| values.is_given(name))
 }
@@ -146,7 +141,7 @@ fn settings(values: &Values) -> Result<Vec<Setting>, ParameterError> {
         (true, Some(name)) => return Err(ParameterError::ConflictsWithGrid(name)),
         (true, None) => grid_settings(),
         (false, None) if detailed && !values.is_given("messages") => default_settings(),
-        (false, _) => own_settings(values),
+        (false, _) => custom_settings(values),
     };
     if !detailed {
         // The promises about a follower that keeps up need the longest gap at which it does, and unlimited reads.
@@ -158,7 +153,7 @@ fn settings(values: &Values) -> Result<Vec<Setting>, ParameterError> {
             alike: false,
             ..*setting
         });
-        settings = settings.iter().copied().chain(keeping_up).unique().collect_vec();
+        settings = settings.iter().copied().chain(keeping_up).unique().collect();
     }
     let criteria = if detailed || values.is_given("rule") {
         values.chosen("rule", &IsrCriterion::ALL, IsrCriterion::name)
@@ -179,47 +174,40 @@ fn settings(values: &Values) -> Result<Vec<Setting>, ParameterError> {
     Ok(settings)
 }
 
-/// The model of one claim, for `explore`: a diligent follower of an established leader unless told otherwise.
-fn explored(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
-    in_range("followers", values.optional("followers").unwrap_or(1u32), 1..=2)?;
-    let chosen = own_settings(values).into_iter().find(|setting| {
-        let is = |name, value: &str, default: &str| match values.names(name).first() {
-            Some(&asked) => asked == value,
-            None => value == default,
-        };
-        let criteria = values.chosen("rule", &IsrCriterion::ALL, IsrCriterion::name);
-        let criterion =
-            if criteria.len() == IsrCriterion::ALL.len() { IsrCriterion::Pre4485 } else { criteria[0] };
-        setting.criterion == criterion
+/// Returns the one model to explore. By default it has a diligent follower, an established leader
+/// and the old rule.
+fn model_to_explore(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
+    let is = |name, value: &str, default: &str| value == *values.names(name).first().unwrap_or(&default);
+    let chosen = custom_settings(values).into_iter().find(|setting| {
+        is("rule", setting.criterion.name(), "pre-4485")
             && is("behaviour", setting.behaviour.name(), "diligent")
             && is("start", setting.start.name(), "established")
-            && setting.followers == values.optional("followers").unwrap_or(1)
     });
     let setting = chosen.expect("there is a setting for each rule, behaviour and start");
     setting.validate()?;
     let measures = values.chosen("measure", &Measure::ALL, Measure::name);
     let measure = if measures.len() == 1 { measures[0] } else { Measure::DiligentRemoved };
-    Ok(vec![StateSpace::new("isr", Watch { setting, measure, bound: values.number("bound") })])
+    Ok(vec![StateSpace::new("isr", IsrModel { setting, measure, bound: values.number("bound") })])
 }
 
-impl Replay for Watch {}
+impl Replay for IsrModel {}
 
 /// The result for one measure. It has no bound if the graph analysis ended early, and no cross-check if the setting has
 /// too many states for one.
 struct Finding {
     measure: Measure,
-    answer: Option<Answer>,
+    bound: Option<Bound>,
     cross_check: Option<CrossCheck>,
 }
 
-fn answer_all(search: &mut Search<'_>, answers: &mut Results) -> Result<(), CheckError> {
+fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), CheckError> {
     search.validate_properties(Measure::ALL.map(Measure::name).to_vec())?;
     let Request { values, engine, properties, .. } = search.request;
     let settings = settings(values).map_err(|error| values.restore_argument(error))?;
     let (questions, detailed) = (values.names("question"), is_detailed(values));
     let measures: Vec<Measure> = Question::ALL
         .into_iter()
-        .filter(|question| questions.is_empty() || questions.iter().any(|name| question.is_called(name)))
+        .filter(|question| questions.is_empty() || questions.iter().any(|name| question.has_name(name)))
         .flat_map(|question| question.measures())
         .copied()
         .collect();
@@ -230,8 +218,8 @@ fn answer_all(search: &mut Search<'_>, answers: &mut Results) -> Result<(), Chec
             (false, _) => u32::MAX,
         },
     );
-    let results = search.in_parallel(&settings, |setting, options, states| {
-        let is_asked = |measure: &Measure| {
+    let searches = search.in_parallel(&settings, |setting, options, states| {
+        let is_requested = |measure: &Measure| {
             detailed
                 || promises::is_promised(setting, *measure)
                 || !promises::has_promise(*measure) && properties.iter().any(|name| name == measure.name())
@@ -239,7 +227,7 @@ fn answer_all(search: &mut Search<'_>, answers: &mut Results) -> Result<(), Chec
         let measures: Vec<Measure> = measures
             .iter()
             .copied()
-            .filter(|measure| measure.applies(setting) && is_asked(measure))
+            .filter(|measure| measure.applies(setting) && is_requested(measure))
             .collect();
         let (report, findings) = analyse(setting, &measures, verify_up_to.into(), options);
         states.store(report.distinct_states, Relaxed);
@@ -247,7 +235,7 @@ fn answer_all(search: &mut Search<'_>, answers: &mut Results) -> Result<(), Chec
     });
     let options = search.options();
     let (mut rows, mut confirmed, mut cycles) = (Vec::new(), 0, 0);
-    for (&setting, (mut report, findings)) in settings.iter().zip(results) {
+    for (&setting, (mut report, findings)) in settings.iter().zip(searches) {
         for finding in findings {
             match &finding.cross_check {
                 Some(CrossCheck::Agrees(evidence)) if evidence.rounds.is_some() => cycles += 1,
@@ -255,21 +243,21 @@ fn answer_all(search: &mut Search<'_>, answers: &mut Results) -> Result<(), Chec
                 _ => {}
             }
             let property = property(&setting, &finding);
-            answers.matrix.push(cell(
+            results.matrix.push(cell(
                 setting,
                 &finding,
                 &property,
-                answers.reports.len(),
+                results.reports.len(),
                 &options,
             ));
-            let extent = finding.answer.map(|answer| answer.bound.extent);
+            let extent = finding.bound.map(|bound| bound.extent);
             rows.push(Row { setting, measure: finding.measure, extent, verdict: property.verdict });
             report.properties.push(property);
         }
-        answers.reports.push(report);
+        results.reports.push(report);
     }
-    (answers.tables, answers.detailed) = (Tables::Property, detailed);
-    answers.sentences = promises::sentences(&rows, &measures);
+    (results.tables, results.detailed) = (Tables::Property, detailed);
+    results.sentences = promises::sentences(&rows, &measures);
     let (engine, others) = (options.engine.name(), rows.len() - confirmed - cycles);
     let mut method = format!(
         "Graph analysis found the exact bounds: {engine} confirmed {confirmed}, and {cycles} are infinite (a cycle)."
@@ -282,7 +270,7 @@ fn answer_all(search: &mut Search<'_>, answers: &mut Results) -> Result<(), Chec
         };
         method += &format!(" {others} are not confirmed{advice}.");
     }
-    answers.searched = vec![describe(&settings), method];
+    results.searched = vec![describe(&settings), method];
     Ok(())
 }
 
@@ -314,30 +302,27 @@ fn analyse(
     verify_up_to: u64,
     options: &Options,
 ) -> (Report, Vec<Finding>) {
-    let model = Watch { setting: *setting, measure: Measure::Broken, bound: 0 };
+    let model = IsrModel { setting: *setting, measure: Measure::InvariantViolated, bound: 0 };
     let mut report =
         Report { model: setting.to_string(), bound: model.bound(), engine: "graph", ..Report::default() };
-    let found = match answer(setting, measures, &options.limits) {
-        Ok(found) => found,
+    let graph = match Graph::explore(setting, &options.limits) {
+        Ok(graph) => graph,
         Err(reason) => {
-            let unknown = |&measure| Finding { measure, answer: None, cross_check: None };
+            let unknown = |&measure| Finding { measure, bound: None, cross_check: None };
             return (Report { stopped: Some(reason), ..report }, measures.iter().map(unknown).collect());
         }
     };
-    let states = found.graph.states().len();
     let mut taken = [0; Action::VARIANTS.len()];
-    for edge in (0..states as u32).flat_map(|state| found.graph.edges(state)) {
-        taken[edge.action.kind()] += 1;
-    }
-    (report.distinct_states, report.transitions) = (states as u64, found.graph.edge_count() as u64);
-    (report.depth, report.actions) = (Some(found.graph.depth()), ActionCount::of(&model, taken));
+    graph.all_edges().for_each(|(_, edge)| taken[edge.action.kind()] += 1);
+    (report.distinct_states, report.transitions) = (graph.states().len() as u64, graph.edge_count() as u64);
+    (report.depth, report.actions) = (Some(graph.depth()), ActionCount::of(&model, taken));
     let confirms = report.distinct_states <= verify_up_to;
-    let finding = |answer: Answer| Finding {
-        measure: answer.measure,
-        cross_check: confirms.then(|| verify(setting, answer.measure, &answer.bound.extent, options)),
-        answer: Some(answer),
+    let finding = |&measure| {
+        let bound = exact_bound(&graph, measure);
+        let cross_check = confirms.then(|| verify(setting, measure, &bound.extent, options));
+        Finding { measure, bound: Some(bound), cross_check }
     };
-    let findings: Vec<Finding> = found.answers.into_iter().map(finding).collect();
+    let findings: Vec<Finding> = measures.iter().map(finding).collect();
     report.stopped = findings.iter().find_map(Finding::stopped);
     report.engine = if confirms { options.engine.name() } else { report.engine };
     (report, findings)
@@ -350,7 +335,7 @@ impl Finding {
 }
 
 fn property(setting: &Setting, finding: &Finding) -> PropertyReport {
-    let (measure, bound) = (finding.measure, finding.answer.as_ref().map(|answer| &answer.bound));
+    let (measure, bound) = (finding.measure, finding.bound.as_ref());
     let verdict =
         bound.map_or(Verdict::Inconclusive, |bound| promises::verdict(setting, measure, &bound.extent));
     let info = measure.info();
@@ -378,24 +363,14 @@ fn cell(
     report: usize,
     options: &Options,
 ) -> Cell {
-    let Finding { measure, ref answer, ref cross_check } = *finding;
-    let extent = answer.as_ref().map(|answer| answer.bound.extent.clone());
-    let expectation = answer.as_ref().and_then(|answer| answer.expectation);
-    let value = extent.as_ref().map(|extent| match extent {
-        Extent::Never => "never".to_owned(),
-        Extent::Exactly(value) => value.to_string(),
-        Extent::Unbounded(_) => "unbounded".to_owned(),
-    });
-    let comparison = match (cross_check, expectation, extent.as_ref().zip(value.as_ref())) {
-        (Some(CrossCheck::Differs(what)), ..) => {
-            Comparison::Changed(format!("the second search disagrees: {what}"))
-        }
-        (_, Some(line), Some((extent, value))) if !(line.value)(&setting).matches(extent) => {
-            Comparison::Changed(format!(
-                "expected {} ({}), got {value}",
-                (line.value)(&setting),
-                line.formula
-            ))
+    let Finding { measure, ref bound, ref cross_check } = *finding;
+    let extent = bound.as_ref().map(|bound| bound.extent.clone());
+    let expectation = extent.as_ref().and(expected(&setting, measure));
+    let value = extent.as_ref().map(Predicted::from);
+    let comparison = match (cross_check, expectation, value) {
+        (Some(CrossCheck::Differs(mismatch)), ..) => Comparison::Changed(format!("the second search disagrees: {mismatch}")),
+        (_, Some(row), Some(value)) if row.predict(&setting) != value => {
+            Comparison::Changed(format!("expected {} ({}), got {value}", row.predict(&setting), row.formula))
         }
         (Some(CrossCheck::Stopped(_)), ..) | (.., None) => Comparison::Unfinished,
         (_, None, _) => Comparison::NotInTable,
@@ -405,16 +380,16 @@ fn cell(
     // A setting that was too large for the cross-check is searched when its counterexample is requested.
     let to_scenario = move |_: Option<&Trace>| {
         let Some(extent) = &extent else { return Ok(None) };
-        let found = Refutation::of_answer(&setting, measure, extent, &options).map_err(ReplayError::Stopped)?;
+        let found = Refutation::of_extent(&setting, measure, extent, &options).map_err(ReplayError::Stopped)?;
         found.as_ref().map(scenario).transpose()
     };
     Cell {
         variant: variant(&setting),
         condition: Some(condition(&setting)),
         model: setting.to_string(),
-        value,
-        formula: expectation.map(|line| line.formula),
-        why: expectation.map(|line| line.why),
+        value: value.map(|value| value.to_string()),
+        formula: expectation.map(|row| row.formula),
+        why: expectation.map(|row| row.why),
         evidence: Some(match cross_check {
             Some(CrossCheck::Agrees(evidence)) => evidence.to_string(),
             _ => "not confirmed".to_owned(),
@@ -424,7 +399,7 @@ fn cell(
     }
 }
 
-/// Criterion and start.
+/// Returns a label for the rule and the start.
 fn variant(setting: &Setting) -> String {
     match setting.start {
         Start::Established => format!("{} {}", setting.criterion, setting.start),
@@ -432,7 +407,7 @@ fn variant(setting: &Setting) -> String {
     }
 }
 
-/// Cluster, behaviour and load.
+/// Returns a label for the cluster, the behaviour and the load.
 fn condition(setting: &Setting) -> String {
     let mut label = format!("n={} {}", setting.followers, setting.behaviour);
     if setting.behaviour != Behaviour::Any {

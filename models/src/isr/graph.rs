@@ -1,7 +1,7 @@
 //! The reachable states of a setting as an explicit graph.
 //!
-//! Bounds without a limit on the run's length, and proofs that there is none, need the graph
-//! itself: a checker that judges one state at a time cannot see a cycle.
+//! A proof that a measure is unbounded needs a cycle. A checker that evaluates one state at a time
+//! cannot find one.
 
 use ahash::AHashMap;
 
@@ -14,15 +14,16 @@ use isrlab_checker::{Limits, StopReason, resident_memory};
 pub struct Edge {
     pub to: u32,
     pub action: Action,
-    /// What it did to the first follower.
     pub effect: Effect,
 }
 
-/// All states that a setting can reach, numbered in breadth-first order, and all steps.
-#[derive(Clone, Debug)]
+/// All reachable states of a setting, indexed in breadth-first order, and all transitions.
+#[derive(Debug, Default)]
 pub struct Graph {
     states: Vec<State>,
+    /// The number of initial states. They come first.
     initial: usize,
+    /// For each state, the index of its first edge; then the number of edges.
     first_edge: Vec<u32>,
     edges: Vec<Edge>,
     parents: Vec<(u32, Action)>,
@@ -30,22 +31,15 @@ pub struct Graph {
 }
 
 impl Graph {
-    /// Explores all states that `setting` can reach.
+    /// Explores all reachable states.
     ///
     /// # Errors
-    /// What ended the search early: the limit on states, or, looked at every thousand states, the
-    /// time limit, the interrupt, or the limit on the memory of the whole process (Linux only).
+    /// The limit that stopped the search. The memory limit applies to the whole process, on Linux
+    /// only.
     pub fn explore(setting: &Setting, limits: &Limits) -> Result<Graph, StopReason> {
         let started = std::time::Instant::now();
         let mut numbers: AHashMap<State, u32> = AHashMap::default();
-        let mut graph = Graph {
-            states: Vec::new(),
-            initial: 0,
-            first_edge: vec![0],
-            edges: Vec::new(),
-            parents: Vec::new(),
-            depth: 1,
-        };
+        let mut graph = Graph { first_edge: vec![0], depth: 1, ..Graph::default() };
         for state in initial_states(setting) {
             numbers.insert(state, graph.states.len() as u32);
             graph.parents.push((u32::MAX, Action::Tick));
@@ -85,7 +79,7 @@ impl Graph {
         &self.states
     }
 
-    pub fn initial_count(&self) -> usize {
+    pub(super) fn initial_count(&self) -> usize {
         self.initial
     }
 
@@ -93,23 +87,29 @@ impl Graph {
         self.edges.len()
     }
 
-    /// States on the longest of the shortest paths, the initial one included.
+    /// Returns the number of states on the longest of the shortest paths, including the initial
+    /// one.
     pub fn depth(&self) -> u32 {
         self.depth
     }
 
-    pub fn edges(&self, state: u32) -> &[Edge] {
+    pub(super) fn edges(&self, state: u32) -> &[Edge] {
         let at = state as usize;
         &self.edges[self.first_edge[at] as usize..self.first_edge[at + 1] as usize]
     }
 
-    /// The first step out of a state, as an index that counts all steps.
-    pub fn first_edge(&self, state: u32) -> usize {
+    /// Returns each edge with the index of the state that it leaves.
+    pub(super) fn all_edges(&self) -> impl Iterator<Item = (usize, &Edge)> {
+        (0..self.states.len()).flat_map(|from| self.edges(from as u32).iter().map(move |edge| (from, edge)))
+    }
+
+    /// Returns the index in [`Graph::all_edges`] of a state's first edge.
+    pub(super) fn first_edge(&self, state: u32) -> usize {
         self.first_edge[state as usize] as usize
     }
 
-    /// A shortest path to a state: where it begins, and the actions.
-    pub fn path_to(&self, state: u32) -> (State, Vec<Action>) {
+    /// Returns the initial state and the actions of a shortest path to a state.
+    pub(super) fn path_to(&self, state: u32) -> (State, Vec<Action>) {
         let mut actions = Vec::new();
         let mut at = state;
         while at as usize >= self.initial {

@@ -1,17 +1,17 @@
-//! What is measured along a run: counters, each the exact form of one reading of a question.
+//! The quantities that are measured along a run, as counters.
 
 use std::fmt;
 
 use strum::VariantArray;
 
 use self::Measure::*;
-use super::setting::Setting;
-use super::state::{Follower, State, UNKNOWN};
-use super::step::{Action, Effect, Rule};
+use super::setting::{Behaviour, Setting};
+use super::state::{State, UNKNOWN};
+use super::step::{Action, Effect, Invariant};
 use isrlab_checker::PropertyInfo;
 
-/// A quantity along a run whose largest (or smallest) observed value answers a question. All are about the
-/// first follower.
+/// A quantity whose largest or smallest observed value is the result of a check. All are about the
+/// first follower. [`Measure::info`] defines each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, VariantArray)]
 pub enum Measure {
     KnownBelowHighWatermark,
@@ -24,25 +24,27 @@ pub enum Measure {
     NextFetchWouldJoin,
     NextFetchJoinsAfter,
     Removals,
-    Broken,
+    InvariantViolated,
     LagRises,
-    QuietByHeld,
-    QuietByKnown,
+    DrainByHeld,
+    DrainByKnown,
     AloneUncommitted,
 }
 
+/// The effect of a step on one counter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Update {
     Keep,
     Grow,
     Set(u8),
-    /// To the value that the other counter had before the step.
+    /// Takes the value that the other counter had before the step.
     CopyOther,
 }
 
 /// The two counters of a measure: the measured one, and one that it may copy.
 pub type Counters = [u8; 2];
 
+/// The direction in which a measure is bounded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
 pub enum Extreme {
     #[strum(to_string = "at most")]
@@ -58,7 +60,7 @@ impl Measure {
         self.info().name
     }
 
-    /// What is measured, and when the measure says anything at all.
+    /// Returns the name, the definition and the premise.
     #[rustfmt::skip]
     pub fn info(self) -> PropertyInfo {
         const IN_ISR: &str = "the follower is in the ISR";
@@ -85,13 +87,13 @@ impl Measure {
                 "whether, right after a removal, the follower's next fetch would pass the join test"),
             Removals => ("removals", DILIGENT,
                 "removals of the follower while it is diligent"),
-            Broken => ("invariants", "a step was taken",
+            InvariantViolated => ("invariants", "a step was taken",
                 "whether any step breaks an invariant (1) or none does (0)"),
             LagRises => ("lag-monotone", "a step was taken",
                 "whether any lag in messages rises without an append, or any caught-up age without time (1) or none does (0)"),
-            QuietByHeld => ("drain-held", DILIGENT,
+            DrainByHeld => ("drain-held", DILIGENT,
                 "while nothing is appended: ticks until a diligent follower holds everything"),
-            QuietByKnown => ("drain-known", DILIGENT,
+            DrainByKnown => ("drain-known", DILIGENT,
                 "while nothing is appended: ticks until the leader knows that a diligent follower holds everything"),
             AloneUncommitted => ("alone-uncommitted", "the ISR is the leader alone",
                 "ticks in a row that the high watermark is below the leader's LEO although the ISR is the leader alone"),
@@ -99,74 +101,59 @@ impl Measure {
         PropertyInfo::probe(name, statement, premise)
     }
 
-    pub fn extreme(self) -> Extreme {
+    pub(super) fn extreme(self) -> Extreme {
         match self {
             ReadBeforeRemoval => Extreme::Smallest,
             _ => Extreme::Largest,
         }
     }
 
-    /// How a step changes the counters. The answer depends on the step alone, never on a counter:
-    /// that is what makes a cycle of kept and growing counters a proof that there is no bound.
-    pub fn update(self, before: &State, action: Action, effect: &Effect, after: &State) -> [Update; 2] {
+    /// Returns how a step changes the counters. It must not depend on their values, or a cycle
+    /// would prove nothing.
+    pub(super) fn update(self, before: &State, action: Action, effect: &Effect, after: &State) -> [Update; 2] {
         use Update::{CopyOther, Grow, Keep, Set};
-        let broken = Rule::broken_in;
+        let violated_invariant = Invariant::violated_in;
         let (was, is) = (&before.followers[0], &after.followers[0]);
-        let passes = action == Action::Tick;
+        let is_tick = action == Action::Tick;
         let fetched = matches!(action, Action::Fetch(1) | Action::Return(1));
-        let while_true = |holds: bool| match (holds, passes) {
+        let while_true = |holds: bool| match (holds, is_tick) {
             (false, _) => Set(0),
             (true, true) => Grow,
             (true, false) => Keep,
         };
         let event = |happened: bool| [Set(u8::from(happened)), Keep];
+        // The age of the oldest record that the follower lacks. This is only valid with unlimited reads.
+        let lacking_age = while_true(was.actual_leo > 0 && is.actual_leo > 0);
         match self {
             KnownBelowHighWatermark => {
-                let below = is.known == UNKNOWN || is.known > after.high_watermark;
+                let below = is.known_leo == UNKNOWN || is.known_leo > after.high_watermark;
                 [while_true(below), Keep]
             }
-            BehindByHeld => [behind_update(was, is, passes), Keep],
+            BehindByHeld => [lacking_age, Keep],
             BehindByKnown => {
-                let known = if is.known == 0 {
-                    Set(0)
-                } else if fetched {
-                    CopyOther
-                } else if was.known == 0 {
-                    Set(0)
-                } else {
-                    while_true(true)
-                };
-                [known, behind_update(was, is, passes)]
+                let known_leo = if fetched && is.known_leo > 0 { CopyOther } else { while_true(was.known_leo > 0 && is.known_leo > 0) };
+                [known_leo, lacking_age]
             }
             DiligentRemoved => event(effect.removed && was.diligent),
-            ReadBeforeRemoval => {
-                let age = if effect.reached_leo {
-                    Set(0)
-                } else if passes {
-                    Grow
-                } else {
-                    Keep
-                };
-                [age, Keep]
-            }
+            ReadBeforeRemoval => [while_true(!effect.reached_leo), Keep],
             Outside => [while_true(is.diligent && !after.in_isr(0)), Keep],
             LastFetchWouldJoin => event(effect.last_fetch_would_join),
             NextFetchWouldJoin => event(effect.next_fetch_would_join),
             NextFetchJoinsAfter => event(effect.next_fetch_joins_after),
             AloneUncommitted => [while_true(after.isr == 1 && after.high_watermark > 0), Keep],
             Removals => [if effect.removed && was.diligent { Grow } else { Keep }, Keep],
-            Broken => event(broken(after).is_some_and(|rule| !rule.is_about_lag())),
-            LagRises => event(broken(after).is_some_and(Rule::is_about_lag)),
-            QuietByHeld | QuietByKnown => {
-                let lacks = if self == QuietByHeld { is.held > 0 } else { is.known > 0 };
+            InvariantViolated => event(violated_invariant(after).is_some_and(|rule| !rule.is_about_lag())),
+            LagRises => event(violated_invariant(after).is_some_and(Invariant::is_about_lag)),
+            DrainByHeld | DrainByKnown => {
+                let lacks = if self == DrainByHeld { is.actual_leo > 0 } else { is.known_leo > 0 };
                 let restarts = matches!(action, Action::Append(_)) || is.diligent != was.diligent;
                 [if restarts { Set(0) } else { while_true(lacks && is.diligent) }, Keep]
             }
         }
     }
 
-    /// Whether the measured counter is looked at after this step.
-    pub fn observes(self, before: &State, effect: &Effect, after: &State) -> bool {
+    /// Whether the premise is true after this step, so that the value of the first counter counts.
+    pub(super) fn observes(self, before: &State, effect: &Effect, after: &State) -> bool {
         match self {
             KnownBelowHighWatermark | BehindByHeld | BehindByKnown => after.in_isr(0),
             DiligentRemoved | Removals => before.followers[0].diligent,
@@ -174,22 +161,21 @@ impl Measure {
                 effect.removed
             }
             Outside => after.followers[0].diligent && !after.in_isr(0),
-            Broken | LagRises => true,
+            InvariantViolated | LagRises => true,
             AloneUncommitted => after.isr == 1,
-            QuietByHeld | QuietByKnown => after.followers[0].diligent,
+            DrainByHeld | DrainByKnown => after.followers[0].diligent,
         }
     }
 
-    /// Whether the measure is asked in a setting. Some need a follower that is diligent. With
-    /// limited reads (question 7) only questions 2, 3 and the invariants are asked: the age of a
-    /// record that a limited read left behind is not in the state.
+    /// Whether the measure is defined in a setting. Some need a diligent follower. With limited
+    /// reads the state lacks the ages of unread records, so only removals and invariants are
+    /// measured.
     pub fn applies(self, setting: &Setting) -> bool {
-        use super::setting::Behaviour;
-        let asked_of_slow =
-            matches!(self, DiligentRemoved | ReadBeforeRemoval | Outside | Removals | Broken | LagRises);
+        let allows_limited_reads =
+            matches!(self, DiligentRemoved | ReadBeforeRemoval | Outside | Removals | InvariantViolated | LagRises);
         let needs_diligence =
-            matches!(self, DiligentRemoved | Outside | Removals | QuietByHeld | QuietByKnown);
-        (asked_of_slow || setting.reads.is_none())
+            matches!(self, DiligentRemoved | Outside | Removals | DrainByHeld | DrainByKnown);
+        (allows_limited_reads || setting.reads.is_none())
             && (!needs_diligence || setting.behaviour != Behaviour::Any)
     }
 }
@@ -200,18 +186,7 @@ impl fmt::Display for Measure {
     }
 }
 
-/// How the age of the oldest record that a follower does not hold changes, with unlimited reads.
-fn behind_update(was: &Follower, is: &Follower, passes: bool) -> Update {
-    if is.held == 0 || was.held == 0 {
-        Update::Set(0)
-    } else if passes {
-        Update::Grow
-    } else {
-        Update::Keep
-    }
-}
-
-/// Applies updates to counters that stop at `cap`.
+/// Applies updates to counters that saturate at `cap`.
 pub fn updated(counters: Counters, updates: [Update; 2], cap: u8) -> Counters {
     let one = |own: u8, other: u8, update: Update| match update {
         Update::Keep => own,

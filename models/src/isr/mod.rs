@@ -1,35 +1,45 @@
-//! What KAFKA-4485 claims about the ISR criteria, settled in discrete time with exact bounds.
+//! The ISR rules before and after KAFKA-4485 in discrete time, with exact bounds for runs of any length.
 //!
-//! - [`setting`], [`state`], [`step`]: one model. A compact state is expanded into the protocol's
-//!   own [`PartitionLeader`](isrlab_sim::protocol::PartitionLeader) for each step and compressed
-//!   again; nothing that a rule can see is lost, so runs need no bound on their length.
-//! - [`measure`]: the questions as counters along a run; [`question`]: which answer which.
-//! - [`graph`], [`bound`](mod@bound): all reachable states, and the exact extreme of a counter over
-//!   all runs, or a cycle that shows that it has none.
-//! - [`model`], [`verify`]: the same as claims for the checker, as a second search.
-//! - [`expected`]: the table of formulas that every answer is compared with; [`grid`]: the settings.
-//! - [`refutation`], [`schedule`], [`scenario`]: a counterexample as a timed schedule, and as a scenario that the
-//!   simulator replays.
+//! 1. A [`Setting`] describes one leader with its followers. Its [`State`] is finite. Each [`step`](step()) expands it
+//!    into the protocol's own [`PartitionLeader`](isrlab_sim::protocol::PartitionLeader), and compresses it again.
+//! 2. A [`Graph`] holds all reachable states.
+//! 3. A [`Measure`] is a counter along a run. [`exact_bound`] finds its extreme value in the graph, or a cycle that
+//!    makes it grow forever.
+//! 4. [`verify`](verify()) confirms that bound with a second search, of an [`IsrModel`].
+//! 5. The bound is compared with its formula: see [`expected`](expected()).
+//! 6. A [`Refutation`] of a tighter bound becomes a [`Schedule`], and then a [`scenario`](scenario()).
 //!
 //! `docs/findings/isr.md` describes the results.
 
-pub mod answer;
-pub mod bound;
+mod bound;
 mod check;
-pub mod expected;
-pub mod graph;
-pub mod grid;
-mod lineage;
-pub mod measure;
-pub mod model;
+mod cycle;
+mod expected;
+mod graph;
+mod grid;
+mod measure;
+mod model;
 mod promises;
-pub mod question;
-pub mod refutation;
-pub mod scenario;
-pub mod schedule;
-pub mod setting;
-pub mod state;
-pub mod step;
-pub mod verify;
+mod question;
+mod refutation;
+mod scenario;
+mod schedule;
+mod setting;
+mod state;
+mod step;
+mod verify;
 
+pub use bound::{Extent, exact_bound};
 pub use check::CHECK;
+pub use expected::{Expectation, Predicted, TABLE, expected};
+pub use graph::Graph;
+pub use grid::{default_settings, grid_settings};
+pub use measure::Measure;
+pub use model::{IsrModel, MonitoredState};
+pub use refutation::Refutation;
+pub use scenario::{profile_of, scenario};
+pub use schedule::{Event, Schedule, Snapshot, TimedEvent};
+pub use setting::{Behaviour, LimitedReads, Setting, Start};
+pub use state::{Expanded, Leader, State, UNKNOWN, compress, expand};
+pub use step::{Action, Effect, Invariant, for_each_step, initial_states, is_enabled, step};
+pub use verify::{CrossCheck, verify};

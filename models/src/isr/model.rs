@@ -1,15 +1,14 @@
-//! A measure and a bound as a model for the checker: the state, the measure's counters, and
-//! whether the bound has been passed.
+//! A setting and a bound on one measure, as a stateright model.
 //!
-//! Liveness-like questions ("how long can it stay outside?") are claims about a counter in the
-//! state. stateright's `eventually` would not do: it looks at acyclic paths only and can miss a
-//! case where two paths join.
+//! A liveness question, such as how long a follower can stay outside the ISR, becomes an `always`
+//! property about a counter in the state. stateright's `eventually` only checks acyclic paths, and
+//! can miss a violation where two paths join.
 
 use super::measure::{Counters, Extreme, Measure, updated};
 use super::schedule::Schedule;
 use super::setting::{Behaviour, Setting};
 use super::state::{State, UNKNOWN};
-use super::step::{Action, Rule, for_each_action, initial_states, step};
+use super::step::{Action, Invariant, for_each_action, initial_states, step};
 use isrlab_checker::{Compact, Describe, Fields, PropertyDef, PropertyInfo, properties_of, variant_names};
 use isrlab_checker::trace::{PathStep, Value, Variable};
 use stateright::{Model, Property};
@@ -17,75 +16,46 @@ use stateright::{Model, Property};
 /// The stateright model of one ISR rule, with a bound on one measure as its property.
 ///
 /// ```
-/// use isrlab_models::isr::{measure::Measure, model::Watch, setting::Setting};
+/// use isrlab_models::isr::{IsrModel, Measure, Setting};
 /// use isrlab_sim::protocol::IsrCriterion;
 /// use stateright::{Checker, Model};
 ///
-/// let model = |rule| Watch { setting: Setting::of(rule), measure: Measure::DiligentRemoved, bound: 0 };
+/// let model = |rule| IsrModel { setting: Setting::of(rule), measure: Measure::DiligentRemoved, bound: 0 };
 /// // The old rule removes a follower that keeps up. The rule of KAFKA-4485 does not.
 /// model(IsrCriterion::Pre4485).checker().spawn_bfs().join().assert_any_discovery("diligent-removed");
 /// model(IsrCriterion::Post4485).checker().spawn_bfs().join().assert_properties();
 /// ```
 #[derive(Clone, Debug)]
-pub struct Watch {
+pub struct IsrModel {
     pub setting: Setting,
     pub measure: Measure,
-    /// The measure's value is claimed to be at most this, or at least, as its
-    /// [`Extreme`] says.
+    /// The upper or lower bound to test, depending on the measure.
     pub bound: u8,
 }
 
-/// A state of a [`Watch`]. A state that passes the bound has no successors: what comes after it
-/// says nothing more about the claim.
+/// A state with the counters of a measure. A state that violates the bound has no successors.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Watched {
+pub struct MonitoredState {
     pub state: State,
-    /// The measure's counters, up to where the claim cannot tell larger ones apart.
+    /// They saturate just beyond the bound.
     pub counters: Counters,
-    /// The step into this state looked at the measure.
+    /// Whether the premise was true for the step into this state.
     pub observed: bool,
-    /// And found the bound passed.
-    pub passed: bool,
+    /// Whether that step violated the bound.
+    pub violated: bool,
 }
 
-impl Watched {
-    fn visit_fields(&mut self, fields: &mut Fields) {
-        self.state.visit_fields(fields);
-        self.counters.iter_mut().for_each(|counter| fields.number(counter, 8));
-        fields.flag(&mut self.observed);
-        fields.flag(&mut self.passed);
-    }
-}
-
-impl Watch {
-    /// The largest counter that the claim tells apart from a larger one.
+impl IsrModel {
+    /// Returns the value at which counters saturate.
     fn cap(&self) -> u8 {
         match self.measure.extreme() {
             Extreme::Largest => self.bound.saturating_add(1),
             Extreme::Smallest => self.bound,
         }
     }
-
-    pub fn follow(
-        &self,
-        from: &Watched,
-        action: Action,
-        effect: &super::step::Effect,
-        next: State,
-    ) -> Watched {
-        let updates = self.measure.update(&from.state, action, effect, &next);
-        let counters = updated(from.counters, updates, self.cap());
-        let observed = self.measure.observes(&from.state, effect, &next);
-        let passed = observed
-            && match self.measure.extreme() {
-                Extreme::Largest => counters[0] > self.bound,
-                Extreme::Smallest => counters[0] < self.bound,
-            };
-        Watched { state: next, counters, observed, passed }
-    }
 }
 
-impl Describe for Watch {
+impl Describe for IsrModel {
     fn property_info(&self) -> Vec<PropertyInfo> {
         vec![self.measure.info()]
     }
@@ -103,7 +73,7 @@ impl Describe for Watch {
     }
 
     fn title(&self) -> String {
-        let Watch { setting, measure, bound } = self;
+        let IsrModel { setting, measure, bound } = self;
         format!("isr [{setting}]: {measure} is {} {bound}", measure.extreme())
     }
 
@@ -116,11 +86,11 @@ impl Describe for Watch {
         }
     }
 
-    fn action_label(&self, from: &Watched, action: &Action) -> String {
+    fn action_label(&self, from: &MonitoredState, action: &Action) -> String {
         match action {
             Action::Fetch(slot) | Action::Return(slot) => {
-                let held = from.state.followers[usize::from(*slot) - 1].held;
-                format!("{action} (reads from {})", below(held))
+                let actual_leo = from.state.followers[usize::from(*slot) - 1].actual_leo;
+                format!("{action} (reads from {})", below(actual_leo))
             }
             _ => action.to_string(),
         }
@@ -140,8 +110,8 @@ impl Describe for Watch {
         }
     }
 
-    fn variables(&self, watched: &Watched) -> Vec<Variable> {
-        let state = &watched.state;
+    fn variables(&self, monitored: &MonitoredState) -> Vec<Variable> {
+        let state = &monitored.state;
         let members = (0..3i64).filter(|slot| state.isr & 1 << slot != 0).map(Value::Int);
         let mut variables = vec![
             Variable::new("high watermark", below(state.high_watermark)),
@@ -155,20 +125,20 @@ impl Describe for Watch {
             let mut add = |name: &str, value: Value| {
                 variables.push(Variable::new(format!("follower {slot}: {name}"), value));
             };
-            add("holds up to", below(follower.held).into());
-            add("known to hold up to", below(follower.known).into());
-            add("LEO at its last fetch", below(follower.seen).into());
+            add("holds up to", below(follower.actual_leo).into());
+            add("known to hold up to", below(follower.known_leo).into());
+            add("LEO at its last fetch", below(follower.leader_leo_at_fetch).into());
             add("ticks since caught up", capped(follower.caught_up_age, self.setting.caught_up_cap()));
             add("ticks since its last fetch", capped(follower.fetch_age, self.setting.fetch_cap()));
             add("diligent", follower.diligent.into());
         }
-        let broken = Rule::broken_in(state).map_or("nothing", Rule::sentence);
-        variables.push(Variable::new("broken", broken));
-        variables.push(Variable::new(self.measure.name(), capped(watched.counters[0], self.cap())));
+        let violated_invariant = Invariant::violated_in(state).map_or("nothing", Invariant::sentence);
+        variables.push(Variable::new("broken", violated_invariant));
+        variables.push(Variable::new(self.measure.name(), capped(monitored.counters[0], self.cap())));
         variables
     }
 
-    fn conclusion(&self, _claim: usize, path: &[PathStep<Watched, Action>]) -> Vec<String> {
+    fn conclusion(&self, _property: usize, path: &[PathStep<MonitoredState, Action>]) -> Vec<String> {
         let actions: Vec<Action> = path.iter().filter_map(|step| step.action).collect();
         let schedule = Schedule::of(&self.setting, &path[0].state.state, &actions);
         let last = path[path.len() - 1].state;
@@ -184,24 +154,32 @@ impl Describe for Watch {
     }
 }
 
-impl Model for Watch {
-    type State = Watched;
+impl Model for IsrModel {
+    type State = MonitoredState;
     type Action = Action;
 
-    fn init_states(&self) -> Vec<Watched> {
-        let begin = |state| Watched { state, ..Watched::default() };
+    fn init_states(&self) -> Vec<MonitoredState> {
+        let begin = |state| MonitoredState { state, ..MonitoredState::default() };
         initial_states(&self.setting).into_iter().map(begin).collect()
     }
 
-    fn actions(&self, from: &Watched, actions: &mut Vec<Action>) {
-        if !from.passed {
+    fn actions(&self, from: &MonitoredState, actions: &mut Vec<Action>) {
+        if !from.violated {
             for_each_action(&self.setting, &from.state, |action| actions.push(action));
         }
     }
 
-    fn next_state(&self, from: &Watched, action: Action) -> Option<Watched> {
+    fn next_state(&self, from: &MonitoredState, action: Action) -> Option<MonitoredState> {
         let (effect, next) = step(&self.setting, &from.state, action);
-        Some(self.follow(from, action, &effect, next))
+        let updates = self.measure.update(&from.state, action, &effect, &next);
+        let counters = updated(from.counters, updates, self.cap());
+        let observed = self.measure.observes(&from.state, &effect, &next);
+        let violated = observed
+            && match self.measure.extreme() {
+                Extreme::Largest => counters[0] > self.bound,
+                Extreme::Smallest => counters[0] < self.bound,
+            };
+        Some(MonitoredState { state: next, counters, observed, violated })
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
@@ -209,19 +187,23 @@ impl Model for Watch {
         properties_of([PropertyDef::<Self> {
             info,
             premise: |_, state| state.observed,
-            holds: |_, state| !state.passed,
+            holds: |_, state| !state.violated,
         }])
     }
 }
 
-impl Compact for Watch {
+impl Compact for IsrModel {
     type Word = u128;
 
-    fn visit_fields(&self, state: &mut Watched, fields: &mut Fields) {
-        state.visit_fields(fields);
+    fn visit_fields(&self, state: &mut MonitoredState, fields: &mut Fields) {
+        state.state.visit_fields(fields);
+        state.counters.iter_mut().for_each(|counter| fields.number(counter, 8));
+        fields.flag(&mut state.observed);
+        fields.flag(&mut state.violated);
     }
 }
 
+/// Formats a distance from the leader's log end offset.
 fn below(distance: u8) -> String {
     match distance {
         UNKNOWN => "unknown".to_owned(),
@@ -230,7 +212,7 @@ fn below(distance: u8) -> String {
     }
 }
 
-/// A number that stands for itself or, at its cap, for anything from there on.
+/// Formats a number that saturates at `cap`.
 fn capped(value: u8, cap: u8) -> Value {
     if value >= cap { Value::Text(format!("{cap} or more")) } else { Value::Int(i64::from(value)) }
 }

@@ -11,6 +11,7 @@ use crate::check::{Results, Sentence, VariantResult};
 use isrlab_checker::PropertyKind::{self, Guarantee, Probe};
 use isrlab_checker::Verdict;
 
+/// A sentence of the summary, and the results that it is about.
 struct Promise {
     sentence: &'static str,
     kind: PropertyKind,
@@ -37,7 +38,7 @@ const PROMISES: [Promise; 10] = [
     Promise {
         sentence: "Every member of the ISR has all committed records, and the high watermark never falls.",
         kind: Guarantee,
-        measure: Measure::Broken,
+        measure: Measure::InvariantViolated,
         applies: |_| true,
     },
     Promise {
@@ -112,7 +113,8 @@ pub(super) fn kind(setting: &Setting, measure: Measure) -> PropertyKind {
     promise_about(setting, measure).map_or(Probe, |index| PROMISES[index].kind)
 }
 
-/// Decides whether an exact bound keeps what the measure asks for: a limit of the lag time, any limit, or 0.
+/// Compares an exact bound with the requirement on its measure: the lag time, any finite bound, or
+/// 0.
 pub(super) fn verdict(setting: &Setting, measure: Measure, extent: &Extent) -> Verdict {
     use Measure::*;
     let holds = match (extent, measure) {
@@ -122,7 +124,7 @@ pub(super) fn verdict(setting: &Setting, measure: Measure, extent: &Extent) -> V
             *ticks <= setting.lag
         }
         (Extent::Exactly(ticks), ReadBeforeRemoval) => *ticks > setting.lag,
-        (Extent::Exactly(_), Outside | Removals | QuietByHeld | QuietByKnown | AloneUncommitted) => true,
+        (Extent::Exactly(_), Outside | Removals | DrainByHeld | DrainByKnown | AloneUncommitted) => true,
         (Extent::Exactly(count), _) => *count == 0,
     };
     if holds { Verdict::Holds } else { Verdict::Violated }
@@ -136,7 +138,8 @@ pub(super) struct Row {
     pub verdict: Verdict,
 }
 
-/// Returns the bound of a row in Kafka's terms, or nothing if the sentence says it all.
+/// Returns the bound of a row in Kafka's terms, or an empty string if it adds nothing to the
+/// sentence.
 fn detail(row: &Row) -> String {
     let time = |ticks: u8| {
         if ticks == row.setting.lag {
@@ -174,8 +177,8 @@ fn detail(row: &Row) -> String {
 }
 
 /// Returns each promise that the rows are about, with the worst row of each ISR rule. A guarantee about one of the
-/// `asked` measures is not tested if it has no row.
-pub(super) fn sentences(rows: &[Row], asked: &[Measure]) -> Vec<Sentence> {
+/// `requested` measures is not tested if it has no row.
+pub(super) fn sentences(rows: &[Row], requested: &[Measure]) -> Vec<Sentence> {
     let severity = |row: &&Row| match row.extent {
         Some(Extent::Exactly(ticks)) if row.measure == Measure::ReadBeforeRemoval => {
             (row.verdict, u8::MAX - ticks)
@@ -188,7 +191,7 @@ pub(super) fn sentences(rows: &[Row], asked: &[Measure]) -> Vec<Sentence> {
             promise_about(&row.setting, row.measure) == Some(index)
                 && (promise.kind == Guarantee || !is_unreleased(&row.setting))
         };
-        let is_required = promise.kind == Guarantee && asked.contains(&promise.measure);
+        let is_required = promise.kind == Guarantee && requested.contains(&promise.measure);
         let result = |rule: IsrCriterion| {
             let mut rows = rows.iter().filter(|row| row.setting.criterion == rule).peekable();
             rows.peek()?;
@@ -214,17 +217,19 @@ pub(super) fn sentences(rows: &[Row], asked: &[Measure]) -> Vec<Sentence> {
 pub(super) fn summarize(results: &Results) -> Vec<String> {
     let [old, proposed, merged] =
         [IsrCriterion::Pre4485, IsrCriterion::Proposed4485, IsrCriterion::Post4485].map(IsrCriterion::name);
-    let keeping_up = results.sentences.iter().find(|sentence| sentence.sentence == PROMISES[0].sentence);
-    let with = |verdict| keeping_up.map_or(Vec::new(), |sentence| sentence.variants_with(verdict));
-    let removing = with(Verdict::Violated);
-    let mut summary = if results.survey && removing.contains(&old) && with(Verdict::Holds).contains(&merged) {
+    let variants = |promise: &Promise, verdict| {
+        let sentence = results.sentences.iter().find(|sentence| sentence.sentence == promise.sentence);
+        sentence.map_or(Vec::new(), |sentence| sentence.variants_with(verdict))
+    };
+    let [keeping_up, .., slow] = &PROMISES;
+    let removing = variants(keeping_up, Verdict::Violated);
+    let mut summary = if results.survey && removing.contains(&old) && variants(keeping_up, Verdict::Holds).contains(&merged) {
         vec![
             "The fix works: the old rule removes a follower that keeps up, and the merged rule does not."
                 .to_owned(),
         ]
     } else {
-        let slow = results.sentences.iter().find(|sentence| sentence.sentence == PROMISES[9].sentence);
-        let slow = slow.map_or(Vec::new(), |sentence| sentence.variants_with(Verdict::Violated));
+        let slow = variants(slow, Verdict::Violated);
         let headline = match (&removing[..], &slow[..]) {
             ([], []) => None,
             ([], _) => Some(format!(
@@ -237,11 +242,11 @@ pub(super) fn summarize(results: &Results) -> Vec<String> {
     };
     let is_broken = |sentence: &&Sentence| sentence.variants_with(Verdict::Violated).contains(&merged);
     let labels = results.sentences.iter().filter(is_broken).map(|sentence| &sentence.sentence[..2]);
-    let broken = labels.filter(|label| label.starts_with('G')).unique().collect_vec();
-    if !broken.is_empty() {
+    let violated_invariant = labels.filter(|label| label.starts_with('G')).unique().collect_vec();
+    if !violated_invariant.is_empty() {
         summary.push(format!(
             "The merged rule does not keep every promise of the ticket: see {} below.",
-            listed(&broken, "and")
+            listed(&violated_invariant, "and")
         ));
     }
     if removing.contains(&old) {

@@ -1,13 +1,13 @@
-//! The questions, by number and by name, and the measures that answer them.
+//! Groups of measures that the user selects by number or by name.
 
 use strum::IntoStaticStr;
 
 use super::measure::Measure;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, IntoStaticStr)]
+#[derive(Clone, Copy, IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Question {
-    /// 1: was each member at or above the HW lately, and how far behind can it be?
+    /// 1: has each member reached the HW recently, and how far behind can it be?
     G1,
     /// 2: can a diligent follower be removed at all?
     Removal,
@@ -22,16 +22,16 @@ pub enum Question {
 }
 
 impl Question {
-    /// Question 7, slow followers, is 2 and 3 in settings with limited reads.
+    /// Question 7 of the documentation, about slow followers, is 2 and 3 with limited reads.
     pub const ALL: [Question; 6] =
         [Question::G1, Question::Removal, Question::G2, Question::Flap, Question::Invariants, Question::Lag];
 
-    /// The names on the command line: a word or a number each.
+    /// Returns the accepted names and numbers.
     pub fn names() -> Vec<&'static str> {
         Question::ALL.into_iter().map(Into::into).chain(["1", "2", "3", "4", "5", "6"]).collect()
     }
 
-    pub fn is_called(self, name: &str) -> bool {
+    pub fn has_name(self, name: &str) -> bool {
         <&str>::from(self) == name || (self as usize + 1).to_string() == name
     }
 
@@ -48,8 +48,8 @@ impl Question {
                 Measure::NextFetchJoinsAfter,
                 Measure::Removals,
             ],
-            Question::Invariants => &[Measure::Broken, Measure::AloneUncommitted],
-            Question::Lag => &[Measure::LagRises, Measure::QuietByHeld, Measure::QuietByKnown],
+            Question::Invariants => &[Measure::InvariantViolated, Measure::AloneUncommitted],
+            Question::Lag => &[Measure::LagRises, Measure::DrainByHeld, Measure::DrainByKnown],
         }
     }
 }
@@ -68,7 +68,7 @@ mod tests {
 
     #[test]
     fn names_and_numbers_are_understood() {
-        assert!(Question::names().iter().all(|name| Question::ALL.iter().any(|one| one.is_called(name))));
-        assert!(Question::Lag.is_called("6") && Question::Flap.is_called("flap"));
+        assert!(Question::names().iter().all(|name| Question::ALL.iter().any(|one| one.has_name(name))));
+        assert!(Question::Lag.has_name("6") && Question::Flap.has_name("flap"));
     }
 }

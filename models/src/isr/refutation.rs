@@ -1,8 +1,9 @@
-//! A run that refutes a claim: a counterexample, or some rounds of a cycle.
+//! A run that refutes a bound: a counterexample, or some rounds of a cycle.
 
-use super::bound::{Cycle, Extent};
+use super::bound::Extent;
+use super::cycle::Cycle;
 use super::measure::Measure;
-use super::model::Watch;
+use super::model::IsrModel;
 use super::schedule::Schedule;
 use super::setting::Setting;
 use super::state::State;
@@ -10,24 +11,25 @@ use super::step::Action;
 use super::verify::{Counterexample, CrossCheck, verify};
 use isrlab_checker::{Describe, Options, StopReason};
 
-/// Rounds of a cycle: enough to see that it goes on.
-const CYCLE_ROUNDS: usize = 3;
-
+/// A run that refutes a bound, with the texts for its scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refutation {
     pub setting: Setting,
-    pub measure: Measure,
-    pub claim: String,
-    /// How the run refutes it, as sentences.
-    pub story: Vec<String>,
+    /// The bound that is refuted.
+    pub title: String,
+    /// Sentences that explain the refutation.
+    pub explanation: Vec<String>,
     pub start: State,
     pub actions: Vec<Action>,
 }
 
 impl Refutation {
-    /// What refutes the next tighter bound than the answer to a question, or, where the answer is
-    /// that there is no bound, that there is one. None: no tighter bound is possible.
-    pub fn of_answer(
+    /// Returns a run that refutes the next tighter bound than `extent`, or any bound if the measure
+    /// is unbounded. Returns `None` if no tighter bound is possible.
+    ///
+    /// # Errors
+    /// The limit that stopped the search.
+    pub fn of_extent(
         setting: &Setting,
         measure: Measure,
         extent: &Extent,
@@ -45,44 +47,36 @@ impl Refutation {
         }
     }
 
-    /// A shortest counterexample to a claim, as its trace shows it.
     pub fn of_counterexample(counterexample: &Counterexample) -> Refutation {
-        let watch = &counterexample.watch;
+        let model = &counterexample.model;
         let (start, actions) = counterexample.path();
-        let Watch { measure, bound, .. } = watch;
-        let claimed = format!("Claim: {} is {} {bound}.", measure.info().statement, measure.extreme());
+        let IsrModel { measure, bound, .. } = model;
+        let statement = format!("Property: {} is {} {bound}.", measure.info().statement, measure.extreme());
         let found = counterexample.trace.conclusion.first().cloned().unwrap_or_default();
         Refutation {
-            setting: watch.setting,
-            measure: watch.measure,
-            claim: watch.title(),
-            story: vec![claimed, format!("Counterexample: {found}.")],
+            setting: model.setting,
+            title: model.title(),
+            explanation: vec![statement, format!("Counterexample: {found}.")],
             start,
             actions,
         }
     }
 
-    /// The way to a cycle, a few rounds of it, and the step that looks at the measure then.
-    pub fn of_cycle(setting: &Setting, measure: Measure, cycle: &Cycle) -> Refutation {
-        let mut actions = cycle.approach.clone();
-        for _ in 0..CYCLE_ROUNDS {
-            actions.extend(&cycle.round);
-        }
-        actions.extend(&cycle.tail);
+    fn of_cycle(setting: &Setting, measure: Measure, cycle: &Cycle) -> Refutation {
         Refutation {
             setting: *setting,
-            measure,
-            claim: format!("isr [{setting}]: {measure} has a bound"),
-            story: vec![
-                format!("Claim: there is a bound on this: {}.", measure.info().statement),
+            title: format!("isr [{setting}]: {measure} has a bound"),
+            explanation: vec![
+                format!("Property: this quantity has a bound: {}.", measure.info().statement),
                 format!(
-                    "There is none. The run repeats a cycle of {} steps, here {CYCLE_ROUNDS} times, and each round makes \
+                    "There is none. The run repeats a cycle of {} steps, here {} times, and each round makes \
                      the quantity larger.",
-                    cycle.round.len()
+                    cycle.round.len(),
+                    Cycle::ROUNDS
                 ),
             ],
             start: cycle.start,
-            actions,
+            actions: cycle.unrolled(),
         }
     }
 

@@ -1,41 +1,71 @@
-//! A refutation as a scenario file: the simulator goes the same way, and the file's expectations
-//! say what the model found after each step.
+//! Converts a refutation into a scenario. Its expectations are the model's state after each step.
 //!
-//! One tick is one millisecond, the unit of the brokers' clocks; events of one tick are ordered by
-//! microseconds, with the check at a fixed one. Records have one byte, so that a limit of records
-//! is a limit of bytes; links take no time, and each fetch is answered at once.
+//! One tick is one millisecond, the unit of the brokers' clocks. Microseconds order the events within a tick. A record
+//! has one byte, so a limit on bytes is a limit on records. Links take no time, and fetches return immediately.
 
-use std::fmt::Write;
+use isrlab_scenarios::file::{
+    ArrivalKind, Arrivals, Broker, Bytes, Duration, Expect, ExpectationScope, Link, Millis, Named, Producer,
+    ScenarioFile, Settings, Topic, TopicStart,
+};
+use isrlab_sim::engine::SimDuration;
+use isrlab_sim::protocol::{Acks, LeaderSettings, Offset, Profile, ReplicaSet};
+use itertools::Itertools;
 
-use isrlab_sim::protocol::{LeaderSettings, Offset, Profile, ReplicaSet};
-
-use crate::script::ReplayError;
 use super::refutation::Refutation;
-use super::schedule::{APART, CHECK_AT, Election, Event, Schedule, Snapshot, Timed};
-use super::setting::Setting;
+use super::schedule::{EVENT_SPACING, CHECK_AT, Event, Schedule, Snapshot, TimedEvent};
+use super::setting::{Setting, Start};
+use super::state::UNKNOWN;
+use super::step::Action;
+use crate::script::ReplayError;
 
-const TOPIC: &str = "records";
-
-/// The scenario of a refutation, as TOML.
+/// Returns the scenario of a refutation, as TOML.
 ///
 /// # Errors
-/// No profile of the simulator has the rules and the reset of the setting, in words.
+/// If no profile of the simulator has both the ISR rule and the reset of the setting.
 pub fn scenario(refutation: &Refutation) -> Result<String, ReplayError> {
-    let setting = &refutation.setting;
-    let schedule = refutation.schedule();
+    let (setting, schedule) = (&refutation.setting, refutation.schedule());
     let profile = profile_of(setting).ok_or_else(|| ReplayError::NoProfile(format!("[{setting}]")))?;
-    let mut text = String::new();
-    // Writing to a string cannot fail.
-    let _ = write_head(&mut text, refutation, &schedule, profile.name);
-    let _ = write_settings(&mut text, setting);
-    let _ = write_brokers(&mut text, &schedule);
-    let _ = write_topic(&mut text, &schedule);
-    let _ = write_producer(&mut text, &schedule);
-    let _ = write_expectations(&mut text, &schedule);
-    Ok(text)
+    let delay = |value| Some(SimDuration::from_micros(value).into());
+    let file = ScenarioFile {
+        title: format!("{}: refuted", refutation.title),
+        about: Some(format!(
+            "{}\n\nOne tick of the model is 1 ms here. Events within a tick are ordered by microseconds.\n",
+            refutation.explanation.join("\n")
+        )),
+        duration: micros(schedule.events.last().map_or(0, TimedEvent::micros) + u64::from(EVENT_SPACING)),
+        sample_every: Some(micros(EVENT_SPACING.into())),
+        compare: vec![Named(profile)],
+        expectations_scope: Some(ExpectationScope::AsWritten),
+        settings: Some(Settings {
+            replica_lag_time_max_ms: Some(Millis(setting.lag.into())),
+            replica_lag_max_messages: Some(setting.messages_max.into()),
+            isr_check_period: Some(Duration::from_millis(setting.period.into())),
+            replica_fetch_wait_max_ms: Some(Millis(0)),
+            replica_fetch_min_bytes: Some(Bytes(0)),
+            replica_fetch_max_bytes: setting.reads.map(|reads| Bytes(reads.records.into())),
+            ..Settings::default()
+        }),
+        brokers: brokers(&schedule),
+        topics: vec![topic(&schedule)],
+        producers: producer(&schedule).into_iter().collect(),
+        links: [
+            ("producer".to_owned(), Link { latency: delay(0), ..Link::default() }),
+            ("follower".to_owned(), Link { request_latency: delay(1), response_latency: delay(0), ..Link::default() }),
+        ]
+        .into(),
+        expectations: (1..=setting.followers.into())
+            .filter_map(|slot| expect_isr_changes(&schedule, slot))
+            .chain(schedule.events.iter().enumerate().map(|(index, timed)| expect_state(index + 1, timed)))
+            .collect(),
+        ..ScenarioFile::default()
+    };
+    let mut document = file.to_document();
+    document.comment("settings/replica.fetch.wait.max.ms", "Each fetch returns immediately.");
+    document.comment("link/follower", "The arrival of fetches is set above; the link only delays responses.");
+    Ok(document.to_string())
 }
 
-/// The profile that has the rules of a setting: a bare criterion before a version.
+/// Returns a profile with the rules of a setting. It prefers the profile of the bare ISR rule to a Kafka version.
 pub fn profile_of(setting: &Setting) -> Option<Profile> {
     let wanted = setting.leader();
     let bare = Profile::of_criterion(setting.criterion);
@@ -44,172 +74,106 @@ pub fn profile_of(setting: &Setting) -> Option<Profile> {
         .find(|profile| LeaderSettings { lag: wanted.lag, ..LeaderSettings::of_profile(profile) } == wanted)
 }
 
-/// When an event happens in the simulator, in microseconds.
-pub fn micros(timed: &Timed) -> u64 {
-    1_000 * u64::from(timed.tick) + u64::from(timed.thousandths)
+fn micros<T: From<SimDuration>>(value: u64) -> T {
+    SimDuration::from_micros(value).into()
 }
 
-/// A time at which the state after an event can be seen, before the next one.
-pub fn seen_micros(timed: &Timed) -> u64 {
-    micros(timed) + u64::from(APART)
+fn broker_id(slot: usize) -> i32 {
+    slot as i32 + 1
 }
 
-fn write_head(
-    out: &mut String,
-    refutation: &Refutation,
-    schedule: &Schedule,
-    profile: &str,
-) -> std::fmt::Result {
-    writeln!(out, "title = \"{}: refuted\"\n", refutation.claim)?;
-    writeln!(out, "about = \"\"\"")?;
-    for sentence in &refutation.story {
-        writeln!(out, "{sentence}")?;
-    }
-    writeln!(out, "\nOne tick of the model is 1 ms here. Events within a tick are ordered by microseconds.")?;
-    writeln!(out, "\"\"\"\n")?;
-    let end = schedule.events.last().map_or(u64::from(APART), seen_micros);
-    writeln!(out, "duration = \"{end}us\"")?;
-    writeln!(out, "sample.every = \"{APART}us\"")?;
-    writeln!(out, "compare = [\"{profile}\"]\nexpectations.scope = \"as-written\"\n")
+fn broker_ids(slots: ReplicaSet) -> Vec<i32> {
+    slots.iter().map(broker_id).collect()
 }
 
-fn write_settings(out: &mut String, setting: &Setting) -> std::fmt::Result {
-    writeln!(out, "[settings]")?;
-    writeln!(out, "\"replica.lag.time.max.ms\" = {}", setting.lag)?;
-    writeln!(out, "\"replica.lag.max.messages\" = {}", setting.messages_max)?;
-    writeln!(out, "\"isr.check.period\" = \"{}ms\"", setting.period)?;
-    writeln!(out, "# Each fetch is answered immediately.")?;
-    writeln!(out, "\"replica.fetch.wait.max.ms\" = 0")?;
-    writeln!(out, "\"replica.fetch.min.bytes\" = 0")?;
-    if let Some(reads) = setting.reads {
-        writeln!(out, "\"replica.fetch.max.bytes\" = {}", reads.records)?;
-    }
-    writeln!(out)
+fn log_ends(leader: Offset, followers: &[Offset]) -> Option<Vec<Offset>> {
+    Some([&[leader], followers].concat())
 }
 
-/// Broker 1 leads; the others are the followers, in order.
-fn write_brokers(out: &mut String, schedule: &Schedule) -> std::fmt::Result {
+/// Returns the leader, then the followers.
+fn brokers(schedule: &Schedule) -> Vec<Broker> {
     let period = u32::from(schedule.setting.period);
-    let first_check = (period - u32::from(schedule.phase)) % period;
-    writeln!(out, "[[broker]]\nid = 1")?;
-    writeln!(out, "\"isr.check.first\" = \"{}us\"\n", 1_000 * first_check + CHECK_AT)?;
-    for slot in 1..=schedule.setting.followers {
+    let first_check = 1_000 * ((period - u32::from(schedule.start.phase)) % period) + CHECK_AT;
+    let leader = Broker { id: 1, isr_check_first: Some(micros(first_check.into())), ..Broker::default() };
+    let followers = (1..=schedule.setting.followers).map(|slot| {
         let fetches = schedule.events.iter().filter(|timed| timed.event == Event::Fetch(slot));
-        let times: Vec<String> = fetches.map(|timed| format!("\"{}us\"", micros(timed))).collect();
-        writeln!(out, "[[broker]]\nid = {}", broker(slot.into()))?;
-        writeln!(out, "fetches = [{}]\n", times.join(", "))?;
+        let fetches = Some(fetches.map(|timed| micros(timed.micros())).collect());
+        Broker { id: broker_id(slot.into()), fetches, ..Broker::default() }
+    });
+    [leader].into_iter().chain(followers).collect()
+}
+
+fn topic(schedule: &Schedule) -> Topic {
+    let followers = &schedule.start.followers[..schedule.setting.followers.into()];
+    let replicas = vec![broker_ids(ReplicaSet::first(followers.len() + 1))];
+    let topic = Topic { name: "records".into(), replicas, ..Topic::default() };
+    if schedule.setting.start == Start::Established {
+        return topic;
     }
-    Ok(())
-}
-
-fn broker(slot: usize) -> usize {
-    slot + 1
-}
-
-fn brokers(slots: ReplicaSet) -> String {
-    list(slots.iter().map(broker))
-}
-
-fn list<T: ToString>(items: impl IntoIterator<Item = T>) -> String {
-    let items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
-    format!("[{}]", items.join(", "))
-}
-
-/// Of each replica, the leader's first.
-fn log_ends(leader: Offset, followers: &[Offset]) -> String {
-    list([leader].iter().chain(followers))
-}
-
-fn write_topic(out: &mut String, schedule: &Schedule) -> std::fmt::Result {
-    let all = ReplicaSet::first(usize::from(schedule.setting.followers) + 1);
-    writeln!(out, "[[topic]]\nname = \"{TOPIC}\"\nreplicas = {}", brokers(all))?;
-    if let Some(Election { caught_up_age, fetched_at_log_end }) = &schedule.election {
-        let Snapshot { log_end_offset, high_watermark, isr, held, .. } = &schedule.before;
-        writeln!(out, "start = \"elected\"")?;
-        writeln!(out, "\"earlier.isr\" = {}", brokers(*isr))?;
-        writeln!(out, "\"earlier.log.ends\" = {}", log_ends(*log_end_offset, held))?;
-        writeln!(out, "\"earlier.high.watermark\" = {high_watermark}")?;
-        let ages = caught_up_age.iter().map(|age| format!("\"{age}ms\""));
-        writeln!(out, "\"earlier.caught.up.before\" = {}", list(ages))?;
-        let seen = fetched_at_log_end.iter().map(|&seen| if seen { *log_end_offset } else { -1 });
-        writeln!(out, "\"earlier.fetched.at.log.ends\" = {}", list(seen))?;
+    let Snapshot { log_end_offset, high_watermark, isr, ref actual_leo, .. } = schedule.before;
+    let ages = followers.iter().map(|follower| Duration::from_millis(follower.caught_up_age.into()));
+    let fetched_at = followers.iter().map(|follower| if follower.leader_leo_at_fetch == UNKNOWN { -1 } else { log_end_offset });
+    Topic {
+        start: Some(TopicStart::Elected),
+        earlier_isr: Some(broker_ids(isr)),
+        earlier_log_ends: log_ends(log_end_offset, actual_leo),
+        earlier_high_watermark: Some(high_watermark),
+        earlier_caught_up_before: Some(ages.collect()),
+        earlier_fetched_at_log_ends: Some(fetched_at.collect()),
+        ..topic
     }
-    writeln!(out)
 }
 
-fn write_producer(out: &mut String, schedule: &Schedule) -> std::fmt::Result {
+/// Returns `None` if nothing is appended.
+fn producer(schedule: &Schedule) -> Option<Producer> {
     let appends = schedule.events.iter().filter_map(|timed| match timed.event {
-        Event::Append(records) => Some((micros(timed), records)),
+        Event::Append(records) => Some((micros::<Duration>(timed.micros()), u32::from(records))),
         _ => None,
     });
-    let (times, records): (Vec<u64>, Vec<u8>) = appends.unzip();
-    if !times.is_empty() {
-        let times = list(times.iter().map(|at| format!("\"{at}us\"")));
-        writeln!(
-            out,
-            "[[producer]]\nname = \"producer\"\ntopic = \"{TOPIC}\"\nacks = 1\n\"record.bytes\" = 1"
-        )?;
-        writeln!(
-            out,
-            "arrivals = {{ kind = \"recorded\", times = {times}, records = {} }}\n",
-            list(records)
-        )?;
-    }
-    writeln!(out, "[link.producer]\nlatency = \"0s\"\n")?;
-    writeln!(out, "# The arrival of fetches is set above; the link only delays responses.")?;
-    writeln!(out, "[link.follower]\n\"request.latency\" = \"1us\"\n\"response.latency\" = \"0s\"\n")
+    let (times, records): (Vec<_>, Vec<_>) = appends.unzip();
+    (!times.is_empty()).then(|| Producer {
+        name: "producer".into(),
+        acks: Some(Named(Acks::Leader)),
+        record_bytes: Some(Bytes(1)),
+        arrivals: Some(Arrivals { kind: Some(ArrivalKind::Recorded), times: Some(times), records: Some(records), ..Arrivals::default() }),
+        ..Producer::default()
+    })
 }
 
-/// First who leaves and joins when, if anyone does, then the state after each step.
-fn write_expectations(out: &mut String, schedule: &Schedule) -> std::fmt::Result {
-    for slot in 1..=usize::from(schedule.setting.followers) {
-        let changes = |joins: bool| {
-            let mut was = schedule.before.isr.contains(slot);
-            let mut times = Vec::new();
-            for timed in &schedule.events {
-                let is = timed.after.isr.contains(slot);
-                if was != is && is == joins {
-                    times.push(format!("\"{}us\"", micros(timed)));
-                }
-                was = is;
-            }
-            times
-        };
-        let (leaves, joins) = (changes(false), changes(true));
-        if leaves.is_empty() && joins.is_empty() {
-            continue;
+/// Expects the times at which a follower leaves and joins the ISR. Returns `None` if it does neither.
+fn expect_isr_changes(schedule: &Schedule, slot: usize) -> Option<Expect> {
+    let mut was_member = schedule.before.isr.contains(slot);
+    let mut expect = Expect {
+        that: format!("follower {slot} leaves and joins the ISR as in the model"),
+        broker: Some(broker_id(slot)),
+        ..Expect::default()
+    };
+    for timed in &schedule.events {
+        if timed.after.isr.contains(slot) != was_member {
+            let times = if was_member { &mut expect.shrinks } else { &mut expect.expands };
+            times.get_or_insert_default().push(micros(timed.micros()));
+            was_member = !was_member;
         }
-        writeln!(out, "[[expect]]\nthat = \"follower {slot} leaves and joins the ISR as in the model\"")?;
-        writeln!(out, "broker = {}", broker(slot))?;
-        for (key, times) in [("shrinks", leaves), ("expands", joins)] {
-            if !times.is_empty() {
-                writeln!(out, "{key} = {}", list(times))?;
-            }
-        }
-        writeln!(out)?;
     }
-    for (number, timed) in schedule.events.iter().enumerate() {
-        let Snapshot { log_end_offset, high_watermark, isr, known, held, .. } = &timed.after;
-        writeln!(out, "[[expect]]")?;
-        writeln!(out, "that = \"step {}, in tick {}: {}\"", number + 1, timed.tick, words(timed.event))?;
-        writeln!(out, "when = \"{}us\"", seen_micros(timed))?;
-        writeln!(out, "isr = {}", brokers(*isr))?;
-        writeln!(out, "\"high.watermark\" = {high_watermark}")?;
-        writeln!(out, "\"log.ends\" = {}", log_ends(*log_end_offset, held))?;
-        writeln!(out, "\"known.log.ends\" = {}\n", log_ends(*log_end_offset, known))?;
-    }
-    Ok(())
+    (expect.shrinks.is_some() || expect.expands.is_some()).then_some(expect)
 }
 
-fn words(event: Event) -> String {
-    match event {
-        Event::Append(1) => "1 record is appended".to_owned(),
-        Event::Append(records) => format!("{records} records are appended"),
-        Event::Fetch(slot) => format!("a fetch of follower {slot} arrives"),
+/// Expects the state after an event, just before the next one can happen.
+fn expect_state(step: usize, timed: &TimedEvent) -> Expect {
+    let event = match timed.event {
+        Event::Append(records) => Action::Append(records).to_string(),
+        Event::Fetch(slot) => Action::Fetch(slot).to_string(),
         Event::Check { removed } if removed.is_empty() => "the check removes no follower".to_owned(),
-        Event::Check { removed } => {
-            let followers: Vec<String> = removed.iter().map(|slot| format!("follower {slot}")).collect();
-            format!("the check removes {}", followers.join(" and "))
-        }
+        Event::Check { removed } => format!("the check removes follower {}", removed.iter().join(" and follower ")),
+    };
+    let after = &timed.after;
+    Expect {
+        that: format!("step {step}, in tick {}: {event}", timed.tick),
+        when: Some(micros(timed.micros() + u64::from(EVENT_SPACING))),
+        isr: Some(broker_ids(after.isr)),
+        high_watermark: Some(after.high_watermark),
+        log_ends: log_ends(after.log_end_offset, &after.actual_leo),
+        known_log_ends: log_ends(after.log_end_offset, &after.known_leo),
+        ..Expect::default()
     }
 }

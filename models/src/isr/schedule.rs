@@ -1,44 +1,52 @@
-//! A path of the model as a schedule: what arrives when, in ticks from the start, and what is so
-//! after it in real offsets, as a simulator or a person can play it.
+//! A path of the model as timed events with absolute offsets, for the simulator and for people.
 
 use std::fmt;
 
 use isrlab_sim::protocol::{Offset, ReplicaSet};
+use itertools::Itertools;
 
-use super::setting::{Setting, Start};
-use super::state::{Expanded, State, UNKNOWN, expand};
+use super::setting::Setting;
+use super::state::{Expanded, State, expand};
 use super::step::{Action, advance, is_enabled, step};
 
+/// An [`Action`] other than a tick.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// The producer appends so many records.
+    /// The producer appends this many records.
     Append(u8),
+    /// A fetch of the follower in this slot arrives.
     Fetch(u8),
     Check {
         removed: ReplicaSet,
     },
 }
 
-/// One event, its tick, counted from the beginning of the path, and what is so after it.
+/// An event, its time, and the state after it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Timed {
-    /// The tick, from 0.
+pub struct TimedEvent {
+    /// Counted from 0 at the start of the path.
     pub tick: u32,
-    /// When within the tick, in thousandths: in the order of the schedule, and each check at
-    /// [`CHECK_AT`], so that checks are whole periods apart.
+    /// The time within the tick. Every ISR check is at 500, so that checks are whole periods apart.
     pub thousandths: u32,
     pub event: Event,
     pub after: Snapshot,
 }
 
-/// When a check runs within its tick, in thousandths.
+impl TimedEvent {
+    /// Returns its time in the simulator, where a tick is 1 ms.
+    pub fn micros(&self) -> u64 {
+        1_000 * u64::from(self.tick) + u64::from(self.thousandths)
+    }
+}
+
+/// The time of an ISR check within its tick, in thousandths.
 pub const CHECK_AT: u32 = 500;
 
-/// From one event of a tick to the next, in thousandths: the others before a check are three at
-/// most, and so are those after it.
-pub const APART: u32 = 100;
+/// The time between two events of a tick, in thousandths. At most three come before or after an ISR
+/// check.
+pub const EVENT_SPACING: u32 = 100;
 
-/// What the leader knows and the followers hold, in offsets from the beginning of the log.
+/// A state with offsets from the start of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Snapshot {
     pub log_end_offset: Offset,
@@ -46,70 +54,54 @@ pub struct Snapshot {
     /// The ISR, as slots.
     pub isr: ReplicaSet,
     /// The log end offset of each follower as the leader knows it; −1 before its first fetch.
-    pub known: Vec<Offset>,
-    pub held: Vec<Offset>,
+    pub known_leo: Vec<Offset>,
+    /// The actual log end offset of each follower.
+    pub actual_leo: Vec<Offset>,
     /// Ticks since each follower was last caught up as the leader knows, up to D + 1.
     pub caught_up_age: Vec<i64>,
 }
 
 impl Snapshot {
-    /// What a leader in the middle of a run knows; `base` is subtracted from its offsets.
+    /// Subtracts `base` from all offsets.
     fn of(setting: &Setting, real: &Expanded, base: Offset) -> Snapshot {
         let offset = |offset: Offset| if offset < 0 { offset } else { offset - base };
         let followers = 0..usize::from(setting.followers);
-        let known = |index: usize| *real.leader.follower(index + 1);
-        let age = |index| known(index).caught_up_age(real.now).min(i64::from(setting.caught_up_cap()));
+        let tracked = |index: usize| *real.leader.follower(index + 1);
+        let age = |index| tracked(index).caught_up_age(real.now).min(i64::from(setting.caught_up_cap()));
         Snapshot {
             log_end_offset: offset(real.leader.log_end_offset()),
             high_watermark: offset(real.leader.high_watermark()),
             isr: real.leader.isr(),
-            known: followers.clone().map(|index| offset(known(index).log_end_offset)).collect(),
-            held: followers.clone().map(|index| offset(real.held[index])).collect(),
+            known_leo: followers.clone().map(|index| offset(tracked(index).log_end_offset)).collect(),
+            actual_leo: followers.clone().map(|index| offset(real.actual_leo[index])).collect(),
             caught_up_age: followers.map(age).collect(),
         }
     }
 }
 
+/// The timed events of a path.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Schedule {
     pub setting: Setting,
-    /// Checks run at the ticks `t` with `(t + phase) % P == 0`.
-    pub phase: u8,
-    /// What an election begins with; `None` for an established leader.
-    pub election: Option<Election>,
+    pub start: State,
     pub before: Snapshot,
-    pub events: Vec<Timed>,
-    /// Ticks that the path takes.
+    pub events: Vec<TimedEvent>,
+    /// The length of the path in ticks.
     pub ticks: u32,
 }
 
-/// What an election finds beside the logs: what the leader remembers of each follower from an
-/// earlier term of its own.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Election {
-    /// Ticks since it was last caught up (capped).
-    pub caught_up_age: Vec<u8>,
-    /// Whether its last fetch found the log end where the new term begins.
-    pub fetched_at_log_end: Vec<bool>,
-}
-
 impl Schedule {
-    /// The schedule of `actions` from `start`.
+    /// Returns the schedule of `actions` from `start`.
     ///
     /// # Panics
-    /// If an action is not enabled where it is taken; paths of the checker's are.
+    /// If an action is not enabled.
     pub fn of(setting: &Setting, start: &State, actions: &[Action]) -> Schedule {
-        let followers = &start.followers[..usize::from(setting.followers)];
-        let election = (setting.start == Start::Election).then(|| Election {
-            caught_up_age: followers.iter().map(|follower| follower.caught_up_age).collect(),
-            fetched_at_log_end: followers.iter().map(|follower| follower.seen != UNKNOWN).collect(),
-        });
+        let followers = usize::from(setting.followers);
         let mut real = expand(setting, start);
-        let lowest = real.held[..followers.len()].iter().fold(real.leader.high_watermark(), |a, &b| a.min(b));
+        let lowest = real.actual_leo[..followers].iter().fold(real.leader.high_watermark(), |a, &b| a.min(b));
         let mut schedule = Schedule {
             setting: *setting,
-            phase: start.phase,
-            election,
+            start: *start,
             before: Snapshot::of(setting, &real, lowest),
             events: Vec::new(),
             ticks: 0,
@@ -139,26 +131,20 @@ impl Schedule {
         let before = self.events.last().filter(|timed| timed.tick == tick);
         let thousandths = match event {
             Event::Check { .. } => CHECK_AT,
-            _ => before.map_or(0, |timed| timed.thousandths) + APART,
+            _ => before.map_or(0, |timed| timed.thousandths) + EVENT_SPACING,
         };
-        self.events.push(Timed { tick, thousandths, event, after });
+        self.events.push(TimedEvent { tick, thousandths, event, after });
     }
 }
 
 impl fmt::Display for Schedule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (number, timed) in self.events.iter().enumerate() {
-            if number > 0 {
-                f.write_str(", ")?;
-            }
-            let tick = timed.tick;
-            match timed.event {
-                Event::Append(records) => write!(f, "t{tick} append {records}")?,
-                Event::Fetch(slot) => write!(f, "t{tick} fetch {slot}")?,
-                Event::Check { removed } if removed.is_empty() => write!(f, "t{tick} check")?,
-                Event::Check { removed } => write!(f, "t{tick} check removes {removed:?}")?,
-            }
-        }
-        Ok(())
+        let describe = |TimedEvent { tick, event, .. }: &TimedEvent| match event {
+            Event::Append(records) => format!("t{tick} append {records}"),
+            Event::Fetch(slot) => format!("t{tick} fetch {slot}"),
+            Event::Check { removed } if removed.is_empty() => format!("t{tick} check"),
+            Event::Check { removed } => format!("t{tick} check removes {removed:?}"),
+        };
+        f.write_str(&self.events.iter().map(describe).join(", "))
     }
 }

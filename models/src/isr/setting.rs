@@ -1,4 +1,4 @@
-//! What one model is a model of: criterion, cluster, behaviour and limits.
+//! The parameters of one ISR model.
 
 use std::fmt;
 
@@ -8,21 +8,22 @@ use strum::{Display, IntoStaticStr};
 
 use crate::parameter::{ParameterError, in_range};
 
-/// The longest time in ticks that a setting may name; ages are packed into six bits.
-pub const MAX_TICKS: u8 = 50;
+/// The largest time in a setting, in ticks. Ages are packed into six bits.
+const MAX_TICKS: u8 = 50;
 
-/// The most records that a setting may name; distances are packed into eight bits.
-pub const MAX_RECORDS: u8 = 60;
+/// The largest number of records in a setting. Distances are packed into eight bits.
+const MAX_RECORDS: u8 = 60;
 
-/// How the follower that the questions are about fetches.
-#[derive(Clone, Copy, Debug, Display, PartialEq, Eq, Hash, PartialOrd, Ord, IntoStaticStr)]
+/// The fetch pattern of a follower.
+#[derive(Clone, Copy, Debug, Display, PartialEq, Eq, Hash, IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Behaviour {
     /// Its next fetch always arrives 1 … F ticks after its last.
     Diligent,
     /// It fetches at any time, at most once a tick, and may stop for any length of time.
     Any,
-    /// Like [`Behaviour::Any`], and from some fetch on [`Behaviour::Diligent`] forever.
+    /// It starts like [`Behaviour::Any`], and may become [`Behaviour::Diligent`] for good at any
+    /// fetch.
     Returning,
 }
 
@@ -34,14 +35,15 @@ impl Behaviour {
     }
 }
 
-#[derive(Clone, Copy, Debug, Display, PartialEq, Eq, Hash, PartialOrd, Ord, IntoStaticStr)]
+/// The initial states.
+#[derive(Clone, Copy, Debug, Display, PartialEq, Eq, Hash, IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Start {
-    /// An established leader: every follower is in the ISR, has just fetched, and has everything.
+    /// Every follower is in the ISR, has just fetched, and has all records.
     Established,
-    /// A new leader, before any follower has fetched from it. It remembers what
-    /// [`NewLeaderReset`] leaves; the ISR is any that contains the leader; each member has at
-    /// least what is committed (the election was clean), each other replica has anything.
+    /// A clean election has just happened, and no follower has fetched from the new leader. The ISR
+    /// is any set with the leader, and its members have all committed records. [`NewLeaderReset`]
+    /// decides which times the leader keeps from an earlier term.
     Election,
 }
 
@@ -53,48 +55,49 @@ impl Start {
     }
 }
 
-/// The most records that a fetch is answered with, and the backlog up to which that is explored.
+/// A limit on the size of fetch responses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct LimitedReads {
-    /// Most records in an answer (`replica.fetch.max.bytes`, counted in records), at least 1.
+    /// b, `replica.fetch.max.bytes` counted in records: 1 to 60.
     pub records: u8,
-    /// The producer waits while a follower lacks this many records. Without such a bound the
-    /// distance between two offsets, which limited reads make matter, has no largest value: the
-    /// one bound of these models, and part of every answer that rests on it.
+    /// K: the producer pauses while a follower lacks this many records, w to 60. Without it,
+    /// limited reads would make the state space infinite. Results are only valid within this bound.
     pub backlog: u8,
 }
 
-/// One model. Time is in ticks, offsets in records.
+/// The parameters of one model. Times are in ticks. The letters are those of
+/// `docs/findings/isr.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Setting {
     pub criterion: IsrCriterion,
     pub reset: NewLeaderReset,
-    /// Followers: 1 or 2. The questions are about the first; the second behaves as
-    /// [`Behaviour::Any`] (which includes all others), or, with `alike`, as the first does.
+    /// n, the number of followers: 1 or 2. Measures are about the first.
     pub followers: u8,
-    /// D, `replica.lag.time.max.ms`: 1 … [`MAX_TICKS`].
+    /// D, `replica.lag.time.max.ms`: 1 to 50.
     pub lag: u8,
-    /// P, the period of the check: 1 … [`MAX_TICKS`].
+    /// P, the period of the ISR check: 1 to 50.
     pub period: u8,
-    /// F, the longest gap between two fetches of a diligent follower: 1 … [`MAX_TICKS`].
+    /// F, the longest gap between two fetches of a diligent follower: 1 to 50.
     pub gap: u8,
-    /// w, the most records appended in a tick: 0 … [`MAX_RECORDS`].
+    /// w, the maximum number of records appended in a tick: 0 to 60.
     pub writes: u8,
-    /// Exactly w records are appended in every tick, not up to w.
+    /// Whether exactly w records are appended in every tick.
     pub steady: bool,
-    /// b; `None`: a fetch is answered with all there is.
+    /// `None` if a fetch returns all records.
     pub reads: Option<LimitedReads>,
     /// M, `replica.lag.max.messages`; only `max-messages` reads it.
     pub messages_max: u8,
+    /// The behaviour of the first follower.
     pub behaviour: Behaviour,
-    /// The second follower behaves as the first does.
+    /// Whether the second follower has the same behaviour. Otherwise it has [`Behaviour::Any`],
+    /// which includes all others.
     pub alike: bool,
     pub start: Start,
 }
 
 impl Setting {
-    /// The setting of a criterion with its own check period and reset: one diligent follower,
-    /// D = 4, F = 2, w = 1, M = 4, unlimited reads, an established leader.
+    /// Returns the default setting of a rule, with the rule's own check period and reset. It has an
+    /// established leader, one diligent follower, D = 4, F = 2, w = 1, M = 4 and unlimited reads.
     pub fn of(criterion: IsrCriterion) -> Self {
         let setting = Setting {
             criterion,
@@ -114,13 +117,14 @@ impl Setting {
         setting.with_lag(4)
     }
 
-    /// This setting with another D, and the check period that the criterion has at that D.
+    /// Sets D, and the check period that the rule has at that D.
     pub fn with_lag(self, lag: u8) -> Self {
         let period = self.criterion.rules().check_period(i64::from(lag));
         Setting { lag, period: u8::try_from(period).expect("a period is at most its lag"), ..self }
     }
 
-    pub fn validate(&self) -> Result<(), ParameterError> {
+    /// Checks the range of each number.
+    pub(super) fn validate(&self) -> Result<(), ParameterError> {
         let (ticks, records) = (MAX_TICKS.into(), MAX_RECORDS.into());
         in_range("followers", self.followers, 1..=2)?;
         in_range("lag", self.lag, 1..=ticks)?;
@@ -135,7 +139,7 @@ impl Setting {
         })
     }
 
-    /// The leader's settings in ticks and records.
+    /// Returns the leader's settings, in ticks and records.
     pub fn leader(&self) -> LeaderSettings {
         LeaderSettings {
             lag: LagLimits { time_max: i64::from(self.lag), messages_max: i64::from(self.messages_max) },
@@ -144,23 +148,23 @@ impl Setting {
         }
     }
 
-    /// How the follower at `index` (0 or 1) behaves.
-    pub fn behaviour_of(&self, index: usize) -> Behaviour {
+    /// Returns the behaviour of the follower at `index`, 0 or 1.
+    pub(super) fn behaviour_of(&self, index: usize) -> Behaviour {
         if index == 0 || self.alike { self.behaviour } else { Behaviour::Any }
     }
 
-    /// Ages of the last caught-up time are kept up to this: D + 1, "more than lag".
+    /// Returns the value at which the age of the last caught-up time saturates: D + 1.
     ///
-    /// Exact: rules only ask whether the age is above D, and take the later of two times, which
-    /// are both "more than lag ago" when their saturated ages are equal here.
+    /// This loses nothing. The rules only test whether the age is above D, and take the later of
+    /// two times.
     pub fn caught_up_cap(&self) -> u8 {
         self.lag + 1
     }
 
-    /// Ages of the last fetch are kept up to this.
+    /// Returns the value at which the age of the last fetch saturates.
     ///
-    /// Exact: a rule may copy the time of the last fetch into the last caught-up time, whose ages
-    /// are kept up to D + 1; diligence asks whether the age is below F.
+    /// This loses nothing. A rule may copy the time of the last fetch into the last caught-up time,
+    /// and a diligent follower compares the age with F.
     pub fn fetch_cap(&self) -> u8 {
         match self.behaviour {
             Behaviour::Any => self.lag + 1,

@@ -1,31 +1,32 @@
-//! What can happen in a tick, and what it does, by the protocol's own code.
+//! The initial states and the actions of the model. Each action runs the protocol's own code.
 
 use std::fmt;
 
 use isrlab_sim::properties::{Property, InvariantState, check_step};
-use isrlab_sim::protocol::{Acks, FollowerLog, IsrCriterion, Offset, PartitionLeader, ReplicaSet};
+use isrlab_sim::protocol::{Acks, FollowerLog, IsrCriterion, Offset, ReplicaSet};
+use itertools::iproduct;
 use strum::{EnumDiscriminants, VariantNames};
 
 use super::setting::{Behaviour, Setting, Start};
-use super::state::{Expanded, Follower, NOW, State, UNKNOWN, compress, expand};
+use super::state::{Expanded, Follower, Leader, NOW, State, UNKNOWN, compress, expand};
 
-/// One action. Followers are numbered from 1, as their slots are.
+/// An action. A follower is identified by its slot, 1 or 2.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, EnumDiscriminants, VariantNames)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Action {
-    /// The producer appends this many records; once a tick at most.
+    /// The producer appends this many records, at most once in a tick.
     Append(u8),
-    /// A fetch of that follower arrives; once a tick at most.
+    /// A fetch of that follower arrives, at most once in a tick.
     Fetch(u8),
     /// A fetch of that follower arrives, and from now on it is diligent.
     Return(u8),
-    /// The periodic check runs; it must, in each tick that is a multiple of P.
+    /// The ISR check runs. It must run in each tick that is a multiple of P.
     Check,
     Tick,
 }
 
 impl Action {
-    /// The index of its kind in [`Action::VARIANTS`].
+    /// Returns the index of its kind in [`Action::VARIANTS`].
     pub fn kind(self) -> usize {
         ActionDiscriminants::from(self) as usize
     }
@@ -46,63 +47,64 @@ impl fmt::Display for Action {
     }
 }
 
-/// What a step did to the first follower, beside its successor state.
+/// The events of a step that concern the first follower.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Effect {
     pub removed: bool,
     pub joined: bool,
-    /// Its fetch was answered with all up to the leader's log end offset.
+    /// Its fetch has read up to the leader's log end offset.
     pub reached_leo: bool,
     /// It was removed at an instant at which a fetch like its last would pass the join test.
     pub last_fetch_would_join: bool,
     /// It was removed at an instant at which its next fetch would pass the join test.
     pub next_fetch_would_join: bool,
-    /// As above, right after the removal: by then it may have raised the high watermark.
+    /// Its next fetch would pass the join test right after the removal, which may raise the high
+    /// watermark.
     pub next_fetch_joins_after: bool,
 }
 
-/// What the models hold true at every step, beside the simulator's [`Property`]s.
+/// A condition that every step must satisfy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Rule {
-    /// An invariant that the simulator checks too.
+pub enum Invariant {
+    /// One that the simulator checks, too.
     Shared(Property),
-    /// Every acknowledged record is on every member of the ISR, not only known to be.
+    /// Every member of the ISR really has every acknowledged record.
     AcknowledgedOnEveryMember,
     /// No follower's lag in messages rises, unless something is appended.
     LagRisesByAppendsOnly,
-    /// No caught-up age rises, unless time moves on, and then by as much.
+    /// No caught-up age rises by more than the time that passes.
     AgeRisesByTimeOnly,
 }
 
-impl Rule {
-    /// All of them, in the order of [`State::broken`].
-    pub fn all() -> impl Iterator<Item = Rule> {
-        let own = [Rule::AcknowledgedOnEveryMember, Rule::LagRisesByAppendsOnly, Rule::AgeRisesByTimeOnly];
-        Property::LEADER_PROPERTIES.into_iter().map(Rule::Shared).chain(own)
+impl Invariant {
+    /// Returns all invariants, in the order of [`State::violated_invariant`].
+    pub fn all() -> impl Iterator<Item = Invariant> {
+        let own = [Invariant::AcknowledgedOnEveryMember, Invariant::LagRisesByAppendsOnly, Invariant::AgeRisesByTimeOnly];
+        Property::LEADER_PROPERTIES.into_iter().map(Invariant::Shared).chain(own)
     }
 
     pub fn sentence(self) -> &'static str {
         match self {
-            Rule::Shared(invariant) => invariant.sentence(),
-            Rule::AcknowledgedOnEveryMember => "every record below the high watermark is on every ISR member",
-            Rule::LagRisesByAppendsOnly => "no follower's lag in messages rises unless records are appended",
-            Rule::AgeRisesByTimeOnly => "no caught-up age rises but with time",
+            Invariant::Shared(invariant) => invariant.sentence(),
+            Invariant::AcknowledgedOnEveryMember => "every record below the high watermark is on every ISR member",
+            Invariant::LagRisesByAppendsOnly => "no follower's lag in messages rises unless records are appended",
+            Invariant::AgeRisesByTimeOnly => "no caught-up age rises but with time",
         }
     }
 
-    /// Whether the rule is about lag and age (question 6), not about what is committed (question 5).
+    /// Whether it is about lag (question 6), and not about committed records (question 5).
     pub fn is_about_lag(self) -> bool {
-        matches!(self, Rule::LagRisesByAppendsOnly | Rule::AgeRisesByTimeOnly)
+        matches!(self, Invariant::LagRisesByAppendsOnly | Invariant::AgeRisesByTimeOnly)
     }
 
-    /// The rule that a state says was broken by the step into it.
-    pub fn broken_in(state: &State) -> Option<Rule> {
-        Rule::all().nth(usize::from(state.broken).checked_sub(1)?)
+    /// Returns the invariant that the step into `state` violated.
+    pub fn violated_in(state: &State) -> Option<Invariant> {
+        Invariant::all().nth(usize::from(state.violated_invariant).checked_sub(1)?)
     }
 }
 
-/// The states that a run can begin in, each once, in a fixed order. The first tick may stand
-/// anywhere between two checks.
+/// Returns the distinct initial states in a fixed order. A run can start at any tick between two
+/// ISR checks.
 pub fn initial_states(setting: &Setting) -> Vec<State> {
     let mut states = match setting.start {
         Start::Established => vec![established(setting)],
@@ -119,76 +121,68 @@ fn is_diligent_at_start(setting: &Setting, index: usize) -> bool {
     setting.behaviour_of(index) == Behaviour::Diligent
 }
 
-fn blank(setting: &Setting) -> State {
+fn base_state(setting: &Setting) -> State {
     let mut followers = [Follower::default(); 2];
     for (index, follower) in followers.iter_mut().enumerate().take(usize::from(setting.followers)) {
         follower.diligent = is_diligent_at_start(setting, index);
     }
-    State {
-        followers,
-        high_watermark: 0,
-        epoch_start: UNKNOWN,
-        isr: 0,
-        phase: 0,
-        check_due: false,
-        appended: false,
-        broken: 0,
-    }
+    State { followers, epoch_start: UNKNOWN, ..State::default() }
 }
 
 fn established(setting: &Setting) -> State {
     let isr = ReplicaSet::first(usize::from(setting.followers) + 1);
-    let state = State { isr: isr.bits() as u8, ..blank(setting) };
-    // Once through the protocol's types, to forget what the criterion does not use.
+    let state = State { isr: isr.bits() as u8, ..base_state(setting) };
+    // The round trip clears the fields that the rule does not use.
     compress(setting, &expand(setting, &state), &state)
 }
 
-/// All elections of the kind that [`Start::Election`] describes. The high watermark of the new
-/// leader lies 0 … n + 1 records below its log end offset: enough for every order of the high
-/// watermark, what each follower holds, and the log end; and, where messages are counted, 0 … M + 1.
+/// Returns all states that [`Start::Election`] describes, with duplicates.
+///
+/// The high watermark is 0 to n + 1 records below the log end offset. That allows every order of
+/// these two and the followers' offsets. For `max-messages` it is up to M + 1 below.
 fn elections(setting: &Setting) -> Vec<State> {
     const LEO: Offset = 100;
     let followers = usize::from(setting.followers);
     let leader_settings = setting.leader();
     let mut found = Vec::new();
-    let counted = match setting.criterion {
+    let message_limit = match setting.criterion {
         IsrCriterion::MaxMessages => Offset::from(setting.messages_max),
         _ => 0,
     };
-    for uncommitted in 0..=counted.max(Offset::from(setting.followers)) + 1 {
+    for uncommitted in 0..=message_limit.max(Offset::from(setting.followers)) + 1 {
         let high_watermark = LEO - uncommitted;
         let log = FollowerLog { log_end_offset: LEO, high_watermark };
         for isr in (0..1u32 << followers).map(|bits| ReplicaSet::from_bits(bits << 1 | 1)) {
             for_each_follower_choice(setting, high_watermark, LEO, isr, |choice| {
-                let mut leader = PartitionLeader::<3>::new(followers + 1, 0, NOW);
+                let mut leader = Leader::new(followers + 1, 0, NOW);
                 leader.set_log(log);
-                let mut rest = blank(setting);
-                let mut held = [0; 2];
+                let mut rest = base_state(setting);
+                let mut actual_leo = [0; 2];
                 for index in 0..followers {
-                    let Memory { caught_up_age, seen, holds, fetch_age } = choice[index];
-                    let mut known = *leader.follower(index + 1);
-                    known.last_caught_up = NOW - caught_up_age;
-                    known.last_fetch_leader_leo = seen;
-                    leader.set_follower(index + 1, known);
-                    held[index] = holds;
+                    let FollowerHistory { caught_up_age, leader_leo_at_fetch, actual_leo: offset, fetch_age } = choice[index];
+                    let mut tracked = *leader.follower(index + 1);
+                    tracked.last_caught_up = NOW - caught_up_age;
+                    tracked.last_fetch_leader_leo = leader_leo_at_fetch;
+                    leader.set_follower(index + 1, tracked);
+                    actual_leo[index] = offset;
                     rest.followers[index].fetch_age = fetch_age;
                 }
                 leader.become_leader(&leader_settings, isr, NOW);
-                found.push(compress(setting, &Expanded { leader, held, now: NOW }, &rest));
+                found.push(compress(setting, &Expanded { leader, actual_leo, now: NOW }, &rest));
             });
         }
     }
     found
 }
 
-/// What one follower brings into an election.
+/// The state of one follower before an election.
 #[derive(Clone, Copy, Debug, Default)]
-struct Memory {
-    /// Age of the last caught-up time that the new leader remembers from an earlier term.
+struct FollowerHistory {
+    /// The age of the last caught-up time that the new leader has from an earlier term.
     caught_up_age: i64,
-    /// The log end offset that it remembers from an earlier term of its own; −1 for none.
-    seen: Offset,
-    holds: Offset,
+    /// The new leader's log end offset at the follower's last fetch in an earlier term, or −1.
+    leader_leo_at_fetch: Offset,
+    actual_leo: Offset,
     /// Age of the follower's last fetch, from the old leader.
     fetch_age: u8,
 }
@@ -198,34 +192,21 @@ fn for_each_follower_choice(
     high_watermark: Offset,
     leo: Offset,
     isr: ReplicaSet,
-    mut visit: impl FnMut([Memory; 2]),
+    mut visit: impl FnMut([FollowerHistory; 2]),
 ) {
-    let choices = |index: usize| -> Vec<Memory> {
+    let choices = |index: usize| -> Vec<FollowerHistory> {
         let lowest = if isr.contains(index + 1) { high_watermark } else { high_watermark - 1 };
         // Only a diligent follower's next fetch depends on when its last one was.
         let oldest = if is_diligent_at_start(setting, index) { setting.gap } else { 1 };
-        let mut list = Vec::new();
-        for holds in lowest..=leo {
-            for fetch_age in 1..=oldest {
-                for caught_up_age in 0..=i64::from(setting.caught_up_cap()) {
-                    for seen in [-1, leo] {
-                        list.push(Memory { caught_up_age, seen, holds, fetch_age });
-                    }
-                }
-            }
-        }
-        list
+        iproduct!(lowest..=leo, 1..=oldest, 0..=i64::from(setting.caught_up_cap()), [-1, leo])
+            .map(|(actual_leo, fetch_age, caught_up_age, leader_leo_at_fetch)| FollowerHistory { caught_up_age, leader_leo_at_fetch, actual_leo, fetch_age })
+            .collect()
     };
-    let second = if setting.followers == 2 { choices(1) } else { vec![Memory::default()] };
-    for first in choices(0) {
-        for &second in &second {
-            visit([first, second]);
-        }
-    }
+    let second = if setting.followers == 2 { choices(1) } else { vec![FollowerHistory::default()] };
+    iproduct!(choices(0), second).for_each(|(first, second)| visit([first, second]));
 }
 
-/// Calls `visit` with every enabled action, what it does to the first follower, and the state it
-/// leads to; in a fixed order.
+/// Calls `visit` with each enabled action, its effect and its next state, in a fixed order.
 pub fn for_each_step(setting: &Setting, state: &State, mut visit: impl FnMut(Action, Effect, State)) {
     let expanded = expand(setting, state);
     for_each_action(setting, state, |action| {
@@ -262,22 +243,23 @@ pub fn is_enabled(setting: &Setting, state: &State, action: Action) -> bool {
     found
 }
 
-/// Takes one enabled action: what it does to the first follower, and the state it leads to.
+/// Takes an enabled action, and returns its effect and the next state.
 pub fn step(setting: &Setting, state: &State, action: Action) -> (Effect, State) {
     take(setting, state, expand(setting, state), action)
 }
 
+/// Returns the numbers of records that the producer can append now.
 fn appends(setting: &Setting, state: &State) -> impl Iterator<Item = u8> + use<> {
-    let room = match setting.reads {
+    let allowed = match setting.reads {
         None => setting.writes,
         Some(reads) => {
             let followers = &state.followers[..usize::from(setting.followers)];
-            let behind = followers.iter().map(|follower| follower.held).max().unwrap_or(0);
+            let behind = followers.iter().map(|follower| follower.actual_leo).max().unwrap_or(0);
             setting.writes.min(reads.backlog.saturating_sub(behind))
         }
     };
     let fewest = if setting.steady { setting.writes.max(1) } else { 1 };
-    let most = if state.appended { 0 } else { room };
+    let most = if state.appended { 0 } else { allowed };
     fewest..=most
 }
 
@@ -287,8 +269,7 @@ fn may_tick(setting: &Setting, state: &State) -> bool {
     !state.check_due && producer_done && state.followers[..usize::from(setting.followers)].iter().all(in_time)
 }
 
-/// What an action does to the leader and to what the followers hold, by the protocol alone: the
-/// same for a state of the model and for a leader in the middle of a run.
+/// Applies an action to the leader and the followers' logs. It works for any offsets and any clock.
 pub fn advance(setting: &Setting, before: &Expanded, action: Action) -> Expanded {
     let mut after = *before;
     let settings = setting.leader();
@@ -301,10 +282,10 @@ pub fn advance(setting: &Setting, before: &Expanded, action: Action) -> Expanded
         }
         Action::Fetch(slot) | Action::Return(slot) => {
             let index = usize::from(slot) - 1;
-            let offset = before.held[index];
+            let offset = before.actual_leo[index];
             after.leader.fetch(&settings, usize::from(slot), offset, after.now);
             let most = setting.reads.map_or(Offset::MAX, |reads| Offset::from(reads.records));
-            after.held[index] = offset + (before.leader.log_end_offset() - offset).min(most);
+            after.actual_leo[index] = offset + (before.leader.log_end_offset() - offset).min(most);
         }
         Action::Check => {
             after.leader.check_isr(&settings, after.now);
@@ -314,6 +295,7 @@ pub fn advance(setting: &Setting, before: &Expanded, action: Action) -> Expanded
     after
 }
 
+/// Implements [`step`]. `before` is `state` in expanded form.
 fn take(setting: &Setting, state: &State, before: Expanded, action: Action) -> (Effect, State) {
     let after = advance(setting, &before, action);
     let mut rest = *state;
@@ -326,17 +308,17 @@ fn take(setting: &Setting, state: &State, before: Expanded, action: Action) -> (
             rest.followers[index].diligent |= matches!(action, Action::Return(_));
             if index == 0 {
                 effect.joined = after.leader.isr().contains(1) && !before.leader.isr().contains(1);
-                effect.reached_leo = after.held[0] == before.leader.log_end_offset();
+                effect.reached_leo = after.actual_leo[0] == before.leader.log_end_offset();
             }
         }
         Action::Check => {
             rest.check_due = false;
             if before.leader.isr().without(after.leader.isr()).contains(1) {
                 effect.removed = true;
-                let known = before.leader.follower(1).log_end_offset;
-                effect.last_fetch_would_join = known >= 0 && would_join(setting, &before.leader, known);
-                effect.next_fetch_would_join = would_join(setting, &before.leader, before.held[0]);
-                effect.next_fetch_joins_after = would_join(setting, &after.leader, before.held[0]);
+                let known_leo = before.leader.follower(1).log_end_offset;
+                effect.last_fetch_would_join = known_leo >= 0 && would_join(setting, &before.leader, known_leo);
+                effect.next_fetch_would_join = would_join(setting, &before.leader, before.actual_leo[0]);
+                effect.next_fetch_joins_after = would_join(setting, &after.leader, before.actual_leo[0]);
             }
         }
         Action::Tick => {
@@ -350,15 +332,15 @@ fn take(setting: &Setting, state: &State, before: Expanded, action: Action) -> (
         }
     }
     let mut next = compress(setting, &after, &rest);
-    next.broken = broken_rule(setting, &before, &after, action).map_or(0, |number| number + 1);
+    next.violated_invariant = violated_invariant(setting, &before, &after, action).map_or(0, |number| number + 1);
     (effect, next)
 }
 
-/// Whether a fetch at `offset` by the first follower, out of the ISR, would bring it in now: asked
-/// of the protocol itself, on a copy.
-fn would_join(setting: &Setting, leader: &PartitionLeader<3>, offset: Offset) -> bool {
+/// Whether a fetch at `offset` would add the first follower to the ISR if it were outside. It tries
+/// that on a copy.
+fn would_join(setting: &Setting, leader: &Leader, offset: Offset) -> bool {
     let expelled = leader.isr().without(ReplicaSet::only(1));
-    let mut copy = PartitionLeader::<3>::restored(
+    let mut copy = Leader::restored(
         usize::from(setting.followers) + 1,
         0,
         leader.log(),
@@ -371,8 +353,8 @@ fn would_join(setting: &Setting, leader: &PartitionLeader<3>, offset: Offset) ->
     copy.fetch(&setting.leader(), 1, offset, NOW).joined
 }
 
-/// The number of the first [`Rule`] that a step broke.
-fn broken_rule(setting: &Setting, before: &Expanded, after: &Expanded, action: Action) -> Option<u8> {
+/// Returns the index of the first [`Invariant`] that a step violated.
+fn violated_invariant(setting: &Setting, before: &Expanded, after: &Expanded, action: Action) -> Option<u8> {
     let mut memory = InvariantState {
         log_end_offset: before.leader.log_end_offset(),
         high_watermark: before.leader.high_watermark(),
@@ -380,23 +362,23 @@ fn broken_rule(setting: &Setting, before: &Expanded, after: &Expanded, action: A
         lost_below: before.leader.high_watermark(),
         ..InvariantState::default()
     };
-    let holds = |rule: Rule| match rule {
-        Rule::Shared(_) => true,
-        Rule::AcknowledgedOnEveryMember => (0..usize::from(setting.followers)).all(|index| {
-            !after.leader.isr().contains(index + 1) || after.held[index] >= after.leader.high_watermark()
+    let holds = |invariant: Invariant| match invariant {
+        Invariant::Shared(_) => true,
+        Invariant::AcknowledgedOnEveryMember => (0..usize::from(setting.followers)).all(|index| {
+            !after.leader.isr().contains(index + 1) || after.actual_leo[index] >= after.leader.high_watermark()
         }),
-        Rule::LagRisesByAppendsOnly => {
+        Invariant::LagRisesByAppendsOnly => {
             matches!(action, Action::Append(_))
                 || (0..usize::from(setting.followers)).all(|index| {
                     let lag = |at: &Expanded| {
                         let leo = at.leader.log_end_offset();
-                        (at.leader.follower(index + 1).lag_messages(leo), leo - at.held[index])
+                        (at.leader.follower(index + 1).lag_messages(leo), leo - at.actual_leo[index])
                     };
                     let (was, is) = (lag(before), lag(after));
                     is.0 <= was.0 && is.1 <= was.1
                 })
         }
-        Rule::AgeRisesByTimeOnly => (0..usize::from(setting.followers)).all(|index| {
+        Invariant::AgeRisesByTimeOnly => (0..usize::from(setting.followers)).all(|index| {
             let age = |at: &Expanded| at.leader.follower(index + 1).caught_up_age(at.now);
             age(after) <= age(before) + i64::from(action == Action::Tick)
         }),
@@ -404,7 +386,7 @@ fn broken_rule(setting: &Setting, before: &Expanded, after: &Expanded, action: A
     if let Err(invariant) = check_step(&after.leader, &mut memory) {
         return Property::LEADER_PROPERTIES.iter().position(|&one| one == invariant).map(|at| at as u8);
     }
-    Rule::all().position(|rule| !holds(rule)).map(|at| at as u8)
+    Invariant::all().position(|invariant| !holds(invariant)).map(|at| at as u8)
 }
 
 #[cfg(test)]
@@ -412,14 +394,14 @@ mod tests {
     use super::*;
     use isrlab_sim::protocol::FollowerState;
 
-    /// A step into a leader with these ends and this ISR, from one with the high watermark at 5 and
-    /// everything else sound.
+    /// Returns a step from a valid leader with high watermark 5 to one with these offsets and this
+    /// ISR.
     fn into(log_end_offset: Offset, high_watermark: Offset, isr: u32) -> (Expanded, Expanded) {
         let at = |log_end_offset, high_watermark, isr| {
             let log = FollowerLog { log_end_offset, high_watermark };
-            let mut leader = PartitionLeader::restored(2, 0, log, 0, ReplicaSet::from_bits(isr));
+            let mut leader = Leader::restored(2, 0, log, 0, ReplicaSet::from_bits(isr));
             leader.set_follower(1, FollowerState { log_end_offset: 6, ..FollowerState::UNKNOWN });
-            Expanded { leader, held: [6, 0], now: NOW }
+            Expanded { leader, actual_leo: [6, 0], now: NOW }
         };
         (at(9, 5, 0b11), at(log_end_offset, high_watermark, isr))
     }
@@ -427,7 +409,7 @@ mod tests {
     #[test]
     fn the_models_invariants_are_the_simulators() {
         let setting = Setting::of(IsrCriterion::Post4485);
-        let mut seen = Vec::new();
+        let mut violations = Vec::new();
         for log_end_offset in 3..=9 {
             for high_watermark in 3..=10 {
                 for isr in [0b01, 0b11, 0b10, 0b101] {
@@ -440,13 +422,13 @@ mod tests {
                         ..InvariantState::default()
                     };
                     let simulators = check_step(&after.leader, &mut memory).err();
-                    let number = broken_rule(&setting, &before, &after, Action::Append(1));
-                    let models = number.and_then(|number| Rule::all().nth(number.into()));
+                    let number = violated_invariant(&setting, &before, &after, Action::Append(1));
+                    let models = number.and_then(|number| Invariant::all().nth(number.into()));
                     match simulators {
-                        Some(invariant) => assert_eq!(models, Some(Rule::Shared(invariant))),
-                        None => assert!(!matches!(models, Some(Rule::Shared(_))), "{models:?}"),
+                        Some(invariant) => assert_eq!(models, Some(Invariant::Shared(invariant))),
+                        None => assert!(!matches!(models, Some(Invariant::Shared(_))), "{models:?}"),
                     }
-                    seen.extend(simulators);
+                    violations.extend(simulators);
                 }
             }
         }
@@ -457,7 +439,7 @@ mod tests {
             Property::IsrContainsLeader,
             Property::IsrWithinReplicas,
         ] {
-            assert!(seen.contains(&invariant), "{invariant} was never broken");
+            assert!(violations.contains(&invariant), "{invariant} was never broken");
         }
     }
 
@@ -465,9 +447,9 @@ mod tests {
     fn a_member_without_an_acknowledged_record_is_noticed() {
         let setting = Setting::of(IsrCriterion::Post4485);
         let (before, mut after) = into(9, 6, 0b11);
-        assert_eq!(broken_rule(&setting, &before, &after, Action::Append(1)), None);
-        after.held[0] = 5;
-        let number = broken_rule(&setting, &before, &after, Action::Append(1)).expect("broken");
-        assert_eq!(Rule::all().nth(number.into()), Some(Rule::AcknowledgedOnEveryMember));
+        assert_eq!(violated_invariant(&setting, &before, &after, Action::Append(1)), None);
+        after.actual_leo[0] = 5;
+        let number = violated_invariant(&setting, &before, &after, Action::Append(1)).expect("broken");
+        assert_eq!(Invariant::all().nth(number.into()), Some(Invariant::AcknowledgedOnEveryMember));
     }
 }

@@ -1,51 +1,70 @@
-//! Cross-checks the graph analysis. The checker must confirm each bound as a property, and refute the next tighter
-//! one. Each cycle is walked.
+//! Cross-checks the graph analysis. The checker must confirm each bound as a property, and refute
+//! the next tighter one. Each cycle is executed.
 
 use std::fmt;
 
 use stateright::Model;
 
-use super::bound::{Cycle, Extent};
+use super::bound::Extent;
+use super::cycle::Cycle;
 use super::measure::{Extreme, Measure, Update};
-use super::model::Watch;
-use super::refutation::Refutation;
+use super::model::IsrModel;
 use super::setting::Setting;
 use super::state::State;
 use super::step::{Action, is_enabled, step};
-use isrlab_checker::{Describe, Options, Report, StopReason, Verdict, check, retrace, trace};
+use isrlab_checker::{Options, StopReason, Verdict, check, retrace, trace};
 use isrlab_checker::trace::{PathStep, Trace};
 
 /// The result of a cross-check.
 #[derive(Clone, Debug)]
 pub enum CrossCheck {
     Agrees(Evidence),
-    Differs(String),
+    Differs(Mismatch),
     Stopped(StopReason),
+}
+
+/// A disagreement between the cross-check and the graph analysis. It indicates a bug.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum Mismatch {
+    #[error("the premise is true in {0} states")]
+    PremiseTrue(u64),
+    #[error("the bound {0} is refuted")]
+    Refuted(u8),
+    #[error("the bound {0} is not refuted")]
+    NotRefuted(u8),
+    #[error("\"{0}\" is not enabled in the cycle")]
+    Disabled(Action),
+    #[error("a round does not end where it began")]
+    OpenCycle,
+    #[error("the tail of the cycle does not observe the measure")]
+    NotObserved,
+    #[error("the measure does not grow with the rounds: {0:?}")]
+    NoGrowth([u32; 3]),
 }
 
 /// The evidence for a confirmed result.
 #[derive(Clone, Debug, Default)]
 pub struct Evidence {
-    /// The claim at the bound: distinct states of the model with its counters.
-    pub states: Option<u64>,
-    /// A shortest counterexample to the next tighter claim; none where nothing is tighter.
+    /// The number of states of the model that tests the bound.
+    pub states: u64,
+    /// A counterexample to the next tighter bound, if there is such a bound.
     pub counterexample: Option<Counterexample>,
-    /// What the counter came to after one, two and three rounds of the cycle.
+    /// The value of the measure after one, two and three rounds of the cycle.
     pub rounds: Option<[u32; 3]>,
 }
 
-/// A shortest run that refutes a claim.
+/// A run that violates the bound of a model.
 #[derive(Clone, Debug)]
 pub struct Counterexample {
-    pub watch: Watch,
+    pub model: IsrModel,
     pub trace: Trace,
 }
 
 impl Counterexample {
-    /// Where the run begins, and its actions: read off the trace itself, so that what is saved is what is
-    /// printed.
+    /// Returns the initial state and the actions. They come from the trace, so the saved run is the
+    /// printed one.
     pub fn path(&self) -> (State, Vec<Action>) {
-        let path = retrace(&self.watch, &self.trace).expect("a trace follows its own model");
+        let path = retrace(&self.model, &self.trace).expect("a trace follows its own model");
         (path[0].state.state, path.iter().filter_map(|step| step.action).collect())
     }
 }
@@ -55,7 +74,7 @@ impl fmt::Display for Evidence {
         if let Some(rounds) = self.rounds {
             return write!(f, "confirmed by a cycle: {rounds:?} after 1, 2 and 3 rounds");
         }
-        write!(f, "confirmed by a second search of {} states", self.states.unwrap_or(0))?;
+        write!(f, "confirmed by a second search of {} states", self.states)?;
         match &self.counterexample {
             Some(found) => {
                 write!(f, ", and a run of {} refutes the next tighter bound", found.trace.steps.len())
@@ -65,123 +84,99 @@ impl fmt::Display for Evidence {
     }
 }
 
-/// Asks the checker about one answer.
+/// Cross-checks the extreme that the graph analysis found for a measure.
 pub fn verify(setting: &Setting, measure: Measure, extent: &Extent, options: &Options) -> CrossCheck {
-    match extent {
-        Extent::Never => never(setting, measure, options),
-        Extent::Exactly(bound) => exactly(setting, measure, *bound, options),
-        Extent::Unbounded(cycle) => walk(setting, measure, cycle),
+    let model = |bound| IsrModel { setting: *setting, measure, bound };
+    let search = |bound| check(&model(bound), options, &mut |_| {});
+    match *extent {
+        Extent::Never => {
+            let report = search(0);
+            match (report.stopped, report.properties[0].premise_states) {
+                (Some(reason), _) => CrossCheck::Stopped(reason),
+                (None, 0) => CrossCheck::Agrees(Evidence { states: report.distinct_states, ..Evidence::default() }),
+                (None, states) => CrossCheck::Differs(Mismatch::PremiseTrue(states)),
+            }
+        }
+        Extent::Exactly(bound) => {
+            let report = search(bound);
+            match (report.properties[0].verdict, report.stopped) {
+                (Verdict::Inconclusive, Some(reason)) => CrossCheck::Stopped(reason),
+                (Verdict::Holds, _) => {
+                    refute_tighter(model(bound), Evidence { states: report.distinct_states, ..Evidence::default() }, options)
+                }
+                _ => CrossCheck::Differs(Mismatch::Refuted(bound)),
+            }
+        }
+        Extent::Unbounded(ref cycle) => growth(setting, measure, cycle).map_or_else(CrossCheck::Differs, |rounds| {
+            let counterexample = follow(model(u8::try_from(rounds[2] - 1).unwrap_or(u8::MAX - 1)), cycle);
+            CrossCheck::Agrees(Evidence { rounds: Some(rounds), counterexample, states: 0 })
+        }),
     }
 }
 
-fn never(setting: &Setting, measure: Measure, options: &Options) -> CrossCheck {
-    let watch = Watch { setting: *setting, measure, bound: 0 };
-    let report = check(&watch, options, &mut |_| {});
-    if let Some(reason) = report.stopped {
-        return CrossCheck::Stopped(reason);
-    }
-    match report.properties[0].premise_states {
-        0 => CrossCheck::Agrees(Evidence { states: Some(report.distinct_states), ..Evidence::default() }),
-        premises => CrossCheck::Differs(format!("the premise is true in {premises} states")),
-    }
-}
-
-fn exactly(setting: &Setting, measure: Measure, bound: u8, options: &Options) -> CrossCheck {
-    let holds = Watch { setting: *setting, measure, bound };
-    let report = check(&holds, options, &mut |_| {});
-    let mut evidence = Evidence { states: Some(report.distinct_states), ..Evidence::default() };
-    match verdict(&report) {
-        Ok(Verdict::Holds) => {}
-        Ok(_) => return CrossCheck::Differs(format!("{} is refuted", holds.title())),
-        Err(reason) => return CrossCheck::Stopped(reason),
-    }
-    let tighter = match measure.extreme() {
-        Extreme::Largest => bound.checked_sub(1),
-        Extreme::Smallest => Some(bound + 1),
+/// Adds a counterexample to the next tighter bound than that of `model`.
+fn refute_tighter(model: IsrModel, evidence: Evidence, options: &Options) -> CrossCheck {
+    let bound = match model.measure.extreme() {
+        Extreme::Largest if model.bound == 0 => return CrossCheck::Agrees(evidence),
+        Extreme::Largest => model.bound - 1,
+        Extreme::Smallest => model.bound + 1,
     };
-    if let Some(bound) = tighter {
-        let refuted = Watch { setting: *setting, measure, bound };
-        let report = check(&refuted, options, &mut |_| {});
-        match verdict(&report) {
-            Ok(Verdict::Violated) => {}
-            Ok(_) => return CrossCheck::Differs(format!("{} is not refuted", refuted.title())),
-            Err(reason) => return CrossCheck::Stopped(reason),
+    let model = IsrModel { bound, ..model };
+    let mut report = check(&model, options, &mut |_| {});
+    let property = report.properties.remove(0);
+    if property.verdict != Verdict::Violated {
+        return report.stopped.map_or(CrossCheck::Differs(Mismatch::NotRefuted(bound)), CrossCheck::Stopped);
+    }
+    let counterexample = property.counterexample.map(|trace| Counterexample { model, trace });
+    CrossCheck::Agrees(Evidence { counterexample, ..evidence })
+}
+
+/// Returns the measure after one, two and three rounds of a cycle, and checks that it grows.
+fn growth(setting: &Setting, measure: Measure, cycle: &Cycle) -> Result<[u32; 3], Mismatch> {
+    let mut walker = Walker { setting, measure, state: cycle.start, counters: [0, 0], observed: None };
+    walker.take(&cycle.prefix)?;
+    let (entry, mut rounds) = (walker.state, [0; 3]);
+    for value in &mut rounds {
+        walker.take(&cycle.round)?;
+        if walker.state != entry {
+            return Err(Mismatch::OpenCycle);
         }
-        let trace = report.properties.into_iter().next().and_then(|claim| claim.counterexample);
-        evidence.counterexample = trace.map(|trace| Counterexample { watch: refuted, trace });
+        let mut exit = Walker { observed: None, ..walker };
+        exit.take(&cycle.tail)?;
+        *value = exit.observed.ok_or(Mismatch::NotObserved)?;
     }
-    CrossCheck::Agrees(evidence)
+    if rounds[0] < rounds[1] && rounds[1] < rounds[2] { Ok(rounds) } else { Err(Mismatch::NoGrowth(rounds)) }
 }
 
-fn verdict(report: &Report) -> Result<Verdict, StopReason> {
-    match (report.properties[0].verdict, report.stopped) {
-        (Verdict::Violated, _) => Ok(Verdict::Violated),
-        (_, Some(reason)) => Err(reason),
-        (verdict, None) => Ok(verdict),
-    }
-}
-
-/// Walks a cycle one, two and three times with unlimited counters, which must grow.
-fn walk(setting: &Setting, measure: Measure, cycle: &Cycle) -> CrossCheck {
-    let mut rounds = [0; 3];
-    for (times, value) in (1..).zip(&mut rounds) {
-        match walk_rounds(setting, measure, cycle, times) {
-            Ok(found) => *value = found,
-            Err(what) => return CrossCheck::Differs(what),
-        }
-    }
-    if rounds[0] < rounds[1] && rounds[1] < rounds[2] {
-        let bound = u8::try_from(rounds[2] - 1).unwrap_or(u8::MAX - 1);
-        let counterexample = follow(Watch { setting: *setting, measure, bound }, cycle);
-        CrossCheck::Agrees(Evidence { rounds: Some(rounds), counterexample, ..Evidence::default() })
-    } else {
-        CrossCheck::Differs(format!("the counter does not grow with the rounds: {rounds:?}"))
-    }
-}
-
-/// The run that goes round a cycle until it passes the bound.
-fn follow(watch: Watch, cycle: &Cycle) -> Option<Counterexample> {
-    let mut state = watch.init_states().into_iter().find(|start| start.state == cycle.start)?;
+/// Returns the run that repeats a cycle until it violates the bound.
+fn follow(model: IsrModel, cycle: &Cycle) -> Option<Counterexample> {
+    let mut state = model.init_states().into_iter().find(|start| start.state == cycle.start)?;
     let mut path = vec![PathStep { action: None, state }];
-    for action in Refutation::of_cycle(&watch.setting, watch.measure, cycle).actions {
-        if !state.passed {
-            state = watch.next_state(&state, action)?;
+    for action in cycle.unrolled() {
+        if !state.violated {
+            state = model.next_state(&state, action)?;
             path.push(PathStep { action: Some(action), state });
         }
     }
-    let trace = trace(&watch, 0, &path);
-    Some(Counterexample { watch, trace })
+    let trace = trace(&model, 0, &path);
+    Some(Counterexample { model, trace })
 }
 
-fn walk_rounds(setting: &Setting, measure: Measure, cycle: &Cycle, times: usize) -> Result<u32, String> {
-    let mut walker = Walker { setting, measure, state: cycle.start, counters: [0, 0], seen: None };
-    walker.take(&cycle.approach)?;
-    let anchor = walker.state;
-    for _ in 0..times {
-        walker.take(&cycle.round)?;
-        if walker.state != anchor {
-            return Err("a round does not end where it began".to_owned());
-        }
-    }
-    walker.seen = None;
-    walker.take(&cycle.tail)?;
-    walker.seen.ok_or_else(|| "the tail does not look at the counter".to_owned())
-}
-
-/// Follows actions with counters that do not stop at any cap.
+/// Takes actions with counters that do not saturate.
 struct Walker<'a> {
     setting: &'a Setting,
     measure: Measure,
     state: State,
     counters: [u32; 2],
-    seen: Option<u32>,
+    /// The last observed value of the measure.
+    observed: Option<u32>,
 }
 
 impl Walker<'_> {
-    fn take(&mut self, actions: &[Action]) -> Result<(), String> {
+    fn take(&mut self, actions: &[Action]) -> Result<(), Mismatch> {
         for &action in actions {
             if !is_enabled(self.setting, &self.state, action) {
-                return Err(format!("{action} is not possible in {:?}", self.state));
+                return Err(Mismatch::Disabled(action));
             }
             let (effect, next) = step(self.setting, &self.state, action);
             let updates = self.measure.update(&self.state, action, &effect, &next);
@@ -195,7 +190,7 @@ impl Walker<'_> {
                 };
             }
             if self.measure.observes(&self.state, &effect, &next) {
-                self.seen = Some(self.counters[0]);
+                self.observed = Some(self.counters[0]);
             }
             self.state = next;
         }

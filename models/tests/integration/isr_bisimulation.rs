@@ -2,11 +2,7 @@
 //! both, so the saturation of ages and the order of offsets lose nothing that a rule sees.
 
 use isrlab_checker::Compact;
-use isrlab_models::isr::measure::Measure;
-use isrlab_models::isr::model::{Watch, Watched};
-use isrlab_models::isr::setting::{Behaviour, LimitedReads, Setting, Start};
-use isrlab_models::isr::state::{Expanded, State, compress, expand};
-use isrlab_models::isr::step::{Action, Effect, for_each_step, initial_states};
+use isrlab_models::isr::{Action, Behaviour, Effect, Expanded, LimitedReads, Measure, Setting, Start, State, IsrModel, MonitoredState, compress, expand, for_each_step, initial_states};
 use isrlab_sim::protocol::{Acks, IsrCriterion, NewLeaderReset};
 use proptest::prelude::*;
 
@@ -38,10 +34,10 @@ impl Unbounded {
             Action::Fetch(slot) | Action::Return(slot) => {
                 let index = usize::from(slot) - 1;
                 let leo = self.real.leader.log_end_offset();
-                let offset = self.real.held[index];
+                let offset = self.real.actual_leo[index];
                 let effect = self.real.leader.fetch(&settings, slot.into(), offset, now);
                 let most = self.setting.reads.map_or(i64::MAX, |reads| reads.records.into());
-                self.real.held[index] += most.min(leo - offset);
+                self.real.actual_leo[index] += most.min(leo - offset);
                 self.fetch_ages[index] = 0;
                 self.rest.followers[index].diligent |= matches!(action, Action::Return(_));
                 (false, index == 0 && effect.joined)
@@ -122,7 +118,7 @@ proptest! {
         let starts = initial_states(&setting);
         let mut compact = starts[usize::from(start) % starts.len()];
         let mut unbounded = Unbounded::begin(setting, &compact);
-        let watch = Watch { setting, measure: Measure::Broken, bound: 0 };
+        let model = IsrModel { setting, measure: Measure::InvariantViolated, bound: 0 };
         for choice in choices {
             let mut steps: Vec<(Action, Effect, State)> = Vec::new();
             for_each_step(&setting, &compact, |action, effect, next| steps.push((action, effect, next)));
@@ -131,8 +127,8 @@ proptest! {
             let (removed, joined) = unbounded.take(action);
             prop_assert_eq!((effect.removed, effect.joined), (removed, joined), "{} in {:?}", action, compact);
             prop_assert_eq!(next, unbounded.compact(), "after {} in {:?}", action, compact);
-            let watched = Watched { state: next, ..Watched::default() };
-            prop_assert_eq!(watch.unpack(watch.pack(&watched)), watched);
+            let monitored = MonitoredState { state: next, ..MonitoredState::default() };
+            prop_assert_eq!(model.unpack(model.pack(&monitored)), monitored);
             compact = next;
         }
     }

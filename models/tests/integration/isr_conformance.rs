@@ -1,9 +1,6 @@
 //! Trace conformance: what the simulator does, the model allows, and it comes to the same state.
 
-use isrlab_models::isr::scenario::profile_of;
-use isrlab_models::isr::setting::{Behaviour, Setting, Start};
-use isrlab_models::isr::state::{Expanded, Leader, State, compress};
-use isrlab_models::isr::step::{Action, Rule, initial_states, is_enabled, step};
+use isrlab_models::isr::{Action, Behaviour, Expanded, Leader, Invariant, Setting, Start, State, compress, initial_states, is_enabled, profile_of, step};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::{
     Arrivals, BrokerSpec, ClusterSpec, FaultKind, FaultSpec, LagSpec, LinkSpec, LinksSpec, PartitionSpec,
@@ -119,7 +116,7 @@ struct Conformance {
     state: State,
     /// The tick that the model is in.
     tick: u64,
-    held: [i64; 2],
+    actual_leo: [i64; 2],
     steps: usize,
     removals: usize,
     problem: Option<String>,
@@ -134,16 +131,16 @@ impl Conformance {
         // what a broker remembers that has just been told of the partition.
         let fits = |state: &&State| {
             let followers = &state.followers[..usize::from(setting.followers)];
-            let unknown = isrlab_models::isr::state::UNKNOWN;
+            let unknown = isrlab_models::isr::UNKNOWN;
             state.phase == 0
                 && state.isr == all
                 && state.high_watermark == 0
-                && followers.iter().all(|f| f.held == 0)
+                && followers.iter().all(|f| f.actual_leo == 0)
                 && (setting.start == Start::Established
-                    || followers.iter().all(|f| f.seen == unknown && f.caught_up_age == forgotten(&setting)))
+                    || followers.iter().all(|f| f.leader_leo_at_fetch == unknown && f.caught_up_age == forgotten(&setting)))
         };
         let state = *starts.iter().find(fits).expect("the simulator's start is one of the model's");
-        Conformance { setting, state, tick: 0, held: [0; 2], steps: 0, removals: 0, problem: None }
+        Conformance { setting, state, tick: 0, actual_leo: [0; 2], steps: 0, removals: 0, problem: None }
     }
 
     fn take(&mut self, action: Action) {
@@ -152,7 +149,7 @@ impl Conformance {
         }
         if is_enabled(&self.setting, &self.state, action) {
             self.state = step(&self.setting, &self.state, action).1;
-            if let Some(rule) = Rule::broken_in(&self.state) {
+            if let Some(rule) = Invariant::violated_in(&self.state) {
                 self.problem = Some(format!("{action} breaks: {}", rule.sentence()));
             }
         } else {
@@ -181,7 +178,7 @@ impl Observer for Conformance {
         let action = match seen.kind {
             StepKind::Appended { records } => Action::Append(records as u8),
             StepKind::Fetched { slot, offset, records } => {
-                self.held[slot - 1] = offset + records;
+                self.actual_leo[slot - 1] = offset + records;
                 Action::Fetch(slot as u8)
             }
             StepKind::Checked => Action::Check,
@@ -189,7 +186,7 @@ impl Observer for Conformance {
         self.take(action);
         self.steps += 1;
         self.removals += usize::from(self.state.isr & before != before);
-        let real = compress(&self.setting, &restored(&self.setting, seen, self.held), &self.state);
+        let real = compress(&self.setting, &restored(&self.setting, seen, self.actual_leo), &self.state);
         if real != self.state && self.problem.is_none() {
             self.problem = Some(format!("after {seen:?}: {real:?}, and the model has {:?}", self.state));
         }
@@ -197,14 +194,14 @@ impl Observer for Conformance {
 }
 
 /// The simulator's leader in the model's type.
-fn restored(setting: &Setting, seen: &Step<'_>, held: [i64; 2]) -> Expanded {
+fn restored(setting: &Setting, seen: &Step<'_>, actual_leo: [i64; 2]) -> Expanded {
     let real = seen.leader;
     let replicas = usize::from(setting.followers) + 1;
     let mut leader = Leader::restored(replicas, 0, real.log(), real.epoch_start_offset(), real.isr());
     for slot in real.follower_slots() {
         leader.set_follower(slot, *real.follower(slot));
     }
-    Expanded { leader, held, now: seen.clock_ms }
+    Expanded { leader, actual_leo, now: seen.clock_ms }
 }
 
 fn shapes() -> impl Strategy<Value = Shape> {

@@ -2,11 +2,7 @@
 //! expectations over the whole grid.
 
 use isrlab_checker::Limits;
-use isrlab_models::isr::expected::{Predicted, expected, table};
-use isrlab_models::isr::graph::Graph;
-use isrlab_models::isr::grid::{default_settings, grid_settings};
-use isrlab_models::isr::measure::Measure;
-use isrlab_models::isr::setting::{Behaviour, Setting, Start};
+use isrlab_models::isr::{Behaviour, Graph, Measure, Predicted, Setting, Start, TABLE, default_settings, expected, grid_settings};
 use isrlab_sim::protocol::IsrCriterion::{
     self, EpochStart, EqualLeo, MaxMessages, Post4485, Pre4485, Proposed4485,
 };
@@ -135,8 +131,8 @@ fn cells() -> Vec<Cell> {
         cell(BACK_ELECTED, M::Outside, MERGED, Election, Diligent, any, |x| {
             if 2 * x.f > x.d { Predicted::Unbounded } else { exactly(3 * x.f - 1) }
         }),
-        cell(QUIET, M::QuietByHeld, all, Established, Returning, any, |x| exactly(x.f)),
-        cell(QUIET_KNOWN, M::QuietByKnown, all, Established, Returning, any, |x| exactly(2 * x.f)),
+        cell(QUIET, M::DrainByHeld, all, Established, Returning, any, |x| exactly(x.f)),
+        cell(QUIET_KNOWN, M::DrainByKnown, all, Established, Returning, any, |x| exactly(2 * x.f)),
         cell(ALONE, M::AloneUncommitted, alone, Established, Any, any, |_| exactly(0)),
         cell(ALONE, M::AloneUncommitted, MERGED, Established, Any, any, |_| Predicted::Unbounded),
         cell(
@@ -168,7 +164,7 @@ fn the_formulas_of_the_page_are_those_of_the_table() {
             let line = expected(setting, cell.measure).expect("the table speaks of the grid");
             assert_eq!(
                 (cell.says)(numbers(setting)),
-                (line.value)(setting),
+                line.predict(setting),
                 "{setting}: {}: {}",
                 cell.row,
                 line.formula
@@ -184,7 +180,7 @@ fn the_claims_of_the_page_are_those_of_the_table() {
     let says = |text: &str| assert!(PAGE.contains(text), "docs/findings/isr.md should say: {text}");
     let value = |criterion, reset, start, behaviour, measure| {
         let setting = Setting { start, behaviour, reset, ..Setting::of(criterion) };
-        (expected(&setting, measure).expect("in the table").value)(&setting)
+        expected(&setting, measure).expect("in the table").predict(&setting)
     };
     let as_written = |criterion, reset, start| {
         value(criterion, reset, start, Behaviour::Any, Measure::KnownBelowHighWatermark)
@@ -219,7 +215,7 @@ fn the_page_names_the_size_of_the_grid_and_every_formula_of_slow_followers() {
     let settings = grid_settings().len();
     assert!((11_500..12_500).contains(&settings) && PAGE.contains("some 12,000 settings"), "{settings}");
     let back = "F·(2 + ⌈(K + w − b)/(b − wF)⌉)";
-    assert!(PAGE.contains(back) && table().iter().any(|line| line.formula.starts_with(back)));
+    assert!(PAGE.contains(back) && TABLE.iter().any(|line| line.formula.starts_with(back)));
     assert!(PAGE.contains("`max-messages` keeps it only if w(2F + 1) ≤ M"));
 }
 

@@ -53,10 +53,10 @@ pub trait Compact: Describe<State: Copy + Default, Action: Copy> {
         state
     }
 
-    /// Writes a state as up to 255 numbers. Only needed without [`Compact::LOSSLESS`].
+    /// Encodes a state as up to 255 numbers. Only needed without [`Compact::LOSSLESS`].
     fn write(&self, _state: &mut Self::State, _out: &mut Vec<u64>) {}
 
-    /// Reads the numbers of [`Compact::write`].
+    /// Decodes the numbers of [`Compact::write`].
     fn read(&self, _written: &[u64]) -> Self::State {
         unreachable!("the word holds the whole state")
     }

@@ -1,12 +1,12 @@
-//! How many states are left.
+//! Estimates the remaining size of a search.
 
-/// Levels that the estimate looks at.
+/// The number of recent levels that the estimate uses.
 const LEVELS: usize = 8;
 
-/// Estimates the states after the last of `levels`, the sizes of all levels so far.
+/// Estimates the number of states after the last level, from the sizes of all levels so far.
 ///
-/// The levels of a breadth-first search grow, and then shrink, by a factor that falls steadily. The
-/// estimate continues this fall. `None` while the factor does not fall, or too slowly to tell.
+/// The growth factor from one level to the next falls steadily, and the estimate extrapolates that.
+/// Returns `None` while the factor falls too slowly or not at all.
 pub(super) fn states_left(levels: &[u64]) -> Option<u64> {
     let recent = &levels[levels.len().checked_sub(LEVELS + 1)?..];
     let growth: Vec<f64> = recent.windows(2).map(|pair| (pair[1] as f64 / pair[0] as f64).ln()).collect();
@@ -47,7 +47,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_said_too_early() {
+    fn there_is_no_estimate_before_the_growth_slows() {
         assert_eq!(states_left(&[1, 2, 4]), None);
         assert_eq!(states_left(&[1, 2, 4, 8, 16, 32, 64, 128, 256, 512]), None);
     }

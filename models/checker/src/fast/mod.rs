@@ -1,11 +1,12 @@
-//! The fast engine: an exact, level-synchronous breadth-first search over packed states.
+//! The fast engine: a parallel, level-synchronous breadth-first search over packed states.
 //!
-//! The visited states are spread over 64 shards by their hash, and kept in the order found, each
-//! with its parent. If states do not fit into words, a shard keeps a fingerprint of each, and only the
-//! first ones in order; whole states are kept, compressed, until they are expanded. A level is expanded in chunks of the order of its states; what each chunk
-//! reaches is put in one bucket for every shard, and every shard then takes its buckets in the
-//! order of the chunks. That order does not depend on which thread did what, so neither does any
-//! count, verdict or counterexample.
+//! The visited states are spread over 64 shards by their hash. A shard keeps its states in the
+//! order found, each with its parent. If a state does not fit into a word, the shard keeps its
+//! fingerprint, and stores the compressed state only until it is expanded.
+//!
+//! A level is expanded in chunks. Each chunk puts its successors into one bucket for each shard,
+//! and each shard then inserts its buckets in the order of the chunks. That order does not depend
+//! on the threads, so no count, verdict or counterexample does.
 
 mod compact;
 mod estimate;
@@ -13,7 +14,7 @@ mod saved;
 mod search;
 mod shard;
 mod word;
-mod written;
+mod encoded;
 
 pub use compact::Compact;
 pub use saved::{SaveEvent, SavedSearches};

@@ -1,7 +1,8 @@
 //! Searches on disk, one file for each.
 //!
-//! A file is a list of parts. Each has its length and a checksum, which also covers all parts before it. The
-//! first part names the search and the program, because states mean nothing to another model or build.
+//! A file is a list of parts. Each has its length and a checksum, which also covers all earlier
+//! parts. The first part identifies the search and the executable, because packed states are only
+//! valid for one model and build.
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Read, Write};

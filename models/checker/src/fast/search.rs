@@ -1,4 +1,5 @@
-//! The search: threads that expand chunks, then fill shards, then take stock, round after round.
+//! The search loop. In each round the threads expand chunks, then fill shards, and then one thread
+//! sums up.
 
 mod resuming;
 
@@ -15,22 +16,25 @@ use super::estimate::states_left;
 use super::saved::SavedSearches;
 use super::shard::{self, Candidate, Id, NO_PARENT, SHARDS, Shard};
 use super::word::Word;
-use super::written::Written;
+use super::encoded::EncodedStates;
 use crate::counterexample;
 use crate::limits::{StopReason, default_memory_limit};
 use crate::options::{Options, Progress};
 use crate::report::{Counts, Report};
 use crate::{Compact, Engine, Error, Evaluator, MAX_ACTION_KINDS, MAX_PROPERTIES, OnProgress};
 
+/// States in a chunk.
 const CHUNK: usize = 2048;
 
-/// Chunks of a round for each thread: enough that threads wait for each other seldom, few enough
-/// that what is found stays in the cache until it is looked up.
+/// Chunks for each thread in a round. More chunks mean less waiting at barriers, and fewer keep the
+/// successors in the cache until they are inserted.
 const CHUNKS_PER_THREAD: usize = 4;
 
-/// States a thread remembers having passed on lately, to pass on fewer twice. A power of two.
+/// Size of each thread's cache of recent successors, which filters duplicates early. A power of
+/// two.
 const RECENT: usize = 4096;
 
+/// Interval between progress reports.
 const TICK: Duration = Duration::from_millis(50);
 
 /// Searches a model. With `saved` it continues an earlier search, and saves this one.
@@ -52,30 +56,31 @@ fn check_with<M: Compact>(
 ) -> Result<Report, Error> {
     let out_of_time = |reason: &StopReason| matches!(reason, StopReason::Interrupt | StopReason::Timeout);
     let search = Search::new(model, options, if M::LOSSLESS { usize::MAX } else { order_max });
-    let mut found = search.run(saved.as_deref_mut(), progress)?;
-    let violations = found.tally.first_violation.iter().flatten();
+    let mut outcome = search.run(saved.as_deref_mut(), progress)?;
+    let violations = outcome.tally.first_violation.iter().flatten();
     let late: Vec<Id> = violations.copied().filter(|&id| search.path_to(id).is_none()).collect();
-    if late.is_empty() || !options.counterexamples || found.stopped.as_ref().is_some_and(out_of_time) {
-        return Ok(search.report(&found));
+    if late.is_empty() || !options.counterexamples || outcome.stopped.as_ref().is_some_and(out_of_time) {
+        return Ok(search.report(&outcome));
     }
     let started = search.started;
     drop(search);
     let again = Search { started, wanted: late, ..Search::new(model, options, usize::MAX) };
-    found.stopped = found.stopped.or(again.run(saved, progress)?.stopped.filter(out_of_time));
-    Ok(again.report(&found))
+    outcome.stopped = outcome.stopped.or(again.run(saved, progress)?.stopped.filter(out_of_time));
+    Ok(again.report(&outcome))
 }
 
-/// States that each shard keeps in order if words are fingerprints: eight million in all. Paths consist of
-/// these. If a violation comes later, a second search keeps all up to there.
+/// The number of states whose parent a shard stores if words are fingerprints: eight million in
+/// all. For a later violation, a second search stores all parents up to it.
 const ORDER_MAX: usize = 1 << 17;
 
-/// States with fingerprints that wait to be looked up together, so that their memory accesses overlap.
+/// The number of fingerprints that are looked up together, so that their memory accesses overlap.
 const WAITING: usize = 32;
 
+/// The successors of one chunk, by shard.
 struct Expansion<W> {
     buckets: Vec<Vec<Candidate<W>>>,
     /// The states of the candidates, if their words are fingerprints.
-    written: Written,
+    encoded: EncodedStates,
     tally: Tally,
 }
 
@@ -90,7 +95,7 @@ struct Tally {
 }
 
 impl Tally {
-    /// Adds what comes after `self` in breadth-first order.
+    /// Adds the tally of states that come later in breadth-first order.
     fn add(&mut self, later: &Self) {
         let sum = |total: &mut [u64], more: &[u64]| {
             total.iter_mut().zip(more).for_each(|(total, more)| *total += more);
@@ -111,23 +116,24 @@ impl Tally {
 
 /// The part of a level that the next round expands.
 #[derive(Clone)]
-struct Plan {
-    /// For each shard, how many states of the level lie in the shards before it; then their sum.
+struct Round {
+    /// The position in the level of each shard's first state, and then the size of the level.
     starts: [usize; SHARDS + 1],
-    /// Positions in the level.
+    /// The round expands the positions `from..to` of the level.
     from: usize,
     to: usize,
     finished: bool,
 }
 
-impl Plan {
+impl Round {
     fn chunks(&self) -> usize {
         (self.to - self.from).div_ceil(CHUNK)
     }
 }
 
+/// The results so far.
 #[derive(Default)]
-struct Found {
+struct Outcome {
     /// States that earlier runs have visited.
     resumed: u64,
     tally: Tally,
@@ -136,7 +142,7 @@ struct Found {
     stopped: Option<StopReason>,
 }
 
-impl Found {
+impl Outcome {
     fn depth(&self) -> u32 {
         u32::try_from(self.levels.len()).expect("a search is not 2³² deep")
     }
@@ -151,14 +157,15 @@ struct Search<'a, M: Compact> {
     started: Instant,
     shards: Vec<RwLock<Shard<M::Word>>>,
     expansions: Vec<RwLock<Expansion<M::Word>>>,
-    plan: RwLock<Plan>,
+    round: RwLock<Round>,
     next_chunk: AtomicUsize,
     next_shard: AtomicUsize,
     memory_limit: u64,
     memory: AtomicU64,
+    /// Whether a shard has run out of memory or of ids.
     full: AtomicBool,
     panic: Mutex<Option<Box<dyn Any + Send>>>,
-    /// The search ends when it has found all of these, unless there are none.
+    /// The late violations that a second search needs paths to. It ends when it has all of them.
     wanted: Vec<Id>,
 }
 
@@ -167,7 +174,7 @@ impl<'a, M: Compact> Search<'a, M> {
         let threads = options.threads.max(1);
         let expansion = || Expansion {
             buckets: (0..SHARDS).map(|_| Vec::new()).collect(),
-            written: Written::default(),
+            encoded: EncodedStates::default(),
             tally: Tally::default(),
         };
         let shards: Vec<_> = (0..SHARDS).map(|number| Shard::new(number, order_max)).collect();
@@ -181,7 +188,7 @@ impl<'a, M: Compact> Search<'a, M> {
             started: Instant::now(),
             shards: shards.into_iter().map(RwLock::new).collect(),
             expansions: (0..threads * CHUNKS_PER_THREAD).map(|_| RwLock::new(expansion())).collect(),
-            plan: RwLock::new(Plan { starts: [0; SHARDS + 1], from: 0, to: 0, finished: false }),
+            round: RwLock::new(Round { starts: [0; SHARDS + 1], from: 0, to: 0, finished: false }),
             next_chunk: AtomicUsize::new(0),
             next_shard: AtomicUsize::new(0),
             memory_limit: options.limits.max_memory.unwrap_or_else(default_memory_limit),
@@ -196,113 +203,113 @@ impl<'a, M: Compact> Search<'a, M> {
         &self,
         mut saved: Option<&mut SavedSearches>,
         progress: OnProgress<'_>,
-    ) -> Result<Found, Error> {
+    ) -> Result<Outcome, Error> {
         let loaded = saved.as_deref_mut().map_or(Ok(None), |saved| self.load(saved))?;
-        let mut found = loaded.unwrap_or_else(|| {
+        let mut outcome = loaded.unwrap_or_else(|| {
             self.seed();
-            Found::default()
+            Outcome::default()
         });
-        let (mut told, mut saved_at) = (self.started, Instant::now());
-        self.plan_next(&mut found);
+        let (mut reported_at, mut saved_at) = (self.started, Instant::now());
+        self.plan_round(&mut outcome);
         let barrier = Barrier::new(self.threads);
         std::thread::scope(|scope| {
             for _ in 1..self.threads {
-                scope.spawn(|| {
-                    self.work(&barrier, || ());
-                });
+                scope.spawn(|| self.work(&barrier, || ()));
             }
             self.work(&barrier, || {
-                self.take_stock(&mut found);
+                self.finish_round(&mut outcome);
                 if let Some(saved) = saved.as_deref_mut().filter(|saved| saved_at.elapsed() >= saved.period) {
-                    self.save(saved, &found);
+                    self.save(saved, &outcome);
                     saved_at = Instant::now();
                 }
-                self.plan_next(&mut found);
-                if told.elapsed() >= TICK {
-                    told = Instant::now();
-                    progress(&self.progress(&found));
+                self.plan_round(&mut outcome);
+                if reported_at.elapsed() >= TICK {
+                    reported_at = Instant::now();
+                    progress(&self.progress(&outcome));
                 }
             });
         });
         if let Some(panic) = self.panic.lock().unwrap_or_else(PoisonError::into_inner).take() {
             resume_unwind(panic);
         }
-        progress(&self.progress(&found));
+        progress(&self.progress(&outcome));
         if let Some(saved) = saved {
-            self.save_at_end(saved, &found);
+            self.save_at_end(saved, &outcome);
         }
-        Ok(found)
+        Ok(outcome)
     }
 
+    /// Inserts the initial states.
     fn seed(&self) {
         for state in self.model.init_states() {
             let mut state = self.representative(state);
             let word = self.model.pack(&state);
-            let mut written = Written::default();
-            self.write(&mut written, &mut state);
-            let candidate = Candidate { word, parent: NO_PARENT, written: 0 };
-            self.fill(shard::shard_of(word.mix()), &[candidate], &written);
+            let mut encoded = EncodedStates::default();
+            self.encode(&mut encoded, &mut state);
+            let candidate = Candidate { word, parent: NO_PARENT, encoded: 0 };
+            self.fill(shard::shard_of(word.mix()), &[candidate], &encoded);
         }
     }
 
-    /// Writes a state that does not fit into its word, and returns its number.
+    /// Encodes a state that does not fit into its word, and returns its index.
     #[inline]
-    fn write(&self, written: &mut Written, state: &mut M::State) -> u32 {
+    fn encode(&self, encoded: &mut EncodedStates, state: &mut M::State) -> u32 {
         if !M::LOSSLESS {
-            written.push(|out| self.model.write(state, out));
+            encoded.push(|out| self.model.write(state, out));
         }
-        written.len().saturating_sub(1) as u32
+        encoded.len().saturating_sub(1) as u32
     }
 
     fn representative(&self, state: M::State) -> M::State {
         if self.symmetry { self.model.canonical(&state) } else { state }
     }
 
-    /// One thread's rounds. A panic of the model is kept, so that no thread waits for ever for
-    /// the one that had it.
-    fn work(&self, barrier: &Barrier, mut take_stock: impl FnMut()) {
+    /// Runs rounds on this thread until the search ends. `between_rounds` runs while all other
+    /// threads wait.
+    fn work(&self, barrier: &Barrier, mut between_rounds: impl FnMut()) {
         let mut recent = vec![M::Word::EMPTY; RECENT];
         loop {
-            let plan = read(&self.plan).clone();
-            if plan.finished {
+            let round = read(&self.round).clone();
+            if round.finished {
                 return;
             }
-            self.guarded(|| self.expand_chunks(&plan, &mut recent));
+            self.catch_panic(|| self.expand_chunks(&round, &mut recent));
             barrier.wait();
-            self.guarded(|| self.fill_shards(plan.chunks()));
+            self.catch_panic(|| self.fill_shards(round.chunks()));
             barrier.wait();
-            take_stock();
+            between_rounds();
             barrier.wait();
         }
     }
 
-    fn guarded(&self, part: impl FnOnce()) {
+    /// Stores a panic of the model, so that the other threads do not wait at a barrier forever.
+    fn catch_panic(&self, part: impl FnOnce()) {
         if let Err(panic) = catch_unwind(AssertUnwindSafe(part)) {
             *self.panic.lock().unwrap_or_else(PoisonError::into_inner) = Some(panic);
         }
     }
 
-    fn expand_chunks(&self, plan: &Plan, recent: &mut [M::Word]) {
+    fn expand_chunks(&self, round: &Round, recent: &mut [M::Word]) {
         let shards: Vec<_> = self.shards.iter().map(read).collect();
         loop {
             let chunk = self.next_chunk.fetch_add(1, Relaxed);
-            if chunk >= plan.chunks() {
+            if chunk >= round.chunks() {
                 return;
             }
             let mut expansion = write(&self.expansions[chunk]);
             expansion.tally = Tally::default();
             expansion.buckets.iter_mut().for_each(Vec::clear);
-            expansion.written.clear();
-            let from = plan.from + chunk * CHUNK;
-            let to = (from + CHUNK).min(plan.to);
+            expansion.encoded.clear();
+            let from = round.from + chunk * CHUNK;
+            let to = (from + CHUNK).min(round.to);
             for number in 0..SHARDS {
-                let first = plan.starts[number].max(from);
-                let last = plan.starts[number + 1].min(to);
+                let first = round.starts[number].max(from);
+                let last = round.starts[number + 1].min(to);
                 if first < last {
                     let offset = shards[number].level_start;
-                    let start = plan.starts[number];
-                    let places = first - start + offset..last - start + offset;
-                    self.expand(&mut expansion, number, &shards, places, recent);
+                    let start = round.starts[number];
+                    let indices = first - start + offset..last - start + offset;
+                    self.expand(&mut expansion, number, &shards, indices, recent);
                 }
             }
         }
@@ -313,21 +320,21 @@ impl<'a, M: Compact> Search<'a, M> {
         expansion: &mut Expansion<M::Word>,
         number: usize,
         shards: &[RwLockReadGuard<'_, Shard<M::Word>>],
-        places: std::ops::Range<usize>,
+        indices: std::ops::Range<usize>,
         recent: &mut [M::Word],
     ) {
-        let Expansion { buckets, written, tally } = expansion;
+        let Expansion { buckets, encoded, tally } = expansion;
         let shard = &shards[number];
         let mut waiting: Vec<(Candidate<M::Word>, M::State)> = Vec::new();
-        let mut reader = shard.written_from(places.start);
-        let mut read = Vec::new();
-        for place in places {
-            let id = shard::id(number, place).expect("every state of a shard has an id");
+        let mut reader = shard.read_level_from(indices.start);
+        let mut numbers = Vec::new();
+        for index in indices {
+            let id = shard::id(number, index).expect("every state of a shard has an id");
             let state = if M::LOSSLESS {
-                self.model.unpack(shard.state(place))
+                self.model.unpack(shard.state(index))
             } else {
-                reader.next(&mut read);
-                self.model.read(&read)
+                reader.next(&mut numbers);
+                self.model.read(&numbers)
             };
             tally.states += 1;
             let taken = &mut tally.taken;
@@ -343,14 +350,14 @@ impl<'a, M: Compact> Search<'a, M> {
                     return;
                 }
                 *seen = word;
-                let candidate = Candidate { word, parent: id, written: 0 };
+                let candidate = Candidate { word, parent: id, encoded: 0 };
                 if M::LOSSLESS {
                     buckets[shard::shard_of(hash)].push(candidate);
                     return;
                 }
                 waiting.push((candidate, next));
                 if waiting.len() == WAITING {
-                    self.sift(shards, &mut waiting, buckets, written);
+                    self.keep_unknown(shards, &mut waiting, buckets, encoded);
                 }
             });
             count_bits(results.premises, |property| tally.premises[property] += 1);
@@ -359,16 +366,17 @@ impl<'a, M: Compact> Search<'a, M> {
                 tally.first_violation[property].get_or_insert(id);
             });
         }
-        self.sift(shards, &mut waiting, buckets, written);
+        self.keep_unknown(shards, &mut waiting, buckets, encoded);
     }
 
-    /// Passes on the states that are not known yet: to write one takes longer than to look for it.
-    fn sift(
+    /// Moves the unknown states of `waiting` into the buckets. A lookup is cheaper than encoding a
+    /// state.
+    fn keep_unknown(
         &self,
         shards: &[RwLockReadGuard<'_, Shard<M::Word>>],
         waiting: &mut Vec<(Candidate<M::Word>, M::State)>,
         buckets: &mut [Vec<Candidate<M::Word>>],
-        written: &mut Written,
+        encoded: &mut EncodedStates,
     ) {
         let to = |candidate: &Candidate<M::Word>| shard::shard_of(candidate.word.mix());
         let occupied =
@@ -377,8 +385,8 @@ impl<'a, M: Compact> Search<'a, M> {
         for (candidate, state) in waiting.iter_mut() {
             let to = to(candidate);
             if !shards[to].contains(candidate.word) {
-                let written = self.write(written, state);
-                buckets[to].push(Candidate { written, ..*candidate });
+                let encoded = self.encode(encoded, state);
+                buckets[to].push(Candidate { encoded, ..*candidate });
             }
         }
         waiting.clear();
@@ -392,18 +400,18 @@ impl<'a, M: Compact> Search<'a, M> {
             }
             for expansion in &self.expansions[..chunks] {
                 let expansion = read(expansion);
-                self.fill(number, &expansion.buckets[number], &expansion.written);
+                self.fill(number, &expansion.buckets[number], &expansion.encoded);
             }
         }
     }
 
-    fn fill(&self, number: usize, candidates: &[Candidate<M::Word>], written: &Written) {
+    fn fill(&self, number: usize, candidates: &[Candidate<M::Word>], encoded: &EncodedStates) {
         if candidates.is_empty() || self.full.load(Relaxed) {
             return;
         }
         let mut reserved = 0;
         let filled = self.change(number, |shard| {
-            shard.insert_all(candidates, written, |bytes| {
+            shard.insert_all(candidates, encoded, |bytes| {
                 let bytes = bytes as u64;
                 reserved += bytes;
                 self.memory.fetch_add(bytes, Relaxed) + bytes <= self.memory_limit
@@ -415,7 +423,7 @@ impl<'a, M: Compact> Search<'a, M> {
         self.memory.fetch_sub(reserved, Relaxed);
     }
 
-    /// Changes a shard, and the count of the memory that is held.
+    /// Changes a shard, and updates the memory count.
     fn change<T>(&self, number: usize, change: impl FnOnce(&mut Shard<M::Word>) -> T) -> T {
         let mut shard = write(&self.shards[number]);
         let before = shard.memory() as u64;
@@ -426,20 +434,20 @@ impl<'a, M: Compact> Search<'a, M> {
     }
 
     /// Adds up a round. Only one thread runs, between two barriers.
-    fn take_stock(&self, found: &mut Found) {
+    fn finish_round(&self, outcome: &mut Outcome) {
         if self.full.load(Relaxed) {
-            // Some states of this round found no room. A resumed search repeats the round.
-            let mut plan = write(&self.plan);
-            plan.to = plan.from;
+            // Some states of this round were not inserted. A resumed search repeats the round.
+            let mut round = write(&self.round);
+            round.to = round.from;
             return;
         }
-        let chunks = read(&self.plan).chunks();
+        let chunks = read(&self.round).chunks();
         for expansion in &self.expansions[..chunks] {
-            found.tally.add(&read(expansion).tally);
+            outcome.tally.add(&read(expansion).tally);
         }
-        let Plan { starts, from, to, .. } = read(&self.plan).clone();
+        let Round { starts, from, to, .. } = read(&self.round).clone();
         for number in (0..SHARDS).filter(|number| (from + 1..=to).contains(&starts[number + 1])) {
-            self.change(number, Shard::forget_level);
+            self.change(number, Shard::free_level);
         }
         self.next_chunk.store(0, Relaxed);
         self.next_shard.store(0, Relaxed);
@@ -449,38 +457,38 @@ impl<'a, M: Compact> Search<'a, M> {
         self.panic.lock().unwrap_or_else(PoisonError::into_inner).is_some()
     }
 
-    fn plan_next(&self, found: &mut Found) {
-        let mut plan = write(&self.plan);
-        let mut level_ends = plan.to == plan.starts[SHARDS];
+    fn plan_round(&self, outcome: &mut Outcome) {
+        let mut round = write(&self.round);
+        let mut level_ends = round.to == round.starts[SHARDS];
         if level_ends && !self.full.load(Relaxed) {
-            self.start_level(&mut plan);
-            level_ends = plan.starts[SHARDS] == 0;
-            found.levels.extend((!level_ends).then_some(plan.starts[SHARDS] as u64));
+            self.start_level(&mut round);
+            level_ends = round.starts[SHARDS] == 0;
+            outcome.levels.extend((!level_ends).then_some(round.starts[SHARDS] as u64));
         }
         let has_all = !self.wanted.is_empty() && self.wanted.iter().all(|&id| self.path_to(id).is_some());
         if self.has_panicked() || has_all || (level_ends && !self.full.load(Relaxed)) {
-            plan.finished = true;
+            round.finished = true;
             return;
         }
-        found.stopped = self.limit_reached(&found.tally);
-        if found.stopped.is_some() {
-            plan.finished = true;
+        outcome.stopped = self.limit_reached(&outcome.tally);
+        if outcome.stopped.is_some() {
+            round.finished = true;
             return;
         }
-        let admitted = self.options.limits.max_states.unwrap_or(u64::MAX) - found.tally.states;
-        let round = (self.expansions.len() * CHUNK).min(usize::try_from(admitted).unwrap_or(usize::MAX));
-        plan.from = plan.to;
-        plan.to = plan.starts[SHARDS].min(plan.from + round);
+        let remaining = self.options.limits.max_states.unwrap_or(u64::MAX) - outcome.tally.states;
+        let round_size = (self.expansions.len() * CHUNK).min(usize::try_from(remaining).unwrap_or(usize::MAX));
+        round.from = round.to;
+        round.to = round.starts[SHARDS].min(round.from + round_size);
     }
 
-    fn start_level(&self, plan: &mut Plan) {
+    fn start_level(&self, round: &mut Round) {
         let mut sum = 0;
         for number in 0..SHARDS {
-            plan.starts[number] = sum;
+            round.starts[number] = sum;
             sum += self.change(number, Shard::next_level);
         }
-        plan.starts[SHARDS] = sum;
-        plan.to = 0;
+        round.starts[SHARDS] = sum;
+        round.to = 0;
     }
 
     fn limit_reached(&self, tally: &Tally) -> Option<StopReason> {
@@ -493,24 +501,24 @@ impl<'a, M: Compact> Search<'a, M> {
             .or_else(|| limits.max_states.filter(|&max| tally.states >= max).map(|_| StopReason::MaxStates))
     }
 
-    fn progress(&self, found: &Found) -> Progress {
+    fn progress(&self, outcome: &Outcome) -> Progress {
         let known: usize = self.shards.iter().map(|shard| read(shard).len()).sum();
         Progress {
-            states: found.tally.states,
-            resumed: found.resumed,
-            transitions: found.tally.transitions(),
-            depth: found.depth(),
-            pending: Some(known as u64 - found.tally.states),
-            left: states_left(&found.levels)
-                .map(|after| (found.levels.iter().sum::<u64>() + after).saturating_sub(found.tally.states)),
+            states: outcome.tally.states,
+            resumed: outcome.resumed,
+            transitions: outcome.tally.transitions(),
+            depth: outcome.depth(),
+            pending: Some(known as u64 - outcome.tally.states),
+            left: states_left(&outcome.levels)
+                .map(|after| (outcome.levels.iter().sum::<u64>() + after).saturating_sub(outcome.tally.states)),
             memory: Some(self.memory.load(Relaxed)),
             elapsed: self.started.elapsed(),
         }
     }
 
-    fn report(&self, found: &Found) -> Report {
-        let Tally { states, taken, premises, violated, first_violation } = found.tally.clone();
-        let (depth, stopped) = (Some(found.depth()), found.stopped);
+    fn report(&self, outcome: &Outcome) -> Report {
+        let Tally { states, taken, premises, violated, first_violation } = outcome.tally.clone();
+        let (depth, stopped) = (Some(outcome.depth()), outcome.stopped);
         let counts = Counts { states, depth, stopped, taken, premises, violated };
         let report = Report::new(self.model, self.options, &counts, |property| {
             let path = self.path_to(first_violation[property]?)?;
@@ -522,13 +530,12 @@ impl<'a, M: Compact> Search<'a, M> {
         Report { engine: Engine::Fast.name(), collision_chance: (!M::LOSSLESS).then_some(chance), ..report }
     }
 
-    /// The states on the way to one; `None` if they are not kept.
-    fn path_to(&self, id: Id) -> Option<Vec<M::Word>> {
+    /// Returns the path from an initial state to `id`, or `None` if its parents were not stored.
+    fn path_to(&self, mut id: Id) -> Option<Vec<M::Word>> {
         let mut states = Vec::new();
-        let mut id = id;
         while id != NO_PARENT {
-            let (number, place) = shard::place(id);
-            let (state, parent) = read(&self.shards[number]).origin(place)?;
+            let (number, index) = shard::split_id(id);
+            let (state, parent) = read(&self.shards[number]).with_parent(index)?;
             states.push(state);
             id = parent;
         }
@@ -544,7 +551,7 @@ fn count_bits(mut bits: u32, mut count: impl FnMut(usize)) {
     }
 }
 
-/// Locks for reading. A lock is poisoned only by a panic that is passed on at the end anyway.
+/// Locks for reading, and ignores poisoning: the search passes the panic on when it ends.
 fn read<T>(lock: &RwLock<T>) -> RwLockReadGuard<'_, T> {
     lock.read().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,12 +1,12 @@
-//! A part of the set of visited states: an open-addressing table and the states in the order they
-//! were found, each with its parent.
+//! One shard of the visited set: an open-addressing table, and the states in the order found with
+//! their parents.
 
 use serde::{Deserialize, Serialize};
 
 use super::word::Word;
-use super::written::{Level, Reader, Written};
+use super::encoded::{Full, Level, Reader, EncodedStates};
 
-/// Identifies a visited state: shard number in the low bits, place in the shard above.
+/// Identifies a visited state: the shard number in the low bits, and the index in the shard above.
 pub(super) type Id = u32;
 
 pub(super) const SHARD_BITS: u32 = 6;
@@ -21,25 +21,25 @@ pub(super) fn shard_of(hash: u64) -> usize {
     (hash >> (u64::BITS - SHARD_BITS)) as usize
 }
 
-pub(super) fn id(shard: usize, place: usize) -> Option<Id> {
-    let id = (place as u64) << SHARD_BITS | shard as u64;
+/// Returns `None` if the index is too large for an id.
+pub(super) fn id(shard: usize, index: usize) -> Option<Id> {
+    let id = (index as u64) << SHARD_BITS | shard as u64;
     Id::try_from(id).ok().filter(|&id| id != NO_PARENT)
 }
 
-pub(super) fn place(id: Id) -> (usize, usize) {
+/// Returns the shard number and the index.
+pub(super) fn split_id(id: Id) -> (usize, usize) {
     ((id as usize) & (SHARDS - 1), (id >> SHARD_BITS) as usize)
 }
 
+/// A successor that may be new.
 #[derive(Clone, Copy)]
 pub(super) struct Candidate<W> {
     pub word: W,
     pub parent: Id,
-    /// Where the state is among the written ones, if its word is a fingerprint.
-    pub written: u32,
+    /// The index of the encoded state, if its word is a fingerprint.
+    pub encoded: u32,
 }
-
-/// The shard is full: memory, or the numbers for its states, ran out.
-pub(super) struct Full;
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Shard<W> {
@@ -50,11 +50,11 @@ pub(super) struct Shard<W> {
     /// The first states in the order found, which is breadth first, each with its parent.
     order: Vec<W>,
     parents: Vec<Id>,
-    /// Most states that are kept in order.
+    /// The maximum length of `order` and `parents`.
     order_max: usize,
-    /// States before this place belong to levels already expanded.
+    /// The index of the first state of the current level.
     pub level_start: usize,
-    /// States from this place on belong to the next level.
+    /// The index of the first state of the next level.
     pub level_end: usize,
     /// The states of the level that is expanded, and of the next, if their words are fingerprints.
     level: Level,
@@ -77,7 +77,7 @@ impl<W: Word> Shard<W> {
         }
     }
 
-    /// Completes a shard that was read from a file.
+    /// Rebuilds the fields that are not saved.
     pub fn restore(&mut self) {
         self.table.shrink_to_fit();
         self.order.shrink_to_fit();
@@ -90,13 +90,13 @@ impl<W: Word> Shard<W> {
         self.len
     }
 
-    pub fn state(&self, place: usize) -> W {
-        self.order[place]
+    pub fn state(&self, index: usize) -> W {
+        self.order[index]
     }
 
-    /// A state and its parent, if they are kept.
-    pub fn origin(&self, place: usize) -> Option<(W, Id)> {
-        Some((*self.order.get(place)?, self.parents[place]))
+    /// Returns a state and its parent, if they are stored.
+    pub fn with_parent(&self, index: usize) -> Option<(W, Id)> {
+        Some((*self.order.get(index)?, self.parents[index]))
     }
 
     pub fn memory(&self) -> usize {
@@ -106,13 +106,13 @@ impl<W: Word> Shard<W> {
             + self.next_level.memory()
     }
 
-    /// The states of the level that is expanded, from a place on, as they were written.
-    pub fn written_from(&self, place: usize) -> Reader<'_> {
-        self.level.read_from(place - self.level_start)
+    /// Reads the encoded states of the current level, starting at `index`.
+    pub fn read_level_from(&self, index: usize) -> Reader<'_> {
+        self.level.read_from(index - self.level_start)
     }
 
-    /// All states of the level are expanded.
-    pub fn forget_level(&mut self) {
+    /// Frees the encoded states of the current level, after all are expanded.
+    pub fn free_level(&mut self) {
         self.level = Level::default();
     }
 
@@ -120,12 +120,12 @@ impl<W: Word> Shard<W> {
         self.find(word).is_ok()
     }
 
-    /// Adds what is new among `candidates`, in their order. `allow` is asked before memory is
-    /// taken, with the bytes needed on top of what is held.
+    /// Inserts the new candidates in their order. It calls `allow` with the additional bytes before
+    /// it allocates.
     pub fn insert_all(
         &mut self,
         candidates: &[Candidate<W>],
-        written: &Written,
+        encoded: &EncodedStates,
         mut allow: impl FnMut(usize) -> bool,
     ) -> Result<(), Full> {
         for batch in candidates.chunks(LOOKAHEAD) {
@@ -136,13 +136,13 @@ impl<W: Word> Shard<W> {
             if ordered > self.order.capacity() {
                 self.reserve(ordered - self.order.len(), &mut allow)?;
             }
-            self.touch(batch);
+            self.prefetch(batch);
             for candidate in batch {
                 let Err(slot) = self.find(candidate.word) else { continue };
                 // A state is added completely or not at all, so that the search can be resumed.
                 id(self.number, self.len).ok_or(Full)?;
-                if !written.is_empty() {
-                    self.next_level.push(written.get(candidate.written as usize), &mut allow)?;
+                if !encoded.is_empty() {
+                    self.next_level.push(encoded.get(candidate.encoded as usize), &mut allow)?;
                 }
                 self.insert(slot, *candidate);
             }
@@ -150,7 +150,7 @@ impl<W: Word> Shard<W> {
         Ok(())
     }
 
-    /// Starts the next level and says how many states it has.
+    /// Starts the next level, and returns its number of states.
     pub fn next_level(&mut self) -> usize {
         self.level_start = self.level_end;
         self.level_end = self.len;
@@ -164,29 +164,29 @@ impl<W: Word> Shard<W> {
         ((u128::from(word.mix() << SHARD_BITS) * self.table.len() as u128) >> u64::BITS) as usize
     }
 
-    /// Reads the first slot of every candidate: independent loads, which overlap, so that the
-    /// insertions that follow find them in the cache. (There is no safe prefetch instruction.)
-    fn touch(&self, batch: &[Candidate<W>]) {
+    /// Prefetches the first slot of every candidate. Independent loads overlap, and Rust has no
+    /// safe prefetch instruction.
+    fn prefetch(&self, batch: &[Candidate<W>]) {
         let occupied = batch.iter().filter(|candidate| self.is_occupied(candidate.word));
         std::hint::black_box(occupied.count());
     }
 
-    /// Whether anything is in the first slot for a word.
+    /// Whether the first slot for a word is in use.
     #[inline]
     pub fn is_occupied(&self, word: W) -> bool {
         self.table[self.slot(word)] != W::EMPTY
     }
 
-    /// The slot of a word, or the free one where it belongs.
+    /// Returns the slot that has the word, or as an error the free slot for it.
     #[inline]
     fn find(&self, word: W) -> Result<usize, usize> {
         let mut slot = self.slot(word);
         loop {
-            let found = self.table[slot];
-            if found == word {
+            let entry = self.table[slot];
+            if entry == word {
                 return Ok(slot);
             }
-            if found == W::EMPTY {
+            if entry == W::EMPTY {
                 return Err(slot);
             }
             slot += 1;
@@ -197,7 +197,7 @@ impl<W: Word> Shard<W> {
     }
 
     fn insert(&mut self, slot: usize, candidate: Candidate<W>) {
-        assert!(candidate.word != W::EMPTY, "a state packs to the word that marks a free place");
+        assert!(candidate.word != W::EMPTY, "a state packs to the word that marks a free slot");
         self.table[slot] = candidate.word;
         if self.len < self.order_max {
             self.order.push(candidate.word);
@@ -222,7 +222,7 @@ impl<W: Word> Shard<W> {
 
     fn reserve(&mut self, more: usize, allow: &mut impl FnMut(usize) -> bool) -> Result<(), Full> {
         let more = more.max(self.order.len() / 8).min(self.order_max - self.order.len());
-        // While a list moves to its new place both copies exist.
+        // Both copies exist during a reallocation.
         let needed = (self.order.len() + more) * (size_of::<W>() + size_of::<Id>());
         if !allow(needed) {
             return Err(Full);
@@ -238,40 +238,40 @@ mod tests {
     use super::*;
 
     fn candidates(words: impl Iterator<Item = u64>) -> Vec<Candidate<u64>> {
-        words.map(|word| Candidate { word, parent: word as Id, written: 0 }).collect()
+        words.map(|word| Candidate { word, parent: word as Id, encoded: 0 }).collect()
     }
 
     #[test]
     fn keeps_the_first_of_each_state_in_order_through_growth() {
         let mut shard = Shard::new(3, usize::MAX);
         let words = (0..5000u64).chain(0..5000).chain(5000..6000);
-        assert!(shard.insert_all(&candidates(words), &Written::default(), |_| true).is_ok());
+        assert!(shard.insert_all(&candidates(words), &EncodedStates::default(), |_| true).is_ok());
         assert_eq!(shard.order, (0..6000).collect::<Vec<u64>>());
-        assert_eq!(shard.origin(4321), Some((4321, 4321)));
+        assert_eq!(shard.with_parent(4321), Some((4321, 4321)));
     }
 
     #[test]
     fn keeps_only_the_first_states_in_order_if_asked() {
         let mut shard = Shard::new(3, 100);
         for _ in 0..2 {
-            assert!(shard.insert_all(&candidates(0..5000), &Written::default(), |_| true).is_ok());
+            assert!(shard.insert_all(&candidates(0..5000), &EncodedStates::default(), |_| true).is_ok());
         }
         assert_eq!(shard.len(), 5000);
-        assert_eq!([99, 100].map(|place| shard.origin(place)), [Some((99, 99)), None]);
+        assert_eq!([99, 100].map(|index| shard.with_parent(index)), [Some((99, 99)), None]);
     }
 
     #[test]
     fn stops_when_memory_is_refused_and_keeps_what_it_has() {
         let mut shard = Shard::new(0, usize::MAX);
-        let refused = shard.insert_all(&candidates(0..100_000), &Written::default(), |bytes| bytes < 4096);
+        let refused = shard.insert_all(&candidates(0..100_000), &EncodedStates::default(), |bytes| bytes < 4096);
         assert!(refused.is_err());
         assert!(shard.len() > 0 && shard.memory() < 3 * 4096, "{}", shard.memory());
     }
 
     #[test]
-    fn ids_tell_shard_and_place() {
+    fn an_id_has_shard_and_index() {
         let id = super::id(63, 1000).expect("in range");
-        assert_eq!(place(id), (63, 1000));
+        assert_eq!(split_id(id), (63, 1000));
         assert_eq!(super::id(63, (1 << 26) - 1), None, "the last number means no parent");
         assert_eq!(super::id(0, 1 << 26), None);
     }

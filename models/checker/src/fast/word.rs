@@ -24,21 +24,20 @@ pub trait Word:
 {
     const BITS: u32;
 
-    /// All ones: marks a free place in a table, so no state packs to it.
+    /// All ones. It marks a free slot in a table, so no state may pack to it.
     const EMPTY: Self;
 
-    /// The `mask`ed bits from bit `shift` on.
+    /// Returns `(self >> shift) & mask`.
     fn field(self, shift: u32, mask: u32) -> u32;
 
-    /// The same word with the `mask`ed bits from bit `shift` on replaced by `value`, which must
-    /// lie within `mask`.
+    /// Replaces a [field](Word::field) with `value`, which must lie within `mask`.
     fn with_field(self, shift: u32, mask: u32, value: u32) -> Self;
 
-    /// A hash of the whole word; a permutation is not needed, an even spread is.
+    /// Returns an evenly spread hash.
     fn mix(self) -> u64;
 }
 
-/// An odd number without structure (2⁶⁴ divided by the golden ratio).
+/// The multiplier of Fibonacci hashing: 2⁶⁴ divided by the golden ratio.
 const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
 
 #[inline]
@@ -87,8 +86,7 @@ impl Word for u128 {
     }
 }
 
-/// Packs the fields of a state into one word, or reads them back: a state lists its fields once, in a
-/// fixed order.
+/// A visitor that packs the fields of a state into one word, or unpacks them.
 pub struct Fields<W = u128> {
     word: W,
     shift: u32,
@@ -96,20 +94,22 @@ pub struct Fields<W = u128> {
 }
 
 impl<W: Word> Fields<W> {
+    /// Packs the fields that `visit` visits. They must leave one bit free.
     #[inline]
-    pub fn pack(list: impl FnOnce(&mut Self)) -> W {
+    pub fn pack(visit: impl FnOnce(&mut Self)) -> W {
         let mut fields = Fields { word: W::default(), shift: 0, packing: true };
-        list(&mut fields);
+        visit(&mut fields);
         debug_assert!(fields.shift < W::BITS, "{} bits", fields.shift);
         fields.word
     }
 
+    /// Overwrites the fields that `visit` visits.
     #[inline]
-    pub fn unpack(word: W, list: impl FnOnce(&mut Self)) {
-        list(&mut Fields { word, shift: 0, packing: false });
+    pub fn unpack(word: W, visit: impl FnOnce(&mut Self)) {
+        visit(&mut Fields { word, shift: 0, packing: false });
     }
 
-    /// A state that is a word already.
+    /// Visits a state that is already a word. It must be the only field.
     #[inline]
     pub fn word(&mut self, value: &mut W) {
         if self.packing {
@@ -119,6 +119,7 @@ impl<W: Word> Fields<W> {
         }
     }
 
+    /// Visits a number of `width` bits, up to 8.
     pub fn number(&mut self, value: &mut u8, width: u32) {
         let mask = (1 << width) - 1;
         if self.packing {
@@ -136,7 +137,7 @@ impl<W: Word> Fields<W> {
         *value = bit == 1;
     }
 
-    /// A number up to one less than fits into `width` bits.
+    /// Visits an optional number below `2^width - 1`.
     pub fn optional(&mut self, value: &mut Option<u8>, width: u32) {
         let mut number = value.map_or(0, |value| value + 1);
         self.number(&mut number, width);

@@ -1,13 +1,15 @@
 //! Traces in the Informal Trace Format (ITF) that Apalache, Quint and their viewers read.
 
+use itertools::Itertools;
 use serde_json::{Map, Value as Json, json};
 
 use super::{Trace, Value};
 
-/// A trace as ITF JSON: one record a state, `action_taken` among the variables.
+/// Converts a trace to ITF JSON, with one record for each state and the extra variable
+/// `action_taken`.
 ///
-/// ITF names are identifiers, so everything but ASCII letters and digits becomes `_`
-/// (`replica 1: log` is `replica_1_log`).
+/// ITF names are identifiers, so each run of other characters than ASCII letters and digits becomes
+/// `_`: `replica 1: log` is `replica_1_log`.
 pub fn render(trace: &Trace) -> String {
     let first = trace.steps.first();
     let names = first.map_or(Vec::new(), |step| {
@@ -31,14 +33,11 @@ pub fn render(trace: &Trace) -> String {
         "vars": names,
         "states": states.collect::<Vec<_>>(),
     });
-    let mut text = serde_json::to_string_pretty(&document).expect("plain JSON can be written");
-    text.push('\n');
-    text
+    format!("{document:#}\n")
 }
 
 fn identifier(name: &str) -> String {
-    let words = name.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
-    words.collect::<Vec<_>>().join("_")
+    name.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty()).join("_")
 }
 
 fn itf_value(value: &Value) -> Json {

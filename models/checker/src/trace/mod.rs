@@ -1,6 +1,6 @@
-//! Counterexamples: numbered steps, each an action and what it changed, and an end in words.
+//! Counterexamples as data that does not depend on a model's types.
 //!
-//! A [`Trace`] is data. It serialises to JSON, and [`itf`] converts it to the Informal Trace Format.
+//! A [`Trace`] serializes to JSON, and [`itf`] converts it to the Informal Trace Format.
 
 pub mod itf;
 mod value;
@@ -16,9 +16,10 @@ pub struct PathStep<S, A> {
     pub state: S,
 }
 
+/// A named part of a state.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Variable {
-    /// Its name, unique in the state; parts of one thing share a prefix (`replica 1: log`).
+    /// Unique in the state. Related variables share a prefix, as in `replica 1: log`.
     pub name: String,
     pub value: Value,
 }
@@ -29,6 +30,7 @@ impl Variable {
     }
 }
 
+/// A variable that a step has changed.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Change {
     pub name: String,
@@ -37,7 +39,8 @@ pub struct Change {
 }
 
 impl Change {
-    /// The variables whose values differ. Both lists must have the same names in the same order.
+    /// Returns the variables whose values differ. Both lists must have the same names in the same
+    /// order.
     pub fn between(before: &[Variable], after: &[Variable]) -> Vec<Self> {
         debug_assert!(before.iter().map(|v| &v.name).eq(after.iter().map(|v| &v.name)));
         let pairs = before.iter().zip(after).filter(|(before, after)| before.value != after.value);
@@ -51,7 +54,7 @@ impl Change {
     }
 }
 
-/// A message between two participants (or from one to itself: something done alone).
+/// An arrow in a sequence diagram. For a local action, sender and receiver are the same.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Message {
     /// The sender, one of [`Trace::participants`].
@@ -61,12 +64,14 @@ pub struct Message {
     pub text: String,
 }
 
+/// The name and statement of a [`PropertyInfo`](crate::PropertyInfo).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct ViolatedProperty {
     pub name: &'static str,
     pub statement: &'static str,
 }
 
+/// The value of a property and of its premise in one state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct PropertyValue {
     pub name: &'static str,
@@ -84,9 +89,10 @@ pub struct Step {
     /// The message that the action stands for, if it is one.
     pub message: Option<Message>,
     pub changed: Vec<Change>,
-    /// What the state after it says about each property.
+    /// The properties in `state`.
     #[serde(rename = "claims")]
     pub properties: Vec<PropertyValue>,
+    /// The state after the action.
     pub state: Vec<Variable>,
 }
 
@@ -96,10 +102,10 @@ pub struct Trace {
     pub model: String,
     /// The property that the last state violates.
     pub violated: ViolatedProperty,
-    /// Who takes part, in the order of a sequence diagram's columns.
+    /// The columns of a sequence diagram.
     pub participants: Vec<String>,
     /// The steps; the first is the initial state, the last the violation.
     pub steps: Vec<Step>,
-    /// What it comes to, a sentence each.
+    /// Sentences that explain the violation.
     pub conclusion: Vec<String>,
 }

@@ -1,19 +1,19 @@
-//! Values of variables, as all trace formats can write them.
+//! The values of variables in a trace.
 
 use std::fmt;
 
+use itertools::Itertools;
 use serde::Serialize;
 
+/// A value that every trace format can represent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
 pub enum Value {
     Int(i64),
     Bool(bool),
-    /// A word or two; "none" and the like too.
     Text(String),
-    /// A sequence: a log, a list of requests.
     Seq(Vec<Value>),
-    /// A set, in the order it is to be shown in.
+    /// A set, in display order.
     Set(Vec<Value>),
 }
 
@@ -67,19 +67,12 @@ impl From<String> for Value {
 
 impl fmt::Display for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let list = |f: &mut fmt::Formatter<'_>, open, values: &[Self], close| {
-            f.write_str(open)?;
-            for (i, value) in values.iter().enumerate() {
-                write!(f, "{}{value}", if i > 0 { ", " } else { "" })?;
-            }
-            f.write_str(close)
-        };
         match self {
             Self::Int(value) => write!(f, "{value}"),
             Self::Bool(value) => write!(f, "{value}"),
             Self::Text(value) => f.write_str(value),
-            Self::Seq(values) => list(f, "[", values, "]"),
-            Self::Set(values) => list(f, "{", values, "}"),
+            Self::Seq(values) => write!(f, "[{}]", values.iter().format(", ")),
+            Self::Set(values) => write!(f, "{{{}}}", values.iter().format(", ")),
         }
     }
 }

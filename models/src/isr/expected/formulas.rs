@@ -1,4 +1,4 @@
-//! The formulas of the table that do not fit on a line, and the conditions that lines share.
+//! The longer formulas of the table, and the conditions that its rows share.
 
 use isrlab_sim::protocol::{IsrCriterion, NewLeaderReset};
 
@@ -6,9 +6,10 @@ use super::Predicted::{self, Exactly, Never};
 use super::removable;
 use crate::isr::setting::{Behaviour, Setting, Start};
 
-/// The numbers of a [`Setting`], wide enough to calculate with.
+/// The numbers of a [`Setting`] as `u32`, so that formulas do not overflow.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Wide {
+pub(super) struct Wide<'a> {
+    pub setting: &'a Setting,
     pub lag: u32,
     pub period: u32,
     pub gap: u32,
@@ -18,8 +19,9 @@ pub(super) struct Wide {
 }
 
 impl Setting {
-    pub(super) fn wide(&self) -> Wide {
+    pub(super) fn wide(&self) -> Wide<'_> {
         Wide {
+            setting: self,
             lag: self.lag.into(),
             period: self.period.into(),
             gap: self.gap.into(),
@@ -30,16 +32,15 @@ impl Setting {
     }
 }
 
-/// Reads are not limited.
-pub(super) fn plain(setting: &Setting) -> bool {
+pub(super) fn unlimited_reads(setting: &Setting) -> bool {
     setting.reads.is_none()
 }
 
-/// A diligent follower reads fast enough for its criterion.
+/// Whether a diligent follower reads fast enough for its rule.
 ///
-/// Criteria that ask for the LEO need every read to reach it: b ≥ w(F + 1), because appends of
-/// F + 1 ticks can lie between two fetches that are F ticks apart. `max-messages` allows for a
-/// backlog that does not grow: b ≥ wF.
+/// Rules that compare with the LEO need every read to reach it. The appends of F + 1 ticks can lie
+/// between two fetches that are F ticks apart, so b ≥ w(F + 1). `max-messages` allows a backlog
+/// that does not grow, so b ≥ wF.
 pub(super) fn keeps_up(setting: &Setting) -> bool {
     let wide = setting.wide();
     let ticks = match setting.criterion {
@@ -49,8 +50,8 @@ pub(super) fn keeps_up(setting: &Setting) -> bool {
     setting.reads.is_none_or(|reads| u32::from(reads.records) >= wide.writes * ticks)
 }
 
-/// Every read of a member reaches the LEO, whatever gaps a check lets pass. (One of two followers
-/// may join with any backlog, while the other holds the high watermark back.)
+/// Whether every read of a member reaches the LEO, after any gap that does not remove it. One of
+/// two followers may join with any backlog while the other holds the high watermark back.
 pub(super) fn keeps_up_after_any_gap(setting: &Setting) -> bool {
     let wide = setting.wide();
     let of_a_member = wide.writes * (wide.lag + wide.period + 1);
@@ -61,42 +62,40 @@ pub(super) fn keeps_up_after_any_gap(setting: &Setting) -> bool {
     })
 }
 
-/// The new leader forgets members' times too.
-pub(super) fn forgets(setting: &Setting) -> bool {
+/// Whether a new leader also resets the times of ISR members to never.
+pub(super) fn resets_members(setting: &Setting) -> bool {
     setting.reset == NewLeaderReset::ForgetAll
 }
 
-/// Members begin with a caught-up time that is not from an earlier term, and not forgotten.
+/// Whether the members start with a recent caught-up time.
 pub(super) fn survives_election(setting: &Setting) -> bool {
-    setting.start == Start::Established || !forgets(setting)
+    setting.start == Start::Established || !resets_members(setting)
 }
 
-/// The longest time between a fetch in the tick of a check and the next fetch that a check does
-/// not come between: P·(⌊D/P⌋ + 1).
-pub(super) fn checks_apart(setting: &Setting) -> u32 {
-    let wide = setting.wide();
+/// Returns P·(⌊D/P⌋ + 1): the time from a fetch in the tick of an ISR check to the first check that
+/// can remove the follower.
+pub(super) fn checks_apart(wide: Wide<'_>) -> u32 {
     wide.period * (wide.lag / wide.period + 1)
 }
 
-/// How long a follower that comes back with a backlog of K is outside: it reads b a fetch while
-/// w(jF + 1) records are appended up to its j-th fetch, and when a read has reached the LEO it
-/// needs two more fetches.
+/// Returns the ticks that a follower with a backlog of K stays outside the ISR. It reads b records
+/// in each fetch, and w(jF + 1) are appended up to its j-th fetch. After a read has reached the
+/// LEO, it needs two more fetches.
 pub(super) fn back_after_backlog(setting: &Setting) -> u32 {
     let wide = setting.wide();
-    let reads = setting.reads.expect("only asked where reads are limited");
+    let reads = setting.reads.expect("reads are limited");
     let (records, backlog) = (u32::from(reads.records), u32::from(reads.backlog));
     let to_read = (backlog + wide.writes).saturating_sub(records);
     wide.gap * (2 + to_read.div_ceil(records - wide.writes * wide.gap))
 }
 
-/// `max-messages`: the least age of its last read at a removal.
+/// Returns the smallest age of the last read at a removal under `max-messages`.
 ///
-/// Its last two fetches arrive at t₁ and t₂ and the check runs at t₃. The leader knows what it held
-/// at t₁, so appends in each of the ticks t₁ … t₃ count: w(t₃ − t₁ + 1) > M removes it, and so does
-/// t₃ − t₂ > D. No check may come between t₁ and t₂ more than D after t₁, unless the follower is
-/// outside the ISR then and t₂ lets it join, which it can when a second follower holds the high
-/// watermark back. Where the checks lie is free, which no closed formula knows of; so this tries
-/// them all.
+/// The last two fetches arrive at t₁ and t₂, and the ISR check runs at t₃. The leader knows the
+/// follower's offset of t₁, so appends in all ticks from t₁ to t₃ count. The follower is removed if
+/// w(t₃ − t₁ + 1) > M or t₃ − t₂ > D. No check before t₂ may come more than D after t₁. The
+/// exception is a follower that rejoins at t₂ because a second follower holds the high watermark
+/// back. This tries every phase of the checks, because there is no closed formula.
 pub(super) fn last_read_before_message_limit(setting: &Setting) -> Predicted {
     debug_assert_eq!(setting.criterion, IsrCriterion::MaxMessages);
     let wide = setting.wide();
@@ -127,10 +126,10 @@ pub(super) fn last_read_before_message_limit(setting: &Setting) -> Predicted {
     Exactly(u8::try_from(least).expect("bounds of small settings are small"))
 }
 
-/// As [`last_read_before_message_limit`], with limited reads: when a read of at most b records
-/// reaches the LEO, up to b are not known yet, and w(t₃ − t₂) > M − b removes it at the earliest.
+/// Like [`last_read_before_message_limit`], with limited reads. When a read reaches the LEO, the
+/// leader does not yet know about up to b records. So a removal needs w(t₃ − t₂) > M − b.
 pub(super) fn last_read_before_message_limit_if_limited(setting: &Setting) -> Predicted {
-    let reads = setting.reads.expect("only asked where reads are limited");
+    let reads = setting.reads.expect("reads are limited");
     let wide = setting.wide();
     let unread = wide.messages_max.saturating_sub(u32::from(reads.records)) / wide.writes;
     let free = Setting { behaviour: Behaviour::Any, ..*setting };
@@ -140,7 +139,7 @@ pub(super) fn last_read_before_message_limit_if_limited(setting: &Setting) -> Pr
     }
 }
 
-/// `max-messages`: whether a follower can be removed after it has become diligent.
+/// Whether `max-messages` can remove a follower after it has become diligent.
 pub(super) fn returning_is_removed(setting: &Setting) -> bool {
     let free = Setting { behaviour: Behaviour::Any, ..*setting };
     let soon = match last_read_before_message_limit(&free) {

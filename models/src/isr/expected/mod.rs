@@ -1,89 +1,85 @@
-//! What is expected of every answer: one table of formulas, held against every answer that is
-//! computed. A refutation of an old criterion is an expected answer like any other; an answer that
-//! differs from its formula fails.
+//! The expected value of each measure, as a table of formulas. Any other result fails the check.
 //!
-//! D, P, F, w, M, b, K and n are as in [`Setting`]. Where a check and other events fall in one
-//! tick, any order is possible; so a follower that is removed by the check at age `D + P` was a
-//! member until that tick.
+//! D, P, F, w, M, b, K and n are as in [`Setting`]. Events within a tick can happen in any order.
+//! So a follower that the ISR check removes at age D + P is a member until that tick.
 
 mod formulas;
 mod table;
 
-use std::fmt;
-
 use isrlab_sim::protocol::IsrCriterion;
 
+pub use table::TABLE;
+
+use self::formulas::Wide;
 use super::bound::Extent;
 use super::measure::Measure;
 use super::setting::{Behaviour, Setting, Start};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The value of a formula: an [`Extent`] without the cycle.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
+#[strum(serialize_all = "lowercase")]
 pub enum Predicted {
     Never,
+    #[strum(to_string = "{0}")]
     Exactly(u8),
     Unbounded,
 }
 
-impl Predicted {
-    pub fn matches(self, extent: &Extent) -> bool {
-        match (self, extent) {
-            (Predicted::Never, Extent::Never) | (Predicted::Unbounded, Extent::Unbounded(_)) => true,
-            (Predicted::Exactly(predicted), Extent::Exactly(found)) => predicted == *found,
-            _ => false,
+impl From<&Extent> for Predicted {
+    fn from(extent: &Extent) -> Self {
+        match *extent {
+            Extent::Never => Self::Never,
+            Extent::Exactly(value) => Self::Exactly(value),
+            Extent::Unbounded(_) => Self::Unbounded,
         }
     }
 }
 
-impl fmt::Display for Predicted {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Predicted::Never => f.write_str("never"),
-            Predicted::Exactly(value) => write!(f, "{value}"),
-            Predicted::Unbounded => f.write_str("unbounded"),
-        }
-    }
-}
-
-/// A line of the table: what one measure comes to in a family of settings.
+/// A row of the table: the formula for one measure in a family of settings.
+#[derive(Debug)]
 pub struct Expectation {
     pub measure: Measure,
-    pub criteria: &'static [IsrCriterion],
-    pub behaviours: &'static [Behaviour],
-    /// The start that it is about; `None`: both.
-    pub start: Option<Start>,
-    /// What else a setting must be for the line to apply.
-    pub only_if: fn(&Setting) -> bool,
+    criteria: &'static [IsrCriterion],
+    behaviours: &'static [Behaviour],
+    /// `None` means both.
+    start: Option<Start>,
+    /// A further condition on the setting.
+    only_if: fn(&Setting) -> bool,
     pub formula: &'static str,
-    pub value: fn(&Setting) -> Predicted,
+    value: fn(Wide<'_>) -> Predicted,
+    /// The reason for the formula, for the user.
     pub why: &'static str,
 }
 
-impl fmt::Debug for Expectation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} = {}", self.measure, self.formula)
+impl Expectation {
+    /// Evaluates the formula.
+    pub fn predict(&self, setting: &Setting) -> Predicted {
+        (self.value)(setting.wide())
     }
 }
 
-/// The line of the table for a measure in a setting: the first that applies.
+/// Returns the first row that applies to a measure in a setting.
 ///
-/// `None` for settings that the table says nothing about: a steady or idle producer; second followers
-/// that behave as the first does, with unlimited reads; and, with limited reads, elections,
-/// how often one of two returning followers is removed (that grows with the backlog),
-/// and the last read of a `max-messages` follower slower than the producer.
+/// The table has no rows for:
+///
+/// - a steady or idle producer;
+/// - two followers with the same behaviour and unlimited reads;
+/// - with limited reads: elections, the removals of one of two returning followers, which grow with
+///   the backlog, and the last read of a `max-messages` follower that is slower than the producer.
 pub fn expected(setting: &Setting, measure: Measure) -> Option<&'static Expectation> {
-    if setting.steady || setting.writes == 0 || is_silent_about_reads(setting, measure) {
+    if setting.steady || setting.writes == 0 || is_outside_table(setting, measure) {
         return None;
     }
-    table::TABLE.iter().find(|line| {
-        line.measure == measure
-            && line.criteria.contains(&setting.criterion)
-            && line.behaviours.contains(&setting.behaviour)
-            && line.start.is_none_or(|start| start == setting.start)
-            && (line.only_if)(setting)
+    TABLE.iter().find(|row| {
+        row.measure == measure
+            && row.criteria.contains(&setting.criterion)
+            && row.behaviours.contains(&setting.behaviour)
+            && row.start.is_none_or(|start| start == setting.start)
+            && (row.only_if)(setting)
     })
 }
 
-fn is_silent_about_reads(setting: &Setting, measure: Measure) -> bool {
+fn is_outside_table(setting: &Setting, measure: Measure) -> bool {
     let two = setting.followers == 2;
     if setting.reads.is_none() {
         return two && setting.alike;
@@ -101,15 +97,10 @@ fn is_silent_about_reads(setting: &Setting, measure: Measure) -> bool {
         || slow_reader
 }
 
-pub fn table() -> &'static [Expectation] {
-    table::TABLE
-}
-
-/// Whether a diligent follower of an established leader can be removed: the heart of the matter.
-///
-/// With limited reads this speaks of followers whose every read reaches the LEO.
-pub fn removable(setting: &Setting) -> bool {
-    let formulas::Wide { lag, gap, writes, messages_max, .. } = setting.wide();
+/// Whether an established leader can remove a diligent follower. With limited reads, this assumes
+/// that every read reaches the LEO.
+fn removable(setting: &Setting) -> bool {
+    let Wide { lag, gap, writes, messages_max, .. } = setting.wide();
     match setting.criterion {
         IsrCriterion::MaxMessages => gap > lag || writes * (2 * gap + 1) > messages_max,
         IsrCriterion::Pre4485 => true,

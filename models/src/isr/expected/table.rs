@@ -1,4 +1,4 @@
-//! The table itself. The first line that applies to a setting counts.
+//! The table of formulas.
 
 use isrlab_sim::protocol::IsrCriterion::{
     self, EpochStart, EqualLeo, MaxMessages, Post4485, Pre4485, Proposed4485,
@@ -7,8 +7,8 @@ use isrlab_sim::protocol::NewLeaderReset;
 
 use super::Predicted::{Exactly, Never, Unbounded};
 use super::formulas::{
-    back_after_backlog, checks_apart, forgets, keeps_up, keeps_up_after_any_gap,
-    last_read_before_message_limit, last_read_before_message_limit_if_limited, plain, returning_is_removed,
+    Wide, back_after_backlog, checks_apart, resets_members, keeps_up, keeps_up_after_any_gap,
+    last_read_before_message_limit, last_read_before_message_limit_if_limited, unlimited_reads, returning_is_removed,
     survives_election,
 };
 use super::{Expectation, Predicted, removable};
@@ -20,9 +20,9 @@ use crate::isr::setting::{Behaviour, Setting, Start};
 const ALL: &[IsrCriterion] = &IsrCriterion::ALL;
 /// KAFKA-4485 as merged, and what came after it.
 const MERGED: &[IsrCriterion] = &[Post4485, EpochStart, EqualLeo];
-/// The criteria whose high watermark waits for nobody outside the ISR.
+/// The rules whose high watermark only waits for members of the ISR.
 const ISR_ONLY: &[IsrCriterion] = &[MaxMessages, Pre4485, Proposed4485];
-const STOPS: &[Behaviour] = &[Any, Returning];
+const MAY_STOP: &[Behaviour] = &[Any, Returning];
 const EVERY: &[Behaviour] = &Behaviour::ALL;
 const NEEDS_DILIGENCE: &[Behaviour] = &[Diligent, Returning];
 
@@ -30,7 +30,7 @@ fn always(_: &Setting) -> bool {
     true
 }
 
-fn one(setting: &Setting) -> bool {
+fn one_follower(setting: &Setting) -> bool {
     setting.followers == 1
 }
 
@@ -43,203 +43,204 @@ fn yes_if(condition: bool) -> Predicted {
 }
 
 #[allow(clippy::too_many_arguments, reason = "one argument a column")]
-const fn line(
+const fn row(
     measure: M,
     criteria: &'static [IsrCriterion],
     behaviours: &'static [Behaviour],
     start: Option<Start>,
     only_if: fn(&Setting) -> bool,
     formula: &'static str,
-    value: fn(&Setting) -> Predicted,
+    value: fn(Wide<'_>) -> Predicted,
     why: &'static str,
 ) -> Expectation {
     Expectation { measure, criteria, behaviours, start, only_if, formula, value, why }
 }
 
-const JOINED_BY_CHANCE: &str = "a new leader admits it at its first fetch, when the other follower holds the \
-     HW back, and the next check removes it again: its caught-up time dates from before";
+const JOINED_BY_CHANCE: &str = "it joins at its first fetch because the other follower holds the HW back; the next check \
+     removes it because its caught-up time is from before the election";
 
+/// The expected results. The first row that applies to a setting counts.
 #[rustfmt::skip]
-pub(super) static TABLE: &[Expectation] = &[
+pub static TABLE: &[Expectation] = &[
     // Question 1, as written.
-    line(M::KnownBelowHighWatermark, ALL, EVERY, Some(Established), always, "0", |_| Exactly(0),
-        "holds trivially: the HW is the least known LEO of the members, and one joins only at or above it"),
-    line(M::KnownBelowHighWatermark, ALL, STOPS, Some(Election), forgets,
-        "P − 1", |s| exactly(s.wide().period - 1),
-        "a member whose times were forgotten leaves at the first check"),
-    line(M::KnownBelowHighWatermark, ALL, STOPS, Some(Election), always,
-        "D + P", |s| exactly(s.wide().lag + s.wide().period),
+    row(M::KnownBelowHighWatermark, ALL, EVERY, Some(Established), always, "0", |_| Exactly(0),
+        "the HW is the smallest known LEO of the members, and a follower only joins at or above it"),
+    row(M::KnownBelowHighWatermark, ALL, MAY_STOP, Some(Election), resets_members,
+        "P − 1", |s| exactly(s.period - 1),
+        "a member whose times were reset leaves at the first check"),
+    row(M::KnownBelowHighWatermark, ALL, MAY_STOP, Some(Election), always,
+        "D + P", |s| exactly(s.lag + s.period),
         "a member that never fetches from the new leader stays until it is out of sync"),
-    line(M::KnownBelowHighWatermark, ALL, &[Diligent], Some(Election), forgets,
-        "min(F, P) − 1", |s| exactly(s.wide().gap.min(s.wide().period) - 1),
+    row(M::KnownBelowHighWatermark, ALL, &[Diligent], Some(Election), resets_members,
+        "min(F, P) − 1", |s| exactly(s.gap.min(s.period) - 1),
         "until its first fetch or the first check"),
-    line(M::KnownBelowHighWatermark, ALL, &[Diligent], Some(Election), always,
-        "F − 1", |s| exactly(s.wide().gap - 1),
+    row(M::KnownBelowHighWatermark, ALL, &[Diligent], Some(Election), always,
+        "F − 1", |s| exactly(s.gap - 1),
         "until its first fetch"),
     // Question 1, as probably meant.
-    line(M::BehindByHeld, ALL, STOPS, None, always, "D + P", |s| exactly(s.wide().lag + s.wide().period),
+    row(M::BehindByHeld, ALL, MAY_STOP, None, always, "D + P", |s| exactly(s.lag + s.period),
         "it stops at a fetch; the first check more than D later removes it"),
-    line(M::BehindByHeld, ALL, &[Diligent], None, always,
-        "min(F, D + P)", |s| exactly(s.wide().gap.min(s.wide().lag + s.wide().period)),
-        "it holds what the leader had at its last fetch"),
-    line(M::BehindByKnown, &[Pre4485], STOPS, None, always,
-        "D + P", |s| exactly(s.wide().lag + s.wide().period),
-        "only a fetch at the LEO counts, and there the leader knows everything"),
-    line(M::BehindByKnown, &[Pre4485], &[Diligent], None, always,
-        "min(2F, D + P)", |s| exactly((2 * s.wide().gap).min(s.wide().lag + s.wide().period)),
-        "a fetch tells what the one before it brought; a fetch at the LEO must lie within D + P"),
-    line(M::BehindByKnown, &[Proposed4485, MaxMessages], STOPS, None, always,
-        "D + P + n·P·(⌊D/P⌋ + 1)", |s| exactly(s.wide().lag + s.wide().period + s.wide().followers * checks_apart(s)),
-        "gaps just short of a removal, one after the other: the first shifted against the checks, the \
-         others from check to check; with two followers one more, survived outside the ISR"),
-    line(M::BehindByKnown, &[Proposed4485, MaxMessages], &[Diligent], None, one,
-        "min(2F, D + P + P·(⌊D/P⌋ + 1))", |s| exactly((2 * s.wide().gap).min(s.wide().lag + s.wide().period + checks_apart(s))),
-        "a fetch tells what the one before it brought"),
-    line(M::BehindByKnown, &[Proposed4485, MaxMessages], &[Diligent], None, always,
-        "min(2F, F + D + P)", |s| exactly(s.wide().gap + s.wide().gap.min(s.wide().lag + s.wide().period)),
-        "a fetch tells what the one before it brought"),
-    line(M::BehindByKnown, MERGED, STOPS, None, always, "unbounded", |_| Unbounded,
-        "an outsider that the HW waits for stops; nothing is appended; the HW is not looked at again, and \
-         the outsider's next fetch, at the HW, brings it in however old its offset is"),
-    line(M::BehindByKnown, MERGED, &[Diligent], None, always,
-        "min(2F, max(D, F) + P)", |s| exactly((2 * s.wide().gap).min(s.wide().lag.max(s.wide().gap) + s.wide().period)),
-        "a fetch tells what the one before it brought, and counts from that one"),
+    row(M::BehindByHeld, ALL, &[Diligent], None, always,
+        "min(F, D + P)", |s| exactly(s.gap.min(s.lag + s.period)),
+        "it has all records that the leader had at its last fetch"),
+    row(M::BehindByKnown, &[Pre4485], MAY_STOP, None, always,
+        "D + P", |s| exactly(s.lag + s.period),
+        "only a fetch at the LEO counts, and after it the leader knows the follower's true LEO"),
+    row(M::BehindByKnown, &[Pre4485], &[Diligent], None, always,
+        "min(2F, D + P)", |s| exactly((2 * s.gap).min(s.lag + s.period)),
+        "a fetch confirms the records of the previous fetch; a fetch at the LEO must lie within D + P"),
+    row(M::BehindByKnown, &[Proposed4485, MaxMessages], MAY_STOP, None, always,
+        "D + P + n·P·(⌊D/P⌋ + 1)", |s| exactly(s.lag + s.period + s.followers * checks_apart(s)),
+        "two consecutive gaps are each just too short for a removal; with two followers it can spend a third \
+         gap outside the ISR"),
+    row(M::BehindByKnown, &[Proposed4485, MaxMessages], &[Diligent], None, one_follower,
+        "min(2F, D + P + P·(⌊D/P⌋ + 1))", |s| exactly((2 * s.gap).min(s.lag + s.period + checks_apart(s))),
+        "a fetch confirms the records of the previous fetch"),
+    row(M::BehindByKnown, &[Proposed4485, MaxMessages], &[Diligent], None, always,
+        "min(2F, F + D + P)", |s| exactly(s.gap + s.gap.min(s.lag + s.period)),
+        "a fetch confirms the records of the previous fetch"),
+    row(M::BehindByKnown, MERGED, MAY_STOP, None, always, "unbounded", |_| Unbounded,
+        "the HW waits for a follower outside the ISR, which then stops; without appends the HW is not updated, \
+         so the follower's next fetch is at the HW and lets it join, however old its offset is"),
+    row(M::BehindByKnown, MERGED, &[Diligent], None, always,
+        "min(2F, max(D, F) + P)", |s| exactly((2 * s.gap).min(s.lag.max(s.gap) + s.period)),
+        "a fetch confirms the records of the previous fetch, and counts from the time of that fetch"),
     // Question 2.
-    line(M::DiligentRemoved, ALL, &[Diligent], Some(Established), |s| !keeps_up(s),
+    row(M::DiligentRemoved, ALL, &[Diligent], Some(Established), |s| !keeps_up(s),
         "1 as b < w(F + 1)", |_| Exactly(1),
-        "appends of F + 1 ticks can lie between two of its fetches, so one that reads no more than w·F a \
-         fetch, though as fast as the producer, can be left with a backlog that it never reads off"),
-    line(M::DiligentRemoved, ALL, &[Diligent], Some(Established), always,
-        "max-messages: F > D or w(2F + 1) > M; pre-4485: always; proposed-4485: F > D; else 2F > D", |s| yes_if(removable(s)),
-        "pre-4485: never at the LEO when something is appended before each fetch; the merged rule counts \
+        "appends of F + 1 ticks can lie between two of its fetches, so a follower that reads at most w·F \
+         records in a fetch can keep a backlog forever"),
+    row(M::DiligentRemoved, ALL, &[Diligent], Some(Established), always,
+        "max-messages: F > D or w(2F + 1) > M; pre-4485: always; proposed-4485: F > D; else 2F > D", |s| yes_if(removable(s.setting)),
+        "under pre-4485 it is never at the LEO if a record is appended before each fetch; the merged rule counts \
          from the fetch before the last, which can be 2F ago"),
-    line(M::DiligentRemoved, MERGED, &[Diligent], Some(Election), |s| !forgets(s) && one(s),
-        "2F > D", |s| yes_if(removable(s)),
+    row(M::DiligentRemoved, MERGED, &[Diligent], Some(Election), |s| !resets_members(s) && one_follower(s),
+        "2F > D", |s| yes_if(removable(s.setting)),
         "members start as caught up now"),
-    line(M::DiligentRemoved, MERGED, &[Diligent], Some(Election), |s| !forgets(s), "1", |_| Exactly(1),
+    row(M::DiligentRemoved, MERGED, &[Diligent], Some(Election), |s| !resets_members(s), "1", |_| Exactly(1),
         JOINED_BY_CHANCE),
-    line(M::DiligentRemoved, ALL, &[Diligent], Some(Election), always, "1", |_| Exactly(1),
-        "times that were forgotten, or date from an earlier term, count until its first fetch that matters"),
-    line(M::DiligentRemoved, &[MaxMessages], &[Returning], Some(Established), plain,
-        "F > D or w(2F + 1) > M or its last read before a removal can be F or less ago", |s| yes_if(returning_is_removed(s)),
+    row(M::DiligentRemoved, ALL, &[Diligent], Some(Election), always, "1", |_| Exactly(1),
+        "a time that was reset, or is from an earlier term, applies until a fetch updates it"),
+    row(M::DiligentRemoved, &[MaxMessages], &[Returning], Some(Established), unlimited_reads,
+        "F > D or w(2F + 1) > M or its last read before a removal can be F or less ago", |s| yes_if(returning_is_removed(s.setting)),
         "it may come back with more than M records missing"),
-    line(M::DiligentRemoved, &[Proposed4485], &[Returning], Some(Established), keeps_up_after_any_gap,
-        "F > D", |s| yes_if(removable(s)),
+    row(M::DiligentRemoved, &[Proposed4485], &[Returning], Some(Established), keeps_up_after_any_gap,
+        "F > D", |s| yes_if(removable(s.setting)),
         "each of its fetches meets the ISR rule"),
-    line(M::DiligentRemoved, ALL, &[Returning], None, always, "1", |_| Exactly(1),
+    row(M::DiligentRemoved, ALL, &[Returning], None, always, "1", |_| Exactly(1),
         "its first fetch after a pause does not undo the pause; the next check may come before its second"),
     // Question 3, at a removal.
-    line(M::ReadBeforeRemoval, &[MaxMessages], &[Diligent], Some(Established), |s| s.reads.is_some() && keeps_up(s),
-        "as with unlimited reads", last_read_before_message_limit,
+    row(M::ReadBeforeRemoval, &[MaxMessages], &[Diligent], Some(Established), |s| s.reads.is_some() && keeps_up(s),
+        "as with unlimited reads", |s| last_read_before_message_limit(s.setting),
         "its backlog does not grow"),
-    line(M::ReadBeforeRemoval, &[MaxMessages], NEEDS_DILIGENCE, Some(Established), |s| s.reads.is_some(),
-        "at least min(⌊(M − b)/w⌋, D + 1), and no less than with unlimited reads", last_read_before_message_limit_if_limited,
-        "when a read of b records reaches the LEO, b records are not known yet"),
-    line(M::ReadBeforeRemoval, ALL, NEEDS_DILIGENCE, Some(Established), |s| !keeps_up(s), "0", |_| Exactly(0),
+    row(M::ReadBeforeRemoval, &[MaxMessages], NEEDS_DILIGENCE, Some(Established), |s| s.reads.is_some(),
+        "at least min(⌊(M − b)/w⌋, D + 1), and no less than with unlimited reads", |s| last_read_before_message_limit_if_limited(s.setting),
+        "when a read of b records reaches the LEO, the leader does not yet know that the follower has them"),
+    row(M::ReadBeforeRemoval, ALL, NEEDS_DILIGENCE, Some(Established), |s| !keeps_up(s), "0", |_| Exactly(0),
         "it catches up in the very tick of the check that removes it"),
-    line(M::ReadBeforeRemoval, &[MaxMessages], EVERY, Some(Established), plain,
-        "least t₃ − t₂ with w(t₃ − t₁ + 1) > M or t₃ − t₂ > D, over all positions of the checks", last_read_before_message_limit,
-        "t₁, t₂ its last fetches, t₃ the check"),
-    line(M::ReadBeforeRemoval, &[Pre4485], EVERY, None, always, "0", |_| Exactly(0),
+    row(M::ReadBeforeRemoval, &[MaxMessages], EVERY, Some(Established), unlimited_reads,
+        "least t₃ − t₂ with w(t₃ − t₁ + 1) > M or t₃ − t₂ > D, over all positions of the checks", |s| last_read_before_message_limit(s.setting),
+        "its last fetches are at t₁ and t₂, and the check is at t₃"),
+    row(M::ReadBeforeRemoval, &[Pre4485], EVERY, None, always, "0", |_| Exactly(0),
         "refutes G2: it reads up to the LEO at every fetch, the last one in the tick of its removal"),
-    line(M::ReadBeforeRemoval, &[Proposed4485], STOPS, Some(Established), keeps_up_after_any_gap,
-        "D + 1", |s| exactly(s.wide().lag + 1),
+    row(M::ReadBeforeRemoval, &[Proposed4485], MAY_STOP, Some(Established), keeps_up_after_any_gap,
+        "D + 1", |s| exactly(s.lag + 1),
         "G2 holds exactly: every read that reaches the LEO meets the ISR rule"),
-    line(M::ReadBeforeRemoval, &[Proposed4485], &[Diligent], Some(Established), always,
-        "D + 1 if F > D, else never", |s| if removable(s) { exactly(s.wide().lag + 1) } else { Never },
+    row(M::ReadBeforeRemoval, &[Proposed4485], &[Diligent], Some(Established), always,
+        "D + 1 if F > D, else never", |s| if removable(s.setting) { exactly(s.lag + 1) } else { Never },
         "G2 holds exactly: every read that reaches the LEO meets the ISR rule"),
-    line(M::ReadBeforeRemoval, MERGED, &[Diligent], None, |s| survives_election(s) && !(s.start == Election && s.followers == 2),
-        "max(0, D + 1 − F) if 2F > D, else never", |s| if removable(s) { exactly((s.wide().lag + 1).saturating_sub(s.wide().gap)) } else { Never },
+    row(M::ReadBeforeRemoval, MERGED, &[Diligent], None, |s| survives_election(s) && !(s.start == Election && s.followers == 2),
+        "max(0, D + 1 − F) if 2F > D, else never", |s| if removable(s.setting) { exactly((s.lag + 1).saturating_sub(s.gap)) } else { Never },
         "a read counts from the fetch before it, up to F earlier"),
-    line(M::ReadBeforeRemoval, ALL, EVERY, None, always, "0", |_| Exactly(0),
+    row(M::ReadBeforeRemoval, ALL, EVERY, None, always, "0", |_| Exactly(0),
         "the read in the tick of its removal counts only from the fetch before it, or not at all"),
     // Question 3, while out.
-    line(M::Outside, MERGED, &[Returning], Some(Established), |s| s.reads.is_some() && keeps_up(s),
-        "F·(2 + ⌈(K + w − b)/(b − wF)⌉) if 2F ≤ D, else unbounded", |s| if removable(s) { Unbounded } else { exactly(back_after_backlog(s)) },
-        "it reads off its backlog while the producer goes on, and needs two more fetches"),
-    line(M::Outside, MERGED, &[Returning], None, keeps_up,
-        "2F if 2F ≤ D, else unbounded", |s| if removable(s) { Unbounded } else { exactly(2 * s.wide().gap) },
-        "its third fetch finds the HW waiting since its second"),
-    line(M::Outside, MERGED, &[Diligent], Some(Election), plain,
-        "3F − 1 if 2F ≤ D, else unbounded", |s| if removable(s) { Unbounded } else { exactly(3 * s.wide().gap - 1) },
-        "its third fetch from the new leader"),
-    line(M::Outside, ALL, &[Diligent], Some(Established), |s| keeps_up(s) && !removable(s),
+    row(M::Outside, MERGED, &[Returning], Some(Established), |s| s.reads.is_some() && keeps_up(s),
+        "F·(2 + ⌈(K + w − b)/(b − wF)⌉) if 2F ≤ D, else unbounded", |s| if removable(s.setting) { Unbounded } else { exactly(back_after_backlog(s.setting)) },
+        "it reads its backlog while the producer continues, and needs two more fetches"),
+    row(M::Outside, MERGED, &[Returning], None, keeps_up,
+        "2F if 2F ≤ D, else unbounded", |s| if removable(s.setting) { Unbounded } else { exactly(2 * s.gap) },
+        "the HW waits for it from its second fetch on, so it joins at its third"),
+    row(M::Outside, MERGED, &[Diligent], Some(Election), unlimited_reads,
+        "3F − 1 if 2F ≤ D, else unbounded", |s| if removable(s.setting) { Unbounded } else { exactly(3 * s.gap - 1) },
+        "it joins at its third fetch from the new leader"),
+    row(M::Outside, ALL, &[Diligent], Some(Established), |s| keeps_up(s) && !removable(s),
         "never", |_| Never,
         "it is never removed"),
-    line(M::Outside, ALL, NEEDS_DILIGENCE, None, always, "unbounded", |_| Unbounded,
-        "alone, the leader commits immediately, and a fetch is at the HW only if nothing was appended since the \
+    row(M::Outside, ALL, NEEDS_DILIGENCE, None, always, "unbounded", |_| Unbounded,
+        "a leader that is alone in the ISR commits immediately, and a fetch is at the HW only if nothing was appended since the \
          one before"),
     // Question 4.
-    line(M::LastFetchWouldJoin, &[Proposed4485], &[Diligent], Some(Election), always,
-        "1 if F > D, else 0", |s| yes_if(removable(s)),
-        "removed before its first fetch it has no last fetch"),
-    line(M::NextFetchJoinsAfter, &[MaxMessages], &[Diligent], Some(Established), one,
-        "1 if F > D or w(F + 1) > M, else 0; never if not removed", |s| { let wide = s.wide(); let reads_all = wide.gap > wide.lag || wide.writes * (wide.gap + 1) > wide.messages_max; if removable(s) { yes_if(reads_all) } else { Never } },
-        "alone, the leader commits all; only what was appended before its last fetch can remove it then"),
-    line(M::LastFetchWouldJoin, ALL, &[Diligent], None, never_removed, "never if not removed", |_| Never,
+    row(M::LastFetchWouldJoin, &[Proposed4485], &[Diligent], Some(Election), always,
+        "1 if F > D, else 0", |s| yes_if(removable(s.setting)),
+        "it has no last fetch if it is removed before its first"),
+    row(M::NextFetchJoinsAfter, &[MaxMessages], &[Diligent], Some(Established), one_follower,
+        "1 if F > D or w(F + 1) > M, else 0; never if not removed", |s| if removable(s.setting) { yes_if(s.gap > s.lag || s.writes * (s.gap + 1) > s.messages_max) } else { Never },
+        "a leader that is alone in the ISR commits everything, so only records from before its last fetch can cause such a removal"),
+    row(M::LastFetchWouldJoin, ALL, &[Diligent], None, never_removed, "never if not removed", |_| Never,
         "it is never removed"),
-    line(M::NextFetchWouldJoin, ALL, &[Diligent], None, never_removed, "never if not removed", |_| Never,
+    row(M::NextFetchWouldJoin, ALL, &[Diligent], None, never_removed, "never if not removed", |_| Never,
         "it is never removed"),
-    line(M::NextFetchJoinsAfter, ALL, &[Diligent], None, never_removed, "never if not removed", |_| Never,
+    row(M::NextFetchJoinsAfter, ALL, &[Diligent], None, never_removed, "never if not removed", |_| Never,
         "it is never removed"),
-    line(M::LastFetchWouldJoin, ALL, EVERY, None, always, "1", |_| Exactly(1),
+    row(M::LastFetchWouldJoin, ALL, EVERY, None, always, "1", |_| Exactly(1),
         "a member's known LEO is at or above the HW, and that is the join test"),
-    line(M::NextFetchWouldJoin, ALL, EVERY, None, always, "1", |_| Exactly(1),
-        "its next fetch is at what the LEO was at its last, above the HW"),
-    line(M::NextFetchJoinsAfter, ALL, EVERY, None, always, "1", |_| Exactly(1),
-        "the HW rises only to what the others hold; nothing need have been appended since its last fetch"),
-    line(M::Removals, &[Pre4485], NEEDS_DILIGENCE, None, always, "unbounded", |_| Unbounded,
-        "it flaps for ever: in whenever the producer rests for a tick, out when it has not for D"),
-    line(M::Removals, ALL, NEEDS_DILIGENCE, None, |s| !keeps_up(s) || removable(s),
+    row(M::NextFetchWouldJoin, ALL, EVERY, None, always, "1", |_| Exactly(1),
+        "its next fetch offset is the LEO at its last fetch, which is not below the HW"),
+    row(M::NextFetchJoinsAfter, ALL, EVERY, None, always, "1", |_| Exactly(1),
+        "the HW only rises to the LEO of the other members, and there may be no append since its last fetch"),
+    row(M::Removals, &[Pre4485], NEEDS_DILIGENCE, None, always, "unbounded", |_| Unbounded,
+        "it flaps forever: it joins when the producer pauses for a tick, and leaves after D without a pause"),
+    row(M::Removals, ALL, NEEDS_DILIGENCE, None, |s| !keeps_up(s) || removable(s),
         "unbounded if a diligent follower can be removed", |_| Unbounded,
-        "it flaps for ever"),
-    line(M::Removals, ALL, &[Diligent], Some(Established), always, "0 if not", |_| Exactly(0),
+        "it flaps forever"),
+    row(M::Removals, ALL, &[Diligent], Some(Established), always, "0 if not", |_| Exactly(0),
         "it is never removed"),
-    line(M::Removals, MERGED, &[Diligent], Some(Election), |s| !forgets(s) && one(s),
+    row(M::Removals, MERGED, &[Diligent], Some(Election), |s| !resets_members(s) && one_follower(s),
         "0 if not", |_| Exactly(0),
         "members start as caught up now"),
-    line(M::Removals, MERGED, &[Diligent], Some(Election), |s| forgets(s) && !one(s) && s.wide().period < 2 * s.wide().gap,
+    row(M::Removals, MERGED, &[Diligent], Some(Election), |s| resets_members(s) && !one_follower(s) && s.period < 2 * s.gap,
         "2 if not, with n = 2 and P < 2F", |_| Exactly(2),
         "once before its first fetch, and once more after it joined by chance"),
-    line(M::Removals, &[Proposed4485], &[Returning], Some(Established), keeps_up_after_any_gap,
+    row(M::Removals, &[Proposed4485], &[Returning], Some(Established), keeps_up_after_any_gap,
         "0 if not", |_| Exactly(0),
         "each of its fetches meets the ISR rule"),
-    line(M::Removals, &[MaxMessages], &[Returning], Some(Established), plain,
-        "1 if its last read before a removal can be F or less ago, else 0", |s| yes_if(returning_is_removed(s)),
+    row(M::Removals, &[MaxMessages], &[Returning], Some(Established), unlimited_reads,
+        "1 if its last read before a removal can be F or less ago, else 0", |s| yes_if(returning_is_removed(s.setting)),
         "it may come back with more than M records missing"),
-    line(M::Removals, ALL, NEEDS_DILIGENCE, None, always, "1 if not", |_| Exactly(1),
-        "once at most: for the pause, or for what the new leader remembers"),
+    row(M::Removals, ALL, NEEDS_DILIGENCE, None, always, "1 if not", |_| Exactly(1),
+        "at most once: because of the pause, or of a time from before the election"),
     // Questions 5 and 6.
-    line(M::Broken, ALL, EVERY, None, always, "0", |_| Exactly(0),
-        "none is ever broken"),
-    line(M::LagRises, ALL, EVERY, None, always, "0", |_| Exactly(0),
-        "never"),
-    line(M::QuietByHeld, ALL, NEEDS_DILIGENCE, None, plain, "F", |s| exactly(s.wide().gap),
-        "its next fetch brings all"),
-    line(M::QuietByKnown, ALL, NEEDS_DILIGENCE, None, plain, "2F", |s| exactly(2 * s.wide().gap),
-        "and the one after tells the leader"),
-    // What the merged rule's waiting high watermark costs.
-    line(M::AloneUncommitted, ALL, &[Diligent], Some(Established), never_removed, "never", |_| Never,
+    row(M::InvariantViolated, ALL, EVERY, None, always, "0", |_| Exactly(0),
+        "no step violates an invariant"),
+    row(M::LagRises, ALL, EVERY, None, always, "0", |_| Exactly(0),
+        "lag only rises by appends and by time"),
+    row(M::DrainByHeld, ALL, NEEDS_DILIGENCE, None, unlimited_reads, "F", |s| exactly(s.gap),
+        "its next fetch returns all records"),
+    row(M::DrainByKnown, ALL, NEEDS_DILIGENCE, None, unlimited_reads, "2F", |s| exactly(2 * s.gap),
+        "its next fetch returns all records, and the one after confirms them"),
+    // The cost of a high watermark that waits for followers outside the ISR.
+    row(M::AloneUncommitted, ALL, &[Diligent], Some(Established), never_removed, "never", |_| Never,
         "the first follower is always a member"),
-    line(M::AloneUncommitted, ISR_ONLY, EVERY, None, always, "0", |_| Exactly(0),
-        "alone, the leader commits immediately"),
-    line(M::AloneUncommitted, MERGED, STOPS, None, always, "unbounded", |_| Unbounded,
-        "the HW waits for an outsider that was caught up lately; when it stops, nothing looks at the HW \
-         again until the next fetch or append"),
-    line(M::AloneUncommitted, MERGED, &[Diligent], None, one, "F", |s| exactly(s.wide().gap),
-        "until the outsider's next fetch, which lets it join"),
-    line(M::AloneUncommitted, &[EqualLeo], &[Diligent], None, |s| s.wide().gap > 2 * s.wide().lag,
-        "2F − D − 1 for F > 2D", |s| exactly(2 * s.wide().gap - s.wide().lag - 1),
+    row(M::AloneUncommitted, ISR_ONLY, EVERY, None, always, "0", |_| Exactly(0),
+        "a leader that is alone in the ISR commits immediately"),
+    row(M::AloneUncommitted, MERGED, MAY_STOP, None, always, "unbounded", |_| Unbounded,
+        "the HW waits for a recently caught-up follower outside the ISR; if that stops, the HW is not \
+         updated until the next fetch or append"),
+    row(M::AloneUncommitted, MERGED, &[Diligent], None, one_follower, "F", |s| exactly(s.gap),
+        "until the follower's next fetch, which lets it join"),
+    row(M::AloneUncommitted, &[EqualLeo], &[Diligent], None, |s| s.gap > 2 * s.lag,
+        "2F − D − 1 for F > 2D", |s| exactly(2 * s.gap - s.lag - 1),
         "from 2.4 on a fetch that changes nothing does not raise the HW"),
-    line(M::AloneUncommitted, MERGED, &[Diligent], Some(Established), always,
-        "F + min(2F − D, D) − 1", |s| { let wide = s.wide(); exactly(wide.gap + (2 * wide.gap - wide.lag).min(wide.lag) - 1) },
-        "the other follower, outside too, may hold it back in turn"),
-    line(M::AloneUncommitted, MERGED, &[Diligent], Some(Election), always,
-        "F + min(F, D) − 1", |s| exactly(s.wide().gap + s.wide().gap.min(s.wide().lag) - 1),
-        "the other follower, outside too, may hold it back in turn"),
+    row(M::AloneUncommitted, MERGED, &[Diligent], Some(Established), always,
+        "F + min(2F − D, D) − 1", |s| exactly(s.gap + (2 * s.gap - s.lag).min(s.lag) - 1),
+        "the other follower is outside the ISR too, and may hold the HW back next"),
+    row(M::AloneUncommitted, MERGED, &[Diligent], Some(Election), always,
+        "F + min(F, D) − 1", |s| exactly(s.gap + s.gap.min(s.lag) - 1),
+        "the other follower is outside the ISR too, and may hold the HW back next"),
 ];
 
-/// Whether a diligent follower is never removed, from whatever start.
+/// Whether a diligent follower is never removed.
 fn never_removed(setting: &Setting) -> bool {
     let lasting = keeps_up(setting) && !removable(setting);
     let merged = MERGED.contains(&setting.criterion);

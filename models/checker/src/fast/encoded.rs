@@ -1,19 +1,21 @@
-//! States that do not fit into their words, each written as a list of numbers.
+//! Storage for states that do not fit into a word. Each is encoded as a list of numbers.
 
 use ahash::AHashMap;
 use serde::{Deserialize, Serialize};
 
-use super::shard::Full;
 use super::word::Word;
 
-/// States one after another.
+/// A shard has run out of memory or of ids.
+pub(super) struct Full;
+
+/// Encoded states without compression.
 #[derive(Default)]
-pub(super) struct Written {
+pub(super) struct EncodedStates {
     numbers: Vec<u64>,
     ends: Vec<u32>,
 }
 
-impl Written {
+impl EncodedStates {
     pub fn is_empty(&self) -> bool {
         self.ends.is_empty()
     }
@@ -38,52 +40,54 @@ impl Written {
     }
 }
 
-/// The states of one level, in about an eighth of the bytes.
+/// The states of one level, compressed to about an eighth.
 ///
-/// They are much alike: most numbers of a state are those of the first state, and the others take few
-/// values. So a state is its length, one bit for each number that differs, and the places of these numbers in
-/// a list of all that occur.
+/// Most numbers of a state equal those of the level's first state, and the others take few values.
+/// So a state is stored as its length, one bit for each number that differs, and the LEB128 indices
+/// of these numbers in a dictionary.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Level {
     states: usize,
     first: Vec<u64>,
     blocks: Vec<Block>,
+    /// The index of each entry of `numbers`.
     #[serde(skip)]
-    places: AHashMap<u64, u32>,
+    indices: AHashMap<u64, u32>,
     numbers: Vec<u64>,
-    /// Numbers that came lately, with their places: most come again.
+    /// A direct-mapped cache of `indices`.
     recent: Vec<(u64, u32)>,
 }
 
-/// A run of states. Blocks do not move when a level grows.
+/// Consecutive states. Blocks are not reallocated when a level grows.
 #[derive(Serialize, Deserialize)]
 struct Block {
-    /// How many states are in the blocks before.
+    /// The index of its first state.
     start: usize,
     bytes: Vec<u8>,
 }
 
+/// Bytes in a block.
 const BLOCK: usize = 1 << 15;
 
 const RECENT: usize = 256;
 
-/// More bytes than a state takes: of up to 255 numbers, with places of up to five bytes.
+/// An upper bound on the bytes of a state: up to 255 numbers, with indices of up to five bytes.
 const STATE_MAX: usize = 1 + 32 + 255 * 5;
 
 impl Level {
     pub fn memory(&self) -> usize {
-        self.blocks.len() * BLOCK + self.numbers.capacity() * 8 + self.places.capacity() * 17
+        self.blocks.len() * BLOCK + self.numbers.capacity() * 8 + self.indices.capacity() * 17
     }
 
-    /// Completes a level that was read from a file.
+    /// Rebuilds the fields that are not saved.
     pub fn restore(&mut self) {
-        self.places = self.numbers.iter().copied().zip(0..).collect();
+        self.indices = self.numbers.iter().copied().zip(0..).collect();
         if let Some(Block { bytes, .. }) = self.blocks.last_mut() {
             bytes.reserve_exact(BLOCK - bytes.len());
         }
     }
 
-    /// Adds a state. `allow` is asked before memory is taken.
+    /// Adds a state. It calls `allow` with the additional bytes before it allocates.
     pub fn push(&mut self, state: &[u64], allow: &mut impl FnMut(usize) -> bool) -> Result<(), Full> {
         if self.blocks.last().is_none_or(|block| block.bytes.len() + STATE_MAX > BLOCK) {
             if !allow(BLOCK) {
@@ -93,9 +97,9 @@ impl Level {
         }
         if self.states == 0 {
             self.first = state.to_vec();
-            // The number 0 has the place 0.
+            // The number 0 gets index 0, which makes the empty cache valid.
             self.numbers.push(0);
-            self.places.insert(0, 0);
+            self.indices.insert(0, 0);
             self.recent = vec![(0, 0); RECENT];
         }
         self.states += 1;
@@ -111,23 +115,23 @@ impl Level {
             bytes[bits + at / 8] |= 1 << (at % 8);
             let recent = &mut self.recent[(number.mix() >> 32) as usize % RECENT];
             if recent.0 != *number {
-                let place = *self.places.entry(*number).or_insert_with(|| {
+                let index = *self.indices.entry(*number).or_insert_with(|| {
                     self.numbers.push(*number);
                     self.numbers.len() as u32 - 1
                 });
-                *recent = (*number, place);
+                *recent = (*number, index);
             }
-            let mut place = recent.1;
-            while place >= 128 {
-                bytes.push(place as u8 | 128);
-                place >>= 7;
+            let mut index = recent.1;
+            while index >= 128 {
+                bytes.push(index as u8 | 128);
+                index >>= 7;
             }
-            bytes.push(place as u8);
+            bytes.push(index as u8);
         }
         Ok(())
     }
 
-    /// Reads from a state on.
+    /// Returns a reader that starts at the state with this index.
     pub fn read_from(&self, state: usize) -> Reader<'_> {
         let block = self.blocks.partition_point(|block| block.start <= state).saturating_sub(1);
         let mut reader = Reader { level: self, block, at: 0 };
@@ -159,17 +163,17 @@ impl Reader<'_> {
                 state.push(self.level.first[number]);
                 continue;
             }
-            let (mut place, mut shift) = (0, 0);
+            let (mut index, mut shift) = (0, 0);
             loop {
                 let byte = bytes[at];
                 at += 1;
-                place |= usize::from(byte & 127) << shift;
+                index |= usize::from(byte & 127) << shift;
                 shift += 7;
                 if byte < 128 {
                     break;
                 }
             }
-            state.push(self.level.numbers[place]);
+            state.push(self.level.numbers[index]);
         }
         self.at += at;
     }

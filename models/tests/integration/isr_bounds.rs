@@ -1,30 +1,32 @@
-//! Every answer against its formula, and what the answers rest on.
+//! Compares the exact bounds with their formulas, and tests the cross-check.
 
 use isrlab_checker::{Engine, Limits, Options};
-use isrlab_models::isr::answer::answer;
-use isrlab_models::isr::bound::Extent;
-use isrlab_models::isr::expected::{expected, table};
-use isrlab_models::isr::graph::Graph;
-use isrlab_models::isr::grid::{default_settings, grid_settings};
-use isrlab_models::isr::measure::Measure;
-use isrlab_models::isr::refutation::Refutation;
-use isrlab_models::isr::setting::{Behaviour, Setting, Start};
-use isrlab_models::isr::verify::{CrossCheck, verify};
+use isrlab_models::isr::{Behaviour, CrossCheck, Extent, Graph, Measure, Refutation, Setting, Start, TABLE, default_settings, exact_bound, expected, grid_settings, verify};
 use isrlab_sim::protocol::{IsrCriterion, NewLeaderReset};
 
-/// Results all settings on two threads and returns what differs from the table.
+/// Returns the extreme of each measure that applies to a setting.
+fn extents(setting: &Setting) -> Vec<(Measure, Extent)> {
+    let graph = Graph::explore(setting, &Limits::default()).expect("no limit");
+    let measures = Measure::ALL.into_iter().filter(|measure| measure.applies(setting));
+    measures.map(|measure| (measure, exact_bound(&graph, measure).extent)).collect()
+}
+
+fn extent(setting: &Setting, measure: Measure) -> Extent {
+    exact_bound(&Graph::explore(setting, &Limits::default()).expect("no limit"), measure).extent
+}
+
+/// Analyses all settings on two threads, and returns the differences from the table.
 fn differences(settings: &[Setting]) -> Vec<String> {
     let halves: Vec<Vec<String>> = std::thread::scope(|scope| {
         let work = |half: usize| {
             scope.spawn(move || {
                 let mut faults = Vec::new();
                 for setting in settings.iter().skip(half).step_by(2) {
-                    let answers = answer(setting, &Measure::ALL, &Limits::default()).expect("no limit");
-                    for one in &answers.answers {
-                        let Some(line) = one.expectation else { continue };
-                        let (found, wanted) = (&one.bound.extent, (line.value)(setting));
-                        if !wanted.matches(found) {
-                            faults.push(format!("{setting}: {line:?}: {found:?} instead of {wanted}"));
+                    for (measure, extent) in extents(setting) {
+                        let Some(line) = expected(setting, measure) else { continue };
+                        let wanted = line.predict(setting);
+                        if wanted != (&extent).into() {
+                            faults.push(format!("{setting}: {measure} = {}: {extent:?} instead of {wanted}", line.formula));
                         }
                     }
                 }
@@ -55,7 +57,7 @@ fn the_formulas_give_every_number_of_the_whole_grid() {
 
 #[test]
 #[ignore = "a large search: .ci/full searches"]
-fn the_table_answers_every_default_question() {
+fn the_table_covers_every_default_setting() {
     let settings = default_settings();
     assert_eq!(differences(&settings), Vec::<String>::new());
     for setting in &settings {
@@ -66,9 +68,9 @@ fn the_table_answers_every_default_question() {
 }
 
 #[test]
-fn every_line_of_the_table_speaks_of_some_setting_of_the_grid() {
+fn every_line_of_the_table_applies_to_some_setting_of_the_grid() {
     let grid = grid_settings();
-    for line in table() {
+    for line in TABLE {
         let speaks = grid.iter().any(|setting| {
             line.measure.applies(setting)
                 && expected(setting, line.measure).is_some_and(|found| std::ptr::eq(found, line))
@@ -103,28 +105,27 @@ fn both_engines_confirm_bounds_and_refute_the_next_tighter_ones() {
     for criterion in IsrCriterion::ALL {
         for behaviour in Behaviour::ALL {
             let setting = Setting { behaviour, ..base(criterion).with_lag(2) };
-            let answers = answer(&setting, &Measure::ALL, &Limits::default()).expect("no limit");
-            for one in answers.answers {
+            for (measure, extent) in extents(&setting) {
                 let lengths = [Engine::Stateright, Engine::Fast].map(|engine| {
                     let options = Options { engine, ..Options::default() };
-                    match verify(&setting, one.measure, &one.bound.extent, &options) {
+                    match verify(&setting, measure, &extent, &options) {
                         CrossCheck::Agrees(evidence) => evidence.counterexample.map(|found| {
                             let refutation = Refutation::of_counterexample(&found);
                             assert_eq!(refutation.actions.len() + 1, found.trace.steps.len());
                             assert_eq!(refutation.schedule().ticks, ticks(&refutation.actions));
                             found.trace.steps.len()
                         }),
-                        other => panic!("{setting}: {}: {other:?}", one.measure),
+                        other => panic!("{setting}: {}: {other:?}", measure),
                     }
                 });
-                assert_eq!(lengths[0], lengths[1], "{setting}: {}", one.measure);
+                assert_eq!(lengths[0], lengths[1], "{setting}: {}", measure);
             }
         }
     }
 }
 
-fn ticks(actions: &[isrlab_models::isr::step::Action]) -> u32 {
-    actions.iter().filter(|action| **action == isrlab_models::isr::step::Action::Tick).count() as u32
+fn ticks(actions: &[isrlab_models::isr::Action]) -> u32 {
+    actions.iter().filter(|action| **action == isrlab_models::isr::Action::Tick).count() as u32
 }
 
 #[test]
@@ -132,7 +133,7 @@ fn a_wrong_bound_is_contradicted() {
     let setting = base(IsrCriterion::Pre4485);
     let wrong =
         |value| match verify(&setting, Measure::BehindByHeld, &Extent::Exactly(value), &Options::default()) {
-            CrossCheck::Differs(what) => what,
+            CrossCheck::Differs(mismatch) => mismatch.to_string(),
             other => panic!("{other:?}"),
         };
     assert!(wrong(1).contains("is refuted"));
@@ -144,8 +145,7 @@ fn a_wrong_bound_is_contradicted() {
 #[test]
 fn a_cycle_that_does_not_grow_is_contradicted() {
     let setting = base(IsrCriterion::Pre4485);
-    let answers = answer(&setting, &[Measure::Removals], &Limits::default()).expect("no limit");
-    let Extent::Unbounded(cycle) = answers.answers[0].bound.extent.clone() else {
+    let Extent::Unbounded(cycle) = extent(&setting, Measure::Removals) else {
         panic!("it flaps for ever")
     };
     let agreed = verify(&setting, Measure::Removals, &Extent::Unbounded(cycle.clone()), &Options::default());
@@ -163,8 +163,7 @@ fn a_cycle_that_does_not_grow_is_contradicted() {
 }
 
 fn removals(setting: Setting) -> Extent {
-    let answers = answer(&setting, &[Measure::Removals], &Limits::default()).expect("no limit");
-    answers.answers[0].bound.extent.clone()
+    extent(&setting, Measure::Removals)
 }
 
 #[test]
@@ -181,15 +180,14 @@ fn complaint_one_is_true_of_the_old_rule_and_cured_where_two_gaps_fit_into_the_l
 fn what_was_merged_and_what_was_released_differ_at_an_election() {
     let elected = |reset| {
         let setting = Setting { start: Start::Election, reset, ..base(IsrCriterion::Post4485) };
-        let answers = answer(&setting, &[Measure::DiligentRemoved], &Limits::default()).expect("no limit");
-        answers.answers[0].bound.extent.clone()
+        extent(&setting, Measure::DiligentRemoved)
     };
     assert_eq!(elected(NewLeaderReset::ForgetAll), Extent::Exactly(1));
     assert_eq!(elected(NewLeaderReset::IsrNow), Extent::Exactly(0));
 }
 
 #[test]
-fn limits_end_a_search_without_an_answer() {
+fn limits_end_a_search_without_a_result() {
     let limits = Limits { max_states: Some(100), ..Limits::default() };
     assert!(Graph::explore(&base(IsrCriterion::Pre4485), &limits).is_err());
 }
