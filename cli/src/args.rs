@@ -414,7 +414,7 @@ pub struct ValidateArgs {
     pub allow_outside_files: bool,
 }
 
-pub(crate) fn profile(name: &str) -> Result<Profile, String> {
+pub(crate) fn profile(name: &str) -> Result<Profile, isrlab_sim::protocol::profile::UnknownProfile> {
     name.parse()
 }
 

@@ -343,7 +343,7 @@ impl Plan {
         let profiles = manifest.profiles.iter().map(|name| name.parse::<Profile>());
         let plan = Plan {
             kind: manifest.kind,
-            profiles: profiles.collect::<Result<_, _>>().map_err(refuse)?,
+            profiles: profiles.collect::<Result<_, _>>().map_err(|error| refuse(error.to_string()))?,
             axes: axes.collect::<Result<_, _>>().map_err(|error| refuse(error.to_string()))?,
             seeds: manifest.seeds,
             shard: manifest.shard,

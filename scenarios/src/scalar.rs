@@ -110,7 +110,7 @@ pub(crate) fn help(value: &Value, kind: &Kind, names: &Names) -> Option<String> 
         (Kind::BrokerOrLeader | Kind::Node, _) => Some(names.listed(Section::Broker)),
         (Kind::Profile, Value::Text(text)) => {
             let near = did_you_mean(text, Profile::all().map(|profile| profile.name));
-            near.or_else(|| shown(text).parse::<Profile>().err())
+            near.or_else(|| shown(text).parse::<Profile>().err().map(|error| error.to_string()))
         }
         (Kind::Metric, Value::Text(text)) => {
             Some(similar_metrics(text, METRICS.iter().map(|metric| metric.name)))

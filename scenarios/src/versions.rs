@@ -77,7 +77,7 @@ fn defects(page: &mut String) {
             (Some(first), Some(last)) => format!("{} to {}", code(first.name), code(last.name)),
             _ => "none".into(),
         };
-        let (name, effect) = defect.describe();
+        let (name, effect) = (defect.name(), defect.description());
         row(page, &[name.into(), range, effect.into()]);
     }
 }

@@ -364,9 +364,9 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
     /// Sets the error of the response, or the point at which the logs diverge.
     pub fn validate_fetch(&self, leader: &Broker, fetch: &FetchRequest, response: &mut FetchResponse) {
         let (own, offsets) = (epoch(leader.metadata.leader_epoch), 0..=offset(leader.log.end()));
-        let position = (epoch(fetch.last_epoch), offset(fetch.offset));
+        let (last_epoch, fetch_offset) = (epoch(fetch.last_epoch), offset(fetch.offset));
         let diverging = check_leader(leader.role == Role::Leader, own, Some(epoch(fetch.leader_epoch)))
-            .and_then(|()| check_position(&self.profile, (&leader.log, own), offsets, position));
+            .and_then(|()| check_position(&self.profile, &leader.log, own, offsets, last_epoch, fetch_offset));
         match diverging {
             Ok(None) => {}
             Ok(Some(known)) => {

@@ -151,8 +151,8 @@ impl<W: Word> Replication<W> {
         // As specified, only KIP-101 has a leader that does not know an epoch.
         let rule = self.rules.truncation;
         let current_epoch = if rule == FollowerTruncation::EpochEnd { NO_EPOCH } else { i32::MAX };
-        let own = (&view.log(follower, rule), f.high_watermark.into());
-        let offset = truncation_offset(rule, own, (&view.log(leader, rule), current_epoch));
+        let (log, high_watermark) = (view.log(follower, rule), f.high_watermark.into());
+        let offset = truncation_offset(rule, &log, high_watermark, &view.log(leader, rule), current_epoch);
         let offset = u32::try_from(offset).ok()?;
         let is_allowed = offset <= f.end_offset || self.rules.handles_out_of_range;
         is_allowed.then(|| self.truncate_to(word, view, follower, offset.min(f.end_offset)))
@@ -242,9 +242,9 @@ impl<W: Word> Replication<W> {
             visit(Action::Truncate { follower: to, leader: from }, next);
         }
         let rule = self.rules.truncation;
-        let last = || (view.log(follower, rule).latest_epoch(), offset.into());
+        let last_epoch = || view.log(follower, rule).latest_epoch();
         if self.rules.truncate_when == TruncateWhen::Fetching
-            && divergence(&view.log(leader, rule), i32::MAX, last()).is_some()
+            && divergence(&view.log(leader, rule), i32::MAX, last_epoch(), offset.into()).is_some()
             && let Some(next) = self.truncate(word, view, follower, leader)
         {
             visit(Action::Truncate { follower: to, leader: from }, next);

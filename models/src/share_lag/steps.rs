@@ -34,9 +34,9 @@ impl ShareLagState {
             };
             Some((Offset::from(offset), record))
         });
-        let epochs = (i32::from(self.leader_epoch), i32::from(self.state_epoch));
-        let offsets = (Offset::from(self.start_offset), Offset::from(self.end_offset));
-        SharePartition::restored(variant.settings(), epochs, offsets, records)
+        let (leader_epoch, state_epoch) = (i32::from(self.leader_epoch), i32::from(self.state_epoch));
+        let offsets = Offset::from(self.start_offset)..Offset::from(self.end_offset);
+        SharePartition::restored(variant.settings(), leader_epoch, state_epoch, offsets, records)
     }
 
     /// Stores the leader's share partition, and tracks which records are finished.

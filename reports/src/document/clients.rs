@@ -5,7 +5,7 @@ use super::{Block, Place, Section, grouped, human, sections};
 use crate::folder::Manifest;
 use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::protocol::produce::Acks;
+use isrlab_sim::protocol::Acks;
 
 /// Settings that the note names. The manifest has all of them.
 const NAMED_MAX: usize = 6;

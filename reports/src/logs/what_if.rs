@@ -49,7 +49,7 @@ impl Logs {
             plan.seeds = Seeds { first: 1, count: SEEDS };
             if key == "kafka" {
                 plan.profiles =
-                    vec![format!("kafka-{}", value.trim_start_matches("kafka-")).parse().map_err(refused)?];
+                    vec![format!("kafka-{}", value.trim_start_matches("kafka-")).parse::<Profile>().map_err(|error| refused(error.to_string()))?];
             } else if !key.is_empty() {
                 let set = [(format!("settings.{key}"), value.clone())];
                 plan.scenario =

@@ -1,27 +1,27 @@
-//! A replica's own log while it follows.
+//! The offsets of a follower's log.
 
 use super::types::Offset;
 
-/// The two ends that a replica keeps of its own log.
+/// The log end offset and the high watermark of one replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
 pub struct FollowerLog {
     /// Next offset to be written, which is also the next offset to be fetched.
     pub log_end_offset: Offset,
-    /// The replica's own high watermark, learned from answers to its fetches.
+    /// A follower takes it from the leader's fetch responses.
     pub high_watermark: Offset,
 }
 
 impl FollowerLog {
-    /// Appends `records` copied from a leader whose high watermark was `leader_high_watermark`
-    /// when it answered. The replica's own becomes the smaller of that and its log end offset,
-    /// which may be lower than before.
+    /// Appends `records` from a fetch response. The high watermark becomes the smaller of the
+    /// leader's and the log end offset, so it can fall. Follows
+    /// `ReplicaFetcherThread.processPartitionData`.
     #[inline]
     pub fn append(&mut self, records: Offset, leader_high_watermark: Offset) {
         self.log_end_offset += records;
         self.high_watermark = leader_high_watermark.min(self.log_end_offset);
     }
 
-    /// Cuts the log so that `offset` is its end, when it is longer.
+    /// Truncates the log to `offset`. Does nothing if the log is shorter.
     pub fn truncate_to(&mut self, offset: Offset) {
         self.log_end_offset = self.log_end_offset.min(offset);
         self.high_watermark = self.high_watermark.min(self.log_end_offset);

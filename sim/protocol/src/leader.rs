@@ -1,31 +1,28 @@
 //! The leader of one partition.
 
-use super::criterion::{HighWatermarkRule, IsrRules, JoinRule, JoinView, LagLimits};
+use super::criterion::{HighWatermarkRule, IsrRules, JoinRule, JoinView, LagLimits, NewLeaderReset};
 use super::follower::FollowerLog;
 use super::follower_state::{FetchObservation, FollowerState};
 use super::produce::{Acks, ProduceError};
-use super::profile::{Defect, HighWatermarkOnFetch, NewLeaderReset, Profile};
+use super::profile::{Defect, HighWatermarkOnFetch, Profile};
 use super::replica_set::ReplicaSet;
 use super::types::{Offset, ReplicaSlot, TimeMs, UNKNOWN_OFFSET};
 
-/// The rules and settings by which a leader acts; one for all partitions of a broker.
+/// The rules and settings of a partition leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaderSettings {
-    /// The rules of the ISR criterion.
     pub rules: IsrRules,
     /// `replica.lag.time.max.ms` and `replica.lag.max.messages`.
     pub lag: LagLimits,
     /// `min.insync.replicas`.
     pub min_insync_replicas: u32,
-    /// What a new leader remembers of its followers.
     pub new_leader_reset: NewLeaderReset,
-    /// When a fetch makes the leader evaluate the high watermark.
     pub high_watermark_on_fetch: HighWatermarkOnFetch,
     /// KAFKA-15583: no high watermark movement below `min.insync.replicas`.
     pub high_watermark_frozen_below_min_isr: bool,
     /// `min.insync.replicas` counts as the number of replicas if it is larger.
     pub min_isr_capped_by_replicas: bool,
-    /// An ISR change is proposed to a controller and takes effect with its consent (KIP-497).
+    /// The leader proposes ISR changes to the controller, which must approve them (KIP-497).
     pub uses_alter_partition: bool,
     /// KAFKA-13091: the high watermark is not evaluated when the controller has approved an ISR change.
     pub approval_keeps_high_watermark: bool,
@@ -36,7 +33,8 @@ pub struct LeaderSettings {
 }
 
 impl LeaderSettings {
-    /// The rules and defaults of a profile, for a leader that decides about its ISR alone.
+    /// Returns the rules and defaults of a profile, for a leader that changes its ISR without a
+    /// controller.
     pub fn of_profile(profile: &Profile) -> Self {
         LeaderSettings {
             rules: profile.criterion.rules(),
@@ -56,7 +54,8 @@ impl LeaderSettings {
         }
     }
 
-    /// The rules and defaults of a profile, for a leader that asks its controller where the version does so.
+    /// Returns the rules, defaults and defects of a profile, for a leader in a cluster with a
+    /// controller.
     pub fn with_controller(profile: &Profile) -> Self {
         let (controller, defects) = (&profile.controller, profile.defects);
         let mut rules = profile.criterion.rules();
@@ -81,31 +80,31 @@ impl LeaderSettings {
     }
 }
 
-/// What a fetch did to the leader.
+/// The result of [`PartitionLeader::fetch`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct FetchEffect {
     /// The fetch met the criterion's caught-up rule.
     pub caught_up: bool,
     /// The follower joined the ISR.
     pub joined: bool,
-    /// The leader wants the controller to add the follower to the ISR.
+    /// The leader must ask the controller to add the follower to the ISR.
     pub proposed: bool,
-    /// The high watermark rose.
     pub high_watermark_rose: bool,
 }
 
-/// One partition as its leader sees it: its own log, the ISR, and what it knows of each follower.
-/// `R` is the most replicas it can hold; there is no heap in it.
+/// The replication state of one partition on one broker (`kafka.cluster.Partition`): the log
+/// offsets, the ISR and the state of each follower. `R` is the maximum number of replicas. It does
+/// not allocate.
 ///
-/// Between terms the value stays as the broker's memory of the partition, which some versions
-/// carry from one term into the next.
-// The order of the fields is kept, so that the head and the first followers stand together.
+/// A follower keeps this value too, because some versions carry follower state from one leadership
+/// into the next.
+// `repr(C)` keeps the hot fields in the same cache line as the first followers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(C)]
 pub struct PartitionLeader<const R: usize> {
     log_end_offset: Offset,
     high_watermark: Offset,
-    /// As the controller last confirmed it.
+    /// The committed ISR.
     isr: ReplicaSet,
     replicas: ReplicaSet,
     /// Replicas that a proposed change adds. They already count for the high watermark.
@@ -121,11 +120,10 @@ pub struct PartitionLeader<const R: usize> {
 }
 
 impl<const R: usize> PartitionLeader<R> {
-    /// A broker that has just been told of the partition, and follows: replica `slot` of
-    /// `replicas`, with an empty log, at `now`.
+    /// Returns replica `slot` of `replicas` as a follower with an empty log.
     ///
     /// # Panics
-    /// If `replicas` is above `R`, or `slot` is not one of them.
+    /// If `replicas` is above `R`, or `slot` is not below `replicas`.
     pub fn new(replicas: usize, slot: ReplicaSlot, now: TimeMs) -> Self {
         assert!(replicas <= R && slot < replicas, "slot {slot} of {replicas} replicas, at most {R}");
         PartitionLeader {
@@ -155,24 +153,22 @@ impl<const R: usize> PartitionLeader<R> {
         self.high_watermark
     }
 
-    /// The log end offset at the beginning of the current term; −1 before the first.
+    /// Returns the log end offset at the start of the current leader epoch, or −1 if it never led.
     pub fn epoch_start_offset(&self) -> Offset {
         self.epoch_start_offset
     }
 
-    /// The in-sync replicas, the leader among them; empty while it follows.
+    /// Returns the committed ISR, including the leader. It is empty on a follower.
     #[inline]
     pub fn isr(&self) -> ReplicaSet {
         self.isr
     }
 
-    /// All replicas of the partition.
     #[inline]
     pub fn replicas(&self) -> ReplicaSet {
         self.replicas
     }
 
-    /// A reassignment changes the replicas.
     pub fn set_replicas(&mut self, replicas: ReplicaSet) {
         self.replicas = replicas;
     }
@@ -183,20 +179,18 @@ impl<const R: usize> PartitionLeader<R> {
         self.slot.into()
     }
 
-    /// Whether it leads now.
     #[inline]
     pub fn is_leading(&self) -> bool {
         self.leading
     }
 
-    /// What is known of the replica at `slot`; meaningless for the leader's own.
+    /// Returns the state of the follower at `slot`. The leader's own entry is meaningless.
     #[inline]
     pub fn follower(&self, slot: ReplicaSlot) -> &FollowerState {
         &self.followers[slot]
     }
 
-    /// What is known of each replica, by slot; meaningless for the leader's own and for slots that
-    /// are no replica's.
+    /// Returns the follower states by slot. Only those in [`Self::follower_slots`] are meaningful.
     #[inline]
     pub fn followers(&self) -> &[FollowerState; R] {
         &self.followers
@@ -208,20 +202,20 @@ impl<const R: usize> PartitionLeader<R> {
         self.replicas.without(ReplicaSet::only(self.slot())).iter()
     }
 
-    /// The ISR that the leader wants, while the controller has not answered.
+    /// Returns the proposed ISR, if a proposal is pending.
     pub fn proposed_isr(&self) -> Option<ReplicaSet> {
         let (joining, leaving) = (self.joining, self.leaving);
         let pending = !joining.is_empty() || !leaving.is_empty();
         pending.then(|| self.isr.union(joining).without(leaving))
     }
 
-    /// The committed ISR and whom a proposal adds: what the high watermark waits for.
+    /// Returns the committed ISR plus the members that a pending proposal adds (KIP-497).
     #[inline]
     pub fn maximal_isr(&self) -> ReplicaSet {
         self.isr.union(self.joining)
     }
 
-    /// Replicas that the controller would add to the ISR, as far as the leader knows.
+    /// Returns the replicas that may join the ISR according to the leader's metadata (KIP-841).
     pub fn eligible(&self) -> ReplicaSet {
         self.eligible
     }
@@ -230,22 +224,22 @@ impl<const R: usize> PartitionLeader<R> {
         self.eligible = eligible;
     }
 
-    /// The controller has written this ISR; a proposal is over. Returns whether the high watermark
-    /// rose.
+    /// Applies an ISR that the controller has written, and clears the proposal. Returns whether the
+    /// high watermark rose.
     pub fn commit_isr(&mut self, settings: &LeaderSettings, isr: ReplicaSet, now: TimeMs) -> bool {
         self.isr = isr;
         self.drop_proposal();
         !settings.approval_keeps_high_watermark && self.evaluate_high_watermark(settings, now)
     }
 
-    /// The controller refused a proposal, so that the committed ISR holds.
+    /// Discards the pending proposal. The committed ISR stays.
     pub fn drop_proposal(&mut self) {
         self.joining = ReplicaSet::EMPTY;
         self.leaving = ReplicaSet::EMPTY;
     }
 
-    /// Proposes an ISR without these members, unless a proposal is under way. Returns whether there
-    /// is a new proposal.
+    /// Proposes to remove `members`, unless a proposal is pending. Returns whether it made a
+    /// proposal.
     pub fn propose_shrink(&mut self, members: ReplicaSet) -> bool {
         let proposes = self.proposed_isr().is_none() && !members.is_empty();
         if proposes {
@@ -254,7 +248,7 @@ impl<const R: usize> PartitionLeader<R> {
         proposes
     }
 
-    /// Proposes the current ISR, unless a proposal is under way. Returns whether there is a new proposal.
+    /// Proposes the current ISR, unless a proposal is pending. Returns whether it made a proposal.
     pub fn propose_same_isr(&mut self) -> bool {
         let proposes = self.proposed_isr().is_none();
         if proposes {
@@ -263,19 +257,18 @@ impl<const R: usize> PartitionLeader<R> {
         proposes
     }
 
-    /// Takes up a proposal that is under way. For models and tests, as [`PartitionLeader::set_follower`].
+    /// Restores a pending proposal. For models and tests.
     pub fn set_proposal(&mut self, isr: ReplicaSet) {
         self.joining = isr.without(self.isr);
         self.leaving = self.isr.without(isr);
     }
 
-    /// Overwrites what is known of a follower. For models, tests and scripted steps.
+    /// Overwrites the state of a follower.
     pub fn set_follower(&mut self, slot: ReplicaSlot, state: FollowerState) {
         self.followers[slot] = state;
     }
 
-    /// A leader in the middle of a term, for models that keep a state in a form of their own and
-    /// expand it to take a step.
+    /// Returns a leader with the given state. Models use it to expand their compact states.
     ///
     /// # Panics
     /// As [`PartitionLeader::new`].
@@ -295,9 +288,9 @@ impl<const R: usize> PartitionLeader<R> {
         leader
     }
 
-    /// Becomes leader with the given ISR, or, already leading, is elected again.
+    /// Starts a leader epoch with the given ISR, also if it leads already (`Partition.makeLeader`).
     ///
-    /// The high watermark is evaluated: the ISR may be the leader alone.
+    /// The high watermark can rise, because the leader may be the only member.
     pub fn become_leader(&mut self, settings: &LeaderSettings, isr: ReplicaSet, now: TimeMs) {
         let new_leader = !self.leading;
         self.leading = true;
@@ -306,43 +299,34 @@ impl<const R: usize> PartitionLeader<R> {
         self.epoch_start_offset = self.log_end_offset;
         for slot in self.follower_slots() {
             let in_isr = isr.contains(slot);
-            reset_follower(
-                &mut self.followers[slot],
-                settings.new_leader_reset,
-                new_leader,
-                in_isr,
-                self.log_end_offset,
-                now,
-            );
+            let follower = &mut self.followers[slot];
+            settings.new_leader_reset.apply(follower, new_leader, in_isr, self.log_end_offset, now);
         }
         self.evaluate_high_watermark(settings, now);
     }
 
-    /// Stops leading. What it knew of its followers stays in memory; the ISR is forgotten.
+    /// Stops leading. Clears the ISR but keeps the follower states (`Partition.makeFollower`).
     pub fn become_follower(&mut self) {
         self.leading = false;
         self.isr = ReplicaSet::EMPTY;
         self.drop_proposal();
     }
 
-    /// While it follows: takes over the ends of its own log.
+    /// Sets the log offsets of a follower.
     pub fn set_log(&mut self, log: FollowerLog) {
         self.log_end_offset = log.log_end_offset;
         self.high_watermark = log.high_watermark;
     }
 
-    /// The ends of its own log.
     pub fn log(&self) -> FollowerLog {
         FollowerLog { log_end_offset: self.log_end_offset, high_watermark: self.high_watermark }
     }
 
-    /// Appends `records` of a produce request, and evaluates the high watermark, which may rise
-    /// at once when the leader is alone. Returns whether it rose.
+    /// Appends `records` and returns whether the high watermark rose
+    /// (`Partition.appendRecordsToLeader`).
     ///
     /// # Errors
-    /// [`ProduceError::NotEnoughReplicas`] for acks=all while the ISR is smaller than
-    /// `min.insync.replicas`; [`ProduceError::NotLeaderOrFollower`] while it follows. Nothing is
-    /// appended then.
+    /// As [`Self::check_append`]. Nothing is appended then.
     #[inline(always)]
     pub fn append(
         &mut self,
@@ -356,7 +340,11 @@ impl<const R: usize> PartitionLeader<R> {
         Ok(self.maybe_raise_high_watermark(settings, now))
     }
 
-    /// Whether [`Self::append`] would succeed; it has the same errors.
+    /// Checks whether an append is allowed.
+    ///
+    /// # Errors
+    /// [`ProduceError::NotLeaderOrFollower`] on a follower. [`ProduceError::NotEnoughReplicas`] for
+    /// acks=all if the ISR is smaller than `min.insync.replicas`.
     #[inline]
     pub fn check_append(&self, settings: &LeaderSettings, acks: Acks) -> Result<(), ProduceError> {
         match self.leading {
@@ -368,9 +356,10 @@ impl<const R: usize> PartitionLeader<R> {
         }
     }
 
-    /// A fetch from the follower at `slot` arrives: takes it into the follower's state, adds the
-    /// follower to the ISR if it may join, and evaluates the high watermark if the version does
-    /// so here. The caller reads from `offset` up to the log end as it was.
+    /// Handles a fetch from the follower at `slot` (`Partition.updateFollowerFetchState`).
+    ///
+    /// Updates the follower's state, adds it to the ISR if it may join, and updates the high
+    /// watermark if the version does so here. The caller reads the records.
     #[inline(always)]
     pub fn fetch(
         &mut self,
@@ -423,7 +412,7 @@ impl<const R: usize> PartitionLeader<R> {
         (may_join, false)
     }
 
-    /// Proposes to add a replica, if the controller would accept it and has no proposal already.
+    /// Proposes to add a replica if it is eligible and no proposal is pending.
     fn propose_join(&mut self, settings: &LeaderSettings, slot: ReplicaSlot, now: TimeMs) -> bool {
         let follower = &self.followers[slot];
         let in_time = follower.log_end_offset >= self.log_end_offset
@@ -437,8 +426,8 @@ impl<const R: usize> PartitionLeader<R> {
         proposes
     }
 
-    /// The periodic check (`isr-expiration`): removes all members that are out of sync in one
-    /// change, and then evaluates the high watermark. Returns who was removed.
+    /// Runs the periodic ISR check (`Partition.maybeShrinkIsr`). Removes all out-of-sync members in
+    /// one change, updates the high watermark, and returns the removed members.
     pub fn check_isr(&mut self, settings: &LeaderSettings, now: TimeMs) -> ReplicaSet {
         let removed = self.out_of_sync(settings, now);
         self.remove_from_isr(settings, removed, now);
@@ -453,7 +442,7 @@ impl<const R: usize> PartitionLeader<R> {
         }
     }
 
-    /// The members that the check would remove at `now`.
+    /// Returns the members that the check would remove at `now` (`Partition.getOutOfSyncReplicas`).
     pub fn out_of_sync(&self, settings: &LeaderSettings, now: TimeMs) -> ReplicaSet {
         let members = self.isr.without(ReplicaSet::only(self.slot()));
         members
@@ -475,8 +464,8 @@ impl<const R: usize> PartitionLeader<R> {
         (self.isr.len() as u32) < self.min_isr(settings)
     }
 
-    /// Whether a request that the high watermark has passed gets `NOT_ENOUGH_REPLICAS_AFTER_APPEND`:
-    /// that goes by the maximal ISR.
+    /// Whether the maximal ISR is below the minimum. A committed request then fails with
+    /// `NOT_ENOUGH_REPLICAS_AFTER_APPEND` (`Partition.checkEnoughReplicasReachOffset`).
     #[inline]
     pub fn is_maximal_isr_under_min(&self, settings: &LeaderSettings) -> bool {
         (self.maximal_isr().len() as u32) < self.min_isr(settings)
@@ -488,14 +477,14 @@ impl<const R: usize> PartitionLeader<R> {
         if settings.min_isr_capped_by_replicas { wanted.min(self.replicas.len() as u32) } else { wanted }
     }
 
-    /// As [`Self::maybe_raise_high_watermark`], out of the usual paths.
+    /// [`Self::maybe_raise_high_watermark`] without inlining, for rare callers.
     #[inline(never)]
     fn evaluate_high_watermark(&mut self, settings: &LeaderSettings, now: TimeMs) -> bool {
         self.maybe_raise_high_watermark(settings, now)
     }
 
-    /// Raises the high watermark to the smallest log end offset among the replicas that it waits
-    /// for. It never falls. Returns whether it rose.
+    /// Raises the high watermark to the smallest log end offset of the replicas that it waits for
+    /// (`Partition.maybeIncrementLeaderHW`). Returns whether it rose.
     #[inline(always)]
     fn maybe_raise_high_watermark(&mut self, settings: &LeaderSettings, now: TimeMs) -> bool {
         if settings.high_watermark_frozen_below_min_isr && self.is_under_min_isr(settings) {
@@ -504,7 +493,7 @@ impl<const R: usize> PartitionLeader<R> {
         let awaited = if self.isr == self.replicas { self.replicas } else { self.awaited(settings, now) };
         let mut lowest = self.log_end_offset;
         for slot in awaited.without(ReplicaSet::only(self.slot())).iter() {
-            // The remainder changes nothing, and saves the bounds check.
+            // `% R` has no effect except to remove the bounds check.
             lowest = lowest.min(self.followers[slot % R].log_end_offset);
             if lowest <= self.high_watermark {
                 return false;
@@ -530,44 +519,6 @@ impl<const R: usize> PartitionLeader<R> {
             }
         }
         awaited
-    }
-}
-
-/// What [`PartitionLeader::become_leader`] does to the memory of one follower.
-fn reset_follower(
-    follower: &mut FollowerState,
-    reset: NewLeaderReset,
-    new_leader: bool,
-    in_isr: bool,
-    leader_leo: Offset,
-    now: TimeMs,
-) {
-    let isr_now = FollowerState {
-        log_end_offset: follower.log_end_offset,
-        last_caught_up: if in_isr { now } else { 0 },
-        last_fetch_time: now,
-        last_fetch_leader_leo: leader_leo,
-    };
-    match (reset, new_leader) {
-        (NewLeaderReset::FetchTimeNow, _) => {
-            follower.log_end_offset = UNKNOWN_OFFSET;
-            follower.last_caught_up = now;
-        }
-        (NewLeaderReset::KeepTimes, true) => follower.log_end_offset = UNKNOWN_OFFSET,
-        (NewLeaderReset::KeepTimes, false) => {}
-        (NewLeaderReset::ForgetAll, true) => *follower = FollowerState::UNKNOWN,
-        (NewLeaderReset::IsrNow | NewLeaderReset::IsrNowOthersNever, true) => {
-            *follower = FollowerState {
-                log_end_offset: UNKNOWN_OFFSET,
-                last_fetch_time: 0,
-                last_fetch_leader_leo: UNKNOWN_OFFSET,
-                ..isr_now
-            };
-        }
-        (NewLeaderReset::ForgetAll | NewLeaderReset::IsrNow, false) => *follower = isr_now,
-        (NewLeaderReset::IsrNowOthersNever, false) => {
-            *follower = FollowerState { last_fetch_time: if in_isr { now } else { 0 }, ..isr_now };
-        }
     }
 }
 
@@ -623,7 +574,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_alone_commits_at_once() {
+    fn a_sole_leader_commits_immediately() {
         let settings = settings(IsrCriterion::Pre4485, 1);
         let mut leader = leader(&settings, 1);
         assert_eq!(leader.append(&settings, 5, Acks::All, NOW), Ok(true));
@@ -632,9 +583,9 @@ mod tests {
     }
 
     #[test]
-    fn a_fetch_raises_the_high_watermark_when_the_version_looks() {
-        // A follower outside the ISR holds the high watermark back while it counts as caught up;
-        // when it no longer does, only a look at the high watermark moves it.
+    fn only_old_versions_update_the_high_watermark_at_every_fetch() {
+        // A follower outside the ISR holds the high watermark back while it counts as caught up.
+        // After that, the high watermark moves at its next update.
         for (criterion, rises) in [(IsrCriterion::Post4485, true), (IsrCriterion::EqualLeo, false)] {
             let settings = settings(criterion, 1);
             let mut leader = leader(&settings, 2);

@@ -1,13 +1,12 @@
-//! Logs as lists of terms.
+//! Logs as chains of terms.
 //!
-//! A *term* is what one leader wrote in one epoch, after the log that it had when the epoch began.
-//! Nobody else appends to it, so a log is named by the term of its last record and its end, and two
-//! records are the same exactly if their offset and their writer's term are. No record is stored.
+//! A *term* is the run of records that one leader appended in one epoch, linked to the term before
+//! it. Only that leader appends to it. So the term of the last record and the end offset identify a
+//! whole log, and a term and an offset identify a record. No record is stored.
 
-use super::truncation::EndOfEpoch;
 use super::types::Offset;
 
-/// Names a term in its [`History`].
+/// The index of a term in its [`History`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct TermId(u32);
 
@@ -15,11 +14,17 @@ impl TermId {
     /// The term of an empty log.
     pub const EMPTY: TermId = TermId(0);
 
-    /// Its place among all terms of the history, from 0.
     #[inline]
     pub fn index(self) -> usize {
         self.0 as usize
     }
+}
+
+/// A leader epoch of a log, and the offset after its last record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct EndOfEpoch {
+    pub epoch: i32,
+    pub end: Offset,
 }
 
 /// The leader epoch of an empty log (Kafka writes −1).
@@ -29,8 +34,8 @@ pub const NO_EPOCH: i32 = -1;
 struct Term {
     /// The term of the record before `start`.
     before: TermId,
-    /// The term as its leader wrote it. Another one only in a log that took records after a prefix
-    /// that was not the writer's, as old truncation rules allowed.
+    /// The original term of these records. It differs from this term only if a follower appended
+    /// them after a diverged prefix, which old truncation rules allowed.
     written_as: TermId,
     epoch: i32,
     start: Offset,
@@ -39,13 +44,11 @@ struct Term {
 /// A run of records of one term in a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Run {
-    /// The term as its leader wrote it.
+    /// The original term of the records.
     pub term: TermId,
-    /// The leader epoch of its records.
     pub epoch: i32,
-    /// First offset of the run.
     pub start: Offset,
-    /// One above its last offset.
+    /// Exclusive.
     pub end: Offset,
 }
 
@@ -64,7 +67,7 @@ impl Span {
         (self.end - self.start) as u64
     }
 
-    /// The part from `start` up to `end`, if there is one.
+    /// Returns the part within `start..end`, or `None` if that is empty.
     pub fn clip(self, start: Offset, end: Offset) -> Option<Span> {
         let (start, end) = (self.start.max(start), self.end.min(end));
         (start < end).then_some(Span { start, end, ..self })
@@ -74,7 +77,8 @@ impl Span {
         self.clip(other.start, other.end).filter(|_| self.term == other.term)
     }
 
-    /// The parts that are in none of `others`. Those of its own term must be in rising order.
+    /// Returns the parts that are in none of `others`. Those of the same term must be in ascending
+    /// order.
     pub fn without(self, others: impl IntoIterator<Item = Span>) -> Vec<Span> {
         let (mut rest, mut start) = (Vec::new(), self.start);
         for other in others.into_iter().filter_map(|other| self.intersect(other)) {
@@ -86,7 +90,7 @@ impl Span {
     }
 }
 
-/// All terms of a run, of all partitions.
+/// The terms of all partitions in one simulation.
 #[derive(Clone, Debug)]
 pub struct History {
     terms: Vec<Term>,
@@ -111,14 +115,13 @@ impl History {
         TermId(self.terms.len() as u32 - 1)
     }
 
-    /// A leader whose log is `log`, `end` records long, starts to write in `epoch`.
+    /// Starts a term in `epoch`, after the log `log` that ends at `end`.
     pub fn begin(&mut self, log: TermId, end: Offset, epoch: i32) -> TermId {
         let before = self.at(log, end);
         let written_as = TermId(self.terms.len() as u32);
         self.add(Term { before, written_as, epoch, start: end })
     }
 
-    /// The leader epoch of a term.
     #[inline]
     pub fn epoch(&self, term: TermId) -> i32 {
         self.term(term).epoch
@@ -130,13 +133,13 @@ impl History {
         self.term(term).start
     }
 
-    /// The term as its leader wrote it: equal for records that are the same.
+    /// Returns the original term. Copies of a record have the same one.
     #[inline]
     pub fn written_as(&self, term: TermId) -> TermId {
         self.term(term).written_as
     }
 
-    /// The term of the last record of a log when it is cut at `end`.
+    /// Returns the last term of a log after truncation to `end`.
     #[inline]
     pub fn at(&self, log: TermId, end: Offset) -> TermId {
         let mut term = log;
@@ -146,8 +149,8 @@ impl History {
         term
     }
 
-    /// A log that ends at `end` takes over the records of `source` up to `source_end`; returns the
-    /// term of its last record.
+    /// Appends the records `end..source_end` of `source` to `log`, and returns the resulting last
+    /// term.
     pub fn copy(&mut self, log: TermId, end: Offset, source: TermId, source_end: Offset) -> TermId {
         if source_end <= end {
             return log;
@@ -159,7 +162,7 @@ impl History {
         if self.written_as(last) == self.written_as(log) {
             return log;
         }
-        // What is before is not what the writers had before.
+        // The logs have diverged, so the copied terms get a different predecessor.
         let mut added = Vec::new();
         let mut term = last;
         loop {
@@ -201,14 +204,14 @@ impl History {
         spans.collect::<smallvec::SmallVec<[Span; 1]>>().into_iter().rev()
     }
 
-    /// Whether a log that ends at `end` has the record that the writer of `written_as` wrote at
-    /// `offset`.
+    /// Whether a log that ends at `end` has the record at `offset` of the original term
+    /// `written_as`.
     pub fn contains(&self, log: TermId, end: Offset, written_as: TermId, offset: Offset) -> bool {
         offset < end && self.written_as(self.at(log, offset + 1)) == written_as
     }
 
-    /// The largest epoch up to `epoch` that a log has ([`NO_EPOCH`] if there is none), and where it
-    /// ends. The term that its leader writes in counts even before its first record.
+    /// Returns the log's largest epoch up to `epoch`, or [`NO_EPOCH`], and its end offset
+    /// (`LeaderEpochFileCache.endOffsetFor`). A leader's current term counts even if it is empty.
     pub fn end_of_epoch(&self, log: TermId, end: Offset, epoch: i32) -> EndOfEpoch {
         let (mut term, mut end) = (log, end);
         while term != TermId::EMPTY && self.epoch(term) > epoch {
@@ -218,10 +221,9 @@ impl History {
         EndOfEpoch { epoch: self.epoch(term), end }
     }
 
-    /// The lowest offset below both ends at which two logs have different records.
-    pub fn first_difference(&self, one: (TermId, Offset), other: (TermId, Offset)) -> Option<Offset> {
-        let end = one.1.min(other.1);
-        let (mut one, mut other) = (self.at(one.0, end), self.at(other.0, end));
+    /// Returns the lowest offset below `end` at which two logs have different records.
+    pub fn first_difference(&self, one: TermId, other: TermId, end: Offset) -> Option<Offset> {
+        let (mut one, mut other) = (self.at(one, end), self.at(other, end));
         let mut difference = None;
         while one != other {
             let start = self.start(one).max(self.start(other));
@@ -286,9 +288,9 @@ mod tests {
         let first = history.begin(EMPTY, 0, 0);
         let one = history.begin(first, 5, 1);
         let other = history.begin(first, 3, 2);
-        assert_eq!(history.first_difference((one, 9), (other, 9)), Some(3));
-        assert_eq!(history.first_difference((one, 9), (other, 3)), None);
-        assert_eq!(history.first_difference((one, 9), (one, 7)), None);
+        assert_eq!(history.first_difference(one, other, 9), Some(3));
+        assert_eq!(history.first_difference(one, other, 3), None);
+        assert_eq!(history.first_difference(one, one, 7), None);
         assert!(history.contains(one, 9, first, 4) && !history.contains(other, 9, first, 4));
         assert!(!history.contains(one, 5, one, 5));
     }
@@ -299,12 +301,12 @@ mod tests {
         let first = history.begin(EMPTY, 0, 0);
         let lost = history.begin(first, 3, 1);
         let kept = history.begin(first, 3, 2);
-        // The follower keeps record 3 of the lost leader, and goes on with the other's.
+        // The follower keeps record 3 of the lost leader, and then copies from the other one.
         let mixed = history.copy(lost, 4, kept, 6);
         let runs: Vec<(i32, Offset)> = history.runs(mixed, 6).map(|run| (run.epoch, run.start)).collect();
         assert_eq!(runs, [(2, 4), (1, 3), (0, 0)]);
-        assert_eq!(history.first_difference((mixed, 6), (kept, 6)), Some(3));
+        assert_eq!(history.first_difference(mixed, kept, 6), Some(3));
         assert!(history.contains(mixed, 6, kept, 5) && !history.contains(mixed, 6, kept, 3));
-        assert_eq!(history.copy(mixed, 6, kept, 7), mixed, "and no more terms come of it");
+        assert_eq!(history.copy(mixed, 6, kept, 7), mixed, "no further term is added");
     }
 }

@@ -1,7 +1,8 @@
-//! The decisions of one replica about fetches, metadata and ISR proposals (`kafka.cluster.Partition`).
+//! The decisions of one replica about fetches, metadata and ISR proposals
+//! (`kafka.cluster.Partition`).
 //!
-//! They read plain values and change nothing. So the simulated broker and the model `as-released` share them, although
-//! they store their state differently.
+//! They are pure functions of plain values. So the simulated broker and the model `as-released` can
+//! share them, although they store their state differently.
 
 use crate::controller::kraft::{BrokerEpoch, ControllerError};
 use crate::profile::Defect;
@@ -14,18 +15,19 @@ use std::ops::RangeInclusive;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FetchError {
     NotLeaderOrFollower,
-    /// The broker knows a newer epoch.
+    /// The request's leader epoch is older than the broker's.
     FencedLeaderEpoch,
-    /// The broker does not know that epoch yet.
+    /// The request's leader epoch is newer than the broker's.
     UnknownLeaderEpoch,
     OffsetOutOfRange,
     /// A response that the follower cannot process (KAFKA-12996).
     Unusable,
 }
 
-/// Checks that a replica leads in the epoch that a request names. `requested` is `None` before KIP-320.
+/// Checks that a replica leads in the epoch of a request. `requested` is `None` before KIP-320.
 ///
-/// The epoch is checked first, as in `Partition.getLocalLog`.
+/// # Errors
+/// An epoch error takes precedence over `NotLeaderOrFollower`, as in `Partition.getLocalLog`.
 pub fn check_leader(is_leading: bool, leader_epoch: i32, requested: Option<i32>) -> Result<(), FetchError> {
     match requested.map(|epoch| epoch.cmp(&leader_epoch)) {
         Some(Ordering::Less) => Err(FetchError::FencedLeaderEpoch),
@@ -35,21 +37,27 @@ pub fn check_leader(is_leading: bool, leader_epoch: i32, requested: Option<i32>)
     }
 }
 
-/// Checks a follower's fetch offset, and the epoch of the record before it, against the leader's log.
+/// Checks a follower's fetch against the leader's log (`Partition.readRecords`).
 ///
-/// `offsets` runs from the log start offset to the log end offset. Returns where the logs diverge, or `None` if the
-/// follower may read. Follows `Partition.readRecords`.
+/// `offsets` runs from the log start offset to the log end offset. Returns the diverging epoch, or
+/// `None` if the follower may read.
+///
+/// # Errors
+/// [`FetchError::OffsetOutOfRange`], or [`FetchError::Unusable`] with KAFKA-12996.
 pub fn check_position(
     profile: &Profile,
-    (log, leader_epoch): (&impl EpochLog, i32),
+    log: &impl EpochLog,
+    leader_epoch: i32,
     offsets: RangeInclusive<Offset>,
-    (last_epoch, offset): (i32, Offset),
+    last_fetched_epoch: i32,
+    offset: Offset,
 ) -> Result<Option<EndOfEpoch>, FetchError> {
     let compares_epochs = profile.follower_truncation >= FollowerTruncation::InFetch;
-    let diverging = compares_epochs.then(|| divergence(log, leader_epoch, (last_epoch, offset))).flatten();
+    let diverging =
+        compares_epochs.then(|| divergence(log, leader_epoch, last_fetched_epoch, offset)).flatten();
     let start = *offsets.start();
     match diverging {
-        // The leader has forgotten the epochs that end before its start.
+        // The leader has dropped the epochs that end before its log start offset.
         Some(known)
             if offset < start && known.end > start && profile.defects.contains(Defect::Kafka12996) =>
         {
@@ -68,7 +76,7 @@ pub struct Epochs {
     pub partition: i32,
 }
 
-/// What metadata say about one broker.
+/// The role that partition metadata assigns to a broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Assignment {
     Leader,
@@ -76,17 +84,18 @@ pub enum Assignment {
     None,
 }
 
-/// What a replica does with metadata of its partition.
+/// A replica's reaction to new metadata of its partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RoleChange {
-    /// It knows newer metadata.
+    /// The replica already has newer metadata.
     Stale,
     /// With ZooKeeper a leader learns of changes within its epoch only from its own writes.
     Ignore,
     /// A reassignment has removed it.
     Delete,
     BecomeLeader,
-    /// It takes over the ISR and forgets its proposal, even if it knew this partition epoch from a response.
+    /// The leader applies the ISR and drops its proposal, even if a response already brought this
+    /// partition epoch.
     UpdateLeader,
     BecomeFollower,
     /// It follows the same leader as before.
@@ -108,24 +117,25 @@ impl RoleChange {
     }
 }
 
-/// Whether a follower may join the ISR: its broker is active and has not restarted since it fetched (KIP-841, KIP-903).
+/// Whether a follower may join the ISR: its broker is active and has not restarted since it fetched
+/// (`Partition.isReplicaIsrEligible`; KIP-841, KIP-903).
 ///
-/// `active` is its epoch in the leader's metadata, or `None` if it is fenced or shuts down. `fetched_as` is the epoch in
-/// its latest fetch, if that had one.
+/// `active` is its broker epoch in the leader's metadata, or `None` if it is fenced or shutting
+/// down. `fetched_as` is the broker epoch in its latest fetch, if any.
 pub fn is_eligible(active: Option<BrokerEpoch>, fetched_as: Option<BrokerEpoch>) -> bool {
-    active.is_some_and(|epoch| fetched_as.is_none_or(|own| own == epoch))
+    active.is_some_and(|epoch| fetched_as.is_none_or(|fetched| fetched == epoch))
 }
 
-/// What a leader does with the response to its AlterPartition request.
+/// A leader's reaction to an AlterPartition response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProposalOutcome {
-    /// It takes over the ISR and the partition epoch of the response.
+    /// It applies the ISR and the partition epoch of the response.
     Commit,
     /// It returns to its committed ISR.
     Drop,
     /// The proposal stays until new metadata arrive.
     Keep,
-    /// The proposal stays because of this defect, and no metadata may come.
+    /// The proposal stays because of this defect, possibly forever.
     Stall(Defect),
     /// It sends the proposal again.
     Retry { backs_off: bool },

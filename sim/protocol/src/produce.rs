@@ -1,105 +1,44 @@
-//! What a produce request asks for, and how it can fail.
+//! The acknowledgement modes and errors of produce requests.
 
-use std::str::FromStr;
-
-/// `acks`: how many replicas must have a record before its producer is answered.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Acks {
-    /// `acks=0`: no answer at all.
-    None,
-    /// `acks=1`: an answer after the leader's append.
-    Leader,
-    /// `acks=all` (−1): an answer once the high watermark has passed the record.
-    All,
-}
-
-impl Acks {
-    /// The setting as Kafka writes it: `0`, `1` or `all`.
-    pub fn name(self) -> &'static str {
-        match self {
-            Acks::None => "0",
-            Acks::Leader => "1",
-            Acks::All => "all",
-        }
+named_enum! {
+    /// `acks`: the replicas that must have a record before the broker responds.
+    pub enum Acks: "value of acks" {
+        /// No response.
+        None = "0",
+        /// The response follows the leader's append.
+        Leader = "1",
+        /// The response follows when the high watermark has passed the record.
+        All = "all" | "-1",
     }
 }
 
-impl FromStr for Acks {
-    type Err = String;
-
-    /// # Errors
-    /// A message that lists the values there are.
-    fn from_str(text: &str) -> Result<Self, String> {
-        match text {
-            "0" => Ok(Acks::None),
-            "1" => Ok(Acks::Leader),
-            "all" | "-1" => Ok(Acks::All),
-            _ => Err(format!("acks cannot be '{text}'; it is 0, 1 or all")),
-        }
+named_enum! {
+    /// The error of a produce request, with Kafka's name.
+    pub enum ProduceError: "produce error" {
+        /// acks=all, and the ISR is below `min.insync.replicas`. Nothing was appended.
+        NotEnoughReplicas = "NOT_ENOUGH_REPLICAS",
+        /// The batch was appended, but the ISR was below `min.insync.replicas` when it was committed.
+        NotEnoughReplicasAfterAppend = "NOT_ENOUGH_REPLICAS_AFTER_APPEND",
+        /// The broker does not lead the partition.
+        NotLeaderOrFollower = "NOT_LEADER_OR_FOLLOWER",
+        /// A timestamp is out of range or marked LogAppendTime. Nothing was appended.
+        InvalidTimestamp = "INVALID_TIMESTAMP",
+        /// The error that KAFKA-3026 proposes. No release has it.
+        TimestampExceededThreshold = "TIMESTAMP_EXCEEDED_THRESHOLD",
+        UnknownServerError = "UNKNOWN_SERVER_ERROR",
+        /// The request timed out, or the batch reached its delivery timeout.
+        RequestTimedOut = "REQUEST_TIMED_OUT",
+        /// The broker closed the connection.
+        NetworkException = "NETWORK_EXCEPTION",
+        /// The broker has no metadata for the partition yet.
+        UnknownTopicOrPartition = "UNKNOWN_TOPIC_OR_PARTITION",
+        /// An earlier batch of the producer is not in the log.
+        OutOfOrderSequenceNumber = "OUT_OF_ORDER_SEQUENCE_NUMBER",
     }
-}
-
-/// Why a produce request was refused or failed, by Kafka's name of the error.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum ProduceError {
-    /// `NOT_ENOUGH_REPLICAS` (19): acks=all and fewer in-sync replicas than
-    /// `min.insync.replicas`; nothing was appended.
-    NotEnoughReplicas,
-    /// `NOT_ENOUGH_REPLICAS_AFTER_APPEND` (20): appended, but when the high watermark passed it
-    /// the ISR was below `min.insync.replicas`.
-    NotEnoughReplicasAfterAppend,
-    /// `NOT_LEADER_OR_FOLLOWER` (6): the broker does not lead the partition.
-    NotLeaderOrFollower,
-    /// `INVALID_TIMESTAMP` (32): a record's time is too far from the broker's clock, or marked
-    /// LogAppendTime; nothing was appended.
-    InvalidTimestamp,
-    /// The error that the text of KAFKA-3026 asks for; Kafka never had it, and it has no code.
-    TimestampExceededThreshold,
-    /// `UNKNOWN_SERVER_ERROR` (−1): the broker failed in a way that it has no error for.
-    UnknownServerError,
-    /// `REQUEST_TIMED_OUT` (7): the high watermark, or the broker's answer, took too long. A batch
-    /// that fails at its delivery timeout has this error, too.
-    RequestTimedOut,
-    /// `NETWORK_EXCEPTION` (13): the broker closed the connection.
-    NetworkException,
-    /// `UNKNOWN_TOPIC_OR_PARTITION` (3): the broker has not heard of the partition yet.
-    UnknownTopicOrPartition,
-    /// `OUT_OF_ORDER_SEQUENCE_NUMBER` (45): an earlier batch of the producer is not in the log.
-    OutOfOrderSequenceNumber,
 }
 
 impl ProduceError {
-    /// All of them, in the order of the declaration.
-    pub const ALL: [ProduceError; 10] = [
-        ProduceError::NotEnoughReplicas,
-        ProduceError::NotEnoughReplicasAfterAppend,
-        ProduceError::NotLeaderOrFollower,
-        ProduceError::InvalidTimestamp,
-        ProduceError::TimestampExceededThreshold,
-        ProduceError::UnknownServerError,
-        ProduceError::RequestTimedOut,
-        ProduceError::NetworkException,
-        ProduceError::UnknownTopicOrPartition,
-        ProduceError::OutOfOrderSequenceNumber,
-    ];
-
-    /// Kafka's name of the error.
-    pub fn name(self) -> &'static str {
-        match self {
-            ProduceError::NotEnoughReplicas => "NOT_ENOUGH_REPLICAS",
-            ProduceError::NotEnoughReplicasAfterAppend => "NOT_ENOUGH_REPLICAS_AFTER_APPEND",
-            ProduceError::NotLeaderOrFollower => "NOT_LEADER_OR_FOLLOWER",
-            ProduceError::InvalidTimestamp => "INVALID_TIMESTAMP",
-            ProduceError::TimestampExceededThreshold => "TIMESTAMP_EXCEEDED_THRESHOLD",
-            ProduceError::UnknownServerError => "UNKNOWN_SERVER_ERROR",
-            ProduceError::RequestTimedOut => "REQUEST_TIMED_OUT",
-            ProduceError::NetworkException => "NETWORK_EXCEPTION",
-            ProduceError::UnknownTopicOrPartition => "UNKNOWN_TOPIC_OR_PARTITION",
-            ProduceError::OutOfOrderSequenceNumber => "OUT_OF_ORDER_SEQUENCE_NUMBER",
-        }
-    }
-
-    /// Kafka's error code; none for an error that Kafka never had.
+    /// Returns Kafka's error code, or `None` if no release has the error.
     pub fn kafka_code(self) -> Option<i16> {
         match self {
             ProduceError::NotEnoughReplicas => Some(19),
@@ -115,26 +54,16 @@ impl ProduceError {
         }
     }
 
-    /// Whether a producer sends the request again (Kafka's `RetriableException`). A batch with a
-    /// bad timestamp would only be rejected again.
+    /// Whether it is a `RetriableException`. An idempotent producer also retries
+    /// `OUT_OF_ORDER_SEQUENCE_NUMBER`.
     pub fn is_retriable(self) -> bool {
-        match self {
-            ProduceError::NotEnoughReplicas
-            | ProduceError::NotEnoughReplicasAfterAppend
-            | ProduceError::NotLeaderOrFollower
-            | ProduceError::RequestTimedOut
-            | ProduceError::NetworkException
-            | ProduceError::UnknownTopicOrPartition => true,
-            // An idempotent producer does retry an OUT_OF_ORDER_SEQUENCE_NUMBER.
-            ProduceError::InvalidTimestamp
-            | ProduceError::TimestampExceededThreshold
-            | ProduceError::UnknownServerError
-            | ProduceError::OutOfOrderSequenceNumber => false,
-        }
+        use ProduceError::{NotEnoughReplicas, NotEnoughReplicasAfterAppend, RequestTimedOut};
+        self.means_stale_metadata()
+            || matches!(self, NotEnoughReplicas | NotEnoughReplicasAfterAppend | RequestTimedOut)
     }
 
-    /// Whether a client asks for new metadata after this error (Kafka's `InvalidMetadataException`).
-    pub fn means_stale_metadata(self) -> bool {
+    /// Whether it is an `InvalidMetadataException`, after which a client refreshes its metadata.
+    pub(crate) fn means_stale_metadata(self) -> bool {
         matches!(
             self,
             ProduceError::NotLeaderOrFollower
@@ -150,7 +79,7 @@ mod tests {
 
     #[test]
     fn errors_have_kafkas_names_and_codes() {
-        let told = [
+        let actual = [
             ProduceError::NotEnoughReplicas,
             ProduceError::NotEnoughReplicasAfterAppend,
             ProduceError::NotLeaderOrFollower,
@@ -161,15 +90,16 @@ mod tests {
             ("NOT_ENOUGH_REPLICAS_AFTER_APPEND", Some(20)),
             ("NOT_LEADER_OR_FOLLOWER", Some(6)),
         ];
-        assert_eq!(told, expected);
+        assert_eq!(actual, expected);
     }
 
     #[test]
-    fn acks_come_back_by_name() {
+    fn acks_round_trip_by_name() {
         for acks in [Acks::None, Acks::Leader, Acks::All] {
             assert_eq!(acks.name().parse(), Ok(acks));
         }
         assert_eq!("-1".parse(), Ok(Acks::All));
-        assert!("2".parse::<Acks>().unwrap_err().contains("0, 1 or all"));
+        let error = "2".parse::<Acks>().unwrap_err();
+        assert_eq!(error.to_string(), "unknown value of acks '2'; expected one of 0, 1, all");
     }
 }

@@ -2,15 +2,14 @@
 
 use super::types::ReplicaSlot;
 
-/// A set of replica slots, one bit a slot.
+/// A set of replica slots, stored as a bit mask.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, PartialOrd, Ord)]
 pub struct ReplicaSet(u32);
 
 impl ReplicaSet {
-    /// The most replicas a partition can have here.
+    /// The maximum number of slots.
     pub const CAPACITY: usize = u32::BITS as usize;
 
-    /// The set without members.
     pub const EMPTY: ReplicaSet = ReplicaSet(0);
 
     /// The set of slots `0 .. count`.
@@ -22,37 +21,33 @@ impl ReplicaSet {
         ReplicaSet(if count == Self::CAPACITY { u32::MAX } else { (1 << count) - 1 })
     }
 
-    /// The set with the one member `slot`.
     #[inline]
     pub fn only(slot: ReplicaSlot) -> Self {
         ReplicaSet(1 << slot)
     }
 
-    /// The set whose members are the bits set in `bits`, bit 0 being slot 0.
+    /// Returns the set for a bit mask. Bit 0 is slot 0.
     #[inline]
     pub fn from_bits(bits: u32) -> Self {
         ReplicaSet(bits)
     }
 
-    /// One bit a member, bit 0 being slot 0.
+    /// Returns the bit mask. Bit 0 is slot 0.
     #[inline]
     pub fn bits(self) -> u32 {
         self.0
     }
 
-    /// Whether `slot` is a member.
     #[inline]
     pub fn contains(self, slot: ReplicaSlot) -> bool {
         self.0 & (1 << slot) != 0
     }
 
-    /// Adds `slot`.
     #[inline]
     pub fn insert(&mut self, slot: ReplicaSlot) {
         self.0 |= 1 << slot;
     }
 
-    /// Takes `slot` out.
     #[inline]
     pub fn remove(&mut self, slot: ReplicaSlot) {
         self.0 &= !(1 << slot);
@@ -64,37 +59,32 @@ impl ReplicaSet {
         ReplicaSet(self.0 & !other.0)
     }
 
-    /// The members of either.
     #[inline]
     pub fn union(self, other: ReplicaSet) -> Self {
         ReplicaSet(self.0 | other.0)
     }
 
-    /// The members that are also in `other`.
     #[inline]
     pub fn intersection(self, other: ReplicaSet) -> Self {
         ReplicaSet(self.0 & other.0)
     }
 
-    /// Whether every member is also in `other`.
     #[inline]
     pub fn is_subset_of(self, other: ReplicaSet) -> bool {
         self.0 & !other.0 == 0
     }
 
-    /// Number of members.
     #[inline]
     pub fn len(self) -> usize {
         self.0.count_ones() as usize
     }
 
-    /// Whether there is no member.
     #[inline]
     pub fn is_empty(self) -> bool {
         self.0 == 0
     }
 
-    /// The members in rising order.
+    /// Iterates in ascending order.
     #[inline(always)]
     pub fn iter(self) -> impl Iterator<Item = ReplicaSlot> {
         let mut rest = self.0;
@@ -111,11 +101,7 @@ impl ReplicaSet {
 
 impl FromIterator<ReplicaSlot> for ReplicaSet {
     fn from_iter<I: IntoIterator<Item = ReplicaSlot>>(slots: I) -> Self {
-        let mut set = ReplicaSet::EMPTY;
-        for slot in slots {
-            set.insert(slot);
-        }
-        set
+        ReplicaSet(slots.into_iter().fold(0, |bits, slot| bits | 1 << slot))
     }
 }
 
@@ -130,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn holds_what_was_put_in() {
+    fn inserts_and_removes_members() {
         let mut set: ReplicaSet = [0, 3, 31].into_iter().collect();
         assert!(set.contains(0) && set.contains(3) && set.contains(31));
         assert!(!set.contains(1));
@@ -142,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn first_holds_that_many() {
+    fn first_has_the_lowest_slots() {
         assert_eq!(ReplicaSet::first(0), ReplicaSet::EMPTY);
         assert_eq!(ReplicaSet::first(3).iter().collect::<Vec<_>>(), [0, 1, 2]);
         assert_eq!(ReplicaSet::first(32).len(), 32);

@@ -25,48 +25,41 @@ pub struct SimDuration(u64);
 macro_rules! units {
     ($name:ident) => {
         impl $name {
-            /// The smallest value, 0.
             pub const ZERO: Self = Self(0);
-            /// The largest value, `u64::MAX` nanoseconds.
             pub const MAX: Self = Self(u64::MAX);
 
-            /// From nanoseconds.
             #[inline]
             pub const fn from_nanos(nanos: u64) -> Self {
                 Self(nanos)
             }
 
-            /// From microseconds; saturates.
             #[inline]
             pub const fn from_micros(micros: u64) -> Self {
                 Self(micros.saturating_mul(NANOS_PER_MICRO))
             }
 
-            /// From milliseconds; saturates.
             #[inline]
             pub const fn from_millis(millis: u64) -> Self {
                 Self(millis.saturating_mul(NANOS_PER_MILLI))
             }
 
-            /// From seconds; saturates.
             #[inline]
             pub const fn from_secs(secs: u64) -> Self {
                 Self(secs.saturating_mul(NANOS_PER_SEC))
             }
 
-            /// In nanoseconds.
             #[inline]
             pub const fn as_nanos(self) -> u64 {
                 self.0
             }
 
-            /// In whole milliseconds, rounded down.
+            /// Rounds down.
             #[inline]
             pub const fn as_millis(self) -> u64 {
                 self.0 / NANOS_PER_MILLI
             }
 
-            /// In whole seconds, rounded down.
+            /// Rounds down.
             #[inline]
             pub const fn as_secs(self) -> u64 {
                 self.0 / NANOS_PER_SEC
@@ -79,7 +72,6 @@ units!(SimTime);
 units!(SimDuration);
 
 impl SimDuration {
-    /// Whether the duration is 0.
     #[inline]
     pub const fn is_zero(self) -> bool {
         self.0 == 0
@@ -89,7 +81,6 @@ impl SimDuration {
 impl Add<SimDuration> for SimTime {
     type Output = SimTime;
 
-    /// The time `rhs` later; saturates at [`SimTime::MAX`].
     #[inline]
     fn add(self, rhs: SimDuration) -> SimTime {
         SimTime(self.0.saturating_add(rhs.0))
@@ -106,7 +97,6 @@ impl AddAssign<SimDuration> for SimTime {
 impl Sub<SimDuration> for SimTime {
     type Output = SimTime;
 
-    /// The time `rhs` earlier; saturates at the start of the run.
     #[inline]
     fn sub(self, rhs: SimDuration) -> SimTime {
         SimTime(self.0.saturating_sub(rhs.0))
@@ -116,7 +106,7 @@ impl Sub<SimDuration> for SimTime {
 impl Sub for SimTime {
     type Output = SimDuration;
 
-    /// How much later `self` is than `rhs`; 0 if it is not later.
+    /// Returns 0 if `rhs` is later.
     #[inline]
     fn sub(self, rhs: SimTime) -> SimDuration {
         SimDuration(self.0.saturating_sub(rhs.0))
@@ -126,7 +116,6 @@ impl Sub for SimTime {
 impl Add for SimDuration {
     type Output = SimDuration;
 
-    /// The sum; saturates at [`SimDuration::MAX`].
     #[inline]
     fn add(self, rhs: SimDuration) -> SimDuration {
         SimDuration(self.0.saturating_add(rhs.0))
@@ -143,7 +132,6 @@ impl AddAssign for SimDuration {
 impl Sub for SimDuration {
     type Output = SimDuration;
 
-    /// The difference; 0 if `rhs` is longer.
     #[inline]
     fn sub(self, rhs: SimDuration) -> SimDuration {
         SimDuration(self.0.saturating_sub(rhs.0))
@@ -160,7 +148,6 @@ impl SubAssign for SimDuration {
 impl Mul<u64> for SimDuration {
     type Output = SimDuration;
 
-    /// `rhs` times as long; saturates at [`SimDuration::MAX`].
     #[inline]
     fn mul(self, rhs: u64) -> SimDuration {
         SimDuration(self.0.saturating_mul(rhs))
@@ -170,7 +157,7 @@ impl Mul<u64> for SimDuration {
 impl Div<u64> for SimDuration {
     type Output = SimDuration;
 
-    /// The `rhs`-th part, rounded down; panics if `rhs` is 0.
+    /// Rounds down. Panics if `rhs` is 0.
     #[inline]
     fn div(self, rhs: u64) -> SimDuration {
         SimDuration(self.0 / rhs)
@@ -178,7 +165,6 @@ impl Div<u64> for SimDuration {
 }
 
 impl Sum for SimDuration {
-    /// The sum; saturates at [`SimDuration::MAX`].
     fn sum<I: Iterator<Item = SimDuration>>(durations: I) -> SimDuration {
         durations.fold(SimDuration::ZERO, Add::add)
     }
@@ -201,8 +187,8 @@ impl fmt::Display for SimTime {
     }
 }
 
-/// `500us`, `25ms`, `1.5s`, `10s`: what [`SimDuration::from_str`] reads back
-/// exactly. Minutes and hours are written in seconds.
+/// `500us`, `25ms`, `1.5s`, `10s`. [`SimDuration::from_str`] parses it back exactly. Minutes and
+/// hours are written in seconds.
 impl fmt::Display for SimDuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (unit, nanos_per_unit, digits) = match self.0 {
@@ -223,48 +209,38 @@ impl fmt::Display for SimDuration {
     }
 }
 
-/// Why a text is not a duration. The message says what would be accepted.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// A text is not a duration.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "duration {text:?} {problem}; expected a number and one of the units ns, us, ms, s, m, h \
+     without a space, such as \"500us\", \"25ms\" or \"1.5s\""
+)]
 pub struct ParseDurationError {
     text: String,
     problem: Problem,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 enum Problem {
+    #[error("does not start with a plain decimal number")]
     NotANumber,
+    #[error("has an unknown unit")]
     UnknownUnit,
+    #[error("has no unit")]
     NoUnit,
+    #[error("is not a whole number of nanoseconds")]
     TooFine,
+    #[error("is longer than the longest duration, 18446744073.709551615s")]
     TooLong,
 }
-
-impl fmt::Display for ParseDurationError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let problem = match self.problem {
-            Problem::NotANumber => "does not start with a plain decimal number",
-            Problem::UnknownUnit => "has an unknown unit",
-            Problem::NoUnit => "has no unit",
-            Problem::TooFine => "is not a whole number of nanoseconds",
-            Problem::TooLong => "is longer than the longest duration, 18446744073.709551615s",
-        };
-        write!(
-            f,
-            "duration {:?} {problem}; expected a number and one of the units ns, us, ms, s, m, h \
-             without a space, such as \"500us\", \"25ms\" or \"1.5s\"",
-            self.text
-        )
-    }
-}
-
-impl std::error::Error for ParseDurationError {}
 
 impl FromStr for SimDuration {
     type Err = ParseDurationError;
 
-    /// Reads a decimal number and a unit: `10ns`, `500us`, `25ms`, `1.5s`, `2m`,
-    /// `1h`. Decimals are read exactly; what is not a whole number of
-    /// nanoseconds, or does not fit, is an error.
+    /// Parses a decimal number and a unit: `10ns`, `500us`, `25ms`, `1.5s`, `2m`, `1h`.
+    ///
+    /// # Errors
+    /// Also if the value is not a whole number of nanoseconds, or is above [`SimDuration::MAX`].
     fn from_str(text: &str) -> Result<SimDuration, ParseDurationError> {
         parse_nanos(text)
             .map(SimDuration)
@@ -301,8 +277,8 @@ fn parse_nanos(text: &str) -> Result<u64, Problem> {
 
 /// `0.decimals` of a unit, in nanoseconds; exact or an error.
 fn decimal_part(decimals: &str, nanos_per_unit: u64) -> Result<u64, Problem> {
-    // An hour is 36 × 10^11 ns: with more decimals than 11 that end in no zero
-    // the part may still be whole (36 has the factors 2 and 3), but never with 14.
+    // An hour is 36 × 10^11 ns, so up to 13 significant decimals can be exact. The limit prevents
+    // an overflow below.
     if decimals.len() > 14 {
         return Err(Problem::TooFine);
     }
@@ -349,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_a_duration_is_refused_with_a_reason() {
+    fn invalid_durations_are_rejected_with_a_reason() {
         let problem = |text: &str| text.parse::<SimDuration>().unwrap_err().problem;
         for text in ["", "ms", "-1ms", "+1ms", ".5s", "1.s", "1.2.3s", " 1s", "٣s"] {
             assert_eq!(problem(text), Problem::NotANumber, "{text:?}");

@@ -1,27 +1,21 @@
-//! Where a replica cuts its log when it starts to follow a new leader.
+//! Log truncation by a replica that starts to follow a new leader.
 //!
-//! Five generations of Kafka have answered that ([`FollowerTruncation`]). Here are the leader's answer
-//! and what the follower makes of it, as pure functions of two logs. Who may ask whom, and under which
-//! epoch, is fencing and belongs to the caller.
+//! Kafka has had five rules for it ([`FollowerTruncation`]). This module has the leader's response
+//! and the follower's reaction, as pure functions of two logs. The caller does the fencing.
 //!
-//! Sources: KIP-101 (leader epochs in place of the high watermark), KIP-279 (a second question after
-//! quick elections) and KIP-320 (fetches that carry an epoch).
+//! Sources: KIP-101 (leader epochs instead of the high watermark), KIP-279 (a second request after
+//! quick elections) and KIP-320 (leader epochs in fetches).
 
 use super::log::{History, NO_EPOCH, TermId};
 use super::profile::FollowerTruncation;
 use super::types::Offset;
 
-/// An epoch of a log, and the offset after its last record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct EndOfEpoch {
-    pub epoch: i32,
-    pub end: Offset,
-}
+pub use super::log::EndOfEpoch;
 
-/// A log as the truncation rules see it.
+/// The leader epoch cache of a log.
 pub trait EpochLog {
-    /// The largest epoch up to `epoch` that the log has ([`NO_EPOCH`] if there is none), and where the
-    /// next one starts: the log end if there is none.
+    /// Returns the log's largest epoch up to `epoch`, or [`NO_EPOCH`], and the start of the next
+    /// one. The last epoch ends at the log end offset.
     fn end_of_epoch(&self, epoch: i32) -> EndOfEpoch;
 
     #[inline]
@@ -30,9 +24,9 @@ pub trait EpochLog {
     }
 }
 
-/// A log of the simulator.
+/// A log in a [`History`].
 #[derive(Clone, Copy, Debug)]
-pub struct LogView<'a> {
+pub(crate) struct LogView<'a> {
     pub history: &'a History,
     pub term: TermId,
     pub end: Offset,
@@ -45,73 +39,80 @@ impl EpochLog for LogView<'_> {
     }
 }
 
-/// The leader's answer to "where does `epoch` end in your log?" (OffsetForLeaderEpoch).
+/// Returns the end of `epoch` in the leader's log (OffsetForLeaderEpoch, KIP-101), or `None` if the
+/// epoch is newer than any that the leader has.
 ///
-/// `None` (unknown) if it knows no epoch that late. `current_epoch` is the one that it leads in, or
-/// [`NO_EPOCH`] if it does not count before its first record.
+/// `current_epoch` is the leader's epoch, or [`NO_EPOCH`] if an epoch only counts from its first
+/// record.
 #[inline]
 pub fn offset_for_leader_epoch<L: EpochLog>(leader: &L, current_epoch: i32, epoch: i32) -> Option<EndOfEpoch> {
     let is_known = epoch != NO_EPOCH && (epoch <= current_epoch || epoch <= leader.latest_epoch());
     is_known.then(|| leader.end_of_epoch(epoch))
 }
 
-/// What a leader adds to its answer to a fetch at `offset` after a record of `epoch`, if the follower
-/// has to truncate first (2.7).
+/// Returns the diverging epoch for a fetch at `offset`, or `None` if the follower need not truncate
+/// (`Partition.readRecords`, Kafka 2.7 and later).
 #[inline]
 pub fn divergence<L: EpochLog>(
     leader: &L,
     current_epoch: i32,
-    (epoch, offset): (i32, Offset),
+    last_fetched_epoch: i32,
+    offset: Offset,
 ) -> Option<EndOfEpoch> {
-    offset_for_leader_epoch(leader, current_epoch, epoch).filter(|known| known.epoch < epoch || known.end < offset)
+    offset_for_leader_epoch(leader, current_epoch, last_fetched_epoch)
+        .filter(|known| known.epoch < last_fetched_epoch || known.end < offset)
 }
 
-/// What a follower does with an answer.
+/// A follower's reaction to an OffsetForLeaderEpoch response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TruncationStep {
-    /// The new end of its log, if that is longer.
+    /// The offset to truncate to. It can be above the log end offset.
     pub to: Offset,
-    /// The epoch that it has to ask for next; `None`: it is done.
+    /// The epoch to request next; `None` if truncation is complete.
     pub next_epoch: Option<i32>,
 }
 
-/// The follower's side of each generation. `high_watermark` is its own.
+/// Decides where a follower truncates (`AbstractFetcherThread.getOffsetTruncationState`).
+/// `high_watermark` is the follower's.
 #[inline]
 pub fn truncation_step<F: EpochLog>(
     rule: FollowerTruncation,
     follower: &F,
     high_watermark: Offset,
-    answer: Option<EndOfEpoch>,
+    response: Option<EndOfEpoch>,
 ) -> TruncationStep {
     let done = |to| TruncationStep { to, next_epoch: None };
-    match (rule, answer) {
+    match (rule, response) {
         (FollowerTruncation::ToHighWatermark, _) | (_, None) => done(high_watermark),
         (FollowerTruncation::EpochEnd, Some(leader)) => done(leader.end),
         (_, Some(leader)) => {
-            let own = follower.end_of_epoch(leader.epoch);
-            if own.epoch == leader.epoch {
-                done(own.end.min(leader.end))
+            let local = follower.end_of_epoch(leader.epoch);
+            if local.epoch == leader.epoch {
+                done(local.end.min(leader.end))
             } else {
-                TruncationStep { to: own.end, next_epoch: Some(own.epoch) }
+                TruncationStep { to: local.end, next_epoch: Some(local.epoch) }
             }
         }
     }
 }
 
-/// The offset that all questions and answers lead to while the leader's log stays as it is.
+/// Returns the final truncation offset after all requests, if the leader's log does not change.
 ///
-/// It can lie above the follower's end. The caller decides what that means; a log is never extended.
+/// It can be above the follower's log end offset. The caller must handle that.
 #[inline]
 pub fn truncation_offset<F: EpochLog, L: EpochLog>(
     rule: FollowerTruncation,
-    (follower, high_watermark): (&F, Offset),
-    (leader, current_epoch): (&L, i32),
+    follower: &F,
+    high_watermark: Offset,
+    leader: &L,
+    current_epoch: i32,
 ) -> Offset {
     let mut epoch = follower.latest_epoch();
     loop {
-        let cut = truncation_step(rule, follower, high_watermark, offset_for_leader_epoch(leader, current_epoch, epoch));
-        match cut.next_epoch {
-            Some(NO_EPOCH) | None => return cut.to,
+        let response = offset_for_leader_epoch(leader, current_epoch, epoch);
+        let step = truncation_step(rule, follower, high_watermark, response);
+        match step.next_epoch {
+            Some(NO_EPOCH) | None => return step.to,
             Some(earlier) => epoch = earlier,
         }
     }
@@ -134,7 +135,7 @@ mod tests {
 
     /// Where a follower with a high watermark of 1 truncates. The leader leads in epoch 9.
     fn to(rule: FollowerTruncation, follower: &'static [i32], leader: &'static [i32]) -> Offset {
-        truncation_offset(rule, (&Log(follower), 1), (&Log(leader), 9))
+        truncation_offset(rule, &Log(follower), 1, &Log(leader), 9)
     }
 
     #[test]
@@ -146,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_leader_has_too_stays() {
+    fn the_common_prefix_is_kept() {
         for rule in [EpochEnd, SharedEpochEnd] {
             assert!(to(rule, &[0, 1], &[0, 1, 1, 2]) >= 2);
             assert_eq!(to(rule, &[0, 1, 1], &[0, 1, 2]), 2);
@@ -168,7 +169,7 @@ mod tests {
     #[test]
     fn a_fetch_diverges_beyond_the_end_of_its_epoch() {
         let leader = Log(&[0, 0, 2]);
-        let diverges = |epoch, offset| divergence(&leader, 4, (epoch, offset)).map(|known| known.end);
+        let diverges = |epoch, offset| divergence(&leader, 4, epoch, offset).map(|known| known.end);
         assert_eq!([diverges(0, 1), diverges(0, 2), diverges(2, 3)], [None; 3]);
         assert_eq!([diverges(0, 3), diverges(1, 2), diverges(2, 4)], [Some(2), Some(2), Some(3)]);
     }

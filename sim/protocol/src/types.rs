@@ -1,7 +1,6 @@
-//! The numbers the protocol is written in.
+//! Basic types of the protocol.
 
-/// A position in a log, 0-based. A log end offset and a high watermark are exclusive: they name
-/// the first offset that is *not* there.
+/// A position in a log, from 0. Log end offsets and high watermarks are exclusive.
 pub type Offset = i64;
 
 /// A broker's clock reading. Kafka reads milliseconds; the protocol only subtracts and compares,
@@ -14,3 +13,12 @@ pub type ReplicaSlot = usize;
 
 /// The leader has not yet had a fetch from this follower (Kafka writes −1).
 pub const UNKNOWN_OFFSET: Offset = -1;
+
+/// A text is not the name of a variant.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("unknown {kind} '{name}'; expected one of {}", expected.join(", "))]
+pub struct UnknownName {
+    pub(crate) kind: &'static str,
+    pub(crate) name: String,
+    pub(crate) expected: &'static [&'static str],
+}

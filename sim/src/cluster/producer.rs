@@ -9,7 +9,7 @@ use super::observer::Observer;
 use super::spec::ClusterSpec;
 use crate::engine::{SimTime, Streams};
 use crate::history::{Batch, HistoryEvent, Stream};
-use crate::protocol::client::{self, Leader, NONE, ProducerEffects, Request, RequestKind, RequestTable, Timer};
+use crate::protocol::client::{self, Leader, NONE, ProducerEffects, ProducerBatch, RequestKind, Timer};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{Arena, Body, ConnectionId, Generation, Message, ProduceBatch, ProduceRequest};
 use crate::protocol::{Acks, ProduceError};
@@ -25,7 +25,6 @@ pub(super) struct Producer {
     next_partition: u32,
     next_records: u32,
     client: client::Producer,
-    requests: RequestTable,
     sockets: Sockets,
 }
 
@@ -59,9 +58,8 @@ impl Producer {
             record_bytes: spec.record_bytes,
             next_partition: partitions.start,
             next_records: spec.records_per_arrival,
-            client: client::Producer::new(spec.settings, partitions.clone(), brokers as u32, metadata),
+            client: client::Producer::new(spec.settings, partitions.clone(), brokers, metadata),
             partitions,
-            requests: RequestTable::default(),
             sockets: Sockets {
                 producer,
                 acks,
@@ -74,7 +72,7 @@ impl Producer {
 
     /// The number of its batches, and of the arrivals that wait for memory.
     pub fn backlog(&self) -> usize {
-        self.requests.len() + self.client.blocked()
+        self.client.backlog()
     }
 
     /// Whether this is its current connection to a broker. It ignores messages on all others.
@@ -101,25 +99,20 @@ impl Producer {
 
     pub fn start(&mut self, cx: &mut ProducerContext<'_>) {
         self.schedule_arrival(cx);
-        self.client.start(SimTime::ZERO, &mut ClientEffects { sockets: &mut self.sockets, cx });
+        self.client.start(&mut ClientEffects { sockets: &mut self.sockets, now: SimTime::ZERO, cx });
     }
 
     pub fn on_arrival(&mut self, now: SimTime, cx: &mut ProducerContext<'_>) {
         let partition = self.next_partition;
         self.next_partition =
             if partition + 1 == self.partitions.end { self.partitions.start } else { partition + 1 };
-        let effects = &mut ClientEffects { sockets: &mut self.sockets, cx };
-        self.client.append(partition, (self.next_records, self.record_bytes), now, &mut self.requests, effects);
+        let effects = &mut ClientEffects { sockets: &mut self.sockets, now, cx };
+        self.client.append(partition, self.next_records, self.record_bytes, effects);
         self.schedule_arrival(cx);
     }
 
     pub fn on_timer(&mut self, broker: BrokerId, timer: Timer, now: SimTime, cx: &mut ProducerContext<'_>) {
-        self.client.timer(
-            (timer, broker.0.into()),
-            now,
-            &mut self.requests,
-            &mut ClientEffects { sockets: &mut self.sockets, cx },
-        );
+        self.client.on_timer(timer, broker.index(), &mut ClientEffects { sockets: &mut self.sockets, now, cx });
     }
 
     pub fn on_message(
@@ -132,21 +125,15 @@ impl Producer {
         if !self.is_connected(broker, message.generation) {
             return;
         }
-        let (broker, requests, effects) =
-            (broker.0.into(), &mut self.requests, &mut ClientEffects { sockets: &mut self.sockets, cx });
+        let (broker, effects) = (broker.index(), &mut ClientEffects { sockets: &mut self.sockets, now, cx });
         match message.body {
-            Body::Connected => self.client.connected(broker, now, requests, effects),
+            Body::Connected => self.client.on_connected(broker, effects),
             Body::ProduceResponse(response) => {
-                requests.get_mut(response.correlation).set_metadata(response.metadata);
-                for batch in &response.batches {
-                    let pending = requests.get_mut(batch.number);
-                    pending.error = batch.error;
-                    pending.set_metadata(response.metadata);
-                }
-                effects.cx.arena.batches.put(response.batches);
-                self.client.answered(broker, response.correlation, now, requests, effects);
+                let errors = response.batches.iter().map(|batch| batch.error);
+                self.client.on_response(broker, response.correlation, response.metadata, errors, effects);
+                cx.arena.batches.put(response.batches);
             }
-            _ => self.client.disconnected(broker, now, requests, effects),
+            _ => self.client.on_disconnected(broker, effects),
         }
     }
 }
@@ -154,25 +141,25 @@ impl Producer {
 /// The effects of a producer's client.
 struct ClientEffects<'a, 'b> {
     sockets: &'a mut Sockets,
+    now: SimTime,
     cx: &'a mut ProducerContext<'b>,
 }
 
 impl ClientEffects<'_, '_> {
-    fn envelope(&self, broker: u32, body: Body) -> Envelope {
-        let message = Message { generation: self.sockets.generations[broker as usize], body };
-        Envelope { connection: ConnectionId(self.sockets.first_link.0 + broker), is_request: true, message }
+    fn envelope(&self, broker: usize, body: Body) -> Envelope {
+        let message = Message { generation: self.sockets.generations[broker], body };
+        Envelope { connection: ConnectionId(self.sockets.first_link.0 + broker as u32), is_request: true, message }
     }
 
-    fn batch(&self, number: u32, batch: &Request) -> ProduceBatch {
+    fn batch(&self, batch: &ProducerBatch) -> ProduceBatch {
         ProduceBatch {
             producer: self.sockets.producer,
-            number,
             partition: PartitionIndex(batch.partition),
             records: batch.records,
             bytes: batch.bytes,
             acks: self.sockets.acks,
             sequence: self.sockets.is_idempotent.then_some(batch.sequence),
-            is_first_of_epoch: batch.is_first_of_epoch(),
+            is_first_of_epoch: batch.is_first_of_epoch,
             first_record: batch.first_record,
             created: batch.created,
             attempts: batch.attempts,
@@ -184,26 +171,19 @@ impl ClientEffects<'_, '_> {
         Stream { producer: self.sockets.producer, partition }
     }
 
-    fn records(&self, batch: &Request) -> Batch {
+    fn records(&self, batch: &ProducerBatch) -> Batch {
         Batch { stream: self.stream(batch.partition), first: batch.first_record, records: batch.records }
     }
 
     /// Traces an event of a batch, with the broker that it was sent to, or will be.
-    fn trace(
-        &mut self,
-        requests: &RequestTable,
-        number: u32,
-        now: SimTime,
-        event: impl FnOnce(RequestView) -> TraceEvent<'static>,
-    ) {
+    fn trace(&mut self, batch: &ProducerBatch, event: impl FnOnce(RequestView) -> TraceEvent<'static>) {
         let (monitor, metadata) = (&self.cx.environment.monitor, &self.cx.arena.metadata);
         if monitor.is_traced {
-            let batch = requests.get(number);
             let leader = || metadata.leader(metadata.newest(), batch.partition).map(|leader| leader.broker);
-            let broker = Some(batch.connection).filter(|&broker| broker != NONE).or_else(leader);
+            let broker = Some(batch.broker).filter(|&broker| broker != NONE).or_else(leader);
             let view =
-                monitor.request_view(&self.batch(number, batch), broker.map(|broker| BrokerId(broker as u16)));
-            self.cx.observer.traced(now, &event(view));
+                monitor.request_view(&self.batch(batch), broker.map(|broker| BrokerId(broker as u16)));
+            self.cx.observer.traced(self.now, &event(view));
         }
     }
 
@@ -213,35 +193,38 @@ impl ClientEffects<'_, '_> {
 }
 
 impl ProducerEffects for ClientEffects<'_, '_> {
-    fn send(&mut self, requests: &mut RequestTable, request: u32, broker: u32, now: SimTime) {
-        let (kind, mut batches) = (requests.get(request).kind(), self.cx.arena.batches.take());
-        if kind == RequestKind::Produce {
-            batches.extend(requests.batches(request).map(|number| self.batch(number, requests.get(number))));
-            batches.iter().for_each(|batch| requests.get_mut(batch.number).connection = broker);
-            if self.sockets.acks == Acks::None {
-                requests.release_all(request);
-            }
-        }
-        let body = Body::Produce(ProduceRequest { kind, correlation: request, batches, metadata: 0 });
-        self.cx.environment.send(self.envelope(broker, body), now, self.cx.observer);
+    fn now(&self) -> SimTime {
+        self.now
     }
 
-    fn connect(&mut self, broker: u32, now: SimTime) {
-        self.cx.environment.send(self.envelope(broker, Body::Connect), now, self.cx.observer);
+    fn send<'a>(
+        &mut self,
+        broker: usize,
+        kind: RequestKind,
+        correlation: u32,
+        sent: impl Iterator<Item = &'a ProducerBatch>,
+    ) {
+        let mut batches = self.cx.arena.batches.take();
+        batches.extend(sent.map(|batch| self.batch(batch)));
+        let body = Body::Produce(ProduceRequest { kind, correlation, batches, metadata: 0 });
+        self.cx.environment.send(self.envelope(broker, body), self.now, self.cx.observer);
     }
 
-    fn abandoned(&mut self, requests: &RequestTable, batch: u32, now: SimTime) {
-        self.trace(requests, batch, now, |request| TraceEvent::RequestTimedOut { request });
+    fn connect(&mut self, broker: usize) {
+        self.cx.environment.send(self.envelope(broker, Body::Connect), self.now, self.cx.observer);
     }
 
-    fn close(&mut self, requests: &mut RequestTable, broker: u32, in_flight: &[u32], _: SimTime) {
-        in_flight.iter().for_each(|&request| requests.release_all(request));
+    fn abandoned(&mut self, batch: &ProducerBatch) {
+        self.trace(batch, |request| TraceEvent::RequestTimedOut { request });
+    }
+
+    fn close(&mut self, broker: usize) {
         let closed = self.envelope(broker, Body::Closed);
         self.cx.environment.notifications.push_back(closed);
-        self.sockets.generations[broker as usize].advance();
+        self.sockets.generations[broker].advance();
     }
 
-    fn schedule(&mut self, timer: Timer, broker: u32, at: SimTime) {
+    fn schedule(&mut self, timer: Timer, broker: usize, at: SimTime) {
         self.cx
             .environment
             .scheduler
@@ -252,75 +235,74 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         self.cx.arena.metadata.leader(metadata, partition)
     }
 
-    fn accepted(&mut self, partition: u32, records: u32, was_blocked: bool, now: SimTime) {
+    fn accepted(&mut self, partition: u32, records: u32, was_blocked: bool) {
         let stream = self.stream(partition);
         let event = if was_blocked {
             HistoryEvent::Unblocked { stream, records }
         } else {
             HistoryEvent::Sent { stream, records }
         };
-        self.cx.observer.history(now, &event);
+        self.cx.observer.history(self.now, &event);
     }
 
-    fn blocked(&mut self, partition: u32, records: u32, now: SimTime) {
-        self.cx.observer.history(now, &HistoryEvent::Blocked { stream: self.stream(partition), records });
+    fn blocked(&mut self, partition: u32, records: u32) {
+        self.cx.observer.history(self.now, &HistoryEvent::Blocked { stream: self.stream(partition), records });
     }
 
-    fn created(&mut self, _: &Request, _: SimTime) {
+    fn created(&mut self) {
         self.stats().requests += 1;
     }
 
-    fn waits(&mut self, requests: &RequestTable, batch: u32, now: SimTime) {
-        self.trace(requests, batch, now, TraceEvent::RequestWaits);
+    fn waits(&mut self, batch: &ProducerBatch) {
+        self.trace(batch, TraceEvent::RequestWaits);
     }
 
-    fn acknowledged(&mut self, batch: &Request, now: SimTime) {
+    fn acknowledged(&mut self, batch: &ProducerBatch) {
         self.stats().requests_acked += 1;
         self.stats().records_acked += u64::from(batch.records);
-        self.cx.observer.history(now, &HistoryEvent::Acknowledged { batch: self.records(batch) });
+        self.cx.observer.history(self.now, &HistoryEvent::Acknowledged { batch: self.records(batch) });
     }
 
-    fn attempt_failed(&mut self, requests: &RequestTable, batch: u32, error: ProduceError, now: SimTime) {
+    fn attempt_failed(&mut self, batch: &ProducerBatch, error: ProduceError) {
         use ProduceError::{
             NetworkException, NotEnoughReplicas, NotEnoughReplicasAfterAppend, RequestTimedOut,
         };
-        let (stats, batch) = (self.stats(), requests.get(batch));
+        let stats = self.stats();
         stats.produce_errors.count(error);
         stats.request_timeouts += u64::from(error == RequestTimedOut);
         stats.not_enough_replicas +=
             u64::from(matches!(error, NotEnoughReplicas | NotEnoughReplicasAfterAppend));
         self.cx.observer.produce_error(
-            now,
+            self.now,
             batch.partition as usize,
             error.name(),
-            (now - batch.created).as_nanos(),
+            (self.now - batch.created).as_nanos(),
         );
         let is_uncertain = matches!(error, RequestTimedOut | NetworkException);
         self.cx
             .observer
-            .history(now, &HistoryEvent::AttemptFailed { batch: self.records(batch), is_uncertain });
+            .history(self.now, &HistoryEvent::AttemptFailed { batch: self.records(batch), is_uncertain });
     }
 
-    fn retries(&mut self, requests: &RequestTable, batch: u32, due: SimTime, now: SimTime) {
+    fn retries(&mut self, batch: &ProducerBatch, due: SimTime) {
         self.stats().request_retries += 1;
-        self.trace(requests, batch, now, |request| TraceEvent::RequestRetries { request, due });
+        self.trace(batch, |request| TraceEvent::RequestRetries { request, due });
     }
 
-    fn failed(&mut self, requests: &RequestTable, number: u32, _: ProduceError, now: SimTime) {
-        let batch = requests.get(number);
+    fn failed(&mut self, batch: &ProducerBatch, _: ProduceError) {
         self.stats().requests_failed += 1;
-        self.cx.observer.produce_failed(now, batch.partition as usize, (now - batch.created).as_nanos());
+        self.cx.observer.produce_failed(self.now, batch.partition as usize, (self.now - batch.created).as_nanos());
         self.cx.observer.history(
-            now,
-            &HistoryEvent::Failed { batch: self.records(batch), is_uncertain: batch.is_given_up() },
+            self.now,
+            &HistoryEvent::Failed { batch: self.records(batch), is_uncertain: batch.expired_in_flight },
         );
-        self.trace(requests, number, now, TraceEvent::RequestFailed);
+        self.trace(batch, TraceEvent::RequestFailed);
     }
 
-    fn refused(&mut self, partition: u32, records: u32, bytes: u64, now: SimTime) {
+    fn refused(&mut self, partition: u32, records: u32, bytes: u64) {
         self.stats().requests += 1;
         self.stats().requests_failed += 1;
-        self.cx.observer.history(now, &HistoryEvent::Refused { stream: self.stream(partition), records });
+        self.cx.observer.history(self.now, &HistoryEvent::Refused { stream: self.stream(partition), records });
         if self.cx.environment.monitor.is_traced {
             let arrival = ArrivalView {
                 producer: self.sockets.producer as usize,
@@ -328,7 +310,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
                 records,
                 bytes,
             };
-            self.cx.observer.traced(now, &TraceEvent::RequestRefused { arrival });
+            self.cx.observer.traced(self.now, &TraceEvent::RequestRefused { arrival });
         }
     }
 }

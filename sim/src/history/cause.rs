@@ -78,7 +78,7 @@ impl Cause {
                 "A reassignment removed a replica, which deleted its log but stayed eligible. It was added again and \
                  elected without the records (4.3 and 4.4).",
             ),
-            Cause::Defect(defect) => defect.describe(),
+            Cause::Defect(defect) => (defect.name(), defect.description()),
             Cause::Unknown => (
                 "unknown",
                 "The events match no known cause. It may be a new bug in Kafka, or a bug in isrlab.",

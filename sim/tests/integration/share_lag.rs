@@ -327,7 +327,7 @@ fn with_records(start_offset_moves_back: bool, start: i64, states: &[RecordState
     let defects = ShareDefects { start_offset_moves_back, ..ShareDefects::default() };
     let settings = ShareSettings { defects, ..ShareSettings::default() };
     let records = (0..).zip(states.iter().map(|&state| Record::unowned(state, 0)));
-    SharePartition::restored(settings, (1, 2), (start, states.len() as i64), records)
+    SharePartition::restored(settings, 1, 2, start..states.len() as i64, records)
 }
 
 #[test]

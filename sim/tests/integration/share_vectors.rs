@@ -94,7 +94,7 @@ fn exception_of(error: ShareError) -> &'static str {
     match error {
         ShareError::InvalidRecordState => "InvalidRecordStateException",
         ShareError::InvalidRequest => "InvalidRequestException",
-        ShareError::InvalidPersistedState | ShareError::NotActive => "IllegalStateException",
+        ShareError::InvalidPersistedState => "IllegalStateException",
         ShareError::Persister(PersisterError::CoordinatorNotAvailable) => "CoordinatorNotAvailableException",
         ShareError::Persister(PersisterError::FencedLeaderEpoch) => "NotLeaderOrFollowerException",
         ShareError::Persister(PersisterError::FencedStateEpoch) => "FencedStateEpochException",

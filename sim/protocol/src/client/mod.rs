@@ -1,18 +1,20 @@
-//! Kafka's clients as state machines.
+//! Kafka's producer as a state machine, and the metadata of clients.
 //!
-//! A client is told what happens (records to send, answers, timers) and calls the world around it
-//! to send, connect and schedule. The world is a generic parameter and is called directly, so
-//! that a running client allocates nothing.
+//! The caller passes records, responses and timers to a [`Producer`], which acts through
+//! [`ProducerEffects`]. That is a generic parameter, so a running producer needs no allocation and
+//! no dynamic dispatch.
 
-pub mod metadata;
-pub mod producer;
-pub mod request;
-pub mod sequence;
-pub mod settings;
-pub mod timer;
+mod batch;
+mod metadata;
+mod producer;
+mod settings;
+mod timer;
 
+pub use batch::{ProducerBatch, RequestKind};
 pub use metadata::{Leader, VersionedLeaders};
 pub use producer::{Producer, ProducerEffects, Timer};
-pub use request::{InFlight, NONE, Request, RequestKind, RequestQueue, RequestTable};
-pub use sequence::SequenceCheck;
-pub use settings::{ClientRules, ProducerSettings};
+pub use settings::{ClientRules, ProducerSettings, ProducerSettingsError};
+pub(crate) use timer::Deadline;
+
+/// Marks a missing batch, partition or broker in a `u32` field.
+pub const NONE: u32 = u32::MAX;

@@ -1,26 +1,25 @@
-//! Settings of a producer, and what its version does with them.
+//! The settings of a producer, and the differences between its versions.
 
 use crate::Acks;
-use crate::profile::ClientProfile;
 use crate::time::SimDuration;
 
 /// Differences between versions of Kafka's producer that are not a matter of settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClientRules {
-    /// `delivery.timeout.ms` limits the whole life of a batch, in flight or not (2.1 on). Before, a
-    /// batch fails if it waits in the producer for `request.timeout.ms`.
+    /// `delivery.timeout.ms` limits the whole lifetime of a batch, in flight or not (KIP-91, 2.1
+    /// on). Before, a batch fails if it waits in the producer for `request.timeout.ms`.
     pub delivery_timeout: bool,
-    /// Each failed attempt doubles the backoff, up to its maximum (3.7 on).
+    /// Each failed attempt doubles the backoff, up to its maximum (KIP-580, 3.7 on).
     pub exponential_backoff: bool,
-    /// The producer reads the new leader from NOT_LEADER_OR_FOLLOWER answers, and retries without
+    /// The producer reads the new leader from NOT_LEADER_OR_FOLLOWER responses, and retries without
     /// a backoff when the leader has changed (3.7 on, KIP-951).
     pub leader_discovery: bool,
-    /// A producer that can reach no broker forgets who leads, and starts again with its bootstrap
-    /// servers (4.0 on, KIP-1102).
+    /// A producer that can reach no broker drops its metadata, and starts again with its bootstrap
+    /// servers (KIP-1102, 4.0 on).
     pub rebootstrap: bool,
 }
 
-/// A producer's settings, by Kafka's names. Those that every record needs stand first.
+/// A producer's settings, named after Kafka's keys. Sizes are in bytes. The hot fields come first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(C)]
 pub struct ProducerSettings {
@@ -49,53 +48,54 @@ pub struct ProducerSettings {
     pub connection_setup_timeout: SimDuration,
 }
 
-impl Default for ProducerSettings {
-    /// Those of the newest version.
-    fn default() -> Self {
-        ClientProfile::NEWEST.producer
-    }
+/// A combination of settings that Kafka's producer rejects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ProducerSettingsError {
+    #[error("{key} must be above 0")]
+    Zero { key: &'static str },
+    #[error("delivery.timeout.ms is {timeout}; it must be at least linger.ms + request.timeout.ms, which is {min}")]
+    DeliveryTimeoutTooShort { timeout: SimDuration, min: SimDuration },
+    #[error("enable.idempotence needs acks = \"all\", not {0}")]
+    IdempotenceWithoutAcksAll(Acks),
+    #[error("enable.idempotence allows at most 5 max.in.flight.requests.per.connection, not {0}")]
+    IdempotenceWithTooManyInFlight(u32),
+    #[error("enable.idempotence needs retries above 0")]
+    IdempotenceWithoutRetries,
 }
 
 impl ProducerSettings {
+    /// Validates the settings (`ProducerConfig`).
+    ///
     /// # Errors
-    /// The rule of Kafka's producer that the settings break.
-    pub fn check(&self) -> Result<(), String> {
+    /// The first rule that they break.
+    pub fn check(&self) -> Result<(), ProducerSettingsError> {
+        use ProducerSettingsError::*;
         let positive = [
             ("max.in.flight.requests.per.connection", u64::from(self.max_in_flight)),
             ("request.timeout.ms", self.request_timeout.as_nanos()),
             ("retry.backoff.ms", self.retry_backoff.as_nanos()),
             ("reconnect.backoff.ms", self.reconnect_backoff.as_nanos()),
         ];
-        if let Some((name, _)) = positive.iter().find(|(_, value)| *value == 0) {
-            return Err(format!("{name} must be above 0"));
+        let min = self.linger + self.request_timeout;
+        if let Some(&(key, _)) = positive.iter().find(|(_, value)| *value == 0) {
+            Err(Zero { key })
+        } else if self.rules.delivery_timeout && self.delivery_timeout < min {
+            Err(DeliveryTimeoutTooShort { timeout: self.delivery_timeout, min })
+        } else if !self.enable_idempotence {
+            Ok(())
+        } else if self.acks != Acks::All {
+            Err(IdempotenceWithoutAcksAll(self.acks))
+        } else if self.max_in_flight > 5 {
+            Err(IdempotenceWithTooManyInFlight(self.max_in_flight))
+        } else if self.retries == 0 {
+            Err(IdempotenceWithoutRetries)
+        } else {
+            Ok(())
         }
-        let in_flight = self.linger + self.request_timeout;
-        if self.rules.delivery_timeout && self.delivery_timeout < in_flight {
-            return Err(format!(
-                "delivery.timeout.ms is {}; it must be at least linger.ms + request.timeout.ms, which is {in_flight}",
-                self.delivery_timeout
-            ));
-        }
-        if !self.enable_idempotence {
-            return Ok(());
-        }
-        if self.acks != Acks::All {
-            return Err(format!("enable.idempotence needs acks = \"all\", not {}", self.acks.name()));
-        }
-        if self.max_in_flight > 5 {
-            return Err(format!(
-                "enable.idempotence allows at most 5 max.in.flight.requests.per.connection, not {}",
-                self.max_in_flight
-            ));
-        }
-        if self.retries == 0 {
-            return Err("enable.idempotence needs retries above 0".to_owned());
-        }
-        Ok(())
     }
 
-    /// How long the producer waits after this many failed attempts in a row. Kafka varies the
-    /// exponential backoff by up to 20 % at random; here it has its mean.
+    /// Returns the backoff after this many consecutive failures. Kafka adds up to 20 % of jitter to
+    /// the exponential backoff; this is its mean.
     pub(crate) fn backoff(&self, attempts: u32) -> SimDuration {
         match self.rules.exponential_backoff {
             true => exponential(self.retry_backoff, self.retry_backoff_max, attempts),
@@ -119,7 +119,7 @@ mod tests {
     fn check(change: impl FnOnce(&mut ProducerSettings)) -> String {
         let mut settings = ProducerSettings::default();
         change(&mut settings);
-        settings.check().err().unwrap_or_default()
+        settings.check().err().map(|error| error.to_string()).unwrap_or_default()
     }
 
     #[test]

@@ -1,11 +1,11 @@
-//! Timers that cost one event however often they are postponed.
+//! Timers that need only one scheduled event, however often they are postponed.
 
 use crate::time::SimTime;
 
-/// The earliest time at which something is due. Events cannot be cancelled, so one that comes too
-/// early is ignored, and nothing is scheduled while an earlier one is pending.
+/// The time of a timer's earliest pending event. Events cannot be cancelled, so a superseded one is
+/// ignored, and none is scheduled while an earlier one is pending.
 #[derive(Clone, Copy, Debug)]
-pub struct Deadline(SimTime);
+pub(crate) struct Deadline(SimTime);
 
 impl Default for Deadline {
     fn default() -> Self {
@@ -16,9 +16,10 @@ impl Default for Deadline {
 impl Deadline {
     pub const NONE: Deadline = Deadline(SimTime::MAX);
 
-    /// Whether an event has to be scheduled for this time.
+    /// Moves the deadline forward to `at` if that is earlier. Returns whether the caller must
+    /// schedule an event.
     #[inline]
-    pub fn needs(&mut self, at: SimTime) -> bool {
+    pub fn arm(&mut self, at: SimTime) -> bool {
         let earlier = at < self.0;
         if earlier {
             self.0 = at;
@@ -31,8 +32,8 @@ impl Deadline {
         self.0 != SimTime::MAX
     }
 
-    /// An event of this timer has come; returns whether it is the one that counts.
-    pub fn is_due(&mut self, now: SimTime) -> bool {
+    /// Handles an event of this timer. Returns whether the deadline has passed, and then clears it.
+    pub fn fire(&mut self, now: SimTime) -> bool {
         let due = self.0 <= now;
         if due {
             *self = Deadline::NONE;
@@ -49,9 +50,9 @@ mod tests {
     fn only_an_earlier_time_needs_an_event() {
         let at = SimTime::from_millis;
         let mut deadline = Deadline::NONE;
-        assert!(deadline.needs(at(20)) && !deadline.needs(at(30)) && deadline.needs(at(10)));
-        assert!(deadline.is_pending() && !deadline.needs(at(10)));
-        assert!(deadline.is_due(at(10)) && !deadline.is_pending());
-        assert!(!deadline.is_due(at(20)), "the postponed event counts no more");
+        assert!(deadline.arm(at(20)) && !deadline.arm(at(30)) && deadline.arm(at(10)));
+        assert!(deadline.is_pending() && !deadline.arm(at(10)));
+        assert!(deadline.fire(at(10)) && !deadline.is_pending());
+        assert!(!deadline.fire(at(20)), "the superseded event is ignored");
     }
 }

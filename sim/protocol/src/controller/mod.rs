@@ -1,28 +1,29 @@
-//! Controllers: the only authority on leaders, ISRs and epochs.
+//! The KRaft and ZooKeeper controllers, which decide leaders, ISRs and epochs.
 
 pub mod kraft;
 pub mod zookeeper;
 
 use super::{Offset, TimeMs};
-use crate::properties::Property;
+use crate::property::Property;
 use kraft::{
     BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError, ControllerSettings, HeartbeatResponse,
     IsrChange, ManualElection, MetadataRecord, PartitionState, TopicSettings,
 };
 
-/// Number of a broker, from 0 in rising order of `broker.id`. Tables are as long as the largest
-/// number in use.
+/// The index of a broker, from 0 in ascending order of `broker.id`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BrokerId(pub u16);
 
-/// Number of a topic, from 0 in order of creation. Not reused after deletion.
+/// The index of a topic, from 0 in order of creation. Not reused after deletion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicIndex(pub u32);
 
-/// Number of a partition in the whole cluster, from 0 in order of creation. Not reused after
+/// The index of a partition in the whole cluster, from 0 in order of creation. Not reused after
 /// deletion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PartitionIndex(pub u32);
+
+index_types!(BrokerId, TopicIndex, PartitionIndex);
 
 /// The rules of a version's controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -36,7 +37,8 @@ impl ControllerRules {
         matches!(self, ControllerRules::ZooKeeper(_))
     }
 
-    /// Version of the requests by which leaders ask for another ISR; `None` if they need not ask.
+    /// Returns the version of AlterPartition requests; `None` if leaders write to ZooKeeper
+    /// themselves.
     pub const fn alter_partition_version(&self) -> Option<u8> {
         match self {
             ControllerRules::Kraft(rules) => Some(rules.alter_partition_version),
@@ -44,20 +46,21 @@ impl ControllerRules {
         }
     }
 
-    /// Leaders and the controller only accept members of ISRs whose brokers are active (KIP-841, 3.3 on).
+    /// Whether only active brokers may join an ISR (KIP-841, 3.3 and later).
     pub const fn checks_members(&self) -> bool {
         matches!(self.alter_partition_version(), Some(2..))
     }
 }
 
-/// The controller of a cluster, of either kind. Both write the same records.
+/// The controller of a cluster. Both kinds write the same records. The methods delegate to
+/// [`kraft::Controller`] or [`zookeeper::Controller`], which document the rules and errors.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Controller {
     Kraft(kraft::Controller),
     ZooKeeper(zookeeper::Controller),
 }
 
-/// Passes a call on to the controller, whatever its kind.
+/// Delegates a call to either kind of controller.
 macro_rules! either {
     ($self:expr, $controller:ident => $call:expr) => {
         match $self {
@@ -77,7 +80,7 @@ impl Controller {
         }
     }
 
-    /// Creates a partition with settings of its own.
+    /// Creates a topic with one partition.
     pub fn create_partition(
         &mut self,
         replicas: &[BrokerId],
@@ -112,18 +115,18 @@ impl Controller {
         either!(self, controller => controller.alter_partition(change))
     }
 
-    /// Does what is due; returns when to call again.
+    /// Runs the tasks that are due. Returns when to call again.
     pub fn run_tasks(&mut self, now_ms: TimeMs) -> Option<TimeMs> {
         either!(self, controller => controller.run_tasks(now_ms))
     }
 
-    /// Another controller takes over.
+    /// Replaces the active controller.
     pub fn fail_over(&mut self, now_ms: TimeMs) {
         either!(self, controller => controller.fail_over(now_ms));
     }
 
-    /// A controller that paused and was replaced goes on (KAFKA-2729).
-    pub fn finish_after_replacement(&mut self) {
+    /// Resumes a controller that was replaced during a pause (KAFKA-2729).
+    pub(crate) fn finish_after_replacement(&mut self) {
         if let Controller::ZooKeeper(controller) = self {
             controller.finish_after_replacement();
         }
@@ -136,8 +139,9 @@ impl Controller {
         true
     }
 
-    /// Moves leadership as an operator does: puts the broker first in the assignment, and then asks for
-    /// a preferred election. Returns whether it became leader. A replica that is being removed does not.
+    /// Moves leadership like an operator: puts the broker first in the assignment and runs a
+    /// preferred election. Returns whether it became leader. A replica that is being removed never
+    /// does.
     pub fn prefer_leader(&mut self, partition: PartitionIndex, leader: BrokerId) -> bool {
         if self.partition(partition).is_some_and(|state| state.removing.contains(&leader)) {
             return false;
@@ -154,7 +158,7 @@ impl Controller {
         }
     }
 
-    /// Moves a partition to other brokers, as an operator asks for.
+    /// Starts to move a partition to other brokers.
     pub fn reassign(
         &mut self,
         partition: PartitionIndex,
@@ -163,8 +167,8 @@ impl Controller {
         either!(self, controller => controller.reassign(partition, replicas))
     }
 
-    /// Whether it waits for the ISR of a partition that it moves, which leaders change without it.
-    pub fn watches_isrs(&self) -> bool {
+    /// Whether a reassignment waits for an ISR change that the leader writes directly to ZooKeeper.
+    pub(crate) fn watches_isrs(&self) -> bool {
         matches!(self, Controller::ZooKeeper(controller) if controller.is_reassigning())
     }
 
@@ -184,7 +188,7 @@ impl Controller {
         either!(self, controller => controller.violated_invariant(partition))
     }
 
-    /// The registration of a broker that may join ISRs and lead.
+    /// Returns the epoch of a broker that may join ISRs and lead.
     pub fn active_epoch(&self, broker: BrokerId) -> Option<BrokerEpoch> {
         match self {
             Controller::Kraft(controller) => {

@@ -1,64 +1,48 @@
-//! When a fetch shows that its follower is caught up, and since when.
+//! The rules for when a follower counts as caught up.
 
 use crate::follower_state::{FetchObservation, FollowerState};
 
-/// How a fetch moves a follower's last caught-up time.
+/// How a fetch updates a follower's last caught-up time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum CaughtUpRule {
-    /// Every fetch counts (Kafka up to 0.8.2 kept the time of each fetch, wherever it read).
+    /// Every fetch counts, whatever its offset (Kafka up to 0.8.2).
     AnyFetch,
     /// A fetch at the leader's log end offset: caught up now (0.9.0 to 0.10.1).
     AtLogEnd,
     /// A fetch at or above both the high watermark and the leader's log end offset of the
     /// follower's previous fetch: caught up now (the text of KAFKA-4485).
     Proposed4485,
-    /// A fetch at the leader's log end offset: caught up now; one that has all the leader had at
-    /// the follower's previous fetch: caught up then. Never back (KAFKA-4485 as merged).
+    /// A fetch at the leader's log end offset: caught up now. A fetch at the log end offset of the
+    /// previous fetch: caught up at that time (`Replica.updateLogReadResult`, KAFKA-4485 as
+    /// merged).
     AtPreviousLogEnd,
 }
 
 impl CaughtUpRule {
-    /// Takes a fetch into `follower`, and says whether it showed the follower to be caught up.
+    /// Updates `follower` with a fetch. Returns whether the fetch met the rule.
     #[inline]
     pub fn observe(self, follower: &mut FollowerState, fetch: FetchObservation) -> bool {
-        let met = match self {
-            CaughtUpRule::AnyFetch => {
-                follower.last_caught_up = fetch.now;
-                true
-            }
-            CaughtUpRule::AtLogEnd => {
-                let met = fetch.offset >= fetch.leader_leo;
-                if met {
-                    follower.last_caught_up = fetch.now;
-                }
-                met
-            }
+        let caught_up_at = match self {
+            CaughtUpRule::AnyFetch => Some(fetch.now),
+            CaughtUpRule::AtLogEnd => (fetch.offset >= fetch.leader_leo).then_some(fetch.now),
             CaughtUpRule::Proposed4485 => {
-                let met = fetch.offset >= fetch.high_watermark.max(follower.last_fetch_leader_leo);
-                if met {
-                    follower.last_caught_up = fetch.now;
-                }
-                follower.last_fetch_leader_leo = fetch.leader_leo;
-                met
+                let previous_leo = std::mem::replace(&mut follower.last_fetch_leader_leo, fetch.leader_leo);
+                (fetch.offset >= fetch.high_watermark.max(previous_leo)).then_some(fetch.now)
             }
             CaughtUpRule::AtPreviousLogEnd => {
-                let since = if fetch.offset >= fetch.leader_leo {
+                let previous_leo = std::mem::replace(&mut follower.last_fetch_leader_leo, fetch.leader_leo);
+                let previous_time = std::mem::replace(&mut follower.last_fetch_time, fetch.now);
+                let time = if fetch.offset >= fetch.leader_leo {
                     Some(fetch.now)
-                } else if fetch.offset >= follower.last_fetch_leader_leo {
-                    Some(follower.last_fetch_time)
                 } else {
-                    None
+                    (fetch.offset >= previous_leo).then_some(previous_time)
                 };
-                if let Some(since) = since {
-                    follower.last_caught_up = follower.last_caught_up.max(since);
-                }
-                follower.last_fetch_leader_leo = fetch.leader_leo;
-                follower.last_fetch_time = fetch.now;
-                since.is_some()
+                time.map(|time| time.max(follower.last_caught_up))
             }
         };
+        follower.last_caught_up = caught_up_at.unwrap_or(follower.last_caught_up);
         follower.log_end_offset = fetch.offset;
-        met
+        caught_up_at.is_some()
     }
 }
 

@@ -1,15 +1,15 @@
-//! Whose log end offsets hold the high watermark back.
+//! The rules for which followers the high watermark waits for.
 
 use crate::follower_state::FollowerState;
 use crate::types::TimeMs;
 
-/// Which followers the high watermark waits for.
+/// The followers that the high watermark waits for (`Partition.maybeIncrementLeaderHW`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum HighWatermarkRule {
     /// The members of the ISR (Kafka up to 0.10.1).
     Isr,
-    /// The members of the ISR, and every follower that was caught up within the lag time: one
-    /// that is about to join is not overtaken (KAFKA-4485).
+    /// The members of the ISR, and every follower that was caught up within the lag time. This lets
+    /// a follower reach the high watermark and join (KAFKA-4485).
     IsrAndCaughtUp,
 }
 

@@ -1,8 +1,8 @@
-//! When a fetch adds a replica to the ISR.
+//! The rules for joining the ISR.
 
 use crate::types::Offset;
 
-/// What a [`JoinRule`] looks at, after the follower's state has taken in the fetch.
+/// The inputs of a [`JoinRule`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct JoinView {
     /// The fetch offset: the follower's log end offset.
@@ -15,7 +15,7 @@ pub struct JoinView {
     pub caught_up: bool,
 }
 
-/// When a replica outside the ISR joins on a fetch.
+/// The condition for a fetch to add its replica to the ISR (`Partition.maybeExpandIsr`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum JoinRule {
     /// At or above the high watermark (Kafka up to 2.0.0).
@@ -31,7 +31,6 @@ pub enum JoinRule {
 }
 
 impl JoinRule {
-    /// Whether the replica joins.
     #[inline]
     pub fn admits(self, view: JoinView) -> bool {
         match self {

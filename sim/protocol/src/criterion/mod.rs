@@ -1,81 +1,54 @@
-//! The criteria for membership of the in-sync replica set.
+//! The criteria for ISR membership.
 //!
-//! A criterion is four small rules and a period: when a fetch shows that its follower is caught
-//! up ([`CaughtUpRule`]), when a member is out of sync ([`OutOfSyncRule`]), when a replica may
-//! join ([`JoinRule`]), and whose log end offsets hold the high watermark back
-//! ([`HighWatermarkRule`]). [`IsrCriterion::rules`] is the table; a new criterion is a new rule
-//! where it needs one, and a line there.
+//! A criterion consists of a check period and four rules: [`CaughtUpRule`], [`OutOfSyncRule`],
+//! [`JoinRule`] and [`HighWatermarkRule`]. To add a criterion, add a row to
+//! [`IsrCriterion::rules`].
 
 mod caught_up;
 mod high_watermark;
 mod join;
 mod out_of_sync;
+mod reset;
 
 pub use caught_up::CaughtUpRule;
 pub use high_watermark::HighWatermarkRule;
 pub use join::{JoinRule, JoinView};
 pub use out_of_sync::{LagLimits, OutOfSyncRule};
+pub use reset::NewLeaderReset;
 
-use super::profile::NewLeaderReset;
 use super::types::TimeMs;
-use std::str::FromStr;
 
-/// A criterion for ISR membership, by name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum IsrCriterion {
-    /// Kafka up to 0.8.2: out after no fetch for the lag time, or when more than
-    /// `replica.lag.max.messages` behind.
-    MaxMessages,
-    /// Kafka 0.9.0 to 0.10.1 (KIP-16): caught up only by a fetch at the leader's log end offset.
-    Pre4485,
-    /// The rule as the text of KAFKA-4485 proposes it. No release has it.
-    Proposed4485,
-    /// Kafka 0.10.2 to 2.0.0 (KAFKA-4485 as merged).
-    Post4485,
-    /// Kafka 2.0.1 (KAFKA-7128): to join, also at the start of the leader's epoch.
-    EpochStart,
-    /// Kafka 2.1 and later (KAFKA-7152): a follower at the leader's log end offset stays.
-    EqualLeo,
+named_enum! {
+    /// A criterion for ISR membership, oldest first.
+    pub enum IsrCriterion: "criterion" {
+        /// Kafka up to 0.8.2: a follower leaves after the lag time without a fetch, or when it is
+        /// more than `replica.lag.max.messages` behind.
+        MaxMessages = "max-messages",
+        /// Kafka 0.9.0 to 0.10.1 (KIP-16): only a fetch at the leader's log end offset counts.
+        Pre4485 = "pre-4485",
+        /// The rule that the text of KAFKA-4485 proposes. No release has it.
+        Proposed4485 = "proposed-4485",
+        /// Kafka 0.10.2 to 2.0.0 (KAFKA-4485 as merged).
+        Post4485 = "post-4485",
+        /// Kafka 2.0.1 (KAFKA-7128): to join, a follower must also reach the leader's epoch.
+        EpochStart = "epoch-start",
+        /// Kafka 2.1 and later (KAFKA-7152): a follower at the leader's log end offset stays.
+        EqualLeo = "equal-leo",
+    }
 }
 
 /// The rules that make up a criterion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IsrRules {
-    /// When a fetch shows its follower to be caught up, and since when.
     pub caught_up: CaughtUpRule,
-    /// When the check removes a member.
     pub out_of_sync: OutOfSyncRule,
-    /// When a fetch adds a replica.
     pub join: JoinRule,
-    /// Whose log end offsets the high watermark waits for.
     pub high_watermark: HighWatermarkRule,
-    /// The check runs each `replica.lag.time.max.ms` divided by this.
+    /// The check period is `replica.lag.time.max.ms` divided by this.
     pub check_period_divisor: TimeMs,
 }
 
 impl IsrCriterion {
-    /// All criteria, oldest first.
-    pub const ALL: [IsrCriterion; 6] = [
-        IsrCriterion::MaxMessages,
-        IsrCriterion::Pre4485,
-        IsrCriterion::Proposed4485,
-        IsrCriterion::Post4485,
-        IsrCriterion::EpochStart,
-        IsrCriterion::EqualLeo,
-    ];
-
-    /// The name used in scenarios, on the command line and in reports.
-    pub fn name(self) -> &'static str {
-        match self {
-            IsrCriterion::MaxMessages => "max-messages",
-            IsrCriterion::Pre4485 => "pre-4485",
-            IsrCriterion::Proposed4485 => "proposed-4485",
-            IsrCriterion::Post4485 => "post-4485",
-            IsrCriterion::EpochStart => "epoch-start",
-            IsrCriterion::EqualLeo => "equal-leo",
-        }
-    }
-
     /// The Kafka versions that had it.
     pub fn versions(self) -> &'static str {
         match self {
@@ -88,7 +61,6 @@ impl IsrCriterion {
         }
     }
 
-    /// The rules of the criterion.
     pub const fn rules(self) -> IsrRules {
         use {CaughtUpRule as C, HighWatermarkRule as H, JoinRule as J, OutOfSyncRule as O};
         let (caught_up, out_of_sync, join, high_watermark, check_period_divisor) = match self {
@@ -112,11 +84,10 @@ impl IsrCriterion {
         IsrRules { caught_up, out_of_sync, join, high_watermark, check_period_divisor }
     }
 
-    /// What the code that first had the criterion did with follower state at a new leader.
+    /// Returns the reset rule of the commit that introduced the criterion.
     ///
-    /// `post-4485` is KAFKA-4485 as it was merged, which forgot everything; that was mended
-    /// (KAFKA-4441) before the first release that contained it, so the profiles of released
-    /// versions differ from the bare criterion here.
+    /// For `post-4485` that differs from every release, because KAFKA-4441 changed the rule before
+    /// 0.10.2.
     pub const fn original_leader_reset(self) -> NewLeaderReset {
         match self {
             IsrCriterion::MaxMessages => NewLeaderReset::FetchTimeNow,
@@ -129,28 +100,10 @@ impl IsrCriterion {
 }
 
 impl IsrRules {
-    /// How often the check runs (`isr-expiration`), in the unit of `lag_time_max`; at least 1.
+    /// Returns the period of the ISR check (`isr-expiration`), in the unit of `lag_time_max`; at
+    /// least 1.
     pub fn check_period(&self, lag_time_max: TimeMs) -> TimeMs {
         (lag_time_max / self.check_period_divisor).max(1)
-    }
-}
-
-impl std::fmt::Display for IsrCriterion {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(self.name())
-    }
-}
-
-impl FromStr for IsrCriterion {
-    type Err = String;
-
-    /// # Errors
-    /// A message that lists the names there are.
-    fn from_str(name: &str) -> Result<Self, String> {
-        IsrCriterion::ALL.into_iter().find(|criterion| criterion.name() == name).ok_or_else(|| {
-            let known: Vec<&str> = IsrCriterion::ALL.iter().map(|criterion| criterion.name()).collect();
-            format!("no criterion is called '{name}'; known are {}", known.join(", "))
-        })
     }
 }
 
@@ -159,22 +112,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_come_back() {
+    fn names_round_trip() {
         for criterion in IsrCriterion::ALL {
             assert_eq!(criterion.name().parse(), Ok(criterion));
         }
-        let error = "post".parse::<IsrCriterion>().unwrap_err();
+        let error = "post".parse::<IsrCriterion>().unwrap_err().to_string();
         assert!(error.contains("'post'") && error.contains("post-4485"), "{error}");
     }
 
     #[test]
     fn criteria_name_themselves_and_their_versions() {
-        let told: Vec<String> = IsrCriterion::ALL
+        let actual: Vec<String> = IsrCriterion::ALL
             .iter()
             .map(|criterion| format!("{criterion}: {}", criterion.versions()))
             .collect();
         assert_eq!(
-            told,
+            actual,
             [
                 "max-messages: 0.8.2 and earlier",
                 "pre-4485: 0.9.0 to 0.10.1",

@@ -1,4 +1,4 @@
-//! When the periodic check removes a member of the ISR.
+//! The rules for leaving the ISR.
 
 use crate::follower_state::FollowerState;
 use crate::types::{Offset, TimeMs};
@@ -12,8 +12,8 @@ pub struct LagLimits {
     pub messages_max: Offset,
 }
 
-/// When a follower in the ISR is out of sync. Every comparison is strict: exactly at the limit
-/// keeps the replica.
+/// The condition for a member to be out of sync (`Partition.getOutOfSyncReplicas`). A replica
+/// exactly at a limit stays.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum OutOfSyncRule {
     /// Stuck: no fetch for longer than the lag time; or slow: known to be more than

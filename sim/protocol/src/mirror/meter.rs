@@ -1,124 +1,90 @@
-//! The four rules.
+//! The rules for the replication offset lag.
 
 use crate::{Offset, TimeMs};
-use std::str::FromStr;
 
-/// How the replication offset lag is computed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum LagRule {
-    /// KAFKA-14112's text: LEO − LRO, the LEO from the poll loop.
-    Jira,
-    /// LEO − LRO − 1, because the LRO is the offset of a record and the LEO the next one; unknown
-    /// while either is not known or they cannot belong together.
-    JiraCorrected,
-    /// The LEO is the last polled record's offset, plus 1; an LRO that is not known is 0;
-    /// negative values are not taken.
-    LastPolled,
-    /// KIP-971: end offsets are sampled on a timer; the LRO is forgotten when it is older than
-    /// its time to live.
-    EndOffsets,
-}
-
-impl LagRule {
-    /// All rules, in the order of the reports.
-    pub const ALL: [LagRule; 4] =
-        [LagRule::Jira, LagRule::JiraCorrected, LagRule::LastPolled, LagRule::EndOffsets];
-
-    /// The rule's name.
-    pub fn name(self) -> &'static str {
-        match self {
-            LagRule::Jira => "jira",
-            LagRule::JiraCorrected => "jira-corrected",
-            LagRule::LastPolled => "last-polled",
-            LagRule::EndOffsets => "end-offsets",
-        }
+named_enum! {
+    /// A formula for the replication offset lag, in the order of the reports.
+    pub enum LagRule: "lag rule" {
+        /// The text of KAFKA-14112: LEO − LRO, with the LEO from the latest poll.
+        Jira = "jira",
+        /// LEO − LRO − 1, because the LEO is exclusive. Unknown if either offset is unknown, or if
+        /// they are inconsistent.
+        JiraCorrected = "jira-corrected",
+        /// The LEO is the offset after the last polled record. An unknown LRO counts as 0. Negative
+        /// values are ignored.
+        LastPolled = "last-polled",
+        /// KIP-971: a timer samples the end offsets, and the LRO expires after its time to live.
+        EndOffsets = "end-offsets",
     }
 }
 
-impl FromStr for LagRule {
-    type Err = String;
-
-    /// # Errors
-    /// A message that lists the rules there are.
-    fn from_str(name: &str) -> Result<Self, String> {
-        LagRule::ALL.into_iter().find(|rule| rule.name() == name).ok_or_else(|| {
-            let known: Vec<&str> = LagRule::ALL.iter().map(|rule| rule.name()).collect();
-            format!("no lag rule is called '{name}'; known are {}", known.join(", "))
-        })
-    }
-}
-
-/// A number, and when it was true at its source.
+/// An offset and the time at which it was read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Reading {
-    /// The offset.
     pub offset: Offset,
-    /// When it was read: of an end offset, at the source; of the LRO, in the callback.
+    /// For an end offset, the time at the source. For the LRO, the time of the producer's callback.
     pub at: TimeMs,
 }
 
-/// What a rule knows.
+/// The state of a [`LagMeter`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
 pub struct MeterState {
-    /// The end offset that it goes by.
+    /// The end offset that the metric is based on.
     pub leo: Option<Reading>,
     /// The last replicated offset.
     pub lro: Option<Reading>,
-    /// What it reports; none: unknown.
+    /// The reported lag in records; `None` if unknown.
     pub reported: Option<i64>,
 }
 
-/// One rule at work.
+/// Computes the lag by one [`LagRule`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct LagMeter {
     rule: LagRule,
-    /// Time after which `end-offsets` forgets an LRO; none: never (Kafka writes −1).
+    /// The time after which `end-offsets` drops an LRO; `None` for never (−1 in Kafka).
     lro_time_to_live: Option<TimeMs>,
     state: MeterState,
 }
 
 impl LagMeter {
-    /// A rule that knows nothing. `lro_time_to_live` matters to `end-offsets` only.
+    /// Returns a meter without readings. Only `end-offsets` uses `lro_time_to_live`.
     pub fn new(rule: LagRule, lro_time_to_live: Option<TimeMs>) -> LagMeter {
         LagMeter { rule, lro_time_to_live, state: MeterState::default() }
     }
 
-    /// A rule in the middle of its work, for models.
+    /// Returns a meter with the given state. For models.
     pub fn restored(rule: LagRule, lro_time_to_live: Option<TimeMs>, state: MeterState) -> LagMeter {
         LagMeter { rule, lro_time_to_live, state }
     }
 
-    /// The rule.
     pub fn rule(&self) -> LagRule {
         self.rule
     }
 
-    /// What it knows and reports.
     pub fn state(&self) -> &MeterState {
         &self.state
     }
 
-    /// The task starts: the LRO is what the offset store has, nothing else is known.
+    /// Resets the meter when the task starts. `stored` is the offset in the offset store.
     pub fn task_started(&mut self, stored: Option<Offset>, now: TimeMs) {
         let lro = stored.map(|offset| Reading { offset, at: now });
         self.state = MeterState { lro, ..MeterState::default() };
     }
 
-    /// A poll returned: `log_end` is the source's end offset as its answer told, `first` and
-    /// `last` the offsets of its first and last record, if it had any. Returns whether the rule
-    /// goes by this end offset from now on.
+    /// Records a poll. `log_end` is the end offset in the fetch response. `records` has the first
+    /// and the last polled offset, if any. Returns whether the rule uses this end offset.
     pub fn polled(&mut self, log_end: Reading, records: Option<(Offset, Offset)>) -> bool {
         match self.rule {
-            LagRule::Jira => self.take_end(log_end),
+            LagRule::Jira => self.update_lag(log_end),
             LagRule::JiraCorrected => {
-                // What was replicated does not come again: this is another topic.
+                // A replicated offset was polled again, so the topic was recreated.
                 if records.is_some_and(|(first, _)| self.state.lro.is_some_and(|lro| first <= lro.offset)) {
                     self.state.lro = None;
                 }
-                self.take_end(log_end);
+                self.update_lag(log_end);
             }
             LagRule::LastPolled => match records {
-                Some((_, last)) => self.take_end(Reading { offset: last, at: log_end.at }),
+                Some((_, last)) => self.update_lag(Reading { offset: last, at: log_end.at }),
                 None => return false,
             },
             LagRule::EndOffsets => return false,
@@ -126,13 +92,12 @@ impl LagMeter {
         true
     }
 
-    /// The producer's callback: the record of that source offset is in the target.
+    /// Records that the target has acknowledged the record at this source offset.
     pub fn replicated(&mut self, offset: Offset, now: TimeMs) {
         self.state.lro = Some(Reading { offset, at: now });
     }
 
-    /// The timer's sample of the end offset was answered. Returns whether the rule goes by it
-    /// from now on.
+    /// Records a periodic sample of the end offset. Returns whether the rule uses it.
     pub fn sampled(&mut self, log_end: Reading, now: TimeMs) -> bool {
         if self.rule != LagRule::EndOffsets {
             return false;
@@ -142,12 +107,12 @@ impl LagMeter {
         {
             self.state.lro = None;
         }
-        self.take_end(log_end);
+        self.update_lag(log_end);
         true
     }
 
-    /// The metric is computed when the freshest end offset is there, and then stays.
-    fn take_end(&mut self, leo: Reading) {
+    /// Stores a new end offset and recomputes the metric. It does not change in between.
+    fn update_lag(&mut self, leo: Reading) {
         self.state.leo = Some(leo);
         let lro = self.state.lro.map(|lro| lro.offset);
         self.state.reported = match self.rule {
@@ -180,11 +145,11 @@ mod tests {
     }
 
     #[test]
-    fn names_come_back() {
+    fn names_round_trip() {
         for rule in LagRule::ALL {
             assert_eq!(rule.name().parse(), Ok(rule));
         }
-        assert!("lag".parse::<LagRule>().unwrap_err().contains("end-offsets"));
+        assert!("lag".parse::<LagRule>().unwrap_err().to_string().contains("end-offsets"));
     }
 
     #[test]
@@ -199,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_replicated_is_unknown_but_to_last_polled() {
+    fn only_last_polled_reports_a_lag_before_the_first_acknowledgement() {
         let reported = all(None, |meter| {
             meter.polled(read(112), Some((100, 109)));
             meter.sampled(read(112), 9);
@@ -208,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn a_source_that_was_made_again_is_negative_unknown_or_old() {
+    fn a_recreated_source_gives_a_negative_or_unknown_lag() {
         let reported = all(Some(50), |meter| {
             meter.polled(read(51), None);
             meter.polled(read(2), Some((0, 1)));
@@ -222,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn end_offsets_forgets_what_is_old() {
+    fn end_offsets_expires_an_old_lro() {
         let at = |now| {
             all(Some(5), |meter| {
                 meter.replicated(5, 200);

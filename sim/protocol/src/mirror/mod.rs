@@ -1,7 +1,9 @@
 //! MirrorMaker 2's source task, and four rules for its replication offset lag (KAFKA-14112).
 //!
-//! - [`SourceTask`]: what was polled, what is on its way to the target, what may be committed.
-//! - [`LagMeter`]: one rule, told of the same polls and acknowledgements as the others.
+//! [`SourceTask`] tracks polled, in-flight and committable offsets. A [`LagMeter`] computes the lag
+//! by one rule from the same polls and acknowledgements.
+//!
+//! LEO is the log end offset of the source. LRO is the last replicated source offset.
 
 mod meter;
 mod task;

@@ -1,4 +1,4 @@
-//! The source task: from the source partition to the target's producer.
+//! The source task, which copies records from the source partition to the target's producer.
 
 use crate::Offset;
 use std::collections::VecDeque;
@@ -7,7 +7,8 @@ use std::collections::VecDeque;
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub struct SourceTask {
     position: Offset,
-    /// What was handed to the producer, in order, from the first that is not acknowledged on.
+    /// The records sent to the producer, from the first unacknowledged one on, and whether each is
+    /// acknowledged.
     in_flight: VecDeque<(Offset, bool)>,
     committable: Option<Offset>,
 }
@@ -20,15 +21,15 @@ impl SourceTask {
         SourceTask { position, in_flight: VecDeque::new(), committable: stored }
     }
 
-    /// A task in the middle of its work, for models: `in_flight` has what was handed to the
-    /// producer and whether it is acknowledged, in order.
+    /// Returns a task with the given state. For models. `in_flight` is as in
+    /// [`Self::in_flight_records`].
     pub fn restored(
         position: Offset,
         committable: Option<Offset>,
         in_flight: impl IntoIterator<Item = (Offset, bool)>,
     ) -> SourceTask {
         let mut task = SourceTask { position, in_flight: in_flight.into_iter().collect(), committable };
-        task.settle();
+        task.advance_committable();
         task
     }
 
@@ -37,47 +38,46 @@ impl SourceTask {
         self.position
     }
 
-    /// Records on their way to the target, or waiting for one before them.
+    /// Returns the number of records that are unacknowledged, or follow an unacknowledged one.
     pub fn in_flight(&self) -> usize {
         self.in_flight.len()
     }
 
-    /// Those records in the order of their polls, and whether each is acknowledged.
+    /// Returns those records in poll order, and whether each is acknowledged.
     pub fn in_flight_records(&self) -> impl Iterator<Item = (Offset, bool)> {
         self.in_flight.iter().copied()
     }
 
-    /// The last offset up to which everything is acknowledged: what a flush stores.
+    /// Returns the last offset up to which all records are acknowledged. A flush stores it.
     pub fn committable(&self) -> Option<Offset> {
         self.committable
     }
 
-    /// A poll returned `records` (offsets that rise; offsets between may hold none) and the
-    /// consumer goes on at `position`. They are handed to the producer at once.
+    /// Sends polled `records` to the producer. Their offsets ascend and may have gaps. The consumer
+    /// continues at `position`.
     pub fn polled(&mut self, records: impl IntoIterator<Item = Offset>, position: Offset) {
         self.in_flight.extend(records.into_iter().map(|offset| (offset, false)));
         self.position = position;
     }
 
-    /// The producer's callback for the record of that source offset. Callbacks may come in any
-    /// order; one for what is not in flight (of a task before this one) is ignored.
+    /// Handles the producer's callback for a source offset. Callbacks may come in any order. One
+    /// for a record of an earlier task is ignored.
     pub fn acknowledged(&mut self, offset: Offset) {
         // The callback is for the oldest one of that offset, nearly always the first.
         if let Some(record) = self.in_flight.iter_mut().find(|record| **record == (offset, false)) {
             record.1 = true;
         }
-        self.settle();
+        self.advance_committable();
     }
 
-    fn settle(&mut self) {
+    fn advance_committable(&mut self) {
         while let Some(&(offset, true)) = self.in_flight.front() {
             self.committable = Some(offset);
             self.in_flight.pop_front();
         }
     }
 
-    /// The source topic is another one under the same name: the consumer's position is out of
-    /// range, and it goes on at `first`.
+    /// Resets the position to `first`, because the source topic was recreated.
     pub fn reset(&mut self, first: Offset) {
         self.position = first;
     }
@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_may_be_committed_has_no_gap() {
+    fn the_committable_offset_stops_at_a_gap() {
         let mut task = SourceTask::start(None, 0);
         task.polled([0, 1, 3], 4);
         task.acknowledged(1);
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn a_task_starts_after_what_was_stored() {
+    fn a_task_starts_after_the_stored_offset() {
         assert_eq!(SourceTask::start(Some(6), 2).position(), 7);
         assert_eq!(SourceTask::start(Some(6), 2).committable(), Some(6));
         assert_eq!(SourceTask::start(None, 2).position(), 2);

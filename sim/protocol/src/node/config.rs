@@ -1,4 +1,4 @@
-//! What every node knows from the start.
+//! The static configuration that all nodes share.
 
 use super::ReplicaIndex;
 use crate::controller::BrokerId;
@@ -85,14 +85,14 @@ impl ReplicationSettings {
 
 #[derive(Clone, Debug)]
 pub struct PartitionConfig {
-    /// By slot: all brokers that have a replica at some time.
+    /// All brokers that have a replica at some time, indexed by slot.
     pub hosts: Vec<Host>,
     pub leader: LeaderSettings,
     /// See [`fetcher_number`].
     pub fetcher: u32,
 }
 
-/// Where a replica is.
+/// The location of a replica.
 #[derive(Clone, Copy, Debug)]
 pub struct Host {
     pub broker: BrokerId,
@@ -143,7 +143,8 @@ impl Config {
     }
 }
 
-/// Which of `num.replica.fetchers` fetches a partition (`AbstractFetcherManager.getFetcherId`).
+/// Returns which of `num.replica.fetchers` fetches a partition
+/// (`AbstractFetcherManager.getFetcherId`).
 pub fn fetcher_number(topic: &str, partition: u32, fetchers: u32) -> u32 {
     let hash = topic.encode_utf16().fold(0i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()));
     let mixed = hash.wrapping_mul(31).wrapping_add(partition as i32);

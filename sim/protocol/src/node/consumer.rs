@@ -1,11 +1,11 @@
-//! A consumer. It reads a range of partitions up to the high watermark, from the leaders that it believes in.
+//! A consumer. It reads a range of partitions up to the high watermark, from the leaders in its
+//! metadata.
 
 use super::{
     Body, ConnectionId, Context, Event, FetchClient, FetchOutcome, FetchPosition, FetchRequest, FetchResult,
-    Generation, Message, Timer,
+    Generation, Message, Socket, Timer,
 };
-use crate::client::Leader;
-use crate::client::timer::Deadline;
+use crate::client::{Deadline, Leader};
 use crate::controller::{BrokerId, PartitionIndex};
 use crate::partition::FetchError;
 use crate::profile::{ClientProfile, OffsetReset};
@@ -17,7 +17,7 @@ pub enum ConsumerTimer {
     Poll,
     /// A request to a broker, or the attempt to connect, may have timed out.
     Timeout,
-    /// It is time to ask for metadata. This one is not about a broker.
+    /// The metadata refresh is due. This timer belongs to no broker.
     Metadata,
 }
 
@@ -35,7 +35,7 @@ enum State {
 struct Connection {
     state: State,
     generation: Generation,
-    /// Failed connections in a row, and when the next one may begin.
+    /// Consecutive connection failures, and the end of the reconnect backoff.
     failures: u16,
     retry_at: SimTime,
     timeout_at: SimTime,
@@ -56,11 +56,11 @@ struct Position {
     /// The term of the record before `offset`.
     term: TermId,
     leader: Option<Leader>,
-    /// The broker in whose fetch session it is.
+    /// The broker whose fetch session includes the partition.
     session: Option<BrokerId>,
     /// The last fetch failed, and the next one waits until this time.
     retry_at: SimTime,
-    /// When it last got records, or learned that the log has no more.
+    /// When it last received records, or an empty response at the log end.
     up_to_date: SimTime,
     /// The log had no more records. Every response that omits the partition confirms that.
     is_at_end: bool,
@@ -81,7 +81,7 @@ impl Position {
 pub struct Consumer {
     id: u32,
     client: ClientProfile,
-    /// How long it works on one record.
+    /// The processing time per record.
     record_time: SimDuration,
     first_partition: u32,
     positions: Vec<Position>,
@@ -90,22 +90,24 @@ pub struct Consumer {
     connections: Vec<Connection>,
     /// The version of its metadata.
     metadata: u32,
-    /// The broker that it has asked for metadata, and when that times out.
-    asked: Option<(BrokerId, SimTime)>,
+    /// The broker with a metadata request in flight, and when that times out.
+    metadata_request: Option<(BrokerId, SimTime)>,
     refresh_not_before: SimTime,
-    /// Metadata responses in a row without news.
-    fruitless: u32,
-    /// The broker that is asked first.
-    turn: u16,
+    /// Consecutive metadata responses without a change.
+    unchanged_responses: u32,
+    /// The first candidate for the next metadata request.
+    next_broker: u16,
     refresh: Deadline,
 }
 
 impl Consumer {
-    /// A consumer that is connected to every broker. `logs` has the term and the high watermark of each partition,
-    /// from `first_partition` on.
+    /// Returns a consumer that is connected to every broker. `logs` has the term and the high
+    /// watermark of each partition, from `first_partition` on.
     pub fn new(
-        (id, first_link): (u32, ConnectionId),
-        (client, record_time): (ClientProfile, SimDuration),
+        id: u32,
+        first_link: ConnectionId,
+        client: ClientProfile,
+        record_time: SimDuration,
         first_partition: u32,
         logs: &[(TermId, Offset)],
         cx: &mut Context<'_>,
@@ -132,10 +134,10 @@ impl Consumer {
             first_link,
             connections: vec![Connection::default(); cx.config.brokers],
             metadata,
-            asked: None,
+            metadata_request: None,
             refresh_not_before: SimTime::ZERO,
-            fruitless: 0,
-            turn: 0,
+            unchanged_responses: 0,
+            next_broker: 0,
             refresh: Deadline::NONE,
         };
         (0..logs.len()).for_each(|index| consumer.mark_changed(index));
@@ -149,11 +151,11 @@ impl Consumer {
     /// For each partition: the next offset to read, and when the consumer was last up to date.
     pub fn positions(&self) -> impl Iterator<Item = (PartitionIndex, Offset, SimTime)> {
         let all = (self.first_partition..).zip(&self.positions);
-        all.map(|(partition, own)| (PartitionIndex(partition), own.offset, own.up_to_date(&self.connections)))
+        all.map(|(partition, position)| (PartitionIndex(partition), position.offset, position.up_to_date(&self.connections)))
     }
 
     pub fn on_timer(&mut self, broker: BrokerId, timer: ConsumerTimer, cx: &mut Context<'_>) {
-        if self.deadline(broker, timer).is_due(cx.now) {
+        if self.deadline(broker, timer).fire(cx.now) {
             match timer {
                 ConsumerTimer::Poll => self.poll(broker, cx),
                 ConsumerTimer::Timeout => self.check_timeout(broker, cx),
@@ -190,7 +192,7 @@ impl Consumer {
     }
 
     fn set_timer(&mut self, broker: BrokerId, timer: ConsumerTimer, at: SimTime, cx: &mut Context<'_>) {
-        if self.deadline(broker, timer).needs(at) {
+        if self.deadline(broker, timer).arm(at) {
             cx.effects.set_timer(at, Timer::Consumer(broker, timer));
         }
     }
@@ -199,22 +201,22 @@ impl Consumer {
         self.set_timer(BrokerId(0), ConsumerTimer::Metadata, at, cx);
     }
 
-    fn link(&self, broker: BrokerId) -> ConnectionId {
-        ConnectionId(self.first_link.0 + u32::from(broker.0))
+    fn socket(&self, broker: BrokerId) -> Socket {
+        let connection = ConnectionId(self.first_link.0 + u32::from(broker.0));
+        Socket { connection, generation: self.connections[broker].generation }
     }
 
     /// Sends a request that times out at `timeout_at`.
     fn send(&mut self, broker: BrokerId, body: Body, timeout_at: SimTime, cx: &mut Context<'_>) {
         self.set_timer(broker, ConsumerTimer::Timeout, timeout_at, cx);
-        cx.effects
-            .request(self.link(broker), Message { generation: self.connections[broker].generation, body });
+        cx.request(self.socket(broker), body);
     }
 
-    /// The next fetches from its leader, and from the broker of its session, look at this position.
+    /// Marks a position for the next fetch from its leader and from the broker of its session.
     fn mark_changed(&mut self, index: usize) {
         let position = &self.positions[index];
         let leader = position.leader.map(|leader| BrokerId(leader.broker as u16));
-        for broker in leader.into_iter().chain(position.session.filter(|&own| Some(own) != leader)) {
+        for broker in leader.into_iter().chain(position.session.filter(|&session| Some(session) != leader)) {
             self.connections[broker].changed.push(index);
         }
     }
@@ -228,7 +230,7 @@ impl Consumer {
         }
     }
 
-    /// Sends the next fetch to a broker if there is something to ask for, or connects first.
+    /// Sends the next fetch to a broker, or connects first.
     fn poll(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         let connection = &mut self.connections[broker];
         match (connection.state, connection.retry_at) {
@@ -349,7 +351,7 @@ impl Consumer {
         true
     }
 
-    /// A connection has ended, or was never made.
+    /// Closes a connection that failed or timed out.
     fn close(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         for index in 0..self.positions.len() {
             if self.positions[index].session == Some(broker) {
@@ -357,15 +359,14 @@ impl Consumer {
                 self.mark_changed(index);
             }
         }
-        let generation = self.connections[broker].generation;
-        cx.effects.notify(self.link(broker), Message { generation, body: Body::Closed });
+        cx.notify(self.socket(broker), Body::Closed);
         let connection = &mut self.connections[broker];
         connection.state = State::Closed;
         connection.generation.advance();
         connection.forgotten.clear();
         connection.failures = connection.failures.saturating_add(1);
         connection.retry_at = cx.now + self.client.producer.reconnect_backoff(connection.failures.into());
-        self.asked = self.asked.filter(|&(asked, _)| asked != broker);
+        self.metadata_request = self.metadata_request.filter(|&(target, _)| target != broker);
         self.poll_if_leader(broker, cx);
         self.refresh_metadata(cx);
     }
@@ -380,7 +381,7 @@ impl Consumer {
         let connection = &self.connections[broker];
         let fetch =
             matches!(connection.state, State::Connecting | State::Fetching).then_some(connection.timeout_at);
-        let metadata = self.asked.filter(|&(asked, _)| asked == broker).map(|(_, at)| at);
+        let metadata = self.metadata_request.filter(|&(target, _)| target == broker).map(|(_, at)| at);
         match fetch.into_iter().chain(metadata).min() {
             None => {}
             Some(at) if at > cx.now => self.set_timer(broker, ConsumerTimer::Timeout, at, cx),
@@ -388,22 +389,22 @@ impl Consumer {
         }
     }
 
-    /// Asks a broker for metadata, or waits until that is allowed and possible.
+    /// Requests metadata, or waits for the backoff or for a connection.
     fn refresh_metadata(&mut self, cx: &mut Context<'_>) {
-        if self.asked.is_some() {
+        if self.metadata_request.is_some() {
             return;
         }
         if self.refresh_not_before > cx.now {
             return self.refresh_at(self.refresh_not_before, cx);
         }
-        let (first, count) = (self.turn, self.connections.len() as u16);
-        self.turn = (first + 1) % count;
+        let (first, count) = (self.next_broker, self.connections.len() as u16);
+        self.next_broker = (first + 1) % count;
         let connections = &self.connections;
-        let in_turn = (first..first + count).map(|turn| BrokerId(turn % count));
-        let in_state = |state| in_turn.clone().filter(move |&broker| connections[broker].state == state);
+        let candidates = (first..first + count).map(|index| BrokerId(index % count));
+        let in_state = |state| candidates.clone().filter(move |&broker| connections[broker].state == state);
         if let Some(broker) = in_state(State::Idle).chain(in_state(State::Fetching)).next() {
             let timeout_at = cx.now + self.client.consumer.request_timeout;
-            self.asked = Some((broker, timeout_at));
+            self.metadata_request = Some((broker, timeout_at));
             return self.send(broker, Body::Metadata, timeout_at, cx);
         }
         let closed = in_state(State::Closed).min_by_key(|&broker| connections[broker].retry_at);
@@ -415,9 +416,9 @@ impl Consumer {
 
     fn on_metadata(&mut self, version: u32, cx: &mut Context<'_>) {
         let is_new = version > self.metadata;
-        self.asked = None;
-        self.fruitless = if is_new { 0 } else { self.fruitless + 1 };
-        self.refresh_not_before = cx.now + self.client.producer.backoff(self.fruitless);
+        self.metadata_request = None;
+        self.unchanged_responses = if is_new { 0 } else { self.unchanged_responses + 1 };
+        self.refresh_not_before = cx.now + self.client.producer.backoff(self.unchanged_responses);
         if is_new {
             self.metadata = version;
             for (index, partition) in (0..self.positions.len()).zip(self.first_partition..) {

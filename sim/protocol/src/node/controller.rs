@@ -2,7 +2,7 @@
 
 use super::{
     AlteredPartition, Body, BrokerChangeKind, Config, ConnectionId, Context, Event, Generation, IsrAuthor,
-    Message, MetadataUpdate, Proposal, Timer, KnownCause,
+    Message, MetadataUpdate, Proposal, Socket, Timer, KnownCause,
 };
 use crate::client::{Leader, NONE};
 use crate::controller::kraft::{
@@ -10,7 +10,7 @@ use crate::controller::kraft::{
 };
 use crate::controller::{BrokerId, Controller, PartitionIndex};
 use crate::profile::Defect;
-use crate::properties::Property;
+use crate::property::Property;
 use crate::time::SimTime;
 use crate::{Offset, ReplicaSlot};
 use smallvec::SmallVec;
@@ -21,6 +21,11 @@ const RECORDS_KEPT: usize = 1024;
 
 type Inbox = Vec<(BrokerId, Message)>;
 
+/// Responds on the connection of a broker's process.
+fn respond(broker: BrokerId, generation: Generation, body: Body, cx: &mut Context<'_>) {
+    cx.respond(Socket { connection: ConnectionId::to_controller(broker), generation }, body);
+}
+
 #[derive(Clone, Debug)]
 pub struct ControllerNode {
     state: Controller,
@@ -29,12 +34,13 @@ pub struct ControllerNode {
     log: VecDeque<MetadataRecord>,
     prune_at: usize,
     tasks_at: Option<SimTime>,
-    absence: Option<Absence>,
-    /// When another controller replaces one that pauses.
+    outage: Option<Outage>,
+    /// When a paused controller is replaced.
     replaced_at: Option<SimTime>,
-    /// One that paused was replaced, and does not know it yet.
+    /// A paused controller was replaced and has not resumed yet.
     was_replaced: bool,
-    /// With KAFKA-14154 leaders stay connected to that one: its state, and their requests.
+    /// The state and the inbox of the replaced controller. With KAFKA-14154, leaders stay connected
+    /// to it.
     stale: Option<(Box<Controller>, Inbox)>,
     /// The requests that arrived during a pause.
     inbox: Inbox,
@@ -43,10 +49,10 @@ pub struct ControllerNode {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Absence {
+enum Outage {
     Paused,
     Dead,
-    /// With ZooKeeper a broker is the controller, and none runs.
+    /// With ZooKeeper the controller runs in a broker, and no broker is running.
     NoBroker,
 }
 
@@ -55,15 +61,16 @@ enum Absence {
 struct Subscriber {
     process: Generation,
     is_registered: bool,
-    /// The last record that it has; `None` if it needs a snapshot.
+    /// The offset of its last record; `None` if it needs a snapshot.
     offset: Option<Offset>,
     is_waiting: bool,
-    /// For each fault that delays its metadata: the last record that it may get.
+    /// For each fault that delays its metadata: the fault's index and the last offset that it may
+    /// get.
     holds: Vec<(u32, Offset)>,
 }
 
 impl ControllerNode {
-    /// All brokers are registered and have the whole metadata log.
+    /// Returns a controller whose brokers are all registered and have the whole metadata log.
     pub fn new(state: Controller, brokers: usize) -> Self {
         let (process, offset) = (Generation::default(), Some(state.next_offset() - 1));
         let subscriber =
@@ -74,7 +81,7 @@ impl ControllerNode {
             log: VecDeque::new(),
             prune_at: RECORDS_KEPT,
             tasks_at: None,
-            absence: None,
+            outage: None,
             replaced_at: None,
             was_replaced: false,
             stale: None,
@@ -94,12 +101,12 @@ impl ControllerNode {
         match (&message.body, &mut self.stale) {
             (Body::Closed, _) => return self.disconnect(broker, generation, cx),
             (Body::AlterPartition { .. }, Some((_, inbox))) => return inbox.push((broker, message)),
-            _ if self.absence == Some(Absence::Paused) && !is_for_zookeeper => {
+            _ if self.outage == Some(Outage::Paused) && !is_for_zookeeper => {
                 return self.inbox.push((broker, message));
             }
             _ => {}
         }
-        let is_there = if self.absence.is_none() || is_for_zookeeper {
+        let available = if self.outage.is_none() || is_for_zookeeper {
             Ok(())
         } else {
             Err(ControllerError::NotController)
@@ -108,14 +115,14 @@ impl ControllerNode {
         let body = match message.body {
             Body::Register(registration) => {
                 self.author = IsrAuthor::Controller("register");
-                let response = is_there.and_then(|()| self.state.register_broker(now_ms, &registration));
+                let response = available.and_then(|()| self.state.register_broker(now_ms, &registration));
                 let subscriber = &mut self.subscribers[broker];
                 subscriber.is_registered |= response.is_ok() && subscriber.process == generation;
-                if self.absence == Some(Absence::NoBroker) && response.is_ok() {
-                    (self.absence, self.tasks_at) = (None, None);
+                if self.outage == Some(Outage::NoBroker) && response.is_ok() {
+                    (self.outage, self.tasks_at) = (None, None);
                     self.state.fail_over(now_ms);
                 }
-                if is_there.is_ok() {
+                if available.is_ok() {
                     let kind = response
                         .map_or(BrokerChangeKind::RegistrationRefused, |_| BrokerChangeKind::Registered);
                     cx.emit(Event::Process(broker, kind));
@@ -123,18 +130,18 @@ impl ControllerNode {
                 Body::RegisterResponse(response)
             }
             Body::Heartbeat { number, mut heartbeat } => {
-                heartbeat.want_shut_down &= self.absence.is_none();
+                heartbeat.want_shut_down &= self.outage.is_none();
                 self.author =
                     IsrAuthor::Controller(if heartbeat.want_shut_down { "shutdown" } else { "unfence" });
-                let response = is_there.and_then(|()| self.state.heartbeat(now_ms, &heartbeat));
+                let response = available.and_then(|()| self.state.heartbeat(now_ms, &heartbeat));
                 Body::HeartbeatResponse { number, response }
             }
             Body::AlterPartition { epoch, proposals } => {
                 self.author = IsrAuthor::Leader;
                 let mut alter =
-                    |proposal| Self::alter(&mut self.state, (broker, epoch), &proposal, cx.config);
+                    |proposal| Self::alter(&mut self.state, broker, epoch, &proposal, cx.config);
                 let results =
-                    proposals.into_iter().map(|proposal| (proposal, is_there.and_then(|()| alter(proposal))));
+                    proposals.into_iter().map(|proposal| (proposal, available.and_then(|()| alter(proposal))));
                 Body::AlterPartitionResponse(results.collect())
             }
             Body::FetchMetadata(offset) => {
@@ -142,31 +149,31 @@ impl ControllerNode {
                 if subscriber.process == generation {
                     (subscriber.offset, subscriber.is_waiting) = (offset, true);
                 }
-                if is_there.is_ok() {
+                if available.is_ok() {
                     self.publish(cx);
                 }
                 return;
             }
             _ => return,
         };
-        cx.respond(ConnectionId::to_controller(broker), Message { generation, body });
+        respond(broker, generation, body, cx);
         self.run_tasks(cx);
     }
 
     pub fn on_timer(&mut self, cx: &mut Context<'_>) {
-        if self.replaced_at == Some(cx.now) && self.absence.is_some() {
-            (self.absence, self.was_replaced) = (Some(Absence::Dead), true);
+        if self.replaced_at == Some(cx.now) && self.outage.is_some() {
+            (self.outage, self.was_replaced) = (Some(Outage::Dead), true);
             let stale = cx.has(Defect::Kafka14154).then(|| (Box::new(self.state.clone()), Vec::new()));
             self.start(cx);
             self.stale = stale;
-        } else if self.absence.is_none() && self.tasks_at.is_some_and(|at| at <= cx.now) {
+        } else if self.outage.is_none() && self.tasks_at.is_some_and(|at| at <= cx.now) {
             self.tasks_at = None;
             self.author = IsrAuthor::Controller("fence");
             self.run_tasks(cx);
         }
     }
 
-    /// A broker's process has ended. `next` is the one after it.
+    /// Handles the end of a broker's process. `next` is the generation of its next process.
     fn disconnect(&mut self, broker: BrokerId, next: Generation, cx: &Context<'_>) {
         let subscriber = &mut self.subscribers[broker];
         let holds = std::mem::take(&mut subscriber.holds);
@@ -177,21 +184,25 @@ impl ControllerNode {
 
     fn check_for_brokers(&mut self, cx: &Context<'_>) {
         if cx.has_zookeeper() && !self.subscribers.iter().any(|subscriber| subscriber.is_registered) {
-            self.absence.get_or_insert(Absence::NoBroker);
+            self.outage.get_or_insert(Outage::NoBroker);
         }
     }
 
-    /// Applies an ISR change that a broker with some epoch asks for.
+    /// Applies a leader's ISR proposal.
+    ///
+    /// # Errors
+    /// As [`Controller::alter_partition`].
     pub fn alter(
         controller: &mut Controller,
-        (sender, sender_epoch): (BrokerId, BrokerEpoch),
+        sender: BrokerId,
+        sender_epoch: BrokerEpoch,
         proposal: &Proposal,
         config: &Config,
     ) -> Result<AlteredPartition, ControllerError> {
         let Proposal { partition, leader_epoch, partition_epoch, isr, registrations } = *proposal;
-        let own = &config.partitions[partition];
+        let layout = &config.partitions[partition];
         let member = |slot: ReplicaSlot| {
-            let broker = own.hosts[slot].broker;
+            let broker = layout.hosts[slot].broker;
             IsrMember {
                 broker,
                 epoch: if broker == sender { Some(sender_epoch) } else { registrations[slot] },
@@ -209,10 +220,11 @@ impl ControllerNode {
             recovery: LeaderRecovery::Recovered,
         })?;
         let (leader_epoch, partition_epoch) = (altered.leader_epoch, altered.partition_epoch);
-        Ok(AlteredPartition { leader_epoch, partition_epoch, isr: own.slots(&altered.isr) })
+        Ok(AlteredPartition { leader_epoch, partition_epoch, isr: layout.slots(&altered.isr) })
     }
 
-    /// A leader writes its ISR to ZooKeeper. Also returns whether the controller needs a timer now.
+    /// Writes a leader's ISR to ZooKeeper. Also returns whether the caller must set
+    /// [`Timer::Controller`] for `now`.
     pub fn write_isr(
         &mut self,
         broker: BrokerId,
@@ -221,7 +233,7 @@ impl ControllerNode {
         config: &Config,
     ) -> (Result<AlteredPartition, ControllerError>, bool) {
         let old = self.state.partition(proposal.partition).map(|state| state.isr.clone());
-        let written = Self::alter(&mut self.state, (broker, 0), proposal, config);
+        let written = Self::alter(&mut self.state, broker, 0, proposal, config);
         if let (Controller::ZooKeeper(controller), Some(old), Ok(_)) = (&mut self.state, old, &written) {
             controller.record_isr_write(now.as_millis() as i64, broker, proposal.partition, old);
         }
@@ -236,19 +248,20 @@ impl ControllerNode {
         is_earlier
     }
 
-    /// Runs an operator's command, and publishes its result. Returns whether it succeeded; it fails without a controller.
+    /// Runs an operator's command and publishes the changes. Returns whether it succeeded; it fails
+    /// without an active controller.
     pub fn administer(
         &mut self,
         cx: &mut Context<'_>,
         command: impl FnOnce(&mut Controller) -> bool,
     ) -> bool {
-        let result = self.absence.is_none() && command(&mut self.state);
+        let result = self.outage.is_none() && command(&mut self.state);
         self.run_tasks(cx);
         result
     }
 
     fn run_tasks(&mut self, cx: &mut Context<'_>) {
-        if self.absence.is_some() {
+        if self.outage.is_some() {
             return;
         }
         self.publish(cx);
@@ -261,15 +274,16 @@ impl ControllerNode {
         }
     }
 
-    /// The active controller pauses or dies. Returns whether there was one.
+    /// Pauses or kills the active controller. Returns whether there was one.
     ///
-    /// With ZooKeeper another one takes over when the session of one that pauses ends. One that dies takes its
-    /// messages with it, see [`Self::revoke`], and the next one sends only the latest state of each partition.
+    /// With ZooKeeper a paused controller is replaced when its session expires. A killed one loses
+    /// its messages in flight (see [`Self::revoke`]), and its successor sends only the latest state
+    /// of each partition.
     pub fn stop(&mut self, pauses: bool, cx: &mut Context<'_>) -> bool {
-        if self.absence.is_some() {
+        if self.outage.is_some() {
             return false;
         }
-        self.absence = Some(if pauses { Absence::Paused } else { Absence::Dead });
+        self.outage = Some(if pauses { Outage::Paused } else { Outage::Dead });
         if cx.has_zookeeper() && pauses {
             let at = cx.now + cx.config.session_timeout();
             self.replaced_at = Some(at);
@@ -280,7 +294,7 @@ impl ControllerNode {
         true
     }
 
-    /// A message to a broker was still on its way when a controller with ZooKeeper died.
+    /// Invalidates a message that was in flight to a broker when a ZooKeeper controller died.
     pub fn revoke(&mut self, broker: BrokerId, message: &mut Message) {
         match &mut message.body {
             Body::MetadataUpdate(_) => {
@@ -295,12 +309,12 @@ impl ControllerNode {
         }
     }
 
-    /// The controller continues, or another one takes over and gives every broker a new session.
+    /// Resumes a paused controller, or fails over to a new one.
     pub fn start(&mut self, cx: &mut Context<'_>) {
         self.replaced_at = None;
-        self.wake_stale(cx);
-        match self.absence.take() {
-            Some(Absence::Dead) => self.state.fail_over(cx.now.as_millis() as i64),
+        self.resume_replaced(cx);
+        match self.outage.take() {
+            Some(Outage::Dead) => self.state.fail_over(cx.now.as_millis() as i64),
             None if std::mem::take(&mut self.was_replaced) && cx.has(Defect::Kafka2729) => {
                 let before = self.state.clone();
                 self.state.finish_after_replacement();
@@ -313,7 +327,7 @@ impl ControllerNode {
             _ => {}
         }
         self.check_for_brokers(cx);
-        // It looks for ended sessions before it reads what has arrived.
+        // It checks for expired sessions before it reads its inbox.
         self.tasks_at = None;
         self.run_tasks(cx);
         // Network threads race. Only the requests of one broker keep their order.
@@ -326,8 +340,9 @@ impl ControllerNode {
         }
     }
 
-    /// A replaced controller responds by what it knew before its pause. It cannot write to ZooKeeper.
-    fn wake_stale(&mut self, cx: &mut Context<'_>) {
+    /// Lets a replaced controller respond from its state before the pause. It cannot write to
+    /// ZooKeeper.
+    fn resume_replaced(&mut self, cx: &mut Context<'_>) {
         let Some((state, inbox)) = self.stale.take() else { return };
         let refuse = |proposal: Proposal| {
             let known = state.partition(proposal.partition);
@@ -344,7 +359,7 @@ impl ControllerNode {
         for (broker, Message { generation, body }) in inbox {
             if let Body::AlterPartition { proposals, .. } = body {
                 let body = Body::AlterPartitionResponse(proposals.into_iter().map(refuse).collect());
-                cx.respond(ConnectionId::to_controller(broker), Message { generation, body });
+                respond(broker, generation, body, cx);
             }
         }
     }
@@ -387,18 +402,18 @@ impl ControllerNode {
         self.prune();
         for broker in (0..self.subscribers.len() as u16).map(BrokerId) {
             let (subscriber, last) = (&self.subscribers[broker], self.last_offset_for(broker));
-            let has_news = subscriber.offset.is_none_or(|offset| offset < last);
-            if subscriber.is_waiting && has_news && self.may_update(broker) {
-                let message = self.update_for(broker, false, cx.config);
+            let has_changes = subscriber.offset.is_none_or(|offset| offset < last);
+            if subscriber.is_waiting && has_changes && self.may_update(broker) {
+                let Message { generation, body } = self.update_for(broker, false, cx.config);
                 self.subscribers[broker].is_waiting = false;
-                cx.respond(ConnectionId::to_controller(broker), message);
+                respond(broker, generation, body, cx);
             }
         }
     }
 
     fn prune(&mut self) {
         if self.log.len() >= self.prune_at {
-            let applied = self.subscribers.iter().filter_map(|own| own.offset).min().unwrap_or(Offset::MAX);
+            let applied = self.subscribers.iter().filter_map(|subscriber| subscriber.offset).min().unwrap_or(Offset::MAX);
             self.log.drain(..self.log.partition_point(|record| record.offset <= applied));
             self.prune_at = RECORDS_KEPT.max(2 * self.log.len());
         }
@@ -408,13 +423,15 @@ impl ControllerNode {
         self.subscribers[broker].holds.first().map_or(self.state.next_offset() - 1, |&(_, last)| last)
     }
 
-    /// A snapshot is never older than the process that asks for it, so it waits while a fault holds records back.
+    /// Whether a broker may get an update. A snapshot must be current, so it waits while a fault
+    /// delays records.
     fn may_update(&self, broker: BrokerId) -> bool {
         let is_held = self.last_offset_for(broker) < self.state.next_offset() - 1;
         self.state.informs(broker) && (self.subscribers[broker].offset.is_some() || !is_held)
     }
 
-    /// What a broker lacks and may get. A pushed update has only the last change of each partition.
+    /// Returns the records that a broker lacks and may get. A pushed update has only the last
+    /// change of each partition.
     fn update_for(&self, broker: BrokerId, is_pushed: bool, config: &Config) -> Message {
         let (subscriber, offset) = (&self.subscribers[broker], self.last_offset_for(broker));
         let is_snapshot = subscriber.offset.is_none();
@@ -422,10 +439,10 @@ impl ControllerNode {
         let mut update =
             MetadataUpdate { offset, is_snapshot, is_pushed, partitions: Vec::new(), brokers: Vec::new() };
         if is_snapshot {
-            let own = (0..config.partitions.len() as u32)
+            let hosted = (0..config.partitions.len() as u32)
                 .map(PartitionIndex)
                 .filter(|&partition| is_own(partition));
-            let states = own
+            let states = hosted
                 .filter_map(|partition| Some((offset, partition, self.state.partition(partition)?.clone())));
             update.partitions.extend(states);
             let all = (0..config.brokers as u16).map(BrokerId);
@@ -455,19 +472,19 @@ impl ControllerNode {
         Message { generation: subscriber.process, body: Body::MetadataUpdate(Box::new(update)) }
     }
 
-    /// A fault keeps all later records from a broker.
+    /// Starts a fault that withholds all later records from a broker.
     pub fn hold_metadata(&mut self, broker: BrokerId, fault: u32) {
         self.subscribers[broker].holds.push((fault, self.state.next_offset() - 1));
     }
 
-    /// That fault ends. Returns the faults that still hold records back.
+    /// Ends such a fault. Returns the faults that still withhold records.
     pub fn release_metadata(&mut self, broker: BrokerId, fault: u32) -> Vec<u32> {
         let holds = &mut self.subscribers[broker].holds;
-        holds.retain(|&(own, _)| own != fault);
-        holds.iter().map(|&(own, _)| own).collect()
+        holds.retain(|&(held_by, _)| held_by != fault);
+        holds.iter().map(|&(held_by, _)| held_by).collect()
     }
 
-    /// Everything that a broker may get now, in one message that it did not ask for.
+    /// Returns all records that a broker may get now, as one unsolicited message.
     pub fn push_metadata(&mut self, broker: BrokerId, config: &Config) -> Option<Message> {
         let message = self.may_update(broker).then(|| self.update_for(broker, true, config))?;
         self.subscribers[broker].offset = Some(self.last_offset_for(broker));

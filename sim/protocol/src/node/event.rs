@@ -1,16 +1,16 @@
-//! What nodes report. Events change no state.
+//! The events that nodes emit for metrics, traces and checks.
 
-use super::broker::Replica;
+use super::replica::Replica;
 use super::{ConnectionId, ProduceBatch, ProduceRequest, REPLICAS_MAX};
 use crate::controller::kraft::{ControllerError, PartitionState};
 use crate::controller::{BrokerId, PartitionIndex};
 use crate::log::Span;
 use crate::profile::Defect;
-use crate::properties::Property;
+use crate::property::Property;
 use crate::time::{SimDuration, SimTime};
 use crate::{FollowerLog, FollowerState, Offset, PartitionLeader, ReplicaSet, ReplicaSlot};
 
-/// Each replica is in its state after the event.
+/// An event of a node. A `replica` shows the state after the event. Events change no state.
 #[derive(Clone, Copy, Debug)]
 pub enum Event<'a> {
     Process(BrokerId, BrokerChangeKind),
@@ -22,9 +22,9 @@ pub enum Event<'a> {
     ProduceQueued(&'a ProduceRequest),
     /// A handler works on a request until this time; `None` when it is done.
     ProduceHandled(&'a ProduceRequest, Option<SimTime>),
-    /// The connection was closed before the broker got to a request.
+    /// The connection closed before the broker read the request.
     ProduceDropped(&'a ProduceRequest),
-    /// A request is complete, and nobody waits for its response.
+    /// A request is complete, but has acks=0 or a closed connection.
     ProduceResponseSkipped(&'a ProduceRequest),
     BatchRejected(&'a ProduceBatch),
     /// The high watermark has passed a batch with `acks=all`.
@@ -56,7 +56,7 @@ pub enum Event<'a> {
     /// A leader up to Kafka 2.6 has changed its ISR.
     IsrWritten(&'a Replica),
     IsrRefused(&'a Replica, ControllerError),
-    /// A leader counts on a follower for offsets that it may lack.
+    /// A leader assumes that a follower has the offsets `from..to`, which it may lack.
     AssumedReplicated {
         replica: &'a Replica,
         slot: ReplicaSlot,
@@ -71,7 +71,7 @@ pub enum Event<'a> {
         partitions: &'a [PartitionIndex],
     },
     FetchServed,
-    /// A leader has taken a follower's fetch into its state. `log` and `before` are from before.
+    /// A leader has processed a follower's fetch. `log` and `before` are the states before it.
     FetchRead {
         connection: ConnectionId,
         partition: PartitionIndex,
@@ -103,7 +103,7 @@ pub enum Event<'a> {
     },
     /// A log was emptied without a truncation.
     Deleted(&'a Replica, Removal),
-    /// A follower takes its log for a prefix of its leader's, by a rule with this defect.
+    /// A follower assumes that its log is a prefix of its leader's, by a rule with this defect.
     Reconciled {
         replica: &'a Replica,
         leader: BrokerId,
@@ -146,7 +146,7 @@ pub enum AppendSource<'a> {
     Mirror(usize),
 }
 
-/// Why a node relied on something that was not true.
+/// The known reason for a node's wrong assumption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KnownCause {
     Defect(Defect),
@@ -167,7 +167,7 @@ pub enum Removal {
     DiskLoss,
 }
 
-/// Who changed an ISR or a leader.
+/// The node that changed an ISR or a leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum IsrAuthor {
     /// The partition's leader.
@@ -176,39 +176,24 @@ pub enum IsrAuthor {
     Controller(&'static str),
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum BrokerChangeKind {
-    /// The process ended.
-    Stopped,
-    /// It stopped by itself and stays down (KAFKA-3410). Follows [`BrokerChangeKind::Stopped`].
-    Halted,
-    /// A new process starts.
-    Started,
-    /// The controller refused it, because the session of the process before has not ended.
-    RegistrationRefused,
-    Registered,
-    /// It may not lead or be in an ISR.
-    Fenced,
-    Unfenced,
-    /// It hands over its leaderships.
-    ShuttingDown,
-    Paused,
-    Resumed,
-}
-
-impl BrokerChangeKind {
-    pub fn name(self) -> &'static str {
-        match self {
-            BrokerChangeKind::Stopped => "stopped",
-            BrokerChangeKind::Halted => "halted",
-            BrokerChangeKind::Started => "started",
-            BrokerChangeKind::RegistrationRefused => "registration-refused",
-            BrokerChangeKind::Registered => "registered",
-            BrokerChangeKind::Fenced => "fenced",
-            BrokerChangeKind::Unfenced => "unfenced",
-            BrokerChangeKind::ShuttingDown => "shutting-down",
-            BrokerChangeKind::Paused => "paused",
-            BrokerChangeKind::Resumed => "resumed",
-        }
+named_enum! {
+    /// A change in the life cycle of a broker.
+    pub enum BrokerChangeKind: "broker change" {
+        /// The process ended.
+        Stopped = "stopped",
+        /// It stopped itself and stays down (KAFKA-3410). Follows [`BrokerChangeKind::Stopped`].
+        Halted = "halted",
+        /// A new process started.
+        Started = "started",
+        /// The controller refused it, because the previous process still has a session.
+        RegistrationRefused = "registration-refused",
+        Registered = "registered",
+        /// It may not lead or be in an ISR.
+        Fenced = "fenced",
+        Unfenced = "unfenced",
+        /// It began a controlled shutdown.
+        ShuttingDown = "shutting-down",
+        Paused = "paused",
+        Resumed = "resumed",
     }
 }

@@ -1,4 +1,4 @@
-//! What nodes send to each other.
+//! The messages between nodes.
 
 use super::{Generation, REPLICAS_MAX};
 use crate::client::RequestKind;
@@ -15,7 +15,8 @@ use crate::{Acks, Offset, ProduceError, ReplicaSet, TermId};
 /// A message on one connection.
 #[derive(Clone, Debug)]
 pub struct Message {
-    /// The client's connection. Between a broker and the controller: the broker's process.
+    /// The generation of the client's connection. Between a broker and the controller, that of the
+    /// broker's process.
     pub generation: Generation,
     pub body: Body,
 }
@@ -40,7 +41,7 @@ pub enum Body {
     /// OffsetForLeaderEpoch and ListOffsets, which a follower sends before it fetches.
     Offsets(Vec<OffsetQuery>),
     OffsetsResponse(Vec<(OffsetQuery, Result<OffsetResult, FetchError>)>),
-    /// Of a consumer.
+    /// A consumer's metadata request.
     Metadata,
     /// The version of the metadata that the broker has.
     MetadataResponse(u32),
@@ -62,12 +63,12 @@ pub enum Body {
     /// A broker asks for the metadata log after this offset; `None` for a snapshot.
     FetchMetadata(Option<Offset>),
     MetadataUpdate(Box<MetadataUpdate>),
-    /// It was lost with its sender.
+    /// A message that was lost when its sender died.
     Lost,
 }
 
 impl Body {
-    /// Its size on the wire, roughly.
+    /// Returns its approximate size on the wire.
     pub fn bytes(&self) -> u64 {
         let of_partitions = |count: usize| 64 + 32 * count as u64;
         match self {
@@ -91,7 +92,7 @@ impl Body {
 #[derive(Clone, Debug)]
 pub struct ProduceRequest {
     pub kind: RequestKind,
-    /// The producer's number for it.
+    /// The correlation id, which the response repeats.
     pub correlation: u32,
     /// Empty unless `kind` is [`RequestKind::Produce`].
     pub batches: Vec<ProduceBatch>,
@@ -102,8 +103,6 @@ pub struct ProduceRequest {
 #[derive(Clone, Copy, Debug)]
 pub struct ProduceBatch {
     pub producer: u32,
-    /// The producer's number for it. Numbers are reused.
-    pub number: u32,
     pub partition: PartitionIndex,
     pub records: u32,
     pub bytes: u32,
@@ -116,7 +115,7 @@ pub struct ProduceBatch {
     pub created: SimTime,
     /// Failed attempts before this one.
     pub attempts: u16,
-    /// In the response.
+    /// Only set in the response.
     pub error: Option<ProduceError>,
 }
 
@@ -135,7 +134,7 @@ pub struct FetchRequest {
 
 #[derive(Clone, Copy, Debug)]
 pub enum FetchClient {
-    /// With its registration (KIP-903).
+    /// With its broker epoch (KIP-903).
     Follower(BrokerId, Option<BrokerEpoch>),
     Consumer(ConsumerSettings),
 }
@@ -153,7 +152,7 @@ pub struct FetchPosition {
 
 #[derive(Clone, Debug)]
 pub struct FetchResponse {
-    /// A partition without news can be missing.
+    /// Unchanged partitions may be omitted.
     pub results: Vec<FetchResult>,
     /// Bytes of records.
     pub bytes: u64,
@@ -201,7 +200,7 @@ pub struct OffsetQuery {
 
 #[derive(Clone, Copy, Debug)]
 pub struct OffsetResult {
-    /// `None` if the leader does not know the epoch, or was not asked.
+    /// `None` for ListOffsets, or if the leader does not have the epoch.
     pub end_of_epoch: Option<EndOfEpoch>,
     pub term: TermId,
     pub log_start_offset: Offset,
@@ -211,7 +210,7 @@ pub struct OffsetResult {
 /// Broker epochs by slot; `None` if unknown.
 pub type Registrations = [Option<BrokerEpoch>; REPLICAS_MAX];
 
-/// An ISR that a leader asks for.
+/// An ISR that a leader proposes.
 #[derive(Clone, Copy, Debug)]
 pub struct Proposal {
     pub partition: PartitionIndex,

@@ -1,11 +1,12 @@
-//! The nodes of a cluster. Each owns its state, and learns of the others only by messages.
+//! The nodes of a cluster. Each owns its state, and interacts with the others only through
+//! messages.
 //!
-//! A handler gets its own node, a message or timer, and a [`Context`]: the time, the settings, and [`Effects`]. Effects
-//! send, set timers and emit events. They cannot read another node. The producer has the same shape, see
-//! [`crate::client`].
+//! A handler gets its own node, a message or timer, and a [`Context`] with the time, the settings
+//! and [`Effects`]. Effects send messages, set timers and emit events. They cannot read another
+//! node. The producer works the same way, see [`crate::client`].
 //!
-//! Two things take no time: closing a connection or withdrawing a partition from a fetch ([`Effects::notify`]), and a
-//! write to ZooKeeper ([`Effects::write_zookeeper`]).
+//! Three operations take no time: closing a connection and withdrawing a partition from a fetch
+//! (both [`Effects::notify`]), and writing to ZooKeeper ([`Effects::write_zookeeper`]).
 
 pub mod broker;
 mod config;
@@ -13,6 +14,7 @@ mod consumer;
 mod controller;
 mod event;
 mod message;
+mod replica;
 
 pub use broker::Broker;
 pub use config::{Config, Host, PartitionConfig, ReplicationSettings, fetcher_number};
@@ -20,23 +22,24 @@ pub use consumer::{Consumer, ConsumerTimer};
 pub use controller::ControllerNode;
 pub use event::{AppendSource, BrokerChangeKind, Event, IsrAuthor, Removal, KnownCause};
 pub use message::*;
+pub use replica::Replica;
 
 use crate::client::VersionedLeaders;
 use crate::controller::kraft::ControllerError;
-use crate::controller::{BrokerId, PartitionIndex};
+use crate::controller::BrokerId;
 use crate::profile::Defect;
 use crate::records::Records;
 use crate::time::{SimDuration, SimTime};
 use crate::{Offset, ProduceError, TimeMs};
 
-/// The most replicas that a partition can have.
+/// The maximum number of replicas of a partition.
 pub const REPLICAS_MAX: usize = 8;
 
-/// Brokers' clocks read this at virtual time 0, in milliseconds. Kafka writes 0 and −1 for "never", and both must be
-/// longer ago than any setting.
+/// A broker's clock at virtual time 0, in milliseconds. Kafka uses 0 and −1 for "never", so both
+/// must be further in the past than any timeout.
 pub const CLOCK_AT_START_MS: TimeMs = 1_600_000_000_000;
 
-/// What a broker's clock reads at `now`, in whole milliseconds.
+/// Returns a broker's clock at `now`, in whole milliseconds.
 #[inline]
 pub fn clock_ms(now: SimTime) -> TimeMs {
     CLOCK_AT_START_MS + now.as_millis() as TimeMs
@@ -61,7 +64,8 @@ pub struct ReplicaIndex(pub u32);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FetcherIndex(pub u16);
 
-/// Counts the connections on a link, or the processes of a broker. A message of an earlier one is ignored.
+/// Counts the connections on a link, or the processes of a broker. Messages of earlier generations
+/// are ignored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Generation(pub u16);
 
@@ -71,46 +75,25 @@ impl Generation {
     }
 }
 
-/// Lets each of these types index a `Vec`.
-macro_rules! index_types {
-    ($($name:ident),*) => {$(
-        impl $name {
-            #[inline]
-            pub fn index(self) -> usize {
-                self.0 as usize
-            }
-        }
+index_types!(ConnectionId, ReplicaIndex, FetcherIndex);
 
-        impl<T> std::ops::Index<$name> for Vec<T> {
-            type Output = T;
-
-            #[inline]
-            fn index(&self, id: $name) -> &T {
-                &self[id.index()]
-            }
-        }
-
-        impl<T> std::ops::IndexMut<$name> for Vec<T> {
-            #[inline]
-            fn index_mut(&mut self, id: $name) -> &mut T {
-                &mut self[id.index()]
-            }
-        }
-    )*};
+/// One TCP connection on a link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Socket {
+    connection: ConnectionId,
+    generation: Generation,
 }
 
-index_types!(BrokerId, PartitionIndex, ConnectionId, ReplicaIndex, FetcherIndex);
-
-/// A timer of any node. It comes back to the node that set it.
+/// A timer of any node. It fires at the node that set it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Timer {
-    /// With the process that set it.
+    /// With the generation of the process that set it.
     Broker(Generation, broker::BrokerTimer),
     Consumer(BrokerId, ConsumerTimer),
     Controller,
 }
 
-/// A random duration of a broker's machine.
+/// A kind of random delay on a broker's machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Delay {
     /// From the start of the process until it registers.
@@ -121,7 +104,7 @@ pub enum Delay {
     Reconnect,
 }
 
-/// Everything that a node can do to the world.
+/// The side effects of a node. The simulator implements them.
 pub trait Effects {
     /// Sends a message to the server of a link.
     fn request(&mut self, connection: ConnectionId, message: Message);
@@ -136,19 +119,20 @@ pub trait Effects {
 
     fn emit(&mut self, event: Event<'_>);
 
-    /// Whether events are also wanted for the partitions of a fetch that have not changed. It changes no state.
+    /// Whether to emit events for unchanged partitions of a fetch too. This affects no state.
     fn emits_unchanged(&self) -> bool;
 
-    /// Opens a new connection of this broker's fetcher with a number to a leader.
+    /// Opens a connection from this broker's fetcher `number` to a leader.
     fn connect(&mut self, leader: BrokerId, number: u32) -> (ConnectionId, Generation);
 
-    /// When a fetch that is ready now would leave. A script can limit fetches to given times; `None` after the last.
+    /// Returns when a fetch that is ready now is sent. A script can restrict fetches to given
+    /// times; `None` after the last one.
     fn fetch_time(&mut self, connection: ConnectionId) -> Option<SimTime>;
 
     /// Writes replicated records. Returns when the disk is done; `None` if that takes no time.
     fn write_to_disk(&mut self) -> Option<SimTime>;
 
-    /// If ZooKeeper is out of reach: until when a write would block.
+    /// Returns until when a write to ZooKeeper would block; `None` if ZooKeeper is reachable.
     fn zookeeper_blocks_until(&mut self) -> Option<SimTime>;
 
     /// Decides a race between `count` threads. Returns the index of the winner.
@@ -166,7 +150,7 @@ pub trait Effects {
     fn check_timestamps(&mut self, batch: &ProduceBatch, base: Offset) -> Result<(), ProduceError>;
 }
 
-/// Reuses the lists in messages, so that a steady state allocates nothing.
+/// Recycles the vectors in messages, so that a steady state does not allocate.
 #[derive(Clone, Debug)]
 pub struct Pool<T>(Vec<Vec<T>>);
 
@@ -177,7 +161,7 @@ impl<T> Default for Pool<T> {
 }
 
 impl<T> Pool<T> {
-    /// An empty list.
+    /// Returns an empty vector.
     pub fn take(&mut self) -> Vec<T> {
         self.0.pop().unwrap_or_default()
     }
@@ -188,7 +172,8 @@ impl<T> Pool<T> {
     }
 }
 
-/// Content that logs and messages refer to by a number. It only grows, and a node reaches only what it was sent.
+/// Shared storage that logs and messages refer to by index. It is append-only, and a node reads
+/// only the entries that it was sent.
 #[derive(Clone, Debug, Default)]
 pub struct Arena {
     pub records: Records,
@@ -199,7 +184,7 @@ pub struct Arena {
     pub results: Pool<FetchResult>,
 }
 
-/// What a handler gets beside its node and its input.
+/// The arguments that every handler gets in addition to its node and its input.
 pub struct Context<'a> {
     pub now: SimTime,
     pub config: &'a Config,
@@ -224,7 +209,15 @@ impl Context<'_> {
         self.effects.emit(event);
     }
 
-    fn respond(&mut self, connection: ConnectionId, message: Message) {
-        self.effects.respond(connection, message, self.now);
+    fn request(&mut self, socket: Socket, body: Body) {
+        self.effects.request(socket.connection, Message { generation: socket.generation, body });
+    }
+
+    fn respond(&mut self, socket: Socket, body: Body) {
+        self.effects.respond(socket.connection, Message { generation: socket.generation, body }, self.now);
+    }
+
+    fn notify(&mut self, socket: Socket, body: Body) {
+        self.effects.notify(socket.connection, Message { generation: socket.generation, body });
     }
 }

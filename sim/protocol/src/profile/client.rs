@@ -6,30 +6,30 @@ use crate::client::{ClientRules, ProducerSettings};
 use crate::time::SimDuration;
 use std::str::FromStr;
 
-/// `auto.offset.reset`: where a consumer goes on if its offset is not in the log.
+/// `auto.offset.reset`: where a consumer continues if its offset is out of range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OffsetReset {
     Latest,
     Earliest,
 }
 
-/// Settings of a consumer that its fetches depend on. Backoffs and the age of metadata are those of
-/// the producer.
+/// The consumer settings that affect fetches. Backoffs and `metadata.max.age.ms` come from the
+/// producer settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ConsumerSettings {
     pub fetch_min_bytes: u64,
     pub fetch_max_wait: SimDuration,
-    /// Most bytes of one answer; 0.10.1 and later.
+    /// Limit per response (KIP-74, 0.10.1 and later).
     pub fetch_max_bytes: u64,
     pub max_partition_fetch_bytes: u64,
     pub request_timeout: SimDuration,
     pub auto_offset_reset: OffsetReset,
-    /// The consumer notices that a new leader lacks records that it has read (2.3 on, KIP-320).
+    /// The consumer detects log truncation (KIP-320, 2.3 and later).
     pub checks_epochs: bool,
 }
 
-/// The defaults and rules of a version of Kafka's Java clients. A client has its own version, apart
-/// from the brokers'.
+/// The defaults and rules of one version of Kafka's Java clients. It can differ from the brokers'
+/// version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClientProfile {
     /// The first version with these defaults, such as `3.7`.
@@ -91,22 +91,22 @@ impl ClientProfile {
         let mut client = OLDEST;
         table! {
             client:
-            "0.10.1", "A consumer limits the size of a whole fetch answer (KIP-74).", {
+            "0.10.1", "A consumer limits the size of a whole fetch response (KIP-74).", {
                 consumer.fetch_max_bytes = 52_428_800;
                 consumer.request_timeout = millis(305_000);
             }
             "0.11", "The pause before a new connection grows from 50 ms to 1 s.", {
                 producer.reconnect_backoff_max = millis(1_000);
             }
-            "2.0", "A consumer waits 30 s for an answer instead of 305 s.", {
+            "2.0", "A consumer waits 30 s for a response instead of 305 s.", {
                 consumer.request_timeout = millis(30_000);
             }
-            "2.1", "A producer retries until delivery.timeout.ms is over: 2 minutes (KIP-91).", {
+            "2.1", "A producer retries until delivery.timeout.ms expires: 2 minutes (KIP-91).", {
                 producer.rules.delivery_timeout = true;
                 producer.retries = i32::MAX as u32;
             }
             "2.3", "A consumer notices when a new leader lacks records that it has read, and goes back to where \
-                    the logs part (KIP-320).", {
+                    the logs diverge (KIP-320).", {
                 consumer.checks_epochs = true;
             }
             "2.7", "A client gives up an attempt to connect after 10 s (KIP-601).", {
@@ -123,7 +123,7 @@ impl ClientProfile {
                 producer.rules.leader_discovery = true;
             }
             "4.0", "A producer waits up to 5 ms to fill a batch (linger.ms, KIP-1030). If it can reach no broker, it \
-                    forgets who leads and starts again with its bootstrap servers (KIP-1102).", {
+                    drops its metadata and starts again with its bootstrap servers (KIP-1102).", {
                 producer.linger = millis(5);
                 producer.rules.rebootstrap = true;
             }
@@ -132,8 +132,8 @@ impl ClientProfile {
 
     pub const NEWEST: ClientProfile = Self::VERSIONS[Self::VERSIONS.len() - 1];
 
-    /// The clients of the same version as the brokers, or the oldest there are. Bare criteria have those of
-    /// 0.11, like their other defaults.
+    /// Returns the clients of the brokers' version, or the oldest ones. Bare criteria get those of
+    /// 0.11.
     pub fn of_brokers(profile: &Profile) -> ClientProfile {
         let version = version_number(profile.name.trim_end_matches("-zk")).unwrap_or(vec![0, 11]);
         ClientProfile::up_to(&version).unwrap_or(OLDEST)
@@ -141,22 +141,32 @@ impl ClientProfile {
 
     fn up_to(version: &[u32]) -> Option<ClientProfile> {
         let is_known =
-            |client: &ClientProfile| version_number(client.name).is_some_and(|own| own[..] <= *version);
+            |client: &ClientProfile| version_number(client.name).is_some_and(|first| first[..] <= *version);
         ClientProfile::VERSIONS.into_iter().rfind(is_known)
     }
 }
 
-impl FromStr for ClientProfile {
-    type Err = String;
+/// The defaults of the newest version.
+impl Default for ProducerSettings {
+    fn default() -> Self {
+        ClientProfile::NEWEST.producer
+    }
+}
 
-    /// Reads a client version such as `3.5` or `2.8.1`: the latest entry up to it.
-    ///
-    /// # Errors
-    /// If it is not a version, or an older one than any entry.
-    fn from_str(version: &str) -> Result<Self, String> {
-        version_number(version).and_then(|version| ClientProfile::up_to(&version)).ok_or_else(|| {
-            format!("'{version}' is no version of Kafka's clients that isrlab knows; use 0.9 or later, such as 3.7")
-        })
+/// A text is not a version number, or is older than every [`ClientProfile`].
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("unknown client version '{version}'; use 0.9 or later, such as 3.7")]
+pub struct UnknownClientVersion {
+    version: String,
+}
+
+impl FromStr for ClientProfile {
+    type Err = UnknownClientVersion;
+
+    /// Parses a version such as `3.5` or `2.8.1`, and returns the latest entry up to it.
+    fn from_str(version: &str) -> Result<Self, UnknownClientVersion> {
+        let profile = version_number(version).and_then(|version| ClientProfile::up_to(&version));
+        profile.ok_or_else(|| UnknownClientVersion { version: version.into() })
     }
 }
 
@@ -173,7 +183,7 @@ mod tests {
         assert_eq!(of("3.9"), Ok("3.7"));
         assert_eq!(of("kafka-4.4"), Ok("4.0"));
         for unknown in ["0.8.2", "new", ""] {
-            assert!(of(unknown).unwrap_err().contains("0.9 or later"), "{unknown}");
+            assert!(of(unknown).unwrap_err().to_string().contains("0.9 or later"), "{unknown}");
         }
     }
 

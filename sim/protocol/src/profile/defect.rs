@@ -2,27 +2,22 @@
 
 use super::{ControllerRules, FollowerTruncation, Profile};
 use crate::criterion::HighWatermarkRule;
-use std::str::FromStr;
 
 /// Declares [`Defect`] from rows of `variant, name, description;`.
 macro_rules! defects {
     ($($variant:ident, $name:literal, $description:literal;)*) => {
-        /// A defect that the simulator reproduces. `KAFKA-15021` is its name in scenarios.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-        #[repr(u8)]
-        pub enum Defect {
-            $(#[doc = $description] $variant,)*
+        named_enum! {
+            /// A defect that the simulator reproduces. Its name is that of its ticket, such as `KAFKA-15021`.
+            pub enum Defect: "defect" {
+                $(#[doc = $description] $variant = $name,)*
+            }
         }
 
         impl Defect {
-            const COUNT: usize = [$($name),*].len();
-            pub const ALL: [Defect; Defect::COUNT] = [$(Defect::$variant),*];
-            pub const NAMES: [&str; Defect::COUNT] = [$($name),*];
-
-            /// Its name and what goes wrong, as a sentence.
-            pub const fn describe(self) -> (&'static str, &'static str) {
+            /// Describes the failure in full sentences.
+            pub const fn description(self) -> &'static str {
                 match self {
-                    $(Defect::$variant => ($name, $description),)*
+                    $(Defect::$variant => $description,)*
                 }
             }
         }
@@ -62,11 +57,11 @@ defects! {
         "While a reassignment removes a replica, the ISR check of its leader fails, and the other partitions \
          of that broker are not checked either.";
     Kafka12751, "KAFKA-12751",
-        "A leader ignores the answer to an ISR change that changed nothing. It cannot change the ISR again \
+        "A leader ignores the response to an ISR change that changed nothing. It cannot change the ISR again \
          before the next leader epoch (2.7.0 to 2.8.0).";
     Kafka12996, "KAFKA-12996",
         "A follower whose log ends before its leader's starts, and that has other records, gives the \
-         partition up instead of starting anew (2.7.0 to 2.8.0).";
+         partition up instead of restarting its log (2.7.0 to 2.8.0).";
     Kafka13091, "KAFKA-13091",
         "The high watermark does not advance when the controller has removed a follower from the ISR for its \
          leader, but only with the next record or fetch.";
@@ -80,7 +75,7 @@ defects! {
         "A late ISR change can add a broker that restarted with an empty disk meanwhile, because ISR changes \
          carry no broker epochs.";
     Kafka14144, "KAFKA-14144",
-        "With ZooKeeper a leader that missed the answer to an ISR change can no longer change the ISR, \
+        "With ZooKeeper a leader that missed the response to an ISR change can no longer change the ISR, \
          because the controller refuses the repeated request (a release candidate of 3.3.0).";
     Kafka14154, "KAFKA-14154",
         "A controller that was replaced during a pause refuses an ISR change with a newer leader epoch. The \
@@ -110,7 +105,7 @@ defects! {
         "The high watermark waits for a caught-up follower outside the ISR. If that follower stops, only the \
          next record or fetch ends the wait, so a request with acks=all can time out. Without this defect \
          the high watermark waits only for the ISR, as before KAFKA-4485.";
-    // Variants of the model checks come last.
+    // Unsafe variants for the model checks.
     Kip320FirstTry, "kip-320-first-try",
         "Fetches show a follower where to truncate, but carry no leader epoch. Never released.";
     ShrinkImmediately, "kip-497-shrink-at-once",
@@ -140,8 +135,8 @@ impl Defect {
             | Defect::Kafka16452
             | Defect::Kafka19476 => true,
             Defect::Kafka1097 => {
-                let fences = FollowerTruncation::SharedEpochEndFenced as u8;
-                profile.controller.has_zookeeper() && (profile.follower_truncation as u8) < fences
+                profile.controller.has_zookeeper()
+                    && profile.follower_truncation < FollowerTruncation::SharedEpochEndFenced
             }
             Defect::ProduceStall => {
                 matches!(profile.criterion.rules().high_watermark, HighWatermarkRule::IsrAndCaughtUp)
@@ -169,29 +164,6 @@ impl Defect {
                 profile.controller.checks_members()
             }
         }
-    }
-
-    /// Whether it is an unsafe variant of a model check, which no release had.
-    pub const fn is_model_variant(self) -> bool {
-        self as u8 >= Defect::Kip320FirstTry as u8
-    }
-
-    /// The name of its report, such as `KAFKA-15021`.
-    pub const fn name(self) -> &'static str {
-        self.describe().0
-    }
-}
-
-impl FromStr for Defect {
-    type Err = String;
-
-    /// # Errors
-    /// A message that lists the defects there are.
-    fn from_str(name: &str) -> Result<Self, String> {
-        Defect::ALL.into_iter().find(|defect| defect.name() == name).ok_or_else(|| {
-            let known = Defect::NAMES.join(", ");
-            format!("no defect is called '{name}'; known are {known}")
-        })
     }
 }
 

@@ -6,14 +6,14 @@ mod versions;
 
 use super::controller::ControllerRules;
 use super::controller::kraft::{RestartRule, ShrinkRule};
-use super::criterion::IsrCriterion;
+use super::criterion::{IsrCriterion, NewLeaderReset};
 use super::types::{Offset, TimeMs};
-pub use client::{ClientProfile, ConsumerSettings, OffsetReset};
+pub use client::{ClientProfile, ConsumerSettings, OffsetReset, UnknownClientVersion};
 pub use defect::{Defect, Defects};
 use std::str::FromStr;
 
-/// The entries of a table of versions, as an array. An entry has a name, a sentence about its changes,
-/// and the changes to the entry before; the first is the value that the variable has.
+/// Builds an array of versions. The first element is the initial value of `$entry`. Each row has a
+/// name, release notes, and the fields that differ from the row before.
 macro_rules! table {
     ($entry:ident: $($name:literal, $changes:literal, { $($($field:ident).+ = $value:expr;)* })*) => {
         [$entry, $({
@@ -27,28 +27,6 @@ macro_rules! table {
 
 use table;
 
-/// What a broker does with its memory of the followers when it becomes leader.
-///
-/// The remote log end offsets become unknown (−1) in every version when the leader is *new*.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum NewLeaderReset {
-    /// Kafka up to 0.8.2: setting the log end offset to unknown also set its time to now; done
-    /// at a re-election of the sitting leader too.
-    FetchTimeNow,
-    /// 0.9.0 to 0.10.1: the times stay as they were, from whatever term they date.
-    KeepTimes,
-    /// KAFKA-4485 as merged in December 2016: at a new leader every field becomes −1, for ISR
-    /// members too, so that a check before a follower's first fetch empties the ISR to the
-    /// leader. No release has it: KAFKA-4441 fixed it before 0.10.2.0.
-    ForgetAll,
-    /// 0.10.2.0 to 3.2: ISR members count as caught up now, others as never caught up (0). At a
-    /// re-election of the sitting leader all count as having fetched now.
-    IsrNow,
-    /// 3.3 and later: as [`NewLeaderReset::IsrNow`], but at a re-election only ISR members count
-    /// as having fetched now, so that nobody else returns before a real fetch.
-    IsrNowOthersNever,
-}
-
 /// When a fetch makes the leader evaluate the high watermark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum HighWatermarkOnFetch {
@@ -58,30 +36,30 @@ pub enum HighWatermarkOnFetch {
     WhenChanged,
 }
 
-/// How a replica finds the offset to which it cuts its log when it follows a new leader.
+/// The rule by which a replica truncates its log when it follows a new leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum FollowerTruncation {
     /// Kafka up to 0.10.2: its own high watermark.
     ToHighWatermark,
-    /// 0.11 to 1.1 (KIP-101): it asks where its latest epoch ends in the leader's log.
+    /// 0.11 to 1.1 (KIP-101): the end of its latest epoch in the leader's log.
     EpochEnd,
-    /// 2.0 (KIP-279): the answer also names the leader's largest epoch up to the one asked for;
-    /// without that epoch the replica asks again for an earlier one.
+    /// 2.0 (KIP-279): the response also has the leader's largest epoch up to the requested one. A
+    /// replica that lacks that epoch requests an earlier one.
     SharedEpochEnd,
-    /// 2.1 to 2.6 (KIP-320): requests also carry the current leader epoch, and another one is refused.
+    /// 2.1 to 2.6 (KIP-320): requests also carry the current leader epoch, and are fenced by it.
     SharedEpochEndFenced,
-    /// 2.7 and later: it does not ask. A fetch carries the epoch of its last record, and the
-    /// answer says where the logs diverge.
+    /// 2.7 and later: a fetch carries the epoch of the last record, and the response has the
+    /// diverging epoch.
     InFetch,
 }
 
-/// What limits the answer to a follower's fetch, and in which order partitions are read.
+/// The size limit of a follower's fetch response, and the order in which partitions are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum FetchSizeRule {
     /// Kafka up to 0.10.0: up to `replica.fetch.max.bytes` of each partition, always in the same
     /// order. A larger record is never sent, so the follower is stuck.
     PartitionLimit,
-    /// 0.10.1 and 0.10.2 (KIP-74): the first record of an answer is sent whatever its size. A
+    /// 0.10.1 and 0.10.2 (KIP-74): the first record of a response is sent whatever its size. A
     /// partition that returned data moves to the end of the order.
     FirstRecordAlways,
     /// 0.11 and later: the same, in whole batches.
@@ -97,7 +75,7 @@ macro_rules! settings {
         }
 
         impl $name {
-            /// Each setting's name in Kafka, and its value as a number or `true`.
+            /// Returns each setting's Kafka key and its value as text.
             pub fn by_name(&self) -> Vec<(String, String)> {
                 vec![$((stringify!($field).replace('_', "."), self.$field.to_string())),*]
             }
@@ -113,12 +91,12 @@ settings! {
         replica_lag_max_messages: Offset,
         replica_fetch_wait_max_ms: TimeMs,
         replica_fetch_min_bytes: u64,
-        /// Most bytes of one partition in one answer.
+        /// Limit per partition and response.
         replica_fetch_max_bytes: u64,
-        /// Most bytes of one answer (KIP-74, 0.10.1).
+        /// Limit per response (KIP-74, 0.10.1).
         replica_fetch_response_max_bytes: u64,
         replica_fetch_backoff_ms: TimeMs,
-        /// How long a fetcher waits for an answer before it closes the connection.
+        /// Timeout of a fetcher's request. The fetcher then closes the connection.
         request_timeout_ms: TimeMs,
         replica_high_watermark_checkpoint_interval_ms: TimeMs,
         /// Fetcher threads per source broker.
@@ -137,7 +115,8 @@ settings! {
     }
 }
 
-/// A Kafka version, or a bare criterion, as the rules, defaults and defects that a run uses.
+/// The rules, defaults and defects of a Kafka version, or of a bare criterion (an [`IsrCriterion`]
+/// without a version).
 ///
 /// A version stands for its latest patch release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -150,8 +129,8 @@ pub struct Profile {
     pub controller: ControllerRules,
     pub new_leader_reset: NewLeaderReset,
     pub high_watermark_on_fetch: HighWatermarkOnFetch,
-    /// A fetch that finds no data is answered immediately if the follower does not know the
-    /// leader's high watermark yet (Kafka 2.4 and 2.5 only).
+    /// A fetch that finds no data completes immediately if the high watermark is new to the
+    /// follower (Kafka 2.4 and 2.5 only).
     pub responds_on_new_high_watermark: bool,
     pub follower_truncation: FollowerTruncation,
     pub fetch_size_rule: FetchSizeRule,
@@ -172,9 +151,8 @@ pub struct Profile {
 }
 
 impl Profile {
-    /// A bare criterion: its rules, with what the code that first had it did at a new leader, and
-    /// one set of defaults for all (those of 0.11), so that a comparison of criteria compares
-    /// nothing else.
+    /// Returns the profile of a bare criterion. All of them have the defaults of 0.11, so that a
+    /// comparison shows only the effect of the criterion.
     pub fn of_criterion(criterion: IsrCriterion) -> Profile {
         Profile {
             name: criterion.name(),
@@ -195,13 +173,13 @@ impl Profile {
         *Profile::VERSIONS.iter().find(|profile| profile.name == name).expect("a version of the table")
     }
 
-    /// Every profile: the versions, those that also exist with ZooKeeper, then the bare criteria.
+    /// Returns the versions, their ZooKeeper variants, and the bare criteria, in that order.
     pub fn all() -> impl Iterator<Item = Profile> {
         let versions = Profile::VERSIONS.into_iter().chain(Profile::ZOOKEEPER_VERSIONS);
         versions.chain(IsrCriterion::ALL.into_iter().map(Profile::of_criterion))
     }
 
-    /// The profile with some defects added and others fixed, as a scenario asks for.
+    /// Returns the profile with the defects `added` and without the defects `fixed`.
     pub fn with_defects(self, added: &[Defect], fixed: &[Defect]) -> Profile {
         let defects = self.defects.with(added).without(fixed);
         let mut controller = self.controller;
@@ -230,7 +208,7 @@ impl Profile {
         Profile { defects, controller, follower_truncation: self.truncation_with(defects), ..self }
     }
 
-    /// The generation of truncation that has these defects.
+    /// Returns the truncation rule that has these defects.
     fn truncation_with(self, defects: Defects) -> FollowerTruncation {
         let generations = [
             (Defect::Kip320FirstTry, FollowerTruncation::InFetch),
@@ -260,18 +238,23 @@ impl Profile {
     }
 }
 
-impl FromStr for Profile {
-    type Err = String;
+/// A text is not the name of a profile. For a version number, the message suggests a profile.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "no profile or ISR rule is called '{}'{}; the names are {}",
+    name.escape_debug(),
+    version_hint(name).unwrap_or_default(),
+    Profile::all().map(|profile| profile.name).collect::<Vec<_>>().join(", ")
+)]
+pub struct UnknownProfile {
+    name: String,
+}
 
-    /// # Errors
-    /// A message that says which one was probably meant, and lists the names there are.
-    fn from_str(name: &str) -> Result<Self, String> {
-        Profile::all().find(|profile| profile.name == name).ok_or_else(|| {
-            let known: Vec<&str> = Profile::all().map(|profile| profile.name).collect();
-            let hint = version_hint(name).unwrap_or_default();
-            let name = name.escape_debug();
-            format!("no profile or ISR rule is called '{name}'{hint}; the names are {}", known.join(", "))
-        })
+impl FromStr for Profile {
+    type Err = UnknownProfile;
+
+    fn from_str(name: &str) -> Result<Self, UnknownProfile> {
+        Profile::all().find(|profile| profile.name == name).ok_or_else(|| UnknownProfile { name: name.into() })
     }
 }
 
@@ -281,7 +264,7 @@ fn version_number(name: &str) -> Option<Vec<u32>> {
     digits.split('.').map(|part| part.parse().ok()).collect()
 }
 
-/// Which profile to use for a version without its own: the last one before it.
+/// Suggests the latest profile up to a version.
 fn version_hint(name: &str) -> Option<String> {
     let wanted = version_number(name)?;
     let mut versions: Vec<(Vec<u32>, &str)> =
@@ -299,19 +282,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_come_back_and_are_unique() {
+    fn names_round_trip_and_are_unique() {
         for profile in Profile::all() {
             assert_eq!(profile.name.parse(), Ok(profile));
         }
         for defect in Defect::ALL {
             assert_eq!(defect.name().parse(), Ok(defect));
         }
-        assert!("kafka-9".parse::<Profile>().unwrap_err().contains("kafka-2.5"));
-        assert!("15021".parse::<Defect>().unwrap_err().contains("KAFKA-15021"));
+        assert!("kafka-9".parse::<Profile>().unwrap_err().to_string().contains("kafka-2.5"));
+        assert!("15021".parse::<Defect>().unwrap_err().to_string().contains("KAFKA-15021"));
     }
 
     #[test]
-    fn versions_without_a_profile_are_told_which_one_to_take() {
+    fn a_version_without_a_profile_gets_a_suggestion() {
         for (name, hint) in [
             ("2.5", "did you mean kafka-2.5?"),
             ("v2.5", "did you mean kafka-2.5?"),
@@ -321,10 +304,10 @@ mod tests {
             ("kafka-10.0", "its rules are those of kafka-4."),
             ("0.7", "the oldest is kafka-0.8.2"),
         ] {
-            let message = name.parse::<Profile>().unwrap_err();
+            let message = name.parse::<Profile>().unwrap_err().to_string();
             assert!(message.contains(hint), "{message}");
         }
-        assert!(!"post4485".parse::<Profile>().unwrap_err().contains("rules are those"));
+        assert!(!"post4485".parse::<Profile>().unwrap_err().to_string().contains("rules are those"));
     }
 
     #[test]
@@ -393,13 +376,6 @@ mod tests {
         assert_eq!(versions, [2, 2, 3, 3, 3, 3, 3].map(Some));
         for profile in Profile::ZOOKEEPER_VERSIONS {
             assert!(!profile.opens_ports_when_unfenced && profile.changes.contains("ZooKeeper"));
-        }
-    }
-
-    #[test]
-    fn model_variants_are_described_as_never_released() {
-        for defect in Defect::ALL {
-            assert_eq!(defect.is_model_variant(), defect.describe().1.ends_with("Never released."));
         }
     }
 }

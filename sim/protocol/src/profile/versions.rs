@@ -2,11 +2,10 @@
 
 use super::Defect::*;
 use super::{
-    Defects, FetchSizeRule, FollowerTruncation, HighWatermarkOnFetch, NewLeaderReset, Profile,
-    ReplicationDefaults, table,
+    Defects, FetchSizeRule, FollowerTruncation, HighWatermarkOnFetch, Profile, ReplicationDefaults, table,
 };
 use crate::controller::{ControllerRules, kraft, zookeeper};
-use crate::criterion::IsrCriterion;
+use crate::criterion::{IsrCriterion, NewLeaderReset};
 
 /// The rules of the KRaft controller of a version.
 const fn kraft(major: u8, minor: u8) -> ControllerRules {
@@ -44,7 +43,7 @@ const OLDEST: Profile = Profile {
         replica_fetch_wait_max_ms: 500,
         replica_fetch_min_bytes: 1,
         replica_fetch_max_bytes: 1_048_576,
-        // Before KIP-74 nothing limited a whole answer.
+        // Responses had no limit before KIP-74.
         replica_fetch_response_max_bytes: u64::MAX,
         replica_fetch_backoff_ms: 1_000,
         request_timeout_ms: 30_000,
@@ -62,8 +61,7 @@ const OLDEST: Profile = Profile {
 };
 
 impl Profile {
-    /// The Kafka versions there are, oldest first. A version that changed nothing here still has
-    /// its entry, so that an operator finds it.
+    /// All Kafka versions, oldest first. Versions that changed no rule are listed too.
     pub const VERSIONS: [Profile; 33] = {
         let mut profile = OLDEST;
         table! {
@@ -128,7 +126,7 @@ impl Profile {
                           when the lag time had passed.", {
                 controller = zookeeper(2, 3);
             }
-            "kafka-2.4", "The leader updates the high watermark only when a fetch changed something, and answers \
+            "kafka-2.4", "The leader updates the high watermark only when a fetch changed something, and responds \
                           immediately when the follower does not know the high watermark yet.", {
                 high_watermark_on_fetch = HighWatermarkOnFetch::WhenChanged;
                 responds_on_new_high_watermark = true;
@@ -145,7 +143,7 @@ impl Profile {
                 controller = zookeeper(2, 6);
                 responds_on_new_high_watermark = false;
             }
-            "kafka-2.7", "A follower learns from the answer to a fetch where to truncate, and no longer asks first. The \
+            "kafka-2.7", "A follower learns from the fetch response where to truncate, and no longer asks first. The \
                           controller approves ISR changes (KIP-497).", {
                 controller = zookeeper(2, 7);
                 follower_truncation = FollowerTruncation::InFetch;
@@ -227,7 +225,7 @@ impl Profile {
         }
     };
 
-    /// The versions that run with KRaft or with ZooKeeper, as they are with ZooKeeper.
+    /// The ZooKeeper variants of the versions that support both modes.
     pub const ZOOKEEPER_VERSIONS: [Profile; 7] = {
         let names = [
             "kafka-3.3-zk",

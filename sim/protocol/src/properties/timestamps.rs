@@ -1,11 +1,10 @@
-//! What must hold of stored timestamps.
+//! The properties of stored timestamps.
 
 use crate::TimeMs;
 use crate::timestamp::{NO_TIMESTAMP, TimestampPolicy, TimestampRules};
 
-/// Whether a stored CreateTime is within the limits of the broker's clock at the append, in exact
-/// arithmetic: that Kafka's own wraps around at 64 bits is no excuse. The rule set `2024` lets
-/// timestamp −1 through by intent.
+/// Whether a stored CreateTime is within the limits of the broker's clock at the append. Unlike
+/// Kafka's check, this one cannot overflow. The rule set `2024` exempts timestamp −1.
 pub fn create_time_within_limits(policy: &TimestampPolicy, timestamp: TimeMs, now: TimeMs) -> bool {
     if policy.rules == TimestampRules::V2024 && timestamp == NO_TIMESTAMP {
         return true;

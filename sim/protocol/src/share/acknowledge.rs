@@ -1,4 +1,4 @@
-//! What ends an acquisition: acknowledgement, a member that leaves, a lock that expires.
+//! The ways in which an acquisition ends: acknowledgement, release and lock expiry.
 
 use super::partition::{ShareError, SharePartition};
 use super::persister::{StateBatch, StateWrite};
@@ -8,9 +8,8 @@ use crate::{Offset, TimeMs};
 /// A member's acknowledgement of offsets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AcknowledgeBatch {
-    /// Which offsets.
     pub range: OffsetRange,
-    /// Kafka's numbers of the types: one for all, or one for each offset.
+    /// The ids of the [`AcknowledgeType`]s: one for all offsets, or one for each.
     pub types: Vec<i8>,
 }
 
@@ -20,7 +19,7 @@ impl AcknowledgeBatch {
         AcknowledgeBatch { range: OffsetRange::new(first, last), types: vec![id] }
     }
 
-    /// The types as states; an error for a type that there is not, or a wrong number of them.
+    /// Returns the target states. Fails if a type is unknown or their number is wrong.
     fn targets(&self) -> Result<Vec<RecordState>, ShareError> {
         let count = self.types.len();
         if count != 1 && count as Offset != self.range.len() {
@@ -31,15 +30,16 @@ impl AcknowledgeBatch {
     }
 }
 
-/// The entry of a write that a record's new state makes.
+/// Returns the entry for a record's new state in a [`StateWrite`].
 fn entry(range: OffsetRange, record: &Record) -> StateBatch {
     StateBatch { range, state: record.state, delivery_count: record.delivery_count }
 }
 
 impl SharePartition {
-    /// `member` acknowledges records: all of them or, on an error, none. The states count as
-    /// given when the write has succeeded ([`SharePartition::complete_write`]). Nothing is to be
-    /// written if all is below the start offset.
+    /// Acknowledges records of `member`, either all or none (`SharePartition.acknowledge`).
+    ///
+    /// The new states are final after [`SharePartition::complete_write`]. Returns no write if all
+    /// offsets are below the start offset.
     ///
     /// # Errors
     /// [`ShareError::InvalidRecordState`] or [`ShareError::InvalidRequest`].
@@ -76,7 +76,7 @@ impl SharePartition {
         Ok(())
     }
 
-    /// Keys of the batches in flight that a request's offsets lie in.
+    /// Returns the keys of the in-flight batches that overlap `range`.
     fn batches_of(&self, range: OffsetRange) -> Result<Vec<Offset>, ShareError> {
         let straddles = range.first < self.start_offset;
         let past_end = straddles && range.last >= self.end_offset;
@@ -105,24 +105,24 @@ impl SharePartition {
         entries: &mut Vec<StateBatch>,
     ) -> Result<(), ShareError> {
         let (start, limit) = (self.start_offset, self.settings.delivery_count_limit);
-        let locks_made = &mut self.locks_made;
+        let lock_count = &mut self.lock_count;
         let batch = self.batches.get_mut(&key).expect("its key was just read");
         if batch.range.last < start {
             return Ok(());
         }
         let whole = range.contains(batch.range.first) && range.contains(batch.range.last);
-        if let Some(record) = batch.alike() {
-            must_be_held(record, member)?;
+        if let Some(record) = batch.shared() {
+            check_held(record, member)?;
             if !whole || targets.len() > 1 || batch.range.first < start {
-                batch.split(|| Self::next_lock_number(locks_made));
+                batch.split(|| Self::next_lock_number(lock_count));
             }
         }
-        let alike = batch.is_alike();
+        let shared = batch.shared().is_some();
         for (run, record) in batch.runs_mut() {
-            if !alike && (!range.contains(run.first) || run.first < start) {
+            if !shared && (!range.contains(run.first) || run.first < start) {
                 continue;
             }
-            must_be_held(record, member)?;
+            check_held(record, member)?;
             let target =
                 if targets.len() > 1 { targets[(run.first - range.first) as usize] } else { targets[0] };
             record.leave_acquired_pending(target, limit, number);
@@ -131,17 +131,18 @@ impl SharePartition {
         Ok(())
     }
 
-    /// A member leaves: what it holds is available again, or archived if its deliveries are used
-    /// up or it is below the start offset. Returns what is to be written, if anything.
+    /// Releases the records of a member that leaves (`SharePartition.releaseAcquiredRecords`), and
+    /// returns the write, if any. Records at the delivery limit or below the start offset are
+    /// archived.
     pub fn release_member(&mut self, member: MemberId) -> Option<StateWrite> {
         let number = self.next_write_number();
         let (start, limit) = (self.start_offset, self.settings.delivery_count_limit);
-        let locks_made = &mut self.locks_made;
+        let lock_count = &mut self.lock_count;
         let mut entries = Vec::new();
         for batch in self.batches.values_mut() {
             let held = |record: &Record| record.state == RecordState::Acquired && record.member == member;
-            if batch.range.first < start && batch.range.last >= start && batch.alike().is_some_and(held) {
-                batch.split(|| Self::next_lock_number(locks_made));
+            if batch.range.first < start && batch.range.last >= start && batch.shared().is_some_and(held) {
+                batch.split(|| Self::next_lock_number(lock_count));
             }
             for (run, record) in batch.runs_mut().filter(|(_, record)| held(record)) {
                 let target = released_to(run, start);
@@ -162,8 +163,8 @@ impl SharePartition {
         self.runs().filter_map(|(run, record)| record.lock.map(|lock| (lock, run.first))).min()
     }
 
-    /// Lets locks expire that end by `now`, until one causes a write. Its records change immediately,
-    /// whether the write succeeds or not.
+    /// Expires the locks that end by `now`, until one causes a write. Its records change
+    /// immediately, even if the write fails.
     pub fn expire_lock(&mut self, now: TimeMs) -> Option<StateWrite> {
         loop {
             let (lock, offset) = self.next_lock()?;
@@ -176,19 +177,19 @@ impl SharePartition {
         }
     }
 
-    /// Lets the lock of the record at `offset` expire at any time, for models without time. Nothing is
-    /// written if the record waits for a write already.
+    /// Expires the lock at `offset` regardless of its deadline, for models without time. Returns no
+    /// write if the record already waits for one.
     pub fn expire_at(&mut self, offset: Offset) -> Option<StateWrite> {
         let number = self.next_write_number();
         let (start, limit) = (self.start_offset, self.settings.delivery_count_limit);
-        let locks_made = &mut self.locks_made;
+        let lock_count = &mut self.lock_count;
         let batch = self.batches.range_mut(..=offset).next_back()?.1;
-        let was_alike = batch.is_alike();
-        if was_alike && batch.range.first < start && batch.range.last >= start {
-            batch.split(|| Self::next_lock_number(locks_made));
+        let was_shared = batch.shared().is_some();
+        if was_shared && batch.range.first < start && batch.range.last >= start {
+            batch.split(|| Self::next_lock_number(lock_count));
         }
         let mut entries = Vec::new();
-        for (run, record) in batch.runs_mut().filter(|(run, _)| was_alike || run.first == offset) {
+        for (run, record) in batch.runs_mut().filter(|(run, _)| was_shared || run.first == offset) {
             record.lock = None;
             if record.state == RecordState::Acquired {
                 record.leave_acquired(released_to(run, start), limit);
@@ -198,8 +199,8 @@ impl SharePartition {
         self.write(number, entries)
     }
 
-    /// The write with this number has ended: its states are final now, or undone if it failed. The start
-    /// offset then moves over terminal records.
+    /// Completes a write: its states become final, or are rolled back if it failed. The start
+    /// offset then advances over terminal records.
     pub fn complete_write(&mut self, number: u64, written: bool) {
         let changed = self.end_pending(number, written);
         if written || !changed {
@@ -214,8 +215,8 @@ impl SharePartition {
         let mut any = false;
         for (run, record) in self.batches.values_mut().flat_map(|batch| batch.runs_mut()) {
             if record.pending.is_some_and(|(write, _)| write == number) {
-                let used_up = record.delivery_count >= limit;
-                let released = if used_up { RecordState::Archived } else { released_to(run, start) };
+                let is_at_limit = record.delivery_count >= limit;
+                let released = if is_at_limit { RecordState::Archived } else { released_to(run, start) };
                 record.end_write(written, releases.then_some(released));
                 any = true;
             }
@@ -224,12 +225,12 @@ impl SharePartition {
     }
 }
 
-/// Where a record goes that is given back: below the start offset it is not needed any more.
+/// Returns the state of a released record. Below the start offset it is archived.
 fn released_to(run: OffsetRange, start_offset: Offset) -> RecordState {
     if run.last < start_offset { RecordState::Archived } else { RecordState::Available }
 }
 
-fn must_be_held(record: &Record, member: MemberId) -> Result<(), ShareError> {
+fn check_held(record: &Record, member: MemberId) -> Result<(), ShareError> {
     let held = record.state == RecordState::Acquired && record.member == member;
     held.then_some(()).ok_or(ShareError::InvalidRecordState)
 }

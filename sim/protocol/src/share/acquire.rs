@@ -1,24 +1,24 @@
-//! Acquisition: a member is given records under a lock.
+//! Acquisition of records by a member, under a lock.
 
 use super::partition::{SharePartition, ShareStatus};
 use super::record::{Lock, MemberId, OffsetRange, Record, RecordState};
 use crate::{Offset, TimeMs};
 
-/// Records given to a member, all for the same time.
+/// Acquired records with the same delivery count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AcquiredRange {
-    /// Which offsets.
     pub range: OffsetRange,
     /// Their delivery count, this delivery included.
     pub delivery_count: u16,
 }
 
 impl SharePartition {
-    /// `member` acquires of the record batches `fetched`, which were read from the log and rise.
+    /// Acquires records for `member` from `fetched`, the ascending batches read from the log
+    /// (`SharePartition.acquire`).
     ///
-    /// `max_records` is a soft limit: a record batch is not cut. Offsets between the records in
-    /// flight and the first fetched one hold no records (compaction, transactions): they are
-    /// archived, or, with nothing in flight, passed over.
+    /// `max_records` is a soft limit, because a batch is not split. Offsets between the in-flight
+    /// records and the first fetched one hold no records (compaction, transactions). They are
+    /// archived, or skipped if nothing is in flight.
     pub fn acquire(
         &mut self,
         member: MemberId,
@@ -45,10 +45,10 @@ impl SharePartition {
 
     fn lock(&mut self, now: TimeMs) -> Lock {
         let deadline = now + self.settings.record_lock_duration_ms;
-        Lock { deadline, number: Self::next_lock_number(&mut self.locks_made) }
+        Lock { deadline, number: Self::next_lock_number(&mut self.lock_count) }
     }
 
-    /// What was never delivered and lies below the first record that the log still has is gone.
+    /// Archives the undelivered records below `first`, which the log no longer has.
     fn archive_absent(&mut self, first: Offset) {
         let start = self.start_offset;
         let mut any = false;
@@ -67,7 +67,7 @@ impl SharePartition {
         }
     }
 
-    /// Acquires what is in flight and available within `span`; returns how many records.
+    /// Acquires the available in-flight records within `span`, and returns their number.
     fn acquire_again(
         &mut self,
         member: MemberId,
@@ -86,28 +86,28 @@ impl SharePartition {
                 break;
             }
             let mut lock = self.lock(now);
-            let locks_made = &mut self.locks_made;
+            let lock_count = &mut self.lock_count;
             let batch = self.batches.get_mut(&key).expect("its key was just read");
             let whole = span.contains(batch.range.first) && span.contains(batch.range.last);
             if !whole {
-                if !batch.alike().is_none_or(Record::is_available) {
+                if !batch.shared().is_none_or(Record::is_available) {
                     continue;
                 }
-                batch.split(|| Self::next_lock_number(locks_made));
+                batch.split(|| Self::next_lock_number(lock_count));
             }
             for (range, record) in batch.runs_mut() {
                 if span.contains(range.first) && record.is_available() {
                     *record = Record::acquired(member, record.delivery_count + 1, lock);
                     acquired.push(AcquiredRange { range, delivery_count: record.delivery_count });
                     count += range.len();
-                    lock.number = Self::next_lock_number(locks_made);
+                    lock.number = Self::next_lock_number(lock_count);
                 }
             }
         }
         count
     }
 
-    /// Acquires what is fetched beyond the end offset.
+    /// Acquires the fetched records beyond the end offset.
     fn acquire_new(
         &mut self,
         member: MemberId,

@@ -1,4 +1,4 @@
-//! How the start offset moves: over terminal records, and with the log start.
+//! Advances the start offset over terminal records, and when the log start offset moves.
 
 use super::batch::Batch;
 use super::partition::SharePartition;
@@ -6,18 +6,19 @@ use super::record::{Record, RecordState};
 use crate::Offset;
 
 impl SharePartition {
-    /// The log start has moved (retention, deleted records). Records below it leave the count;
-    /// available ones among them are archived without being counted; what a member holds there
-    /// stays until the member is done with it. Nothing is written. Ignored if the start offset
-    /// is there already.
+    /// Handles a new log start offset, after retention or DeleteRecords. Does nothing if it is not
+    /// above the start offset.
+    ///
+    /// Available records below it are archived and not counted. Acquired ones stay until their
+    /// member releases them. Nothing is written.
     pub fn log_start_moved(&mut self, log_start: Offset) {
         if log_start <= self.start_offset {
             return;
         }
-        let locks_made = &mut self.locks_made;
+        let lock_count = &mut self.lock_count;
         for (_, batch) in self.batches.range_mut(..log_start) {
-            if batch.range.last >= log_start && batch.alike().is_some_and(Record::is_available) {
-                batch.split(|| Self::next_lock_number(locks_made));
+            if batch.range.last >= log_start && batch.shared().is_some_and(Record::is_available) {
+                batch.split(|| Self::next_lock_number(lock_count));
             }
             let below = batch.runs_mut().filter(|(run, _)| run.last < log_start);
             for (_, record) in below.filter(|(_, record)| record.is_available()) {
@@ -31,8 +32,8 @@ impl SharePartition {
         }
     }
 
-    /// Moves the start offset over the terminal records that begin there, and forgets batches
-    /// that are not needed any more.
+    /// Advances the start offset over terminal records, and drops the batches that are no longer
+    /// needed.
     pub(super) fn advance_start(&mut self) {
         if self.settings.defects.start_offset_moves_back {
             self.search_start_from_oldest();
@@ -48,7 +49,7 @@ impl SharePartition {
             .retain(|_, batch| batch.range.last >= start || keep_all && !is_settled(batch) || is_held(batch));
     }
 
-    /// The first offset from `from` on that is not settled; not more than the end offset.
+    /// Returns the first offset at or above `from` that is not settled, at most the end offset.
     fn end_of_settled(&self, from: Offset) -> Offset {
         let mut at = from;
         let first = self.batches.range(..=from).next_back().map_or(from, |(&key, _)| key);
@@ -56,8 +57,7 @@ impl SharePartition {
             if run.last < at {
                 continue;
             }
-            // Offsets of which nothing is known hold the start offset; between records they are
-            // passed over.
+            // A gap at the start offset blocks it. A gap between records is skipped.
             if at == from && run.first > from {
                 return from;
             }
@@ -69,8 +69,8 @@ impl SharePartition {
         at
     }
 
-    /// The defect: when the record at the start offset, or the batch before it, is terminal, the
-    /// start offset becomes the end of the terminal records that begin with the oldest one.
+    /// Implements the defect `start_offset_moves_back`. If the record at the start offset, or the
+    /// batch before it, is terminal, the search begins at the oldest batch.
     fn search_start_from_oldest(&mut self) {
         let Some((_, batch)) = self.batches.range(..=self.start_offset).next_back() else { return };
         let at_start = batch.record(self.start_offset.min(batch.range.last));

@@ -1,26 +1,26 @@
-//! What the group coordinator answers about a group's offsets (KIP-1226).
+//! The offsets and the lag that the group coordinator reports (KIP-1226).
 
 use super::persister::{PersisterError, StateSummary, UNINITIALIZED_OFFSET, UNKNOWN_COUNT};
 use crate::Offset;
 
-/// The lag that stands for "not known".
+/// The lag if it is unknown.
 pub const UNKNOWN_LAG: i64 = -1;
 
-/// The answer for one partition of `DescribeShareGroupOffsets`.
+/// One partition of a `DescribeShareGroupOffsets` response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ShareOffset {
-    /// Persisted start offset; −1: none.
+    /// The persisted start offset, or −1.
     pub start_offset: Offset,
-    /// Epoch of the leader, as the share coordinator knows it.
+    /// The leader epoch at the share coordinator.
     pub leader_epoch: i32,
-    /// Records to be delivered; [`UNKNOWN_LAG`]: not known.
+    /// In records, or [`UNKNOWN_LAG`].
     pub lag: i64,
     /// Kafka's error code; 0: none.
     pub error_code: i16,
 }
 
-/// Makes the answer for one partition from the share coordinator's summary and the end offset
-/// (of a read-committed group: the last stable offset), which is asked for *after* it.
+/// Builds the response for one partition. `end_offset` is read *after* the summary; for a
+/// read-committed group it is the last stable offset.
 pub fn share_offset(
     summary: Result<StateSummary, PersisterError>,
     end_offset: Option<Offset>,
@@ -41,8 +41,8 @@ pub fn share_offset(
     }
 }
 
-/// End offset − start offset − delivery complete count; −1 when the start offset or the count is
-/// not known. It is not clamped: an end offset older than the summary makes it negative.
+/// Returns end offset − start offset − delivery complete count (KIP-1226), or [`UNKNOWN_LAG`]. An
+/// end offset older than the summary can make it negative.
 pub fn lag_of(summary: &StateSummary, end_offset: Offset) -> i64 {
     let known =
         summary.start_offset != UNINITIALIZED_OFFSET && summary.delivery_complete_count != UNKNOWN_COUNT;

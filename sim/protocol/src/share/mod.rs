@@ -1,11 +1,11 @@
 //! Share groups (KIP-932) and the lag of their partitions (KIP-1226).
 //!
-//! - [`SharePartition`]: which record is where, on the share-partition leader.
-//! - [`ShareState`]: what the share coordinator keeps, behind its fences.
-//! - [`share_offset`]: what the group coordinator answers from that.
+//! - [`SharePartition`]: the state of each record, on the share-partition leader.
+//! - [`ShareState`]: the state that the share coordinator persists.
+//! - [`share_offset`]: the offsets and the lag that the group coordinator reports.
 //!
-//! A leader's state changes travel as a [`StateWrite`]; the caller takes it to a [`ShareState`]
-//! and tells the leader how it ended. So a write can be late, lost or fenced.
+//! A leader returns its changes as a [`StateWrite`]. The caller applies it to a [`ShareState`] and
+//! then calls [`SharePartition::complete_write`]. So a write can be late, lost or fenced.
 
 mod acknowledge;
 mod acquire;

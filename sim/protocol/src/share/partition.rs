@@ -9,14 +9,14 @@ use std::collections::BTreeMap;
 /// Defects of released Kafka versions; a partition has none unless they are switched on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
 pub struct ShareDefects {
-    /// After the log start has passed acquired records, their release moves the start offset
-    /// back: it is searched for from the oldest record in flight, not from where it is.
+    /// After the log start offset has passed acquired records, their release moves the start offset
+    /// back, because the search begins at the oldest in-flight record.
     pub start_offset_moves_back: bool,
-    /// A new leader does not notice offsets of which nothing was persisted, because they were
-    /// acquired when the old one failed: they are never delivered again.
+    /// A new leader skips the offsets that were acquired when the old one failed, because they were
+    /// not persisted. They are never delivered again.
     pub loses_acquired_at_failover: bool,
-    /// KAFKA-19476, fixed in 4.2: when a state write fails after the acquisition lock has expired, the record is
-    /// acquired again, without a lock: it is never delivered to another member.
+    /// KAFKA-19476, fixed in 4.2: if a state write fails after the acquisition lock has expired,
+    /// the record returns to Acquired without a lock. No other member ever gets it.
     pub keeps_expired_locks: bool,
 }
 
@@ -25,11 +25,10 @@ pub struct ShareDefects {
 pub struct ShareSettings {
     /// `group.share.delivery.count.limit`; at least 1.
     pub delivery_count_limit: u16,
-    /// `group.share.partition.max.record.locks`: most records in flight.
+    /// `group.share.partition.max.record.locks`: the maximum number of records in flight.
     pub max_record_locks: u32,
     /// `group.share.record.lock.duration.ms`.
     pub record_lock_duration_ms: TimeMs,
-    /// Defects to be shown.
     pub defects: ShareDefects,
 }
 
@@ -53,47 +52,33 @@ impl Default for ShareSettings {
     }
 }
 
-/// Whether a share partition can be used.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum ShareStatus {
-    /// Its state has not been read.
-    Empty,
-    /// It works.
-    Active,
-    /// Its state could not be read: another leader has to.
-    Failed,
-}
-
-impl ShareStatus {
-    /// Kafka's name of the status.
-    pub fn name(self) -> &'static str {
-        match self {
-            ShareStatus::Empty => "EMPTY",
-            ShareStatus::Active => "ACTIVE",
-            ShareStatus::Failed => "FAILED",
-        }
+named_enum! {
+    /// The life cycle state of a share partition, with Kafka's name.
+    pub enum ShareStatus: "share partition state" {
+        /// Its state has not been read.
+        Empty = "EMPTY",
+        Active = "ACTIVE",
+        /// Its state could not be read.
+        Failed = "FAILED",
     }
 }
 
-/// Why a request to a share partition failed; nothing was changed then.
+/// The error of a request to a share partition. A failed request changes nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum ShareError {
     /// `INVALID_RECORD_STATE` (121): not acquired, or not by this member.
     InvalidRecordState,
     /// `INVALID_REQUEST` (42): offsets that are not in flight, or an unknown acknowledge type.
     InvalidRequest,
-    /// The persisted state contradicts itself.
+    /// The persisted state has records below its start offset.
     InvalidPersistedState,
-    /// What the persister answered.
     Persister(PersisterError),
-    /// The partition is not active.
-    NotActive,
 }
 
-/// A share partition under way: which records from its start offset on have gone where.
+/// The delivery state of a share partition on its leader (Kafka's `SharePartition`).
 ///
-/// Records from the start offset up to the end offset are in flight, each in one of the four
-/// [`RecordState`]s. Below the start offset only those are remembered that a member still holds.
+/// Records from the start offset up to the end offset are in flight, each with a [`RecordState`].
+/// Below the start offset it keeps only the records that a member still holds.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct SharePartition {
     pub(super) settings: ShareSettings,
@@ -105,8 +90,8 @@ pub struct SharePartition {
     pub(super) end_offset: Offset,
     /// By first offset; they do not overlap.
     pub(super) batches: BTreeMap<Offset, Batch>,
-    pub(super) locks_made: u64,
-    writes_made: u64,
+    pub(super) lock_count: u64,
+    write_count: u64,
 }
 
 impl SharePartition {
@@ -120,18 +105,21 @@ impl SharePartition {
             start_offset: 0,
             end_offset: 0,
             batches: BTreeMap::new(),
-            locks_made: 0,
-            writes_made: 0,
+            lock_count: 0,
+            write_count: 0,
         }
     }
 
-    /// A partition in the middle of its work, for models that keep states in a form of their own.
-    /// `records` has those in flight, each a batch of its own, and those that are held below
-    /// `start_offset`.
+    /// Returns an active partition with the given state. Models use it to expand their compact
+    /// states.
+    ///
+    /// `in_flight` runs from the start offset to the end offset. `records` has the records in it
+    /// and the acquired ones below it. Each becomes a batch of its own.
     pub fn restored(
         settings: ShareSettings,
-        (leader_epoch, state_epoch): (i32, i32),
-        (start_offset, end_offset): (Offset, Offset),
+        leader_epoch: i32,
+        state_epoch: i32,
+        in_flight: std::ops::Range<Offset>,
         records: impl IntoIterator<Item = (Offset, Record)>,
     ) -> SharePartition {
         let batches =
@@ -139,31 +127,29 @@ impl SharePartition {
         SharePartition {
             status: ShareStatus::Active,
             state_epoch,
-            start_offset,
-            end_offset,
+            start_offset: in_flight.start,
+            end_offset: in_flight.end,
             batches: batches.collect(),
             ..SharePartition::new(settings, leader_epoch)
         }
     }
 
-    /// Takes over what the persister answered to the read of the state. A group without a start
-    /// offset begins at `reset_offset`, which its reset policy gave.
+    /// Loads the persisted state. A group without a start offset begins at `reset_offset`.
     ///
     /// # Errors
-    /// What the persister answered, or [`ShareError::InvalidPersistedState`]; the partition has
-    /// failed then.
+    /// The error in `read`, or [`ShareError::InvalidPersistedState`]. The status is then `Failed`.
     pub fn initialize(
         &mut self,
         read: Result<&ShareState, PersisterError>,
         reset_offset: Offset,
     ) -> Result<(), ShareError> {
         let result =
-            read.map_err(ShareError::Persister).and_then(|state| self.take_over(state, reset_offset));
+            read.map_err(ShareError::Persister).and_then(|state| self.load(state, reset_offset));
         self.status = if result.is_ok() { ShareStatus::Active } else { ShareStatus::Failed };
         result
     }
 
-    fn take_over(&mut self, state: &ShareState, reset_offset: Offset) -> Result<(), ShareError> {
+    fn load(&mut self, state: &ShareState, reset_offset: Offset) -> Result<(), ShareError> {
         let start = match state.start_offset() {
             UNINITIALIZED_OFFSET => reset_offset,
             offset => offset,
@@ -182,8 +168,8 @@ impl SharePartition {
         Ok(())
     }
 
-    /// Restores a persisted batch. What lies before it and was not persisted was acquired when
-    /// the last leader wrote: it is to be delivered again, as if for the first time.
+    /// Restores a persisted batch. A gap before it was acquired under the previous leader, and
+    /// becomes available with a delivery count of 0.
     fn restore(&mut self, batch: &StateBatch) {
         let first = batch.range.first;
         if first > self.end_offset && !self.settings.defects.loses_acquired_at_failover {
@@ -202,7 +188,6 @@ impl SharePartition {
         self.batches.insert(range.first, Batch::new(range, record));
     }
 
-    /// Whether it can be used.
     pub fn status(&self) -> ShareStatus {
         self.status
     }
@@ -217,28 +202,31 @@ impl SharePartition {
         self.end_offset
     }
 
-    /// The epochs of the leader and of the persisted state, as it knows them.
+    /// Returns the leader epoch and the state epoch.
     pub fn epochs(&self) -> (i32, i32) {
         (self.leader_epoch, self.state_epoch)
     }
 
-    /// The delivery complete count (KIP-1226): records in flight that are Acknowledged or
-    /// Archived, those included whose write is under way.
+    /// Returns the delivery complete count (KIP-1226): the in-flight records that are Acknowledged
+    /// or Archived, including those with a pending write.
     pub fn delivery_complete_count(&self) -> Offset {
-        self.batches.values().map(|batch| batch.terminal_from(self.start_offset)).sum()
+        self.count_records(|record| record.state.is_terminal())
     }
 
-    /// Records from the start offset to `log_end` that may still be delivered: what the lag is
-    /// meant to tell.
+    /// Returns the true lag: the records from the start offset to `log_end` that may still be
+    /// delivered.
     pub fn undelivered(&self, log_end: Offset) -> Offset {
-        let settled = self.runs().filter(|(_, record)| record.is_settled());
-        let from = self.start_offset;
-        let settled: Offset = settled.map(|(range, _)| (range.last - range.first.max(from) + 1).max(0)).sum();
-        (log_end - from - settled).max(0)
+        (log_end - self.start_offset - self.count_records(Record::is_settled)).max(0)
     }
 
-    /// Every run of records that is kept as one, in rising order; those below the start offset
-    /// first, which a member still holds.
+    /// Counts the matching records from the start offset on.
+    fn count_records(&self, matches: impl Fn(&Record) -> bool) -> Offset {
+        let runs = self.runs().filter(|(_, record)| matches(record));
+        runs.map(|(range, _)| (range.last - range.first.max(self.start_offset) + 1).max(0)).sum()
+    }
+
+    /// Returns each stored record with its offsets, in ascending order. This includes acquired
+    /// records below the start offset.
     pub fn runs(&self) -> impl Iterator<Item = (OffsetRange, &Record)> {
         self.batches.values().flat_map(Batch::runs)
     }
@@ -249,32 +237,32 @@ impl SharePartition {
         batch.range.contains(offset).then(|| batch.record(offset))
     }
 
-    /// Where the leader reads next: the first record that can be acquired, else the end offset.
+    /// Returns the first offset that can be acquired, or the end offset.
     pub fn next_fetch_offset(&self) -> Offset {
         let available =
             self.runs().find(|(range, record)| range.last >= self.start_offset && record.is_available());
         available.map_or(self.end_offset, |(range, _)| range.first.max(self.start_offset))
     }
 
-    /// Whether a member may be given more: something can be delivered again, or fewer records
-    /// are in flight than allowed.
+    /// Whether a record can be redelivered, or fewer than `max_record_locks` are in flight.
     pub fn can_acquire(&self) -> bool {
         self.next_fetch_offset() != self.end_offset
             || self.end_offset - self.start_offset < Offset::from(self.settings.max_record_locks)
     }
 
-    /// A lock's number; locks of the same deadline expire in the order of their numbers.
-    pub(super) fn next_lock_number(locks_made: &mut u64) -> u64 {
-        *locks_made += 1;
-        *locks_made
+    /// Returns a new lock number. Locks with the same deadline expire in the order of their
+    /// numbers.
+    pub(super) fn next_lock_number(lock_count: &mut u64) -> u64 {
+        *lock_count += 1;
+        *lock_count
     }
 
     pub(super) fn next_write_number(&mut self) -> u64 {
-        self.writes_made += 1;
-        self.writes_made
+        self.write_count += 1;
+        self.write_count
     }
 
-    /// The write of `batches`, if there is anything to write.
+    /// Returns the write for `batches`, unless they are empty.
     pub(super) fn write(&self, number: u64, batches: Vec<StateBatch>) -> Option<StateWrite> {
         (!batches.is_empty()).then(|| StateWrite {
             number,

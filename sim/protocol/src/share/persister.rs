@@ -1,52 +1,48 @@
-//! What the share coordinator keeps of a share partition, and who may change it.
+//! The state that the share coordinator persists for a share partition, and its fencing.
 
 use super::record::{OffsetRange, RecordState};
 use crate::Offset;
 
-/// "No start offset yet": the group starts where its reset policy says.
+/// The start offset of a group that has none yet. It then starts according to its reset policy.
 pub const UNINITIALIZED_OFFSET: Offset = -1;
 
-/// "The count is not known": it was written before the count existed.
+/// The delivery complete count of a state that was written before KIP-1226.
 pub const UNKNOWN_COUNT: Offset = -1;
 
-/// Records of one state, as persisted.
+/// Persisted records with the same state and delivery count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct StateBatch {
-    /// Which offsets.
     pub range: OffsetRange,
-    /// Their state.
     pub state: RecordState,
-    /// Their deliveries so far.
     pub delivery_count: u16,
 }
 
 /// A write by the share-partition leader.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct StateWrite {
-    /// The leader's number for it, unique in its term.
+    /// Identifies the write within one leader epoch.
     pub number: u64,
-    /// The epoch of the leader that writes.
     pub leader_epoch: i32,
-    /// The epoch of the state that it was initialised from.
+    /// The state epoch that the leader read at its initialization.
     pub state_epoch: i32,
-    /// The start offset *before* it moves over what this write makes terminal.
+    /// The start offset *before* it advances over the records that this write makes terminal.
     pub start_offset: Offset,
     /// Terminal records from that start offset on, those of this write included.
     pub delivery_complete_count: Offset,
-    /// What has changed.
+    /// The changed records.
     pub batches: Vec<StateBatch>,
 }
 
-/// Why the share coordinator does not do as asked, or why nobody knows whether it did.
+/// The error of a request to the share coordinator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum PersisterError {
     /// `FENCED_LEADER_EPOCH` (74): a newer leader has read the state.
     FencedLeaderEpoch,
     /// `FENCED_STATE_EPOCH` (124): the state was altered, reset or deleted since.
     FencedStateEpoch,
-    /// `NOT_COORDINATOR` (16), `COORDINATOR_LOAD_IN_PROGRESS` (14) and the like: not now.
+    /// `COORDINATOR_NOT_AVAILABLE` (15). It also stands for the other retriable coordinator errors.
     CoordinatorNotAvailable,
-    /// `UNKNOWN_TOPIC_OR_PARTITION` (3): nothing is kept of the partition.
+    /// `UNKNOWN_TOPIC_OR_PARTITION` (3): the coordinator has no state for the partition.
     UnknownPartition,
 }
 
@@ -62,10 +58,9 @@ impl PersisterError {
     }
 }
 
-/// What is asked of a summary: no batches.
+/// A [`ShareState`] without its batches (ReadShareGroupStateSummary).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct StateSummary {
-    /// Epoch of the state.
     pub state_epoch: i32,
     /// Epoch of the last leader that read or wrote.
     pub leader_epoch: i32,
@@ -86,7 +81,8 @@ pub struct ShareState {
 }
 
 impl ShareState {
-    /// Initialised with a start offset: the count is 0, or unknown while there is none.
+    /// Returns a new state. The delivery complete count is 0, or unknown if there is no start
+    /// offset.
     pub fn initialized(state_epoch: i32, start_offset: Offset) -> ShareState {
         let count = if start_offset >= 0 { 0 } else { UNKNOWN_COUNT };
         ShareState {
@@ -98,8 +94,8 @@ impl ShareState {
         }
     }
 
-    /// State as found: batches in rising order that do not overlap, and the count that goes with
-    /// them or [`UNKNOWN_COUNT`] if it was written before the upgrade.
+    /// Returns the given state. `batches` must ascend and not overlap. The count may be
+    /// [`UNKNOWN_COUNT`].
     pub fn restored(
         state_epoch: i32,
         leader_epoch: i32,
@@ -110,25 +106,23 @@ impl ShareState {
         ShareState { state_epoch, leader_epoch, start_offset, delivery_complete_count, batches }
     }
 
-    /// Persisted start offset.
     pub fn start_offset(&self) -> Offset {
         self.start_offset
     }
 
-    /// Epoch of the state.
     pub fn state_epoch(&self) -> i32 {
         self.state_epoch
     }
 
-    /// What was persisted of records from the start offset on, in rising order.
+    /// Returns the batches from the start offset on, in ascending order.
     pub fn batches(&self) -> &[StateBatch] {
         &self.batches
     }
 
-    /// A leader of `leader_epoch` reads the state; from then on leaders before it are fenced.
+    /// Reads the state for a leader, and fences all earlier leader epochs.
     ///
     /// # Errors
-    /// [`PersisterError::FencedLeaderEpoch`] if a later leader was there before.
+    /// [`PersisterError::FencedLeaderEpoch`] if a later leader has read or written it.
     pub fn read(&mut self, leader_epoch: i32) -> Result<&ShareState, PersisterError> {
         if leader_epoch < self.leader_epoch {
             return Err(PersisterError::FencedLeaderEpoch);
@@ -137,7 +131,6 @@ impl ShareState {
         Ok(self)
     }
 
-    /// What the group coordinator reads.
     pub fn summary(&self) -> StateSummary {
         StateSummary {
             state_epoch: self.state_epoch,
@@ -147,11 +140,11 @@ impl ShareState {
         }
     }
 
-    /// Takes a leader's write: new batches go before old ones, and what ends below the start
-    /// offset is dropped.
+    /// Applies a leader's write. New batches override old ones, and offsets below the start offset
+    /// are dropped.
     ///
     /// # Errors
-    /// The fencing errors; nothing is changed then.
+    /// If the leader epoch or the state epoch is fenced. Nothing changes then.
     pub fn write(&mut self, write: &StateWrite) -> Result<(), PersisterError> {
         if write.leader_epoch < self.leader_epoch {
             return Err(PersisterError::FencedLeaderEpoch);
@@ -169,25 +162,25 @@ impl ShareState {
         if let Some(first) = self.batches.first_mut() {
             first.range.first = first.range.first.max(write.start_offset);
         }
-        merge_alike(&mut self.batches);
+        merge_adjacent(&mut self.batches);
         Ok(())
     }
 
-    /// The group's offset is altered or reset to `start_offset`: a new state epoch, nothing in
-    /// flight, count 0. Leaders that still work on the old state are fenced.
+    /// Resets the group's offset to `start_offset` in a new state epoch, which fences leaders with
+    /// the old state.
     pub fn alter(&mut self, start_offset: Offset) {
         let leader_epoch = self.leader_epoch;
         *self = ShareState::initialized(self.state_epoch + 1, start_offset);
         self.leader_epoch = leader_epoch;
     }
 
-    /// The group's offset is deleted: as if it had never been initialised, in a new state epoch.
+    /// Deletes the group's offset in a new state epoch.
     pub fn delete(&mut self) {
         self.alter(UNINITIALIZED_OFFSET);
     }
 }
 
-/// Puts `new` over what is there.
+/// Inserts `new`, and trims the batches that it overlaps.
 fn overlay(batches: &mut Vec<StateBatch>, new: StateBatch) {
     let mut result = Vec::with_capacity(batches.len() + 2);
     for old in batches.drain(..) {
@@ -205,14 +198,14 @@ fn overlay(batches: &mut Vec<StateBatch>, new: StateBatch) {
     *batches = result;
 }
 
-/// Makes one of neighbours that differ in nothing but their offsets.
-fn merge_alike(batches: &mut Vec<StateBatch>) {
+/// Merges adjacent batches with the same state and delivery count.
+fn merge_adjacent(batches: &mut Vec<StateBatch>) {
     batches.dedup_by(|later, earlier| {
-        let alike = earlier.range.last + 1 == later.range.first
+        let shared = earlier.range.last + 1 == later.range.first
             && (earlier.state, earlier.delivery_count) == (later.state, later.delivery_count);
-        if alike {
+        if shared {
             earlier.range.last = later.range.last;
         }
-        alike
+        shared
     });
 }

@@ -1,24 +1,24 @@
-//! One record in flight: its state, and how often and to whom it was delivered.
+//! The state of an in-flight record.
 
 use crate::{Offset, TimeMs};
 
-/// A member of a share group. Small numbers instead of Kafka's UUIDs.
+/// A member of a share group. Kafka uses UUIDs.
 pub type MemberId = u32;
 
-/// Nobody: the record is not acquired.
+/// The member of a record that is not acquired.
 pub const NO_MEMBER: MemberId = 0;
 
-/// The state of a record between the share-partition start and end offset (KIP-932).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum RecordState {
-    /// It can be acquired.
-    Available,
-    /// A member holds it under a lock.
-    Acquired,
-    /// It was accepted: terminal.
-    Acknowledged,
-    /// It was rejected, has used up its deliveries or is gone from the log: terminal.
-    Archived,
+named_enum! {
+    /// The state of an in-flight record (KIP-932), with Kafka's name.
+    pub enum RecordState: "record state" {
+        Available = "AVAILABLE",
+        /// A member holds it under a lock.
+        Acquired = "ACQUIRED",
+        /// It was accepted. Terminal.
+        Acknowledged = "ACKNOWLEDGED",
+        /// It was rejected, reached the delivery limit, or is gone from the log. Terminal.
+        Archived = "ARCHIVED",
+    }
 }
 
 impl RecordState {
@@ -28,7 +28,7 @@ impl RecordState {
         matches!(self, RecordState::Acknowledged | RecordState::Archived)
     }
 
-    /// Kafka's number of the state, as it is persisted.
+    /// Returns the id under which Kafka persists the state.
     pub fn id(self) -> i8 {
         match self {
             RecordState::Available => 0,
@@ -38,21 +38,9 @@ impl RecordState {
         }
     }
 
-    /// The state with Kafka's number `id`, if there is one.
+    /// Returns the state with this id, if any.
     pub fn of_id(id: i8) -> Option<RecordState> {
-        [RecordState::Available, RecordState::Acquired, RecordState::Acknowledged, RecordState::Archived]
-            .into_iter()
-            .find(|state| state.id() == id)
-    }
-
-    /// Kafka's name of the state.
-    pub fn name(self) -> &'static str {
-        match self {
-            RecordState::Available => "AVAILABLE",
-            RecordState::Acquired => "ACQUIRED",
-            RecordState::Acknowledged => "ACKNOWLEDGED",
-            RecordState::Archived => "ARCHIVED",
-        }
+        Self::ALL.into_iter().find(|state| state.id() == id)
     }
 }
 
@@ -81,7 +69,7 @@ impl AcknowledgeType {
         }
     }
 
-    /// The state that it asks for.
+    /// Returns the state that the record gets.
     pub fn target(self) -> RecordState {
         match self {
             AcknowledgeType::Gap | AcknowledgeType::Reject => RecordState::Archived,
@@ -94,67 +82,65 @@ impl AcknowledgeType {
 /// An acquisition lock. Locks that end at the same time expire in the order of their numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Lock {
-    /// When it expires.
     pub deadline: TimeMs,
-    /// Order in which locks were made.
+    /// Counts the locks of a partition.
     pub number: u64,
 }
 
-/// A record in flight. Batches that were never told apart share one.
+/// The state of one in-flight record, or of all records in a batch that is not split.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Record {
-    /// Its state; while a write is under way, the state that the write is to make lasting.
+    /// During a pending write, the new state.
     pub state: RecordState,
     /// Deliveries so far, this one included.
     pub delivery_count: u16,
-    /// Who holds it; [`NO_MEMBER`] unless Acquired.
+    /// [`NO_MEMBER`] unless the state is Acquired.
     pub member: MemberId,
     /// The lock of its holder. It keeps running while a write is in flight, in case the write fails; `None`
     /// then means that it has expired.
     pub lock: Option<Lock>,
-    /// The write that is to make the state lasting, and who held the record before.
+    /// The number of the pending write, and the member that held the record before it.
     pub pending: Option<(u64, MemberId)>,
 }
 
 impl Record {
-    /// A record in `state` that nobody holds.
+    /// Returns a record that no member holds.
     pub fn unowned(state: RecordState, delivery_count: u16) -> Record {
         Record { state, delivery_count, member: NO_MEMBER, lock: None, pending: None }
     }
 
-    /// A record that `member` has acquired.
     pub fn acquired(member: MemberId, delivery_count: u16, lock: Lock) -> Record {
         Record { state: RecordState::Acquired, delivery_count, member, lock: Some(lock), pending: None }
     }
 
-    /// Whether it can be acquired now: not while the write of its release is under way.
+    /// Whether it can be acquired. A released record cannot until its write completes.
     #[inline]
     pub fn is_available(&self) -> bool {
         self.state == RecordState::Available && self.pending.is_none()
     }
 
-    /// Whether its terminal state is lasting.
+    /// Whether it is terminal and has no pending write.
     #[inline]
     pub fn is_settled(&self) -> bool {
         self.state.is_terminal() && self.pending.is_none()
     }
 
-    /// Gives an acquired record the state `target`; one that has used up its deliveries is
-    /// archived instead of made available.
+    /// Moves an acquired record to `target`. At the delivery limit it is archived instead of
+    /// released.
     pub(super) fn leave_acquired(&mut self, target: RecordState, deliveries_max: u16) {
-        let used_up = target == RecordState::Available && self.delivery_count >= deliveries_max;
-        self.state = if used_up { RecordState::Archived } else { target };
+        let is_at_limit = target == RecordState::Available && self.delivery_count >= deliveries_max;
+        self.state = if is_at_limit { RecordState::Archived } else { target };
         self.member = NO_MEMBER;
     }
 
-    /// As [`Record::leave_acquired`], to be made lasting by write number `write`.
+    /// As [`Record::leave_acquired`], but pending until the write `write` completes.
     pub(super) fn leave_acquired_pending(&mut self, target: RecordState, deliveries_max: u16, write: u64) {
         self.pending = Some((write, self.member));
         self.leave_acquired(target, deliveries_max);
     }
 
-    /// The write in flight has ended. If it failed, the record is Acquired as before, unless its lock has
-    /// expired since: then it gets the state `released`, which `None` prevents.
+    /// Completes the pending write. If it failed, the record is Acquired again. If its lock has
+    /// also expired, it gets the state `released` instead, unless that is `None`.
     pub(super) fn end_write(&mut self, written: bool, released: Option<RecordState>) {
         let Some((_, member)) = self.pending.take() else { return };
         match released {
@@ -168,25 +154,21 @@ impl Record {
 /// Offsets from `first` to `last`, both included.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct OffsetRange {
-    /// First offset.
     pub first: Offset,
-    /// Last offset, not below the first.
+    /// Not below `first`.
     pub last: Offset,
 }
 
 impl OffsetRange {
-    /// From `first` to `last`, both included.
     pub fn new(first: Offset, last: Offset) -> OffsetRange {
         OffsetRange { first, last }
     }
 
-    /// Number of offsets.
     #[allow(clippy::len_without_is_empty, reason = "a range is never empty")]
     pub fn len(&self) -> Offset {
         self.last - self.first + 1
     }
 
-    /// Whether the offset is in it.
     #[inline]
     pub fn contains(&self, offset: Offset) -> bool {
         (self.first..=self.last).contains(&offset)

@@ -1,92 +1,67 @@
-//! `DescribeShareGroupOffsets` response (API key 90), versions 0 and 1, as bytes.
+//! The wire format of the `DescribeShareGroupOffsets` response (API key 90), versions 0 and 1.
 //!
-//! Version 1 (KIP-1226) adds `Lag` after `LeaderEpoch`; all else is alike. Both are flexible:
-//! lengths are unsigned varints of the length plus one, and every structure ends with its tagged
-//! fields, of which these versions have none.
+//! Version 1 (KIP-1226) adds `Lag` after `LeaderEpoch`. Both versions are flexible: a length is
+//! written as an unsigned varint of the length plus one, and every structure ends with its tagged
+//! fields. These versions define none.
 
 use super::coordinator::{ShareOffset, UNKNOWN_LAG};
-use std::fmt;
 
 /// One partition of the response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribedPartition {
-    /// Its number.
     pub index: i32,
-    /// What the group coordinator answers; version 0 carries no lag, which is −1 when decoded.
+    /// Version 0 has no lag, so it decodes as −1.
     pub offset: ShareOffset,
-    /// The error in words.
     pub error_message: Option<String>,
 }
 
 /// One topic of the response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribedTopic {
-    /// Its name.
     pub name: String,
-    /// Its id.
     pub id: [u8; 16],
-    /// Its partitions.
     pub partitions: Vec<DescribedPartition>,
 }
 
 /// One group of the response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribedGroup {
-    /// Its id.
     pub id: String,
-    /// Its topics.
     pub topics: Vec<DescribedTopic>,
     /// Error code of the whole group; 0: none.
     pub error_code: i16,
-    /// The error in words.
     pub error_message: Option<String>,
 }
 
 /// The response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribeShareGroupOffsets {
-    /// How long the request was throttled, milliseconds.
     pub throttle_time_ms: i32,
-    /// The groups.
     pub groups: Vec<DescribedGroup>,
 }
 
-/// Why bytes are not a response.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// An error in encoding or decoding a response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
-    /// There is no such version; there are 0 and 1.
+    #[error("DescribeShareGroupOffsets has versions 0 and 1, not {0}")]
     UnknownVersion(i16),
-    /// The bytes end too early.
+    #[error("the response ends too early")]
     TooShort,
-    /// A length is out of range, text is not UTF-8, or a field must not be null.
+    /// A length is out of range, a string is not UTF-8, or a required field is null.
+    #[error("the response is malformed")]
     Malformed,
-    /// Bytes are left over.
+    #[error("bytes are left over after the response")]
     TooLong,
 }
-
-impl fmt::Display for WireError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            WireError::UnknownVersion(version) => {
-                write!(f, "DescribeShareGroupOffsets has versions 0 and 1, not {version}")
-            }
-            WireError::TooShort => f.write_str("the response ends too early"),
-            WireError::Malformed => f.write_str("the response is malformed"),
-            WireError::TooLong => f.write_str("bytes are left over after the response"),
-        }
-    }
-}
-
-impl std::error::Error for WireError {}
 
 const LAG_SINCE: i16 = 1;
 
 impl DescribeShareGroupOffsets {
-    /// The bytes of the response, without a header.
+    /// Encodes the response without a header. Version 0 omits the lag, because the field is
+    /// ignorable.
     ///
     /// # Errors
-    /// [`WireError::UnknownVersion`]. A lag that version 0 cannot carry is left out without an
-    /// error: the field is ignorable.
+    /// [`WireError::UnknownVersion`].
     pub fn encode(&self, version: i16) -> Result<Vec<u8>, WireError> {
         known(version)?;
         let mut out = Vec::new();
@@ -96,7 +71,7 @@ impl DescribeShareGroupOffsets {
         Ok(out)
     }
 
-    /// Reads what [`DescribeShareGroupOffsets::encode`] writes. Unknown tagged fields are skipped.
+    /// Decodes a response without a header. Unknown tagged fields are skipped.
     ///
     /// # Errors
     /// If the bytes are not exactly one response of that version.
@@ -167,7 +142,7 @@ fn put_partition(out: &mut Vec<u8>, partition: &DescribedPartition, version: i16
     put_no_tags(out);
 }
 
-/// What is left to be read.
+/// The bytes that have not been read yet.
 struct Input<'a>(&'a [u8]);
 
 impl Input<'_> {

@@ -1,10 +1,10 @@
-//! Why a batch was rejected.
+//! The errors of timestamp validation.
 
 use super::policy::{AllowedTimes, TimestampRules};
 use crate::produce::ProduceError;
 use crate::types::TimeMs;
 
-/// What is wrong with a record of a rejected batch.
+/// The reason why a record is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum RecordFault {
     /// Its time is too far from the broker's clock.
@@ -15,18 +15,17 @@ pub enum RecordFault {
     Negative,
 }
 
-/// A record that made its batch be rejected.
+/// An invalid record in a rejected batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct RejectedRecord {
-    /// Its place in the batch, from 0.
+    /// Its index in the batch.
     pub index: usize,
     /// Its time as the broker read it, milliseconds.
     pub timestamp: TimeMs,
-    /// What is wrong with it.
     pub fault: RecordFault,
 }
 
-/// A batch was rejected: nothing of it was appended.
+/// A rejected batch. None of its records was appended.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct TimestampError {
     /// The rules that rejected it.
@@ -39,7 +38,7 @@ pub struct TimestampError {
 }
 
 impl TimestampError {
-    /// What is wrong with the first offending record.
+    /// Returns the fault of the first invalid record.
     pub fn fault(&self) -> RecordFault {
         self.records[0].fault
     }
@@ -54,7 +53,7 @@ impl TimestampError {
         }
     }
 
-    /// The error of the produce answer.
+    /// Returns the error in the produce response.
     pub fn produce_error(&self) -> ProduceError {
         match (self.rules, self.fault()) {
             (TimestampRules::Kafka3026, _) => ProduceError::TimestampExceededThreshold,

@@ -1,11 +1,9 @@
-//! Broker timestamps (KIP-32, KAFKA-3026): overwrite a batch's times, or check and reject it.
+//! Record timestamps at the broker (KIP-32, KAFKA-3026).
 //!
-//! [`validate()`] is what a leader does to a batch before it appends it: with
-//! `message.timestamp.type=LogAppendTime` it writes its own clock over the records' times, with
-//! `CreateTime` it compares them with its clock and rejects the whole batch if one is too far
-//! off. [`TimestampRules`] says whose rules: the text, Kafka 0.10, or Kafka as of 2024.
-//! [`TimeIndex`] finds the first offset with a time at or above a given one, in a log whose
-//! times need not rise.
+//! A leader calls [`validate()`] before it appends a batch. With
+//! `message.timestamp.type=LogAppendTime` it overwrites the timestamps with its own clock. With
+//! `CreateTime` it rejects the whole batch if one is too far from its clock. [`TimestampRules`]
+//! selects the version of these rules. [`TimeIndex`] looks up offsets by time.
 
 mod batch;
 mod error;

@@ -1,40 +1,26 @@
-//! How a topic treats timestamps: the rule set, the type, the limits.
+//! The timestamp settings of a topic.
 
 use super::batch::{Compression, TimestampType};
 use crate::types::TimeMs;
-use std::str::FromStr;
 
-/// Whose rules decide.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum TimestampRules {
-    /// `kafka-3026`: the text of KAFKA-3026. Differences are exact; an accepted compressed batch
-    /// with CreateTime gets −1 in its wrapper, which says that the times are in the inner
-    /// messages; no word on the type bit.
-    Kafka3026,
-    /// `0.10`: Kafka 0.10 with message format 1. One limit both ways, the first bad record ends
-    /// the check, timestamp −1 is like any other.
-    V0_10,
-    /// `2024`: Kafka with batch format 2. Limits before and after (3.6; up to then, one limit both
-    /// ways), every bad record is listed, timestamp −1 is exempt.
-    V2024,
+named_enum! {
+    /// A version of the timestamp rules (Kafka's `LogValidator`), oldest first.
+    pub enum TimestampRules: "timestamp rule set" {
+        /// The text of KAFKA-3026. Differences do not overflow, and the type bit is not checked. A
+        /// compressed batch with CreateTime gets −1 in its wrapper, which refers to the inner messages.
+        Kafka3026 = "kafka-3026",
+        /// Kafka 0.10 with message format 1. It has one limit for both directions, stops at the first
+        /// invalid record, and treats timestamp −1 like any other.
+        V0_10 = "0.10",
+        /// Kafka in 2024, with format 2. It has a limit per direction (since 3.6), lists every invalid
+        /// record, and exempts timestamp −1.
+        V2024 = "2024",
+    }
 }
 
 impl TimestampRules {
-    /// All of them, oldest first.
-    pub const ALL: [TimestampRules; 3] =
-        [TimestampRules::Kafka3026, TimestampRules::V0_10, TimestampRules::V2024];
-
-    /// The name in scenarios and reports.
-    pub fn name(self) -> &'static str {
-        match self {
-            TimestampRules::Kafka3026 => "kafka-3026",
-            TimestampRules::V0_10 => "0.10",
-            TimestampRules::V2024 => "2024",
-        }
-    }
-
-    /// Milliseconds that `timestamp` is before `now`, and after it, as the rules reckon them.
-    /// Kafka's own differences wrap around at 64 bits.
+    /// Returns how many milliseconds `timestamp` is before and after `now`. Kafka's subtractions
+    /// wrap at 64 bits.
     #[inline]
     pub(super) fn distances(self, timestamp: TimeMs, now: TimeMs) -> (TimeMs, TimeMs) {
         match self {
@@ -53,20 +39,6 @@ impl TimestampRules {
                 (before, before.wrapping_neg())
             }
         }
-    }
-}
-
-impl FromStr for TimestampRules {
-    type Err = String;
-
-    /// # Errors
-    /// A message that lists the rule sets there are.
-    fn from_str(text: &str) -> Result<Self, String> {
-        let found = TimestampRules::ALL.into_iter().find(|rules| rules.name() == text);
-        found.ok_or_else(|| {
-            let names = TimestampRules::ALL.map(TimestampRules::name).join(", ");
-            format!("there are no timestamp rules '{text}'; there are {names}")
-        })
     }
 }
 
@@ -90,7 +62,7 @@ impl TimestampLimits {
     }
 }
 
-/// The times that a policy lets through at some reading of the clock.
+/// The inclusive range of timestamps that a policy accepts at one time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct AllowedTimes {
     /// The earliest, milliseconds.
@@ -106,16 +78,15 @@ impl std::fmt::Display for AllowedTimes {
     }
 }
 
-/// How a topic treats timestamps.
+/// The timestamp settings of a topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct TimestampPolicy {
-    /// Whose rules.
     pub rules: TimestampRules,
     /// `message.timestamp.type`.
     pub timestamp_type: TimestampType,
     /// The limits of CreateTime.
     pub limits: TimestampLimits,
-    /// `compression.type` of the topic; none: `producer`, which keeps the producer's.
+    /// The topic's `compression.type`; `None` for `producer`, which keeps the producer's codec.
     pub compression: Option<Compression>,
 }
 
@@ -130,7 +101,7 @@ impl TimestampPolicy {
         }
     }
 
-    /// The times that it lets through when the broker's clock reads `now`.
+    /// Returns the accepted timestamps when the broker's clock reads `now`.
     pub fn allowed(&self, now: TimeMs) -> AllowedTimes {
         let TimestampLimits { before_max, after_max } = self.limits;
         match self.rules {
@@ -143,8 +114,8 @@ impl TimestampPolicy {
         }
     }
 
-    /// Whether a CreateTime is within the limits when the broker's clock reads `now`; the rules'
-    /// treatment of timestamp −1 is not in it.
+    /// Whether a CreateTime is within the limits when the broker's clock reads `now`. It does not
+    /// exempt timestamp −1.
     #[inline]
     pub fn is_within_limits(&self, timestamp: TimeMs, now: TimeMs) -> bool {
         let (before, after) = self.rules.distances(timestamp, now);
@@ -152,7 +123,7 @@ impl TimestampPolicy {
     }
 }
 
-/// The rules, the type and what limits there are: `2024 CreateTime before 60000 ms after 10000 ms`.
+/// For example `2024 CreateTime before 60000 ms after 10000 ms`.
 impl std::fmt::Display for TimestampPolicy {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} {}", self.rules.name(), self.timestamp_type.name())?;
@@ -177,11 +148,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rule_sets_come_back_by_name() {
+    fn names_round_trip() {
         for rules in TimestampRules::ALL {
             assert_eq!(rules.name().parse(), Ok(rules));
         }
-        assert!("0.11".parse::<TimestampRules>().unwrap_err().contains("kafka-3026, 0.10, 2024"));
+        assert!("0.11".parse::<TimestampRules>().unwrap_err().to_string().contains("kafka-3026, 0.10, 2024"));
     }
 
     #[test]
@@ -200,12 +171,12 @@ mod tests {
     }
 
     #[test]
-    fn a_policy_is_told_in_one_line() {
+    fn a_policy_displays_as_one_line() {
         let policy = |rules, before_max, after_max| TimestampPolicy {
             limits: TimestampLimits { before_max, after_max },
             ..TimestampPolicy::new(rules)
         };
-        let told = [
+        let actual = [
             policy(TimestampRules::V2024, 60, 10).to_string(),
             policy(TimestampRules::V2024, i64::MAX, 10).to_string(),
             policy(TimestampRules::Kafka3026, 5, 5).to_string(),
@@ -223,7 +194,7 @@ mod tests {
             "0.10 CreateTime",
             "0.10 LogAppendTime",
         ];
-        assert_eq!(told, expected);
+        assert_eq!(actual, expected);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! What the log holds of an accepted batch, and what a consumer reads of it.
+//! An accepted batch in the log, and the timestamps that consumers read from it.
 
 use super::batch::{Compression, NO_TIMESTAMP, SentBatch, SentRecord, TimestampType};
 use crate::types::{Offset, TimeMs};
@@ -8,13 +8,12 @@ use crate::types::{Offset, TimeMs};
 pub struct StoredHeader {
     /// Format 2: the time that the records' times are written relative to.
     pub base_timestamp: TimeMs,
-    /// The wrapper's time, or the header's largest time: that of the append for LogAppendTime.
+    /// With LogAppendTime, the time of the append.
     pub max_timestamp: TimeMs,
-    /// Whose clock it is from.
     pub timestamp_type: TimestampType,
 }
 
-/// Which time is written into a stored record itself.
+/// The timestamp that is stored in each record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum RecordTimes {
     /// The one that it was sent with.
@@ -23,8 +22,7 @@ pub(super) enum RecordTimes {
     All(TimeMs),
 }
 
-/// An accepted batch as the log holds it. It has no records of its own: what is asked of a record
-/// is answered from the record as sent.
+/// An accepted batch in the log. It stores no records, so its methods take the record as sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct StoredBatch {
     /// Offset of its first record.
@@ -37,10 +35,10 @@ pub struct StoredBatch {
     pub header: Option<StoredHeader>,
     /// Its largest time, which goes into the time index.
     pub max_timestamp: TimeMs,
-    /// The offset that the time index keeps with it. It differs by rules and path: that of the
-    /// record, of the batch's first or last one, or −1.
+    /// The offset of the time index entry. Depending on the rules, it is that of the record, of the
+    /// batch's first or last record, or −1.
     pub offset_of_max_timestamp: Offset,
-    /// The broker had to write the batch anew, instead of changing it in place.
+    /// The broker rebuilt the batch instead of changing it in place.
     pub rebuilt: bool,
     pub(super) times: RecordTimes,
     pub(super) types: Option<TimestampType>,
@@ -63,8 +61,8 @@ impl StoredBatch {
         self.types.unwrap_or(record.timestamp_type)
     }
 
-    /// The time of a record as a consumer reads it, milliseconds: with LogAppendTime in the
-    /// header or wrapper, the time that stands there, whatever the records hold.
+    /// Returns a record's timestamp as a consumer reads it, in milliseconds. With LogAppendTime in
+    /// the header or wrapper, that timestamp applies to all records.
     #[inline]
     pub fn timestamp(&self, record: &SentRecord) -> TimeMs {
         match self.header {

@@ -1,4 +1,4 @@
-//! The first offset with a time at or above a given one, in a log whose times need not rise.
+//! Lookup of offsets by time, in a log whose timestamps can decrease.
 
 use crate::types::{Offset, TimeMs};
 
@@ -7,16 +7,15 @@ use crate::types::{Offset, TimeMs};
 pub struct IndexedTime {
     /// The largest time of all records below `end_offset`, milliseconds.
     pub max_timestamp: TimeMs,
-    /// One above the last offset of the batch that brought it.
+    /// One above the last offset that the entry covers.
     pub end_offset: Offset,
 }
 
-/// A partition's time index (KIP-33): entries whose time *and* offset rise.
+/// A partition's time index (KIP-33). Both the times and the offsets of its entries ascend.
 ///
-/// It keeps the running maximum, not each batch's own time, and so stays sorted, and right, when
-/// times step back: [`TimeIndex::scan_from`] names an offset below which no record can match.
-/// Entries may be left out ([`TimeIndex::observe`] without `keep`, as Kafka writes one each
-/// `index.interval.bytes`): the scan then begins earlier, and finds the same.
+/// It stores the running maximum instead of each batch's own time, so it stays sorted when
+/// timestamps decrease. Entries may be sparse, as with `index.interval.bytes`. A scan then begins
+/// earlier and finds the same offset.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub struct TimeIndex {
     entries: Vec<IndexedTime>,
@@ -24,8 +23,8 @@ pub struct TimeIndex {
 }
 
 impl TimeIndex {
-    /// A batch whose largest time is `max_timestamp` was appended and ends before `end_offset`.
-    /// If `keep`, the running maximum gets an entry, unless the last entry has that time.
+    /// Records an appended batch that ends at `end_offset`. If `keep` is set, the running maximum
+    /// gets an entry, which replaces a last entry with the same time.
     pub fn observe(&mut self, max_timestamp: TimeMs, end_offset: Offset, keep: bool) {
         match &mut self.running {
             Some(running) if max_timestamp <= running.max_timestamp => running.end_offset = end_offset,
@@ -40,31 +39,26 @@ impl TimeIndex {
         }
     }
 
-    /// The log was cut to `end_offset`: forgets what is above it.
+    /// Drops the entries above `end_offset` after a log truncation.
     pub fn truncate(&mut self, end_offset: Offset) {
         self.entries.retain(|entry| entry.end_offset <= end_offset);
         self.running = self.entries.last().copied();
     }
 
-    /// The largest time so far; none before the first batch.
-    pub fn running_maximum(&self) -> Option<TimeMs> {
-        self.running.map(|running| running.max_timestamp)
-    }
-
-    /// The entries, their times and offsets rising.
+    /// Returns the entries in ascending order.
     pub fn entries(&self) -> &[IndexedTime] {
         &self.entries
     }
 
-    /// Where a search for the first record with a time at or above `timestamp` has to begin:
-    /// every record below has an earlier time.
+    /// Returns the offset at which a search for `timestamp` begins. Every record below it is
+    /// earlier.
     pub fn scan_from(&self, timestamp: TimeMs) -> Offset {
         let below = self.entries.partition_point(|entry| entry.max_timestamp < timestamp);
         below.checked_sub(1).map_or(0, |index| self.entries[index].end_offset)
     }
 
-    /// The first of `records` (offset and time, by rising offset) with a time at or above
-    /// `timestamp`; what Kafka's `ListOffsets` answers.
+    /// Returns the first offset with a time at or above `timestamp`, like ListOffsets. `records`
+    /// yields offsets and times in offset order.
     pub fn lookup(
         &self,
         timestamp: TimeMs,
@@ -89,27 +83,26 @@ mod tests {
         }
         let entry = |max_timestamp, end_offset| IndexedTime { max_timestamp, end_offset };
         assert_eq!(index.entries(), [entry(10, 2), entry(12, 5)]);
-        assert_eq!(index.running_maximum(), Some(12));
+        assert_eq!(index.running.map(|entry| entry.max_timestamp), Some(12));
         assert_eq!([9, 10, 11, 12, 13].map(|time| index.scan_from(time)), [0, 0, 2, 2, 5]);
     }
 
     #[test]
-    fn a_cut_forgets_what_is_above_it() {
+    fn truncation_drops_later_entries() {
         let mut index = TimeIndex::default();
         for (time, end) in [(10, 1), (12, 2), (20, 3)] {
             index.observe(time, end, true);
         }
         index.truncate(2);
-        assert_eq!((index.running_maximum(), index.scan_from(20)), (Some(12), 2));
+        assert_eq!((index.running.map(|entry| entry.max_timestamp), index.scan_from(20)), (Some(12), 2));
         index.truncate(0);
-        assert_eq!((index.running_maximum(), index.scan_from(20)), (None, 0));
+        assert_eq!((index.running, index.scan_from(20)), (None, 0));
     }
 
     proptest! {
-        /// Whatever the times, and whichever entries are left out, the answer is that of reading
-        /// the whole log.
+        /// For any times and any subset of entries, a lookup equals a scan of the whole log.
         #[test]
-        fn the_answer_is_that_of_a_scan(
+        fn a_lookup_equals_a_full_scan(
             appended in proptest::collection::vec((-1i64..20, any::<bool>()), 0..30),
             asked in -1i64..21,
         ) {

@@ -1,4 +1,4 @@
-//! What a leader does to the timestamps of a batch before it appends it.
+//! Validation and assignment of timestamps before an append (Kafka's `LogValidator`).
 
 use super::batch::{Compression, NO_TIMESTAMP, SentBatch, SentRecord, TimestampType};
 use super::error::{RecordFault, RejectedRecord, TimestampError};
@@ -6,14 +6,14 @@ use super::policy::{TimestampPolicy, TimestampRules};
 use super::stored::{RecordTimes, StoredBatch, StoredHeader};
 use crate::types::{Offset, TimeMs, UNKNOWN_OFFSET};
 
-/// Checks a batch that would be appended at `base_offset` while the leader's clock reads `now`,
-/// and says how it is stored.
+/// Validates a batch that would be appended at `base_offset` when the leader's clock reads `now`,
+/// and returns its stored form.
 ///
 /// # Errors
-/// Which records are not acceptable. Nothing of the batch may be appended then.
+/// Lists the invalid records. No record of the batch may be appended then.
 ///
 /// # Panics
-/// If the batch has no record.
+/// If the batch is empty.
 pub fn validate(
     policy: &TimestampPolicy,
     batch: &SentBatch<'_>,
@@ -22,8 +22,8 @@ pub fn validate(
 ) -> Result<StoredBatch, TimestampError> {
     assert!(!batch.records.is_empty(), "a batch has at least one record");
     let rejected = match policy.rules {
-        TimestampRules::Kafka3026 => first(batch, |record| fault_3026(policy, record, now)),
-        TimestampRules::V0_10 => first(batch, |record| fault_0_10(policy, batch, record, now)),
+        TimestampRules::Kafka3026 => first_invalid(batch, |record| fault_3026(policy, record, now)),
+        TimestampRules::V0_10 => first_invalid(batch, |record| fault_0_10(policy, batch, record, now)),
         TimestampRules::V2024 => faults_2024(policy, batch, now),
     };
     if !rejected.is_empty() {
@@ -37,9 +37,9 @@ pub fn validate(
     })
 }
 
-/// The time of a record as the broker reads it: one marked LogAppendTime in the header or wrapper
-/// has the time that stands there.
-fn time_read(batch: &SentBatch<'_>, record: &SentRecord) -> TimeMs {
+/// Returns a record's timestamp as the broker reads it. With LogAppendTime in the header or
+/// wrapper, that timestamp applies.
+fn effective_timestamp(batch: &SentBatch<'_>, record: &SentRecord) -> TimeMs {
     if !batch.has_timestamps {
         NO_TIMESTAMP
     } else if batch.header.timestamp_type == TimestampType::LogAppendTime {
@@ -54,44 +54,38 @@ fn target(policy: &TimestampPolicy, batch: &SentBatch<'_>) -> Compression {
     policy.compression.unwrap_or(batch.compression)
 }
 
-/// The first record with a fault, as the only one.
-fn first(
-    batch: &SentBatch<'_>,
-    mut fault: impl FnMut(&SentRecord) -> Option<RejectedRecord>,
-) -> Vec<RejectedRecord> {
-    let found = batch
-        .records
-        .iter()
-        .enumerate()
-        .find_map(|(index, record)| fault(record).map(|rejected| RejectedRecord { index, ..rejected }));
+/// The timestamp and the fault of an invalid record.
+type Invalid = (TimeMs, RecordFault);
+
+/// Returns the first invalid record, if any.
+fn first_invalid(batch: &SentBatch<'_>, check: impl Fn(&SentRecord) -> Option<Invalid>) -> Vec<RejectedRecord> {
+    let found = batch.records.iter().enumerate().find_map(|(index, record)| {
+        check(record).map(|(timestamp, fault)| RejectedRecord { index, timestamp, fault })
+    });
     found.into_iter().collect()
 }
 
-fn rejected(timestamp: TimeMs, fault: RecordFault) -> RejectedRecord {
-    RejectedRecord { index: 0, timestamp, fault }
-}
-
-/// The text compares every CreateTime and knows no other fault.
-fn fault_3026(policy: &TimestampPolicy, record: &SentRecord, now: TimeMs) -> Option<RejectedRecord> {
+/// KAFKA-3026 only checks each CreateTime against the limits.
+fn fault_3026(policy: &TimestampPolicy, record: &SentRecord, now: TimeMs) -> Option<Invalid> {
     let checked = policy.timestamp_type == TimestampType::CreateTime;
     let bad = checked && !policy.is_within_limits(record.timestamp, now);
-    bad.then(|| rejected(record.timestamp, RecordFault::OutOfRange))
+    bad.then_some((record.timestamp, RecordFault::OutOfRange))
 }
 
-/// Kafka 0.10 compares every CreateTime, then looks at the type bit of the wrapper, or of an
-/// uncompressed message. It does neither for messages of format 0 on the way to be compressed.
+/// Kafka 0.10 checks each CreateTime, and then the type bit of the wrapper or of an uncompressed
+/// message. It skips both for messages of format 0 that are or will be compressed.
 fn fault_0_10(
     policy: &TimestampPolicy,
     batch: &SentBatch<'_>,
     record: &SentRecord,
     now: TimeMs,
-) -> Option<RejectedRecord> {
+) -> Option<Invalid> {
     let by_codec = batch.compression.is_compressed() || target(policy, batch).is_compressed();
     if by_codec && !batch.has_timestamps {
         return None;
     }
     let (timestamp, marked) = if batch.compression.is_compressed() {
-        (time_read(batch, record), batch.header.timestamp_type)
+        (effective_timestamp(batch, record), batch.header.timestamp_type)
     } else if batch.has_timestamps {
         (record.timestamp, record.timestamp_type)
     } else {
@@ -99,19 +93,19 @@ fn fault_0_10(
     };
     let checked = policy.timestamp_type == TimestampType::CreateTime;
     if checked && !policy.is_within_limits(timestamp, now) {
-        return Some(rejected(timestamp, RecordFault::OutOfRange));
+        return Some((timestamp, RecordFault::OutOfRange));
     }
-    (marked == TimestampType::LogAppendTime).then(|| rejected(timestamp, RecordFault::MarkedLogAppendTime))
+    (marked == TimestampType::LogAppendTime).then_some((timestamp, RecordFault::MarkedLogAppendTime))
 }
 
-/// Kafka as of 2024 looks at the limits, or else, with LogAppendTime or without a timestamp, at
-/// the type bit of the header; and it cannot rebuild a batch with a negative time.
+/// Kafka in 2024 checks the limits. With LogAppendTime or without a timestamp, it checks the
+/// header's type bit instead. It cannot rebuild a batch with a negative timestamp.
 fn faults_2024(policy: &TimestampPolicy, batch: &SentBatch<'_>, now: TimeMs) -> Vec<RejectedRecord> {
     let checks_limits = policy.timestamp_type == TimestampType::CreateTime;
     let marked = batch.header.timestamp_type == TimestampType::LogAppendTime;
     let mut rejected = Vec::new();
     for (index, record) in batch.records.iter().enumerate() {
-        let timestamp = time_read(batch, record);
+        let timestamp = effective_timestamp(batch, record);
         let fault = if checks_limits && timestamp != NO_TIMESTAMP {
             (!policy.is_within_limits(timestamp, now)).then_some(RecordFault::OutOfRange)
         } else {
@@ -121,23 +115,19 @@ fn faults_2024(policy: &TimestampPolicy, batch: &SentBatch<'_>, now: TimeMs) -> 
     }
     if rejected.is_empty() && target(policy, batch) != batch.compression {
         let negative = |record: &SentRecord| {
-            let timestamp = time_read(batch, record);
-            (timestamp < 0 && timestamp != NO_TIMESTAMP).then_some(RejectedRecord {
-                index: 0,
-                timestamp,
-                fault: RecordFault::Negative,
-            })
+            let timestamp = effective_timestamp(batch, record);
+            (timestamp < 0 && timestamp != NO_TIMESTAMP).then_some((timestamp, RecordFault::Negative))
         };
-        return first(batch, negative);
+        return first_invalid(batch, negative);
     }
     rejected
 }
 
-/// The largest time of a batch above −1, and the place of the first record that has it.
+/// Returns the largest timestamp above −1, and the index of the first record that has it.
 fn largest(batch: &SentBatch<'_>) -> Option<(TimeMs, usize)> {
     let mut found: Option<(TimeMs, usize)> = None;
     for (index, record) in batch.records.iter().enumerate() {
-        let timestamp = time_read(batch, record);
+        let timestamp = effective_timestamp(batch, record);
         if timestamp > found.map_or(NO_TIMESTAMP, |(max, _)| max) {
             found = Some((timestamp, index));
         }
@@ -145,8 +135,8 @@ fn largest(batch: &SentBatch<'_>) -> Option<(TimeMs, usize)> {
     found
 }
 
-/// The text: the broker's clock over the times, or −1 in the wrapper of a compressed
-/// batch, whose times are in its inner messages.
+/// KAFKA-3026 overwrites the timestamps with LogAppendTime. With CreateTime the wrapper of a
+/// compressed batch gets −1.
 fn store_3026(policy: &TimestampPolicy, batch: &SentBatch<'_>, base: Offset, now: TimeMs) -> StoredBatch {
     let compression = target(policy, batch);
     let overwritten = policy.timestamp_type == TimestampType::LogAppendTime;
@@ -167,7 +157,7 @@ fn store_3026(policy: &TimestampPolicy, batch: &SentBatch<'_>, base: Offset, now
     }
 }
 
-/// What all stored batches have in common.
+/// Returns the fields that are the same for all rules.
 fn stored(batch: &SentBatch<'_>, compression: Compression, base_offset: Offset) -> StoredBatch {
     StoredBatch {
         base_offset,
@@ -183,8 +173,8 @@ fn stored(batch: &SentBatch<'_>, compression: Compression, base_offset: Offset) 
     }
 }
 
-/// Kafka 0.10: uncompressed messages are overwritten each, of compressed ones only the wrapper;
-/// messages that a compressed batch is unpacked into keep what they had.
+/// Kafka 0.10 overwrites each uncompressed message, but only the wrapper of compressed ones.
+/// Messages that are unpacked from a compressed batch keep their timestamps.
 fn store_0_10(policy: &TimestampPolicy, batch: &SentBatch<'_>, base: Offset, now: TimeMs) -> StoredBatch {
     let compression = target(policy, batch);
     let uncompressed = !compression.is_compressed() && !batch.compression.is_compressed();
@@ -222,17 +212,16 @@ fn store_0_10(policy: &TimestampPolicy, batch: &SentBatch<'_>, base: Offset, now
     }
 }
 
-/// As [`largest`], by the times of the messages themselves: a batch whose wrapper is marked
-/// LogAppendTime has been rejected.
+/// As [`largest`], but ignores the wrapper. Uncompressed messages of format 1 have none.
 fn largest_0_10(batch: &SentBatch<'_>) -> (TimeMs, Option<usize>) {
-    let sound = SentBatch {
+    let unmarked = SentBatch {
         header: super::batch::SentHeader { timestamp_type: TimestampType::CreateTime, ..batch.header },
         ..*batch
     };
-    largest(&sound).map_or((NO_TIMESTAMP, None), |(max, index)| (max, Some(index)))
+    largest(&unmarked).map_or((NO_TIMESTAMP, None), |(max, index)| (max, Some(index)))
 }
 
-/// Kafka as of 2024: only the header is changed, unless the codec changes.
+/// Kafka in 2024 changes only the header, unless the codec changes.
 fn store_2024(policy: &TimestampPolicy, batch: &SentBatch<'_>, base: Offset, now: TimeMs) -> StoredBatch {
     let compression = target(policy, batch);
     let rebuilt = compression != batch.compression;
@@ -244,7 +233,7 @@ fn store_2024(policy: &TimestampPolicy, batch: &SentBatch<'_>, base: Offset, now
     let in_place_compressed = compression.is_compressed() && !rebuilt;
     let found = overwritten || largest.is_some() || in_place_compressed;
     let base_timestamp =
-        if rebuilt { time_read(batch, &batch.records[0]) } else { batch.header.base_timestamp };
+        if rebuilt { effective_timestamp(batch, &batch.records[0]) } else { batch.header.base_timestamp };
     StoredBatch {
         header: Some(StoredHeader { base_timestamp, max_timestamp, timestamp_type: policy.timestamp_type }),
         max_timestamp,

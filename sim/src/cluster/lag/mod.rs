@@ -261,7 +261,8 @@ impl Mirror {
     fn find_position(&mut self, leader: &Replica, history: &History) {
         let (term, end, high_watermark) =
             (leader.term(), leader.log().log_end_offset, leader.log().high_watermark);
-        let common = history.first_difference(self.polled, (term, end)).unwrap_or(self.polled.1.min(end));
+        let shared_end = self.polled.1.min(end);
+        let common = history.first_difference(self.polled.0, term, shared_end).unwrap_or(shared_end);
         if common < self.polled.1 {
             self.rewind(common);
         }

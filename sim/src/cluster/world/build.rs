@@ -15,6 +15,7 @@ use crate::cluster::timestamps::Timestamps;
 use super::{Cluster, view};
 use crate::engine::{Distribution, Scheduler, SimDuration, SimTime, Streams};
 use crate::history::{HistoryEvent, PartitionInfo, ProducerInfo, CheckerConfig};
+use crate::protocol::partition::Epochs;
 use crate::protocol::client::{Leader, VersionedLeaders};
 use crate::protocol::controller::kraft::{
     BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerSettings, TopicSettings,
@@ -47,15 +48,13 @@ impl Cluster {
                 &config.partitions[partition].hosts,
                 initial_states(partition_spec, &config.partitions[partition], &mut arena.records),
             );
-            let [leader_epoch, partition_epoch] =
+            let version =
                 set_isr(&mut controller, partition, &states[0].0, &epochs, &config);
-            leaders.push(Leader { broker: hosts[0].broker.0.into(), epoch: leader_epoch });
+            leaders.push(Leader { broker: hosts[0].broker.0.into(), epoch: version.leader });
             for (slot, host) in hosts.iter().enumerate() {
                 let replica = Replica::new(partition, slot, &config, CLOCK_AT_START_MS);
                 replicas[host.broker].push(match states.get(slot) {
-                    Some(&state) => {
-                        replica.with_state(state, [leader_epoch, partition_epoch], &mut arena.records)
-                    }
+                    Some(&(state, term)) => replica.with_state(state, term, version, &mut arena.records),
                     None => replica,
                 });
             }
@@ -143,7 +142,7 @@ impl Cluster {
             let effects =
                 NodeEffects { node: NodeId::Consumer(id), config, environment, zookeeper: None, observer };
             let consumer = effects.call(arena, |cx| {
-                Consumer::new((id, link), (consumer_spec.client, consumer_spec.record_time), partitions.start, &logs, cx)
+                Consumer::new(id, link, consumer_spec.client, consumer_spec.record_time, partitions.start, &logs, cx)
             });
             self.consumers.push(consumer);
         }
@@ -284,15 +283,16 @@ fn set_isr(
     leader: &PartitionLeader<REPLICAS_MAX>,
     epochs: &[BrokerEpoch],
     config: &Config,
-) -> [i32; 2] {
+) -> Epochs {
     if leader.isr() == leader.replicas() {
-        return [0, 0];
+        return Epochs { leader: 0, partition: 0 };
     }
     let (broker, isr) = (config.partitions[partition].hosts[0].broker, leader.isr());
     let proposal =
         Proposal { partition, leader_epoch: 0, partition_epoch: 0, isr, registrations: Default::default() };
-    let altered = ControllerNode::alter(controller, (broker, epochs[broker.index()]), &proposal, config);
-    altered.map(|state| [state.leader_epoch, state.partition_epoch]).expect("the leader may shrink its ISR")
+    let altered = ControllerNode::alter(controller, broker, epochs[broker.index()], &proposal, config);
+    let altered = altered.expect("the leader may shrink its ISR");
+    Epochs { leader: altered.leader_epoch, partition: altered.partition_epoch }
 }
 
 /// The assigned replicas of a partition at time 0. The first one leads.

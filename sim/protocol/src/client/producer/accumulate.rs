@@ -1,202 +1,148 @@
-//! Records become batches.
+//! Collects records into batches, within `buffer.memory` (`RecordAccumulator.append`, `BufferPool`).
 
-use super::lane::Place;
+use super::queue::QueueState;
 use super::{Blocked, Producer, ProducerEffects, Timer};
-use crate::client::request::{Request, RequestTable};
-use crate::time::SimTime;
+use crate::client::batch::{BatchId, ProducerBatch, RequestKind};
+
+impl Blocked {
+    fn refuse(&self, effects: &mut impl ProducerEffects) {
+        effects.refused(self.partition, self.records, u64::from(self.records) * u64::from(self.record_bytes));
+    }
+}
 
 impl Producer {
-    /// How many times the application has handed over records that wait for memory.
-    pub fn blocked(&self) -> usize {
-        self.blocked.len()
-    }
-
-    /// The application hands over records for one partition.
+    /// Accepts `records` records of `record_bytes` each from the application (`KafkaProducer.send`).
     #[inline]
-    pub fn append<W: ProducerEffects>(
-        &mut self,
-        partition: u32,
-        (records, record_bytes): (u32, u32),
-        now: SimTime,
-        requests: &mut RequestTable,
-        world: &mut W,
-    ) {
-        let left = match self.is_full {
-            true => records,
-            false => self.accept(partition, (records, record_bytes), now, requests, world),
-        };
+    pub fn append(&mut self, partition: u32, records: u32, record_bytes: u32, effects: &mut impl ProducerEffects) {
+        let left = if self.is_full { records } else { self.accept(partition, records, record_bytes, effects) };
         if left > 0 {
-            self.block(Blocked { since: now, partition, records: left, record_bytes }, now, requests, world);
+            self.block(Blocked { since: effects.now(), partition, records: left, record_bytes }, effects);
         }
-        self.settle(now, requests, world);
+        self.run_deferred(effects);
     }
 
-    /// Puts records into batches as long as there is memory; returns how many are left.
+    /// Puts records into batches while there is memory. Returns how many are left.
     #[inline(always)]
-    fn accept<W: ProducerEffects>(
-        &mut self,
-        partition: u32,
-        (records, record_bytes): (u32, u32),
-        now: SimTime,
-        requests: &mut RequestTable,
-        world: &mut W,
-    ) -> u32 {
-        let (mut left, mut most) = (records, records);
+    fn accept(&mut self, partition: u32, records: u32, record_bytes: u32, effects: &mut impl ProducerEffects) -> u32 {
+        let (mut left, mut per_batch) = (records, records);
         if !self.settings.arrival_is_request {
-            left -= self.fill_last_batch(partition, (records, record_bytes), now, requests, world);
-            most = (self.settings.batch_size / record_bytes).max(1);
+            left -= self.fill_last_batch(partition, records, record_bytes, effects);
+            per_batch = (self.settings.batch_size / record_bytes).max(1);
         }
         while left > 0 {
-            let count = left.min(most);
-            let bytes = count * record_bytes;
+            let records = left.min(per_batch);
+            let bytes = records * record_bytes;
             if self.memory_of(bytes) > self.free_bytes {
                 break;
             }
-            let mut batch = Request::produce(partition, count, bytes, now);
-            batch.first_record = self.number_records(partition, count, now, world);
-            if !self.expiry.is_pending() {
-                self.await_expiry(now + self.lifetime(), world);
-            }
+            let first_record = self.count_records(partition, records, effects);
+            self.ensure_expiry_timer(effects);
             self.free_bytes -= self.memory_of(bytes);
-            world.created(&batch, now);
-            let batch = requests.add(batch);
-            self.enqueue(self.lane_of(partition), batch, now, requests, world);
-            left -= count;
+            effects.created();
+            let mut batch = ProducerBatch::empty(RequestKind::Produce, effects.now());
+            (batch.partition, batch.first_record, batch.records, batch.bytes) =
+                (partition, first_record, records, bytes);
+            let id = self.batches.add(batch);
+            self.enqueue(partition, id, effects);
+            left -= records;
         }
         left
     }
 
-    /// Counts records that go into a batch; returns the number of the first one.
+    /// Counts accepted records. Returns the index of the first one.
     #[inline]
-    fn number_records<W: ProducerEffects>(
-        &mut self,
-        partition: u32,
-        records: u32,
-        now: SimTime,
-        world: &mut W,
-    ) -> u64 {
-        world.accepted(partition, records, self.is_full, now);
-        let count = &mut self.lanes[(partition - self.first_partition) as usize].records;
+    fn count_records(&mut self, partition: u32, records: u32, effects: &mut impl ProducerEffects) -> u64 {
+        effects.accepted(partition, records, self.is_full);
+        let count = &mut self.queues[partition].records;
         std::mem::replace(count, *count + u64::from(records))
     }
 
-    /// Adds records to the newest batch of a partition if it has room; returns how many.
+    /// Adds records to the newest batch of a partition. Returns how many fit.
     #[inline]
-    fn fill_last_batch<W: ProducerEffects>(
+    fn fill_last_batch(
         &mut self,
         partition: u32,
-        (records, record_bytes): (u32, u32),
-        now: SimTime,
-        requests: &mut RequestTable,
-        world: &mut W,
+        records: u32,
+        record_bytes: u32,
+        effects: &mut impl ProducerEffects,
     ) -> u32 {
-        let lane = &mut self.lanes[(partition - self.first_partition) as usize];
-        let Some(last) = lane.queue.back() else { return 0 };
-        let batch = requests.get_mut(last);
+        let Some(last) = self.queues[partition].batches.back() else { return 0 };
+        let batch = &mut self.batches[last];
         if batch.attempts > 0 {
             return 0;
         }
         let count = records.min(self.settings.batch_size.saturating_sub(batch.bytes) / record_bytes);
         batch.records += count;
         batch.bytes += count * record_bytes;
+        let is_full = batch.bytes >= self.settings.batch_size;
         if count > 0 {
-            self.number_records(partition, count, now, world);
+            self.count_records(partition, count, effects);
         }
-        if batch.bytes >= self.settings.batch_size {
-            self.stop_lingering(partition - self.first_partition, now, requests, world);
+        if is_full {
+            self.stop_lingering(partition, effects);
         }
         count
     }
 
-    /// The first batch of a partition gets no more records.
+    /// Marks the first batch of a partition as full, and sends it if possible.
     #[inline]
-    fn stop_lingering<W: ProducerEffects>(
-        &mut self,
-        number: u32,
-        now: SimTime,
-        requests: &mut RequestTable,
-        world: &mut W,
-    ) {
-        let lane = &mut self.lanes[number as usize];
-        // After a disturbance the lane may have another leader, and all lines are about to be rebuilt.
-        if lane.place == Place::InLine && !lane.full && !self.disturbed {
-            lane.full = true;
-            let broker = lane.leader;
-            self.connections[broker as usize].line.full += 1;
-            self.send_ready(broker, now, requests, world);
+    fn stop_lingering(&mut self, partition: u32, effects: &mut impl ProducerEffects) {
+        let queue = &mut self.queues[partition];
+        // Before a rebuild the queue can be in the list of an earlier leader.
+        if queue.state == QueueState::Ready && !queue.is_full && !self.needs_rebuild {
+            queue.is_full = true;
+            let broker = queue.leader as usize;
+            self.connections[broker].ready.full += 1;
+            self.send_ready(broker, effects);
         }
     }
 
-    /// A new batch joins the queue of its partition, and is sent if nothing holds it back.
+    /// Adds a new batch to the queue of its partition, and sends it if possible.
     #[inline(never)]
-    fn enqueue<W: ProducerEffects>(
-        &mut self,
-        number: u32,
-        batch: u32,
-        now: SimTime,
-        requests: &mut RequestTable,
-        world: &mut W,
-    ) {
-        if self.lanes[number as usize].place == Place::Idle {
-            self.resolve_sequences(number, requests);
+    fn enqueue(&mut self, partition: u32, id: BatchId, effects: &mut impl ProducerEffects) {
+        let was_empty = self.queues[partition].state == QueueState::Empty;
+        if was_empty {
+            self.resolve_sequences(partition);
         }
-        let lane = &mut self.lanes[number as usize];
-        lane.queue.push_back(requests, batch);
-        if lane.place != Place::Idle {
-            self.stop_lingering(number, now, requests, world);
-        } else if let Some(broker) = self.put_in_line(number, now, requests, world) {
-            self.send_ready(broker, now, requests, world);
+        self.queues[partition].batches.push_back(&mut self.batches, id);
+        if !was_empty {
+            self.stop_lingering(partition, effects);
+        } else if let Some(broker) = self.make_ready(partition, effects) {
+            self.send_ready(broker, effects);
         }
-        if self.lanes[number as usize].queue.back() == Some(batch) {
-            world.waits(requests, batch, now);
+        if self.queues[partition].batches.back() == Some(id) {
+            effects.waits(&self.batches[id]);
         }
     }
 
-    /// What a batch takes of `buffer.memory`.
+    /// Returns how much of `buffer.memory` a batch of this size takes.
     #[inline]
     pub(super) fn memory_of(&self, bytes: u32) -> u64 {
         u64::from(bytes.max(self.batch_memory))
     }
 
-    /// Records wait for memory. While they do, no batch lingers.
+    /// Lets records wait for memory. While they do, no batch lingers.
     #[cold]
-    fn block<W: ProducerEffects>(
-        &mut self,
-        records: Blocked,
-        now: SimTime,
-        requests: &mut RequestTable,
-        world: &mut W,
-    ) {
-        world.blocked(records.partition, records.records, now);
+    fn block(&mut self, records: Blocked, effects: &mut impl ProducerEffects) {
+        effects.blocked(records.partition, records.records);
         if self.settings.max_block.is_zero() {
-            records.refuse(now, world);
-            return;
+            return records.refuse(effects);
         }
         if !self.is_full {
-            self.await_retry(now + self.settings.max_block, world);
+            self.set_timer(Timer::Retry, 0, records.since + self.settings.max_block, effects);
         }
         self.is_full = true;
         self.blocked.push_back(records);
-        for broker in 0..self.connections.len() as u32 {
-            self.send_ready(broker, now, requests, world);
-        }
+        (0..self.connections.len()).for_each(|broker| self.send_ready(broker, effects));
     }
 
-    /// Memory is free again.
+    /// Accepts waiting records after memory was freed.
     #[cold]
-    pub(super) fn accept_blocked<W: ProducerEffects>(
-        &mut self,
-        now: SimTime,
-        requests: &mut RequestTable,
-        world: &mut W,
-    ) {
-        while let Some(first) = self.blocked.front().copied() {
-            let left =
-                self.accept(first.partition, (first.records, first.record_bytes), now, requests, world);
+    pub(super) fn accept_blocked(&mut self, effects: &mut impl ProducerEffects) {
+        while let Some(&first) = self.blocked.front() {
+            let left = self.accept(first.partition, first.records, first.record_bytes, effects);
             if left > 0 {
-                if let Some(first) = self.blocked.front_mut() {
-                    first.records = left;
-                }
+                self.blocked[0].records = left;
                 return;
             }
             self.blocked.pop_front();
@@ -204,23 +150,16 @@ impl Producer {
         self.is_full = false;
     }
 
-    /// Gives up records that have waited for memory for `max.block.ms`.
-    pub(super) fn refuse_blocked<W: ProducerEffects>(&mut self, now: SimTime, world: &mut W) {
-        while let Some(first) = self.blocked.front().copied() {
+    /// Fails the records that have waited for memory for `max.block.ms`.
+    pub(super) fn refuse_blocked(&mut self, effects: &mut impl ProducerEffects) {
+        while let Some(&first) = self.blocked.front() {
             let due = first.since + self.settings.max_block;
-            if due > now {
-                self.await_retry(due, world);
-                return;
+            if due > effects.now() {
+                return self.set_timer(Timer::Retry, 0, due, effects);
             }
-            first.refuse(now, world);
+            first.refuse(effects);
             self.blocked.pop_front();
         }
         self.is_full = false;
-    }
-
-    pub(super) fn await_retry<W: ProducerEffects>(&mut self, at: SimTime, world: &mut W) {
-        if self.retry.needs(at) {
-            world.schedule(Timer::Retry, 0, at);
-        }
     }
 }

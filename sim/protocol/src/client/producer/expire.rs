@@ -1,83 +1,74 @@
-//! Batches that are too old.
+//! Fails batches at their delivery timeout (KIP-91).
 
 use super::{Producer, ProducerEffects, Timer};
 use crate::ProduceError;
-use crate::client::request::{NONE, Request, RequestTable};
+use crate::client::NONE;
+use crate::client::batch::{BatchId, RequestKind};
 use crate::time::{SimDuration, SimTime};
 
 impl Producer {
-    /// How long a batch may live, or, before 2.1, wait in the producer.
+    /// Returns how long a batch may live or, before 2.1, wait in the producer.
     #[inline]
-    pub(super) fn lifetime(&self) -> SimDuration {
+    fn lifetime(&self) -> SimDuration {
         match self.settings.rules.delivery_timeout {
             true => self.settings.delivery_timeout,
             false => self.settings.request_timeout,
         }
     }
 
+    /// Sets the expiry timer for a batch that is queued now, unless an earlier one is pending.
     #[inline]
-    pub(super) fn await_expiry<W: ProducerEffects>(&mut self, at: SimTime, world: &mut W) {
-        if self.expiry.needs(at) {
-            world.schedule(Timer::Expiry, 0, at);
+    pub(super) fn ensure_expiry_timer(&mut self, effects: &mut impl ProducerEffects) {
+        if !self.expiry.is_pending() {
+            self.set_timer(Timer::Expiry, 0, effects.now() + self.lifetime(), effects);
         }
     }
 
-    pub(super) fn expires_at(&self, batch: &Request) -> SimTime {
+    fn expires_at(&self, id: BatchId) -> SimTime {
+        let batch = &self.batches[id];
         let since = if self.settings.rules.delivery_timeout { batch.created } else { batch.sent };
         since + self.lifetime()
     }
 
-    /// Fails all batches that are too old, and sets the timer for the next one.
+    /// Fails all expired batches, and sets the timer for the next one.
     #[cold]
-    pub(super) fn expire<W: ProducerEffects>(
-        &mut self,
-        now: SimTime,
-        requests: &mut RequestTable,
-        world: &mut W,
-    ) {
+    pub(super) fn expire(&mut self, effects: &mut impl ProducerEffects) {
         let mut next_expiry = SimTime::MAX;
-        for number in 0..self.lanes.len() {
-            while let Some(first) = self.lanes[number].queue.front() {
-                let batch = *requests.get(first);
-                let at = self.expires_at(&batch);
-                if at > now {
-                    next_expiry = next_expiry.min(at);
+        for partition in self.queues.partitions.clone() {
+            while let Some(id) = self.queues[partition].batches.front() {
+                if self.expires_at(id) > effects.now() {
+                    next_expiry = next_expiry.min(self.expires_at(id));
                     break;
                 }
-                self.lanes[number].queue.pop_front(requests);
-                self.note_unresolved(&batch);
-                self.fail(first, ProduceError::RequestTimedOut, now, requests, world);
-                requests.release(first);
+                self.queues[partition].batches.pop_front(&self.batches);
+                self.fail_expired(id, effects);
+                self.batches.release(id);
             }
         }
         if self.settings.rules.delivery_timeout {
-            let expiries = self.batches_in_flight(requests).filter_map(|number| {
-                let batch = requests.get(number);
-                let waits = batch.partition != NONE && !batch.is_given_up();
-                waits.then(|| (number, self.expires_at(batch)))
-            });
-            let later = expiries.clone().map(|(_, at)| at).filter(|&at| at > now).min();
-            next_expiry = next_expiry.min(later.unwrap_or(SimTime::MAX));
-            let expired: Vec<u32> = expiries.filter(|&(_, at)| at <= now).map(|(number, _)| number).collect();
-            for number in expired {
-                let batch = *requests.get(number);
-                requests.get_mut(number).give_up();
-                self.note_unresolved(&batch);
-                self.fail(number, ProduceError::RequestTimedOut, now, requests, world);
+            let can_expire =
+                |&id: &BatchId| self.batches[id].kind == RequestKind::Produce && !self.batches[id].expired_in_flight;
+            let in_flight: Vec<_> = self.batches_in_flight().filter(can_expire).collect();
+            for id in in_flight {
+                if self.expires_at(id) > effects.now() {
+                    next_expiry = next_expiry.min(self.expires_at(id));
+                } else {
+                    self.batches[id].expired_in_flight = true;
+                    self.fail_expired(id, effects);
+                }
             }
         }
-        if next_expiry != SimTime::MAX {
-            self.await_expiry(next_expiry, world);
-        }
-        self.disturbed = true;
+        self.set_timer(Timer::Expiry, 0, next_expiry, effects);
+        self.needs_rebuild = true;
     }
 
-    /// A batch that was retried has expired: it may be in the log or not.
-    fn note_unresolved(&mut self, batch: &Request) {
+    fn fail_expired(&mut self, id: BatchId, effects: &mut impl ProducerEffects) {
+        let batch = &self.batches[id];
+        // An earlier attempt may have been appended.
         if self.settings.enable_idempotence && batch.attempts > 0 {
-            let lane = &mut self.lanes[(batch.partition - self.first_partition) as usize];
-            let next = batch.sequence + batch.records;
-            lane.unresolved = if lane.unresolved == NONE { next } else { lane.unresolved.max(next) };
+            let (queue, next) = (&mut self.queues[batch.partition], batch.sequence + batch.records);
+            queue.unresolved = if queue.unresolved == NONE { next } else { queue.unresolved.max(next) };
         }
+        self.fail(id, ProduceError::RequestTimedOut, effects);
     }
 }

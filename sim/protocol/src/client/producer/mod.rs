@@ -1,95 +1,97 @@
-//! Kafka's producer: its accumulator, its sender, and its connections.
+//! Kafka's Java producer: `RecordAccumulator`, `Sender` and `NetworkClient`.
+//!
+//! A record passes through `accumulate` (into a batch), `queue`, `send` (into a request) and `outcome`
+//! or `expire`. `connections` handles connections and metadata.
 
 mod accumulate;
 mod connections;
 mod expire;
-mod lane;
 mod outcome;
+mod queue;
 mod send;
 #[cfg(test)]
 mod tests;
 
-use self::connections::{Connection, Refresh};
-use self::lane::Lane;
+use self::connections::{Connection, MetadataRefresh};
+use self::queue::PartitionQueues;
+use super::batch::{BatchTable, ProducerBatch, RequestKind};
 use super::metadata::Leader;
-use super::request::{Request, RequestTable};
 use super::settings::ProducerSettings;
 use super::timer::Deadline;
 use crate::ProduceError;
 use crate::time::{SimDuration, SimTime};
-use smallvec::SmallVec;
+use smallvec::{SmallVec, smallvec};
 use std::collections::VecDeque;
 
-/// Timers of a producer. [`Producer::timer`] must be called at their time.
+/// A timer of a producer. The caller passes it to [`Producer::on_timer`] at its time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[repr(u8)]
 pub enum Timer {
     /// `linger.ms` ends for a partition of a broker.
     Linger,
-    /// A request to a broker may have timed out, or it is time to connect again.
+    /// A request to a broker may have timed out, or the reconnect backoff ends.
     Connection,
-    /// The backoff of a batch ends, or a record has waited too long for memory.
+    /// The backoff of a batch ends, or a record has waited `max.block.ms` for memory.
     Retry,
     /// A batch may have reached `delivery.timeout.ms`.
     Expiry,
     Metadata,
 }
 
-/// What a producer does to the world around it.
+/// The environment of a producer: its clock, network and timers, and callbacks that report its progress.
 pub trait ProducerEffects {
-    /// Sends a request on the current connection to a broker, and notes in it which that is. With
-    /// acks=0 nobody waits for an answer, and the request belongs to the world from now on.
-    fn send(&mut self, requests: &mut RequestTable, request: u32, broker: u32, now: SimTime);
+    fn now(&self) -> SimTime;
 
-    /// Opens a new connection; [`Producer::connected`] or [`Producer::disconnected`] follows, unless
-    /// the network is silent.
-    fn connect(&mut self, broker: u32, now: SimTime);
+    /// Sends a request on the current connection to a broker. The response must repeat `correlation`.
+    /// `batches` is empty unless it is a produce request.
+    fn send<'a>(
+        &mut self,
+        broker: usize,
+        kind: RequestKind,
+        correlation: u32,
+        batches: impl Iterator<Item = &'a ProducerBatch>,
+    );
 
-    /// The producer gives up on the answer to a batch and goes on with a copy of it.
-    fn abandoned(&mut self, requests: &RequestTable, batch: u32, now: SimTime) {
-        let _ = (requests, batch, now);
-    }
+    /// Opens a new connection. [`Producer::on_connected`] or [`Producer::on_disconnected`] follows,
+    /// unless the network drops the attempt.
+    fn connect(&mut self, broker: usize);
 
-    /// Closes the current connection and leaves the requests in flight on it, the oldest first, to
-    /// the world. The broker may have read some of them already.
-    fn close(&mut self, requests: &mut RequestTable, broker: u32, in_flight: &[u32], now: SimTime);
+    /// Closes the current connection. The broker may still process the requests in flight.
+    fn close(&mut self, broker: usize);
 
-    /// `broker` is 0 for timers that are not about one.
-    fn schedule(&mut self, timer: Timer, broker: u32, at: SimTime);
+    /// `broker` is 0 for timers that belong to none.
+    fn schedule(&mut self, timer: Timer, broker: usize, at: SimTime);
 
-    /// The leader of a partition in the metadata with this number.
+    /// Returns the leader of a partition in a metadata version.
     fn leader(&self, metadata: u32, partition: u32) -> Option<Leader>;
 
-    /// Records go into a batch. `was_blocked`: they are the oldest that waited for memory.
-    fn accepted(&mut self, partition: u32, records: u32, was_blocked: bool, now: SimTime);
+    /// Records were added to a batch. If `was_blocked`, they are the oldest that waited for memory.
+    fn accepted(&mut self, partition: u32, records: u32, was_blocked: bool);
 
-    /// Records begin to wait for `buffer.memory`.
-    fn blocked(&mut self, partition: u32, records: u32, now: SimTime);
+    /// Records began to wait for `buffer.memory`.
+    fn blocked(&mut self, partition: u32, records: u32);
 
-    /// There is a new batch.
-    fn created(&mut self, batch: &Request, now: SimTime);
+    /// Records waited `max.block.ms` for memory, and were never accepted.
+    fn refused(&mut self, partition: u32, records: u32, bytes: u64);
+
+    /// A batch was created.
+    fn created(&mut self);
 
     /// A new batch cannot be sent yet.
-    fn waits(&mut self, requests: &RequestTable, batch: u32, now: SimTime) {
-        let _ = (requests, batch, now);
-    }
+    fn waits(&mut self, batch: &ProducerBatch);
 
-    /// The records of a batch are acknowledged, or, with acks=0, sent.
-    fn acknowledged(&mut self, batch: &Request, now: SimTime);
+    /// A batch was acknowledged or, with acks=0, sent.
+    fn acknowledged(&mut self, batch: &ProducerBatch);
 
-    /// An attempt to send a batch has failed.
-    fn attempt_failed(&mut self, requests: &RequestTable, batch: u32, error: ProduceError, now: SimTime);
+    /// A batch was in flight when its connection closed. [`Self::attempt_failed`] follows.
+    fn abandoned(&mut self, batch: &ProducerBatch);
 
-    /// A batch will be sent again, not before `at`.
-    fn retries(&mut self, requests: &RequestTable, batch: u32, at: SimTime, now: SimTime) {
-        let _ = (requests, batch, at, now);
-    }
+    fn attempt_failed(&mut self, batch: &ProducerBatch, error: ProduceError);
 
-    /// The records of a batch have failed for good.
-    fn failed(&mut self, requests: &RequestTable, batch: u32, error: ProduceError, now: SimTime);
+    /// A batch will be sent again, at `at` or later.
+    fn retries(&mut self, batch: &ProducerBatch, at: SimTime);
 
-    /// Records have waited `max.block.ms` for memory and were never accepted.
-    fn refused(&mut self, partition: u32, records: u32, bytes: u64, now: SimTime);
+    /// A batch has failed permanently.
+    fn failed(&mut self, batch: &ProducerBatch, error: ProduceError);
 }
 
 /// Records that wait for `buffer.memory`.
@@ -101,51 +103,42 @@ struct Blocked {
     record_bytes: u32,
 }
 
-impl Blocked {
-    fn refuse<W: ProducerEffects>(&self, now: SimTime, world: &mut W) {
-        let bytes = u64::from(self.records) * u64::from(self.record_bytes);
-        world.refused(self.partition, self.records, bytes, now);
-    }
-}
-
 /// One producer, which sends to a range of partitions.
-///
-/// What every record needs stands first, up to the first settings.
+// `repr(C)` keeps the fields that every record needs together, up to the first settings.
 #[derive(Clone, Debug)]
 #[repr(C)]
 pub struct Producer {
     /// Free bytes of `buffer.memory`.
     free_bytes: u64,
-    first_partition: u32,
-    /// Number of the newest metadata it has.
+    /// The newest metadata version that it has; 0 for none.
     metadata: u32,
+    /// The least memory that a batch takes. Kafka allocates the full `batch.size`.
+    batch_memory: u32,
     expiry: Deadline,
-    /// Something failed or moved: partitions have to be put in line anew.
-    disturbed: bool,
-    /// Metadata is needed, and nobody has been asked for it yet.
+    /// A failure or a leader change has invalidated the ready lists.
+    needs_rebuild: bool,
+    /// It must request metadata at the end of the current call.
     wants_metadata: bool,
     /// Records wait for memory.
     is_full: bool,
-    /// What a batch takes at least of `buffer.memory`: Kafka allocates the full `batch.size`.
-    batch_memory: u32,
+    batches: BatchTable,
     settings: ProducerSettings,
     retry: Deadline,
-    /// Those records.
     blocked: VecDeque<Blocked>,
-    /// The partition that is first in line after a disturbance.
-    turn: u32,
-    refresh: Refresh,
-    // Inline, because following a pointer is a cache miss when there are thousands of producers.
-    lanes: SmallVec<[Lane; 1]>,
+    /// The partition that comes first when the ready lists are rebuilt.
+    next_partition: u32,
+    refresh: MetadataRefresh,
+    // These are inline, because a pointer costs a cache miss when there are thousands of producers.
+    queues: PartitionQueues,
     connections: SmallVec<[Connection; 3]>,
 }
 
 impl Producer {
-    /// A producer that has been running for a while: it is connected to all brokers and has metadata.
+    /// Returns a producer that is connected to all brokers and has the metadata version `metadata`.
     pub fn new(
         mut settings: ProducerSettings,
         partitions: std::ops::Range<u32>,
-        brokers: u32,
+        brokers: usize,
         metadata: u32,
     ) -> Self {
         if settings.arrival_is_request {
@@ -153,97 +146,82 @@ impl Producer {
         }
         Producer {
             free_bytes: settings.buffer_memory,
-            lanes: vec![Lane::NEW; partitions.len()].into(),
-            connections: vec![Connection::OPEN; brokers as usize].into(),
-            first_partition: partitions.start,
             metadata,
+            batch_memory: if settings.arrival_is_request { 0 } else { settings.batch_size },
             expiry: Deadline::NONE,
-            disturbed: false,
+            needs_rebuild: false,
             wants_metadata: false,
             is_full: false,
-            batch_memory: if settings.arrival_is_request { 0 } else { settings.batch_size },
+            batches: BatchTable::default(),
             settings,
             retry: Deadline::NONE,
             blocked: VecDeque::new(),
-            turn: 0,
-            refresh: Refresh::default(),
+            next_partition: partitions.start,
+            refresh: MetadataRefresh::default(),
+            queues: PartitionQueues::new(partitions),
+            connections: smallvec![Connection::default(); brokers],
         }
     }
 
-    /// Replaces its metadata, even by older ones.
+    /// Replaces its metadata version, even with an older one.
     pub fn set_metadata(&mut self, metadata: u32) {
         self.metadata = metadata;
     }
 
-    /// Starts the clock of `metadata.max.age.ms`.
-    pub fn start<W: ProducerEffects>(&mut self, now: SimTime, world: &mut W) {
-        self.await_metadata_age(now, world);
+    /// Returns the number of its batches and requests, plus the appends that wait for memory.
+    pub fn backlog(&self) -> usize {
+        self.batches.len() + self.blocked.len()
     }
 
-    #[inline]
-    pub fn settings(&self) -> &ProducerSettings {
-        &self.settings
+    /// Starts the timer for `metadata.max.age.ms`.
+    pub fn start(&mut self, effects: &mut impl ProducerEffects) {
+        self.set_timer(Timer::Metadata, 0, effects.now() + self.settings.metadata_max_age, effects);
     }
 
-    /// A timer that this producer has scheduled is due.
-    pub fn timer<W: ProducerEffects>(
-        &mut self,
-        (timer, broker): (Timer, u32),
-        now: SimTime,
-        requests: &mut RequestTable,
-        world: &mut W,
-    ) {
-        match timer {
-            Timer::Linger => {
-                if self.connections[broker as usize].linger.is_due(now) {
-                    self.send_ready(broker, now, requests, world);
+    /// Handles a timer from [`ProducerEffects::schedule`].
+    pub fn on_timer(&mut self, timer: Timer, broker: usize, effects: &mut impl ProducerEffects) {
+        if self.deadline(timer, broker).fire(effects.now()) {
+            match timer {
+                Timer::Linger => self.send_ready(broker, effects),
+                Timer::Connection => self.on_connection_timer(broker, effects),
+                Timer::Retry => {
+                    self.refuse_blocked(effects);
+                    self.needs_rebuild = true;
                 }
-            }
-            Timer::Connection => {
-                if self.connections[broker as usize].deadline.is_due(now) {
-                    self.connection_due(broker, now, requests, world);
-                }
-            }
-            Timer::Retry => {
-                if self.retry.is_due(now) {
-                    self.refuse_blocked(now, world);
-                    self.disturbed = true;
-                }
-            }
-            Timer::Expiry => {
-                if self.expiry.is_due(now) {
-                    self.expire(now, requests, world);
-                }
-            }
-            Timer::Metadata => {
-                if self.refresh.timer.is_due(now) {
-                    self.wants_metadata = true;
-                }
+                Timer::Expiry => self.expire(effects),
+                Timer::Metadata => self.wants_metadata = true,
             }
         }
-        self.settle(now, requests, world);
+        self.run_deferred(effects);
     }
 
-    /// Finishes what an input has left to do. Usually nothing.
+    #[inline(always)]
+    fn deadline(&mut self, timer: Timer, broker: usize) -> &mut Deadline {
+        match timer {
+            Timer::Linger => &mut self.connections[broker].linger,
+            Timer::Connection => &mut self.connections[broker].deadline,
+            Timer::Retry => &mut self.retry,
+            Timer::Expiry => &mut self.expiry,
+            Timer::Metadata => &mut self.refresh.timer,
+        }
+    }
+
+    #[inline(always)]
+    fn set_timer(&mut self, timer: Timer, broker: usize, at: SimTime, effects: &mut impl ProducerEffects) {
+        if self.deadline(timer, broker).arm(at) {
+            effects.schedule(timer, broker, at);
+        }
+    }
+
+    /// Does the work that a handler has deferred to its end. Usually there is none.
     #[inline]
-    fn settle<W: ProducerEffects>(&mut self, now: SimTime, requests: &mut RequestTable, world: &mut W) {
-        if self.disturbed {
-            self.rearrange(now, requests, world);
-            self.accept_blocked(now, requests, world);
+    fn run_deferred(&mut self, effects: &mut impl ProducerEffects) {
+        if self.needs_rebuild {
+            self.rebuild_ready_lists(effects);
+            self.accept_blocked(effects);
         }
         if self.wants_metadata {
-            self.ask_for_metadata(now, requests, world);
+            self.request_metadata(effects);
         }
-    }
-
-    #[inline]
-    pub fn first_partition(&self) -> u32 {
-        self.first_partition
-    }
-
-    /// The place of a partition among those that this producer sends to.
-    #[inline]
-    pub fn lane_of(&self, partition: u32) -> u32 {
-        partition - self.first_partition
     }
 }

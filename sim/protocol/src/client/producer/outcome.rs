@@ -1,201 +1,162 @@
-//! What becomes of batches that were sent.
+//! Handles responses: acknowledges, retries or fails each batch (`Sender.completeBatch`).
 
-use super::lane::Place;
-use super::{Producer, ProducerEffects};
+use super::queue::QueueState;
+use super::{Producer, ProducerEffects, Timer};
 use crate::ProduceError;
-use crate::client::request::{NONE, Request, RequestKind, RequestTable};
-use crate::time::SimTime;
+use crate::client::NONE;
+use crate::client::batch::{BatchId, RequestKind};
 
 impl Producer {
+    /// Handles the response to the oldest request in flight to a broker.
+    ///
+    /// `metadata` is the metadata version in the response, or 0. `errors` has the result of each batch,
+    /// in the order of the request.
     #[inline(always)]
-    fn succeeded<W: ProducerEffects>(&mut self, batch: &Request, now: SimTime, world: &mut W) {
-        let lane = &mut self.lanes.as_mut_slice()[(batch.partition - self.first_partition) as usize];
-        lane.in_flight -= 1;
-        lane.acked_sequence = lane.acked_sequence.max(batch.sequence + batch.records);
-        if !batch.is_given_up() {
-            self.free_bytes += self.memory_of(batch.bytes);
-            world.acknowledged(batch, now);
-        }
-    }
-
-    /// A broker has answered a request. Its batches belong to the producer again.
-    #[inline(always)]
-    pub fn answered<W: ProducerEffects>(
+    pub fn on_response(
         &mut self,
-        broker: u32,
-        request: u32,
-        now: SimTime,
-        requests: &mut RequestTable,
-        world: &mut W,
+        broker: usize,
+        correlation: u32,
+        metadata: u32,
+        errors: impl IntoIterator<Item = Option<ProduceError>>,
+        effects: &mut impl ProducerEffects,
     ) {
-        self.connections[broker as usize].in_flight.answered(requests, request);
-        if requests.get(request).kind() == RequestKind::Produce {
-            let mut next = request;
-            while next != NONE {
-                let batch = next;
-                next = requests.get(batch).more;
-                self.batch_answered(batch, now, requests, world);
+        self.connections[broker].in_flight.complete(&self.batches, correlation);
+        match self.batches[correlation].kind {
+            RequestKind::Produce => {
+                let mut next = correlation;
+                for error in errors {
+                    let id = next;
+                    next = self.batches[id].next_in_request;
+                    self.batches[id].error = error;
+                    match error {
+                        Some(error) => self.on_attempt_failed(id, error, metadata, effects),
+                        None => self.on_acknowledged(id, effects),
+                    }
+                }
             }
-        } else {
-            self.control_answered(broker, request, now, requests, world);
+            kind => {
+                self.batches.release(correlation);
+                match kind {
+                    RequestKind::Metadata => self.on_metadata(metadata, effects),
+                    _ => self.on_api_versions(broker),
+                }
+            }
         }
-        if self.disturbed {
-            // A client takes all answers that have arrived before it sends anything.
-            self.await_retry(now, world);
-            return;
+        if self.needs_rebuild {
+            // A client handles all responses that have arrived before it sends anything.
+            return self.set_timer(Timer::Retry, 0, effects.now(), effects);
         }
         if self.is_full {
-            self.accept_blocked(now, requests, world);
+            self.accept_blocked(effects);
         }
-        self.send_ready(broker, now, requests, world);
-        self.settle(now, requests, world);
+        self.send_ready(broker, effects);
+        self.run_deferred(effects);
     }
 
     #[inline(always)]
-    fn batch_answered<W: ProducerEffects>(
-        &mut self,
-        number: u32,
-        now: SimTime,
-        requests: &mut RequestTable,
-        world: &mut W,
-    ) {
-        let batch = requests.get(number);
-        let lane_number = self.lane_of(batch.partition);
-        let lane = &mut self.lanes[lane_number as usize];
-        if let Some(error) = batch.error {
-            lane.in_flight -= 1;
-            self.attempt_failed(number, error, now, requests, world);
-            return;
+    fn on_acknowledged(&mut self, id: BatchId, effects: &mut impl ProducerEffects) {
+        let batch = &self.batches[id];
+        let partition = batch.partition;
+        if !batch.expired_in_flight {
+            self.free_bytes += self.memory_of(batch.bytes);
+            effects.acknowledged(batch);
         }
-        let blocked = lane.place == Place::Blocked;
-        self.succeeded(batch, now, world);
-        requests.release(number);
-        // Its partition waited for this batch.
-        if blocked && !self.disturbed {
-            self.resolve_sequences(lane_number, requests);
-            if let Some(broker) = self.put_in_line(lane_number, now, requests, world) {
-                self.send_ready(broker, now, requests, world);
+        let queue = &mut self.queues[partition];
+        queue.in_flight -= 1;
+        queue.acked_sequence = queue.acked_sequence.max(batch.sequence + batch.records);
+        self.batches.release(id);
+        if queue.state == QueueState::Blocked && !self.needs_rebuild {
+            self.resolve_sequences(partition);
+            if let Some(broker) = self.make_ready(partition, effects) {
+                self.send_ready(broker, effects);
             }
         }
     }
 
-    /// An attempt to send a batch has failed: it is tried again, or its records fail.
+    /// Retries or fails a batch that was in flight. `metadata` is the version in the response, or 0.
     #[cold]
-    pub(super) fn attempt_failed<W: ProducerEffects>(
+    pub(super) fn on_attempt_failed(
         &mut self,
-        number: u32,
+        id: BatchId,
         error: ProduceError,
-        now: SimTime,
-        requests: &mut RequestTable,
-        world: &mut W,
+        metadata: u32,
+        effects: &mut impl ProducerEffects,
     ) {
-        self.disturbed = true;
+        let (batch, now, settings) = (self.batches[id], effects.now(), self.settings);
+        let queue = &mut self.queues[batch.partition];
+        queue.in_flight -= 1;
+        self.needs_rebuild = true;
         self.wants_metadata |= error.means_stale_metadata();
-        world.attempt_failed(requests, number, error, now);
-        let batch = requests.get_mut(number);
-        if batch.is_given_up() {
-            requests.release(number);
-            return;
+        effects.attempt_failed(&batch, error);
+        if batch.expired_in_flight {
+            return self.batches.release(id);
         }
-        let lane_number = batch.partition - self.first_partition;
-        let expired =
-            self.settings.rules.delivery_timeout && now >= batch.created + self.settings.delivery_timeout;
-        let again = !expired
-            && u32::from(batch.attempts) < self.settings.retries
-            && (error.is_retriable()
-                || self.settings.enable_idempotence && self.retries_sequence(batch, error));
-        let batch = requests.get_mut(number);
-        if !again {
-            let failed = *batch;
-            // Nobody knows whether a batch without retries left was appended; any other was not.
-            let lane = &mut self.lanes[lane_number as usize];
-            if self.settings.enable_idempotence {
-                lane.unresolved = failed.sequence + failed.records;
-                lane.new_epoch_due |= !expired && u32::from(failed.attempts) < self.settings.retries;
+        let is_expired = settings.rules.delivery_timeout && now >= batch.created + settings.delivery_timeout;
+        let may_retry = !is_expired && u32::from(batch.attempts) < settings.retries;
+        let is_out_of_order = settings.enable_idempotence && error == ProduceError::OutOfOrderSequenceNumber;
+        if !(may_retry && (error.is_retriable() || is_out_of_order)) {
+            if settings.enable_idempotence {
+                queue.unresolved = batch.sequence + batch.records;
+                // A fatal error leaves a gap. A batch that ran out of time or retries may be in the log.
+                queue.needs_new_epoch |= may_retry;
             }
-            self.fail(number, error, now, requests, world);
-            requests.release(number);
-            return;
+            self.fail(id, error, effects);
+            return self.batches.release(id);
         }
-        batch.attempts = batch.attempts.saturating_add(1);
-        batch.sent = now;
-        batch.error = None;
-        let metadata = if error == ProduceError::NotLeaderOrFollower { batch.metadata() } else { 0 };
-        let retry_at = now + self.settings.backoff(batch.attempts.into());
-        world.retries(requests, number, retry_at, now);
-        if !self.expiry.is_pending() {
-            self.await_expiry(now + self.lifetime(), world);
+        let expected = if queue.unresolved == NONE { queue.acked_sequence } else { queue.unresolved };
+        // All earlier batches are complete, so the log has a gap (`TransactionManager.canRetry`).
+        if is_out_of_order && batch.sequence == expected {
+            (queue.needs_new_epoch, queue.unresolved) = (true, batch.sequence);
         }
-        let lane = &mut self.lanes[lane_number as usize];
-        lane.retry_at = retry_at;
+        self.requeue(id, effects);
+        let has_leader_hint = settings.rules.leader_discovery && error == ProduceError::NotLeaderOrFollower;
+        if has_leader_hint && metadata > self.queues[batch.partition].metadata {
+            self.update_leader(batch.partition, metadata, effects);
+        }
+    }
+
+    /// Puts a failed batch back into its queue, and starts its backoff.
+    fn requeue(&mut self, id: BatchId, effects: &mut impl ProducerEffects) {
+        let batch = &mut self.batches[id];
+        (batch.attempts, batch.sent, batch.error) = (batch.attempts.saturating_add(1), effects.now(), None);
+        let queue = &mut self.queues[batch.partition];
+        queue.retry_at = effects.now() + self.settings.backoff(batch.attempts.into());
+        effects.retries(batch, queue.retry_at);
         if self.settings.enable_idempotence {
-            lane.queue.insert_retry(requests, number);
+            queue.batches.insert_retry(&mut self.batches, id);
         } else {
-            // As in Kafka, several failed batches come back in reverse order.
-            lane.queue.push_front(requests, number);
+            // As in Kafka, several failed batches are retried in reverse order.
+            queue.batches.push_front(&mut self.batches, id);
         }
-        if self.settings.rules.leader_discovery && metadata > lane.metadata {
-            self.learn_leader(lane_number, metadata, now, world);
-        }
+        self.ensure_expiry_timer(effects);
     }
 
-    pub(super) fn fail<W: ProducerEffects>(
-        &mut self,
-        batch: u32,
-        error: ProduceError,
-        now: SimTime,
-        requests: &RequestTable,
-        world: &mut W,
-    ) {
-        self.free_bytes += self.memory_of(requests.get(batch).bytes);
-        world.failed(requests, batch, error, now);
+    pub(super) fn fail(&mut self, id: BatchId, error: ProduceError, effects: &mut impl ProducerEffects) {
+        self.free_bytes += self.memory_of(self.batches[id].bytes);
+        effects.failed(&self.batches[id], error);
     }
 
-    /// Whether an idempotent producer retries after an error that others do not retry.
-    fn retries_sequence(&mut self, batch: &Request, error: ProduceError) -> bool {
-        if error != ProduceError::OutOfOrderSequenceNumber {
-            return false;
-        }
-        let lane = &mut self.lanes[(batch.partition - self.first_partition) as usize];
-        let is_next = match lane.unresolved {
-            NONE => batch.sequence == lane.acked_sequence,
-            unresolved => batch.sequence == unresolved,
-        };
-        // All before it were acknowledged, and yet one is missing.
-        if is_next {
-            lane.new_epoch_due = true;
-            lane.unresolved = batch.sequence;
-        }
-        true
-    }
-
-    /// Once nothing of a partition is in flight, its producer knows whether a batch is missing in the
-    /// log. If so, it begins a new epoch, in which sequence numbers start again.
-    pub(super) fn resolve_sequences(&mut self, number: u32, requests: &mut RequestTable) {
-        let lane = &mut self.lanes[number as usize];
-        if lane.unresolved == NONE || lane.in_flight > 0 {
+    /// Begins a new producer epoch if the log lacks a batch (KIP-360). That is only certain when
+    /// nothing of the partition is in flight.
+    pub(super) fn resolve_sequences(&mut self, partition: u32) {
+        let queue = &mut self.queues[partition];
+        if queue.unresolved == NONE || queue.in_flight > 0 {
             return;
         }
-        let queue = lane.queue.iter(requests);
-        let retries: Vec<u32> = queue.take_while(|&batch| requests.get(batch).attempts > 0).collect();
-        if !lane.new_epoch_due {
-            if !retries.is_empty() {
-                return;
-            }
-            if lane.acked_sequence == lane.next_sequence {
-                lane.unresolved = NONE;
-                return;
-            }
+        let retries: Vec<_> = queue.batches.retries(&self.batches).collect();
+        if !queue.needs_new_epoch && !retries.is_empty() {
+            return;
         }
-        lane.unresolved = NONE;
-        lane.new_epoch_due = false;
-        lane.first_of_epoch = retries.is_empty();
-        lane.acked_sequence = lane.next_sequence;
-        for (position, number) in retries.into_iter().enumerate() {
-            let batch = requests.get_mut(number);
-            batch.sequence = lane.next_sequence;
-            batch.set_first_of_epoch(position == 0);
-            lane.next_sequence += batch.records;
+        queue.unresolved = NONE;
+        if !std::mem::take(&mut queue.needs_new_epoch) && queue.acked_sequence == queue.next_sequence {
+            return;
+        }
+        queue.begins_epoch = retries.is_empty();
+        queue.acked_sequence = queue.next_sequence;
+        for (position, id) in retries.into_iter().enumerate() {
+            let batch = &mut self.batches[id];
+            (batch.sequence, batch.is_first_of_epoch) = (queue.next_sequence, position == 0);
+            queue.next_sequence += batch.records;
         }
     }
 }

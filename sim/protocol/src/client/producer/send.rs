@@ -1,216 +1,156 @@
-//! Batches become requests.
+//! Collects ready batches into requests (`RecordAccumulator.ready` and `drain`).
 
-use super::lane::{Line, Place};
+use super::connections::State;
+use super::queue::{QueueState, ReadyList};
 use super::{Producer, ProducerEffects, Timer};
 use crate::Acks;
-use crate::client::request::{NONE, RequestTable};
-use crate::time::SimTime;
+use crate::client::NONE;
+use crate::client::batch::{BatchId, ProducerBatch, RequestKind};
 
 impl Producer {
-    /// Puts a partition in line for its leader if its first batch may be sent; returns that broker.
+    /// Adds a partition to its leader's ready list if its first batch may be sent, and returns that
+    /// broker. Otherwise it records why the partition waits.
     #[inline]
-    pub(super) fn put_in_line<W: ProducerEffects>(
-        &mut self,
-        number: u32,
-        now: SimTime,
-        requests: &mut RequestTable,
-        world: &mut W,
-    ) -> Option<u32> {
-        let lane = &mut self.lanes[number as usize];
-        let Some(first) = lane.queue.front() else {
-            lane.place = Place::Idle;
+    pub(super) fn make_ready(&mut self, partition: u32, effects: &mut impl ProducerEffects) -> Option<usize> {
+        let queue = &mut self.queues[partition];
+        let Some(first) = queue.batches.front() else {
+            queue.state = QueueState::Empty;
             return None;
         };
-        if lane.metadata < self.metadata {
-            self.learn_leader(number, self.metadata, now, world);
+        if queue.metadata < self.metadata {
+            self.update_leader(partition, self.metadata, effects);
         }
-        let lane = &mut self.lanes[number as usize];
-        if lane.leader == NONE {
-            lane.place = Place::Leaderless;
+        let (queue, batch) = (&mut self.queues[partition], &self.batches[first]);
+        if queue.leader == NONE {
+            queue.state = QueueState::Leaderless;
             self.wants_metadata = true;
             return None;
         }
-        let batch = requests.get(first);
-        let retry = batch.attempts > 0;
-        if retry && lane.retry_at > now {
-            lane.place = Place::Backoff;
-            let at = lane.retry_at;
-            self.await_retry(at, world);
+        let (is_retry, retry_at) = (batch.attempts > 0, queue.retry_at);
+        if is_retry && retry_at > effects.now() {
+            queue.state = QueueState::Backoff;
+            self.set_timer(Timer::Retry, 0, retry_at, effects);
             return None;
         }
-        let only_one = self.settings.max_in_flight == 1 && lane.in_flight > 0;
-        if (only_one || retry || lane.unresolved != NONE) && self.must_wait(number, requests) {
-            self.lanes[number as usize].place = Place::Blocked;
+        let is_muted = self.settings.max_in_flight == 1 && queue.in_flight > 0 && self.settings.acks != Acks::None;
+        if is_muted || ((is_retry || queue.unresolved != NONE) && self.would_break_order(batch)) {
+            self.queues[partition].state = QueueState::Blocked;
             return None;
         }
-        let lane = &mut self.lanes[number as usize];
-        lane.full = self.settings.arrival_is_request
-            || retry
+        let queue = &mut self.queues[partition];
+        queue.is_full = self.settings.arrival_is_request
+            || is_retry
             || batch.bytes >= self.settings.batch_size
-            || lane.queue.back() != Some(first);
-        let broker = lane.leader;
-        self.connections[broker as usize].line.push_back(&mut self.lanes, number);
+            || queue.batches.back() != Some(first);
+        let broker = queue.leader as usize;
+        self.connections[broker].ready.push_back(&mut self.queues, partition);
         Some(broker)
     }
 
-    /// Whether the order of batches forbids to send the first one now, because others are in flight or
-    /// their fate is unknown.
+    /// Whether an idempotent producer must hold a batch back, because earlier ones are in flight or
+    /// unresolved (`RecordAccumulator.shouldStopDrainBatchesForPartition`).
     #[inline(never)]
-    fn must_wait(&self, number: u32, requests: &RequestTable) -> bool {
-        let lane = &self.lanes[number as usize];
-        if self.settings.max_in_flight == 1 && lane.in_flight > 0 && self.settings.acks != Acks::None {
-            return true;
-        }
-        let Some(first) = lane.queue.front() else { return false };
-        if !self.settings.enable_idempotence {
-            return false;
-        }
-        let batch = requests.get(first);
-        if lane.new_epoch_due || (batch.attempts == 0 && lane.unresolved != NONE) {
-            return true;
-        }
-        let partition = self.first_partition + number;
-        batch.attempts > 0
-            && lane.in_flight > 0
-            && self.batches_in_flight(requests).any(|other| {
-                let other = requests.get(other);
-                other.partition == partition && other.sequence < batch.sequence
-            })
+    fn would_break_order(&self, batch: &ProducerBatch) -> bool {
+        let queue = &self.queues[batch.partition];
+        let is_earlier = |other: &ProducerBatch| other.partition == batch.partition && other.sequence < batch.sequence;
+        self.settings.enable_idempotence
+            && (queue.needs_new_epoch
+                || match batch.attempts {
+                    0 => queue.unresolved != NONE,
+                    _ => queue.in_flight > 0 && self.batches_in_flight().any(|id| is_earlier(&self.batches[id])),
+                })
     }
 
-    /// Sends requests to a broker while some are ready and the connection has room.
+    /// Sends requests to a broker while batches are ready and the connection has room.
     #[inline(always)]
-    pub(super) fn send_ready<W: ProducerEffects>(
-        &mut self,
-        broker: u32,
-        now: SimTime,
-        requests: &mut RequestTable,
-        world: &mut W,
-    ) {
-        if self.connections[broker as usize].line.len > 0 {
-            self.send_in_line(broker, now, requests, world);
+    pub(super) fn send_ready(&mut self, broker: usize, effects: &mut impl ProducerEffects) {
+        if self.connections[broker].ready.len > 0 {
+            self.drain_ready_list(broker, effects);
         }
     }
 
     #[inline(never)]
-    fn send_in_line<W: ProducerEffects>(
-        &mut self,
-        broker: u32,
-        now: SimTime,
-        requests: &mut RequestTable,
-        world: &mut W,
-    ) {
-        while let Some(first) = self.connections[broker as usize].line.front() {
-            let connection = &mut self.connections[broker as usize];
-            if !connection.is_open() {
-                self.reconnect(broker, now, world);
-                return;
+    fn drain_ready_list(&mut self, broker: usize, effects: &mut impl ProducerEffects) {
+        while let Some(partition) = self.connections[broker].ready.front() {
+            let connection = &self.connections[broker];
+            if connection.state != State::Open {
+                return self.reconnect(broker, effects);
             }
-            if connection.in_flight.len() >= self.settings.max_in_flight {
+            if connection.in_flight.count >= self.settings.max_in_flight {
                 return;
             }
             let linger = self.settings.linger;
-            if !linger.is_zero() && connection.line.full == 0 && !self.is_full {
-                let oldest =
-                    self.lanes[first as usize].queue.front().expect("a partition in line has a batch");
-                let due = requests.get(oldest).created + linger;
-                if due > now {
-                    if connection.linger.needs(due) {
-                        world.schedule(Timer::Linger, broker, due);
-                    }
-                    return;
+            if !linger.is_zero() && connection.ready.full == 0 && !self.is_full {
+                let oldest = self.queues[partition].batches.front().expect("a ready queue has a batch");
+                let due = self.batches[oldest].created + linger;
+                if due > effects.now() {
+                    return self.set_timer(Timer::Linger, broker, due, effects);
                 }
             }
-            self.send_request(broker, now, requests, world);
+            self.send_request(broker, effects);
         }
     }
 
-    /// Sends the first batch of each partition in line, as many as one request may have.
+    /// Sends the first batch of each ready partition, up to `max.request.size`.
     #[inline]
-    fn send_request<W: ProducerEffects>(
-        &mut self,
-        broker: u32,
-        now: SimTime,
-        requests: &mut RequestTable,
-        world: &mut W,
-    ) {
-        let in_line = self.connections[broker as usize].line.len;
-        let most = if self.settings.arrival_is_request { 1 } else { in_line };
+    fn send_request(&mut self, broker: usize, effects: &mut impl ProducerEffects) {
+        let max_batches = if self.settings.arrival_is_request { 1 } else { self.connections[broker].ready.len };
         let (mut first, mut last, mut bytes) = (NONE, NONE, 0u64);
-        for _ in 0..most {
-            let Some(number) = self.connections[broker as usize].line.front() else { break };
-            let lane = &mut self.lanes[number as usize];
-            let next = lane.queue.front().expect("a partition in line has a batch");
-            let batch = requests.get_mut(next);
-            bytes += u64::from(batch.bytes);
+        for _ in 0..max_batches {
+            let ready = &mut self.connections[broker].ready;
+            let Some(partition) = ready.front() else { break };
+            let queue = &mut self.queues[partition];
+            let id = queue.batches.front().expect("a ready queue has a batch");
+            bytes += u64::from(self.batches[id].bytes);
             if first != NONE && bytes > u64::from(self.settings.max_request_size) {
                 break;
             }
-            self.connections[broker as usize].line.pop_front(&self.lanes);
-            let lane = &mut self.lanes[number as usize];
-            lane.send(batch, now);
-            lane.queue.pop_front(requests);
+            ready.pop_front(queue);
+            queue.batches.pop_front(&self.batches);
+            queue.mark_sent(&mut self.batches[id], broker, effects.now());
             if first != NONE {
-                requests.get_mut(last).more = next;
+                self.batches[last].next_in_request = id;
             } else {
-                first = next;
+                first = id;
                 if self.settings.acks != Acks::None {
-                    self.connections[broker as usize].note_sent(
-                        (broker, first),
-                        now,
-                        &self.settings,
-                        requests,
-                        world,
-                    );
+                    self.track_request(broker, first, effects);
                 }
             }
-            last = next;
-            self.put_in_line(number, now, requests, world);
-            self.turn = number + 1;
+            last = id;
+            self.make_ready(partition, effects);
+            self.next_partition = partition + 1;
         }
         if self.settings.acks == Acks::None {
-            self.complete_unacknowledged(first, now, requests, world);
+            self.complete_without_response(first, effects);
         }
-        world.send(requests, first, broker, now);
+        let batches = self.batches.of_request(first).map(|id| &self.batches[id]);
+        effects.send(broker, RequestKind::Produce, first, batches);
     }
 
     /// With acks=0 a request is complete as soon as it is sent.
-    fn complete_unacknowledged<W: ProducerEffects>(
-        &mut self,
-        first: u32,
-        now: SimTime,
-        requests: &RequestTable,
-        world: &mut W,
-    ) {
-        let mut next = first;
-        while next != NONE {
-            let batch = requests.get(next);
+    fn complete_without_response(&mut self, mut id: BatchId, effects: &mut impl ProducerEffects) {
+        while id != NONE {
+            self.batches.release(id);
+            let batch = &self.batches[id];
             self.free_bytes += self.memory_of(batch.bytes);
-            self.lanes[(batch.partition - self.first_partition) as usize].in_flight -= 1;
-            world.acknowledged(batch, now);
-            next = batch.more;
+            self.queues[batch.partition].in_flight -= 1;
+            effects.acknowledged(batch);
+            id = batch.next_in_request;
         }
     }
 
-    /// Puts all partitions in line anew, after leaders or batches have changed places.
+    /// Rebuilds all ready lists after a failure or a leader change, and sends the ready batches.
     #[cold]
-    pub(super) fn rearrange<W: ProducerEffects>(
-        &mut self,
-        now: SimTime,
-        requests: &mut RequestTable,
-        world: &mut W,
-    ) {
-        self.disturbed = false;
+    pub(super) fn rebuild_ready_lists(&mut self, effects: &mut impl ProducerEffects) {
+        self.needs_rebuild = false;
         for connection in &mut self.connections {
-            connection.line = Line::EMPTY;
+            connection.ready = ReadyList::default();
         }
-        let (turn, count) = (self.turn, self.lanes.len() as u32);
-        for number in (0..count).map(|step| (turn + step) % count) {
-            self.resolve_sequences(number, requests);
-            self.put_in_line(number, now, requests, world);
+        let (partitions, first) = (self.queues.partitions.clone(), self.next_partition);
+        for partition in (first..partitions.end).chain(partitions.start..first) {
+            self.resolve_sequences(partition);
+            self.make_ready(partition, effects);
         }
-        for broker in 0..self.connections.len() as u32 {
-            self.send_ready(broker, now, requests, world);
-        }
+        (0..self.connections.len()).for_each(|broker| self.send_ready(broker, effects));
     }
 }

@@ -1,28 +1,26 @@
-//! Each rule of the producer, against brokers that the test plays.
+//! Each rule of the producer, against scripted brokers.
 
 use super::{Producer, ProducerEffects, Timer};
 use crate::Acks;
 use crate::ProduceError::{self, *};
-use crate::client::metadata::{Leader, VersionedLeaders};
-use crate::client::request::{NONE, Request, RequestKind, RequestTable};
-use crate::client::settings::{ClientRules, ProducerSettings};
+use crate::client::{ClientRules, Leader, NONE, ProducerBatch, ProducerSettings, RequestKind, VersionedLeaders};
 use crate::time::{SimDuration, SimTime};
 
-/// What the producer did, in order.
+/// An action of the producer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Did {
+enum Action {
     /// Partitions, records and sequence numbers of the batches.
     Sent {
-        to: u32,
+        to: usize,
         batches: Vec<(u32, u32, u32)>,
     },
     Asked {
-        broker: u32,
+        broker: usize,
         kind: RequestKind,
     },
-    Connected(u32),
+    Connected(usize),
     Closed {
-        broker: u32,
+        broker: usize,
         in_flight: usize,
     },
     Acknowledged(u32),
@@ -34,13 +32,21 @@ enum Did {
     Refused(u32),
 }
 
+/// A request without a response yet.
+#[derive(Clone, Copy)]
+struct Pending {
+    broker: usize,
+    correlation: u32,
+    batches: usize,
+}
+
 #[derive(Default)]
 struct World {
+    now: SimTime,
     leaders: VersionedLeaders,
-    timers: Vec<(SimTime, Timer, u32)>,
-    did: Vec<(u64, Did)>,
-    /// Requests that no broker has answered, with their broker.
-    unanswered: Vec<(u32, u32)>,
+    timers: Vec<(SimTime, Timer, usize)>,
+    actions: Vec<(u64, Action)>,
+    pending: Vec<Pending>,
     /// Sequence numbers of the sent batches that began a producer epoch.
     epochs: Vec<u32>,
     /// Batches that could not be sent when they were created.
@@ -48,42 +54,51 @@ struct World {
 }
 
 impl World {
-    fn note(&mut self, now: SimTime, did: Did) {
-        self.did.push((now.as_millis(), did));
+    fn record(&mut self, action: Action) {
+        self.actions.push((self.now.as_millis(), action));
+    }
+
+    /// Gives partition 0 a new leader. Returns the new metadata version.
+    fn elect(&mut self, broker: u32, epoch: i32) -> u32 {
+        self.leaders.change_at(self.leaders.newest() + 1, 0, Leader { broker, epoch });
+        self.leaders.newest()
     }
 }
 
 impl ProducerEffects for World {
-    fn send(&mut self, requests: &mut RequestTable, request: u32, broker: u32, now: SimTime) {
-        let kind = requests.get(request).kind();
+    fn now(&self) -> SimTime {
+        self.now
+    }
+
+    fn send<'a>(
+        &mut self,
+        broker: usize,
+        kind: RequestKind,
+        correlation: u32,
+        sent: impl Iterator<Item = &'a ProducerBatch>,
+    ) {
         let mut batches = vec![];
-        let mut next = request;
-        while next != NONE {
-            let batch = requests.get(next);
+        for batch in sent {
             batches.push((batch.partition - FIRST, batch.records, batch.sequence));
-            self.epochs.extend(batch.is_first_of_epoch().then_some(batch.sequence));
-            next = batch.more;
+            self.epochs.extend(batch.is_first_of_epoch.then_some(batch.sequence));
         }
-        self.note(
-            now,
-            match kind {
-                RequestKind::Produce => Did::Sent { to: broker, batches },
-                kind => Did::Asked { broker, kind },
-            },
-        );
-        self.unanswered.push((broker, request));
+        self.pending.push(Pending { broker, correlation, batches: batches.len() });
+        self.record(match kind {
+            RequestKind::Produce => Action::Sent { to: broker, batches },
+            kind => Action::Asked { broker, kind },
+        });
     }
 
-    fn connect(&mut self, broker: u32, now: SimTime) {
-        self.note(now, Did::Connected(broker));
+    fn connect(&mut self, broker: usize) {
+        self.record(Action::Connected(broker));
     }
 
-    fn close(&mut self, _: &mut RequestTable, broker: u32, in_flight: &[u32], now: SimTime) {
-        self.note(now, Did::Closed { broker, in_flight: in_flight.len() });
-        self.unanswered.retain(|&(to, _)| to != broker);
+    fn close(&mut self, broker: usize) {
+        let in_flight = self.pending.extract_if(.., |request| request.broker == broker).count();
+        self.record(Action::Closed { broker, in_flight });
     }
 
-    fn schedule(&mut self, timer: Timer, broker: u32, at: SimTime) {
+    fn schedule(&mut self, timer: Timer, broker: usize, at: SimTime) {
         self.timers.push((at, timer, broker));
     }
 
@@ -91,39 +106,41 @@ impl ProducerEffects for World {
         self.leaders.leader(metadata, partition - FIRST)
     }
 
-    fn acknowledged(&mut self, batch: &Request, now: SimTime) {
-        self.note(now, Did::Acknowledged(batch.records));
+    fn acknowledged(&mut self, batch: &ProducerBatch) {
+        self.record(Action::Acknowledged(batch.records));
     }
 
-    fn accepted(&mut self, _: u32, _: u32, _: bool, _: SimTime) {}
+    fn accepted(&mut self, _: u32, _: u32, _: bool) {}
 
-    fn blocked(&mut self, _: u32, _: u32, _: SimTime) {}
+    fn blocked(&mut self, _: u32, _: u32) {}
 
-    fn created(&mut self, _: &Request, _: SimTime) {}
+    fn created(&mut self) {}
 
-    fn waits(&mut self, _: &RequestTable, _: u32, _: SimTime) {
+    fn abandoned(&mut self, _: &ProducerBatch) {}
+
+    fn retries(&mut self, _: &ProducerBatch, _: SimTime) {}
+
+    fn waits(&mut self, _: &ProducerBatch) {
         self.waited += 1;
     }
 
-    fn attempt_failed(&mut self, _: &RequestTable, _: u32, error: ProduceError, now: SimTime) {
-        self.note(now, Did::FailedOnce(error));
+    fn attempt_failed(&mut self, _: &ProducerBatch, error: ProduceError) {
+        self.record(Action::FailedOnce(error));
     }
 
-    fn failed(&mut self, requests: &RequestTable, batch: u32, error: ProduceError, now: SimTime) {
-        self.note(now, Did::Failed { records: requests.get(batch).records, error });
+    fn failed(&mut self, batch: &ProducerBatch, error: ProduceError) {
+        self.record(Action::Failed { records: batch.records, error });
     }
 
-    fn refused(&mut self, _: u32, records: u32, bytes: u64, now: SimTime) {
+    fn refused(&mut self, _: u32, records: u32, bytes: u64) {
         assert_eq!(bytes, u64::from(records * RECORD));
-        self.note(now, Did::Refused(records));
+        self.record(Action::Refused(records));
     }
 }
 
 struct Test {
     producer: Producer,
-    requests: RequestTable,
     world: World,
-    now: SimTime,
 }
 
 /// Records of the tests have 100 bytes.
@@ -137,11 +154,11 @@ impl Test {
         let mut settings =
             ProducerSettings { linger: SimDuration::ZERO, batch_size: 1000, ..ProducerSettings::default() };
         change(&mut settings);
+        let partitions = FIRST..FIRST + leaders.len() as u32;
         let leaders = VersionedLeaders::new(1, leaders.iter().copied());
-        let partitions = FIRST..FIRST + leaders.partitions();
         let producer = Producer::new(settings, partitions, 3, leaders.newest());
         let world = World { leaders, ..World::default() };
-        Test { producer, requests: RequestTable::default(), world, now: SimTime::ZERO }
+        Test { producer, world }
     }
 
     /// Runs the producer's timers until this time.
@@ -152,65 +169,52 @@ impl Test {
             .min_by_key(|&timer| self.world.timers[timer].0)
         {
             let (at, timer, broker) = self.world.timers.remove(next);
-            assert!(at >= self.now, "a timer in the past");
-            self.now = at;
-            self.producer.timer((timer, broker), at, &mut self.requests, &mut self.world);
+            assert!(at >= self.world.now, "a timer in the past");
+            self.world.now = at;
+            self.producer.on_timer(timer, broker, &mut self.world);
         }
-        self.now = end;
+        self.world.now = end;
         self
     }
 
     fn append(&mut self, partition: u32, records: u32) -> &mut Test {
-        self.producer.append(
-            FIRST + partition,
-            (records, RECORD),
-            self.now,
-            &mut self.requests,
-            &mut self.world,
-        );
+        self.producer.append(FIRST + partition, records, RECORD, &mut self.world);
         self
     }
 
-    fn disconnect(&mut self, broker: u32) -> &mut Test {
-        self.producer.disconnected(broker, self.now, &mut self.requests, &mut self.world);
+    fn disconnect(&mut self, broker: usize) -> &mut Test {
+        self.producer.on_disconnected(broker, &mut self.world);
         self
     }
 
-    /// A broker answers its oldest request; every batch has this error.
-    fn answer(&mut self, broker: u32, error: Option<ProduceError>) -> &mut Test {
-        self.answer_with(broker, error, 0)
+    /// A broker responds to its oldest request. Every batch has this error.
+    fn respond(&mut self, broker: usize, error: Option<ProduceError>) -> &mut Test {
+        self.respond_with(broker, error, 0)
     }
 
-    fn answer_with(&mut self, broker: u32, error: Option<ProduceError>, metadata: u32) -> &mut Test {
-        let oldest = self.world.unanswered.iter().position(|&(to, _)| to == broker).expect("a request");
-        let (_, request) = self.world.unanswered.remove(oldest);
-        let mut next = request;
-        while next != NONE {
-            let batch = self.requests.get_mut(next);
-            batch.error = error;
-            batch.set_metadata(metadata);
-            next = batch.more;
-        }
-        self.producer.answered(broker, request, self.now, &mut self.requests, &mut self.world);
-        self.until(self.now.as_millis())
+    fn respond_with(&mut self, broker: usize, error: Option<ProduceError>, metadata: u32) -> &mut Test {
+        let oldest = self.world.pending.iter().position(|request| request.broker == broker).expect("a request");
+        let Pending { correlation, batches, .. } = self.world.pending.remove(oldest);
+        self.producer.on_response(broker, correlation, metadata, vec![error; batches], &mut self.world);
+        self.until(self.world.now.as_millis())
     }
 
-    /// What was done since the last call.
-    fn did(&mut self) -> Vec<Did> {
-        self.did_at().into_iter().map(|(_, did)| did).collect()
+    /// Returns the actions since the last call.
+    fn actions(&mut self) -> Vec<Action> {
+        self.timed_actions().into_iter().map(|(_, action)| action).collect()
     }
 
-    fn did_at(&mut self) -> Vec<(u64, Did)> {
-        std::mem::take(&mut self.world.did)
+    fn timed_actions(&mut self) -> Vec<(u64, Action)> {
+        std::mem::take(&mut self.world.actions)
     }
 }
 
-fn sent(to: u32, batches: &[(u32, u32, u32)]) -> Did {
-    Did::Sent { to, batches: batches.to_vec() }
+fn sent(to: usize, batches: &[(u32, u32, u32)]) -> Action {
+    Action::Sent { to, batches: batches.to_vec() }
 }
 
-fn asked(broker: u32) -> Did {
-    Did::Asked { broker, kind: RequestKind::Metadata }
+fn asked(broker: usize) -> Action {
+    Action::Asked { broker, kind: RequestKind::Metadata }
 }
 
 fn one_request_per_arrival(settings: &mut ProducerSettings) {
@@ -221,9 +225,9 @@ fn one_request_per_arrival(settings: &mut ProducerSettings) {
 fn records_gather_while_the_connection_is_full() {
     let mut test = Test::new(&[0], |settings| settings.max_in_flight = 2);
     test.append(0, 1).append(0, 1).append(0, 3).append(0, 4);
-    assert_eq!(test.did(), [sent(0, &[(0, 1, 0)]), sent(0, &[(0, 1, 1)])]);
-    test.answer(0, None);
-    assert_eq!(test.did(), [Did::Acknowledged(1), sent(0, &[(0, 7, 2)])]);
+    assert_eq!(test.actions(), [sent(0, &[(0, 1, 0)]), sent(0, &[(0, 1, 1)])]);
+    test.respond(0, None);
+    assert_eq!(test.actions(), [Action::Acknowledged(1), sent(0, &[(0, 7, 2)])]);
 }
 
 #[test]
@@ -232,22 +236,22 @@ fn a_request_carries_a_batch_of_each_partition_of_its_broker() {
     for partition in 0..4 {
         test.append(partition, 2);
     }
-    assert_eq!(test.until(4).did(), []);
-    assert_eq!(test.until(5).did(), [sent(0, &[(0, 2, 0), (2, 2, 0), (3, 2, 0)]), sent(1, &[(1, 2, 0)])]);
-    test.answer(0, None);
-    assert_eq!(test.did(), [2, 2, 2].map(Did::Acknowledged));
+    assert_eq!(test.until(4).actions(), []);
+    assert_eq!(test.until(5).actions(), [sent(0, &[(0, 2, 0), (2, 2, 0), (3, 2, 0)]), sent(1, &[(1, 2, 0)])]);
+    test.respond(0, None);
+    assert_eq!(test.actions(), [2, 2, 2].map(Action::Acknowledged));
 }
 
 #[test]
 fn a_full_batch_does_not_linger_and_takes_the_others_along() {
     let mut test = Test::new(&[0, 0], |settings| settings.linger = SimDuration::from_millis(5));
     test.append(1, 1).append(0, 9);
-    assert_eq!(test.did(), []);
+    assert_eq!(test.actions(), []);
     test.append(0, 1);
-    assert_eq!(test.did(), [sent(0, &[(1, 1, 0), (0, 10, 0)])]);
+    assert_eq!(test.actions(), [sent(0, &[(1, 1, 0), (0, 10, 0)])]);
     test.append(0, 25);
-    assert_eq!(test.did(), [sent(0, &[(0, 10, 10)]), sent(0, &[(0, 10, 20)])]);
-    assert_eq!(test.until(5).did(), [sent(0, &[(0, 5, 30)])]);
+    assert_eq!(test.actions(), [sent(0, &[(0, 10, 10)]), sent(0, &[(0, 10, 20)])]);
+    assert_eq!(test.until(5).actions(), [sent(0, &[(0, 5, 30)])]);
 }
 
 #[test]
@@ -256,7 +260,7 @@ fn a_request_has_a_largest_size() {
         (settings.linger, settings.max_request_size) = (SimDuration::from_millis(5), 1000);
     });
     test.append(0, 4).append(1, 6).append(2, 1);
-    assert_eq!(test.until(5).did(), [sent(0, &[(0, 4, 0), (1, 6, 0)]), sent(0, &[(2, 1, 0)])]);
+    assert_eq!(test.until(5).actions(), [sent(0, &[(0, 4, 0), (1, 6, 0)]), sent(0, &[(2, 1, 0)])]);
 }
 
 #[test]
@@ -267,11 +271,11 @@ fn each_arrival_can_be_a_request() {
         settings.linger = SimDuration::from_millis(5);
     });
     test.append(0, 50).append(0, 1).append(1, 2);
-    assert_eq!(test.did(), [sent(0, &[(0, 50, 0)])]);
-    test.answer(0, None);
-    assert_eq!(test.did(), [Did::Acknowledged(50), sent(0, &[(1, 2, 0)])]);
-    test.answer(0, None);
-    assert_eq!(test.did(), [Did::Acknowledged(2), sent(0, &[(0, 1, 50)])]);
+    assert_eq!(test.actions(), [sent(0, &[(0, 50, 0)])]);
+    test.respond(0, None);
+    assert_eq!(test.actions(), [Action::Acknowledged(50), sent(0, &[(1, 2, 0)])]);
+    test.respond(0, None);
+    assert_eq!(test.actions(), [Action::Acknowledged(2), sent(0, &[(0, 1, 50)])]);
 }
 
 #[test]
@@ -280,8 +284,8 @@ fn without_acks_a_request_is_complete_when_it_is_sent() {
         (settings.acks, settings.enable_idempotence, settings.max_in_flight) = (Acks::None, false, 1);
     });
     test.append(0, 1).append(0, 2);
-    let both = [Did::Acknowledged(1), sent(0, &[(0, 1, 0)]), Did::Acknowledged(2), sent(0, &[(0, 2, 1)])];
-    assert_eq!(test.did(), both);
+    let both = [Action::Acknowledged(1), sent(0, &[(0, 1, 0)]), Action::Acknowledged(2), sent(0, &[(0, 2, 1)])];
+    assert_eq!(test.actions(), both);
 }
 
 #[test]
@@ -291,75 +295,74 @@ fn records_wait_for_memory_and_then_are_refused() {
     });
     // Each batch takes the whole `batch.size` of 1000 bytes.
     test.append(0, 1).append(0, 1).append(0, 1).until(100).append(0, 2);
-    assert_eq!(test.did(), [sent(0, &[(0, 1, 0)]), sent(0, &[(0, 1, 1)])]);
-    test.answer(0, None);
-    assert_eq!(test.did(), [Did::Acknowledged(1), sent(0, &[(0, 1, 2)])]);
-    assert!(!test.until(60_099).did().contains(&Did::Refused(2)));
-    assert!(test.until(60_100).did().contains(&Did::Refused(2)));
+    assert_eq!(test.actions(), [sent(0, &[(0, 1, 0)]), sent(0, &[(0, 1, 1)])]);
+    test.respond(0, None);
+    assert_eq!(test.actions(), [Action::Acknowledged(1), sent(0, &[(0, 1, 2)])]);
+    assert!(!test.until(60_099).actions().contains(&Action::Refused(2)));
+    assert!(test.until(60_100).actions().contains(&Action::Refused(2)));
 }
 
 #[test]
 fn a_retry_waits_longer_after_each_failure_and_holds_back_its_partition() {
     let mut test = Test::new(&[0, 0], |_| {});
-    test.append(0, 1).answer(0, Some(NotEnoughReplicas)).append(0, 2).append(1, 1);
+    test.append(0, 1).respond(0, Some(NotEnoughReplicas)).append(0, 2).append(1, 1);
     assert_eq!(
-        test.did(),
-        [sent(0, &[(0, 1, 0)]), Did::FailedOnce(NotEnoughReplicas), sent(0, &[(1, 1, 0)])]
+        test.actions(),
+        [sent(0, &[(0, 1, 0)]), Action::FailedOnce(NotEnoughReplicas), sent(0, &[(1, 1, 0)])]
     );
-    test.answer(0, None).did();
-    assert_eq!(test.until(99).did(), []);
-    assert_eq!(test.until(100).did(), [sent(0, &[(0, 1, 0)]), sent(0, &[(0, 2, 1)])]);
-    test.answer(0, Some(NotEnoughReplicas)).did();
-    assert_eq!(test.until(299).did(), []);
-    assert_eq!(test.until(300).did(), [sent(0, &[(0, 1, 0)])]);
+    test.respond(0, None).actions();
+    assert_eq!(test.until(99).actions(), []);
+    assert_eq!(test.until(100).actions(), [sent(0, &[(0, 1, 0)]), sent(0, &[(0, 2, 1)])]);
+    test.respond(0, Some(NotEnoughReplicas)).actions();
+    assert_eq!(test.until(299).actions(), []);
+    assert_eq!(test.until(300).actions(), [sent(0, &[(0, 1, 0)])]);
 }
 
 #[test]
 fn a_request_timeout_means_a_new_connection() {
     let mut test = Test::new(&[0], |_| {});
-    test.append(0, 1).until(10_000).append(0, 2).did();
-    assert_eq!(test.until(29_999).did(), []);
+    test.append(0, 1).until(10_000).append(0, 2).actions();
+    assert_eq!(test.until(29_999).actions(), []);
     assert_eq!(
-        test.until(30_100).did_at(),
+        test.until(30_100).timed_actions(),
         [
-            (30_000, Did::Closed { broker: 0, in_flight: 2 }),
-            (30_000, Did::FailedOnce(RequestTimedOut)),
-            (30_000, Did::FailedOnce(RequestTimedOut)),
+            (30_000, Action::Closed { broker: 0, in_flight: 2 }),
+            (30_000, Action::FailedOnce(RequestTimedOut)),
+            (30_000, Action::FailedOnce(RequestTimedOut)),
             (30_000, asked(1)),
-            (30_100, Did::Connected(0)),
+            (30_100, Action::Connected(0)),
         ]
     );
-    let now = test.now;
-    test.producer.connected(0, now, &mut test.requests, &mut test.world);
-    assert_eq!(test.did(), [Did::Asked { broker: 0, kind: RequestKind::Versions }]);
+    test.producer.on_connected(0, &mut test.world);
+    assert_eq!(test.actions(), [Action::Asked { broker: 0, kind: RequestKind::Versions }]);
     // The broker serves the new connection immediately; the first batch goes first and alone.
-    test.answer(0, None);
-    assert_eq!(test.did(), [sent(0, &[(0, 1, 0)])]);
-    test.answer(0, None);
-    assert_eq!(test.did(), [Did::Acknowledged(1), sent(0, &[(0, 2, 1)])]);
+    test.respond(0, None);
+    assert_eq!(test.actions(), [sent(0, &[(0, 1, 0)])]);
+    test.respond(0, None);
+    assert_eq!(test.actions(), [Action::Acknowledged(1), sent(0, &[(0, 2, 1)])]);
 }
 
 #[test]
 fn a_batch_in_flight_fails_at_its_delivery_timeout() {
     let mut test = Test::new(&[0], |settings| settings.delivery_timeout = SimDuration::from_secs(31));
-    test.until(2_000).append(0, 1).did();
-    // The connection times out first; there is no time left for an answer to the retry.
-    let did = test.until(40_000).did_at();
-    assert!(did.contains(&(32_000, Did::FailedOnce(RequestTimedOut))));
-    assert!(did.contains(&(33_000, Did::Failed { records: 1, error: RequestTimedOut })));
+    test.until(2_000).append(0, 1).actions();
+    // The connection times out first; there is no time left for a response to the retry.
+    let actions = test.until(40_000).timed_actions();
+    assert!(actions.contains(&(32_000, Action::FailedOnce(RequestTimedOut))));
+    assert!(actions.contains(&(33_000, Action::Failed { records: 1, error: RequestTimedOut })));
 }
 
 #[test]
-fn a_late_answer_changes_nothing_for_the_application() {
+fn a_late_response_changes_nothing_for_the_application() {
     let mut test = Test::new(&[0], |settings| {
         (settings.request_timeout, settings.delivery_timeout) =
             (SimDuration::from_secs(60), SimDuration::from_secs(60));
     });
     test.append(0, 1).append(0, 1);
     let free = test.producer.free_bytes;
-    test.until(59_999).did();
+    test.until(59_999).actions();
     // The timer of the delivery timeout was set first.
-    assert_eq!(test.until(60_000).did()[0], Did::Failed { records: 1, error: RequestTimedOut });
+    assert_eq!(test.until(60_000).actions()[0], Action::Failed { records: 1, error: RequestTimedOut });
     assert!(test.producer.free_bytes > free);
 }
 
@@ -372,80 +375,80 @@ fn before_2_1_only_waiting_batches_expire() {
         settings.enable_idempotence = false;
         settings.retries = 0;
     });
-    test.append(0, 1).until(5_000).answer(0, None).append(0, 1).until(6_000).append(0, 2).did();
-    let did = test.until(17_000).did_at();
+    test.append(0, 1).until(5_000).respond(0, None).append(0, 1).until(6_000).append(0, 2).actions();
+    let actions = test.until(17_000).timed_actions();
     assert!(
-        did.contains(&(15_000, Did::Failed { records: 1, error: RequestTimedOut })),
+        actions.contains(&(15_000, Action::Failed { records: 1, error: RequestTimedOut })),
         "in flight, no retries"
     );
-    assert!(did.contains(&(16_000, Did::Failed { records: 2, error: RequestTimedOut })), "{did:?}");
+    assert!(actions.contains(&(16_000, Action::Failed { records: 2, error: RequestTimedOut })), "{actions:?}");
 }
 
 #[test]
 fn new_metadata_leads_to_the_new_leader() {
     let mut test = Test::new(&[0, 0], |_| {});
-    test.append(0, 1).did();
-    let changed = test.world.leaders.change(0, Leader { broker: 2, epoch: 1 });
-    test.answer(0, Some(NotLeaderOrFollower));
-    assert_eq!(test.did(), [Did::FailedOnce(NotLeaderOrFollower), asked(0)]);
-    // This broker does not know better. The next question waits for its backoff.
-    test.answer_with(0, None, changed - 1);
-    assert_eq!(test.until(100).did(), [sent(0, &[(0, 1, 0)])]);
-    test.answer(0, Some(NotLeaderOrFollower));
-    assert_eq!(test.did(), [Did::FailedOnce(NotLeaderOrFollower), asked(1)]);
+    test.append(0, 1).actions();
+    let changed = test.world.elect(2, 1);
+    test.respond(0, Some(NotLeaderOrFollower));
+    assert_eq!(test.actions(), [Action::FailedOnce(NotLeaderOrFollower), asked(0)]);
+    // This broker has stale metadata. The next request waits for its backoff.
+    test.respond_with(0, None, changed - 1);
+    assert_eq!(test.until(100).actions(), [sent(0, &[(0, 1, 0)])]);
+    test.respond(0, Some(NotLeaderOrFollower));
+    assert_eq!(test.actions(), [Action::FailedOnce(NotLeaderOrFollower), asked(1)]);
     // The leader has changed, so the retry need not wait.
-    test.answer_with(1, None, changed);
-    assert_eq!(test.did(), [sent(2, &[(0, 1, 0)])]);
+    test.respond_with(1, None, changed);
+    assert_eq!(test.actions(), [sent(2, &[(0, 1, 0)])]);
 }
 
 #[test]
 fn an_error_may_name_the_new_leader() {
     let mut test = Test::new(&[0], |_| {});
-    test.append(0, 1).did();
-    let changed = test.world.leaders.change(0, Leader { broker: 2, epoch: 1 });
-    test.answer_with(0, Some(NotLeaderOrFollower), changed);
-    assert_eq!(test.did(), [Did::FailedOnce(NotLeaderOrFollower), sent(2, &[(0, 1, 0)]), asked(0)]);
+    test.append(0, 1).actions();
+    let changed = test.world.elect(2, 1);
+    test.respond_with(0, Some(NotLeaderOrFollower), changed);
+    assert_eq!(test.actions(), [Action::FailedOnce(NotLeaderOrFollower), sent(2, &[(0, 1, 0)]), asked(0)]);
 }
 
 #[test]
 fn without_a_leader_records_wait_for_one() {
     let mut test = Test::new(&[0], |_| {});
-    let gone = test.world.leaders.change(0, Leader { broker: NONE, epoch: 1 });
-    test.append(0, 1).answer(0, Some(NotLeaderOrFollower)).answer_with(0, None, gone).did();
+    let gone = test.world.elect(NONE, 1);
+    test.append(0, 1).respond(0, Some(NotLeaderOrFollower)).respond_with(0, None, gone).actions();
     // The producer keeps asking, each time another broker.
-    assert_eq!(test.until(150).did(), [asked(1)]);
-    let back = test.world.leaders.change(0, Leader { broker: 1, epoch: 2 });
-    test.answer_with(1, None, back);
-    assert_eq!(test.did(), [sent(1, &[(0, 1, 0)])]);
+    assert_eq!(test.until(150).actions(), [asked(1)]);
+    let back = test.world.elect(1, 2);
+    test.respond_with(1, None, back);
+    assert_eq!(test.actions(), [sent(1, &[(0, 1, 0)])]);
 }
 
 #[test]
 fn metadata_is_refreshed_when_it_is_old() {
     let mut test = Test::new(&[0], |_| {});
-    test.producer.start(SimTime::ZERO, &mut test.world);
-    assert_eq!(test.until(299_999).did(), []);
-    assert_eq!(test.until(300_000).did(), [asked(0)]);
-    test.answer_with(0, None, 1);
-    assert_eq!(test.until(599_999).did(), []);
-    assert_eq!(test.until(600_000).did(), [asked(1)]);
+    test.producer.start(&mut test.world);
+    assert_eq!(test.until(299_999).actions(), []);
+    assert_eq!(test.until(300_000).actions(), [asked(0)]);
+    test.respond_with(0, None, 1);
+    assert_eq!(test.until(599_999).actions(), []);
+    assert_eq!(test.until(600_000).actions(), [asked(1)]);
 }
 
 #[test]
 fn idempotent_retries_keep_their_order_and_others_do_not() {
     let order = |idempotence| {
         let mut test = Test::new(&[0], |settings| settings.enable_idempotence = idempotence);
-        test.append(0, 1).append(0, 2).append(0, 3).did();
+        test.append(0, 1).append(0, 2).append(0, 3).actions();
         for _ in 0..3 {
-            test.answer(0, Some(NotEnoughReplicasAfterAppend));
+            test.respond(0, Some(NotEnoughReplicasAfterAppend));
         }
-        test.did();
-        let mut sent = test.until(500).did();
+        test.actions();
+        let mut sent = test.until(500).actions();
         assert_eq!(sent.len(), if idempotence { 1 } else { 3 }, "retries in flight");
-        while !test.world.unanswered.is_empty() {
-            test.answer(0, None);
-            sent.extend(test.did());
+        while !test.world.pending.is_empty() {
+            test.respond(0, None);
+            sent.extend(test.actions());
         }
-        sent.retain(|did| matches!(did, Did::Sent { .. }));
+        sent.retain(|action| matches!(action, Action::Sent { .. }));
         sent
     };
     assert_eq!(order(true), [sent(0, &[(0, 1, 0)]), sent(0, &[(0, 2, 1)]), sent(0, &[(0, 3, 3)])]);
@@ -455,44 +458,43 @@ fn idempotent_retries_keep_their_order_and_others_do_not() {
 #[test]
 fn a_batch_that_overtook_a_retry_is_sent_again_after_it() {
     let mut test = Test::new(&[0], |_| {});
-    test.append(0, 1).did();
+    test.append(0, 1).actions();
     // Leadership moves while the first batch is in flight to the old leader.
-    let changed = test.world.leaders.change(0, Leader { broker: 1, epoch: 1 });
+    let changed = test.world.elect(1, 1);
     test.producer.set_metadata(changed);
     test.append(0, 2);
-    assert_eq!(test.did(), [sent(1, &[(0, 2, 1)])]);
-    test.answer(1, Some(OutOfOrderSequenceNumber));
-    test.answer(0, Some(NotLeaderOrFollower)).did();
-    let did = test.until(200).did();
-    assert_eq!(did, [sent(1, &[(0, 1, 0)])]);
-    test.answer(1, None);
-    assert_eq!(test.did(), [Did::Acknowledged(1), sent(1, &[(0, 2, 1)])]);
+    assert_eq!(test.actions(), [sent(1, &[(0, 2, 1)])]);
+    test.respond(1, Some(OutOfOrderSequenceNumber));
+    test.respond(0, Some(NotLeaderOrFollower)).actions();
+    let actions = test.until(200).actions();
+    assert_eq!(actions, [sent(1, &[(0, 1, 0)])]);
+    test.respond(1, None);
+    assert_eq!(test.actions(), [Action::Acknowledged(1), sent(1, &[(0, 2, 1)])]);
 }
 
 #[test]
 fn a_missing_batch_begins_a_new_epoch() {
     let mut test = Test::new(&[0], |_| {});
-    test.append(0, 1).answer(0, None).append(0, 2).did();
+    test.append(0, 1).respond(0, None).append(0, 2).actions();
     // Everything before it was acknowledged, so the log has lost something.
-    test.answer(0, Some(OutOfOrderSequenceNumber)).until(100);
-    let (_, request) = test.world.unanswered[0];
-    let batch = test.requests.get(request);
-    assert!(batch.is_first_of_epoch());
+    test.respond(0, Some(OutOfOrderSequenceNumber)).until(100);
+    let batch = test.producer.batches[test.world.pending[0].correlation];
+    assert!(batch.is_first_of_epoch);
     assert_eq!((batch.sequence, batch.records), (3, 2));
 }
 
 #[test]
-fn a_killed_broker_is_noticed_at_once() {
+fn a_killed_broker_is_noticed_immediately() {
     let mut test = Test::new(&[0], |_| {});
-    test.append(0, 1).did();
+    test.append(0, 1).actions();
     test.disconnect(0);
     assert_eq!(
-        test.did(),
-        [Did::Closed { broker: 0, in_flight: 1 }, Did::FailedOnce(NetworkException), asked(1)]
+        test.actions(),
+        [Action::Closed { broker: 0, in_flight: 1 }, Action::FailedOnce(NetworkException), asked(1)]
     );
-    let changed = test.world.leaders.change(0, Leader { broker: 2, epoch: 1 });
-    test.answer_with(1, None, changed);
-    assert_eq!(test.did(), [sent(2, &[(0, 1, 0)])]);
+    let changed = test.world.elect(2, 1);
+    test.respond_with(1, None, changed);
+    assert_eq!(test.actions(), [sent(2, &[(0, 1, 0)])]);
 }
 
 #[test]
@@ -501,10 +503,9 @@ fn a_producer_that_reaches_no_broker_forgets_the_leaders() {
         let mut test = Test::new(&[0], |settings| settings.rules.rebootstrap = rebootstrap);
         test.append(0, 1).disconnect(0).disconnect(1).disconnect(2);
         // The old leader is back.
-        test.until(1_000).did();
-        let now = test.now;
-        test.producer.connected(0, now, &mut test.requests, &mut test.world);
-        test.answer(0, None).until(1_100).did().remove(1)
+        test.until(1_000).actions();
+        test.producer.on_connected(0, &mut test.world);
+        test.respond(0, None).until(1_100).actions().remove(1)
     };
     assert_eq!(first_request(false), sent(0, &[(0, 1, 0)]));
     assert_eq!(first_request(true), asked(0));
@@ -513,26 +514,26 @@ fn a_producer_that_reaches_no_broker_forgets_the_leaders() {
 #[test]
 fn retries_run_out() {
     let mut test = Test::new(&[0], |settings| settings.retries = 1);
-    test.append(0, 1).answer(0, Some(NotEnoughReplicas)).until(100).answer(0, Some(NotEnoughReplicas));
-    assert!(test.did().contains(&Did::Failed { records: 1, error: NotEnoughReplicas }));
+    test.append(0, 1).respond(0, Some(NotEnoughReplicas)).until(100).respond(0, Some(NotEnoughReplicas));
+    assert!(test.actions().contains(&Action::Failed { records: 1, error: NotEnoughReplicas }));
 }
 
 #[test]
 fn a_running_producer_reuses_its_memory() {
     let mut test = Test::new(&[0, 1], |_| {});
-    for step in 0..1000 {
-        test.append(step % 2, 1).answer(step % 2, None);
+    for step in 0..1000u32 {
+        test.append(step % 2, 1).respond(step as usize % 2, None);
     }
-    assert_eq!(test.requests.len(), 0);
-    assert_eq!(test.producer.free_bytes, test.producer.settings().buffer_memory);
+    assert_eq!(test.producer.backlog(), 0);
+    assert_eq!(test.producer.free_bytes, test.producer.settings.buffer_memory);
 }
 
 fn ms(millis: u64) -> SimDuration {
     SimDuration::from_millis(millis)
 }
 
-fn timed_out(records: u32) -> Did {
-    Did::Failed { records, error: RequestTimedOut }
+fn timed_out(records: u32) -> Action {
+    Action::Failed { records, error: RequestTimedOut }
 }
 
 #[test]
@@ -541,9 +542,9 @@ fn small_records_do_not_overtake_records_that_wait_for_memory() {
         one_request_per_arrival(settings);
         (settings.buffer_memory, settings.max_block) = (1000, ms(500));
     });
-    test.append(0, 6).append(0, 5).until(100).did();
-    assert_eq!(test.append(0, 1).producer.blocked(), 2);
-    assert_eq!(test.until(600).did_at(), [(500, Did::Refused(5)), (500, sent(0, &[(0, 1, 6)]))]);
+    test.append(0, 6).append(0, 5).until(100).actions();
+    assert_eq!(test.append(0, 1).producer.blocked.len(), 2);
+    assert_eq!(test.until(600).timed_actions(), [(500, Action::Refused(5)), (500, sent(0, &[(0, 1, 6)]))]);
 }
 
 #[test]
@@ -551,9 +552,9 @@ fn the_last_batch_of_a_backlog_lingers() {
     let mut test = Test::new(&[0], |settings| (settings.linger, settings.max_in_flight) = (ms(5), 2));
     assert_eq!(test.append(0, 2).world.waited, 1);
     test.append(0, 3).append(0, 40);
-    assert_eq!(test.did(), [sent(0, &[(0, 10, 0)]), sent(0, &[(0, 10, 10)])]);
-    test.answer(0, None).answer(0, None).answer(0, None).did();
-    assert_eq!(test.until(5).did_at(), [(5, sent(0, &[(0, 5, 40)]))]);
+    assert_eq!(test.actions(), [sent(0, &[(0, 10, 0)]), sent(0, &[(0, 10, 10)])]);
+    test.respond(0, None).respond(0, None).respond(0, None).actions();
+    assert_eq!(test.until(5).timed_actions(), [(5, sent(0, &[(0, 5, 40)]))]);
 }
 
 #[test]
@@ -561,17 +562,16 @@ fn a_retry_does_not_linger() {
     let mut test = Test::new(&[0, 0], |settings| settings.linger = ms(500));
     test.append(0, 1).append(1, 10);
     // Only the small batch fails.
-    let (broker, request) = test.world.unanswered[0];
-    test.requests.get_mut(request).error = Some(NotEnoughReplicas);
-    test.producer.answered(broker, request, test.now, &mut test.requests, &mut test.world);
-    assert_eq!(test.until(500).did_at().pop(), Some((100, sent(0, &[(0, 1, 0)]))));
+    let Pending { broker, correlation, .. } = test.world.pending[0];
+    test.producer.on_response(broker, correlation, 0, [Some(NotEnoughReplicas), None], &mut test.world);
+    assert_eq!(test.until(500).timed_actions().pop(), Some((100, sent(0, &[(0, 1, 0)]))));
 }
 
 #[test]
 fn after_a_failure_the_partition_that_was_sent_last_goes_last() {
     let mut test = Test::new(&[0, 0, 0], |settings| settings.linger = ms(5));
-    test.append(1, 10).append(0, 1).append(1, 1).append(2, 1).disconnect(2).did();
-    assert_eq!(test.until(5).did(), [sent(0, &[(2, 1, 0), (0, 1, 0), (1, 1, 10)])]);
+    test.append(1, 10).append(0, 1).append(1, 1).append(2, 1).disconnect(2).actions();
+    assert_eq!(test.until(5).actions(), [sent(0, &[(2, 1, 0), (0, 1, 0), (1, 1, 10)])]);
 }
 
 #[test]
@@ -579,15 +579,15 @@ fn without_acks_nothing_stays_in_flight() {
     let mut test =
         Test::new(&[0], |settings| (settings.acks, settings.enable_idempotence) = (Acks::None, false));
     test.append(0, 1).append(0, 1);
-    assert_eq!(test.producer.lanes[0].in_flight, 0);
-    assert_eq!(test.producer.free_bytes, test.producer.settings().buffer_memory);
+    assert_eq!(test.producer.queues[FIRST].in_flight, 0);
+    assert_eq!(test.producer.free_bytes, test.producer.settings.buffer_memory);
 }
 
 #[test]
 fn a_full_connection_takes_no_metadata_request_but_prevents_a_rebootstrap() {
     let mut test = Test::new(&[0], |settings| settings.max_in_flight = 1);
-    assert!(!test.append(0, 1).append(0, 2).disconnect(1).disconnect(2).did().contains(&asked(0)));
-    assert_eq!(test.answer(0, None).did(), [Did::Acknowledged(1), sent(0, &[(0, 2, 1)])]);
+    assert!(!test.append(0, 1).append(0, 2).disconnect(1).disconnect(2).actions().contains(&asked(0)));
+    assert_eq!(test.respond(0, None).actions(), [Action::Acknowledged(1), sent(0, &[(0, 2, 1)])]);
 }
 
 #[test]
@@ -602,9 +602,9 @@ fn a_rebootstrap_needs_all_brokers_in_their_reconnect_backoff() {
 #[test]
 fn first_attempts_in_flight_expire_once_each_and_hold_nothing_back() {
     let mut test = Test::new(&[0], |settings| settings.delivery_timeout = ms(1_000));
-    test.append(0, 1).until(10).append(0, 2).did();
-    assert_eq!(test.until(2_000).did_at(), [(1_000, timed_out(1)), (1_010, timed_out(2))]);
-    assert_eq!(test.append(0, 1).did(), [sent(0, &[(0, 1, 3)])]);
+    test.append(0, 1).until(10).append(0, 2).actions();
+    assert_eq!(test.until(2_000).timed_actions(), [(1_000, timed_out(1)), (1_010, timed_out(2))]);
+    assert_eq!(test.append(0, 1).actions(), [sent(0, &[(0, 1, 3)])]);
 }
 
 #[test]
@@ -612,8 +612,8 @@ fn before_2_1_a_retry_can_expire_while_it_waits_for_a_connection() {
     let mut test = Test::new(&[0], |settings| {
         (settings.rules.delivery_timeout, settings.request_timeout) = (false, ms(1_000))
     });
-    test.append(0, 1).answer(0, None).until(900).append(0, 2).until(1_100).disconnect(0);
-    assert!(test.until(3_000).did_at().contains(&(2_100, timed_out(2))));
+    test.append(0, 1).respond(0, None).until(900).append(0, 2).until(1_100).disconnect(0);
+    assert!(test.until(3_000).timed_actions().contains(&(2_100, timed_out(2))));
 }
 
 #[test]
@@ -621,8 +621,8 @@ fn after_a_failed_batch_a_new_epoch_begins_only_if_the_log_has_a_gap() {
     let (retriable, gap) = (Some(NotEnoughReplicas), Some(OutOfOrderSequenceNumber));
     // The first batch expires in its backoff, runs out of retries, or is rejected.
     let (expires, runs_out, rejected) = ((9, retriable), (1, retriable), (9, Some(InvalidTimestamp)));
-    // How it fails, the answer to the two batches behind it, and the sequence numbers that are sent then.
-    for case @ ((retries, error), answer, sequences, new_epoch) in [
+    // How it fails, the response to the two batches behind it, and the sequence numbers that are sent then.
+    for case @ ((retries, error), response, sequences, new_epoch) in [
         (expires, None, &[10][..], false),
         (expires, retriable, &[5, 9, 10], false),
         (expires, gap, &[10, 14, 15], true),
@@ -632,15 +632,15 @@ fn after_a_failed_batch_a_new_epoch_begins_only_if_the_log_has_a_gap() {
     ] {
         let mut test =
             Test::new(&[0], |settings| (settings.retries, settings.delivery_timeout) = (retries, ms(1_000)));
-        test.append(0, 5).answer(0, retriable).until(500).append(0, 4).append(0, 1);
-        test.until(950).answer(0, error).until(1_000).did();
-        assert_eq!(test.append(0, 1).did(), [], "a new batch waits: {case:?}");
-        test.answer(0, answer).until(1_100).answer(0, answer).until(1_200);
-        while !test.world.unanswered.is_empty() {
-            test.answer(0, None);
+        test.append(0, 5).respond(0, retriable).until(500).append(0, 4).append(0, 1);
+        test.until(950).respond(0, error).until(1_000).actions();
+        assert_eq!(test.append(0, 1).actions(), [], "a new batch waits: {case:?}");
+        test.respond(0, response).until(1_100).respond(0, response).until(1_200);
+        while !test.world.pending.is_empty() {
+            test.respond(0, None);
         }
-        let sent = test.did().into_iter().filter_map(|did| match did {
-            Did::Sent { batches, .. } => Some(batches[0].2),
+        let sent = test.actions().into_iter().filter_map(|action| match action {
+            Action::Sent { batches, .. } => Some(batches[0].2),
             _ => None,
         });
         assert_eq!(sent.collect::<Vec<_>>(), sequences, "{case:?}");
@@ -654,13 +654,13 @@ fn without_acks_a_batch_does_not_wait_for_the_previous_one() {
         (settings.acks, settings.enable_idempotence, settings.max_in_flight) = (Acks::None, false, 1);
         (settings.linger, settings.batch_size) = (ms(5), 1050);
     });
-    assert_eq!(test.append(0, 11).until(200_000).did_at().pop(), Some((5, sent(0, &[(0, 1, 10)]))));
+    assert_eq!(test.append(0, 11).until(200_000).timed_actions().pop(), Some((5, sent(0, &[(0, 1, 10)]))));
 }
 
 #[test]
 fn sequences_are_resolved_even_if_no_batch_is_waiting() {
     let mut test = Test::new(&[0], |settings| settings.retries = 1);
-    test.append(0, 1).answer(0, Some(NotEnoughReplicas)).until(100).append(0, 2);
-    test.answer(0, Some(NotEnoughReplicasAfterAppend)).answer(0, None).did();
-    assert_eq!(test.append(0, 1).until(120_000).did_at()[0], (100, sent(0, &[(0, 1, 3)])));
+    test.append(0, 1).respond(0, Some(NotEnoughReplicas)).until(100).append(0, 2);
+    test.respond(0, Some(NotEnoughReplicasAfterAppend)).respond(0, None).actions();
+    assert_eq!(test.append(0, 1).until(120_000).timed_actions()[0], (100, sent(0, &[(0, 1, 3)])));
 }

@@ -1,9 +1,10 @@
+//! AlterPartition requests (`ReplicationControlManager.alterPartition`).
+
 use super::partition::{BrokerList, LeaderRecovery, PartitionState};
-use super::{BrokerEpoch, Controller, ControllerError, Movement};
+use super::{BrokerEpoch, Controller, ControllerError, BrokerTransition};
 use crate::controller::{BrokerId, PartitionIndex};
 
-/// A leader's request for another ISR. An AlterPartition request with several partitions becomes
-/// one of these for each.
+/// One partition of an AlterPartition request (KIP-497).
 #[derive(Clone, Copy, Debug)]
 pub struct IsrChange<'a> {
     /// Version of the request, 0 to 3; brokers of the controller's version send
@@ -21,21 +22,25 @@ pub struct IsrChange<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IsrMember {
     pub broker: BrokerId,
-    /// The registration that the leader knows of (KIP-903); `None` skips the check.
+    /// The broker epoch that the leader has seen (KIP-903); `None` skips the check.
     pub epoch: Option<BrokerEpoch>,
 }
 
 impl Controller {
-    /// Returns the partition after the change.
+    /// Applies a leader's ISR change, and returns the new state.
+    ///
+    /// # Errors
+    /// If an epoch is stale, the sender does not lead, or the ISR is invalid or has an ineligible
+    /// member. After [`ControllerError::NewLeaderElected`] the change was written.
     pub fn alter_partition(&mut self, change: &IsrChange<'_>) -> Result<&PartitionState, ControllerError> {
         let partition = change.partition;
         self.check_isr_change(change)?;
-        let mut wanted = self.known(partition)?.clone();
+        let mut wanted = self.partition_or_error(partition)?.clone();
         wanted.isr = change.isr.iter().map(|member| member.broker).collect();
         wanted.recovery = change.recovery;
         let election = self.automatic_election(self.topic_of(partition));
-        self.revise(partition, wanted, election, Movement::default());
-        let state = self.known(partition)?;
+        self.change_partition(partition, wanted, election, BrokerTransition::default());
+        let state = self.partition_or_error(partition)?;
         match state.leader {
             leader if leader == Some(change.sender) => Ok(state),
             _ if change.version > 1 => Err(ControllerError::NewLeaderElected),
@@ -54,7 +59,7 @@ impl Controller {
                 ControllerError::UnknownTopicId
             });
         };
-        // A sender that knows more than this controller has already heard from a newer one.
+        // A sender with a newer epoch has already heard from a newer controller.
         if change.leader_epoch > state.leader_epoch || change.partition_epoch > state.partition_epoch {
             return Err(ControllerError::NotController);
         }

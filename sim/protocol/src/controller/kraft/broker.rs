@@ -1,9 +1,11 @@
+//! Broker registration, heartbeats and fencing (`ClusterControlManager`, `BrokerHeartbeatManager`).
+
 use super::rules::{RestartRule, SessionRule};
-use super::{Controller, ControllerError, MetadataChange, Movement, PartitionState};
+use super::{Controller, ControllerError, MetadataChange, BrokerTransition, PartitionState};
 use crate::controller::BrokerId;
 use crate::{Offset, TimeMs, UNKNOWN_OFFSET};
 
-/// Number of a registration: the offset of its first record in the metadata log.
+/// Identifies a registration. With KRaft it is the offset of its first record in the metadata log.
 pub type BrokerEpoch = i64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -34,7 +36,7 @@ pub struct HeartbeatResponse {
     pub should_shut_down: bool,
 }
 
-/// What the controller knows of a registered broker.
+/// The controller's state of a registered broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct BrokerState {
     pub epoch: BrokerEpoch,
@@ -91,7 +93,11 @@ impl BrokerState {
 }
 
 impl Controller {
-    /// Registers a process, which starts fenced.
+    /// Registers a broker process, which starts fenced. Returns its epoch.
+    ///
+    /// # Errors
+    /// [`ControllerError::DuplicateBrokerRegistration`] while another process of the broker has a
+    /// session.
     pub fn register_broker(
         &mut self,
         now_ms: TimeMs,
@@ -99,15 +105,15 @@ impl Controller {
     ) -> Result<BrokerEpoch, ControllerError> {
         let BrokerRegistration { broker, incarnation, previous_epoch } = *registration;
         let known = self.broker(broker).copied();
-        let again = known.filter(|known| known.incarnation == incarnation);
-        if again.is_none() && self.has_session(now_ms, broker) {
+        let same_process = known.filter(|known| known.incarnation == incarnation);
+        if same_process.is_none() && self.has_session(now_ms, broker) {
             return Err(ControllerError::DuplicateBrokerRegistration);
         }
-        let epoch = again.map_or(self.next_offset, |known| known.epoch);
-        let count = self.brokers.len().max(usize::from(broker.0) + 1);
+        let epoch = same_process.map_or(self.next_offset, |known| known.epoch);
+        let count = self.brokers.len().max(broker.index() + 1);
         self.brokers.resize(count, None);
         self.index.add_broker(broker);
-        if again.is_none() {
+        if same_process.is_none() {
             let was_clean = known.is_some_and(|known| Some(known.epoch) == previous_epoch);
             self.replace_process(broker, was_clean);
             self.end_session(broker);
@@ -115,14 +121,14 @@ impl Controller {
         let state = BrokerState {
             epoch,
             incarnation,
-            fenced: again.is_none_or(|known| known.fenced),
-            in_controlled_shutdown: again.is_some_and(|known| known.in_controlled_shutdown),
-            last_contact_ms: again.map_or(now_ms, |known| known.last_contact_ms),
+            fenced: same_process.is_none_or(|known| known.fenced),
+            in_controlled_shutdown: same_process.is_some_and(|known| known.in_controlled_shutdown),
+            last_contact_ms: same_process.map_or(now_ms, |known| known.last_contact_ms),
             metadata_offset: UNKNOWN_OFFSET,
             shutdown_offset: None,
             registered_at: self.next_offset,
         };
-        self.brokers[usize::from(broker.0)] = Some(state);
+        self.brokers[broker] = Some(state);
         self.log(MetadataChange::BrokerRegistered(broker));
         self.touch(now_ms, broker, UNKNOWN_OFFSET);
         Ok(epoch)
@@ -135,23 +141,31 @@ impl Controller {
             RestartRule::ByPreviousEpoch => was_clean,
         };
         if is_clean || !self.rules.eligible_leader_replicas {
-            self.leave_isrs(broker, Movement { leaving: Some(broker), ..Movement::default() });
+            self.leave_isrs(broker, BrokerTransition { leaving: Some(broker), ..BrokerTransition::default() });
         } else {
-            self.leave_isrs_and_elrs(broker, Movement { restarted: Some(broker), ..Movement::default() });
+            self.leave_isrs_and_elrs(broker, BrokerTransition { restarted: Some(broker), ..BrokerTransition::default() });
         }
     }
 
+    /// Removes a broker's registration.
+    ///
+    /// # Errors
+    /// [`ControllerError::BrokerIdNotRegistered`].
     pub fn unregister_broker(&mut self, broker: BrokerId) -> Result<(), ControllerError> {
         if self.broker(broker).is_none() {
             return Err(ControllerError::BrokerIdNotRegistered);
         }
-        self.leave_isrs_and_elrs(broker, Movement { leaving: Some(broker), ..Movement::default() });
+        self.leave_isrs_and_elrs(broker, BrokerTransition { leaving: Some(broker), ..BrokerTransition::default() });
         self.end_session(broker);
-        self.brokers[usize::from(broker.0)] = None;
+        self.brokers[broker] = None;
         self.log(MetadataChange::BrokerUnregistered(broker));
         Ok(())
     }
 
+    /// Renews a broker's session, and fences, unfences or shuts down the broker as requested.
+    ///
+    /// # Errors
+    /// [`ControllerError::StaleBrokerEpoch`] if the epoch is not that of the current registration.
     pub fn heartbeat(
         &mut self,
         now_ms: TimeMs,
@@ -163,7 +177,7 @@ impl Controller {
         let before = state.phase();
         let phase = self.next_phase(state, heartbeat, is_caught_up);
 
-        self.hear_from(now_ms, heartbeat);
+        self.record_heartbeat(now_ms, heartbeat);
         if phase != before {
             match phase {
                 Phase::Fenced | Phase::Stopped => self.fence(now_ms, broker),
@@ -171,7 +185,7 @@ impl Controller {
                 Phase::ShuttingDown => self.begin_shutdown(now_ms, broker),
             }
             if !self.rules.registration_change_forgets_offset {
-                self.hear_from(now_ms, heartbeat);
+                self.record_heartbeat(now_ms, heartbeat);
             }
         }
         if phase == Phase::ShuttingDown {
@@ -186,14 +200,17 @@ impl Controller {
         })
     }
 
-    /// A heartbeat that waited too long in the controller's queue only shows that the broker lives.
+    /// Handles a heartbeat that expired in the controller's queue. It only renews the session.
+    ///
+    /// # Errors
+    /// As [`Self::heartbeat`].
     pub fn heartbeat_timed_out(
         &mut self,
         now_ms: TimeMs,
         heartbeat: &BrokerHeartbeat,
     ) -> Result<(), ControllerError> {
         self.check_epoch(heartbeat.broker, heartbeat.epoch)?;
-        self.hear_from(now_ms, heartbeat);
+        self.record_heartbeat(now_ms, heartbeat);
         Ok(())
     }
 
@@ -201,8 +218,8 @@ impl Controller {
         let leads = self.index.leads(heartbeat.broker);
         match (state.phase(), heartbeat.want_fence, heartbeat.want_shut_down) {
             (Phase::ShuttingDown, ..) => {
-                let others_know = state.shutdown_offset <= Some(self.lowest_active_offset());
-                if leads || !others_know { Phase::ShuttingDown } else { Phase::Stopped }
+                let others_have_applied = state.shutdown_offset <= Some(self.lowest_active_offset());
+                if leads || !others_have_applied { Phase::ShuttingDown } else { Phase::Stopped }
             }
             (Phase::Unfenced, false, true) if leads => Phase::ShuttingDown,
             (_, _, true) => Phase::Stopped,
@@ -221,16 +238,15 @@ impl Controller {
             .unwrap_or(Offset::MAX)
     }
 
-    /// Fences the broker that was silent longest, if its session has ended. Each fencing takes effect
-    /// before the next broker is checked.
+    /// Fences the broker with the oldest contact if its session has expired, and returns it.
     pub fn fence_stale_broker(&mut self, now_ms: TimeMs) -> Option<BrokerId> {
         let stale = self.session_end_ms().filter(|end| *end < now_ms).map(|_| self.sessions.remove(0))?;
         self.fence(now_ms, stale);
         Some(stale)
     }
 
-    /// KAFKA-13173: computes the changes for each broker whose session has ended from the same state. Of
-    /// two changes to a partition the later one stays.
+    /// KAFKA-13173: fences each expired broker based on the same initial state. If two of them
+    /// change a partition, the later change wins.
     pub(super) fn fence_by_old_state(&mut self, now_ms: TimeMs) {
         let before = Controller { records: Vec::new(), ..self.clone() };
         while let Some(end_ms) = self.session_end_ms().filter(|end_ms| *end_ms < now_ms) {
@@ -239,7 +255,7 @@ impl Controller {
             alone.fence(end_ms, stale);
             for record in alone.take_records() {
                 if let MetadataChange::PartitionChanged(partition, state) = record.change {
-                    let known = &self.partitions[partition.0 as usize].state;
+                    let known = &self.partitions[partition].state;
                     let (leader_epoch, partition_epoch) = (known.leader_epoch + 1, known.partition_epoch + 1);
                     self.write(partition, PartitionState { leader_epoch, partition_epoch, ..state });
                 }
@@ -249,7 +265,7 @@ impl Controller {
         }
     }
 
-    /// The last moment at which all sessions are valid; `None` if there is no session.
+    /// Returns the last time at which all sessions are valid; `None` if there is no session.
     pub fn session_end_ms(&self) -> Option<TimeMs> {
         self.broker(*self.sessions.first()?).map(|state| self.session_end(state))
     }
@@ -271,7 +287,7 @@ impl Controller {
     }
 
     fn fence(&mut self, now_ms: TimeMs, broker: BrokerId) {
-        self.leave_isrs(broker, Movement { leaving: Some(broker), ..Movement::default() });
+        self.leave_isrs(broker, BrokerTransition { leaving: Some(broker), ..BrokerTransition::default() });
         self.state_mut(broker).fenced = true;
         self.registration_changed(now_ms, broker, MetadataChange::BrokerFenced(broker));
     }
@@ -279,7 +295,7 @@ impl Controller {
     fn unfence(&mut self, now_ms: TimeMs, broker: BrokerId) {
         self.state_mut(broker).fenced = false;
         self.registration_changed(now_ms, broker, MetadataChange::BrokerUnfenced(broker));
-        self.elect_leaderless(Movement { arriving: Some(broker), ..Movement::default() });
+        self.elect_leaderless(BrokerTransition { arriving: Some(broker), ..BrokerTransition::default() });
     }
 
     fn begin_shutdown(&mut self, now_ms: TimeMs, broker: BrokerId) {
@@ -288,7 +304,7 @@ impl Controller {
             state.in_controlled_shutdown = true;
             self.registration_changed(now_ms, broker, MetadataChange::BrokerShuttingDown(broker));
         }
-        self.leave_isrs(broker, Movement { leaving: Some(broker), ..Movement::default() });
+        self.leave_isrs(broker, BrokerTransition { leaving: Some(broker), ..BrokerTransition::default() });
     }
 
     fn registration_changed(&mut self, now_ms: TimeMs, broker: BrokerId, change: MetadataChange) {
@@ -309,7 +325,7 @@ impl Controller {
     /// # Panics
     /// If the broker is not registered.
     fn state_mut(&mut self, broker: BrokerId) -> &mut BrokerState {
-        self.brokers[usize::from(broker.0)].as_mut().expect("a registered broker")
+        self.brokers[broker].as_mut().expect("a registered broker")
     }
 
     fn has_session(&self, now_ms: TimeMs, broker: BrokerId) -> bool {
@@ -331,7 +347,7 @@ impl Controller {
         self.sessions.push(broker);
     }
 
-    fn hear_from(&mut self, now_ms: TimeMs, heartbeat: &BrokerHeartbeat) {
+    fn record_heartbeat(&mut self, now_ms: TimeMs, heartbeat: &BrokerHeartbeat) {
         self.renew_session(now_ms, heartbeat.broker);
         self.touch(now_ms, heartbeat.broker, heartbeat.metadata_offset);
     }

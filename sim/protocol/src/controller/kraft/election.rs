@@ -1,8 +1,10 @@
+//! Manual and periodic leader elections (`ReplicationControlManager`).
+
 use super::partition::Election;
-use super::{Controller, ControllerError, Movement};
+use super::{Controller, ControllerError, BrokerTransition};
 use crate::controller::{PartitionIndex, TopicIndex};
 
-/// Most changes that one run of a periodic task writes.
+/// The maximum number of elections in one run of a periodic task.
 const MAX_ELECTIONS: usize = 1_000;
 
 /// The kinds of election that an operator can ask for.
@@ -15,12 +17,16 @@ pub enum ManualElection {
 }
 
 impl Controller {
+    /// Runs an operator's election (ElectLeaders).
+    ///
+    /// # Errors
+    /// If the partition is unknown, needs no election, or has no candidate.
     pub fn elect_leader(
         &mut self,
         partition: PartitionIndex,
         election: ManualElection,
     ) -> Result<(), ControllerError> {
-        let state = self.known(partition)?;
+        let state = self.partition_or_error(partition)?;
         let (is_needed, kind, failure) = match election {
             ManualElection::Preferred => (
                 !state.has_preferred_leader(),
@@ -35,7 +41,7 @@ impl Controller {
             return Err(ControllerError::ElectionNotNeeded);
         }
         let wanted = state.clone();
-        if self.revise(partition, wanted, kind, Movement::default()) { Ok(()) } else { Err(failure) }
+        if self.change_partition(partition, wanted, kind, BrokerTransition::default()) { Ok(()) } else { Err(failure) }
     }
 
     /// Moves leaderships back to first replicas (`auto.leader.rebalance.enable`). Returns whether

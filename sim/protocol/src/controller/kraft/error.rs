@@ -1,3 +1,5 @@
+//! The errors of controller requests.
+
 use std::fmt::{self, Write};
 
 /// Why the controller refused a request. Displays as Kafka's name for the error, such as

@@ -1,3 +1,5 @@
+//! Secondary indexes over the partitions (Kafka's `BrokersToIsrs` and `BrokersToElrs`).
+
 use super::partition::PartitionState;
 use super::partition_set::PartitionSet;
 use crate::controller::{BrokerId, PartitionIndex};
@@ -5,7 +7,7 @@ use crate::controller::{BrokerId, PartitionIndex};
 /// Finds the partitions that an event affects without scanning all of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Index {
-    brokers: Vec<OfBroker>,
+    brokers: Vec<BrokerPartitions>,
     pub leaderless: PartitionSet,
     /// Partitions that are not led by their first replica.
     pub imbalanced: PartitionSet,
@@ -13,7 +15,7 @@ pub(super) struct Index {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct OfBroker {
+pub(super) struct BrokerPartitions {
     pub in_isr: PartitionSet,
     pub in_elr: PartitionSet,
     pub leaderships: u32,
@@ -22,30 +24,24 @@ pub(super) struct OfBroker {
 impl Index {
     /// Adds a broker. The other methods panic if a broker was not added.
     pub fn add_broker(&mut self, broker: BrokerId) {
-        let count = self.brokers.len().max(usize::from(broker.0) + 1);
-        self.brokers.resize_with(count, OfBroker::default);
+        let count = self.brokers.len().max(broker.index() + 1);
+        self.brokers.resize_with(count, BrokerPartitions::default);
     }
 
-    pub fn of(&mut self, broker: BrokerId) -> &mut OfBroker {
-        &mut self.brokers[usize::from(broker.0)]
+    pub fn of(&mut self, broker: BrokerId) -> &mut BrokerPartitions {
+        &mut self.brokers[broker]
     }
 
     pub fn leads(&self, broker: BrokerId) -> bool {
-        self.brokers[usize::from(broker.0)].leaderships > 0
+        self.brokers[broker].leaderships > 0
     }
 
     pub fn update(&mut self, partition: PartitionIndex, old: &PartitionState, new: &PartitionState) {
-        for broker in &old.isr {
-            self.of(*broker).in_isr.set(partition, new.isr.contains(broker));
+        for &broker in old.isr.iter().chain(&new.isr) {
+            self.of(broker).in_isr.set(partition, new.isr.contains(&broker));
         }
-        for broker in &new.isr {
-            self.of(*broker).in_isr.insert(partition);
-        }
-        for broker in &old.elr {
-            self.of(*broker).in_elr.set(partition, new.elr.contains(broker));
-        }
-        for broker in &new.elr {
-            self.of(*broker).in_elr.insert(partition);
+        for &broker in old.elr.iter().chain(&new.elr) {
+            self.of(broker).in_elr.set(partition, new.elr.contains(&broker));
         }
         if let Some(leader) = old.leader {
             self.of(leader).leaderships -= 1;

@@ -1,7 +1,7 @@
-//! Kafka's KRaft controller, 3.3 and later.
+//! Kafka's KRaft controller, 3.3 and later (`QuorumController`).
 //!
-//! [`Controller`] has a method per request. What it decides becomes [`MetadataRecord`]s, which
-//! the caller takes out and delivers to the brokers.
+//! [`Controller`] has one method per request. Its decisions become [`MetadataRecord`]s, which the
+//! caller drains and delivers to the brokers.
 
 mod alter_partition;
 mod broker;
@@ -32,9 +32,9 @@ pub use topic::{TopicSetting, TopicSettings};
 
 use super::{BrokerId, PartitionIndex, TopicIndex};
 use crate::Offset;
-use crate::properties::Property;
+use crate::property::Property;
 use index::Index;
-use partition::{Election, Revision};
+use partition::{Election, PartitionChangeBuilder};
 use task::Tasks;
 use topic::Topic;
 
@@ -44,7 +44,7 @@ pub struct Controller {
     rules: ControllerRules,
     settings: ControllerSettings,
     brokers: Vec<Option<BrokerState>>,
-    /// Brokers with a session, longest silent first.
+    /// Brokers with a session, ordered by last contact.
     sessions: Vec<BrokerId>,
     topics: Vec<Topic>,
     topic_defaults: TopicSettings,
@@ -61,9 +61,9 @@ struct Partition {
     state: PartitionState,
 }
 
-/// Brokers whose registration is changing, so that it does not yet say whether they may lead.
+/// Brokers whose registration is about to change. This overrides their stored state in an election.
 #[derive(Clone, Copy, Default)]
-struct Movement {
+struct BrokerTransition {
     /// Leaves the ISR and may not lead.
     leaving: Option<BrokerId>,
     /// Also leaves the ELR.
@@ -89,8 +89,10 @@ impl Controller {
         }
     }
 
-    /// A controller in the middle of a run, with one partition, for models that keep a state in a form of their
-    /// own. The unfenced of `brokers` have sessions that began at 0; the first of them was silent longest. The next
+    /// Returns a controller with one partition in the given state. Models use it to expand their
+    /// compact states.
+    ///
+    /// Unfenced brokers get sessions that began at time 0 and expire in the given order. The next
     /// registration gets the epoch `next_offset`.
     pub fn restored(
         rules: ControllerRules,
@@ -102,9 +104,9 @@ impl Controller {
     ) -> Controller {
         let mut controller = Controller { next_offset, ..Controller::new(rules, settings) };
         for (broker, state) in brokers {
-            let count = controller.brokers.len().max(usize::from(broker.0) + 1);
+            let count = controller.brokers.len().max(broker.index() + 1);
             controller.brokers.resize(count, None);
-            controller.brokers[usize::from(broker.0)] = Some(state);
+            controller.brokers[broker] = Some(state);
             controller.index.add_broker(broker);
             if !state.fenced {
                 controller.sessions.push(broker);
@@ -128,22 +130,22 @@ impl Controller {
         self.next_offset
     }
 
-    /// Takes out the records written since the last call.
+    /// Drains the records written since the last call.
     pub fn take_records(&mut self) -> std::vec::Drain<'_, MetadataRecord> {
         self.records.drain(..)
     }
 
     pub fn broker(&self, broker: BrokerId) -> Option<&BrokerState> {
-        self.brokers.get(usize::from(broker.0))?.as_ref()
+        self.brokers.get(broker.index())?.as_ref()
     }
 
     /// `None` if it was never created or its topic is deleted.
     pub fn partition(&self, partition: PartitionIndex) -> Option<&PartitionState> {
-        let found = self.partitions.get(partition.0 as usize)?;
+        let found = self.partitions.get(partition.index())?;
         (!self.topic(found.topic).partitions.is_empty()).then_some(&found.state)
     }
 
-    /// The rule that the state of a partition breaks, if there is one.
+    /// Returns the first property that the state of a partition violates.
     pub fn violated_invariant(&self, partition: PartitionIndex) -> Option<Property> {
         let state = self.partition(partition)?;
         let is_fenced = |member: &BrokerId| self.broker(*member).is_none_or(|broker| broker.fenced);
@@ -162,21 +164,21 @@ impl Controller {
         }
     }
 
-    /// The partitions of a topic by their numbers; none if the topic is deleted.
+    /// Returns the partitions of a topic in order; empty if the topic is deleted.
     pub fn partitions_of(&self, topic: TopicIndex) -> &[PartitionIndex] {
-        self.topics.get(topic.0 as usize).map_or(&[], |topic| &topic.partitions)
+        self.topics.get(topic.index()).map_or(&[], |topic| &topic.partitions)
     }
 
-    fn known(&self, partition: PartitionIndex) -> Result<&PartitionState, ControllerError> {
+    fn partition_or_error(&self, partition: PartitionIndex) -> Result<&PartitionState, ControllerError> {
         self.partition(partition).ok_or(ControllerError::UnknownTopicOrPartition)
     }
 
     fn topic(&self, topic: TopicIndex) -> &Topic {
-        &self.topics[topic.0 as usize]
+        &self.topics[topic]
     }
 
     fn topic_of(&self, partition: PartitionIndex) -> TopicIndex {
-        self.partitions[partition.0 as usize].topic
+        self.partitions[partition].topic
     }
 
     fn is_active(&self, broker: BrokerId) -> bool {
@@ -188,23 +190,23 @@ impl Controller {
         self.next_offset += 1;
     }
 
-    /// Writes the wanted state and what follows from it, such as a new leader. Returns whether
-    /// anything changed.
-    fn revise(
+    /// Completes the `wanted` state with a leader, an ELR and epochs, and writes it. Returns
+    /// whether anything changed.
+    fn change_partition(
         &mut self,
         partition: PartitionIndex,
         wanted: PartitionState,
         election: Election,
-        movement: Movement,
+        transition: BrokerTransition,
     ) -> bool {
-        let Partition { topic, state: old } = &self.partitions[partition.0 as usize];
+        let Partition { topic, state: old } = &self.partitions[partition];
         let min_isr = self.min_isr(*topic);
-        let revision = Revision { rules: &self.rules, old, election, min_isr, restarted: movement.restarted };
-        let new = revision.settle(wanted, |broker| {
+        let builder = PartitionChangeBuilder { rules: &self.rules, old, election, min_isr, restarted: transition.restarted };
+        let new = builder.build(wanted, |broker| {
             let this = Some(broker);
-            this != movement.leaving
-                && this != movement.restarted
-                && (this == movement.arriving || self.is_active(broker))
+            this != transition.leaving
+                && this != transition.restarted
+                && (this == transition.arriving || self.is_active(broker))
         });
         let Some(new) = new else { return false };
         self.write(partition, new);
@@ -212,42 +214,42 @@ impl Controller {
     }
 
     fn write(&mut self, partition: PartitionIndex, new: PartitionState) {
-        let old = &mut self.partitions[partition.0 as usize].state;
+        let old = &mut self.partitions[partition].state;
         self.index.update(partition, old, &new);
         old.clone_from(&new);
         self.log(MetadataChange::PartitionChanged(partition, new));
     }
 
-    /// Removes a broker that leaves from a partition's ISR and elects a new leader if necessary.
-    fn follow(&mut self, partition: PartitionIndex, movement: Movement) {
-        let mut wanted = self.partitions[partition.0 as usize].state.clone();
-        wanted.isr.retain(|member| ![movement.leaving, movement.restarted].contains(&Some(*member)));
+    /// Removes a leaving broker from a partition's ISR, and elects a leader if necessary.
+    fn apply_transition(&mut self, partition: PartitionIndex, transition: BrokerTransition) {
+        let mut wanted = self.partitions[partition].state.clone();
+        wanted.isr.retain(|member| ![transition.leaving, transition.restarted].contains(&Some(*member)));
         let election = self.automatic_election(self.topic_of(partition));
-        self.revise(partition, wanted, election, movement);
+        self.change_partition(partition, wanted, election, transition);
     }
 
-    fn leave_isrs(&mut self, broker: BrokerId, movement: Movement) {
+    fn leave_isrs(&mut self, broker: BrokerId, transition: BrokerTransition) {
         let mut from = 0;
         while let Some(partition) = self.index.of(broker).in_isr.next(from) {
-            self.follow(partition, movement);
+            self.apply_transition(partition, transition);
             from = partition.0 + 1;
         }
     }
 
     /// Like [`Controller::leave_isrs`], but also visits the partitions that had the broker in their
     /// ELR before.
-    fn leave_isrs_and_elrs(&mut self, broker: BrokerId, movement: Movement) {
+    fn leave_isrs_and_elrs(&mut self, broker: BrokerId, transition: BrokerTransition) {
         let in_elr = self.index.of(broker).in_elr.clone();
-        self.leave_isrs(broker, movement);
+        self.leave_isrs(broker, transition);
         for partition in in_elr.iter() {
-            self.follow(partition, movement);
+            self.apply_transition(partition, transition);
         }
     }
 
-    fn elect_leaderless(&mut self, movement: Movement) {
+    fn elect_leaderless(&mut self, transition: BrokerTransition) {
         let mut from = 0;
         while let Some(partition) = self.index.leaderless.next(from) {
-            self.follow(partition, movement);
+            self.apply_transition(partition, transition);
             from = partition.0 + 1;
         }
     }

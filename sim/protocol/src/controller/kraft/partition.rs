@@ -1,3 +1,5 @@
+//! The state of a partition, and the rules for changing it (`PartitionChangeBuilder`).
+
 use super::rules::{ControllerRules, ReassignmentRule, ShrinkRule};
 use crate::controller::BrokerId;
 use smallvec::{SmallVec, smallvec};
@@ -29,7 +31,7 @@ impl From<Option<BrokerId>> for LastKnownLeader {
     }
 }
 
-/// What the controller knows of a partition.
+/// The controller's state of a partition (`PartitionRegistration`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct PartitionState {
     pub leader: Option<BrokerId>,
@@ -43,7 +45,7 @@ pub struct PartitionState {
     pub replicas: BrokerList,
     /// In the order in which the leader sent it.
     pub isr: BrokerList,
-    /// Eligible leader replicas, in rising order.
+    /// Eligible leader replicas (KIP-966), in ascending order.
     pub elr: BrokerList,
     /// Replicas that a reassignment adds; they are in `replicas` already.
     pub adding: BrokerList,
@@ -61,27 +63,27 @@ pub(super) enum Election {
     Unclean,
 }
 
-/// Turns the state that a request asks for into the state that is written.
-pub(super) struct Revision<'a> {
+/// Turns a requested partition state into the state that is written.
+pub(super) struct PartitionChangeBuilder<'a> {
     pub rules: &'a ControllerRules,
     pub old: &'a PartitionState,
     pub election: Election,
     pub min_isr: usize,
-    /// A broker that also loses its place in the ELR.
+    /// A broker that must also leave the ELR.
     pub restarted: Option<BrokerId>,
 }
 
-impl Revision<'_> {
-    /// The new state, with its epochs; `None` if nothing changes.
-    pub fn settle(
+impl PartitionChangeBuilder<'_> {
+    /// Returns the new state with its epochs; `None` if nothing changes.
+    pub fn build(
         &self,
         mut new: PartitionState,
         may_lead: impl Fn(BrokerId) -> bool,
     ) -> Option<PartitionState> {
-        let Revision { rules, old, .. } = *self;
+        let PartitionChangeBuilder { rules, old, .. } = *self;
         new.end_reassignment(rules.reassignment);
         let wanted_isr_shrinks = !contains_all(&new.isr, &old.isr);
-        new.elr = self.elr_beside(&new.isr);
+        new.elr = self.target_elr(&new.isr);
 
         let (leader, unclean) = self.elect(&new, may_lead);
         let mut raises_leader_epoch = leader != old.leader;
@@ -122,7 +124,7 @@ impl Revision<'_> {
 
     /// Members that leave an ISR below `min.insync.replicas` stay eligible until it has that
     /// size again.
-    fn elr_beside(&self, isr: &[BrokerId]) -> BrokerList {
+    fn target_elr(&self, isr: &[BrokerId]) -> BrokerList {
         if !self.rules.eligible_leader_replicas || isr.len() >= self.min_isr {
             return BrokerList::new();
         }

@@ -1,9 +1,11 @@
+//! A bit set of partitions.
+
 use crate::controller::PartitionIndex;
 use smallvec::SmallVec;
 
-/// A set of partitions, one bit each, visited in rising order.
+/// A set of partitions that iterates in ascending order.
 ///
-/// Equal sets have equal words: the last word is never zero.
+/// The last word is never zero, so that equal sets compare and hash as equal.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct PartitionSet {
     /// Up to 64 partitions need no allocation.
@@ -37,7 +39,7 @@ impl PartitionSet {
         self.words.is_empty()
     }
 
-    /// The first member that is not below `from`. Members may come and go between two calls.
+    /// Returns the first member at or above `from`. The set may change between two calls.
     pub fn next(&self, from: u32) -> Option<PartitionIndex> {
         let (first, bit) = position(PartitionIndex(from));
         let mut bits = self.words.get(first)? & !(bit - 1);

@@ -1,16 +1,22 @@
+//! Partition reassignment (KIP-455).
+
 use super::partition::{BrokerList, Election, without};
-use super::{Controller, ControllerError, Movement};
+use super::{Controller, ControllerError, BrokerTransition};
 use crate::controller::{BrokerId, PartitionIndex};
 
 impl Controller {
-    /// Starts moving a partition to other replicas. It keeps the old ones until the new ones have
+    /// Starts to move a partition to other replicas. It keeps the old ones until the new ones have
     /// joined the ISR.
+    ///
+    /// # Errors
+    /// If the partition is unknown, or `replicas` is empty, has duplicates or has an unregistered
+    /// broker.
     pub fn reassign(
         &mut self,
         partition: PartitionIndex,
         replicas: &[BrokerId],
     ) -> Result<(), ControllerError> {
-        let state = self.known(partition)?;
+        let state = self.partition_or_error(partition)?;
         self.check_assignment(replicas)?;
         let mut wanted = state.clone();
         let mut removing = without(&state.replicas, replicas);
@@ -31,13 +37,16 @@ impl Controller {
         if state.isr.is_empty() && winner.is_some_and(|winner| !state.replicas.contains(winner)) {
             return Err(ControllerError::UnknownServerError);
         }
-        self.revise(partition, wanted, Election::Online, Movement::default());
+        self.change_partition(partition, wanted, Election::Online, BrokerTransition::default());
         Ok(())
     }
 
-    /// Gives a partition back the replicas it had before its reassignment began.
+    /// Restores the replicas that a partition had before its reassignment.
+    ///
+    /// # Errors
+    /// If there is no reassignment, or the ISR would become empty and unclean elections are off.
     pub fn cancel_reassignment(&mut self, partition: PartitionIndex) -> Result<(), ControllerError> {
-        let state = self.known(partition)?;
+        let state = self.partition_or_error(partition)?;
         if !state.is_reassigning() {
             return Err(ControllerError::NoReassignmentInProgress);
         }
@@ -51,7 +60,7 @@ impl Controller {
             let first = wanted.replicas.first().filter(|_| election == Election::Unclean);
             wanted.isr.push(*first.ok_or(ControllerError::InvalidReplicaAssignment)?);
         }
-        self.revise(partition, wanted, election, Movement::default());
+        self.change_partition(partition, wanted, election, BrokerTransition::default());
         Ok(())
     }
 

@@ -1,3 +1,5 @@
+//! The records of the metadata log.
+
 use super::partition::PartitionState;
 use super::topic::TopicSetting;
 use crate::Offset;
@@ -19,9 +21,9 @@ pub enum MetadataChange {
     BrokerUnregistered(BrokerId),
     TopicCreated(TopicIndex),
     TopicDeleted(TopicIndex),
-    /// Of one topic, or the default of all.
+    /// For one topic, or with `None` for the cluster default.
     SettingChanged(Option<TopicIndex>, TopicSetting),
-    /// Of one topic, or of all. The partitions that it changes follow at the same offset.
+    /// For one topic, or with `None` for all. The changed partitions follow at the same offset.
     ElrCleared(Option<TopicIndex>),
     PartitionCreated(PartitionIndex, PartitionState),
     PartitionChanged(PartitionIndex, PartitionState),

@@ -1,10 +1,12 @@
-/// What happens to the ISR and ELR places of a broker that registers a new process.
+//! The differences between the versions of the KRaft controller.
+
+/// The effect of a broker's restart on its ISR and ELR memberships.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum RestartRule {
     /// It keeps them (3.3 to 3.9). If it died before its session ended, it also keeps its
     /// leaderships while it is fenced.
     KeepsMembership,
-    /// It loses all of them, however it stopped (the preview of ELR in 3.9).
+    /// It loses all of them, even after a clean shutdown (the preview of ELR in 3.9).
     AlwaysUnclean,
     /// It leaves the ISRs, as when it is fenced, so it may enter the ELR. With ELR, a broker that
     /// does not name its previous epoch stopped uncleanly and also leaves the ELR (4.0 on).
@@ -52,8 +54,9 @@ pub struct ControllerRules {
     pub restart: RestartRule,
     /// The last known leader is elected without being alive (KAFKA-19522).
     pub elects_dead_last_known_leader: bool,
-    /// The last known leader is stored when the leader goes, and kept until there is a new one.
-    /// Before, it was stored when the ISR became empty, and could be replaced by "none".
+    /// The last known leader is stored when the partition loses its leader, and kept until it has a
+    /// new one. Earlier versions stored it when the ISR became empty, and could overwrite it with
+    /// −1.
     pub keeps_last_known_leader: bool,
     /// A change of `min.insync.replicas` empties the ELRs that it concerns.
     pub min_isr_change_clears_elr: bool,
@@ -68,13 +71,13 @@ pub struct ControllerRules {
     /// Version of the AlterPartition requests that brokers of this version send. From 3 on they
     /// carry broker epochs (KIP-903).
     pub alter_partition_version: u8,
-    /// Brokers whose sessions end at the same time are each fenced by the state before (KAFKA-13173).
+    /// Brokers whose sessions expire together are each fenced based on the old state (KAFKA-13173).
     pub fences_by_old_state: bool,
 }
 
 impl ControllerRules {
-    /// The rules of a released version from 3.3 on, with its latest patches and its own metadata
-    /// version, and ELR as on a new cluster. `None` if the version is not known here.
+    /// Returns the rules of a release from 3.3 on, or `None` if it is unknown. They assume the
+    /// latest patch release and a new cluster with that release's metadata version.
     pub const fn of(major: u8, minor: u8) -> Option<ControllerRules> {
         Some(match (major, minor) {
             (3, 3 | 4) => V3_3,

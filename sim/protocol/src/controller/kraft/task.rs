@@ -1,3 +1,5 @@
+//! The periodic tasks of the controller.
+
 use super::Controller;
 use super::rules::SessionRule;
 use crate::TimeMs;

@@ -1,4 +1,4 @@
-//! What must hold after any sequence of requests, under the rules of each release.
+//! Invariants that must hold after any sequence of requests, in each release.
 
 use super::*;
 use proptest::prelude::*;
@@ -204,13 +204,13 @@ proptest! {
             let next_offset = cluster.controller.next_offset();
             cluster.apply(op);
             cluster.check();
-            // The records tell the whole story, one epoch at a time.
+            // The records contain every change, one partition epoch at a time.
             let mut last_offset = next_offset - 1;
             for record in cluster.controller.take_records() {
                 assert!(record.offset == last_offset + 1 || record.offset == last_offset);
                 last_offset = record.offset;
                 if let MetadataChange::PartitionChanged(partition, new) = record.change {
-                    let old = &mut known[partition.0 as usize];
+                    let old = &mut known[partition];
                     assert_eq!(new.partition_epoch, old.partition_epoch + 1);
                     let new_leader = new.leader != old.leader;
                     assert!((i32::from(new_leader)..=1).contains(&(new.leader_epoch - old.leader_epoch)));
@@ -223,7 +223,7 @@ proptest! {
     }
 }
 
-/// Calls the tasks whenever they ask for it, up to `until_ms`. Returns what happened and when.
+/// Runs the periodic tasks up to `until_ms`. Returns the changes with their times.
 fn run_tasks(cluster: &mut Cluster, until_ms: i64) -> Vec<(i64, MetadataChange)> {
     let mut changes = Vec::new();
     while let Some(due_ms) = cluster.controller.run_tasks(cluster.now_ms).filter(|due| *due <= until_ms) {

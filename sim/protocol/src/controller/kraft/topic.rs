@@ -1,8 +1,9 @@
+//! Topics and their settings (`ReplicationControlManager`, `ConfigurationControlManager`).
+
 use super::{Controller, ControllerError, MetadataChange, Partition, PartitionState};
 use crate::controller::{BrokerId, PartitionIndex, TopicIndex};
 
-/// The settings of a topic that the controller acts on. `None` leaves it to the default of the
-/// cluster.
+/// The topic settings that the controller uses. `None` selects the cluster default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct TopicSettings {
     /// `min.insync.replicas`, 1 by default.
@@ -19,7 +20,7 @@ pub enum TopicSetting {
 }
 
 impl TopicSettings {
-    /// Returns whether the setting had another value.
+    /// Returns whether the value changed.
     fn change(&mut self, setting: TopicSetting) -> bool {
         let before = *self;
         match setting {
@@ -38,6 +39,10 @@ pub(super) struct Topic {
 }
 
 impl Controller {
+    /// Creates a topic with one partition per assignment.
+    ///
+    /// # Errors
+    /// If there is no assignment, or one is invalid, has no active broker or differs in length.
     pub fn create_topic(
         &mut self,
         assignments: &[&[BrokerId]],
@@ -61,6 +66,9 @@ impl Controller {
     }
 
     /// Raises the number of a topic's partitions to `count`, with one assignment for each new one.
+    ///
+    /// # Errors
+    /// If the topic is unknown, `count` is no increase, or an assignment is missing or invalid.
     pub fn create_partitions(
         &mut self,
         topic: TopicIndex,
@@ -78,17 +86,21 @@ impl Controller {
             return Err(ControllerError::InvalidReplicaAssignment);
         }
         let model = existing[first_in_hash_order(existing.len())];
-        let states = self.new_partitions(assignments, self.known(model)?.replicas.len())?;
+        let states = self.new_partitions(assignments, self.partition_or_error(model)?.replicas.len())?;
         self.add_partitions(topic, states);
         Ok(())
     }
 
+    /// Deletes a topic and its partitions.
+    ///
+    /// # Errors
+    /// [`ControllerError::UnknownTopicId`].
     pub fn delete_topic(&mut self, topic: TopicIndex) -> Result<(), ControllerError> {
         if self.partitions_of(topic).is_empty() {
             return Err(ControllerError::UnknownTopicId);
         }
-        for partition in std::mem::take(&mut self.topics[topic.0 as usize].partitions) {
-            let state = std::mem::take(&mut self.partitions[partition.0 as usize].state);
+        for partition in std::mem::take(&mut self.topics[topic].partitions) {
+            let state = std::mem::take(&mut self.partitions[partition].state);
             self.index.forget(partition, &state);
         }
         self.log(MetadataChange::TopicDeleted(topic));
@@ -109,7 +121,7 @@ impl Controller {
     /// Returns whether the ELRs that the setting concerns have to be emptied.
     fn write_setting(&mut self, topic: Option<TopicIndex>, setting: TopicSetting) -> bool {
         let settings = match topic {
-            Some(topic) => &mut self.topics[topic.0 as usize].settings,
+            Some(topic) => &mut self.topics[topic].settings,
             None => &mut self.topic_defaults,
         };
         // Kafka writes a default again even if it is the same.
@@ -148,7 +160,7 @@ impl Controller {
     pub(super) fn min_isr(&self, topic: TopicIndex) -> usize {
         let topic = self.topic(topic);
         let wanted = (topic.settings.min_insync_replicas).or(self.topic_defaults.min_insync_replicas);
-        let replicas = self.partitions[topic.partitions[0].0 as usize].state.replicas.len();
+        let replicas = self.partitions[topic.partitions[0]].state.replicas.len();
         replicas.min(wanted.unwrap_or(1) as usize)
     }
 
@@ -179,14 +191,14 @@ impl Controller {
             let partition = PartitionIndex(self.partitions.len() as u32);
             self.index.update(partition, &PartitionState::default(), &state);
             self.partitions.push(Partition { topic, state: state.clone() });
-            self.topics[topic.0 as usize].partitions.push(partition);
+            self.topics[topic].partitions.push(partition);
             self.log(MetadataChange::PartitionCreated(partition, state));
         }
     }
 }
 
-/// The partition whose replication factor new partitions of the topic must have: Kafka takes the
-/// one that its hash table lists first.
+/// Returns the partition whose replication factor new partitions must match. Kafka takes the first
+/// one in its hash table.
 fn first_in_hash_order(partitions: usize) -> usize {
     let mut slots = 2usize;
     while partitions * 3 > slots * 4 {

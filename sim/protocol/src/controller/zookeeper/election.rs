@@ -1,3 +1,5 @@
+//! Leader elections and ISR removals (`PartitionStateMachine`, `ReplicaStateMachine`).
+
 use super::{Controller, Partition};
 use crate::controller::kraft::{BrokerList, LeaderRecovery, MetadataChange};
 use crate::controller::{BrokerId, PartitionIndex};
@@ -21,23 +23,23 @@ impl Controller {
     ) {
         self.store(partition, leader, isr);
         let Partition { state, is_written, is_offline, cached_isr, .. } =
-            &mut self.partitions[partition.0 as usize];
+            &mut self.partitions[partition];
         (state.recovery, *is_written, *is_offline, *cached_isr) = (recovery, true, false, None);
         let state = state.clone();
         self.log(MetadataChange::PartitionChanged(partition, state));
     }
 
     fn store(&mut self, partition: PartitionIndex, leader: Option<BrokerId>, isr: BrokerList) {
-        let state = &mut self.partitions[partition.0 as usize].state;
+        let state = &mut self.partitions[partition].state;
         (state.leader, state.isr) = (leader, isr);
         state.leader_epoch += 1;
         state.partition_epoch += 1;
     }
 
-    /// Elects leaders for all partitions that have none that is alive.
+    /// Elects leaders for all partitions without a live leader.
     pub(super) fn elect_offline(&mut self) {
         for partition in self.partition_numbers() {
-            let Partition { state, allows_unclean, is_offline, .. } = &self.partitions[partition.0 as usize];
+            let Partition { state, allows_unclean, is_offline, .. } = &self.partitions[partition];
             if !is_offline && state.leader.is_some_and(|leader| self.is_live(leader)) {
                 continue;
             }
@@ -50,12 +52,12 @@ impl Controller {
                 (None, Some(leader)) => {
                     self.write(partition, Some(leader), smallvec![leader], LeaderRecovery::Recovering);
                 }
-                (None, None) => self.partitions[partition.0 as usize].is_offline = true,
+                (None, None) => self.partitions[partition].is_offline = true,
             }
         }
     }
 
-    /// Removes a broker that has died from the ISRs. If it was still the leader, there is none now.
+    /// Removes a dead broker from all ISRs. Partitions that it still led become leaderless.
     pub fn leave_isrs(&mut self, broker: BrokerId) {
         for partition in self.partition_numbers() {
             self.leave_isr(partition, broker);
@@ -64,24 +66,25 @@ impl Controller {
 
     fn leave_isr(&mut self, partition: PartitionIndex, broker: BrokerId) {
         // The controller reads each partition of the broker again.
-        let Partition { state, cached_isr, .. } = &mut self.partitions[partition.0 as usize];
+        let Partition { state, cached_isr, .. } = &mut self.partitions[partition];
         cached_isr.take_if(|_| state.replicas.contains(&broker));
         if let Some((leader, isr)) = self.without(partition, broker) {
-            let recovery = self.partitions[partition.0 as usize].state.recovery;
+            let recovery = self.partitions[partition].state.recovery;
             self.write(partition, leader, isr, recovery);
         }
     }
 
-    /// As [`Self::leave_isr`], by a controller that brokers no longer listen to.
+    /// As [`Self::leave_isr`], but the brokers ignore the change, because the controller was
+    /// replaced.
     pub(super) fn leave_isr_unnoticed(&mut self, partition: PartitionIndex, broker: BrokerId) {
         if let Some((leader, isr)) = self.without(partition, broker) {
             self.store(partition, leader, isr);
         }
     }
 
-    /// The leader and the ISR after a member of the ISR has left it.
+    /// Returns the leader and the ISR without `broker`; `None` if it is not a member.
     fn without(&self, partition: PartitionIndex, broker: BrokerId) -> Option<(Option<BrokerId>, BrokerList)> {
-        let Partition { state, allows_unclean, .. } = &self.partitions[partition.0 as usize];
+        let Partition { state, allows_unclean, .. } = &self.partitions[partition];
         if !state.isr.contains(&broker) {
             return None;
         }
@@ -92,13 +95,13 @@ impl Controller {
         Some((state.leader.filter(|leader| *leader != broker), isr))
     }
 
-    /// A broker is about to stop: moves its leaderships and removes it from ISRs. Returns whether it
-    /// leads nothing more that has other replicas.
-    pub(super) fn move_away(&mut self, broker: BrokerId) -> bool {
+    /// Moves a stopping broker's leaderships and removes it from the ISRs. Returns whether all
+    /// partitions with other replicas were moved.
+    pub(super) fn move_leaderships(&mut self, broker: BrokerId) -> bool {
         self.finish_removals();
         let mut is_done = true;
         for partition in self.partition_numbers() {
-            let state = &self.partitions[partition.0 as usize].state;
+            let state = &self.partitions[partition].state;
             if state.leader != Some(broker) {
                 self.leave_isr(partition, broker);
                 continue;
@@ -114,11 +117,11 @@ impl Controller {
         is_done
     }
 
-    /// Makes a member of the ISR the preferred leader, and elects it. A sitting leader is elected
-    /// again. Returns whether it could be elected.
+    /// Makes a member of the ISR the preferred leader and elects it, even if it leads already.
+    /// Returns whether it was elected.
     pub fn prefer_leader(&mut self, partition: PartitionIndex, leader: BrokerId) -> bool {
         let live = self.is_live(leader);
-        let state = &mut self.partitions[partition.0 as usize].state;
+        let state = &mut self.partitions[partition].state;
         let may_lead = live && state.isr.contains(&leader);
         if may_lead {
             state.replicas.sort_by_key(|replica| *replica != leader);
@@ -128,7 +131,7 @@ impl Controller {
         may_lead
     }
 
-    /// Gives leaderships back to first replicas, for each broker that lacks too many of its own.
+    /// Runs preferred elections for each broker whose imbalance is above [`IMBALANCE_PERCENT`].
     pub(super) fn balance_leaders(&mut self) {
         for broker in (0..self.brokers.len() as u16).map(BrokerId) {
             let preferred = self.partitions.iter().map(|partition| &partition.state);
@@ -140,7 +143,7 @@ impl Controller {
                 continue;
             }
             for partition in self.partition_numbers() {
-                let Partition { state, cached_isr, .. } = &self.partitions[partition.0 as usize];
+                let Partition { state, cached_isr, .. } = &self.partitions[partition];
                 let seems_in_sync = cached_isr.as_ref().is_none_or(|isr| isr.contains(&broker));
                 if seems_in_sync && state.replicas.first() == Some(&broker) && state.leader != Some(broker) {
                     self.prefer_leader(partition, broker);

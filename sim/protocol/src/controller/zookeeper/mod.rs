@@ -1,6 +1,6 @@
-//! The controller of clusters with ZooKeeper, up to 3.9, together with what ZooKeeper stores.
+//! The ZooKeeper controller up to Kafka 3.9 (`KafkaController`), and the state in ZooKeeper.
 //!
-//! Brokers open sessions, and leaders up to 2.6 write their ISRs, whether or not there is a
+//! Brokers open sessions, and leaders up to 2.6 write their ISRs, even while there is no
 //! controller. The controller reacts in [`Controller::run_tasks`].
 
 mod election;
@@ -18,7 +18,7 @@ use super::kraft::{
     HeartbeatResponse, IsrChange, MetadataChange, MetadataRecord, PartitionState,
 };
 use super::{BrokerId, PartitionIndex};
-use crate::properties::Property;
+use crate::property::Property;
 use crate::{Offset, TimeMs};
 use notification::Notifier;
 
@@ -27,7 +27,7 @@ const TICK_MS: TimeMs = 3_000;
 /// `controlled.shutdown.max.retries` and `controlled.shutdown.retry.backoff.ms`.
 const SHUTDOWN_ATTEMPTS: u32 = 3;
 const SHUTDOWN_BACKOFF_MS: TimeMs = 5_000;
-/// A new controller first looks for partitions that their preferred replica does not lead after this time.
+/// The delay until a new controller's first check for leader imbalance.
 const FIRST_BALANCE_MS: TimeMs = 5_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -39,9 +39,9 @@ pub struct Controller {
     /// When the tasks first ran, which is where ZooKeeper's ticks begin.
     ticks_since_ms: Option<TimeMs>,
     balance_ms: Option<TimeMs>,
-    /// It has just become controller, and has not looked who is alive.
+    /// It has just become controller, and has not read the live brokers yet.
     is_new: bool,
-    /// Brokers that died while the controller before this one paused.
+    /// Brokers that died while the previous controller was paused.
     dead_before: Vec<BrokerId>,
     reassigning: Vec<PartitionIndex>,
     sessions: BrokerEpoch,
@@ -51,12 +51,12 @@ pub struct Controller {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Broker {
-    /// Number of its latest session.
+    /// The number of its latest session.
     epoch: BrokerEpoch,
     has_session: bool,
     incarnation: u32,
     last_ping_ms: TimeMs,
-    /// The session that the controller knows of; `None` if it counts the broker as dead.
+    /// The session that the controller has seen; `None` if it considers the broker dead.
     live: Option<BrokerEpoch>,
     /// Attempts at a controlled shutdown, and when the next is due.
     shutdown: Option<(u32, TimeMs)>,
@@ -72,7 +72,7 @@ struct Partition {
     allows_unclean: bool,
     /// The current controller has written its state.
     is_written: bool,
-    /// Its leader died, and nobody could be elected yet.
+    /// Its leader died, and no election has succeeded yet.
     is_offline: bool,
     /// When the replicas that a reassignment removed also leave the ISR.
     removal_ms: Option<TimeMs>,
@@ -115,15 +115,15 @@ impl Controller {
     }
 
     pub fn partition(&self, partition: PartitionIndex) -> Option<&PartitionState> {
-        self.partitions.get(partition.0 as usize).map(|partition| &partition.state)
+        self.partitions.get(partition.index()).map(|partition| &partition.state)
     }
 
-    /// Number of the next change.
+    /// Returns the sequence number of the next change.
     pub fn next_offset(&self) -> Offset {
         self.next_offset
     }
 
-    /// Takes out the changes that the controller has made since the last call.
+    /// Drains the changes made since the last call.
     pub fn take_records(&mut self) -> std::vec::Drain<'_, MetadataRecord> {
         self.records.drain(..)
     }
@@ -134,15 +134,15 @@ impl Controller {
     }
 
     fn live_epoch(&self, broker: BrokerId) -> Option<BrokerEpoch> {
-        self.brokers.get(usize::from(broker.0))?.live
+        self.brokers.get(broker.index())?.live
     }
 
-    /// The session of a broker that may join ISRs and lead.
+    /// Returns the session of a broker that may join ISRs and lead.
     pub fn active_epoch(&self, broker: BrokerId) -> Option<BrokerEpoch> {
-        self.live_epoch(broker).filter(|_| self.brokers[usize::from(broker.0)].shutdown.is_none())
+        self.live_epoch(broker).filter(|_| self.brokers[broker].shutdown.is_none())
     }
 
-    /// The rule that the state of a partition breaks, if there is one.
+    /// Returns the first property that the state of a partition violates.
     pub fn violated_invariant(&self, partition: PartitionIndex) -> Option<Property> {
         let state = self.partition(partition)?;
         if !state.isr.iter().all(|id| state.replicas.contains(id) || state.removing.contains(id)) {
@@ -154,14 +154,18 @@ impl Controller {
         }
     }
 
-    /// Opens a session. A process that restarts before the old session has ended is refused.
+    /// Opens a ZooKeeper session, and returns its number.
+    ///
+    /// # Errors
+    /// [`ControllerError::DuplicateBrokerRegistration`] while an earlier process still has a
+    /// session.
     pub fn register_broker(
         &mut self,
         now_ms: TimeMs,
         registration: &BrokerRegistration,
     ) -> Result<BrokerEpoch, ControllerError> {
         self.end_sessions(now_ms);
-        let number = usize::from(registration.broker.0);
+        let number = registration.broker.index();
         self.brokers.resize(self.brokers.len().max(number + 1), Broker::default());
         let broker = &mut self.brokers[number];
         if broker.has_session && broker.incarnation != registration.incarnation {
@@ -180,14 +184,17 @@ impl Controller {
         Ok(self.sessions)
     }
 
-    /// A ping of a session, or a request for a controlled shutdown.
+    /// Handles a session's ping, or a request for a controlled shutdown.
+    ///
+    /// # Errors
+    /// [`ControllerError::StaleBrokerEpoch`] if the session has expired.
     pub fn heartbeat(
         &mut self,
         now_ms: TimeMs,
         heartbeat: &BrokerHeartbeat,
     ) -> Result<HeartbeatResponse, ControllerError> {
         self.end_sessions(now_ms);
-        let broker = self.brokers.get_mut(usize::from(heartbeat.broker.0));
+        let broker = self.brokers.get_mut(heartbeat.broker.index());
         let broker = broker.filter(|broker| broker.has_session && broker.epoch == heartbeat.epoch);
         broker.ok_or(ControllerError::StaleBrokerEpoch)?.last_ping_ms = now_ms;
         let stops = heartbeat.want_shut_down && self.shut_down(now_ms, heartbeat.broker);
@@ -202,7 +209,7 @@ impl Controller {
     /// Tries to move everything away from a broker. Returns whether it stops now, which it also does
     /// after the last attempt. Its session then ends.
     fn shut_down(&mut self, now_ms: TimeMs, broker: BrokerId) -> bool {
-        let number = usize::from(broker.0);
+        let number = broker.index();
         let (attempts, due_ms) = self.brokers[number].shutdown.unwrap_or((0, now_ms));
         if now_ms < due_ms {
             return false;
@@ -211,13 +218,16 @@ impl Controller {
             self.log(MetadataChange::BrokerShuttingDown(broker));
         }
         self.brokers[number].shutdown = Some((attempts + 1, now_ms + SHUTDOWN_BACKOFF_MS));
-        let stops = attempts == SHUTDOWN_ATTEMPTS || self.move_away(broker);
+        let stops = attempts == SHUTDOWN_ATTEMPTS || self.move_leaderships(broker);
         self.brokers[number].has_session = !stops;
         stops
     }
 
-    /// A leader's ISR change. Up to 2.6 it is a write to ZooKeeper, which fails if the leader does not
-    /// know the partition's latest state. Returns the partition after the change.
+    /// Applies a leader's ISR change, and returns the new state. Up to 2.6 this is a conditional
+    /// write to ZooKeeper.
+    ///
+    /// # Errors
+    /// If an epoch is stale or, from 3.3 on, a member is ineligible.
     pub fn alter_partition(&mut self, change: &IsrChange<'_>) -> Result<&PartitionState, ControllerError> {
         let known = self.partition(change.partition).ok_or(ControllerError::UnknownTopicOrPartition)?;
         let isr: BrokerList = change.isr.iter().map(|member| member.broker).collect();
@@ -235,13 +245,13 @@ impl Controller {
                 return Err(error);
             }
             if isr == known.isr && !self.rules.refuses_repeated_changes {
-                return Ok(&self.partitions[change.partition.0 as usize].state);
+                return Ok(&self.partitions[change.partition].state);
             }
         }
         if change.partition_epoch != known.partition_epoch {
             return Err(ControllerError::InvalidUpdateVersion);
         }
-        // Controllers before 3.3 do not look at the members.
+        // Controllers before 3.3 do not check the members.
         let is_eligible = |broker, epoch: Option<BrokerEpoch>| {
             let active = self.active_epoch(broker);
             active.is_some() && (change.version < 3 || epoch.is_none() || epoch == active)
@@ -249,14 +259,14 @@ impl Controller {
         if change.version > 1 && !change.isr.iter().all(|member| is_eligible(member.broker, member.epoch)) {
             return Err(ControllerError::IneligibleReplica);
         }
-        let state = &mut self.partitions[change.partition.0 as usize].state;
+        let state = &mut self.partitions[change.partition].state;
         state.isr = isr;
         state.partition_epoch += 1;
         if self.rules.alter_partition_version.is_some() {
             let state = state.clone();
             self.log(MetadataChange::PartitionChanged(change.partition, state));
         }
-        Ok(&self.partitions[change.partition.0 as usize].state)
+        Ok(&self.partitions[change.partition].state)
     }
 
     /// Lets the controller react to sessions that have begun or ended, and move leaderships back to the
@@ -264,10 +274,10 @@ impl Controller {
     pub fn run_tasks(&mut self, now_ms: TimeMs) -> Option<TimeMs> {
         self.ticks_since_ms.get_or_insert(now_ms);
         self.end_sessions(now_ms);
-        if self.rules.notices_bounces && !self.is_new {
-            self.notice_bounces();
+        if self.rules.detects_bounces && !self.is_new {
+            self.handle_bounced_brokers();
         }
-        self.notice_sessions();
+        self.handle_session_changes();
         if let Some(interval_ms) = self.settings.leader_balance_interval_ms {
             let due_ms = *self.balance_ms.get_or_insert(now_ms + interval_ms);
             if due_ms <= now_ms {
@@ -292,13 +302,15 @@ impl Controller {
             .for_each(|partition| (partition.is_written, partition.cached_isr) = (false, None));
     }
 
-    /// A controller that has been replaced wakes up, and handles the deaths of brokers that it was told
-    /// of before its own session ended (KAFKA-2729). ZooKeeper accepts what it writes, unless its
-    /// successor has written that partition. Brokers ignore its requests, so no leader learns of it.
+    /// Resumes a replaced controller, which then handles the broker failures from before its own
+    /// session ended (KAFKA-2729).
+    ///
+    /// ZooKeeper accepts its writes, unless the successor has written that partition. Brokers
+    /// ignore its requests, so the leaders miss the change.
     pub fn finish_after_replacement(&mut self) {
         for broker in std::mem::take(&mut self.dead_before) {
             for partition in self.partition_numbers() {
-                if !self.partitions[partition.0 as usize].is_written {
+                if !self.partitions[partition].is_written {
                     self.leave_isr_unnoticed(partition, broker);
                 }
             }
@@ -319,7 +331,7 @@ impl Controller {
     }
 
     /// Handles the failure of brokers that have a new session. They then start like any other.
-    fn notice_bounces(&mut self) {
+    fn handle_bounced_brokers(&mut self) {
         let mut bounced = Vec::new();
         for (id, broker) in (0..).map(BrokerId).zip(&mut self.brokers) {
             if broker.has_session && broker.live.take_if(|epoch| *epoch != broker.epoch).is_some() {
@@ -333,10 +345,11 @@ impl Controller {
         }
     }
 
-    /// The controller learns who has a session. Brokers that have lost theirs fail together.
-    fn notice_sessions(&mut self) {
+    /// Compares the sessions with the controller's live brokers. Brokers without a session fail
+    /// together.
+    fn handle_session_changes(&mut self) {
         let mut dead = Vec::new();
-        let mut has_news = false;
+        let mut has_changes = false;
         for number in 0..self.brokers.len() {
             let id = BrokerId(number as u16);
             let broker = &mut self.brokers[number];
@@ -344,7 +357,7 @@ impl Controller {
             if broker.live == session {
                 continue;
             }
-            has_news = true;
+            has_changes = true;
             broker.live = session;
             if session.is_some() {
                 self.log(MetadataChange::BrokerUnfenced(id));
@@ -353,7 +366,7 @@ impl Controller {
                 self.log(MetadataChange::BrokerFenced(id));
             }
         }
-        if has_news {
+        if has_changes {
             self.elect_offline();
         }
         if std::mem::take(&mut self.is_new) && !self.rules.removes_dead_at_start {

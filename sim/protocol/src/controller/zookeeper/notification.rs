@@ -9,9 +9,9 @@ use crate::controller::kraft::BrokerList;
 use crate::controller::{BrokerId, PartitionIndex};
 
 const CHECK_PERIOD_MS: TimeMs = 2_500;
-/// A broker notifies when its ISRs have not changed for this time,
+/// A broker notifies when its ISRs have not changed for this time.
 const QUIET_MS: TimeMs = 5_000;
-/// or when its last notification is this old.
+/// It also notifies when its last notification is this old.
 const INTERVAL_MS: TimeMs = 60_000;
 
 /// The ISR changes that a broker has not reported yet.
@@ -35,7 +35,7 @@ impl Notifier {
 }
 
 impl Controller {
-    /// A leader has replaced the ISR `old` in ZooKeeper.
+    /// Records that a leader has replaced the ISR `old` in ZooKeeper.
     pub fn record_isr_write(
         &mut self,
         now_ms: TimeMs,
@@ -47,8 +47,8 @@ impl Controller {
             return;
         }
         self.receive_notifications(now_ms);
-        self.partitions[partition.0 as usize].cached_isr.get_or_insert(old);
-        let notifier = &mut self.brokers[usize::from(leader.0)].notifier;
+        self.partitions[partition].cached_isr.get_or_insert(old);
+        let notifier = &mut self.brokers[leader].notifier;
         notifier.partitions.push(partition);
         notifier.changed_ms = now_ms;
     }
@@ -58,7 +58,7 @@ impl Controller {
             if !notifier.partitions.is_empty() && notifier.due_ms() <= now_ms {
                 notifier.sent_ms = notifier.due_ms();
                 for partition in notifier.partitions.drain(..) {
-                    self.partitions[partition.0 as usize].cached_isr = None;
+                    self.partitions[partition].cached_isr = None;
                 }
             }
         }

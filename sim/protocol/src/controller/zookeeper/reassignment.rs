@@ -1,9 +1,12 @@
+//! Partition reassignment (`KafkaController.onPartitionReassignment`).
+
 use super::{Controller, Partition};
 use crate::TimeMs;
 use crate::controller::kraft::{ControllerError, contains_all, without};
 use crate::controller::{BrokerId, PartitionIndex};
 
-/// Removed replicas first leave the assignment, and then the ISR. In between are two writes to ZooKeeper.
+/// The time from removing replicas from the assignment until removing them from the ISR. It covers
+/// two writes to ZooKeeper.
 const REMOVAL_MS: TimeMs = 5;
 
 impl Controller {
@@ -11,8 +14,12 @@ impl Controller {
         !self.reassigning.is_empty()
     }
 
-    /// Starts moving a partition to other replicas. It keeps the old ones until all new ones are in the
-    /// ISR.
+    /// Starts to move a partition to other replicas. It keeps the old ones until all new ones are
+    /// in the ISR.
+    ///
+    /// # Errors
+    /// If the partition is unknown, a replica is not live, or, before 2.4, a reassignment is in
+    /// progress.
     pub fn reassign(
         &mut self,
         partition: PartitionIndex,
@@ -29,7 +36,7 @@ impl Controller {
         let (removing, adding) = (without(&known.replicas, replicas), without(replicas, &known.replicas));
         let (leader, isr, recovery) = (known.leader, known.isr.clone(), known.recovery);
         let waits = !contains_all(&isr, replicas);
-        let Partition { state, removal_ms, .. } = &mut self.partitions[partition.0 as usize];
+        let Partition { state, removal_ms, .. } = &mut self.partitions[partition];
         state.replicas = replicas.iter().chain(&removing).copied().collect();
         (state.adding, state.removing, *removal_ms) = (adding, removing, None);
         if waits {
@@ -43,7 +50,7 @@ impl Controller {
     /// The controller has one thread. It ends the removal of replicas before it handles its next request.
     pub(super) fn finish_removals(&mut self) {
         for partition in std::mem::take(&mut self.reassigning) {
-            let is_removing = self.partitions[partition.0 as usize].removal_ms.is_some();
+            let is_removing = self.partitions[partition].removal_ms.is_some();
             if !(is_removing && self.continue_reassignment(partition, TimeMs::MAX)) {
                 self.reassigning.push(partition);
             }
@@ -57,18 +64,18 @@ impl Controller {
                 self.reassigning.push(partition);
             }
         }
-        let partitions = self.reassigning.iter().map(|partition| &self.partitions[partition.0 as usize]);
+        let partitions = self.reassigning.iter().map(|partition| &self.partitions[*partition]);
         partitions.filter_map(|partition| partition.removal_ms).min()
     }
 
     /// Returns whether the reassignment has ended.
     fn continue_reassignment(&mut self, partition: PartitionIndex, now_ms: TimeMs) -> bool {
-        let Partition { state, removal_ms, .. } = &self.partitions[partition.0 as usize];
+        let Partition { state, removal_ms, .. } = &self.partitions[partition];
         let recovery = state.recovery;
         if let Some(due_ms) = *removal_ms {
             let (leader, isr) = (state.leader, without(&state.isr, &state.removing));
             if due_ms <= now_ms {
-                let Partition { state, removal_ms, .. } = &mut self.partitions[partition.0 as usize];
+                let Partition { state, removal_ms, .. } = &mut self.partitions[partition];
                 *removal_ms = None;
                 state.removing.clear();
                 self.write(partition, leader, isr, recovery);
@@ -81,7 +88,7 @@ impl Controller {
         if leader.is_none() || !contains_all(&isr, &replicas) {
             return false;
         }
-        let Partition { state, removal_ms, .. } = &mut self.partitions[partition.0 as usize];
+        let Partition { state, removal_ms, .. } = &mut self.partitions[partition];
         let is_over = state.removing.is_empty();
         *removal_ms = (!is_over).then_some(now_ms + REMOVAL_MS);
         state.replicas = replicas;

@@ -1,26 +1,26 @@
-/// The rules in which versions of the controller with ZooKeeper differ.
+//! The differences between the versions of the ZooKeeper controller.
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ControllerRules {
     /// Version of the AlterPartition requests by which leaders ask for another ISR (KIP-497). `None`:
     /// they write it to ZooKeeper themselves (up to 2.6).
     pub alter_partition_version: Option<u8>,
-    /// A request for the ISR that there is already is refused if it names an older partition epoch
-    /// (KAFKA-14144).
+    /// A request for the current ISR is refused if its partition epoch is stale (KAFKA-14144).
     pub refuses_repeated_changes: bool,
     /// The last member of an ISR stays there when it dies, even if the topic allows unclean
     /// elections (1.1 on).
     pub keeps_last_member: bool,
     /// A broker with a new session counts as failed, even if the controller missed the end of the old one
     /// (KIP-380, 2.2 on).
-    pub notices_bounces: bool,
+    pub detects_bounces: bool,
     /// A new controller removes dead followers from the ISRs (2.3 on). Before, it leaves that to their
     /// leaders.
     pub removes_dead_at_start: bool,
     /// A controlled shutdown looks for new leaders in the order of the ISR, not in that of the
     /// assignment (up to 0.9).
     pub shutdown_in_isr_order: bool,
-    /// A broker that restarts waits until its old session has ended. Later versions give up, and have
-    /// to be started again (0.9 on).
+    /// A restarted broker waits until its old session has expired. From 0.9 on it exits instead,
+    /// and must be started again.
     pub waits_for_old_session: bool,
     /// A reassignment can replace one that has not ended (KIP-455, 2.4 on). Before, it is refused.
     pub replaces_reassignments: bool,
@@ -43,7 +43,7 @@ impl ControllerRules {
             },
             refuses_repeated_changes: false,
             keeps_last_member: version >= 101,
-            notices_bounces: version >= 202,
+            detects_bounces: version >= 202,
             removes_dead_at_start: version >= 203,
             shutdown_in_isr_order: version < 10,
             waits_for_old_session: version < 9,

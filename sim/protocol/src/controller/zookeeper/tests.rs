@@ -178,11 +178,11 @@ fn is_partition(change: &MetadataChange) -> bool {
 }
 
 #[test]
-fn the_controller_judges_isr_changes_from_2_7_on() {
+fn the_controller_validates_isr_changes_from_2_7_on() {
     let mut controller = controller((2, 7), false);
     assert_eq!(alter(&mut controller, 0, (0, 0), &[0, 1]), Ok(ids(&[0, 1])));
     assert_eq!(controller.take_records().filter(|record| is_partition(&record.change)).count(), 1);
-    assert_eq!(alter(&mut controller, 0, (0, 0), &[0, 1]), Ok(ids(&[0, 1])), "it is so already");
+    assert_eq!(alter(&mut controller, 0, (0, 0), &[0, 1]), Ok(ids(&[0, 1])), "the ISR is unchanged");
     assert_eq!(alter(&mut controller, 0, (0, 0), &[0]), Err(ControllerError::InvalidUpdateVersion));
     controller.rules.refuses_repeated_changes = true;
     let repeated = alter(&mut controller, 0, (0, 0), &[0, 1]);
@@ -196,8 +196,8 @@ fn a_dead_broker_cannot_join_an_isr_from_3_3_on() {
     for (version, is_refused) in [((3, 2), false), ((3, 3), true)] {
         let mut controller = controller(version, false);
         pass(&mut controller, (1_000, 9_000), &[0, 1]);
-        let answer = alter(&mut controller, 0, (1, 1), &[0, 1, 2]);
-        assert_eq!(answer == Err(ControllerError::IneligibleReplica), is_refused, "{answer:?}");
+        let response = alter(&mut controller, 0, (1, 1), &[0, 1, 2]);
+        assert_eq!(response == Err(ControllerError::IneligibleReplica), is_refused, "{response:?}");
     }
 }
 
@@ -206,8 +206,8 @@ fn a_controlled_shutdown_moves_leaders_first() {
     for (version, leader) in [((0, 9), 2), ((0, 10), 1)] {
         let mut controller = controller(version, false);
         alter(&mut controller, 0, (0, 0), &[0, 2, 1]).unwrap();
-        let answer = ping(&mut controller, 1_000, 0, true).unwrap();
-        assert!(answer.should_shut_down && answer.is_caught_up && !answer.in_controlled_shutdown);
+        let response = ping(&mut controller, 1_000, 0, true).unwrap();
+        assert!(response.should_shut_down && response.is_caught_up && !response.in_controlled_shutdown);
         assert_eq!((state(&controller).0, state(&controller).2), (Some(leader), 1), "{version:?}");
         controller.run_tasks(1_000);
         assert_eq!((state(&controller).2, controller.is_live(BrokerId(0))), (1, false));
@@ -356,8 +356,8 @@ fn an_isr_write_is_reported_at_the_first_check_after_five_quiet_seconds() {
 #[test]
 fn a_reassignment_needs_live_replicas() {
     for replicas in [ids(&[]), ids(&[0, 3])] {
-        let answer = controller((2, 6), false).reassign(FIRST, &replicas);
-        assert_eq!(answer, Err(ControllerError::InvalidReplicaAssignment));
+        let response = controller((2, 6), false).reassign(FIRST, &replicas);
+        assert_eq!(response, Err(ControllerError::InvalidReplicaAssignment));
     }
 }
 

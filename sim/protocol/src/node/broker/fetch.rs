@@ -1,10 +1,12 @@
-//! A leader serves a fetch: it validates, reads, updates the follower's state, and responds or waits for data.
+//! The leader's side of a fetch (`ReplicaManager.fetchMessages`, `DelayedFetch`). It validates the
+//! fetch, reads, updates the follower's state, and responds or waits for data.
 
-use super::session::{Reader, Stage};
+use super::session::Stage;
 use super::{Broker, BrokerTimer, Replica};
+use crate::node::replica::Reader;
 use crate::node::{
     Body, Config, ConnectionId, Context, Event, FetchClient, FetchOutcome, FetchPosition, FetchRequest,
-    FetchResponse, FetchResult, Generation, Message, OffsetQuery, OffsetResult, ReplicaIndex, KnownCause,
+    FetchResponse, FetchResult, KnownCause, OffsetQuery, OffsetResult, ReplicaIndex, Socket,
 };
 use crate::partition::{FetchError, check_leader, check_position};
 use crate::profile::{Defect, FetchSizeRule};
@@ -12,6 +14,7 @@ use crate::records::{BatchSize, Records};
 use crate::time::SimDuration;
 use crate::truncation::EndOfEpoch;
 use crate::{FollowerLog, Offset, ReplicaSlot};
+use std::ops::Range;
 
 /// The limits of one fetch, and how much of them its response has used.
 #[derive(Clone, Copy, Debug)]
@@ -26,22 +29,22 @@ struct Budget {
 
 impl Budget {
     fn of(client: FetchClient, config: &Config) -> Self {
-        let (own, rule) = (&config.settings, config.profile.fetch_size_rule);
+        let (settings, rule) = (&config.settings, config.profile.fetch_size_rule);
         match client {
             FetchClient::Follower(..) => Budget {
                 bytes: 0,
-                left: own.replica_fetch_response_max_bytes,
-                partition_max: own.replica_fetch_max_bytes,
-                min_bytes: own.replica_fetch_min_bytes,
-                max_wait: own.replica_fetch_wait_max,
+                left: settings.replica_fetch_response_max_bytes,
+                partition_max: settings.replica_fetch_max_bytes,
+                min_bytes: settings.replica_fetch_min_bytes,
+                max_wait: settings.replica_fetch_wait_max,
                 rule,
             },
-            FetchClient::Consumer(own) => Budget {
+            FetchClient::Consumer(settings) => Budget {
                 bytes: 0,
-                left: own.fetch_max_bytes,
-                partition_max: own.max_partition_fetch_bytes,
-                min_bytes: own.fetch_min_bytes,
-                max_wait: own.fetch_max_wait,
+                left: settings.fetch_max_bytes,
+                partition_max: settings.max_partition_fetch_bytes,
+                min_bytes: settings.fetch_min_bytes,
+                max_wait: settings.fetch_max_wait,
                 rule: rule.max(FetchSizeRule::FirstRecordAlways),
             },
         }
@@ -50,17 +53,17 @@ impl Budget {
     /// Returns how many records from `offset` up to `end` fit into the response.
     ///
     /// A full response ends at the limit, within a batch, and the client drops that part.
-    fn take(&mut self, replica: &Replica, (offset, end): (Offset, Offset), records: &Records) -> Offset {
+    fn take(&mut self, replica: &Replica, offset: Offset, end: Offset, records: &Records) -> Offset {
         if offset >= end {
             return 0;
         }
         let max = self.partition_max.min(self.left);
-        let (count, bytes) = match (replica.fit((offset, end), max, records), self.rule) {
+        let (count, bytes) = match (replica.fit(offset..end, max, records), self.rule) {
             ((count, bytes), _) if count == end - offset => (count, bytes),
             ((count @ 1.., _), _) | ((count, _), FetchSizeRule::PartitionLimit) => (count, max),
             _ if self.bytes > 0 => (0, 0),
             _ => {
-                let first: BatchSize = records.batch_at(replica.term, (offset, end));
+                let first: BatchSize = records.batch_at(replica.term, offset, end);
                 (first.records.into(), first.bytes_of(first.records.into()))
             }
         };
@@ -70,19 +73,13 @@ impl Budget {
 }
 
 impl Replica {
-    /// The records from `offset` up to `end` in whole batches within `max_bytes`, and their bytes.
-    fn fit(&self, (offset, end): (Offset, Offset), max_bytes: u64, records: &Records) -> (Offset, u64) {
+    /// As [`Records::fit`], with a shortcut for batches of equal size.
+    fn fit(&self, offsets: Range<Offset>, max_bytes: u64, records: &Records) -> (Offset, u64) {
         if self.batches.is_mixed() {
-            return records.fit(self.term, (offset, end), max_bytes);
+            return records.fit(self.term, offsets, max_bytes);
         }
-        let count = self.batches.fit(end - offset, max_bytes);
+        let count = self.batches.fit(offsets.end - offsets.start, max_bytes);
         (count, self.batches.bytes_of(count))
-    }
-
-    fn result(&self, position: FetchPosition, outcome: FetchOutcome) -> FetchResult {
-        let (FollowerLog { log_end_offset, high_watermark }, term) = (self.log(), self.term);
-        let FetchPosition { partition, leader_epoch, .. } = position;
-        FetchResult { partition, leader_epoch, outcome, term, log_end_offset, high_watermark }
     }
 
     fn check_leader(&self, epoch: i32, is_fenced: bool) -> Result<(), FetchError> {
@@ -101,9 +98,11 @@ impl Replica {
         let history = &cx.arena.records.history;
         check_position(
             &cx.config.profile,
-            (&self.epochs(history), self.leader_epoch),
+            &self.epochs(history),
+            self.leader_epoch,
             self.log_start_offset()..=self.state.log_end_offset(),
-            (history.epoch(position.term), position.offset),
+            history.epoch(position.term),
+            position.offset,
         )
     }
 
@@ -134,26 +133,29 @@ impl Replica {
     ) -> FetchResult {
         let position = reader.position;
         let (diverging, end) = match client {
-            FetchClient::Consumer(own) => {
-                (self.validate_consumer(position, own.checks_epochs, cx), self.state.high_watermark())
+            FetchClient::Consumer(settings) => {
+                (self.validate_consumer(position, settings.checks_epochs, cx), self.state.high_watermark())
             }
             FetchClient::Follower(..) => {
                 (self.validate_follower(reader.slot, position, cx), self.state.log_end_offset())
             }
         };
         let outcome = match diverging {
-            Ok(None) => FetchOutcome::Records(budget.take(self, (position.offset, end), &cx.arena.records)),
+            Ok(None) => FetchOutcome::Records(budget.take(self, position.offset, end, &cx.arena.records)),
             Ok(Some(known)) => FetchOutcome::Diverged(known),
             Err(error) => FetchOutcome::Error(error),
         };
-        self.result(position, outcome)
+        let FollowerLog { log_end_offset, high_watermark } = self.log();
+        let FetchPosition { partition, leader_epoch, .. } = position;
+        FetchResult { partition, leader_epoch, outcome, term: self.term, log_end_offset, high_watermark }
     }
 
-    /// Whether further fetches of a reader that got this result can change nothing but its times.
-    fn has_nothing_for(&self, reader: &Reader, result: &FetchResult) -> bool {
+    /// Whether a reader with this result is fully caught up, so that further fetches only change
+    /// its times.
+    fn is_idle_for(&self, reader: &Reader, result: &FetchResult) -> bool {
         let (offset, state) = (reader.position.offset, &self.state);
         let is_up_to_date =
-            |slot| state.isr().contains(slot) && self.tenure.read_high_watermarks[slot] == offset;
+            |slot| state.isr().contains(slot) && self.leadership.read_high_watermarks[slot] == offset;
         result.outcome == FetchOutcome::Records(0)
             && [result.high_watermark, state.high_watermark(), state.log_end_offset()] == [offset; 3]
             && reader.slot.is_none_or(is_up_to_date)
@@ -161,36 +163,27 @@ impl Replica {
 }
 
 impl Broker {
-    pub(super) fn on_fetch(
-        &mut self,
-        connection: ConnectionId,
-        generation: Generation,
-        request: FetchRequest,
-        cx: &mut Context<'_>,
-    ) {
+    pub(super) fn on_fetch(&mut self, socket: Socket, request: FetchRequest, cx: &mut Context<'_>) {
         let is_follower = matches!(request.client, FetchClient::Follower(..));
         if !self.is_serving() {
             // A consumer's connection is closed already.
             if is_follower {
-                cx.respond(connection, Message { generation, body: Body::Closed });
+                cx.respond(socket, Body::Closed);
             }
             return;
         }
-        self.update_session(connection, generation, request, cx);
-        self.session(connection).stage = Stage::Handling;
+        self.update_session(socket, request, cx);
         match cx.effects.occupy_handler() {
-            Some(done) => self.set_timer(done, BrokerTimer::FetchHandled(connection, generation), cx),
-            None => self.serve_fetch(connection, generation, cx),
+            Some(done) => {
+                self.set_timer(done, BrokerTimer::FetchHandled(socket.connection, socket.generation), cx)
+            }
+            None => self.serve_fetch(socket, cx),
         }
     }
 
-    /// The first read of a fetch. Only this one changes the leader's state.
-    pub(super) fn serve_fetch(
-        &mut self,
-        connection: ConnectionId,
-        generation: Generation,
-        cx: &mut Context<'_>,
-    ) {
+    /// Reads for the first time. Later reads of a waiting fetch do not change the follower's state.
+    pub(super) fn serve_fetch(&mut self, socket: Socket, cx: &mut Context<'_>) {
+        let Socket { connection, generation } = socket;
         let session = self.session(connection);
         let is_current = (session.generation, session.stage) == (generation, Stage::Handling);
         let Some(client) = session.client.filter(|_| is_current) else { return };
@@ -202,9 +195,9 @@ impl Broker {
             self.emit_unchanged(connection, cx);
         }
         let session = self.session(connection);
-        session.served = (session.served.0 + 1, cx.clock());
-        let (budget, is_urgent) = self.read_session(connection, client, is_follower, cx);
-        if is_urgent || budget.bytes >= budget.min_bytes || budget.max_wait.is_zero() {
+        (session.fetches, session.fetched_at) = (session.fetches + 1, cx.clock());
+        let (budget, must_respond) = self.read_session(connection, client, is_follower, cx);
+        if must_respond || budget.bytes >= budget.min_bytes || budget.max_wait.is_zero() {
             return self.complete_fetch(connection, budget.bytes, cx);
         }
         let deadline = cx.now + budget.max_wait;
@@ -231,47 +224,43 @@ impl Broker {
             (std::mem::take(&mut session.active), std::mem::take(&mut session.results));
         active.sort_unstable();
         results.clear();
-        let (mut budget, mut is_urgent) = (Budget::of(client, cx.config), false);
+        let (mut budget, mut must_respond) = (Budget::of(client, cx.config), false);
         for &(_, index) in &active {
             let reader = *self.reader(index, connection);
             let result = self.replicas[index].read(&reader, client, &mut budget, cx);
-            is_urgent |= !matches!(result.outcome, FetchOutcome::Records(_));
-            if let (FetchClient::Follower(_, epoch), Some(slot), true) = (client, reader.slot, updates_state)
-            {
-                is_urgent |= self.update_follower(
-                    (connection, index, slot),
-                    epoch,
-                    reader.position.offset,
-                    &result,
-                    cx,
-                );
+            must_respond |= !matches!(result.outcome, FetchOutcome::Records(_));
+            if let (FetchClient::Follower(_, epoch), true) = (client, updates_state) {
+                must_respond |= self.update_follower(index, &reader, epoch, &result, cx);
             }
             results.push(result);
         }
         let session = self.session(connection);
         (session.active, session.results) = (active, results);
-        (budget, is_urgent)
+        (budget, must_respond)
     }
 
-    /// Takes a fetch into the leader's state. Returns whether the follower must get a new high watermark now.
+    /// Updates a follower's state after a read. Returns whether it must get a new high watermark
+    /// now.
     fn update_follower(
         &mut self,
-        (connection, index, slot): (ConnectionId, ReplicaIndex, ReplicaSlot),
+        index: ReplicaIndex,
+        reader: &Reader,
         epoch: Option<crate::controller::kraft::BrokerEpoch>,
-        offset: Offset,
         result: &FetchResult,
         cx: &mut Context<'_>,
     ) -> bool {
+        let Reader { connection, slot: Some(slot), position, .. } = *reader else { return false };
+        let offset = position.offset;
         self.record_unchanged_fetches(index, cx);
         let replica = &mut self.replicas[index];
         let (log, mut is_new) = (replica.log(), false);
         match result.outcome {
             FetchOutcome::Records(_) => {
                 is_new =
-                    std::mem::replace(&mut replica.tenure.read_high_watermarks[slot], log.high_watermark)
+                    std::mem::replace(&mut replica.leadership.read_high_watermarks[slot], log.high_watermark)
                         < log.high_watermark;
                 if !cx.has(Defect::Kafka14139)
-                    && std::mem::replace(&mut replica.tenure.registrations[slot], epoch) != epoch
+                    && std::mem::replace(&mut replica.leadership.registrations[slot], epoch) != epoch
                 {
                     self.update_eligible(index, cx);
                 }
@@ -324,12 +313,12 @@ impl Broker {
         is_new && cx.config.profile.responds_on_new_high_watermark
     }
 
-    /// Reports what the current fetch means for each inactive partition.
+    /// Emits the current fetch for each inactive partition.
     fn emit_unchanged(&self, connection: ConnectionId, cx: &mut Context<'_>) {
         for &index in self.process.sessions.get(connection).into_iter().flat_map(|session| &session.members) {
             let replica = &self.replicas[index];
             let reader =
-                replica.readers.iter().find(|own| own.connection == connection && own.recorded.is_some());
+                replica.readers.iter().find(|reader| reader.connection == connection && reader.recorded.is_some());
             let Some(slot) = reader.and_then(|reader| reader.slot) else { continue };
             let (partition, log, mut state) = (replica.partition, replica.log(), replica.state);
             for other in state.follower_slots() {
@@ -360,12 +349,8 @@ impl Broker {
         }
     }
 
-    pub(super) fn on_fetch_expires(
-        &mut self,
-        connection: ConnectionId,
-        generation: Generation,
-        cx: &mut Context<'_>,
-    ) {
+    pub(super) fn on_fetch_expires(&mut self, socket: Socket, cx: &mut Context<'_>) {
+        let Socket { connection, generation } = socket;
         let session = self.session(connection);
         if session.generation == generation {
             session.has_timer = false;
@@ -376,7 +361,7 @@ impl Broker {
         }
     }
 
-    /// Records were appended, so fetches of followers may have enough now.
+    /// Completes the waiting fetches of followers that have enough data after an append.
     pub(super) fn wake_followers(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) {
         for reader in 0..self.replicas[index].readers.len() {
             let Reader { connection, slot: Some(_), .. } = self.replicas[index].readers[reader] else {
@@ -394,8 +379,8 @@ impl Broker {
         for member in 0..self.session(connection).active.len() {
             let (_, index) = self.session(connection).active[member];
             let offsets =
-                (self.reader(index, connection).position.offset, self.replicas[index].state.log_end_offset());
-            if offsets.0 < offsets.1 {
+                self.reader(index, connection).position.offset..self.replicas[index].state.log_end_offset();
+            if !offsets.is_empty() {
                 bytes += self.replicas[index]
                     .fit(offsets, u64::MAX, &cx.arena.records)
                     .1
@@ -407,20 +392,21 @@ impl Broker {
         }
     }
 
-    /// The high watermark has moved, or the replica leads no more.
+    /// Retries the waiting fetches of consumers after the high watermark moved or the leader
+    /// resigned.
     pub(super) fn wake_consumers(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) {
         for reader in (0..self.replicas[index].readers.len()).rev() {
             let Reader { connection, slot: None, .. } = self.replicas[index].readers[reader] else { break };
             let session = self.session(connection);
             let (Stage::Waiting(_), Some(client)) = (session.stage, session.client) else { continue };
-            let (budget, is_urgent) = self.read_session(connection, client, false, cx);
-            if is_urgent || budget.bytes >= budget.min_bytes {
+            let (budget, must_respond) = self.read_session(connection, client, false, cx);
+            if must_respond || budget.bytes >= budget.min_bytes {
                 self.complete_fetch(connection, budget.bytes, cx);
             }
         }
     }
 
-    /// Responds to a waiting fetch with what is there now.
+    /// Responds to a waiting fetch with the data that is available now.
     pub(super) fn complete_waiting_fetch(&mut self, connection: ConnectionId, cx: &mut Context<'_>) {
         let Some(client) = self.session(connection).client else { return };
         let (budget, _) = self.read_session(connection, client, false, cx);
@@ -437,35 +423,28 @@ impl Broker {
         session.active.retain_mut(|(order, index)| {
             let (replica, result) =
                 (&mut self.replicas[*index], each.next().expect("each active partition was read"));
-            let own = replica
+            let at = replica
                 .readers
                 .iter()
                 .position(|reader| reader.connection == connection)
                 .expect("a member has a reader");
-            let is_settled = replica.has_nothing_for(&replica.readers[own], result);
+            let is_idle = replica.is_idle_for(&replica.readers[at], result);
             // Partitions that returned records are read last next time (KIP-74).
             if rotates && result.records() > 0 {
                 session.next_order += 1;
                 *order = session.next_order;
             }
-            (replica.readers[own].order, replica.readers[own].recorded) =
-                (*order, is_settled.then_some(session.served.0));
-            !is_settled
+            (replica.readers[at].order, replica.readers[at].recorded) =
+                (*order, is_idle.then_some(session.fetches));
+            !is_idle
         });
         let response =
             FetchResponse { results, bytes, partitions: is_follower.then_some(session.members.len()) };
-        let generation = session.generation;
-        cx.respond(connection, Message { generation, body: Body::FetchResponse(response) });
+        cx.respond(Socket { connection, generation: session.generation }, Body::FetchResponse(response));
     }
 
-    /// A follower asks where an epoch or the log ends.
-    pub(super) fn on_offsets(
-        &mut self,
-        connection: ConnectionId,
-        generation: Generation,
-        queries: Vec<OffsetQuery>,
-        cx: &mut Context<'_>,
-    ) {
+    /// Handles a follower's OffsetForLeaderEpoch or ListOffsets request.
+    pub(super) fn on_offsets(&mut self, socket: Socket, queries: Vec<OffsetQuery>, cx: &mut Context<'_>) {
         let look_up = |query: OffsetQuery| {
             let replica = &self.replicas[self.index_of(query.partition, cx)];
             let result = replica.check_leader(query.leader_epoch, cx.config.fences_followers()).map(|()| {
@@ -483,6 +462,6 @@ impl Broker {
         } else {
             Body::Closed
         };
-        cx.respond(connection, Message { generation, body });
+        cx.respond(socket, body);
     }
 }

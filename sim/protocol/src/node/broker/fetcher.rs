@@ -1,15 +1,16 @@
-//! A follower: its fetchers, and how its log comes to agree with that of a new leader.
+//! The follower's side of replication (`ReplicaFetcherThread`): fetching and truncation.
 //!
-//! Up to Kafka 0.10.2 a follower truncates to its own high watermark. From 0.11 to 2.6 it first asks the leader where the
-//! epoch of its last record ends. From 2.7 on fetches carry that epoch.
+//! Up to Kafka 0.10.2 a follower truncates to its own high watermark. From 0.11 to 2.6 it first
+//! asks the leader where the epoch of its last record ends. From 2.7 on fetches carry that epoch.
 
 use super::{Broker, BrokerTimer, Replica};
-use crate::client::timer::Deadline;
+use crate::client::Deadline;
 use crate::controller::{BrokerId, PartitionIndex};
 use crate::log::NO_EPOCH;
+use crate::node::replica::{FetchStage, Following, OffsetRequest};
 use crate::node::{
     Body, ConnectionId, Context, Event, FetchClient, FetchOutcome, FetchPosition, FetchRequest, FetchResult,
-    FetcherIndex, Generation, Message, OffsetQuery, OffsetResult, Removal, ReplicaIndex,
+    FetcherIndex, Generation, Message, OffsetQuery, OffsetResult, Removal, ReplicaIndex, Socket,
 };
 use crate::partition::FetchError;
 use crate::profile::Defect;
@@ -17,42 +18,14 @@ use crate::time::SimTime;
 use crate::truncation::{TruncationStep, EndOfEpoch, truncation_step};
 use crate::{FollowerLog, FollowerTruncation, Offset, TermId};
 
-/// What a follower asks its leader before it fetches.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Query {
-    /// OffsetForLeaderEpoch.
-    EndOfEpoch,
-    /// ListOffsets, after a fetch outside the leader's log.
-    LogEnd,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
-    /// It takes part in the next request, or in the first one after a backoff.
-    Joining,
-    Asking,
-    Fetching,
-    /// Only new metadata bring it back.
-    Failed,
-}
-
-/// A replica's part in a fetcher.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Following {
-    fetcher: FetcherIndex,
-    stage: Stage,
-    query: Option<Query>,
-}
-
 /// One thread that fetches from one leader. It has at most one request in flight.
 #[derive(Clone, Debug)]
 pub(super) struct Fetcher {
     leader: BrokerId,
     number: u32,
-    connection: ConnectionId,
-    generation: Generation,
+    socket: Socket,
     is_busy: bool,
-    /// A lost request cancels its timers.
+    /// Advances when a request is lost, which cancels the pending fetch timers.
     timers: Generation,
     /// When the request in flight times out.
     timeout_at: Option<SimTime>,
@@ -63,32 +36,32 @@ pub(super) struct Fetcher {
     fetches: u64,
     /// The partitions in its fetch session.
     members: Vec<PartitionIndex>,
-    /// The changes of the session that the leader has not been sent yet.
+    /// Session changes that the next fetch must send.
     changed: Vec<ReplicaIndex>,
     forgotten: Vec<PartitionIndex>,
     joining: Vec<ReplicaIndex>,
-    asking: Vec<ReplicaIndex>,
+    querying: Vec<ReplicaIndex>,
     /// Replicas that had an error, and when each joins again.
     delayed: Vec<(SimTime, ReplicaIndex)>,
     /// It has sent queries since its latest fetch.
-    has_asked: bool,
+    has_queried: bool,
 }
 
 impl Replica {
-    fn set_stage(&mut self, stage: Stage, query: Option<Query>) {
+    fn set_stage(&mut self, stage: FetchStage, query: Option<OffsetRequest>) {
         self.following = self.following.map(|following| Following { stage, query, ..following });
     }
 
-    fn query(&self) -> Option<Query> {
+    fn query(&self) -> Option<OffsetRequest> {
         self.following?.query
     }
 
-    fn is_at(&self, fetcher: FetcherIndex, stage: Stage) -> bool {
+    fn is_at(&self, fetcher: FetcherIndex, stage: FetchStage) -> bool {
         self.following.is_some_and(|following| (following.fetcher, following.stage) == (fetcher, stage))
     }
 
-    /// Appends the records of a response, and takes over its high watermark.
-    fn replicate(&mut self, (term, records): (TermId, Offset), high_watermark: Offset, cx: &mut Context<'_>) {
+    /// Appends the records of a response, and applies its high watermark.
+    fn replicate(&mut self, term: TermId, records: Offset, high_watermark: Offset, cx: &mut Context<'_>) {
         let (before, mut log) = (self.log(), self.log());
         log.append(records, high_watermark);
         self.state.set_log(log);
@@ -102,25 +75,26 @@ impl Replica {
         }
     }
 
-    /// A follower that ends before its leader's log starts continues there.
+    /// Restarts the log at the leader's log start offset if it ends before that
+    /// (`truncateFullyAndStartAt`).
     fn skip_deleted(&mut self, leader: &OffsetResult, cx: &mut Context<'_>) {
         let start = leader.log_start_offset;
         if self.state.log_end_offset() < start {
             self.state.set_log(FollowerLog::default());
             self.term = TermId::EMPTY;
             cx.emit(Event::Deleted(self, Removal::Truncation(None)));
-            self.replicate((leader.term, start), start, cx);
+            self.replicate(leader.term, start, start, cx);
         }
     }
 
-    fn cut_for(&self, known: Option<EndOfEpoch>, cx: &Context<'_>) -> TruncationStep {
+    fn truncation_for(&self, known: Option<EndOfEpoch>, cx: &Context<'_>) -> TruncationStep {
         let rule = cx.config.profile.follower_truncation;
         truncation_step(rule, &self.epochs(&cx.arena.records.history), self.state.high_watermark(), known)
     }
 }
 
 impl Broker {
-    /// Makes a replica follow from the start of the run. Its fetcher waits for [`Self::start_fetcher`].
+    /// Adds a replica to its fetcher for `leader`. A new fetcher waits for [`Self::start_fetcher`].
     pub fn assign_fetcher(
         &mut self,
         index: ReplicaIndex,
@@ -136,8 +110,7 @@ impl Broker {
             fetchers.push(Fetcher {
                 leader,
                 number,
-                connection,
-                generation,
+                socket: Socket { connection, generation },
                 is_busy: false,
                 timers: Generation::default(),
                 timeout_at: None,
@@ -148,13 +121,13 @@ impl Broker {
                 changed: Vec::new(),
                 forgotten: Vec::new(),
                 joining: Vec::new(),
-                asking: Vec::new(),
+                querying: Vec::new(),
                 delayed: Vec::new(),
-                has_asked: false,
+                has_queried: false,
             });
         }
         fetchers[fetcher].joining.push(index);
-        self.replicas[index].following = Some(Following { fetcher, stage: Stage::Joining, query: None });
+        self.replicas[index].following = Some(Following { fetcher, stage: FetchStage::Joining, query: None });
         fetcher
     }
 
@@ -164,12 +137,12 @@ impl Broker {
 
     /// The link of a fetcher of the current process.
     pub fn fetcher_link(&self, fetcher: FetcherIndex) -> Option<ConnectionId> {
-        Some(self.process.fetchers.get(fetcher.index())?.connection)
+        Some(self.process.fetchers.get(fetcher.index())?.socket.connection)
     }
 
     pub(super) fn fetches_from(&self, index: ReplicaIndex) -> Option<BrokerId> {
         let following =
-            self.replicas[index].following.filter(|following| following.stage != Stage::Failed)?;
+            self.replicas[index].following.filter(|following| following.stage != FetchStage::Failed)?;
         Some(self.process.fetchers[following.fetcher].leader)
     }
 
@@ -182,8 +155,8 @@ impl Broker {
             cx.emit(Event::Reconciled { replica: &self.replicas[index], leader, rule: Defect::Kafka1211 });
         }
         let fetcher = self.assign_fetcher(index, leader, cx);
-        let asks = (FollowerTruncation::EpochEnd..FollowerTruncation::InFetch).contains(&rule);
-        self.replicas[index].set_stage(Stage::Joining, asks.then_some(Query::EndOfEpoch));
+        let queries_epoch = (FollowerTruncation::EpochEnd..FollowerTruncation::InFetch).contains(&rule);
+        self.replicas[index].set_stage(FetchStage::Joining, queries_epoch.then_some(OffsetRequest::OffsetForLeaderEpoch));
         if !self.process.fetchers[fetcher].is_busy {
             self.start_fetcher(fetcher, cx.now, cx);
         }
@@ -194,13 +167,12 @@ impl Broker {
         let replica = &mut self.replicas[index];
         let Some(following) = replica.following.take() else { return };
         let (fetcher, partition) = (&mut self.process.fetchers[following.fetcher], replica.partition);
-        for list in [&mut fetcher.changed, &mut fetcher.joining, &mut fetcher.asking] {
+        for list in [&mut fetcher.changed, &mut fetcher.joining, &mut fetcher.querying] {
             list.retain(|&other| other != index);
         }
         fetcher.delayed.retain(|&(_, other)| other != index);
         fetcher.members.retain(|&member| member != partition);
-        let body = Body::Withdraw { partition, fetch: fetcher.fetches };
-        cx.effects.notify(fetcher.connection, Message { generation: fetcher.generation, body });
+        cx.notify(fetcher.socket, Body::Withdraw { partition, fetch: fetcher.fetches });
     }
 
     pub(super) fn truncate(
@@ -221,10 +193,10 @@ impl Broker {
         }
     }
 
-    /// The fetcher of a connection, unless that is closed.
-    fn fetcher_on(&self, connection: ConnectionId, generation: Generation) -> Option<FetcherIndex> {
-        let is_it = |fetcher: &Fetcher| (fetcher.connection, fetcher.generation) == (connection, generation);
-        self.process.fetchers.iter().position(is_it).map(|index| FetcherIndex(index as u16))
+    /// Returns the fetcher of a connection, unless that is closed.
+    fn fetcher_on(&self, socket: Socket) -> Option<FetcherIndex> {
+        let index = self.process.fetchers.iter().position(|fetcher| fetcher.socket == socket)?;
+        Some(FetcherIndex(index as u16))
     }
 
     pub(super) fn on_fetch_timer(&mut self, id: FetcherIndex, generation: Generation, cx: &mut Context<'_>) {
@@ -246,41 +218,40 @@ impl Broker {
     /// Sends queries if a replica needs them, or else a fetch. A second round of queries follows the next fetch.
     fn send_next(&mut self, id: FetcherIndex, cx: &mut Context<'_>) {
         let fetcher = &mut self.process.fetchers[id];
-        let has_asked = !fetcher.joining.is_empty() && std::mem::take(&mut fetcher.has_asked);
+        let has_queried = !fetcher.joining.is_empty() && std::mem::take(&mut fetcher.has_queried);
         fetcher.joining.retain(|&index| {
             let replica = &mut self.replicas[index];
             match replica.query() {
                 None => {
-                    replica.set_stage(Stage::Fetching, None);
+                    replica.set_stage(FetchStage::Fetching, None);
                     fetcher.members.push(replica.partition);
                     fetcher.changed.push(index);
                 }
-                Some(_) if has_asked => return true,
+                Some(_) if has_queried => return true,
                 query => {
-                    replica.set_stage(Stage::Asking, query);
-                    fetcher.asking.push(index);
+                    replica.set_stage(FetchStage::Querying, query);
+                    fetcher.querying.push(index);
                 }
             }
             false
         });
-        if !fetcher.asking.is_empty() {
-            let queries = fetcher.asking.iter().map(|&index| {
+        if !fetcher.querying.is_empty() {
+            let queries = fetcher.querying.iter().map(|&index| {
                 let replica = &self.replicas[index];
-                let epoch = (replica.query() == Some(Query::EndOfEpoch))
+                let epoch = (replica.query() == Some(OffsetRequest::OffsetForLeaderEpoch))
                     .then(|| cx.arena.records.history.epoch(replica.term));
                 OffsetQuery { partition: replica.partition, leader_epoch: replica.leader_epoch, epoch }
             });
-            let message = Message { generation: fetcher.generation, body: Body::Offsets(queries.collect()) };
             fetcher.is_busy = true;
-            cx.effects.request(fetcher.connection, message);
+            cx.request(fetcher.socket, Body::Offsets(queries.collect()));
             self.await_response(id, cx.now, cx);
         } else if !fetcher.members.is_empty() {
-            if let Some(at) = cx.effects.fetch_time(fetcher.connection) {
+            if let Some(at) = cx.effects.fetch_time(fetcher.socket.connection) {
                 let (connection, message) = self.next_fetch(id, cx);
                 cx.effects.request(connection, message);
                 self.await_response(id, at, cx);
             }
-        } else if has_asked {
+        } else if has_queried {
             self.start_fetcher(id, cx.now + cx.config.settings.replica_fetch_backoff, cx);
         }
     }
@@ -292,36 +263,31 @@ impl Broker {
 
     fn set_timeout(&mut self, id: FetcherIndex, cx: &mut Context<'_>) {
         let fetcher = &mut self.process.fetchers[id];
-        if let Some(at) = fetcher.timeout_at.filter(|&at| fetcher.timeout.needs(at)) {
+        if let Some(at) = fetcher.timeout_at.filter(|&at| fetcher.timeout.arm(at)) {
             self.set_timer(at, BrokerTimer::FetchTimeout(id), cx);
         }
     }
 
     pub(super) fn on_fetch_timeout(&mut self, id: FetcherIndex, cx: &mut Context<'_>) {
-        if self.process.fetchers[id].timeout.is_due(cx.now) && !self.times_out(id, cx) {
+        if self.process.fetchers[id].timeout.fire(cx.now) && !self.times_out(id, cx) {
             self.set_timeout(id, cx);
         }
     }
 
     /// A fetcher closes its connection if a response is overdue (`BrokerBlockingSender`). Returns whether it does.
     fn times_out(&mut self, id: FetcherIndex, cx: &mut Context<'_>) -> bool {
-        let Fetcher { connection, generation, timeout_at, .. } = self.process.fetchers[id];
+        let Fetcher { socket, timeout_at, .. } = self.process.fetchers[id];
         let is_overdue = timeout_at.is_some_and(|at| at <= cx.now);
         if is_overdue {
-            cx.effects.notify(connection, Message { generation, body: Body::Closed });
-            self.on_fetcher_disconnected(connection, generation, cx);
+            cx.notify(socket, Body::Closed);
+            self.on_fetcher_disconnected(socket, cx);
         }
         is_overdue
     }
 
-    /// The fetcher that gets a response. After a long pause it finds that the request has timed out.
-    fn receiver(
-        &mut self,
-        connection: ConnectionId,
-        generation: Generation,
-        cx: &mut Context<'_>,
-    ) -> Option<FetcherIndex> {
-        let id = self.fetcher_on(connection, generation).filter(|&id| !self.times_out(id, cx))?;
+    /// Returns the fetcher of a response; `None` if the request has timed out, as after a long pause.
+    fn receiver(&mut self, socket: Socket, cx: &mut Context<'_>) -> Option<FetcherIndex> {
+        let id = self.fetcher_on(socket).filter(|&id| !self.times_out(id, cx))?;
         self.process.fetchers[id].timeout_at = None;
         Some(id)
     }
@@ -341,11 +307,13 @@ impl Broker {
             forgotten: std::mem::take(&mut fetcher.forgotten),
             changed,
         };
-        cx.emit(Event::Fetching { connection: fetcher.connection, partitions: &fetcher.members });
-        (fetcher.connection, Message { generation: fetcher.generation, body: Body::Fetch(request) })
+        let Socket { connection, generation } = fetcher.socket;
+        cx.emit(Event::Fetching { connection, partitions: &fetcher.members });
+        (connection, Message { generation, body: Body::Fetch(request) })
     }
 
-    /// For scripts: the next fetch of each idle fetcher whose leader passes `is_awake`.
+    /// Returns the next fetch of each idle fetcher whose leader passes `is_awake`. For scripted
+    /// faults.
     pub fn take_fetches(
         &mut self,
         is_awake: impl Fn(BrokerId) -> bool,
@@ -358,21 +326,15 @@ impl Broker {
         ready.into_iter().map(|id| self.next_fetch(id, cx)).collect()
     }
 
-    pub(super) fn on_fetch_response(
-        &mut self,
-        connection: ConnectionId,
-        generation: Generation,
-        results: Vec<FetchResult>,
-        cx: &mut Context<'_>,
-    ) {
-        let Some(id) = self.receiver(connection, generation, cx) else { return };
+    pub(super) fn on_fetch_response(&mut self, socket: Socket, results: Vec<FetchResult>, cx: &mut Context<'_>) {
+        let Some(id) = self.receiver(socket, cx) else { return };
         // It appends before it fetches again (`AbstractFetcherThread.processFetchRequest`).
         let written =
             results.iter().any(|result| result.records() > 0).then(|| cx.effects.write_to_disk()).flatten();
         self.process.fetchers[id].writing = results;
         match written {
-            Some(at) => self.set_timer(at, BrokerTimer::FetchWritten(id, generation), cx),
-            None => self.on_fetch_written(id, generation, cx),
+            Some(at) => self.set_timer(at, BrokerTimer::FetchWritten(id, socket.generation), cx),
+            None => self.on_fetch_written(id, socket.generation, cx),
         }
     }
 
@@ -382,14 +344,14 @@ impl Broker {
         generation: Generation,
         cx: &mut Context<'_>,
     ) {
-        if self.process.fetchers[id].generation != generation {
+        if self.process.fetchers[id].socket.generation != generation {
             return;
         }
         let results = std::mem::take(&mut self.process.fetchers[id].writing);
         for result in results.iter().filter(|result| matches!(result.outcome, FetchOutcome::Records(_))) {
             let index = self.index_of(result.partition, cx);
-            if self.replicas[index].is_at(id, Stage::Fetching) {
-                self.replicas[index].replicate((result.term, result.records()), result.high_watermark, cx);
+            if self.replicas[index].is_at(id, FetchStage::Fetching) {
+                self.replicas[index].replicate(result.term, result.records(), result.high_watermark, cx);
                 self.process.fetchers[id].changed.extend((result.records() > 0).then_some(index));
             }
         }
@@ -397,7 +359,7 @@ impl Broker {
             results.iter().rev().filter(|result| !matches!(result.outcome, FetchOutcome::Records(_)))
         {
             let index = self.index_of(result.partition, cx);
-            if self.replicas[index].is_at(id, Stage::Fetching) {
+            if self.replicas[index].is_at(id, FetchStage::Fetching) {
                 self.on_fetch_refused(id, index, result, cx);
             }
         }
@@ -417,12 +379,12 @@ impl Broker {
         match result.outcome {
             FetchOutcome::Records(_) => {}
             FetchOutcome::Diverged(known) => {
-                let to = replica.cut_for(Some(known), cx).to;
+                let to = replica.truncation_for(Some(known), cx).to;
                 if cx.has(Defect::Kafka14704) {
                     let (before, mut log) = (replica.log(), replica.log());
                     log.append(0, result.high_watermark);
                     replica.state.set_log(log);
-                    // If it rises, the truncation lowers it again before anyone can see it.
+                    // A rise is not observable, because the truncation undoes it.
                     if log.high_watermark < before.high_watermark {
                         cx.emit(Event::FollowerLog { replica, before });
                     }
@@ -434,35 +396,36 @@ impl Broker {
             FetchOutcome::Error(error) => {
                 fetcher.members.retain(|&member| member != replica.partition);
                 fetcher.forgotten.push(replica.partition);
-                self.on_error(id, index, (error, result.leader_epoch), cx);
+                self.on_error(id, index, error, result.leader_epoch, cx);
             }
         }
     }
 
-    /// The leader has refused a request that named `leader_epoch`.
+    /// Handles the error of a request that had `leader_epoch`.
     fn on_error(
         &mut self,
         id: FetcherIndex,
         index: ReplicaIndex,
-        (error, leader_epoch): (FetchError, i32),
+        error: FetchError,
+        leader_epoch: i32,
         cx: &mut Context<'_>,
     ) {
         let (replica, fetcher) = (&mut self.replicas[index], &mut self.process.fetchers[id]);
         match error {
             FetchError::OffsetOutOfRange => {
-                replica.set_stage(Stage::Joining, Some(Query::LogEnd));
+                replica.set_stage(FetchStage::Joining, Some(OffsetRequest::ListOffsets));
                 fetcher.joining.push(index);
             }
             FetchError::FencedLeaderEpoch if replica.leader_epoch == leader_epoch => {
-                replica.set_stage(Stage::Failed, None)
+                replica.set_stage(FetchStage::Failed, None)
             }
             FetchError::Unusable => {
-                replica.set_stage(Stage::Failed, None);
+                replica.set_stage(FetchStage::Failed, None);
                 cx.emit(Event::Stalled(replica.partition, Defect::Kafka12996));
             }
             _ => {
                 let until = cx.now + cx.config.settings.replica_fetch_backoff;
-                replica.set_stage(Stage::Joining, replica.query());
+                replica.set_stage(FetchStage::Joining, replica.query());
                 fetcher.delayed.push((until, index));
                 self.start_fetcher(id, until, cx);
             }
@@ -471,28 +434,27 @@ impl Broker {
 
     pub(super) fn on_offsets_response(
         &mut self,
-        connection: ConnectionId,
-        generation: Generation,
+        socket: Socket,
         results: Vec<(OffsetQuery, Result<OffsetResult, FetchError>)>,
         cx: &mut Context<'_>,
     ) {
-        let Some(id) = self.receiver(connection, generation, cx) else { return };
-        self.process.fetchers[id].asking.clear();
+        let Some(id) = self.receiver(socket, cx) else { return };
+        self.process.fetchers[id].querying.clear();
         for (query, result) in results {
             let index = self.index_of(query.partition, cx);
             match result {
-                _ if !self.replicas[index].is_at(id, Stage::Asking) => {}
-                Err(error) => self.on_error(id, index, (error, query.leader_epoch), cx),
+                _ if !self.replicas[index].is_at(id, FetchStage::Querying) => {}
+                Err(error) => self.on_error(id, index, error, query.leader_epoch, cx),
                 Ok(result) if self.reconcile(id, index, &result, cx) => {}
                 Ok(_) => return self.halt(cx),
             }
         }
         let fetcher = &mut self.process.fetchers[id];
-        (fetcher.is_busy, fetcher.has_asked) = (false, !fetcher.joining.is_empty());
+        (fetcher.is_busy, fetcher.has_queried) = (false, !fetcher.joining.is_empty());
         self.resume_fetcher(id, cx);
     }
 
-    /// Truncates by the leader's response. Returns `false` if the broker must halt.
+    /// Truncates according to the leader's response. Returns `false` if the broker must halt.
     fn reconcile(
         &mut self,
         id: FetcherIndex,
@@ -501,10 +463,10 @@ impl Broker {
         cx: &mut Context<'_>,
     ) -> bool {
         let replica = &self.replicas[index];
-        let asked_for_epoch = replica.query() == Some(Query::EndOfEpoch);
+        let is_epoch_query = replica.query() == Some(OffsetRequest::OffsetForLeaderEpoch);
         let done = |to| TruncationStep { to, next_epoch: None };
         let TruncationStep { to, next_epoch } = match result.log_end_offset {
-            _ if asked_for_epoch => replica.cut_for(result.end_of_epoch, cx),
+            _ if is_epoch_query => replica.truncation_for(result.end_of_epoch, cx),
             // The leader's log has grown past the follower's since the error.
             end if end >= replica.state.log_end_offset() => {
                 done(if cx.has(Defect::Kafka2143) { 0 } else { Offset::MAX })
@@ -513,19 +475,19 @@ impl Broker {
             end => done(end),
         };
         let defect = match cx.config.profile.follower_truncation {
-            _ if !asked_for_epoch && to == 0 && result.log_end_offset > 0 => Some(Defect::Kafka2143),
+            _ if !is_epoch_query && to == 0 && result.log_end_offset > 0 => Some(Defect::Kafka2143),
             _ if cx.config.fences_followers() => None,
             FollowerTruncation::ToHighWatermark => Some(Defect::Kafka1211),
-            _ if asked_for_epoch && result.end_of_epoch.is_none() => Some(Defect::Kafka7415),
-            FollowerTruncation::EpochEnd if asked_for_epoch => Some(Defect::Kafka6361),
+            _ if is_epoch_query && result.end_of_epoch.is_none() => Some(Defect::Kafka7415),
+            FollowerTruncation::EpochEnd if is_epoch_query => Some(Defect::Kafka6361),
             _ => Some(Defect::Kafka7395),
         };
         self.truncate(index, to, Removal::Truncation(defect), cx);
         let (replica, fetcher) = (&mut self.replicas[index], &mut self.process.fetchers[id]);
-        let asks_again = next_epoch.is_some_and(|epoch| epoch != NO_EPOCH);
-        replica.set_stage(Stage::Joining, asks_again.then_some(Query::EndOfEpoch));
+        let queries_again = next_epoch.is_some_and(|epoch| epoch != NO_EPOCH);
+        replica.set_stage(FetchStage::Joining, queries_again.then_some(OffsetRequest::OffsetForLeaderEpoch));
         fetcher.joining.push(index);
-        if !asks_again {
+        if !queries_again {
             replica.skip_deleted(result, cx);
             if let Some(rule) = defect {
                 cx.emit(Event::Reconciled { replica, leader: fetcher.leader, rule });
@@ -534,28 +496,23 @@ impl Broker {
         true
     }
 
-    /// The leader's broker has closed or refused a connection.
+    /// Handles a closed or refused connection to the leader.
     ///
-    /// The fetcher waits for two backoffs: one for its partitions, and one because it has none left to ask for. A new
-    /// partition wakes it earlier.
-    pub(super) fn on_fetcher_disconnected(
-        &mut self,
-        connection: ConnectionId,
-        generation: Generation,
-        cx: &mut Context<'_>,
-    ) {
-        let Some(id) = self.fetcher_on(connection, generation) else { return };
+    /// The fetcher waits for two backoffs: one for its partitions, and one because it then has
+    /// nothing to fetch. A new partition wakes it earlier.
+    pub(super) fn on_fetcher_disconnected(&mut self, socket: Socket, cx: &mut Context<'_>) {
+        let Some(id) = self.fetcher_on(socket) else { return };
         let members =
             self.process.fetchers[id].members.iter().map(|&partition| self.index_of(partition, cx)).collect();
         let fetcher = &mut self.process.fetchers[id];
-        fetcher.asking.iter().for_each(|&index| {
+        fetcher.querying.iter().for_each(|&index| {
             let replica = &mut self.replicas[index];
-            replica.set_stage(Stage::Joining, replica.query());
+            replica.set_stage(FetchStage::Joining, replica.query());
         });
-        fetcher.joining.append(&mut fetcher.asking);
+        fetcher.joining.append(&mut fetcher.querying);
         fetcher.forgotten.clear();
-        fetcher.generation = cx.effects.connect(fetcher.leader, fetcher.number).1;
-        (fetcher.changed, fetcher.has_asked, fetcher.timeout_at) = (members, false, None);
+        fetcher.socket.generation = cx.effects.connect(fetcher.leader, fetcher.number).1;
+        (fetcher.changed, fetcher.has_queried, fetcher.timeout_at) = (members, false, None);
         if std::mem::take(&mut fetcher.is_busy) {
             fetcher.timers.advance();
             self.start_fetcher(id, cx.now + cx.config.settings.replica_fetch_backoff * 2, cx);

@@ -1,10 +1,12 @@
-//! A leader changes its ISR: by a write to ZooKeeper up to Kafka 2.6, and later by asking the controller (KIP-497).
+//! ISR changes by a leader. Up to Kafka 2.6 it writes to ZooKeeper; later it sends AlterPartition
+//! requests (KIP-497).
 
-use super::{Broker, BrokerTimer, Replica};
+use super::{BatchId, Broker, BrokerTimer, Replica};
 use crate::controller::kraft::ControllerError;
-use crate::node::{AlteredPartition, Body, Context, Event, Proposal, ReplicaIndex};
+use crate::node::{AlteredPartition, Body, Context, Event, KnownCause, Proposal, ReplicaIndex};
 use crate::partition::{Epochs, ProposalOutcome, is_eligible};
 use crate::profile::Defect;
+use crate::properties::{Property, check_step};
 use crate::time::SimDuration;
 use crate::{ReplicaSet, ReplicaSlot, UNKNOWN_OFFSET};
 
@@ -13,7 +15,7 @@ const ALTER_RETRY: SimDuration = SimDuration::from_millis(50);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Proposals {
-    /// Leaders that want another ISR.
+    /// Leaders with a proposal to send.
     unsent: Vec<ReplicaIndex>,
     is_in_flight: bool,
 }
@@ -24,31 +26,45 @@ pub(super) struct Proposals {
 pub(super) struct Lock {
     pub replica: ReplicaIndex,
     late: ReplicaSet,
-    pub batches: Vec<super::produce::BatchId>,
+    pub batches: Vec<BatchId>,
 }
 
 impl Replica {
-    /// The follower that it proposes to add.
+    /// Checks the properties of a leader after a step.
+    pub(super) fn verify(&mut self, cx: &mut Context<'_>) {
+        cx.emit(Event::Verified);
+        let members = self.leadership.previous.members;
+        if let Err(property) = check_step(&self.state, &mut self.leadership.previous) {
+            let joined = self.state.maximal_isr().without(members);
+            let was_forgotten = !joined.intersection(self.leadership.forgotten).is_empty();
+            let is_explained = was_forgotten && property == Property::HighWatermarkWithinIsr;
+            let known_cause = is_explained.then_some(KnownCause::ForgottenProposal);
+            cx.emit(Event::Violated { partition: self.partition, property, known_cause });
+        }
+    }
+
+    /// Returns the follower that its pending proposal adds.
     pub(super) fn proposed_member(&self) -> Option<ReplicaSlot> {
         self.state.proposed_isr()?.without(self.state.isr()).iter().next()
     }
 
     fn proposal_of(&self, isr: ReplicaSet) -> Proposal {
         let Replica { partition, leader_epoch, partition_epoch, .. } = *self;
-        Proposal { partition, leader_epoch, partition_epoch, isr, registrations: self.tenure.registrations }
+        Proposal { partition, leader_epoch, partition_epoch, isr, registrations: self.leadership.registrations }
     }
 
-    /// What it wants now, if anything.
+    /// Returns its pending proposal.
     fn proposal(&self, cx: &Context<'_>) -> Option<Proposal> {
         let mut proposal = self.proposal_of(self.state.proposed_isr()?);
         // The epoch under which the follower caught up. It may have restarted since.
         if let Some(slot) = self.proposed_member().filter(|_| !cx.has(Defect::Kafka15221)) {
-            proposal.registrations[slot] = self.tenure.joining;
+            proposal.registrations[slot] = self.leadership.joining;
         }
         Some(proposal)
     }
 
-    /// Returns whether ZooKeeper took the ISR. It does not if its state is newer, or if it is out of reach.
+    /// Writes an ISR to ZooKeeper. Returns `false` if ZooKeeper has a newer state or is
+    /// unreachable.
     pub(super) fn write_isr(&mut self, isr: ReplicaSet, cx: &mut Context<'_>) -> bool {
         let written = cx.effects.write_zookeeper(&self.proposal_of(isr));
         match written {
@@ -60,7 +76,8 @@ impl Replica {
 }
 
 impl Broker {
-    /// The periodic check of all partitions that it leads (`ReplicaManager.maybeShrinkIsr`).
+    /// Runs the periodic ISR check for all partitions that it leads
+    /// (`ReplicaManager.maybeShrinkIsr`).
     pub fn check_isrs(&mut self, cx: &mut Context<'_>) {
         for index in self.indices() {
             let state = &self.replicas[index].state;
@@ -83,7 +100,8 @@ impl Broker {
         self.take_next_requests(cx);
     }
 
-    /// With KIP-501 a member is not late while the broker is busy with a fetch that shows it to be caught up.
+    /// Returns the out-of-sync members. With KIP-501, a pending fetch that is caught up keeps its
+    /// follower in sync.
     fn late_members(&self, index: ReplicaIndex, cx: &Context<'_>) -> ReplicaSet {
         let replica = &self.replicas[index];
         let is_excused = |&slot: &ReplicaSlot| {
@@ -91,7 +109,7 @@ impl Broker {
             let offset = self.pending_fetch_offset(index, slot);
             !cx.has(Defect::Kafka8733)
                 && leader_end != UNKNOWN_OFFSET
-                && offset.is_some_and(|own| own >= leader_end)
+                && offset.is_some_and(|offset| offset >= leader_end)
         };
         replica
             .state
@@ -131,16 +149,17 @@ impl Broker {
         }
     }
 
-    /// ZooKeeper can be reached again, or a later fault keeps the lock held.
+    /// Retries the blocked ISR write, and then the batches that waited. A later fault can block it
+    /// again.
     pub(super) fn unlock(&mut self, cx: &mut Context<'_>) {
         let Some(Lock { replica, late, batches }) = self.process.lock.take() else { return };
         if self.replicas[replica].state.is_leading() {
             self.shrink_isr(replica, late, cx);
         }
-        batches.into_iter().for_each(|batch| self.take_batch(batch, cx));
+        batches.into_iter().for_each(|batch| self.dispatch_batch(batch, cx));
     }
 
-    /// The controller has written this ISR.
+    /// Applies an ISR that the controller has written.
     pub(super) fn commit_isr(&mut self, index: ReplicaIndex, isr: ReplicaSet, cx: &mut Context<'_>) {
         self.activate_readers(index, cx);
         let replica = &mut self.replicas[index];
@@ -152,12 +171,12 @@ impl Broker {
         cx.emit(Event::RoleChanged(self.replicas[index].partition));
     }
 
-    /// Decides anew which followers may join the ISR.
+    /// Recomputes which followers may join the ISR.
     pub(super) fn update_eligible(&mut self, index: ReplicaIndex, cx: &Context<'_>) {
         let replica = &mut self.replicas[index];
         if replica.state.is_leading() && cx.config.profile.controller.checks_members() {
             let hosts =
-                cx.config.partitions[replica.partition].hosts.iter().zip(replica.tenure.registrations);
+                cx.config.partitions[replica.partition].hosts.iter().zip(replica.leadership.registrations);
             let active = &self.process.metadata.active;
             let eligible =
                 hosts.enumerate().filter(|&(_, (host, epoch))| is_eligible(active[host.broker], epoch));
@@ -165,11 +184,11 @@ impl Broker {
         }
     }
 
-    /// Asks the controller for the ISR that a leader wants, together with all others that wait.
+    /// Queues a leader's new proposal, and sends all queued ones if no request is in flight.
     pub(super) fn propose(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) {
         let replica = &mut self.replicas[index];
-        replica.tenure.joining =
-            replica.proposed_member().and_then(|slot| replica.tenure.registrations[slot]);
+        replica.leadership.joining =
+            replica.proposed_member().and_then(|slot| replica.leadership.registrations[slot]);
         self.process.proposals.unsent.push(index);
         self.send_proposals(cx);
     }
@@ -196,7 +215,7 @@ impl Broker {
             let index = self.index_of(proposal.partition, cx);
             let replica = &mut self.replicas[index];
             // Newer metadata may have replaced the proposal.
-            let key = |own: Proposal| (own.leader_epoch, own.partition_epoch, own.isr);
+            let key = |proposal: Proposal| (proposal.leader_epoch, proposal.partition_epoch, proposal.isr);
             if replica.proposal(cx).map(key) != Some(key(proposal)) {
                 continue;
             }
@@ -205,7 +224,7 @@ impl Broker {
             }
             let proposed = Epochs { leader: proposal.leader_epoch, partition: proposal.partition_epoch };
             let response =
-                result.map(|own| Epochs { leader: own.leader_epoch, partition: own.partition_epoch });
+                result.map(|altered| Epochs { leader: altered.leader_epoch, partition: altered.partition_epoch });
             match (ProposalOutcome::of(&cx.config.profile, proposed, response), result) {
                 (ProposalOutcome::Commit, Ok(altered)) => {
                     replica.partition_epoch = altered.partition_epoch;
@@ -237,7 +256,7 @@ mod tests {
     use crate::time::SimTime;
     use crate::{LeaderSettings, Offset, PartitionLeader, ProduceError, Profile, TermId};
 
-    /// Keeps the proposals that a broker sends. Nothing takes time.
+    /// Collects the proposals that a broker sends.
     #[derive(Default)]
     struct Outbox(Vec<Proposal>);
 
@@ -279,7 +298,8 @@ mod tests {
         let mut state = PartitionLeader::new(2, 0, CLOCK_AT_START_MS);
         state.become_leader(&leader, ReplicaSet::only(0), CLOCK_AT_START_MS);
         let replica = Replica::new(partition, 0, &config, CLOCK_AT_START_MS);
-        let replica = replica.with_state((state, TermId::EMPTY), [0, 0], &mut arena.records);
+        let epochs_at_start = Epochs { leader: 0, partition: 0 };
+        let replica = replica.with_state(state, TermId::EMPTY, epochs_at_start, &mut arena.records);
         let mut broker = Broker::running(BrokerId(0), vec![replica], &[5, 6], 0);
         let mut outbox = Outbox::default();
         for (number, &epoch) in (1..).zip(epochs) {

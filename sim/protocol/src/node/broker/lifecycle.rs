@@ -1,11 +1,12 @@
-//! A broker's process starts, registers with the controller or ZooKeeper, sends heartbeats, and stops.
+//! The life cycle of a broker's process: startup, registration, heartbeats and shutdown
+//! (`BrokerLifecycleManager`).
 
 use super::{Broker, BrokerTimer, Process, Replica};
 use crate::controller::ControllerRules;
 use crate::controller::kraft::{
     BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError, HeartbeatResponse,
 };
-use crate::node::{Body, BrokerChangeKind, ConnectionId, Context, Delay, Event, Message, Removal};
+use crate::node::{Body, BrokerChangeKind, Context, Delay, Event, Removal};
 use crate::profile::Defect;
 use crate::time::{SimDuration, SimTime};
 use crate::{FollowerLog, Offset};
@@ -20,7 +21,7 @@ const PORTS_OPEN: SimDuration = SimDuration::from_millis(20);
 const KILLED_CLOSES: SimDuration = SimDuration::from_millis(60);
 const FIRST_BACKOFF_MS: u64 = 100;
 
-/// What a process that dies leaves on the disk.
+/// The state of a broker's disk after a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Disk<'a> {
     Kept,
@@ -38,13 +39,13 @@ pub(super) struct Lifecycle {
     is_caught_up: bool,
     is_stopping: bool,
     /// The controller has responded that the shutdown must wait.
-    was_told_to_wait: bool,
+    is_shutdown_deferred: bool,
     restart_after: Option<SimDuration>,
     /// The number of the latest heartbeat.
     heartbeat: u32,
     awaits_heartbeat: bool,
-    /// When it last heard from ZooKeeper, and whether it has given up that connection.
-    heard_at: SimTime,
+    /// When ZooKeeper last responded, and whether the client has dropped that connection.
+    responded_at: SimTime,
     is_reconnecting: bool,
     failures: u32,
 }
@@ -61,7 +62,7 @@ impl Lifecycle {
         }
     }
 
-    /// The wait after a failure. It doubles up to the session timeout.
+    /// Returns the backoff after another failure. It doubles up to the session timeout.
     fn backoff(&mut self, cx: &Context<'_>) -> SimDuration {
         let wait = SimDuration::from_millis(FIRST_BACKOFF_MS << self.failures.min(16));
         self.failures += 1;
@@ -70,14 +71,15 @@ impl Lifecycle {
 }
 
 impl Broker {
-    /// Sets the timers of a broker that runs from the start.
+    /// Sets the timers of a broker that is running when the simulation starts.
     pub fn begin(&mut self, first_heartbeat: SimTime, cx: &mut Context<'_>) {
         self.set_timer(first_heartbeat, BrokerTimer::Heartbeat, cx);
-        self.set_timer(
-            cx.now + cx.config.settings.high_watermark_checkpoint_interval,
-            BrokerTimer::Checkpoint,
-            cx,
-        );
+        self.schedule_checkpoint(cx.now, cx);
+    }
+
+    pub(super) fn schedule_checkpoint(&self, after: SimTime, cx: &mut Context<'_>) {
+        let interval = cx.config.settings.high_watermark_checkpoint_interval;
+        self.set_timer(after + interval, BrokerTimer::Checkpoint, cx);
     }
 
     /// Whether it has a process.
@@ -96,11 +98,7 @@ impl Broker {
             self.set_timer(registers, BrokerTimer::Register, cx);
         }
         self.set_timer(loaded, BrokerTimer::LogsLoaded, cx);
-        self.set_timer(
-            loaded + cx.config.settings.high_watermark_checkpoint_interval,
-            BrokerTimer::Checkpoint,
-            cx,
-        );
+        self.schedule_checkpoint(loaded, cx);
     }
 
     pub(super) fn on_logs_loaded(&mut self, cx: &mut Context<'_>) {
@@ -141,9 +139,9 @@ impl Broker {
             };
             return self.set_timer(cx.now + wait, BrokerTimer::Register, cx);
         };
-        (lifecycle.epoch, lifecycle.failures, lifecycle.heard_at) = (Some(epoch), 0, cx.now);
+        (lifecycle.epoch, lifecycle.failures, lifecycle.responded_at) = (Some(epoch), 0, cx.now);
         if cx.has_zookeeper() {
-            // The controller sends every role anew.
+            // The controller sends all roles again.
             self.process.metadata.needs_snapshot = true;
             self.fetch_metadata(cx);
         }
@@ -155,10 +153,10 @@ impl Broker {
         let (want_fence, metadata_offset) = (!self.has_roles(), self.process.metadata.offset());
         let lifecycle = &mut self.process.lifecycle;
         let Some(epoch) = lifecycle.epoch.filter(|_| !lifecycle.awaits_heartbeat) else { return };
-        // A ZooKeeper client looks for another connection after two of the three pings of a session.
-        let gives_up =
-            cx.has_zookeeper() && cx.now > lifecycle.heard_at + cx.config.heartbeat_interval() * 2;
-        if gives_up && !std::mem::replace(&mut lifecycle.is_reconnecting, true) {
+        // A ZooKeeper client reconnects after two ping intervals without a response.
+        let must_reconnect =
+            cx.has_zookeeper() && cx.now > lifecycle.responded_at + cx.config.heartbeat_interval() * 2;
+        if must_reconnect && !std::mem::replace(&mut lifecycle.is_reconnecting, true) {
             return self.set_timer(cx.now + cx.effects.draw(Delay::Reconnect), BrokerTimer::Heartbeat, cx);
         }
         (lifecycle.heartbeat, lifecycle.awaits_heartbeat) = (lifecycle.heartbeat.wrapping_add(1), true);
@@ -188,7 +186,7 @@ impl Broker {
         if !lifecycle.awaits_heartbeat || lifecycle.heartbeat != number {
             return;
         }
-        (lifecycle.heard_at, lifecycle.is_reconnecting) = (cx.now, false);
+        (lifecycle.responded_at, lifecycle.is_reconnecting) = (cx.now, false);
         if cx.has_zookeeper() && response == Err(ControllerError::StaleBrokerEpoch) {
             lifecycle.awaits_heartbeat = false;
             return self.register(cx);
@@ -203,7 +201,7 @@ impl Broker {
         }
         let interval = if !lifecycle.is_caught_up || (is_ready && response.is_fenced) {
             STARTING_HEARTBEATS
-        } else if lifecycle.is_stopping && !std::mem::replace(&mut lifecycle.was_told_to_wait, true) {
+        } else if lifecycle.is_stopping && !std::mem::replace(&mut lifecycle.is_shutdown_deferred, true) {
             SHUTDOWN_HEARTBEAT
         } else {
             cx.config.heartbeat_interval()
@@ -251,7 +249,7 @@ impl Broker {
         is_running
     }
 
-    /// Stops for good, because its log is longer than its leader's (KAFKA-3410).
+    /// Stops permanently, because its log is longer than its leader's (KAFKA-3410).
     pub(super) fn halt(&mut self, cx: &mut Context<'_>) {
         self.crash(Disk::Kept, None, cx);
         cx.emit(Event::Process(self.id, BrokerChangeKind::Halted));
@@ -264,8 +262,7 @@ impl Broker {
         let process: Process = std::mem::take(&mut self.process);
         self.clean_epoch = clean_epoch;
         self.incarnation.advance();
-        let closed = Message { generation: self.incarnation, body: Body::Closed };
-        cx.effects.notify(ConnectionId::to_controller(self.id), closed);
+        cx.notify(self.controller_socket(), Body::Closed);
         let closes_at = if clean_epoch.is_some() { cx.now } else { cx.now + KILLED_CLOSES };
         process.producers.disconnect(closes_at, cx);
         cx.emit(Event::Process(self.id, BrokerChangeKind::Stopped));
@@ -293,15 +290,14 @@ impl Broker {
 }
 
 impl Replica {
-    /// Forgets all that is not on the disk.
+    /// Resets everything that is not stored on the disk.
     fn reload(&mut self, cx: &mut Context<'_>) {
-        let (before, Replica { term, checkpoint, deleted_below, local_start_offset, .. }) =
-            (self.log(), &*self);
+        let before = self.log();
         *self = Replica {
-            term: *term,
-            checkpoint: *checkpoint,
-            deleted_below: *deleted_below,
-            local_start_offset: *local_start_offset,
+            term: self.term,
+            checkpoint: self.checkpoint,
+            deleted_below: self.deleted_below,
+            local_start_offset: self.local_start_offset,
             ..Replica::new(self.partition, self.slot(), cx.config, cx.clock())
         };
         self.state

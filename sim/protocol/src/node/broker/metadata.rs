@@ -1,6 +1,7 @@
-//! A broker applies metadata: each replica leads, follows, or continues with another ISR.
+//! Metadata updates, which make each replica lead, follow or change its ISR
+//! (`ReplicaManager.applyDelta`, or `becomeLeaderOrFollower` with ZooKeeper).
 
-use super::replica::Tenure;
+use crate::node::replica::Leadership;
 use super::{Broker, Replica};
 use crate::controller::kraft::{BrokerEpoch, PartitionState};
 use crate::controller::{BrokerId, PartitionIndex};
@@ -12,13 +13,13 @@ use std::collections::BTreeMap;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Metadata {
-    /// The last record that it has received.
+    /// The offset of the last record received.
     received: Option<Offset>,
     /// It has registered with ZooKeeper again, and waits for all its roles.
     pub needs_snapshot: bool,
     /// The latest state of each partition, until the broker can take roles.
     pending: BTreeMap<PartitionIndex, PartitionState>,
-    /// By broker: its epoch, if it may join ISRs.
+    /// The epoch of each broker that may join ISRs, indexed by broker.
     pub active: Vec<Option<BrokerEpoch>>,
 }
 
@@ -42,8 +43,8 @@ impl Broker {
         self.process.metadata.offset().max(0) as u32
     }
 
-    /// A starting broker takes roles when it has its logs and the metadata. In KRaft that can be before it may register,
-    /// as recorded brokers show.
+    /// Whether it has loaded its logs and the metadata, and so can take roles. Recorded KRaft
+    /// brokers can do so before their registration is accepted.
     pub(super) fn has_roles(&self) -> bool {
         let metadata = &self.process.metadata;
         self.process.lifecycle.has_loaded_logs && metadata.received.is_some() && !metadata.needs_snapshot
@@ -70,7 +71,7 @@ impl Broker {
         }
         let changes = update.partitions.into_iter().filter(|(offset, ..)| *offset > known);
         if had_roles {
-            // Roles are decided by what the whole update says of the brokers.
+            // Eligibility is based on the brokers' state after the whole update.
             self.indices().filter(|_| have_brokers_changed).for_each(|index| self.update_eligible(index, cx));
             changes.for_each(|(_, partition, state)| self.apply_partition(partition, &state, cx));
         } else {
@@ -82,7 +83,7 @@ impl Broker {
         }
     }
 
-    /// Takes the roles that have waited for the broker to start.
+    /// Applies the partition states that arrived while the broker was starting.
     pub(super) fn apply_metadata(&mut self, cx: &mut Context<'_>) {
         if self.has_roles() {
             for (partition, state) in std::mem::take(&mut self.process.metadata.pending) {
@@ -127,7 +128,7 @@ impl Broker {
             }
             RoleChange::UpdateLeader => {
                 if let Some(slot) = replica.proposed_member().filter(|_| new == known) {
-                    replica.tenure.forgotten.insert(slot);
+                    replica.leadership.forgotten.insert(slot);
                     let (from, known_cause) = (replica.state.high_watermark(), KnownCause::ForgottenProposal);
                     cx.emit(Event::AssumedReplicated { replica, slot, from, to: Offset::MAX, known_cause });
                 }
@@ -148,8 +149,8 @@ impl Broker {
         }
     }
 
-    /// Up to Kafka 2.0 a follower that learns of a new epoch of the same leader changes nothing. From 2.0.1 on it does
-    /// so only if it has missed no epoch (KAFKA-7164).
+    /// Whether a follower ignores a new epoch of the same leader. It does up to Kafka 2.0, and in
+    /// 2.0.1 only if it has missed no epoch (KAFKA-7164).
     fn keeps_following(
         &self,
         index: ReplicaIndex,
@@ -170,7 +171,7 @@ impl Broker {
         let replica = &mut self.replicas[index];
         let forgets_none = cx.has(Defect::Kafka1097) && replica.state.is_leading();
         if !replica.state.is_leading() {
-            replica.tenure = Tenure::default();
+            replica.leadership = Leadership::default();
         }
         replica.state.set_replicas(if forgets_none {
             replicas.union(replica.state.replicas())
@@ -179,7 +180,7 @@ impl Broker {
         });
         let from = replica.state.high_watermark();
         replica.state.become_leader(replica.settings(cx), isr, cx.clock());
-        (replica.tenure.memory.members, replica.tenure.forgotten) = (isr, ReplicaSet::EMPTY);
+        (replica.leadership.previous.members, replica.leadership.forgotten) = (isr, ReplicaSet::EMPTY);
         replica.begin_term(replica.leader_epoch, &mut cx.arena.records);
         self.update_eligible(index, cx);
         cx.emit(Event::BecameLeader(&self.replicas[index]));
@@ -203,7 +204,7 @@ impl Broker {
         }
     }
 
-    /// A reassignment has removed a replica.
+    /// Deletes a replica that a reassignment has removed.
     fn delete_replica(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) {
         self.resign(index, cx);
         self.stop_fetching(index, cx);

@@ -1,7 +1,8 @@
 //! A broker: its replicas, which survive a crash, and its process, which does not.
 //!
-//! Each file has one of its tasks: `lifecycle` (registration, heartbeats, stopping), `metadata` (roles), `isr`,
-//! `produce`, `session` and `fetch` (the leader's side of a fetch), `fetcher` (the follower's side), and `script`.
+//! Each submodule has one task: `lifecycle` (registration, heartbeats, shutdown), `metadata`
+//! (roles), `isr`, `produce`, `session` and `fetch` (the leader's side of a fetch), `fetcher` (the
+//! follower's side), and `script` (operator commands).
 
 mod fetch;
 mod fetcher;
@@ -9,14 +10,14 @@ mod isr;
 mod lifecycle;
 mod metadata;
 mod produce;
-mod replica;
 mod script;
 mod session;
 
 pub use lifecycle::Disk;
-pub use replica::Replica;
+pub use super::Replica;
 
-use super::{Body, ConnectionId, Context, FetcherIndex, Generation, Message, ReplicaIndex, Timer};
+use super::replica::BatchId;
+use super::{Body, ConnectionId, Context, FetcherIndex, Generation, Message, ReplicaIndex, Socket, Timer};
 use crate::controller::BrokerId;
 use crate::controller::kraft::BrokerEpoch;
 use crate::time::SimTime;
@@ -24,7 +25,7 @@ use crate::time::SimTime;
 #[derive(Clone, Debug)]
 pub struct Broker {
     id: BrokerId,
-    /// Every replica that it has at some time, in the order of the partitions.
+    /// Every replica that it hosts at some time, in partition order.
     replicas: Vec<Replica>,
     /// Its epoch when it last stopped cleanly.
     clean_epoch: Option<BrokerEpoch>,
@@ -33,7 +34,7 @@ pub struct Broker {
     process: Process,
 }
 
-/// The memory of a broker.
+/// The state that a crash loses.
 #[derive(Clone, Debug, Default)]
 struct Process {
     lifecycle: lifecycle::Lifecycle,
@@ -55,7 +56,7 @@ pub enum BrokerTimer {
     HeartbeatTimeout,
     OpenPorts,
     Checkpoint,
-    /// It sends the ISR changes that the controller has not accepted yet.
+    /// Resends the ISR proposals that the controller has not accepted yet.
     AlterPartition,
     /// A blocked write to ZooKeeper returns.
     Unlock,
@@ -72,7 +73,7 @@ pub enum BrokerTimer {
     FetchWritten(FetcherIndex, Generation),
 }
 
-/// A value for some of the links.
+/// A sparse map from links to values.
 #[derive(Clone, Debug)]
 struct ByConnection<T>(Vec<Option<Box<T>>>);
 
@@ -111,8 +112,8 @@ impl<T: Default> ByConnection<T> {
 }
 
 impl Broker {
-    /// A broker that has run for long. Its replicas have their roles, its clients are connected, and it knows the
-    /// `epochs` of all brokers.
+    /// Returns a broker in a steady state, whose replicas have their roles. `epochs` has the epochs
+    /// of all brokers.
     pub fn running(
         id: BrokerId,
         replicas: Vec<Replica>,
@@ -146,30 +147,26 @@ impl Broker {
 
     pub fn on_message(&mut self, connection: ConnectionId, message: Message, cx: &mut Context<'_>) {
         let Message { generation, body } = message;
+        let socket = Socket { connection, generation };
         match body {
-            Body::Produce(request) => self.on_produce(connection, generation, request, cx),
-            Body::Fetch(request) => self.on_fetch(connection, generation, request, cx),
-            Body::FetchResponse(response) => {
-                self.on_fetch_response(connection, generation, response.results, cx)
-            }
-            Body::Withdraw { partition, fetch } => {
-                self.on_withdraw(connection, generation, (partition, fetch), cx)
-            }
-            Body::Offsets(queries) => self.on_offsets(connection, generation, queries, cx),
-            Body::OffsetsResponse(results) => self.on_offsets_response(connection, generation, results, cx),
+            Body::Produce(request) => self.on_produce(socket, request, cx),
+            Body::Fetch(request) => self.on_fetch(socket, request, cx),
+            Body::FetchResponse(response) => self.on_fetch_response(socket, response.results, cx),
+            Body::Withdraw { partition, fetch } => self.on_withdraw(socket, partition, fetch, cx),
+            Body::Offsets(queries) => self.on_offsets(socket, queries, cx),
+            Body::OffsetsResponse(results) => self.on_offsets_response(socket, results, cx),
             Body::Connect if self.is_serving() => {
-                self.process.producers.open(connection, generation);
-                cx.respond(connection, Message { generation, body: Body::Connected });
+                self.process.producers.open(socket);
+                cx.respond(socket, Body::Connected);
             }
-            Body::Connect => cx.respond(connection, Message { generation, body: Body::Closed }),
+            Body::Connect => cx.respond(socket, Body::Closed),
             Body::Closed => {
-                self.process.producers.close(connection, generation);
+                self.process.producers.close(socket);
                 self.close_session(connection, cx);
-                self.on_fetcher_disconnected(connection, generation, cx);
+                self.on_fetcher_disconnected(socket, cx);
             }
             Body::Metadata if self.is_serving() => {
-                let body = Body::MetadataResponse(self.metadata_version());
-                cx.respond(connection, Message { generation, body });
+                cx.respond(socket, Body::MetadataResponse(self.metadata_version()));
             }
             // The rest comes from the controller.
             _ if generation != self.incarnation => {}
@@ -194,18 +191,20 @@ impl Broker {
             BrokerTimer::OpenPorts => self.open_ports(cx),
             BrokerTimer::Checkpoint => {
                 self.write_checkpoints(cx);
-                self.set_timer(cx.now + cx.config.settings.high_watermark_checkpoint_interval, timer, cx);
+                self.schedule_checkpoint(cx.now, cx);
             }
             BrokerTimer::AlterPartition => self.send_proposals(cx),
             BrokerTimer::Unlock => self.unlock(cx),
             BrokerTimer::FetchTimeout(fetcher) => self.on_fetch_timeout(fetcher, cx),
             BrokerTimer::FetchWritten(fetcher, generation) => self.on_fetch_written(fetcher, generation, cx),
             BrokerTimer::ProduceHandled(connection, generation) => {
-                self.on_produce_handled((connection, generation), cx)
+                self.on_produce_handled(Socket { connection, generation }, cx)
             }
-            BrokerTimer::FetchHandled(connection, generation) => self.serve_fetch(connection, generation, cx),
+            BrokerTimer::FetchHandled(connection, generation) => {
+                self.serve_fetch(Socket { connection, generation }, cx)
+            }
             BrokerTimer::FetchExpires(connection, generation) => {
-                self.on_fetch_expires(connection, generation, cx)
+                self.on_fetch_expires(Socket { connection, generation }, cx)
             }
             BrokerTimer::Fetch(fetcher, generation) => self.on_fetch_timer(fetcher, generation, cx),
         }
@@ -216,16 +215,20 @@ impl Broker {
         cx.effects.set_timer(at, Timer::Broker(self.incarnation, timer));
     }
 
+    fn controller_socket(&self) -> Socket {
+        Socket { connection: ConnectionId::to_controller(self.id), generation: self.incarnation }
+    }
+
     fn send_to_controller(&self, body: Body, cx: &mut Context<'_>) {
-        cx.effects
-            .request(ConnectionId::to_controller(self.id), Message { generation: self.incarnation, body });
+        cx.request(self.controller_socket(), body);
     }
 
     fn indices(&self) -> impl Iterator<Item = ReplicaIndex> + use<> {
         (0..self.replicas.len() as u32).map(ReplicaIndex)
     }
 
-    /// Its replica of a partition. Messages name only partitions of which it has one at some time.
+    /// Returns its replica of a partition. Messages only name partitions that it hosts at some
+    /// time.
     fn index_of(&self, partition: crate::controller::PartitionIndex, cx: &Context<'_>) -> ReplicaIndex {
         cx.config.partitions[partition].replica_on(self.id).expect("the broker hosts the partition")
     }

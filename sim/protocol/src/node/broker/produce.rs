@@ -1,33 +1,21 @@
-//! A broker handles produce requests: it appends, waits for the high watermark, and responds.
+//! Produce requests: the broker appends, waits for the high watermark, and responds
+//! (`ReplicaManager.appendRecords`, `DelayedProduce`).
 //!
-//! It handles one request of a connection at a time, and reads the next when it has responded.
+//! It handles one request per connection at a time, and reads the next after it has responded.
 
 use super::{Broker, BrokerTimer, ByConnection};
-use crate::client::{RequestKind, SequenceCheck};
+use crate::client::RequestKind;
 use crate::controller::PartitionIndex;
+use crate::node::replica::{BatchId, Waiter};
 use crate::node::{
     AppendSource, Body, ConnectionId, Context, Event, Generation, Message, ProduceBatch, ProduceRequest,
-    ReplicaIndex,
+    ReplicaIndex, Socket,
 };
 use crate::profile::FetchSizeRule;
-use crate::records::BatchSize;
+use crate::records::{BatchSequence, BatchSize, SequenceCheck};
 use crate::time::SimTime;
 use crate::{Acks, Offset, ProduceError, TermId};
 use std::collections::VecDeque;
-
-/// One TCP connection.
-type Socket = (ConnectionId, Generation);
-
-/// A batch of the current request of a connection.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct BatchId(Socket, usize);
-
-/// A batch that waits for the high watermark to reach `end`.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Waiter {
-    pub batch: BatchId,
-    end: Offset,
-}
 
 #[derive(Clone, Debug, Default)]
 struct Connection {
@@ -35,8 +23,8 @@ struct Connection {
     /// After the client has closed it: how many more requests the broker reads from its socket buffer.
     reads_left: Option<u8>,
     current: Option<ProduceRequest>,
-    /// The batches of the current request that have no outcome yet.
-    undecided: usize,
+    /// The number of batches in the current request that have no outcome yet.
+    pending_batches: usize,
     queue: VecDeque<ProduceRequest>,
 }
 
@@ -50,29 +38,30 @@ pub(super) struct Connections {
 }
 
 impl Connections {
-    fn get(&mut self, (link, generation): Socket) -> Option<&mut Connection> {
-        self.links.get_mut(link)?.iter_mut().rfind(|connection| connection.generation == generation)
+    fn get(&mut self, socket: Socket) -> Option<&mut Connection> {
+        let connections = self.links.get_mut(socket.connection)?;
+        connections.iter_mut().rfind(|connection| connection.generation == socket.generation)
     }
 
-    pub fn open(&mut self, link: ConnectionId, generation: Generation) {
-        self.links.entry(link).push(Connection { generation, ..Connection::default() });
+    pub fn open(&mut self, Socket { connection, generation }: Socket) {
+        self.links.entry(connection).push(Connection { generation, ..Connection::default() });
     }
 
-    /// Messages on a link arrive in order, so no more can come on the connections before this one.
-    fn forget_before(&mut self, (link, generation): Socket) {
-        let Some(all) = self.links.get_mut(link) else { return };
-        if let Some(older @ 1..) = all.iter().position(|own| own.generation == generation) {
-            all.extract_if(..older, |own| own.current.is_none() && own.queue.is_empty()).for_each(drop);
+    /// Drops the idle connections before this one. Messages on a link arrive in order, so they get no more.
+    fn drop_older(&mut self, socket: Socket) {
+        let Some(all) = self.links.get_mut(socket.connection) else { return };
+        if let Some(older @ 1..) = all.iter().position(|other| other.generation == socket.generation) {
+            all.extract_if(..older, |old| old.current.is_none() && old.queue.is_empty()).for_each(drop);
         }
     }
 
-    pub fn close(&mut self, link: ConnectionId, generation: Generation) {
-        if let Some(connection) = self.get((link, generation)) {
+    pub fn close(&mut self, socket: Socket) {
+        if let Some(connection) = self.get(socket) {
             connection.reads_left.get_or_insert(connection.current.is_none().into());
         }
     }
 
-    /// The process ends. Its clients hear of it at `closes_at`.
+    /// Closes all connections when the process ends. The clients notice at `closes_at`.
     pub fn disconnect(&self, closes_at: SimTime, cx: &mut Context<'_>) {
         for (link, connections) in self.links.iter() {
             for &Connection { generation, reads_left, ref current, ref queue, .. } in connections {
@@ -86,26 +75,20 @@ impl Connections {
 }
 
 impl Broker {
-    /// A client is connected from the start.
-    pub fn accept(&mut self, link: ConnectionId) {
-        self.process.producers.open(link, Generation::default());
+    /// Adds a client that is connected when the simulation starts.
+    pub fn accept(&mut self, connection: ConnectionId) {
+        self.process.producers.open(Socket { connection, generation: Generation::default() });
     }
 
-    pub(super) fn on_produce(
-        &mut self,
-        link: ConnectionId,
-        generation: Generation,
-        request: ProduceRequest,
-        cx: &mut Context<'_>,
-    ) {
-        self.process.producers.forget_before((link, generation));
-        match self.process.producers.get((link, generation)) {
+    pub(super) fn on_produce(&mut self, socket: Socket, request: ProduceRequest, cx: &mut Context<'_>) {
+        self.process.producers.drop_older(socket);
+        match self.process.producers.get(socket) {
             None => cx.emit(Event::ProduceDropped(&request)),
             Some(connection) if connection.current.is_some() => {
                 cx.emit(Event::ProduceQueued(&request));
                 connection.queue.push_back(request);
             }
-            Some(_) => self.read_request((link, generation), request, cx),
+            Some(_) => self.read_request(socket, request, cx),
         }
     }
 
@@ -133,7 +116,8 @@ impl Broker {
             cx.emit(Event::ProduceDropped(&request));
             return self.process.producers.ready.push(socket);
         }
-        // Without responses the client cannot know what was read, so it closes its socket only after all of it.
+        // With acks=0 the broker reads all buffered requests of a closed connection. Otherwise it
+        // reads only one.
         if expects_response(&request) {
             connection.reads_left = connection.reads_left.map(|_| 0);
         }
@@ -141,7 +125,7 @@ impl Broker {
         match cx.effects.occupy_handler() {
             Some(done) => {
                 cx.emit(Event::ProduceHandled(request, Some(done)));
-                self.set_timer(done, BrokerTimer::ProduceHandled(socket.0, socket.1), cx);
+                self.set_timer(done, BrokerTimer::ProduceHandled(socket.connection, socket.generation), cx);
             }
             None => self.handle_request(socket, cx),
         }
@@ -154,7 +138,7 @@ impl Broker {
 
     /// The number of requests that wait behind others.
     pub fn queued_requests(&self) -> usize {
-        self.process.producers.links.iter().flat_map(|(_, all)| all).map(|own| own.queue.len()).sum()
+        self.process.producers.links.iter().flat_map(|(_, all)| all).map(|connection| connection.queue.len()).sum()
     }
 
     /// The request that a handler works on.
@@ -164,16 +148,16 @@ impl Broker {
             .links
             .get(link)?
             .iter()
-            .rfind(|own| own.generation == generation)?
+            .rfind(|connection| connection.generation == generation)?
             .current
             .as_ref()
     }
 
     fn handle_request(&mut self, socket: Socket, cx: &mut Context<'_>) {
         let count = self.request(socket).batches.len();
-        self.connection(socket).undecided = count;
+        self.connection(socket).pending_batches = count;
         for index in 0..count {
-            self.take_batch(BatchId(socket, index), cx);
+            self.dispatch_batch(BatchId { socket, index }, cx);
         }
         if count == 0 {
             self.request(socket).metadata = self.metadata_version();
@@ -181,8 +165,8 @@ impl Broker {
         }
     }
 
-    pub(super) fn take_batch(&mut self, id: BatchId, cx: &mut Context<'_>) {
-        let batch = self.request(id.0).batches[id.1];
+    pub(super) fn dispatch_batch(&mut self, id: BatchId, cx: &mut Context<'_>) {
+        let batch = self.request(id.socket).batches[id.index];
         let index = self.index_of(batch.partition, cx);
         if let Some(lock) = self.process.lock.as_mut().filter(|lock| lock.replica == index) {
             lock.batches.push(id);
@@ -201,17 +185,25 @@ impl Broker {
         let replica = &self.replicas[index];
         replica.state.check_append(replica.settings(cx), batch.acks)?;
         let base = replica.state.log_end_offset();
-        match cx.arena.records.check_sequence((replica.term, base), batch) {
-            SequenceCheck::Append => {}
-            SequenceCheck::OutOfOrder => return Err(ProduceError::OutOfOrderSequenceNumber),
-            SequenceCheck::Appended { end } => {
+        let sequence = batch.sequence.map(|first| BatchSequence {
+            producer: batch.producer,
+            first,
+            records: batch.records,
+            is_first_of_epoch: batch.is_first_of_epoch,
+        });
+        match sequence.map(|sequence| cx.arena.records.check_sequence(replica.term, base, sequence)) {
+            None | Some(SequenceCheck::Append) => {}
+            Some(SequenceCheck::OutOfOrder) => return Err(ProduceError::OutOfOrderSequenceNumber),
+            Some(SequenceCheck::Duplicate { end }) => {
                 self.await_duplicate(index, Waiter { batch: id, end }, cx);
                 return Ok(());
             }
         }
         cx.effects.check_timestamps(batch, base)?;
         let end = base + Offset::from(batch.records);
-        cx.arena.records.add_sequence((replica.term, end), replica.state.high_watermark(), batch);
+        if let Some(sequence) = sequence {
+            cx.arena.records.add_sequence(replica.term, end, replica.state.high_watermark(), sequence);
+        }
         let size = BatchSize { record_bytes: batch.bytes / batch.records, records: batch.records };
         self.append(index, size, batch.acks, AppendSource::Batch(batch), cx);
         if batch.acks == Acks::All {
@@ -224,11 +216,12 @@ impl Broker {
         Ok(())
     }
 
-    /// A retried batch is in the log already.
+    /// Lets a retried batch that is already in the log wait for the high watermark.
     fn await_duplicate(&mut self, index: ReplicaIndex, waiter: Waiter, cx: &mut Context<'_>) {
         let replica = &mut self.replicas[index];
         replica.waiters.insert(replica.waiters.partition_point(|other| other.end < waiter.end), waiter);
-        // As after an append: the high watermark may have waited for a replica that is gone.
+        // Update the high watermark as after an append. It may have waited for a replica that is
+        // gone.
         let from = replica.state.high_watermark();
         if replica.state.append(replica.settings(cx), 0, Acks::All, cx.clock()) == Ok(true) {
             self.on_high_watermark(index, from, cx);
@@ -236,7 +229,10 @@ impl Broker {
         self.complete_waiters(index, cx);
     }
 
-    /// Appends a mirror's records with `acks=all`. Returns the log up to them.
+    /// Appends a mirror's records with `acks=all`. Returns the term and the log end offset.
+    ///
+    /// # Errors
+    /// As [`PartitionLeader::check_append`](crate::PartitionLeader::check_append).
     pub fn append_mirrored(
         &mut self,
         partition: PartitionIndex,
@@ -283,7 +279,7 @@ impl Broker {
         self.wake_followers(index, cx);
     }
 
-    /// A leader's high watermark has risen, or the leader is new.
+    /// Completes waiting requests after the high watermark rose or the replica became leader.
     pub(super) fn on_high_watermark(&mut self, index: ReplicaIndex, from: Offset, cx: &mut Context<'_>) {
         self.wake_consumers(index, cx);
         cx.emit(Event::HighWatermark { replica: &self.replicas[index], from });
@@ -298,7 +294,7 @@ impl Broker {
             let replica = &mut self.replicas[index];
             let is_short = replica.state.is_maximal_isr_under_min(replica.settings(cx));
             if !is_short {
-                replica.tenure.memory.acknowledge(waiter.end);
+                replica.leadership.previous.acknowledge(waiter.end);
                 cx.emit(Event::BatchCommitted);
             }
             self.complete_batch(
@@ -309,17 +305,17 @@ impl Broker {
         }
     }
 
-    /// The broker responds when every batch of the request has an outcome.
+    /// Sets the outcome of a batch. The broker responds when every batch of the request has one.
     pub(super) fn complete_batch(
         &mut self,
-        BatchId(socket, index): BatchId,
+        BatchId { socket, index }: BatchId,
         error: Option<ProduceError>,
         cx: &mut Context<'_>,
     ) {
         let version = self.metadata_version();
         let request = self.request(socket);
         request.batches[index].error = error;
-        // The error names the new leader (KIP-951).
+        // The response includes the new leader (KIP-951).
         if error == Some(ProduceError::NotLeaderOrFollower) && cx.config.profile.sends_leader_hints {
             request.metadata = version;
         }
@@ -327,8 +323,8 @@ impl Broker {
             cx.emit(Event::BatchRejected(&request.batches[index]));
         }
         let connection = self.connection(socket);
-        connection.undecided -= 1;
-        if connection.undecided == 0 {
+        connection.pending_batches -= 1;
+        if connection.pending_batches == 0 {
             self.complete_request(socket, cx);
         }
     }
@@ -337,17 +333,18 @@ impl Broker {
         let connection = self.connection(socket);
         let request = connection.current.take().expect("the request is not complete");
         let is_open = connection.reads_left.is_none();
-        // With acks=0 only a closed connection can tell the client to refresh its metadata (`KafkaApis.handleProduceRequest`).
+        // With acks=0, closing the connection makes the client refresh its metadata
+        // (`KafkaApis.handleProduceRequest`).
         if is_open && !expects_response(&request) && request.batches.iter().any(|batch| batch.error.is_some())
         {
             connection.reads_left = Some(0);
-            cx.respond(socket.0, Message { generation: socket.1, body: Body::Closed });
+            cx.respond(socket, Body::Closed);
         }
         if !connection.queue.is_empty() {
             self.process.producers.ready.push(socket);
         }
         if is_open && expects_response(&request) {
-            cx.respond(socket.0, Message { generation: socket.1, body: Body::ProduceResponse(request) });
+            cx.respond(socket, Body::ProduceResponse(request));
         } else {
             cx.emit(Event::ProduceResponseSkipped(&request));
             cx.arena.batches.put(request.batches);

@@ -1,9 +1,8 @@
-//! What operators and scripted faults do to a broker. Each method returns whether it had an effect.
+//! Operator commands and scripted faults. A `bool` result says whether the command had an effect.
 
 use super::Broker;
-use super::session::Stage;
 use crate::controller::BrokerId;
-use crate::node::{Body, ConnectionId, Context, Message, ReplicaIndex};
+use crate::node::{Body, ConnectionId, Context, Message, ReplicaIndex, Socket};
 use crate::{FollowerLog, FollowerState, Offset, ReplicaSlot};
 
 impl Broker {
@@ -25,6 +24,7 @@ impl Broker {
         moves
     }
 
+    /// Deletes the high watermark checkpoints.
     pub fn delete_checkpoints(&mut self) -> bool {
         let had_any = self.replicas.iter().any(|replica| replica.checkpoint > 0);
         for replica in &mut self.replicas {
@@ -37,7 +37,7 @@ impl Broker {
         had_any
     }
 
-    /// Makes a leader ask the controller for the ISR that it has.
+    /// Makes a leader propose its current ISR.
     pub fn propose_same_isr(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) -> bool {
         let replica = &mut self.replicas[index];
         let asks = replica.settings(cx).uses_alter_partition && replica.state.propose_same_isr();
@@ -50,9 +50,9 @@ impl Broker {
     /// Serves a fetch without waiting for a handler.
     pub fn serve_now(&mut self, connection: ConnectionId, message: Message, cx: &mut Context<'_>) {
         let Body::Fetch(request) = message.body else { return };
-        self.update_session(connection, message.generation, request, cx);
-        self.session(connection).stage = Stage::Handling;
-        self.serve_fetch(connection, message.generation, cx);
+        let socket = Socket { connection, generation: message.generation };
+        self.update_session(socket, request, cx);
+        self.serve_fetch(socket, cx);
         self.take_next_requests(cx);
     }
 
@@ -61,7 +61,7 @@ impl Broker {
         let found = self.indices().filter_map(|index| {
             let replica = &self.replicas[index];
             let slot = cx.config.partitions[replica.partition].slot_of(follower)?;
-            (replica.state.is_leading() && replica.state.follower_slots().any(|own| own == slot))
+            (replica.state.is_leading() && replica.state.follower_slots().any(|other| other == slot))
                 .then_some((index, slot))
         });
         let found: Vec<_> = found.collect();
@@ -69,7 +69,7 @@ impl Broker {
         found
     }
 
-    /// Takes a follower's last fetch into account once more. The effect is a proposal to add it.
+    /// Processes a follower's last fetch again. Returns whether that led to a proposal to add it.
     pub fn repeat_fetch(&mut self, follower: BrokerId, cx: &mut Context<'_>) -> bool {
         let mut has_proposed = false;
         for (index, slot) in self.followed_by(follower, cx) {

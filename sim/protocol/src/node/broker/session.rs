@@ -1,31 +1,19 @@
-//! Fetch sessions (KIP-227): a broker remembers the partitions of each follower and consumer.
+//! Fetch sessions (KIP-227): a broker stores the partitions of each follower and consumer.
 //!
-//! A fetch visits only the *active* partitions of its session. A partition becomes inactive when its reader has
-//! everything, and active again with any change of the replica. In between, a fetch would change only the follower's
-//! times. Those are computed when they are needed.
+//! A fetch visits only the *active* partitions of its session. A partition becomes inactive when
+//! its reader is caught up, and active again with any change of the replica. In between, a fetch
+//! would change only the follower's times. Those are computed on demand.
 
 use super::{Broker, Replica};
 use crate::controller::PartitionIndex;
 use crate::follower_state::FetchObservation;
+use crate::node::replica::Reader;
 use crate::node::{
     Config, ConnectionId, Context, FetchClient, FetchPosition, FetchRequest, FetchResult, Generation,
-    ReplicaIndex,
+    ReplicaIndex, Socket,
 };
 use crate::time::SimTime;
 use crate::{FollowerState, Offset, ReplicaSlot, TimeMs};
-
-/// One partition in one session.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Reader {
-    pub connection: ConnectionId,
-    /// `None` for a consumer.
-    pub slot: Option<ReplicaSlot>,
-    pub position: FetchPosition,
-    /// Partitions are read in rising order of this.
-    pub order: u64,
-    /// While it is inactive: the latest fetch of the session that the follower's state includes.
-    pub recorded: Option<u64>,
-}
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Stage {
@@ -44,12 +32,15 @@ pub(super) struct Session {
     pub client: Option<FetchClient>,
     pub stage: Stage,
     pub members: Vec<ReplicaIndex>,
-    /// With the order of their readers.
+    /// The active members, each with its [`Reader::order`].
     pub active: Vec<(u64, ReplicaIndex)>,
     pub next_order: u64,
-    /// The number of fetches that it has served, and the broker's clock at the latest.
-    pub served: (u64, TimeMs),
-    /// A timer that comes too early is set again, so a fetch that is answered soon costs none.
+    /// The number of fetches served.
+    pub fetches: u64,
+    /// The broker's clock at the latest fetch.
+    pub fetched_at: TimeMs,
+    /// An expiry timer is pending. One that fires too early is set again, so most fetches need no
+    /// timer of their own.
     pub has_timer: bool,
     /// Partitions that were withdrawn from the fetches up to a number.
     withdrawn: Vec<(PartitionIndex, u64)>,
@@ -82,13 +73,8 @@ impl Broker {
         readers.iter_mut().find(|reader| reader.connection == connection).expect("a member has a reader")
     }
 
-    /// The session of a connection. That of an earlier connection on the link is closed.
-    fn session_of(
-        &mut self,
-        connection: ConnectionId,
-        generation: Generation,
-        cx: &Context<'_>,
-    ) -> &mut Session {
+    /// Returns the session of a socket. Closes that of an earlier connection on the same link.
+    fn session_of(&mut self, Socket { connection, generation }: Socket, cx: &Context<'_>) -> &mut Session {
         if self.session(connection).generation != generation {
             self.close_session(connection, cx);
         }
@@ -121,12 +107,13 @@ impl Broker {
 
     pub(super) fn on_withdraw(
         &mut self,
-        connection: ConnectionId,
-        generation: Generation,
-        (partition, fetch): (PartitionIndex, u64),
+        socket: Socket,
+        partition: PartitionIndex,
+        fetch: u64,
         cx: &mut Context<'_>,
     ) {
-        self.session_of(connection, generation, cx).withdrawn.push((partition, fetch));
+        let connection = socket.connection;
+        self.session_of(socket, cx).withdrawn.push((partition, fetch));
         self.forget(connection, partition, cx);
         let session = self.session(connection);
         if matches!(session.stage, Stage::Waiting(_)) && session.members.is_empty() {
@@ -134,15 +121,10 @@ impl Broker {
         }
     }
 
-    /// Applies the changes in a request to its session.
-    pub(super) fn update_session(
-        &mut self,
-        connection: ConnectionId,
-        generation: Generation,
-        request: FetchRequest,
-        cx: &mut Context<'_>,
-    ) {
-        let session = self.session_of(connection, generation, cx);
+    /// Applies the changes in a request to its session, which is then ready to be served.
+    pub(super) fn update_session(&mut self, socket: Socket, request: FetchRequest, cx: &mut Context<'_>) {
+        let (connection, session) = (socket.connection, self.session_of(socket, cx));
+        session.stage = Stage::Handling;
         let mut withdrawn = std::mem::take(&mut session.withdrawn);
         withdrawn.retain(|&(_, fetch)| request.number <= fetch);
         withdrawn.sort_unstable();
@@ -209,8 +191,8 @@ impl Broker {
     }
 
     fn record_unchanged_fetch(&mut self, index: ReplicaIndex, reader: usize, config: &Config) {
-        let own = self.replicas[index].readers[reader];
-        if let Some((slot, served, state)) = self.after_unchanged_fetches(index, &own, config) {
+        let entry = self.replicas[index].readers[reader];
+        if let Some((slot, served, state)) = self.after_unchanged_fetches(index, &entry, config) {
             self.replicas[index].state.set_follower(slot, state);
             self.replicas[index].readers[reader].recorded = Some(served);
         }
@@ -224,12 +206,13 @@ impl Broker {
         config: &Config,
     ) -> Option<(ReplicaSlot, u64, FollowerState)> {
         let (replica, slot, recorded) = (&self.replicas[index], reader.slot?, reader.recorded?);
-        let (served, now) = self.process.sessions.get(reader.connection)?.served;
+        let Session { fetches: served, fetched_at: now, .. } = *self.process.sessions.get(reader.connection)?;
         (served > recorded)
             .then(|| (slot, served, replica.observe_unchanged(*replica.state.follower(slot), now, config)))
     }
 
-    /// What a leader knows of a follower.
+    /// Returns a leader's current state of a follower, including the fetches that skipped the
+    /// partition.
     pub fn follower(&self, index: ReplicaIndex, slot: ReplicaSlot, config: &Config) -> FollowerState {
         let replica = &self.replicas[index];
         let mut readers = replica.readers.iter().filter(|reader| reader.slot == Some(slot));
@@ -237,7 +220,7 @@ impl Broker {
         later.map_or(*replica.state.follower(slot), |(.., state)| state)
     }
 
-    /// The offset of a follower's fetch that the broker has received and not answered.
+    /// Returns the offset of a follower's fetch that has no response yet.
     pub(super) fn pending_fetch_offset(&self, index: ReplicaIndex, slot: ReplicaSlot) -> Option<Offset> {
         let reader = self.replicas[index].readers.iter().find(|reader| reader.slot == Some(slot))?;
         (self.process.sessions.get(reader.connection)?.stage != Stage::Idle).then_some(reader.position.offset)

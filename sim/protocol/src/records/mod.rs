@@ -1,41 +1,44 @@
-//! How many bytes the records of a log have, and where its batches end.
+//! The byte sizes, batch boundaries and producer sequences of all logs.
+
+mod sequence;
+
+pub(crate) use sequence::{BatchSequence, SequenceCheck};
 
 use crate::{History, Offset, TermId};
 use std::collections::VecDeque;
+use std::ops::Range;
 
-/// Runs of equal batches that a term keeps before it forgets those that every replica has.
+/// A term prunes its runs when it has this many.
 const RUNS_KEPT: usize = 64;
-/// The most runs that are kept exactly.
+/// Beyond this many runs, neighbouring batches are merged.
 const RUNS_MAX: usize = 1 << 14;
-/// Bytes of several batches that may be kept as one, beyond that.
+/// The maximum size of a merged batch.
 const MERGED_BYTES_MAX: u64 = 64 * 1024;
 
-/// The size of a batch: what a fetch takes whole or not at all.
+/// The size of a batch. A fetch never splits a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BatchSize {
-    /// Bytes of each record; 0 stands for "they differ".
+    /// Bytes per record; 0 in [`BatchSize::MIXED`].
     pub record_bytes: u32,
-    /// Records that cannot be separated.
     pub records: u32,
 }
 
 impl BatchSize {
-    /// There are batches of several sizes.
+    /// Marks a log whose batches differ in size.
     pub const MIXED: BatchSize = BatchSize { record_bytes: 0, records: 0 };
-    const NOTHING: BatchSize = BatchSize { record_bytes: 1, records: 1 };
+    const PLACEHOLDER: BatchSize = BatchSize { record_bytes: 1, records: 1 };
 
     #[inline]
     pub fn is_mixed(self) -> bool {
         self.record_bytes == 0
     }
 
-    /// Bytes of `records` records.
     #[inline]
     pub fn bytes_of(self, records: Offset) -> u64 {
         (records as u64).saturating_mul(self.record_bytes.into())
     }
 
-    /// How many of `count` records are in whole batches within `max_bytes`.
+    /// Returns how many of `count` records fit into `max_bytes`, in whole batches.
     #[inline]
     pub fn fit(self, count: Offset, max_bytes: u64) -> Offset {
         if self.bytes_of(count) <= max_bytes {
@@ -46,26 +49,26 @@ impl BatchSize {
     }
 }
 
-/// The sizes of a term's batches, as runs of equal ones.
+/// The batch sizes of one term, run-length encoded.
 ///
-/// Offsets that every replica has are never asked for again, and are forgotten. If a follower is
-/// very far behind, small neighbouring batches are merged into one of their total size. So the
-/// memory stays bounded, and an answer still ends between two batches.
+/// Runs that every replica has are never fetched again, and are pruned. If a follower is far
+/// behind, small neighbouring batches are merged. So memory stays bounded, and a response still
+/// ends at a batch boundary.
 #[derive(Clone, Debug)]
 struct TermSizes {
     start: Offset,
     uniform: BatchSize,
     /// First offset and size of each run, if there are several.
     runs: VecDeque<(Offset, BatchSize)>,
-    /// Number of runs at which to forget or merge some.
-    full_at: usize,
+    /// The number of runs at which to prune.
+    prune_at: usize,
 }
 
 impl TermSizes {
     const NONE: TermSizes =
-        TermSizes { start: 0, uniform: BatchSize::NOTHING, runs: VecDeque::new(), full_at: RUNS_KEPT };
+        TermSizes { start: 0, uniform: BatchSize::PLACEHOLDER, runs: VecDeque::new(), prune_at: RUNS_KEPT };
 
-    /// Batches from `at` on are of this size.
+    /// Records that the batches from `at` on have this size.
     fn append(&mut self, at: Offset, size: BatchSize) {
         if self.uniform == size {
             return;
@@ -83,8 +86,8 @@ impl TermSizes {
         }
     }
 
-    /// Makes room: every replica has the records below `lowest`, and the term ends at `end`.
-    fn forget(&mut self, lowest: Offset, end: Offset) {
+    /// Drops the runs below `lowest`, which every replica has. `end` is the end of the term.
+    fn prune(&mut self, lowest: Offset, end: Offset) {
         while self.runs.len() > 1 && self.runs[1].0 <= lowest {
             self.runs.pop_front();
         }
@@ -95,7 +98,7 @@ impl TermSizes {
             (self.start, self.uniform) = (start, size);
             self.runs.clear();
         }
-        self.full_at = RUNS_KEPT.max(2 * self.runs.len());
+        self.prune_at = RUNS_KEPT.max(2 * self.runs.len());
     }
 
     fn merge_pairs(&mut self, end: Offset) {
@@ -125,7 +128,7 @@ impl TermSizes {
         self.runs.partition_point(|&(start, _)| start <= offset).saturating_sub(1)
     }
 
-    /// The size of the batch that starts at `offset`, and ends at `to` at the latest.
+    /// Returns the size of the batch at `offset`, cut off at `to`.
     fn batch_at(&self, offset: Offset, to: Offset) -> BatchSize {
         let run = self.run_at(offset);
         let size = self.runs.get(run).map_or(self.uniform, |run| run.1);
@@ -134,7 +137,7 @@ impl TermSizes {
         BatchSize { records: size.records.min((end - offset) as u32), ..size }
     }
 
-    /// Records from `from` up to `to` in whole batches within `max_bytes`, and their bytes.
+    /// As [`Records::fit`], within this term.
     fn fit(&self, from: Offset, to: Offset, max_bytes: u64) -> (Offset, u64) {
         if self.runs.is_empty() {
             let records = self.uniform.fit(to - from, max_bytes);
@@ -155,22 +158,22 @@ impl TermSizes {
     }
 }
 
-/// All records of a run: which term they are of, and how large they are.
+/// The terms, sizes and producer sequences of all records in one simulation.
 #[derive(Clone, Debug, Default)]
 pub struct Records {
     pub history: History,
-    /// By the term as it was written.
+    /// Indexed by original term, like `sequences`.
     sizes: Vec<TermSizes>,
-    pub(crate) sequences: Vec<crate::client::sequence::Sequences>,
+    sequences: Vec<sequence::Sequences>,
 }
 
 impl Records {
-    /// A leader whose log is `log` and ends at `end` starts to write in `epoch`.
+    /// Starts a term, like [`History::begin`].
     pub fn begin(&mut self, log: TermId, end: Offset, epoch: i32) -> TermId {
         let term = self.history.begin(log, end, epoch);
         let before = self.history.written_as(self.history.at(log, end));
         let uniform =
-            self.sizes.get(before.index()).map_or(BatchSize::NOTHING, |sizes| match sizes.runs.back() {
+            self.sizes.get(before.index()).map_or(BatchSize::PLACEHOLDER, |sizes| match sizes.runs.back() {
                 Some(&(_, last)) => last,
                 None => sizes.uniform,
             });
@@ -179,7 +182,7 @@ impl Records {
         term
     }
 
-    /// The size of all batches of a log, if they are equal.
+    /// Returns the size of all batches of a log, or [`BatchSize::MIXED`].
     pub fn uniform(&self, log: TermId, end: Offset) -> BatchSize {
         let size = self.sizes[self.history.written_as(log).index()].uniform;
         let same = !size.is_mixed()
@@ -187,9 +190,10 @@ impl Records {
         if same { size } else { BatchSize::MIXED }
     }
 
-    /// The leader of `term` appends batches of this size from `at` on. Returns the size of all
-    /// batches that may still be asked for, if they are equal. `lowest` gives the offset below which
-    /// every replica has the records.
+    /// Records that the batches of `term` from `at` on have this size.
+    ///
+    /// `lowest` returns the offset below which every replica has the records. The result is the
+    /// size of all batches that can still be fetched, or [`BatchSize::MIXED`].
     pub fn append(
         &mut self,
         term: TermId,
@@ -199,9 +203,9 @@ impl Records {
     ) -> BatchSize {
         let start = self.history.start(term);
         let sizes = &mut self.sizes[term.index()];
-        if sizes.runs.len() >= sizes.full_at {
+        if sizes.runs.len() >= sizes.prune_at {
             let lowest = lowest();
-            sizes.forget(lowest, at);
+            sizes.prune(lowest, at);
             sizes.append(at, size);
             if lowest >= start {
                 return sizes.uniform;
@@ -212,9 +216,11 @@ impl Records {
         self.uniform(term, at + 1)
     }
 
-    /// Records of a log from `from` up to `to` in whole batches within `max_bytes`, and their bytes.
+    /// Returns the number and bytes of the records at `offsets` that fit into `max_bytes`, in whole
+    /// batches.
     #[inline(never)]
-    pub fn fit(&self, log: TermId, (from, to): (Offset, Offset), max_bytes: u64) -> (Offset, u64) {
+    pub fn fit(&self, log: TermId, offsets: Range<Offset>, max_bytes: u64) -> (Offset, u64) {
+        let Range { start: from, end: to } = offsets;
         if from >= self.history.start(log) {
             return self.sizes[self.history.written_as(log).index()].fit(from, to, max_bytes);
         }
@@ -232,10 +238,10 @@ impl Records {
         (at - from, bytes)
     }
 
-    /// The size of the batch that starts at `offset` of a log that ends at `to`.
-    pub fn batch_at(&self, log: TermId, (offset, to): (Offset, Offset)) -> BatchSize {
+    /// Returns the size of the batch at `offset` of a log that ends at `to`.
+    pub fn batch_at(&self, log: TermId, offset: Offset, to: Offset) -> BatchSize {
         let run = self.history.runs(log, to).find(|run| run.start <= offset);
-        run.map_or(BatchSize::NOTHING, |run| self.sizes[run.term.index()].batch_at(offset, run.end))
+        run.map_or(BatchSize::PLACEHOLDER, |run| self.sizes[run.term.index()].batch_at(offset, run.end))
     }
 }
 
@@ -269,7 +275,7 @@ mod tests {
         let next = records.begin(term, 9, 1);
         assert!(records.uniform(next, 9).is_mixed());
         records.append(next, 9, of(50), || 0);
-        let fit = |from, to, max| records.fit(next, (from, to), max);
+        let fit = |from, to, max| records.fit(next, from..to, max);
         assert_eq!(fit(0, 9, u64::MAX), (9, 126));
         assert_eq!(fit(0, 11, u64::MAX), (11, 226));
         assert_eq!(fit(1, 9, 110), (2, 110));
@@ -277,7 +283,7 @@ mod tests {
         assert_eq!(fit(1, 9, 15), (1, 10));
         assert_eq!(fit(2, 9, 15), (0, 0));
         assert_eq!(fit(8, 11, 60), (2, 51));
-        let sizes = [0, 2, 8, 9].map(|offset| records.batch_at(next, (offset, 10)).record_bytes);
+        let sizes = [0, 2, 8, 9].map(|offset| records.batch_at(next, offset, 10).record_bytes);
         assert_eq!(sizes, [10, 100, 1, 50]);
     }
 
@@ -289,11 +295,11 @@ mod tests {
             records.append(term, at, of(1 + at as u32 % 7), || at);
         }
         assert!(records.sizes[term.index()].runs.len() <= RUNS_KEPT);
-        assert_eq!(records.fit(term, (9_999, 10_000), 100), (1, 1 + 9_999 % 7));
+        assert_eq!(records.fit(term, 9_999..10_000, 100), (1, 1 + 9_999 % 7));
     }
 
     #[test]
-    fn memory_is_bounded_and_answers_end_between_batches() {
+    fn memory_is_bounded_and_responses_end_between_batches() {
         let (mut records, mut total, mut end) = (Records::default(), 0, 0);
         let term = records.begin(TermId::EMPTY, 0, 0);
         let mut ends = std::collections::BTreeSet::new();
@@ -306,15 +312,15 @@ mod tests {
         }
         let runs = records.sizes[term.index()].runs.len();
         assert!(runs <= 4 * RUNS_MAX, "{runs} runs");
-        let (all, bytes) = records.fit(term, (0, end), u64::MAX);
+        let (all, bytes) = records.fit(term, 0..end, u64::MAX);
         assert_eq!(all, end);
         assert!(bytes.abs_diff(total) < total / 20, "{bytes} bytes instead of {total}");
         let mut at = 0;
         while at < end {
-            let fit = records.fit(term, (at, end), 2 * MERGED_BYTES_MAX).0;
-            assert!(fit > 0 && records.batch_at(term, (at, end)).records > 0);
+            let fit = records.fit(term, at..end, 2 * MERGED_BYTES_MAX).0;
+            assert!(fit > 0 && records.batch_at(term, at, end).records > 0);
             at += fit;
-            assert!(ends.contains(&at), "an answer ends at {at}");
+            assert!(ends.contains(&at), "a response ends at {at}");
         }
     }
 }

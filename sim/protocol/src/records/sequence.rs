@@ -1,12 +1,22 @@
-//! The state of idempotent producers. As in Kafka, each replica derives it from the batches in its own log.
+//! The sequence numbers of idempotent producers (`ProducerStateManager`, KIP-98). As in Kafka, each
+//! replica derives them from the batches in its own log.
 
-use crate::node::ProduceBatch;
-use crate::records::Records;
+use super::Records;
 use crate::{Offset, TermId};
 use smallvec::SmallVec;
 
-/// A leader recognises this many batches of a producer (`ProducerStateEntry.NUM_BATCHES_TO_RETAIN`).
-const REMEMBERED: usize = 5;
+/// A leader detects duplicates among this many batches of a producer
+/// (`ProducerStateEntry.NUM_BATCHES_TO_RETAIN`).
+const RETAINED: usize = 5;
+
+/// The sequence numbers in a batch of an idempotent producer.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct BatchSequence {
+    pub producer: u32,
+    pub first: u32,
+    pub records: u32,
+    pub is_first_of_epoch: bool,
+}
 
 /// A batch in a log.
 #[derive(Clone, Copy, Debug)]
@@ -21,13 +31,13 @@ struct Header {
 /// The latest batches of one producer in one term: all uncommitted ones, and five before them.
 #[derive(Clone, Debug, Default)]
 struct Headers {
-    latest: SmallVec<[Header; REMEMBERED + 2]>,
+    latest: SmallVec<[Header; RETAINED + 2]>,
     has_older: bool,
 }
 
 /// The producers that have written in one term. Their numbers are close together, so a lookup touches only one entry.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Sequences {
+pub(super) struct Sequences {
     first_producer: u32,
     producers: Vec<Headers>,
 }
@@ -50,12 +60,12 @@ impl Sequences {
     }
 }
 
-/// What a leader does with a batch.
+/// The result of [`Records::check_sequence`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SequenceCheck {
+pub(crate) enum SequenceCheck {
     Append,
-    /// The batch is in the log already, up to this offset.
-    Appended {
+    /// The batch is in the log already, and ends at this offset.
+    Duplicate {
         end: Offset,
     },
     /// `OUT_OF_ORDER_SEQUENCE_NUMBER`: an earlier batch is missing.
@@ -65,18 +75,18 @@ pub enum SequenceCheck {
 impl Records {
     /// Checks the sequence number of a batch against a log, which is given by its term and its end.
     ///
-    /// Any number is accepted if the log has no remembered batch of the producer.
-    pub fn check_sequence(&self, (term, end): (TermId, Offset), batch: &ProduceBatch) -> SequenceCheck {
-        let Some(sequence) = batch.sequence else { return SequenceCheck::Append };
+    /// Any number is accepted if the log has no retained batch of the producer.
+    pub(crate) fn check_sequence(&self, term: TermId, end: Offset, batch: BatchSequence) -> SequenceCheck {
+        let sequence = batch.first;
         let (mut seen, mut is_new_epoch) = (0, batch.is_first_of_epoch);
         for run in self.history.runs(term, end) {
             let of_term = self.sequences.get(run.term.index());
-            let Some(own) = of_term.and_then(|all| all.get(batch.producer)) else { continue };
-            let held =
-                own.latest.iter().rev().filter(|header| run.start < header.end && header.end <= run.end);
-            for header in held.take(REMEMBERED - seen) {
+            let Some(headers) = of_term.and_then(|all| all.get(batch.producer)) else { continue };
+            let in_log =
+                headers.latest.iter().rev().filter(|header| run.start < header.end && header.end <= run.end);
+            for header in in_log.take(RETAINED - seen) {
                 if header.from == sequence {
-                    return SequenceCheck::Appended { end: header.end };
+                    return SequenceCheck::Duplicate { end: header.end };
                 } else if seen == 0 && header.to == sequence {
                     return SequenceCheck::Append;
                 }
@@ -84,24 +94,19 @@ impl Records {
                 is_new_epoch &= sequence.wrapping_sub(header.to).cast_signed() >= 0;
                 seen += 1;
             }
-            if own.has_older || seen == REMEMBERED {
+            if headers.has_older || seen == RETAINED {
                 break;
             }
         }
         if seen == 0 || is_new_epoch { SequenceCheck::Append } else { SequenceCheck::OutOfOrder }
     }
 
-    /// The leader of `term` appends a batch that ends at `end`.
-    pub fn add_sequence(
-        &mut self,
-        (term, end): (TermId, Offset),
-        high_watermark: Offset,
-        batch: &ProduceBatch,
-    ) {
-        let Some(from) = batch.sequence else { return };
+    /// Records a batch that the leader of `term` appends, and that ends at `end`.
+    pub(crate) fn add_sequence(&mut self, term: TermId, end: Offset, high_watermark: Offset, batch: BatchSequence) {
+        let from = batch.first;
         self.sequences.resize_with(self.sequences.len().max(term.index() + 1), Sequences::default);
         let Headers { latest, has_older } = self.sequences[term.index()].entry(batch.producer);
-        let old = latest.iter().skip(REMEMBERED).take_while(|header| header.end <= high_watermark).count();
+        let old = latest.iter().skip(RETAINED).take_while(|header| header.end <= high_watermark).count();
         *has_older |= old > 0;
         latest.drain(..old);
         latest.push(Header { from, to: from.wrapping_add(batch.records), end });
@@ -111,26 +116,10 @@ impl Records {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Acks;
-    use crate::controller::PartitionIndex;
-    use crate::time::SimTime;
 
     /// Batches have two records.
-    fn batch(number: u32) -> ProduceBatch {
-        ProduceBatch {
-            producer: 0,
-            number,
-            partition: PartitionIndex(0),
-            records: 2,
-            bytes: 200,
-            acks: Acks::All,
-            sequence: Some(2 * number),
-            is_first_of_epoch: false,
-            first_record: 0,
-            created: SimTime::ZERO,
-            attempts: 0,
-            error: None,
-        }
+    fn batch(number: u32) -> BatchSequence {
+        BatchSequence { producer: 0, first: 2 * number, records: 2, is_first_of_epoch: false }
     }
 
     /// Uncommitted batches 0 to 11, which end at offset 24.
@@ -139,8 +128,8 @@ mod tests {
         let term = records.begin(TermId::EMPTY, 0, 0);
         for number in 0..12 {
             let base = Offset::from(2 * number);
-            assert_eq!(records.check_sequence((term, base), &batch(number)), SequenceCheck::Append);
-            records.add_sequence((term, base + 2), 0, &batch(number));
+            assert_eq!(records.check_sequence(term, base, batch(number)), SequenceCheck::Append);
+            records.add_sequence(term, base + 2, 0, batch(number));
         }
         (records, term)
     }
@@ -148,8 +137,8 @@ mod tests {
     #[test]
     fn a_retry_of_the_last_five_batches_is_appended_once() {
         let (records, term) = twelve_batches();
-        let check = |number| records.check_sequence((term, 24), &batch(number));
-        assert_eq!([check(11), check(7)], [24, 16].map(|end| SequenceCheck::Appended { end }));
+        let check = |number| records.check_sequence(term, 24, batch(number));
+        assert_eq!([check(11), check(7)], [24, 16].map(|end| SequenceCheck::Duplicate { end }));
         assert_eq!(
             [check(6), check(12), check(13)],
             [SequenceCheck::OutOfOrder, SequenceCheck::Append, SequenceCheck::OutOfOrder]
@@ -160,18 +149,18 @@ mod tests {
     fn each_replica_knows_the_batches_of_its_own_log() {
         let (mut records, term) = twelve_batches();
         let shorter = records.begin(term, 8, 1);
-        let check = |number| records.check_sequence((shorter, 8), &batch(number));
+        let check = |number| records.check_sequence(shorter, 8, batch(number));
         assert_eq!(
             [check(3), check(4), check(5)],
-            [SequenceCheck::Appended { end: 8 }, SequenceCheck::Append, SequenceCheck::OutOfOrder]
+            [SequenceCheck::Duplicate { end: 8 }, SequenceCheck::Append, SequenceCheck::OutOfOrder]
         );
     }
 
     #[test]
     fn an_empty_log_or_a_new_epoch_takes_any_number() {
         let (records, term) = twelve_batches();
-        assert_eq!(records.check_sequence((term, 0), &batch(40)), SequenceCheck::Append);
-        let first = ProduceBatch { is_first_of_epoch: true, ..batch(40) };
-        assert_eq!(records.check_sequence((term, 24), &first), SequenceCheck::Append);
+        assert_eq!(records.check_sequence(term, 0, batch(40)), SequenceCheck::Append);
+        let first = BatchSequence { is_first_of_epoch: true, ..batch(40) };
+        assert_eq!(records.check_sequence(term, 24, first), SequenceCheck::Append);
     }
 }

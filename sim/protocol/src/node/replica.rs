@@ -1,14 +1,12 @@
 //! A broker's copy of a partition.
 
-use super::fetcher::Following;
-use super::produce::Waiter;
-use super::session::Reader;
+use super::{Config, ConnectionId, Context, FetchPosition, FetcherIndex, REPLICAS_MAX, Registrations, Socket};
 use crate::controller::PartitionIndex;
 use crate::controller::kraft::BrokerEpoch;
 use crate::log::NO_EPOCH;
-use crate::node::{Config, Context, Event, REPLICAS_MAX, Registrations, KnownCause};
+use crate::partition::Epochs;
 use crate::profile::Defect;
-use crate::properties::{Property, InvariantState, check_step};
+use crate::properties::InvariantState;
 use crate::records::{BatchSize, Records};
 use crate::truncation::{EndOfEpoch, LogView, offset_for_leader_epoch};
 use crate::{
@@ -16,13 +14,14 @@ use crate::{
 };
 use std::collections::VecDeque;
 
-/// The epochs of a partition of which the process has not heard yet.
+/// The value of both epochs until the process has metadata for the partition.
 const UNKNOWN_EPOCH: i32 = -1;
 
+/// One partition on one broker: its log, its role, and the requests that wait for it.
 #[derive(Clone, Debug)]
 pub struct Replica {
     pub(super) partition: PartitionIndex,
-    /// The term of its last record. A leader's is the one that it writes in.
+    /// The term of its last record. For a leader, its current term.
     pub(super) term: TermId,
     pub(super) leader_epoch: i32,
     pub(super) partition_epoch: i32,
@@ -30,7 +29,7 @@ pub struct Replica {
     pub(super) batches: BatchSize,
     /// The high watermark on the disk.
     pub(super) checkpoint: Offset,
-    /// The records below were deleted.
+    /// The log start offset after DeleteRecords.
     pub(super) deleted_below: Offset,
     /// The records below are only in tiered storage.
     pub(super) local_start_offset: Offset,
@@ -39,22 +38,75 @@ pub struct Replica {
     pub(super) readers: Vec<Reader>,
     /// Batches with `acks=all` that wait for the high watermark.
     pub(super) waiters: VecDeque<Waiter>,
-    /// The ends of the log in any role, and what it knows as a leader.
     pub(super) state: PartitionLeader<REPLICAS_MAX>,
-    pub(super) tenure: Tenure,
+    pub(super) leadership: Leadership,
 }
 
-/// What a leader forgets when it resigns.
+/// A replica's membership in a fetcher.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Following {
+    pub fetcher: FetcherIndex,
+    pub stage: FetchStage,
+    /// The request that must precede the next fetch.
+    pub query: Option<OffsetRequest>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum FetchStage {
+    /// It joins the next request, or the first one after a backoff.
+    Joining,
+    /// Its [`OffsetRequest`] is in flight.
+    Querying,
+    Fetching,
+    /// It waits for new metadata.
+    Failed,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum OffsetRequest {
+    OffsetForLeaderEpoch,
+    /// Follows a fetch that was out of range.
+    ListOffsets,
+}
+
+/// The entry of a partition in one fetch session.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Reader {
+    pub connection: ConnectionId,
+    /// `None` for a consumer.
+    pub slot: Option<ReplicaSlot>,
+    pub position: FetchPosition,
+    /// Partitions are read in ascending order of this.
+    pub order: u64,
+    /// While it is inactive: the latest fetch of the session that the follower's state includes.
+    pub recorded: Option<u64>,
+}
+
+/// A batch in the current produce request of a connection.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct BatchId {
+    pub socket: Socket,
+    pub index: usize,
+}
+
+/// A batch that waits for the high watermark to reach `end`.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Waiter {
+    pub batch: BatchId,
+    pub end: Offset,
+}
+
+/// The state that a leader drops when it resigns.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Tenure {
-    pub memory: InvariantState,
-    /// Followers whose proposal it has forgotten.
+pub(super) struct Leadership {
+    pub previous: InvariantState,
+    /// Followers whose proposal a repeated metadata record has cleared.
     pub forgotten: ReplicaSet,
     /// The high watermark at each follower's latest read. A response after a wait does not move it.
     pub read_high_watermarks: [Offset; REPLICAS_MAX],
-    /// The registration under which each follower fetches (KIP-903).
+    /// The broker epoch in each follower's latest fetch (KIP-903).
     pub registrations: Registrations,
-    /// That of the follower that it last proposed to add, at that time.
+    /// The broker epoch of the last proposed follower, at the time of the proposal.
     pub joining: Option<BrokerEpoch>,
 }
 
@@ -74,17 +126,19 @@ impl Replica {
             readers: Vec::new(),
             waiters: VecDeque::new(),
             state: PartitionLeader::new(config.partitions[partition].hosts.len(), slot, clock),
-            tenure: Tenure::default(),
+            leadership: Leadership::default(),
         }
     }
 
-    /// A replica at the start of a run. `state` has its log, whose last record is of `term`, and says whether it leads.
+    /// Sets the state at the start of a simulation. `term` is that of the last record.
     pub fn with_state(
         self,
-        (state, term): (PartitionLeader<REPLICAS_MAX>, TermId),
-        [leader_epoch, partition_epoch]: [i32; 2],
+        state: PartitionLeader<REPLICAS_MAX>,
+        term: TermId,
+        epochs: Epochs,
         records: &mut Records,
     ) -> Self {
+        let Epochs { leader: leader_epoch, partition: partition_epoch } = epochs;
         let mut replica = Replica { state, term, leader_epoch, partition_epoch, ..self };
         if state.is_leading() {
             replica.begin_term(0, records);
@@ -108,7 +162,7 @@ impl Replica {
         self.term
     }
 
-    /// The latest leader epoch that the process knows; −1 for none.
+    /// Returns the latest leader epoch in the process's metadata, or −1.
     pub fn leader_epoch(&self) -> i32 {
         self.leader_epoch
     }
@@ -118,7 +172,7 @@ impl Replica {
         &self.state
     }
 
-    /// Whether a fetcher works for it.
+    /// Whether it is assigned to a fetcher.
     pub fn is_following(&self) -> bool {
         self.following.is_some()
     }
@@ -135,12 +189,12 @@ impl Replica {
         LogView { history, term: self.term, end: self.state.log_end_offset() }
     }
 
-    /// A log that ends before the deleted records never heard of the deletion.
+    /// A log that ends before the deleted records has missed the deletion.
     pub(super) fn log_start_offset(&self) -> Offset {
         if self.state.log_end_offset() < self.deleted_below { 0 } else { self.deleted_below }
     }
 
-    /// Where an epoch ends, as a leader of this version says.
+    /// Returns the end of an epoch as a leader of this version reports it.
     pub(super) fn end_of_epoch(&self, epoch: i32, cx: &Context<'_>) -> Option<EndOfEpoch> {
         let mut log = self.epochs(&cx.arena.records.history);
         if !cx.has(Defect::Kafka7415) {
@@ -154,18 +208,5 @@ impl Replica {
         let end = self.state.log_end_offset();
         self.term = records.begin(self.term, end, epoch);
         self.batches = records.uniform(self.term, end);
-    }
-
-    /// Checks the properties of a leader after a step.
-    pub(super) fn verify(&mut self, cx: &mut Context<'_>) {
-        cx.emit(Event::Verified);
-        let members = self.tenure.memory.members;
-        if let Err(property) = check_step(&self.state, &mut self.tenure.memory) {
-            let joined = self.state.maximal_isr().without(members);
-            let was_forgotten = !joined.intersection(self.tenure.forgotten).is_empty();
-            let is_explained = was_forgotten && property == Property::HighWatermarkWithinIsr;
-            let known_cause = is_explained.then_some(KnownCause::ForgottenProposal);
-            cx.emit(Event::Violated { partition: self.partition, property, known_cause });
-        }
     }
 }

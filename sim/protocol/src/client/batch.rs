@@ -1,0 +1,290 @@
+//! The batches of a producer, and the lists that hold them.
+//!
+//! The lists are linked through one table, so that a running producer does not allocate.
+
+use super::NONE;
+use crate::ProduceError;
+use crate::time::SimTime;
+use std::ops::{Index, IndexMut};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RequestKind {
+    Produce,
+    /// The response has the version of the broker's metadata.
+    Metadata,
+    /// ApiVersions, the first request on a new connection.
+    Versions,
+}
+
+/// An index into a [`BatchTable`], or [`NONE`].
+pub(super) type BatchId = u32;
+
+/// Records for one partition, from the first append until they are acknowledged or fail.
+///
+/// A request is identified by its first batch. A request without records has one empty batch.
+#[derive(Clone, Copy, Debug)]
+pub struct ProducerBatch {
+    /// When the application sent the first record.
+    pub created: SimTime,
+    /// When it was last sent or, while it waits for a retry, when the last attempt failed.
+    pub(super) sent: SimTime,
+    /// The index of its first record among those of its producer for the partition. Unlike
+    /// `sequence`, it never changes.
+    pub first_record: u64,
+    pub partition: u32,
+    /// The broker that it was last sent to, or [`NONE`].
+    pub broker: u32,
+    pub records: u32,
+    /// The size of all its records.
+    pub bytes: u32,
+    /// The sequence number of its first record, assigned when it is sent.
+    pub sequence: u32,
+    pub(super) next_in_request: BatchId,
+    next_in_queue: BatchId,
+    /// The request that was sent before it on the same connection.
+    previous_request: BatchId,
+    /// Failed attempts so far.
+    pub attempts: u16,
+    /// The error in the response, while the producer handles it.
+    pub error: Option<ProduceError>,
+    pub(super) kind: RequestKind,
+    /// It begins a new producer epoch, in which Kafka counts from sequence number 0.
+    pub is_first_of_epoch: bool,
+    /// It reached its delivery timeout while in flight, and was already reported as failed.
+    pub expired_in_flight: bool,
+}
+
+impl ProducerBatch {
+    /// Returns a batch without records or partition.
+    #[inline]
+    pub(super) fn empty(kind: RequestKind, now: SimTime) -> Self {
+        ProducerBatch {
+            created: now,
+            sent: now,
+            first_record: 0,
+            partition: NONE,
+            broker: NONE,
+            records: 0,
+            bytes: 0,
+            sequence: 0,
+            next_in_request: NONE,
+            next_in_queue: NONE,
+            previous_request: NONE,
+            attempts: 0,
+            error: None,
+            kind,
+            is_first_of_epoch: false,
+            expired_in_flight: false,
+        }
+    }
+}
+
+/// All batches of a producer. Ids are reused. A released batch stays readable until the next `add`.
+#[derive(Clone, Debug, Default)]
+pub(super) struct BatchTable {
+    batches: Vec<ProducerBatch>,
+    free: Vec<BatchId>,
+}
+
+impl BatchTable {
+    #[inline(always)]
+    pub fn add(&mut self, batch: ProducerBatch) -> BatchId {
+        if let Some(id) = self.free.pop() {
+            self[id] = batch;
+            return id;
+        }
+        self.batches.push(batch);
+        (self.batches.len() - 1) as BatchId
+    }
+
+    #[inline]
+    pub fn release(&mut self, id: BatchId) {
+        self.free.push(id);
+    }
+
+    /// Returns the number of batches in use.
+    pub fn len(&self) -> usize {
+        self.batches.len() - self.free.len()
+    }
+
+    /// Returns the batches of a request.
+    #[inline]
+    pub fn of_request(&self, first: BatchId) -> impl Iterator<Item = BatchId> + Clone {
+        std::iter::successors(Some(first), |&id| present(self[id].next_in_request))
+    }
+}
+
+impl Index<BatchId> for BatchTable {
+    type Output = ProducerBatch;
+
+    #[inline]
+    fn index(&self, id: BatchId) -> &ProducerBatch {
+        &self.batches[id as usize]
+    }
+}
+
+impl IndexMut<BatchId> for BatchTable {
+    #[inline]
+    fn index_mut(&mut self, id: BatchId) -> &mut ProducerBatch {
+        &mut self.batches[id as usize]
+    }
+}
+
+/// Turns [`NONE`] into `None`.
+#[inline]
+pub(super) fn present(id: u32) -> Option<u32> {
+    (id != NONE).then_some(id)
+}
+
+/// A queue of batches. A batch is in at most one queue.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct BatchQueue {
+    first: BatchId,
+    last: BatchId,
+}
+
+impl BatchQueue {
+    pub const EMPTY: BatchQueue = BatchQueue { first: NONE, last: NONE };
+
+    #[inline]
+    pub fn front(&self) -> Option<BatchId> {
+        present(self.first)
+    }
+
+    #[inline]
+    pub fn back(&self) -> Option<BatchId> {
+        self.front().map(|_| self.last)
+    }
+
+    #[inline]
+    pub fn push_back(&mut self, table: &mut BatchTable, id: BatchId) {
+        self.insert_after(table, self.back(), id);
+    }
+
+    pub fn push_front(&mut self, table: &mut BatchTable, id: BatchId) {
+        self.insert_after(table, None, id);
+    }
+
+    /// Inserts a retry behind the retries with lower sequence numbers, which are at the front.
+    pub fn insert_retry(&mut self, table: &mut BatchTable, id: BatchId) {
+        let earlier = self.retries(table).take_while(|&other| table[other].sequence < table[id].sequence);
+        let previous = earlier.last();
+        self.insert_after(table, previous, id);
+    }
+
+    #[inline(always)]
+    fn insert_after(&mut self, table: &mut BatchTable, previous: Option<BatchId>, id: BatchId) {
+        let link = previous.map_or(&mut self.first, |previous| &mut table[previous].next_in_queue);
+        let next = std::mem::replace(link, id);
+        table[id].next_in_queue = next;
+        if next == NONE {
+            self.last = id;
+        }
+    }
+
+    #[inline]
+    pub fn pop_front(&mut self, table: &BatchTable) -> Option<BatchId> {
+        let id = self.front()?;
+        self.first = table[id].next_in_queue;
+        Some(id)
+    }
+
+    /// Returns the batches at the front that have failed before.
+    pub fn retries(self, table: &BatchTable) -> impl Iterator<Item = BatchId> {
+        let all = std::iter::successors(self.front(), |&id| present(table[id].next_in_queue));
+        all.take_while(|&id| table[id].attempts > 0)
+    }
+}
+
+/// The requests in flight on one connection. Responses come in order, so the newest request and the
+/// count identify them.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct InFlight {
+    newest: BatchId,
+    pub count: u32,
+}
+
+impl InFlight {
+    #[inline]
+    pub fn push(&mut self, table: &mut BatchTable, request: BatchId) {
+        table[request].previous_request = self.newest;
+        self.newest = request;
+        self.count += 1;
+    }
+
+    /// Removes the oldest request, which must be `request`.
+    #[inline]
+    pub fn complete(&mut self, table: &BatchTable, request: BatchId) {
+        debug_assert_eq!(self.newest_first(table).last(), Some(request), "responses come in order");
+        self.count -= 1;
+    }
+
+    pub fn newest_first(self, table: &BatchTable) -> impl Iterator<Item = BatchId> + Clone {
+        (0..self.count).scan(self.newest, |next, _| Some(std::mem::replace(next, table[*next].previous_request)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn table(count: u32) -> BatchTable {
+        let mut table = BatchTable::default();
+        for _ in 0..count {
+            table.add(ProducerBatch::empty(RequestKind::Produce, SimTime::ZERO));
+        }
+        table
+    }
+
+    fn drain(queue: &mut BatchQueue, table: &BatchTable) -> Vec<BatchId> {
+        std::iter::from_fn(|| queue.pop_front(table)).collect()
+    }
+
+    #[test]
+    fn a_batch_fits_in_a_cache_line() {
+        assert_eq!(size_of::<ProducerBatch>(), 64);
+    }
+
+    #[test]
+    fn a_queue_keeps_its_order_at_both_ends() {
+        let mut table = table(6);
+        let mut queue = BatchQueue::EMPTY;
+        assert_eq!(queue.pop_front(&table), None);
+        queue.push_front(&mut table, 2);
+        for id in [3, 4] {
+            queue.push_back(&mut table, id);
+        }
+        queue.push_front(&mut table, 1);
+        assert_eq!((queue.front(), queue.back()), (Some(1), Some(4)));
+        assert_eq!((drain(&mut queue, &table), queue.back()), (vec![1, 2, 3, 4], None));
+        queue.push_back(&mut table, 5);
+        assert_eq!(drain(&mut queue, &table), [5]);
+    }
+
+    #[test]
+    fn retries_are_sorted_by_sequence_before_new_batches() {
+        let mut table = table(5);
+        let mut queue = BatchQueue::EMPTY;
+        queue.push_back(&mut table, 4);
+        for id in [1, 3, 0, 2] {
+            (table[id].sequence, table[id].attempts) = (10 * id, 1);
+            queue.insert_retry(&mut table, id);
+        }
+        assert_eq!(drain(&mut queue, &table), [0, 1, 2, 3, 4]);
+    }
+
+    #[test]
+    fn the_oldest_request_completes_first() {
+        let mut table = table(4);
+        let mut in_flight = InFlight::default();
+        for id in [3, 0, 2] {
+            in_flight.push(&mut table, id);
+        }
+        assert!(in_flight.newest_first(&table).eq([2, 0, 3]));
+        in_flight.complete(&table, 3);
+        in_flight.push(&mut table, 1);
+        assert!(in_flight.newest_first(&table).eq([1, 2, 0]));
+        (0..4).for_each(|id| table.release(id));
+        assert_eq!(table.len(), 0);
+    }
+}

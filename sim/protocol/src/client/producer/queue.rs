@@ -1,0 +1,146 @@
+//! The queue of each partition, and the list of queues that are ready for each broker.
+
+use crate::client::NONE;
+use crate::client::batch::{BatchQueue, ProducerBatch};
+use crate::time::SimTime;
+use smallvec::{SmallVec, smallvec};
+use std::ops::{Index, IndexMut, Range};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum QueueState {
+    Empty,
+    /// It is in the [`ReadyList`] of its leader.
+    Ready,
+    /// Its first batch waits for the end of a retry backoff.
+    Backoff,
+    /// Its first batch must wait for one that is in flight.
+    Blocked,
+    Leaderless,
+}
+
+/// The unsent batches of one partition, with its leader and its sequence numbers.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct PartitionQueue {
+    pub batches: BatchQueue,
+    /// When the backoff of the first batch ends.
+    pub retry_at: SimTime,
+    /// The leader's broker, or [`NONE`].
+    pub leader: u32,
+    pub leader_epoch: i32,
+    /// The metadata version that `leader` is from; 0 before the first lookup.
+    pub metadata: u32,
+    /// The next partition in the same [`ReadyList`].
+    next_ready: u32,
+    /// The number of records accepted so far.
+    pub records: u64,
+    /// The number of batches in flight.
+    pub in_flight: u32,
+    pub next_sequence: u32,
+    /// The sequence number after the last acknowledged record.
+    pub acked_sequence: u32,
+    /// The sequence number after a batch that may or may not be in the log, or [`NONE`].
+    pub unresolved: u32,
+    pub state: QueueState,
+    /// Its first batch need not wait for `linger.ms`.
+    pub is_full: bool,
+    /// A new producer epoch begins as soon as nothing is in flight.
+    pub needs_new_epoch: bool,
+    /// The next batch begins a producer epoch.
+    pub begins_epoch: bool,
+}
+
+impl PartitionQueue {
+    const NEW: PartitionQueue = PartitionQueue {
+        batches: BatchQueue::EMPTY,
+        retry_at: SimTime::ZERO,
+        leader: NONE,
+        leader_epoch: -1,
+        metadata: 0,
+        next_ready: NONE,
+        records: 0,
+        in_flight: 0,
+        next_sequence: 0,
+        acked_sequence: 0,
+        unresolved: NONE,
+        state: QueueState::Empty,
+        is_full: false,
+        needs_new_epoch: false,
+        begins_epoch: false,
+    };
+
+    /// Marks a batch as in flight. A first attempt gets its sequence number.
+    #[inline]
+    pub fn mark_sent(&mut self, batch: &mut ProducerBatch, broker: usize, now: SimTime) {
+        if batch.attempts == 0 {
+            batch.sequence = self.next_sequence;
+            batch.is_first_of_epoch = std::mem::take(&mut self.begins_epoch);
+            self.next_sequence = self.next_sequence.wrapping_add(batch.records);
+        }
+        (batch.broker, batch.sent, batch.next_in_request) = (broker as u32, now, NONE);
+        self.in_flight += 1;
+    }
+}
+
+/// The queues of a range of partitions, indexed by partition.
+#[derive(Clone, Debug)]
+pub(super) struct PartitionQueues {
+    pub partitions: Range<u32>,
+    pub all: SmallVec<[PartitionQueue; 1]>,
+}
+
+impl PartitionQueues {
+    pub fn new(partitions: Range<u32>) -> Self {
+        PartitionQueues { all: smallvec![PartitionQueue::NEW; partitions.len()], partitions }
+    }
+}
+
+impl Index<u32> for PartitionQueues {
+    type Output = PartitionQueue;
+
+    #[inline]
+    fn index(&self, partition: u32) -> &PartitionQueue {
+        &self.all[(partition - self.partitions.start) as usize]
+    }
+}
+
+impl IndexMut<u32> for PartitionQueues {
+    #[inline]
+    fn index_mut(&mut self, partition: u32) -> &mut PartitionQueue {
+        &mut self.all[(partition - self.partitions.start) as usize]
+    }
+}
+
+/// The partitions that have a batch for one broker, as a linked list in the order of arrival.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct ReadyList {
+    first: u32,
+    last: u32,
+    pub len: u32,
+    /// The number of those with [`PartitionQueue::is_full`].
+    pub full: u32,
+}
+
+impl ReadyList {
+    #[inline]
+    pub fn front(&self) -> Option<u32> {
+        (self.len > 0).then_some(self.first)
+    }
+
+    #[inline]
+    pub fn push_back(&mut self, queues: &mut PartitionQueues, partition: u32) {
+        let link = if self.len == 0 { &mut self.first } else { &mut queues[self.last].next_ready };
+        *link = partition;
+        queues[partition].state = QueueState::Ready;
+        self.last = partition;
+        self.len += 1;
+        self.full += u32::from(queues[partition].is_full);
+    }
+
+    /// Removes the first partition, whose queue is `queue`.
+    #[inline]
+    pub fn pop_front(&mut self, queue: &PartitionQueue) {
+        self.first = queue.next_ready;
+        self.len -= 1;
+        self.full -= u32::from(queue.is_full);
+    }
+}

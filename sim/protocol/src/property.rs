@@ -1,0 +1,79 @@
+//! The list of named properties.
+
+/// Declares [`Property`] from rows of `variant, is a self-check, name, statement;`.
+macro_rules! properties {
+    ($($variant:ident, $is_self_check:literal, $name:literal, $sentence:literal;)*) => {
+        /// A guarantee of Kafka, or a self-check of isrlab. A model that checks the same uses the same name.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+        pub enum Property {
+            $(#[doc = $sentence] $variant,)*
+        }
+
+        impl Property {
+            pub const ALL: &[Property] = &[$(Property::$variant),*];
+
+            /// Returns its name in scenarios and reports.
+            pub const fn name(self) -> &'static str {
+                match self { $(Property::$variant => $name,)* }
+            }
+
+            /// Returns the statement, in lower case and without a full stop.
+            pub const fn sentence(self) -> &'static str {
+                match self { $(Property::$variant => $sentence,)* }
+            }
+
+            /// Whether a violation is a bug in isrlab. No version of Kafka can cause one.
+            pub const fn is_self_check(self) -> bool {
+                match self { $(Property::$variant => $is_self_check,)* }
+            }
+        }
+    };
+}
+
+properties! {
+    AcknowledgedIsKept, false, "committed-is-kept", "no acknowledged record is lost";
+    ReadIsKept, false, "read-consistent", "no record that a consumer has read is lost";
+    NoDuplicates, false, "no-duplicates", "no record of an idempotent producer is in a log twice";
+    NoReordering, false, "no-reordering", "the records of an idempotent producer are appended in order";
+    LogsAgree, false, "no-divergence", "two replicas have the same records below the high watermarks of both";
+    Recovers, false, "recovers", "every partition has a leader and a full ISR again after the last fault";
+    HighWatermarkMonotonic, false, "high-watermark-holds", "the high watermark never falls under one leader";
+    HighWatermarkWithinIsr, false, "high-watermark-within-isr",
+        "the high watermark does not pass an ISR member, and no replica joins below it, as far as the leader knows";
+    IsrContainsLeader, false, "isr-contains-leader", "the ISR contains the leader";
+    IsrWithinReplicas, false, "isr-within-replicas", "only replicas of the partition join its ISR";
+    OneLeaderPerEpoch, false, "one-leader-per-epoch", "only one broker leads a partition in each leader epoch";
+    FencedNotInIsr, false, "fenced-not-in-isr", "no fenced broker is in the ISR, unless it is the last member";
+    IsrAndElrDisjoint, false, "isr-and-elr-apart",
+        "no broker is both in the ISR and among the eligible leader replicas";
+    CreateTimeWithinLimits, false, "create-time-within-limits",
+        "every stored CreateTime is within the limits of the leader's clock at its append";
+    LogAppendTimeMonotonic, false, "log-append-time-holds", "LogAppendTime never falls under one leader";
+    LogEndMonotonic, true, "log-end-holds", "the log end offset never falls under one leader";
+    AcknowledgedIsCommitted, true, "acked-by-isr",
+        "no record acknowledged with acks=all is at or above the high watermark";
+    TimeMonotonic, true, "time-moves-forward", "events happen in the order of their times";
+    HistoryIsConsistent, true, "history-adds-up",
+        "every record has exactly one outcome, and the final logs match the events";
+}
+
+impl Property {
+    /// The properties that a single leader can violate.
+    pub const LEADER_PROPERTIES: [Property; 9] = [
+        Property::HighWatermarkMonotonic,
+        Property::HighWatermarkWithinIsr,
+        Property::LogEndMonotonic,
+        Property::IsrContainsLeader,
+        Property::IsrWithinReplicas,
+        Property::AcknowledgedIsCommitted,
+        Property::AcknowledgedIsKept,
+        Property::CreateTimeWithinLimits,
+        Property::LogAppendTimeMonotonic,
+    ];
+}
+
+impl std::fmt::Display for Property {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.sentence())
+    }
+}
