@@ -1,11 +1,21 @@
-//! Writes the steps of a counterexample as a scenario, and confirms that the simulator shows the violation.
+//! Converts counterexamples into scenarios for the simulator.
+//!
+//! A model implements [`Replay`]. Most do so with a [`Script`], which turns each step into faults, and confirms that
+//! the simulator then shows the same violation.
 
+use std::collections::BTreeSet;
+
+use isrlab_checker::trace::{PathStep, Trace};
+use isrlab_checker::{Compact, StopReason};
+use isrlab_scenarios::file::{
+    ArrivalKind, Arrivals, Broker, BrokerRef, Bytes, Duration, Expect, ExpectationScope, Fault, FaultKind, Millis,
+    Named, Node, Producer, ScenarioFile, Settings, Topic, TopicStart,
+};
 use isrlab_scenarios::{ExpectationObserver, Scenario};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::RunOptions;
-
-use isrlab_checker::{Compact, StopReason};
-use isrlab_checker::trace::{PathStep, Trace};
+use isrlab_sim::engine::SimDuration;
+use isrlab_sim::protocol::Acks;
 
 /// A model whose counterexamples the simulator may be able to replay.
 pub trait Replay {
@@ -34,7 +44,7 @@ pub enum ReplayError {
     NotObservable(&'static str),
     #[error(
         "Kafka cannot take step {step}: replica {follower} asks replica {leader} where to truncate, but only a \
-         leader answers, and replica {leader} does not lead at that time"
+         leader responds, and replica {leader} does not lead at that time"
     )]
     NotLeader { step: usize, follower: u8, leader: u8 },
     #[error("more than {max} steps in one tick do not fit into 1 ms")]
@@ -55,34 +65,18 @@ impl ReplayError {
     }
 }
 
-/// Time between two faults in milliseconds, like all times here.
+/// The time between two faults in milliseconds, like all times here.
 pub(crate) const TICK: u64 = 100;
 
-const SETTINGS: &str = r#"[settings]
-# Only the faults below make a follower fetch or leave the ISR. A fetch returns one record.
-"replica.lag.time.max.ms" = "1h"
-"replica.fetch.max.bytes" = 100
-"replica.fetch.wait.max.ms" = 0
-"replica.fetch.backoff.ms" = 10
-"replica.high.watermark.checkpoint.interval.ms" = 50
-"auto.leader.rebalance.enable" = false
-"unclean.leader.election.enable" = false
-"#;
+/// The size of a record and of a fetch response, so that a fetch returns one record.
+const RECORD_BYTES: u64 = 100;
 
-const PRODUCER: &str = r#"acks = "all"
-"record.bytes" = 100
-"enable.idempotence" = false
-retries = 0
-"request.timeout.ms" = "10m"
-"delivery.timeout.ms" = "20m"
-"#;
-
-/// The cluster that takes the steps.
-pub(crate) struct Stage {
+/// The simulated cluster that takes the steps.
+pub(crate) struct ClusterSetup {
     pub profile: &'static str,
-    /// Rules of the variant that the profile lacks.
+    /// The defect that gives the profile the rules of the variant.
     pub defect: Option<&'static str>,
-    /// A version that does not violate the claim after the same steps.
+    /// A profile that does not violate the property after the same steps.
     pub fixed_in: Option<&'static str>,
     pub brokers: u32,
     /// Broker ids, the leader first.
@@ -90,26 +84,47 @@ pub(crate) struct Stage {
     pub min_isr: u32,
 }
 
-struct Fault {
+struct ScriptedFault {
+    /// The step of the counterexample that caused it.
     step: usize,
-    kind: &'static str,
-    keys: String,
+    /// It has no name and no times yet.
+    fault: Fault,
     at: u64,
-    /// The key for its length, if it has one.
-    length: Option<&'static str>,
+    /// Whether it has a length. It then lasts until `end`, or beyond the end of the run.
+    lasts: bool,
     end: Option<u64>,
 }
 
+/// A metadata update that is withheld from a broker.
+struct HeldUpdate {
+    broker: u8,
+    /// The number of the controller's decision.
+    decision: usize,
+    /// The index of the fault that delays it.
+    fault: usize,
+}
+
+/// The faults and writes that make a simulated cluster follow a counterexample.
 #[derive(Default)]
 pub(crate) struct Script {
     pub now: u64,
     /// The step of the counterexample that new faults are named after.
     pub step: usize,
-    faults: Vec<Fault>,
+    faults: Vec<ScriptedFault>,
+    /// The time of each write.
     writes: Vec<u64>,
-    /// Metadata delays: the broker, the number of the first decision that is held back, and the fault.
-    held: Vec<(u8, usize, usize)>,
+    held: Vec<HeldUpdate>,
     notes: String,
+}
+
+/// Returns a fault of one broker.
+pub(crate) fn broker_fault(kind: FaultKind, broker: u8) -> Fault {
+    Fault { kind, broker: Some(BrokerRef::Id(broker.into())), ..Fault::default() }
+}
+
+/// Returns a network partition in one direction.
+pub(crate) fn one_way_partition(from: Node, to: Node) -> Fault {
+    Fault { kind: FaultKind::Partition, from: vec![from], to: vec![to], both_ways: Some(false), ..Fault::default() }
 }
 
 impl Script {
@@ -120,18 +135,20 @@ impl Script {
         }
     }
 
-    /// Adds a fault at the next tick, and returns its number.
-    pub fn fault(&mut self, kind: &'static str, keys: String) -> usize {
-        self.now += TICK;
-        self.faults.push(Fault { step: self.step, kind, keys, at: self.now, length: None, end: None });
+    /// Adds a fault without a length at the next tick.
+    pub fn fault(&mut self, fault: Fault) {
+        self.push(fault, false);
+    }
+
+    /// Adds a fault that lasts until [`Self::end`] is called with the returned index.
+    pub fn begin(&mut self, fault: Fault) -> usize {
+        self.push(fault, true);
         self.faults.len() - 1
     }
 
-    /// Adds a fault that lasts until [`Self::end`], or beyond the end of the run.
-    pub fn begin(&mut self, kind: &'static str, keys: String, length: &'static str) -> usize {
-        let fault = self.fault(kind, keys);
-        self.faults[fault].length = Some(length);
-        fault
+    fn push(&mut self, fault: Fault, lasts: bool) {
+        self.now += TICK;
+        self.faults.push(ScriptedFault { step: self.step, fault, at: self.now, lasts, end: None });
     }
 
     pub fn end(&mut self, fault: usize) {
@@ -139,41 +156,43 @@ impl Script {
         self.faults[fault].end.get_or_insert(self.now);
     }
 
-    /// Holds back the broker's messages to the controller.
+    /// Holds back the broker's messages to the controller, like [`Self::begin`].
     pub fn cut_off(&mut self, broker: u8) -> usize {
-        self.begin("partition", format!("from = {broker}\nto = \"controller\"\n\"both.ways\" = false"), "for")
+        self.begin(one_way_partition(Node::Broker(broker.into()), Node::Controller))
     }
 
-    /// Keeps the controller's next decision from a broker until [`Self::learn`].
+    /// Withholds the controller's next decision from a broker until [`Self::learn`].
     pub fn hold(&mut self, broker: u8, decision: usize) {
-        let fault = self.begin("metadata-delay", format!("broker = {broker}"), "for");
-        self.held.push((broker, decision, fault));
+        let fault = self.begin(broker_fault(FaultKind::MetadataDelay, broker));
+        self.held.push(HeldUpdate { broker, decision, fault });
     }
 
     /// Delivers a decision. The broker skips earlier ones.
     pub fn learn(&mut self, broker: u8, decision: usize) {
         self.now += TICK;
-        for held in self.held.iter().filter(|held| held.0 == broker && held.1 <= decision) {
-            self.faults[held.2].end.get_or_insert(self.now);
+        for held in self.held.iter().filter(|held| held.broker == broker && held.decision <= decision) {
+            self.faults[held.fault].end.get_or_insert(self.now);
         }
     }
 
+    /// Sends one record to this broker.
     pub fn write(&mut self, leader: u8) {
-        self.fault("metadata-refresh", format!("broker = {leader}"));
+        self.fault(broker_fault(FaultKind::MetadataRefresh, leader));
         self.writes.push(self.now + 1);
     }
 
     pub fn fetch(&mut self, follower: u8) {
-        self.fault("fetch", format!("broker = {follower}"));
+        self.fault(broker_fault(FaultKind::Fetch, follower));
     }
 
-    /// The leader learns the follower's offset, and the follower learns nothing.
+    /// Adds a fetch whose response is lost. It only gives the leader the follower's offset.
     pub fn report_offset(&mut self, follower: u8) {
-        self.fault("fetch", format!("broker = {follower}\n\"response.lost\" = true"));
+        self.fault(Fault { response_lost: Some(true), ..broker_fault(FaultKind::Fetch, follower) });
     }
 
+    /// Makes a follower exceed `replica.lag.time.max.ms` on the leader.
     pub fn time_out(&mut self, leader: u8, follower: u8) {
-        self.fault("lag-timeout", format!("broker = {leader}\nfollower = {follower}"));
+        self.fault(Fault { follower: Some(follower.into()), ..broker_fault(FaultKind::LagTimeout, leader) });
     }
 
     /// Explains how the scenario differs from the current step.
@@ -181,97 +200,142 @@ impl Script {
         self.notes += &format!("\nStep {}: {difference}", self.step);
     }
 
-    /// Returns the scenario if its replay violates the claim after the last step, with these log end offsets.
-    pub fn confirmed(&self, stage: &Stage, trace: &Trace, log_ends: &[u32]) -> Result<String, ReplayError> {
-        let (claim, end) = (trace.violated.name, self.now + TICK);
-        let how = "Here a simulated cluster takes these steps. Each fault is named after its step.";
-        let mut text = scenario_head(trace, &format!("{how}{}", self.notes))
-            + &self.cluster(stage, end)
-            + &self.faults(end);
-        let expect = |that: &str, profile: &str| {
-            format!("\n[[expect]]\nthat = \"{claim} {that}\"\nunder = \"{profile}\"\nwhen = \"{end}ms\"\n")
+    /// Returns the scenario as TOML.
+    ///
+    /// # Errors
+    /// If its replay does not end with the violation and with these log end offsets.
+    pub fn confirmed(&self, setup: &ClusterSetup, trace: &Trace, log_ends: &[u32]) -> Result<String, ReplayError> {
+        let (property, end) = (trace.violated.name, self.now + TICK);
+        let expect = |that: &str, profile: &str, violates: &str| Expect {
+            that: format!("{property} {that}"),
+            under: vec![Named(profile.parse().expect("a built-in profile"))],
+            when: Some(Duration::from_millis(end)),
+            violates: Some(violates.into()),
+            ..Expect::default()
         };
-        text += &expect(&format!("is violated after step {}", trace.steps.len() - 1), stage.profile);
-        text += &format!("violates = \"{claim}\"\n\"log.ends\" = {log_ends:?}\n");
-        if let Some(profile) = stage.fixed_in {
-            text += &(expect("holds", profile) + "violates = \"nothing\"\n");
-        }
-        let expected = replay(&text)?;
-        Ok(text + &expected)
+        let violated = Expect {
+            log_ends: Some(log_ends.iter().map(|&offset| offset.into()).collect()),
+            ..expect(&format!("is violated after step {}", trace.steps.len() - 1), setup.profile, property)
+        };
+        let holds = setup.fixed_in.map(|profile| expect("holds", profile, "nothing"));
+        let mut file = ScenarioFile {
+            title: format!("{}: {property} is violated", trace.model),
+            about: Some(self.about(trace)),
+            duration: Duration::from_millis(end),
+            producers: (1..).zip(&self.writes).map(|(number, &at)| producer(number, at)).collect(),
+            faults: self.timed_faults(end),
+            expectations: [violated].into_iter().chain(holds).collect(),
+            ..setup.scenario()
+        };
+        file.expectations.extend(replay(&file.to_toml())?);
+        let mut document = file.to_document();
+        let comment = "Only the faults below make a follower fetch or leave the ISR. A fetch returns one record.";
+        document.comment("settings/replica.lag.time.max.ms", comment);
+        Ok(document.to_string())
     }
 
-    fn cluster(&self, stage: &Stage, end: u64) -> String {
-        let Stage { profile, defect, fixed_in, brokers, replicas, min_isr } = stage;
-        let profiles: Vec<_> = [profile].into_iter().chain(fixed_in).collect();
-        let mut text =
-            format!("duration = \"{end}ms\"\n\"sample.every\" = \"{TICK}ms\"\ncompare = {profiles:?}\n");
-        text += "expectations.scope = \"as-written\"\n";
-        text.extend(defect.map(|defect| format!("defects = \"{defect}\"\n")));
-        text += &format!("\n{SETTINGS}");
-        for id in 1..=*brokers {
-            text += &format!("\n[[broker]]\nid = {id}\nfetches = []\n\"startup.time\" = \"{TICK}ms\"\n");
-        }
-        text += &format!("\n[[topic]]\nname = \"orders\"\nstart = \"elected\"\nreplicas = {replicas:?}\n");
-        text += &format!("\"min.insync.replicas\" = {min_isr}\n");
-        for (number, at) in (1..).zip(&self.writes) {
-            text += &format!("\n[[producer]]\nname = \"app-{number}\"\n{PRODUCER}");
-            text += &format!("arrivals = {{ kind = \"recorded\", times = [\"{at}ms\"] }}\n");
-        }
-        text
+    fn about(&self, trace: &Trace) -> String {
+        let steps = trace.steps[1..].iter().map(|step| format!("{:>2}. {}\n", step.number, step.action));
+        let text: String = steps.chain(trace.conclusion.iter().map(|sentence| format!("{sentence}\n"))).collect();
+        format!(
+            "Property: {}.\n\nThe counterexample:\n{text}\n\
+             Here a simulated cluster takes these steps. Each fault is named after its step.{}\n",
+            trace.violated.statement, self.notes
+        )
     }
 
-    fn faults(&self, run_end: u64) -> String {
-        let mut text = String::new();
-        for (index, Fault { step, kind, keys, at, length, end }) in self.faults.iter().enumerate() {
-            let part = self.faults[..=index].iter().filter(|fault| fault.step == *step).count();
-            text += &format!(
-                "\n[[fault]]\nname = \"step-{step}-{part}\"\nkind = \"{kind}\"\n{keys}\nat = \"{at}ms\"\n"
-            );
-            text.extend(
-                length.map(|key| format!("\"{key}\" = \"{}ms\"\n", end.unwrap_or(run_end + TICK) - at)),
-            );
-        }
-        text
+    /// Returns the faults with their names and times.
+    fn timed_faults(&self, run_end: u64) -> Vec<Fault> {
+        let timed = |(index, ScriptedFault { step, fault, at, lasts, end }): (usize, &ScriptedFault)| {
+            let part = self.faults[..=index].iter().filter(|other| other.step == *step).count();
+            let fault = Fault { name: format!("step-{step}-{part}"), at: Duration::from_millis(*at), ..fault.clone() };
+            let length = lasts.then(|| Duration::from_millis(end.unwrap_or(run_end + TICK) - at));
+            match fault.kind {
+                FaultKind::Crash | FaultKind::Shutdown | FaultKind::DiskLoss => Fault { restart_after: length, ..fault },
+                _ => Fault { length, ..fault },
+            }
+        };
+        self.faults.iter().enumerate().map(timed).collect()
     }
 }
 
-/// Returns the title and description of a scenario as TOML. `how` explains how the scenario follows the trace.
-fn scenario_head(trace: &Trace, how: &str) -> String {
-    let Trace { model, violated, steps, conclusion, .. } = trace;
-    let steps = steps[1..].iter().map(|step| format!("{:>2}. {}\n", step.number, step.action));
-    let conclusion = conclusion.iter().map(|sentence| format!("{sentence}\n"));
-    let text: String = steps.chain(conclusion).collect();
-    format!(
-        "title = \"{model}: {} is violated\"\n\nabout = \"\"\"\nClaim: {}.\n\nThe counterexample:\n{text}\n{how}\n\"\"\"\n\n",
-        violated.name, violated.statement
-    )
+impl ClusterSetup {
+    /// Returns a scenario in which nothing happens without a fault.
+    fn scenario(&self) -> ScenarioFile {
+        let profiles = [self.profile].into_iter().chain(self.fixed_in);
+        let broker = |id| Broker {
+            id,
+            fetches: Some(Vec::new()),
+            startup_time: Some(SimDuration::from_millis(TICK).into()),
+            ..Broker::default()
+        };
+        ScenarioFile {
+            sample_every: Some(Duration::from_millis(TICK)),
+            compare: profiles.map(|name| Named(name.parse().expect("a built-in profile"))).collect(),
+            expectations_scope: Some(ExpectationScope::AsWritten),
+            defects: self.defect.iter().map(|name| Named(name.parse().expect("a built-in defect"))).collect(),
+            settings: Some(Settings {
+                replica_lag_time_max_ms: Some(Millis(3_600_000)),
+                replica_fetch_max_bytes: Some(Bytes(RECORD_BYTES)),
+                replica_fetch_wait_max_ms: Some(Millis(0)),
+                replica_fetch_backoff_ms: Some(Millis(10)),
+                replica_high_watermark_checkpoint_interval_ms: Some(Millis(TICK / 2)),
+                auto_leader_rebalance_enable: Some(false),
+                unclean_leader_election_enable: Some(false),
+                ..Settings::default()
+            }),
+            brokers: (1..=self.brokers as i32).map(broker).collect(),
+            topics: vec![Topic {
+                name: "orders".into(),
+                start: Some(TopicStart::Elected),
+                replicas: vec![self.replicas.iter().map(|&id| id.into()).collect()],
+                min_insync_replicas: Some(self.min_isr),
+                ..Topic::default()
+            }],
+            ..ScenarioFile::default()
+        }
+    }
+}
+
+/// Returns a producer that sends one record, and never retries or times out.
+fn producer(number: usize, at: u64) -> Producer {
+    let times = Some(vec![Duration::from_millis(at)]);
+    Producer {
+        name: format!("app-{number}"),
+        acks: Some(Named(Acks::All)),
+        record_bytes: Some(Bytes(RECORD_BYTES)),
+        enable_idempotence: Some(false),
+        retries: Some(0),
+        request_timeout_ms: Some(Millis(600_000)),
+        delivery_timeout_ms: Some(Millis(1_200_000)),
+        arrivals: Some(Arrivals { kind: Some(ArrivalKind::Recorded), times, ..Arrivals::default() }),
+        ..Producer::default()
+    }
 }
 
 /// A step of a counterexample, and the states around it.
-pub(crate) struct Taken<S, A> {
+pub(crate) struct Transition<S, A> {
     pub number: usize,
     pub action: A,
     pub before: S,
     pub after: S,
 }
 
-/// Saves the steps in their order, or else with one step moved if the model still reaches the same state. A model
-/// can put off what Kafka does immediately, such as raising the high watermark.
+/// Calls `save` with the steps in their order. If that fails, it tries each order with one step
+/// moved in which the model reaches the same state. A model can postpone what Kafka does
+/// immediately, such as raising the high watermark.
 pub(crate) fn in_some_order<M: Compact>(
     model: &M,
     path: &[PathStep<M::State, M::Action>],
-    save: impl Fn(&[Taken<M::State, M::Action>]) -> Result<String, ReplayError>,
+    save: impl Fn(&[Transition<M::State, M::Action>]) -> Result<String, ReplayError>,
 ) -> Result<String, ReplayError>
-where
-    M::State: Copy + PartialEq,
-    M::Action: Copy + PartialEq,
 {
     let take = |order: Vec<usize>| {
         let (mut state, mut steps) = (path[0].state, Vec::new());
         for number in order {
             let (action, before) = (path[number].action?, state);
             state = model.next_state(&before, action)?;
-            steps.push(Taken { number, action, before, after: state });
+            steps.push(Transition { number, action, before, after: state });
         }
         (state == path[path.len() - 1].state).then_some(steps)
     };
@@ -287,11 +351,11 @@ where
     save(&steps).or_else(|error| moves.find_map(moved).ok_or(error))
 }
 
-/// Runs a scenario under each of its profiles. The error is the first expectation that fails.
-///
-/// Returns `[[expect]]` tables for the properties that the history of the runs violates.
-fn replay(text: &str) -> Result<String, ReplayError> {
-    let mut expected = String::new();
+/// Runs a scenario under each of its profiles, and fails at the first unmet expectation. Returns an
+/// expectation for each property that a run violates, so that `isrlab replay` accepts the
+/// violation.
+fn replay(text: &str) -> Result<Vec<Expect>, ReplayError> {
+    let mut expected = Vec::new();
     let scenario = Scenario::parse(text, "counterexample").map_err(ReplayError::simulation)?;
     let options = RunOptions { sample_every: Some(scenario.sample_every()) };
     for profile in scenario.variants() {
@@ -299,20 +363,20 @@ fn replay(text: &str) -> Result<String, ReplayError> {
         let mut cluster = Simulation::new(&spec, scenario.seed()).map_err(ReplayError::simulation)?;
         let mut observer = ExpectationObserver::new(&scenario, profile);
         let (_, summary) =
-            cluster.run(&options, &mut observer, &mut |_| true).map_err(|failure| ReplayError::Simulation(failure.to_string().into()))?;
+            cluster.run(&options, &mut observer, &mut |_| true).map_err(ReplayError::simulation)?;
         if let Some(failed) =
             scenario.evaluate(profile, &observer, &summary).iter().find(|verdict| !verdict.held)
         {
             return Err(ReplayError::Diverged { expected: failed.wanted.clone(), got: failed.got.clone() });
         }
-        let names: std::collections::BTreeSet<_> =
+        let names: BTreeSet<_> =
             summary.history.violations.iter().map(|found| found.property.name()).collect();
-        for name in names {
-            let profile = profile.name;
-            expected += &format!(
-                "\n[[expect]]\nthat = \"the run violates {name}\"\nunder = \"{profile}\"\nviolates = \"{name}\"\n"
-            );
-        }
+        expected.extend(names.into_iter().map(|name| Expect {
+            that: format!("the run violates {name}"),
+            under: vec![Named(*profile)],
+            violates: Some(name.into()),
+            ..Expect::default()
+        }));
     }
     Ok(expected)
 }

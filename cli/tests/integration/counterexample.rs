@@ -17,7 +17,7 @@ pub fn run<O: Observer>(scenario: &Scenario, profile: &Profile, observer: &mut O
     cluster.run(&options, observer, &mut |_| true).expect("no invariant is broken").1
 }
 
-/// What a scenario expects and did not get.
+/// Returns the expectations that a run did not meet.
 pub fn unmet(
     scenario: &Scenario,
     profile: &Profile,
@@ -31,7 +31,7 @@ pub fn unmet(
         .collect()
 }
 
-/// Runs a scenario under a version. Returns what it expected and did not get.
+/// Runs a scenario under a profile, and returns the unmet expectations.
 pub fn replay(scenario: &Scenario, profile: &Profile) -> Vec<String> {
     let mut expectations = ExpectationObserver::new(scenario, profile);
     let summary = run(scenario, profile, &mut expectations);

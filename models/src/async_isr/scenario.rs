@@ -4,7 +4,7 @@ use isrlab_checker::retrace;
 use isrlab_checker::trace::Trace;
 
 use super::model::{AsyncIsr, AsyncIsrAction, AsyncIsrVariant};
-use crate::script::{Replay, ReplayError, Script, Stage};
+use crate::script::{Replay, ReplayError, Script, ClusterSetup};
 
 const LEADER: u8 = 1;
 
@@ -27,7 +27,7 @@ impl Replay for AsyncIsr {
             }
         }
         let brokers = self.constants.replicas;
-        let stage = Stage {
+        let setup = ClusterSetup {
             profile: "kafka-2.7",
             defect: (self.variant == AsyncIsrVariant::ShrinkImmediately).then_some(self.variant.into()),
             fixed_in: None,
@@ -35,6 +35,6 @@ impl Replay for AsyncIsr {
             replicas: (1..=brokers as u8).collect(),
             min_isr: 1,
         };
-        script.confirmed(&stage, trace, &path[path.len() - 1].state.offsets.map(u32::from)[..brokers as usize])
+        script.confirmed(&setup, trace, &path[path.len() - 1].state.offsets.map(u32::from)[..brokers as usize])
     }
 }

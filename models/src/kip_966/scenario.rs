@@ -2,6 +2,7 @@
 
 use isrlab_checker::retrace;
 use isrlab_checker::trace::Trace;
+use isrlab_scenarios::file::{Fault, FaultKind, Node};
 use isrlab_sim::cluster::PropertyHistory;
 
 use super::action::Action;
@@ -9,14 +10,14 @@ use super::model::Kip966;
 use super::set::Id;
 use super::state::State;
 use super::variant::Variant;
-use crate::script::{Replay, ReplayError, Script, Stage, Taken, in_some_order};
+use crate::script::{Replay, ReplayError, Script, ClusterSetup, Transition, broker_fault, in_some_order, one_way_partition};
 
 /// Time for the controller to fence a silent broker.
 const FENCING_MS: u64 = 11_000;
 /// Time for the controller to unfence a broker that is back.
 const UNFENCING_MS: u64 = 3_000;
 
-type Step<const PROCESSED: usize> = Taken<State<PROCESSED>, Action>;
+type Step<const PROCESSED: usize> = Transition<State<PROCESSED>, Action>;
 
 impl<const PROCESSED: usize> Replay for Kip966<PROCESSED> {
     fn scenario(&self, trace: &Trace) -> Result<String, ReplayError> {
@@ -30,10 +31,10 @@ impl<const PROCESSED: usize> Replay for Kip966<PROCESSED> {
         }
         let path = retrace(self, trace).ok_or(ReplayError::InvalidTrace)?;
         let last = &path[path.len() - 1].state;
-        let without_fix = Stage { fixed_in: None, ..stage(self, last) };
-        let stage = stage(self, last);
+        let without_fix = ClusterSetup { fixed_in: None, ..setup(self, last) };
+        let setup = setup(self, last);
         let log_ends: Vec<u32> =
-            stage.replicas.iter().map(|&id| u32::from(last.broker(id).log.end()) - 1).collect();
+            setup.replicas.iter().map(|&id| u32::from(last.broker(id).log.end()) - 1).collect();
         in_some_order(self, &path, |steps| {
             let mut writer = Writer::default();
             (self.limits.isr..self.limits.replicas)
@@ -46,14 +47,14 @@ impl<const PROCESSED: usize> Replay for Kip966<PROCESSED> {
                 }
                 writer.take(step, &steps[index + 1..])?;
             }
-            let save = |stage| writer.script.confirmed(stage, trace, &log_ends);
+            let save = |setup| writer.script.confirmed(setup, trace, &log_ends);
             // KIP-966 does not prevent every loss of Kafka 3.5.
-            save(&stage).or_else(|error| if stage.fixed_in.is_some() { save(&without_fix) } else { Err(error) })
+            save(&setup).or_else(|error| if setup.fixed_in.is_some() { save(&without_fix) } else { Err(error) })
         })
     }
 }
 
-fn stage<const PROCESSED: usize>(model: &Kip966<PROCESSED>, last: &State<PROCESSED>) -> Stage {
+fn setup<const PROCESSED: usize>(model: &Kip966<PROCESSED>, last: &State<PROCESSED>) -> ClusterSetup {
     let (profile, defect) = match model.variant {
         Variant::Elr | Variant::AsReleased => ("kafka-4.4", None),
         Variant::Kafka35 => ("kafka-3.5", None),
@@ -62,7 +63,7 @@ fn stage<const PROCESSED: usize>(model: &Kip966<PROCESSED>, last: &State<PROCESS
     };
     let limits = &model.limits;
     let is_fixed_by_elr = model.variant == Variant::Kafka35 && u32::from(last.wipes) < limits.min_isr;
-    Stage {
+    ClusterSetup {
         profile,
         defect,
         fixed_in: is_fixed_by_elr.then_some("kafka-4.4"),
@@ -94,7 +95,7 @@ impl Writer {
     /// Holds back a new metadata record until each broker reads it. The simulated controller handles a proposal
     /// immediately, so the hold starts with the proposal.
     fn hold_metadata<const PROCESSED: usize>(&mut self, step: &Step<PROCESSED>) {
-        let Taken { before, after, .. } = step;
+        let Transition { before, after, .. } = step;
         let record = before.metadata_len + 1;
         if (proposer(step).is_some() || after.metadata_len >= record) && self.held < record {
             self.held = record;
@@ -110,8 +111,8 @@ impl Writer {
             }
         }
         if let Some(leader) = proposer(step) {
-            let keys = format!("from = \"controller\"\nto = {leader}\n\"both.ways\" = false");
-            self.held_responses.push((leader, self.script.begin("partition", keys, "for")));
+            let partition = one_way_partition(Node::Controller, Node::Broker(leader.into()));
+            self.held_responses.push((leader, self.script.begin(partition)));
         }
     }
 
@@ -123,13 +124,13 @@ impl Writer {
                 removed.ids().for_each(|follower| self.script.time_out(broker, follower));
                 let leader = &step.after.broker(broker).metadata;
                 for follower in leader.maximal_isr.ids().filter(|&id| !leader.isr.contains(id)) {
-                    self.script.fault("late-fetch", format!("broker = {broker}\nfollower = {follower}"));
+                    self.script.fault(Fault { follower: Some(follower.into()), ..broker_fault(FaultKind::LateFetch, broker) });
                 }
             }
             Action::StopWaiting { broker, follower } => self.script.time_out(broker, follower),
             Action::ReadMetadata { broker, record } => self.script.learn(broker, record.into()),
-            Action::Wipe { broker, .. } => self.stop("disk-loss", broker),
-            Action::Stop { broker, clean, .. } => self.stop(if clean { "shutdown" } else { "crash" }, broker),
+            Action::Wipe { broker, .. } => self.stop(FaultKind::DiskLoss, broker),
+            Action::Stop { broker, clean, .. } => self.stop(if clean { FaultKind::Shutdown } else { FaultKind::Crash }, broker),
             Action::Fence { broker, .. } if self.absences.iter().all(|absence| absence.0 != broker) => {
                 self.absences.push((broker, self.script.cut_off(broker)));
                 self.script.now += FENCING_MS;
@@ -159,8 +160,8 @@ impl Writer {
         }
     }
 
-    fn stop(&mut self, kind: &'static str, broker: Id) {
-        let fault = self.script.begin(kind, format!("broker = {broker}"), "restart.after");
+    fn stop(&mut self, kind: FaultKind, broker: Id) {
+        let fault = self.script.begin(broker_fault(kind, broker));
         self.absences.push((broker, fault));
         self.script.now += FENCING_MS;
     }

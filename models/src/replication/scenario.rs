@@ -2,6 +2,7 @@
 
 use isrlab_checker::trace::Trace;
 use isrlab_checker::{Word, retrace};
+use isrlab_scenarios::file::{FailoverCause, Fault, FaultKind};
 use isrlab_sim::protocol::FollowerTruncation;
 
 use super::action::Action;
@@ -9,7 +10,7 @@ use super::model::Replication;
 use super::variant::Variant;
 use super::view::View;
 use crate::bit_set::indexes;
-use crate::script::{Replay, ReplayError, Script, Stage, in_some_order};
+use crate::script::{Replay, ReplayError, Script, ClusterSetup, broker_fault, in_some_order};
 
 /// A crashed broker's ZooKeeper session of 6 s survives at least this long.
 const SESSION_LASTS_MS: u64 = 3_600;
@@ -54,7 +55,7 @@ impl<W: Word> Replay for Replication<W> {
         replicas.sort_by_key(|&id| last.requests().first().is_none_or(|first| first.leader != id));
         let log_ends: Vec<u32> =
             replicas.iter().map(|&id| last.replicas()[usize::from(id) - 1].end_offset).collect();
-        let stage = Stage { profile, defect, fixed_in: None, brokers: last.count as u32, replicas, min_isr: 1 };
+        let setup = ClusterSetup { profile, defect, fixed_in: None, brokers: last.count as u32, replicas, min_isr: 1 };
         in_some_order(self, &path, |steps| {
             let steps = steps.iter().map(|step| Step {
                 number: step.number,
@@ -74,7 +75,7 @@ impl<W: Word> Replay for Replication<W> {
                 steps.iter().for_each(|step| writer.take(step));
                 writer
                     .script
-                    .confirmed(&stage, trace, &log_ends)
+                    .confirmed(&setup, trace, &log_ends)
                     .map_err(|error| writer.obstacle.unwrap_or(error))
             };
             save(None).or_else(|error| save(Some(Vec::new())).map_err(|_| error))
@@ -142,7 +143,7 @@ impl Writer {
     }
 
     fn elect(&mut self, leader: u32) {
-        self.script.fault("election", format!("leader = {leader}"));
+        self.script.fault(Fault { kind: FaultKind::Election, leader: Some(leader as i32), ..Fault::default() });
     }
 
     fn remove(&mut self, broker: u8, Step { before, after, .. }: &Step<'_>) {
@@ -158,7 +159,7 @@ impl Writer {
         if has_detour {
             self.elect(after.quorum_leader);
         }
-        self.script.fault("isr-removal", format!("broker = {broker}"));
+        self.script.fault(broker_fault(FaultKind::IsrRemoval, broker));
     }
 
     fn follow(&mut self, replica: u8, epoch: usize, step: &Step<'_>) {
@@ -181,15 +182,15 @@ impl Writer {
     }
 
     fn crash(&mut self, replica: u8, after: &View<'_>) {
-        let (script, broker) = (&mut self.script, format!("broker = {}", replica + 1));
+        let (script, broker) = (&mut self.script, replica + 1);
         script.note("the controller pauses during the restart, so the replica stays in the ISR.");
         script.hold(replica + 1, decision(after.requests().len()) - 1);
-        let crash = script.begin("crash", broker.clone(), "restart.after");
+        let crash = script.begin(broker_fault(FaultKind::Crash, broker));
         if after.replica(replica).high_watermark == 0 {
-            script.fault("delete-checkpoints", broker);
+            script.fault(broker_fault(FaultKind::DeleteCheckpoints, broker));
         }
         script.now += SESSION_LASTS_MS;
-        let pause = script.begin("controller-failover", "how = \"pause\"".to_owned(), "for");
+        let pause = script.begin(Fault { kind: FaultKind::ControllerFailover, how: Some(FailoverCause::Pause), ..Fault::default() });
         script.now += SESSION_ENDS_MS;
         script.end(crash);
         script.now += STARTUP_MS;
