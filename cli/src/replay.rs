@@ -38,7 +38,7 @@ pub fn replay(args: &ReplayArgs) -> ExitCode {
     match report {
         Ok(report) => {
             let document = match args.wanted.format {
-                Format::Text => document::replay_brief(&report, plan.scenario.summary()),
+                Format::Text => document::replay_with_summary(&report, plan.scenario.summary()),
                 Format::Json => document::replay(&report),
             };
             args.wanted.report(&document, Ok(report.cases()), report.exit_code())

@@ -5,7 +5,7 @@ use crate::library::refuse;
 use crate::progress::Bar;
 use crate::replay::{chosen, default_folder, load, print_notes};
 use crate::{interrupt, output};
-use isrlab_reports::document::{self, SweepReport};
+use isrlab_reports::{SweepReport, document};
 use isrlab_reports::folder::{DATASET, FolderKind, Replace, Seeds};
 use isrlab_reports::output::SweepFiles;
 use isrlab_runner::remote::Sweep;

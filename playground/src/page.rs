@@ -1,6 +1,6 @@
 //! Assembles the HTML page from the files in `web/`.
 
-use isrlab_reports::document::html::{FIGURE, Frame, PAGE};
+use isrlab_reports::document::html::{FIGURE_SCRIPT, PageTemplate, PAGE_SCRIPT};
 use maud::{PreEscaped, html};
 
 /// The content of `worker.js`, which [`Backend::Wasm`] needs.
@@ -19,11 +19,11 @@ pub enum Backend {
 ///
 /// If both are empty, the page opens a healthy cluster of three brokers.
 pub fn page(backend: Backend, name: &str, text: &str) -> String {
-    let (backend, allows) = match backend {
+    let (backend, extra_policy) = match backend {
         Backend::Server => ("server", "; connect-src 'self'"),
         Backend::Wasm => ("wasm", " 'wasm-unsafe-eval'; connect-src 'self'; worker-src 'self'"),
     };
-    let frame = Frame {
+    let frame = PageTemplate {
         kind: "play",
         title: "isrlab play".to_owned(),
         header: html! {
@@ -37,15 +37,15 @@ pub fn page(backend: Backend, name: &str, text: &str) -> String {
         },
         style: include_str!("../web/play.css"),
         scripts: &[
-            PAGE,
-            FIGURE,
+            PAGE_SCRIPT,
+            FIGURE_SCRIPT,
             include_str!("../web/format.js"),
             include_str!("../web/backend.js"),
             include_str!("../web/fault-actions.js"),
             include_str!("../web/cluster.js"),
             include_str!("../web/play.js"),
         ],
-        allows,
+        extra_policy,
     };
     frame.page()
 }

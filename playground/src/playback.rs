@@ -131,15 +131,15 @@ impl Playback {
 impl History {
     /// Keeps one sample in `stride`.
     fn of(partition: &PartitionRecording, stride: usize) -> Option<History> {
-        let PartitionRecording { samples, story, stale_leaders, .. } = partition;
+        let PartitionRecording { samples, timeline, stale_leaders, .. } = partition;
         let replicas = samples.replicas.iter().map(|replica| Replica {
             isr: replica.isr.iter().map(|&(at, is_in)| (ms(at), is_in)).collect(),
             offsets: replica.log.iter().copied().step_by(stride).collect(),
         });
         let outages =
-            story.unwritable.iter().map(|&(from, to, reason)| (ms(from), ms(to), describe_outage(reason)));
+            timeline.unwritable.iter().map(|&(from, to, reason)| (ms(from), ms(to), describe_outage(reason)));
         (!samples.replicas.is_empty()).then(|| History {
-            leaders: story.leaders.iter().map(|&(at, leader)| (ms(at), leader)).collect(),
+            leaders: timeline.leaders.iter().map(|&(at, leader)| (ms(at), leader)).collect(),
             stale_leaders: stale_leaders
                 .iter()
                 .map(|&(from, to, broker)| (ms(from), ms(to), broker))

@@ -2,7 +2,7 @@
 "use strict";
 isrlab.drawCluster = (() => {
   const { el, button, faultActions } = isrlab;
-  const { last, duration } = isrlab.figure;
+  const { lastIndexAtMost, duration } = isrlab.figure;
   const { seconds } = isrlab.format;
 
   /** With more brokers, all get a tile and only three get a card. */
@@ -68,7 +68,7 @@ isrlab.drawCluster = (() => {
         priority: 0,
       };
     const isInIsr = history.replicas.map(({ isr }) => valueAt(isr, time));
-    const sample = Math.max(0, last(history.sample_times, time));
+    const sample = Math.max(0, lastIndexAtMost(history.sample_times, time));
     const outage = history.outages.find(contains(time));
     const staleLeaders = history.stale_leaders.filter(contains(time)).map(([, , broker]) => broker);
     return {

@@ -3,7 +3,7 @@
 "use strict";
 (() => {
   const { el, button, select, drawCluster } = isrlab;
-  const { Figure, decoded, duration } = isrlab.figure;
+  const { Figure, decodeFigure, duration } = isrlab.figure;
   const { seconds, tomlDuration } = isrlab.format;
 
   const VERSIONS_MAX = 4;
@@ -248,17 +248,17 @@
   function showTimeline() {
     const { timeline, duration_ms } = state.run;
     const zoom =
-      figure && !figure.isWhole && figure.whole[1] === duration_ms
+      figure && !figure.showsFullRange && figure.fullRange[1] === duration_ms
         ? [figure.from, figure.to]
         : null;
     figure?.close();
     const host = el("div", { class: "figure" });
     $("figure").replaceChildren(host);
     $("timeline").hidden = !timeline;
-    figure = timeline ? new Figure(host, decoded(timeline)) : null;
+    figure = timeline ? new Figure(host, decodeFigure(timeline)) : null;
     if (zoom) figure?.set(...zoom);
-    host.addEventListener("chosen", ({ detail }) => seek(detail));
-    figure?.keep(state.time);
+    host.addEventListener("timeselected", ({ detail }) => seek(detail));
+    figure?.pinCursor(state.time);
   }
 
   /** Describes the first event that only one of two playbacks has. */
@@ -407,7 +407,7 @@
     $("time").value = time;
     $("time").setAttribute("aria-valuetext", seconds(time));
     $("now").textContent = seconds(time);
-    figure?.keep(time);
+    figure?.pinCursor(time);
     const focusedLabel =
       $("brokers").contains(document.activeElement) && document.activeElement.ariaLabel;
     // Intervals exclude their end, so the end of the run is drawn as the moment before it.

@@ -1,25 +1,25 @@
-// On every page: light and dark, tables that sort, commands to copy, folded parts, printing.
+// The script of every page: theme, sortable tables, copy buttons, collapsed parts and printing.
 "use strict";
 const isrlab = (() => {
   const root = document.documentElement;
 
-  // Light or dark: as the system says, until the button is used. Stored where the browser allows it.
+  // The theme follows the system until the user toggles it. The choice is stored if the browser allows that.
   const stored = (() => { try { return localStorage.getItem("isrlab-theme"); } catch { return null; } })();
   if (stored === "light" || stored === "dark") root.dataset.theme = stored;
   const system = matchMedia("(prefers-color-scheme: dark)");
   const isDark = () => (root.dataset.theme ? root.dataset.theme === "dark" : system.matches);
-  // Reading a colour from the style sheet makes the browser update all styles.
+  // Colours are cached, because reading one makes the browser recompute all styles.
   let colours = {};
   const colour = (name) => (colours[name] ??= getComputedStyle(root).getPropertyValue("--" + name).trim());
   const repaint = () => { colours = {}; root.dispatchEvent(new Event("repaint")); };
   document.getElementById("theme").addEventListener("click", () => {
     root.dataset.theme = isDark() ? "light" : "dark";
-    try { localStorage.setItem("isrlab-theme", root.dataset.theme); } catch { /* Then only this page remembers. */ }
+    try { localStorage.setItem("isrlab-theme", root.dataset.theme); } catch { /* The choice onChange applies only to this page. */ }
     repaint();
   });
   system.addEventListener("change", repaint);
 
-  // A click on a head sorts, another reverses. Cells without a value stay last.
+  // A click on a header sorts the table, and a second click reverses it. Cells without a value stay last.
   function sort(table, column, isDescending) {
     const key = (cell) => cell.dataset.sort ?? cell.textContent.trim();
     const rows = [...table.tBodies[0].rows].map((row, at) => ({ row, at, key: key(row.cells[column]) }));
@@ -37,7 +37,7 @@ const isrlab = (() => {
   }
 
   async function copy(text) {
-    try { await navigator.clipboard.writeText(text); return true; } catch { /* Not every browser has one for files. */ }
+    try { await navigator.clipboard.writeText(text); return true; } catch { /* Some browsers deny this to file: URLs. */ }
     const area = document.createElement("textarea");
     area.value = text;
     area.style.position = "fixed";
@@ -48,17 +48,17 @@ const isrlab = (() => {
     return isDone;
   }
   document.addEventListener("click", async (event) => {
-    const head = event.target.closest("table.sorts th");
+    const head = event.target.closest("table.sortable th");
     if (head && event.target.closest("button")) sortBy(head);
     const step = event.target.closest("table.sequence tbody tr");
-    if (step) choose(step);
+    if (step) selectStep(step);
     const button = event.target.closest("button.copy");
     if (!button) return;
     button.textContent = (await copy(button.dataset.copy)) ? "Copied" : "Select and copy it";
     setTimeout(() => { button.textContent = "Copy"; }, 1600);
   });
 
-  // Links open the folded part that they lead to. In a counterexample the arrow keys choose a step.
+  // A link opens the collapsed part that it points to. In a counterexample, the arrow keys select a step.
   function open() {
     const found = location.hash.length > 1 && document.getElementById(decodeURIComponent(location.hash.slice(1)));
     if (found?.tagName !== "DETAILS") return;
@@ -67,7 +67,7 @@ const isrlab = (() => {
   }
   addEventListener("hashchange", open);
   open();
-  function choose(row) {
+  function selectStep(row) {
     row.parentNode.querySelector("tr.now")?.classList.remove("now");
     row.classList.add("now");
     row.scrollIntoView({ block: "nearest" });
@@ -77,10 +77,10 @@ const isrlab = (() => {
     if (!box || !step) return;
     event.preventDefault();
     const rows = [...box.querySelectorAll("tbody tr")], now = rows.findIndex((row) => row.classList.contains("now"));
-    choose(rows[Math.max(0, Math.min(rows.length - 1, now + step))]);
+    selectStep(rows[Math.max(0, Math.min(rows.length - 1, now + step))]);
   });
 
-  // Paper is white, and shows folded parts.
+  // Print in the light theme, with all collapsed parts open.
   let opened = [], before = null;
   addEventListener("beforeprint", () => {
     opened = [...document.querySelectorAll("details:not([open])")];
@@ -95,21 +95,21 @@ const isrlab = (() => {
     repaint();
   });
 
-  // For the scripts of figures.
+  // DOM helpers for the other scripts.
   const el = (tag, attributes = {}, ...children) => {
-    const made = document.createElement(tag);
+    const element = document.createElement(tag);
     for (const [name, value] of Object.entries(attributes)) {
       if (value === null || value === undefined || value === false) continue;
-      if (name === "text") made.textContent = value;
-      else if (name.startsWith("on")) made.addEventListener(name.slice(2), value);
-      else made.setAttribute(name, value === true ? "" : value);
+      if (name === "text") element.textContent = value;
+      else if (name.startsWith("on")) element.addEventListener(name.slice(2), value);
+      else element.setAttribute(name, value === true ? "" : value);
     }
-    made.append(...children.filter((child) => child !== null && child !== undefined));
-    return made;
+    element.append(...children.filter((child) => child !== null && child !== undefined));
+    return element;
   };
-  const select = (label, values, chosen, then) => el("label", {}, label,
-    el("select", { onchange: (event) => then(event.target.value) },
-      ...values.map(([value, text]) => el("option", { value, selected: String(value) === String(chosen), text }))));
+  const select = (label, values, selected, onChange) => el("label", {}, label,
+    el("select", { onchange: (event) => onChange(event.target.value) },
+      ...values.map(([value, text]) => el("option", { value, selected: String(value) === String(selected), text }))));
   const button = (text, title, action) => el("button", { type: "button", "aria-label": title, title, text, onclick: action });
   return { colour, onRepaint: (listener, options) => root.addEventListener("repaint", listener, options), el, select, button };
 })();

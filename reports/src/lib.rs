@@ -7,11 +7,13 @@
 //! |---|---|
 //! | [`output`] | the files of replays and sweeps |
 //! | [`results`], [`stats`] | metrics, violations and expectations over many runs |
+//! | [`sweep_report`] | the results of a sweep, read back from its tables |
 //! | [`recording`] | the time series and incidents of one run |
 //! | [`table`] | CSV and Parquet files, one source file per table |
 //! | [`figure`] | figures, one source file per figure |
 //! | [`document`] | results as text, HTML and JSON |
 //! | [`ci`] | results as JUnit XML and GitHub annotations |
+//! | [`human`] | numbers and lists formatted for people |
 //! | [`trace`] | every event in a part of one run |
 //!
 //! The same scenario, seed and version give the same bytes on every machine and with any number of
@@ -20,13 +22,17 @@
 pub mod ci;
 pub mod document;
 pub mod figure;
+mod group;
+pub mod human;
 pub mod logs;
 pub mod output;
 pub mod recording;
 pub mod results;
 pub mod stats;
+pub mod sweep_report;
 pub mod table;
 pub mod trace;
 
-pub use isrlab_runner::{ExitCode, ReportError, VERSION, VerdictKind, folder, judge, layout};
+pub use isrlab_runner::{ExitCode, ReportError, VERSION, VerdictKind, evaluate, folder, layout};
 pub use results::Report;
+pub use sweep_report::SweepReport;

@@ -1,8 +1,8 @@
 //! The results of a replay, and the statistics of one cell.
 
-use crate::document::human;
+use crate::human;
 use crate::folder::Manifest;
-use crate::judge::{ExitCode, RunViolation, VerdictKind};
+use crate::evaluate::{ExitCode, RunViolation, VerdictKind};
 use crate::recording::{BrokerEvent, Incident};
 use crate::stats::{Moments, Quantiles, share_bounds};
 use isrlab_runner::{Cell, Plan, RunDetails, RunOutcome, RunRecord, SHARES};

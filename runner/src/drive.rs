@@ -6,7 +6,7 @@
 use crate::ReportError;
 use crate::folder::FolderKind;
 use crate::journal::Journal;
-use crate::judge::{verdicts, violations};
+use crate::evaluate::{verdicts, violations};
 use crate::output::{Output, RunContext, RunObserver, RunOutput};
 use crate::plan::{self, Plan};
 use crate::record::{RunOutcome, RunRecord};

@@ -1,6 +1,6 @@
 //! The result of one run, as a journal stores it.
 
-use crate::judge::{RunVerdict, RunViolation};
+use crate::evaluate::{RunVerdict, RunViolation};
 use isrlab_sim::cluster::{Exercised, METRICS, MetricValue, RunSummary};
 use isrlab_sim::properties::Property;
 use serde::{Deserialize, Serialize};
@@ -131,7 +131,7 @@ impl RunOutcome {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::judge::VerdictKind;
+    use crate::evaluate::VerdictKind;
 
     #[test]
     fn a_record_survives_json() {

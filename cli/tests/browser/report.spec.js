@@ -246,7 +246,7 @@ test("a sweep is a heat map that describes each cell", async ({ report, open }) 
   await expect(page.locator("#map tbody th").first()).toHaveText("50 ms");
 
   const cell = page.locator("#map tbody tr:last-child td").first();
-  const description = page.locator(".told").first();
+  const description = page.locator(".selected-cell").first();
   await cell.focus();
   await expect(description).toContainText("pre-4485: isr_flaps 12");
   await expect(description.locator("code").first()).toHaveText(

@@ -1,8 +1,8 @@
 //! The README and the pages in `docs` show the program's real output.
 
 use crate::common::Lab;
-use isrlab_reports::document::SweepReport;
-use isrlab_reports::figure::{self, Course, Look, Mark, Shape, Sign};
+use isrlab_reports::SweepReport;
+use isrlab_reports::figure::{self, Interpolation, Shape, Style};
 use isrlab_reports::folder::Source;
 use snapbox::{Data, assert_data_eq, file};
 use std::path::Path;
@@ -78,7 +78,7 @@ fn the_flapping_map_follows_the_formula_and_is_in_the_page_on_sweeps() {
 
     // The scenario lists the rates from the top row down, and the round trips from the left.
     let [rates, round_trips] = [0, 1].map(|key| report.keys[key].numbers.clone().unwrap());
-    let marks = &mut map.panels[0].areas[0].marks;
+    let marks = &mut map.panels[0].subplots[0].marks;
     let figure::Data::Cells { values, .. } = &marks[0].data else { panic!("a map has cells") };
     let (mut x, mut y) = (Vec::new(), Vec::new());
     for (column, &round_trip) in round_trips.iter().enumerate() {
@@ -94,12 +94,8 @@ fn the_flapping_map_follows_the_formula_and_is_in_the_page_on_sweeps() {
         x.push(column as f64);
         y.push(Some(row as f64 + (rates[row] / predicted).ln() / (rates[row] / rates[row + 1]).ln()));
     }
-    let look = Look::of("c1", Shape::Wide);
-    marks.push(Mark {
-        name: String::new(),
-        look,
-        data: figure::Data::Line { x, y, course: Course::Straight },
-    });
-    map.key.push(Sign { text: "formula for the first removals: ln(T / r) / r".to_owned(), look });
+    let style = Style::new("c1", Shape::Wide);
+    marks.push(style.mark("", figure::Data::Line { x, y, interpolation: Interpolation::Linear }));
+    map.legend.push(style.labelled("formula for the first removals: ln(T / r) / r"));
     assert_data_eq!(figure::svg::draw(&map), file!["../../../docs/guides/flapping-map.svg"].raw());
 }

@@ -1,7 +1,7 @@
 //! Runs that were once counted or reported wrongly, and the agreement of all outputs.
 
 use crate::common::Lab;
-use isrlab_reports::document::human;
+use isrlab_reports::human;
 use isrlab_runner::{Control};
 use proptest::prelude::*;
 use serde_json::{Value, json};

@@ -2,7 +2,7 @@
 
 use super::{PartitionEvent, describe_outage, kafka_errors, leader_at};
 use crate::ms;
-use isrlab_reports::document::human::{count, duration, plural, time};
+use isrlab_reports::human::{count, duration, plural, time};
 use isrlab_reports::layout::Layout;
 use isrlab_reports::recording::{BrokerEvent, Burst, Change, PartitionRecording, RunRecording};
 use isrlab_sim::cluster::spec::{BrokerRef, FaultKind, LinkEnd, Node};
@@ -32,9 +32,9 @@ impl Causes<'_> {
     /// Explains why the first batch of a burst failed.
     pub fn of_burst(&self, burst: &Burst) -> Vec<String> {
         let &Burst { partition, created_ns, from_ns: at, error, .. } = burst;
-        let PartitionRecording { story, stale_leaders, .. } = self.partitions[partition];
+        let PartitionRecording { timeline, stale_leaders, .. } = self.partitions[partition];
         let overlap = |from: u64, until: u64| until.min(at).checked_sub(from.max(created_ns));
-        let outages = story.unwritable.iter().filter(|&&(from, until, _)| overlap(from, until).is_some());
+        let outages = timeline.unwritable.iter().filter(|&&(from, until, _)| overlap(from, until).is_some());
         let is_under_min = error.is_some_and(|name| name.starts_with(ProduceError::NotEnoughReplicas.name()));
         let outage = outages.max_by_key(|&&(from, until, reason)| {
             (is_under_min && reason == Unavailability::UnderMinIsr, overlap(from, until))
@@ -55,7 +55,7 @@ impl Causes<'_> {
                 self.of_last_election(from, partition),
             ),
             (_, Some(&(from, _, reason))) => {
-                let leader = leader_at(story, from);
+                let leader = leader_at(timeline, from);
                 let (name, outage) = (&self.layout.partitions[partition], describe_outage(reason));
                 let causes =
                     self.of_partition(from, &PartitionEvent::OutageBegan { reason, leader }, Some(partition), None);
@@ -68,7 +68,7 @@ impl Causes<'_> {
 
     /// Names the partition's current leader, and explains its election.
     fn of_last_election(&self, at: u64, partition: usize) -> Vec<String> {
-        let mut changes = self.partitions[partition].story.leaders.array_windows();
+        let mut changes = self.partitions[partition].timeline.leaders.array_windows();
         let Some(&[(_, from), (since, to)]) = changes.rfind(|[_, (since, _)]| *since <= at) else {
             return self.of_replicas(at, partition);
         };

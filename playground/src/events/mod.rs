@@ -5,9 +5,9 @@ mod kafka_errors;
 
 use crate::ms;
 use causes::Causes;
-use isrlab_reports::document::human::{duration, listed, plural, time};
+use isrlab_reports::human::{duration, listed, plural, time};
 use isrlab_reports::layout::Layout;
-use isrlab_reports::recording::{BrokerEvent, Burst, Change, PartitionRecording, RunRecording, Story};
+use isrlab_reports::recording::{BrokerEvent, Burst, Change, PartitionRecording, RunRecording, PartitionTimeline};
 use isrlab_sim::cluster::{ClusterSpec, Unavailability};
 use isrlab_sim::protocol::controller::kraft::ControllerError;
 use serde::Serialize;
@@ -181,19 +181,19 @@ fn partition_events<'a>(
     for &(at, partition, leader, error) in &run.refusals {
         add(at, partition, PartitionEvent::IsrChangeRefused { leader, error });
     }
-    for (index, PartitionRecording { story, stale_leaders, .. }) in recorded.iter().enumerate() {
+    for (index, PartitionRecording { timeline, stale_leaders, .. }) in recorded.iter().enumerate() {
         let mut add = |at, event| add(at, index, event);
         for &(from, _, broker) in stale_leaders {
             add(from, PartitionEvent::StaleLeader { broker });
         }
-        for &[(_, from), (at, to)] in story.leaders.array_windows() {
+        for &[(_, from), (at, to)] in timeline.leaders.array_windows() {
             add(at, PartitionEvent::LeaderChanged { from, to });
         }
         // An outage has one phase for each reason.
-        for phases in story.unwritable.chunk_by(|&(_, until, _), &(from, _, _)| until == from) {
+        for phases in timeline.unwritable.chunk_by(|&(_, until, _), &(from, _, _)| until == from) {
             for &(from, _, reason) in phases.iter().filter(|(from, until, _)| until - from >= OUTAGE_MIN_NS) {
                 let is_about_leader = !matches!(reason, Unavailability::WaitsForFollower(_));
-                let leader = leader_at(story, from).filter(|_| is_about_leader);
+                let leader = leader_at(timeline, from).filter(|_| is_about_leader);
                 add(from, PartitionEvent::OutageBegan { reason, leader });
             }
             let ((began, ..), (_, ended, _)) = (phases[0], phases[phases.len() - 1]);
@@ -205,8 +205,8 @@ fn partition_events<'a>(
     groups
 }
 
-fn leader_at(story: &Story, at: u64) -> Option<i32> {
-    story.leaders.iter().rfind(|(since, _)| *since <= at).and_then(|&(_, leader)| leader)
+fn leader_at(timeline: &PartitionTimeline, at: u64) -> Option<i32> {
+    timeline.leaders.iter().rfind(|(since, _)| *since <= at).and_then(|&(_, leader)| leader)
 }
 
 fn describe_event(event: &PartitionEvent, partitions: &str) -> (String, Tone) {

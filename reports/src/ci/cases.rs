@@ -1,17 +1,18 @@
-//! Results as test cases: one for each expectation, and one for the properties.
+//! Converts results to test cases: one for each expectation, and one for all properties.
 
-use crate::document::SweepReport;
+use crate::SweepReport;
 use crate::ReportError;
 use crate::folder::Skipped;
-use crate::judge::{ExitCode, VerdictKind};
-use crate::results::{CellViolation, Report};
+use crate::evaluate::{ExitCode, VerdictKind};
+use crate::results::{CellViolation, Report, violation_facts};
 use std::collections::BTreeMap;
 
+/// A test case in a CI report.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Case {
-    /// The criterion.
+    /// The profile, or the variant of a model.
     pub suite: String,
-    /// A sentence; in a sweep with the values of the cell.
+    /// A sentence. In a sweep it ends with the cell's settings.
     pub name: String,
     /// `file:line`; may be empty.
     pub place: String,
@@ -21,14 +22,14 @@ pub struct Case {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
     Passed,
-    /// It passed, but there is something to know: a loss that is allowed or expected.
+    /// Passed, with a remark about a loss that is allowed or expected.
     PassedWith(String),
-    /// There was nothing to test, or the result is inconclusive: why.
+    /// Nothing was tested, or the result is inconclusive. Holds the reason.
     Skipped(String),
     Failed {
         /// One line.
         message: String,
-        /// With the command that repeats the run.
+        /// Includes the command that repeats the run.
         details: String,
     },
 }
@@ -36,40 +37,44 @@ pub enum Outcome {
 const PROPERTIES: &str = "no property is violated unexpectedly";
 
 impl Case {
-    fn properties(suite: &str, outcome: Outcome) -> Self {
-        Case { suite: suite.to_owned(), name: PROPERTIES.to_owned(), place: String::new(), outcome }
+    pub(crate) fn new(suite: &str, name: impl Into<String>, outcome: Outcome) -> Self {
+        Case { suite: suite.into(), name: name.into(), place: String::new(), outcome }
+    }
+
+    fn at(self, place: &str) -> Self {
+        Case { place: place.into(), ..self }
     }
 
     fn skipped(skipped: &Skipped) -> Self {
-        let Skipped { expectation: name, place, reason } = skipped.clone();
-        Case { suite: "no run".to_owned(), name, place, outcome: Outcome::Skipped(reason) }
+        Case::new("no run", &skipped.expectation, Outcome::Skipped(skipped.reason.clone())).at(&skipped.place)
     }
+}
 
-    fn expectation(
-        suite: &str,
-        name: String,
-        place: &str,
-        kind: VerdictKind,
-        [got, wanted, premise, command]: [&str; 4],
-    ) -> Self {
-        let outcome = match kind {
+/// The texts that explain the verdict on an expectation.
+struct Evidence<'a> {
+    got: &'a str,
+    wanted: &'a str,
+    premise: &'a str,
+    command: &'a str,
+}
+
+impl Evidence<'_> {
+    fn outcome(self, kind: VerdictKind) -> Outcome {
+        let Evidence { got, wanted, premise, command } = self;
+        match kind {
             VerdictKind::Held => Outcome::Passed,
-            VerdictKind::PremiseNeverMet => {
-                Outcome::Skipped(format!("not tested, because it never happened that {premise}"))
-            }
-            VerdictKind::Inconclusive => {
-                Outcome::Skipped(format!("inconclusive, more seeds are needed: got {got}, wanted {wanted}"))
-            }
+            VerdictKind::PremiseNeverMet => Outcome::Skipped(format!("not tested, because it never happened that {premise}")),
+            VerdictKind::Inconclusive => Outcome::Skipped(format!("inconclusive, more seeds are needed: got {got}, wanted {wanted}")),
             VerdictKind::Violated => Outcome::Failed {
                 message: format!("got {got}, wanted {wanted}"),
                 details: format!("got     {got}\nwanted  {wanted}\nrepeat  {command}"),
             },
-        };
-        Case { suite: suite.to_owned(), name, place: place.to_owned(), outcome }
+        }
     }
 }
 
 impl Report {
+    /// Returns the test cases of a replay.
     pub fn cases(&self) -> Vec<Case> {
         let mut cases = Vec::new();
         for cell in &self.cells {
@@ -78,7 +83,7 @@ impl Report {
                     "{} is violated with seed {}: {}",
                     found.first.property,
                     found.seed,
-                    crate::results::violation_facts(&found.first)
+                    violation_facts(&found.first)
                 )
             };
             let all = cell.violations.iter().map(line).collect::<Vec<_>>().join("\n");
@@ -93,12 +98,11 @@ impl Report {
                 None if cell.runs_finished == 0 => Outcome::Skipped("no run has finished".to_owned()),
                 None => Outcome::Passed,
             };
-            cases.push(Case::properties(&cell.name, outcome));
-            cases.extend(cell.expectations.iter().map(|known| {
-                let first = &known.first;
-                let got = format!("{} (seed {})", first.got, first.seed);
-                let words = [got.as_str(), &first.wanted, &first.premise, &first.command];
-                Case::expectation(&cell.name, known.expectation.clone(), &known.place, known.kind(), words)
+            cases.push(Case::new(&cell.name, PROPERTIES, outcome));
+            cases.extend(cell.expectations.iter().map(|result| {
+                let (first, got) = (&result.first, &format!("{} (seed {})", result.first.got, result.first.seed));
+                let evidence = Evidence { got, wanted: &first.wanted, premise: &first.premise, command: &first.command };
+                Case::new(&cell.name, &result.expectation, evidence.outcome(result.kind())).at(&result.place)
             }));
         }
         cases.extend(self.manifest.skipped.iter().map(Case::skipped));
@@ -107,39 +111,33 @@ impl Report {
 }
 
 impl SweepReport {
-    /// Each expectation in each cell.
+    /// Returns the test cases of a sweep, with one for each expectation in each cell.
+    ///
+    /// # Errors
+    /// Fails if `failures.csv` or `expectations.csv` cannot be read.
     pub fn cases(&self) -> Result<Vec<Case>, ReportError> {
-        let mut broken: BTreeMap<String, Outcome> = BTreeMap::new();
-        self.each_failure(|failure| {
+        let mut first_failures = BTreeMap::new();
+        self.for_each_failure(|failure| {
             if failure.kind != "expectation" {
-                let cell = self.cell_in_words(failure.cell);
-                broken.entry(failure.criterion.clone()).or_insert_with(|| Outcome::Failed {
-                    message: format!("{cell}, seed {}: {} is violated", failure.seed, failure.what),
+                first_failures.entry(failure.criterion).or_insert_with(|| Outcome::Failed {
+                    message: format!("{}, seed {}: {} is violated", self.describe_cell(failure.cell), failure.seed, failure.what),
                     details: format!("{}\nrepeat  {}", failure.got, failure.command),
                 });
             }
         })?;
-        let criteria = self.manifest.profiles.iter().enumerate();
-        let mut cases: Vec<Case> = criteria
-            .map(|(index, criterion)| {
-                let has_cells = self.of_criterion(index).next().is_some();
-                let otherwise = || match has_cells {
-                    true => Outcome::Passed,
-                    false => Outcome::Skipped("no run for it has finished".to_owned()),
-                };
-                Case::properties(criterion, broken.remove(criterion).unwrap_or_else(otherwise))
-            })
-            .collect();
-        self.each_expectation(|known| {
-            let settings = self.settings_in_words(known.cell);
-            let at = if settings.is_empty() { String::new() } else { format!(" [{settings}]") };
-            cases.push(Case::expectation(
-                self.criterion_of(known.cell),
-                format!("{}{at}", known.expectation),
-                &known.place,
-                known.verdict,
-                [&known.got, &known.wanted, &known.premise, &known.command],
-            ));
+        let mut cases = Vec::new();
+        for (index, profile) in self.manifest.profiles.iter().enumerate() {
+            let outcome = first_failures.remove(profile).unwrap_or(match self.indexes_of(index).next() {
+                Some(_) => Outcome::Passed,
+                None => Outcome::Skipped("no run for it has finished".into()),
+            });
+            cases.push(Case::new(profile, PROPERTIES, outcome));
+        }
+        self.for_each_verdict(|row| {
+            let settings = self.describe_settings(row.cell);
+            let name = if settings.is_empty() { row.expectation } else { format!("{} [{settings}]", row.expectation) };
+            let evidence = Evidence { got: &row.got, wanted: &row.wanted, premise: &row.premise, command: &row.command };
+            cases.push(Case::new(self.profile_name(row.cell), name, evidence.outcome(row.verdict)).at(&row.place));
         })?;
         cases.extend(self.manifest.skipped.iter().map(Case::skipped));
         Ok(cases)

@@ -1,51 +1,42 @@
 //! Annotations that GitHub shows next to the lines of a scenario file.
 
 use super::cases::{Case, Outcome};
-use std::fmt::Write;
 
 /// GitHub shows no more than ten errors of a step.
 const SHOWN_MAX: usize = 10;
 
-/// Failed and skipped cases as workflow commands, one per line; failures come first.
+/// Formats failed and skipped cases as workflow commands, one per line. Failures come first.
 pub fn annotations(name: &str, cases: &[Case]) -> String {
     let mut out = String::new();
-    let failed = cases.iter().filter_map(|case| match &case.outcome {
-        Outcome::Failed { message, .. } => Some(("error", case, message)),
-        _ => None,
-    });
-    let skipped = cases.iter().filter_map(|case| match &case.outcome {
-        Outcome::Skipped(why) => Some(("warning", case, why)),
-        _ => None,
-    });
-    for found in [failed.collect::<Vec<_>>(), skipped.collect()] {
-        for (level, case, message) in found.iter().take(SHOWN_MAX) {
+    for level in ["error", "warning"] {
+        let mut messages = cases.iter().filter_map(|case| match (level, &case.outcome) {
+            ("error", Outcome::Failed { message, .. }) | ("warning", Outcome::Skipped(message)) => Some((case, message)),
+            _ => None,
+        });
+        for (case, message) in messages.by_ref().take(SHOWN_MAX) {
             let place = match case.place.rsplit_once(':') {
                 // Library scenarios are not files of the tested repository.
                 Some((file, line)) if !file.starts_with("library/") => {
-                    format!("file={},line={},", property(file), property(line))
+                    format!("file={},line={},", escape_property(file), escape_property(line))
                 }
                 _ => String::new(),
             };
-            let title = property(&format!("{name} under {}: {}", case.suite, case.name));
-            writeln!(out, "::{level} {place}title={title}::{}", data(message))
-                .expect("a String takes everything");
+            let title = escape_property(&format!("{name} under {}: {}", case.suite, case.name));
+            out += &format!("::{level} {place}title={title}::{}\n", escape_data(message));
         }
-        if let Some((level, ..)) = found.get(SHOWN_MAX) {
-            writeln!(out, "::{level} title={}::and {} more like it", property(name), found.len() - SHOWN_MAX)
-                .expect("a String takes everything");
+        if let more @ 1.. = messages.count() {
+            out += &format!("::{level} title={}::and {more} more like it\n", escape_property(name));
         }
     }
     out
 }
 
-/// Escapes the message of a workflow command.
-fn data(text: &str) -> String {
+fn escape_data(text: &str) -> String {
     text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
 }
 
-/// Escapes a property of a workflow command.
-fn property(text: &str) -> String {
-    data(text).replace(':', "%3A").replace(',', "%2C")
+fn escape_property(text: &str) -> String {
+    escape_data(text).replace(':', "%3A").replace(',', "%2C")
 }
 
 #[cfg(test)]

@@ -9,32 +9,34 @@ pub use github::annotations;
 use crate::ReportError;
 use crate::folder::AtomicFile;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
+use crate::group::grouped;
 use std::path::Path;
 
-/// Writes a JUnit report with a suite for each ISR rule or version, without times or dates.
+/// Writes a JUnit report with a suite for each profile. It contains no times or dates.
+///
+/// # Errors
+/// Fails if the file cannot be written.
 pub fn write_junit(path: &Path, name: &str, cases: &[Case]) -> Result<(), ReportError> {
-    let mut suites: Vec<TestSuite> = Vec::new();
-    for case in cases {
-        let mut test = TestCase::new(case.name.as_str(), status(&case.outcome));
-        test.set_classname(format!("{name}.{}", case.suite));
-        if let Outcome::PassedWith(output) = &case.outcome {
-            test.set_system_out(output.as_str());
-        }
-        if let Some((file, line)) = case.place.rsplit_once(':') {
-            test.extra.insert("file".into(), file.into());
-            test.extra.insert("line".into(), line.into());
-        }
-        let known = suites.iter().position(|suite| suite.name.as_str() == case.suite);
-        let suite = known.unwrap_or_else(|| {
-            suites.push(TestSuite::new(case.suite.as_str()));
-            suites.len() - 1
-        });
-        suites[suite].add_test_case(test);
-    }
     let mut report = Report::new(format!("isrlab {name}"));
-    report.add_test_suites(suites);
-    let text = report.to_string().expect("a String takes everything");
+    for (suite, tests) in grouped(cases.iter().map(|case| (case.suite.as_str(), test_case(name, case)))) {
+        let mut suite = TestSuite::new(suite);
+        suite.add_test_cases(tests);
+        report.add_test_suite(suite);
+    }
+    let text = report.to_string().expect("writing to a String cannot fail");
     AtomicFile::write(path, format!("{}\n", text.trim_end()).as_bytes())
+}
+
+fn test_case(report_name: &str, case: &Case) -> TestCase {
+    let mut test = TestCase::new(case.name.as_str(), status(&case.outcome));
+    test.set_classname(format!("{report_name}.{}", case.suite));
+    if let Outcome::PassedWith(output) = &case.outcome {
+        test.set_system_out(output.as_str());
+    }
+    if let Some((file, line)) = case.place.rsplit_once(':') {
+        test.extra.extend([("file".into(), file.into()), ("line".into(), line.into())]);
+    }
+    test
 }
 
 fn status(outcome: &Outcome) -> TestCaseStatus {

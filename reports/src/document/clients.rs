@@ -1,43 +1,37 @@
 //! Differences between the clients of compared profiles. They can explain a result that would
 //! otherwise be attributed to the brokers.
 
-use super::{Block, Place, Section, grouped, human, sections};
+use super::{Block, Section, sections};
 use crate::folder::Manifest;
+use crate::group::grouped;
+use crate::human;
 use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::protocol::Acks;
+use itertools::Itertools;
 
-/// Settings that the note names. The manifest has all of them.
+/// The maximum number of settings that the note names. The manifest has all of them.
 const NAMED_MAX: usize = 6;
 
 /// Names the client settings that differ between clusters, with their values: `acks 1 or all`.
 pub fn differences(specs: &[ClusterSpec]) -> Vec<String> {
     let by_client =
         grouped(specs.iter().flat_map(settings).map(|(client, name, value)| ((client, name), value)));
-    let found = by_client.into_iter().filter_map(|((_, name), values)| {
-        let values = distinct(values);
-        (values.len() > 1).then(|| format!("{name} {}", values.join(" or ")))
-    });
-    distinct(found.collect())
+    let differences = by_client.into_iter().filter(|(_, values)| !values.iter().all_equal());
+    differences.map(|((_, name), values)| format!("{name} {}", values.iter().unique().join(" or "))).unique().collect()
 }
 
-pub fn section(manifest: &Manifest) -> Option<Section> {
-    let (variants, differences) = (sections::variants(manifest).1, &manifest.client_differences);
-    let mut named = differences[..differences.len().min(NAMED_MAX)].join(", ");
+pub fn section(manifest: &Manifest) -> Section {
+    let (profiles, differences) = (sections::profile_noun(manifest).plural, &manifest.client_differences);
+    let mut named = differences.iter().take(NAMED_MAX).join(", ");
     if differences.len() > NAMED_MAX {
         named += &format!(", and {} more", differences.len() - NAMED_MAX);
     }
-    let note = (!named.is_empty())
-        .then(|| Block::Note(format!("These {variants} also differ in their clients: {named}.")));
-    Section::of("clients", "Clients", Place::Everywhere, note.into_iter().collect())
+    let note = (!named.is_empty()).then(|| Block::Note(format!("These {profiles} also differ in their clients: {named}.")));
+    Section::new("clients", "Clients", note)
 }
 
-fn distinct(texts: Vec<String>) -> Vec<String> {
-    grouped(texts.into_iter().map(|text| (text, ()))).into_iter().map(|(text, _)| text).collect()
-}
-
-/// The client, name and value of each setting whose default depends on the version. Of equal
-/// producers in a row, such as clones, only the first is listed.
+/// Returns the client, name and value of each setting whose default depends on the version. Consecutive producers with
+/// equal settings, such as clones, are listed once.
 fn settings(spec: &ClusterSpec) -> Vec<(&str, &'static str, String)> {
     let time = |time: SimDuration| human::duration(time.as_nanos() as f64 / 1e6);
     let flag = |is_on: bool| if is_on { "on" } else { "off" }.to_owned();
@@ -45,34 +39,29 @@ fn settings(spec: &ClusterSpec) -> Vec<(&str, &'static str, String)> {
         |value: u64| if value >= i32::MAX as u64 { "unlimited".to_owned() } else { value.to_string() };
     let mut all = Vec::new();
     for clones in spec.producers.chunk_by(|one, next| one.settings == next.settings) {
-        let of = &clones[0].settings;
-        let acks = match of.acks {
-            Acks::None => "0",
-            Acks::Leader => "1",
-            Acks::All => "all",
-        };
-        let delivery = if of.rules.delivery_timeout { time(of.delivery_timeout) } else { "none".to_owned() };
+        let settings = &clones[0].settings;
+        let delivery = if settings.rules.delivery_timeout { time(settings.delivery_timeout) } else { "none".to_owned() };
         let values = [
-            ("acks", acks.to_owned()),
-            ("idempotence", flag(of.enable_idempotence)),
-            ("retries", limit(of.retries.into())),
-            ("linger.ms", time(of.linger)),
-            ("request.timeout.ms", time(of.request_timeout)),
+            ("acks", settings.acks.name().into()),
+            ("idempotence", flag(settings.enable_idempotence)),
+            ("retries", limit(settings.retries.into())),
+            ("linger.ms", time(settings.linger)),
+            ("request.timeout.ms", time(settings.request_timeout)),
             ("delivery.timeout.ms", delivery),
-            ("reconnect.backoff.max.ms", time(of.reconnect_backoff_max)),
-            ("exponential backoff", flag(of.rules.exponential_backoff)),
-            ("leader discovery", flag(of.rules.leader_discovery)),
-            ("connection setup timeout", time(of.connection_setup_timeout)),
-            ("rebootstrap", flag(of.rules.rebootstrap)),
+            ("reconnect.backoff.max.ms", time(settings.reconnect_backoff_max)),
+            ("exponential backoff", flag(settings.rules.exponential_backoff)),
+            ("leader discovery", flag(settings.rules.leader_discovery)),
+            ("connection setup timeout", time(settings.connection_setup_timeout)),
+            ("rebootstrap", flag(settings.rules.rebootstrap)),
         ];
         all.extend(values.map(|(name, value)| (clones[0].name.as_str(), name, value)));
     }
     for consumer in &spec.consumers {
-        let of = &consumer.client.consumer;
+        let settings = &consumer.client.consumer;
         let values = [
-            ("consumer request.timeout.ms", time(of.request_timeout)),
-            ("fetch.max.bytes", limit(of.fetch_max_bytes)),
-            ("consumer truncation detection", flag(of.checks_epochs)),
+            ("consumer request.timeout.ms", time(settings.request_timeout)),
+            ("fetch.max.bytes", limit(settings.fetch_max_bytes)),
+            ("consumer truncation detection", flag(settings.checks_epochs)),
         ];
         all.extend(values.map(|(name, value)| (consumer.name.as_str(), name, value)));
     }

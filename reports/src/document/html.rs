@@ -1,42 +1,45 @@
-//! A document as one HTML file that works offline. Its policy forbids it to load anything, and to
-//! run any script but its own, whatever names and texts it holds.
+//! Renders a document as one HTML file that works offline. Its Content Security Policy blocks all requests and all
+//! scripts but its own, so that a hostile name in a scenario or log cannot do harm.
 
-use super::{Block, Cell, Document, Item, Mark, Place, Section, Table, Verdict};
+use super::{Action, Block, Cell, Document, Item, Section, Status, Table, Verdict};
 use crate::VERSION;
 use crate::figure::palette;
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use itertools::Itertools;
+use maud::{DOCTYPE, Markup, PreEscaped, Render, html};
 use sha2::{Digest, Sha256};
 
 const STYLE: &str = include_str!("../../assets/page.css");
-pub const PAGE: &str = include_str!("../../assets/page.js");
-pub const FIGURE: &str = include_str!("../../assets/figure.js");
-const MAP: &str = include_str!("../../assets/map.js");
+/// The script of every page: theme, sorting, copy buttons. It must come first.
+pub const PAGE_SCRIPT: &str = include_str!("../../assets/page.js");
+/// The script that draws figures.
+pub const FIGURE_SCRIPT: &str = include_str!("../../assets/figure.js");
+const MAP_SCRIPT: &str = include_str!("../../assets/map.js");
 
 impl Document {
+    /// Renders the document as a complete HTML page.
     pub fn page(&self) -> String {
-        let sections: Vec<&Section> =
-            self.sections.iter().filter(|section| section.place != Place::Terminal).collect();
-        let has =
-            |wanted: fn(&Block) -> bool| sections.iter().flat_map(|section| &section.blocks).any(wanted);
-        let has_map = has(|block| matches!(block, Block::Map(_)));
-        let has_figure = has_map || has(|block| matches!(block, Block::Figure(_)));
-        let scripts: Vec<&str> = [(true, PAGE), (has_figure, FIGURE), (has_map, MAP)]
-            .into_iter()
-            .filter(|(is_used, _)| *is_used)
-            .map(|(_, script)| script)
-            .collect();
+        let sections = self.sections.iter().filter(|section| section.in_html).collect_vec();
+        let blocks = || sections.iter().flat_map(|section| &section.blocks);
+        let scripts: &[&str] = if blocks().any(|block| matches!(block, Block::HeatMap(_))) {
+            &[PAGE_SCRIPT, FIGURE_SCRIPT, MAP_SCRIPT]
+        } else if blocks().any(|block| matches!(block, Block::Figure(_))) {
+            &[PAGE_SCRIPT, FIGURE_SCRIPT]
+        } else {
+            &[PAGE_SCRIPT]
+        };
         let main = html! {
             h1 { (self.name) }
-            p.subtitle { @if !self.title.is_empty() { (self.title) " · " } (self.extent) }
+            p.subtitle { @if !self.title.is_empty() { (self.title) " · " } (self.scope) }
             (self.verdict.markup())
             @for section in &sections {
                 section id=(section.id) aria-labelledby={ (section.id) "-heading" } {
                     h2 id={ (section.id) "-heading" } { (section.title) }
-                    (blocks(&section.blocks))
+                    @for block in &section.blocks { (block) }
                 }
             }
         };
-        let frame = Frame {
+        let template = PageTemplate {
             kind: self.kind,
             title: format!("{} – isrlab {}", self.name, self.kind),
             header: html! {
@@ -44,17 +47,25 @@ impl Document {
             },
             main,
             style: "",
-            scripts: &scripts,
-            allows: "",
+            scripts,
+            extra_policy: "",
         };
-        frame.page()
+        template.page()
+    }
+}
+
+impl Section {
+    /// Renders the title and content as an HTML fragment.
+    pub fn html(&self) -> String {
+        html! { h2 { (self.title) } @for block in &self.blocks { (block) } }.into_string()
     }
 }
 
 impl Verdict {
+    /// Renders the verdict as an HTML fragment.
     pub fn markup(&self) -> Markup {
-        html! { div class={ "verdict " (self.mark.parts().1) } {
-            p.headline { (sign(self.mark)) " " span { (self.headline) } }
+        html! { div class={ "verdict " (self.status.css_class()) } {
+            p.headline { (self.status) " " span { (self.headline) } }
             @if !self.findings.is_empty() {
                 ul { @for finding in &self.findings { li { (finding) } } }
             }
@@ -62,28 +73,30 @@ impl Verdict {
     }
 }
 
-/// What all pages have in common.
-pub struct Frame<'a> {
+/// The skeleton that reports and the playground share.
+pub struct PageTemplate<'a> {
+    /// The name of the command, shown after "isrlab" in the header.
     pub kind: &'a str,
     pub title: String,
-    /// Between the name and the button for light and dark.
+    /// The content of the header, between the name and the theme button.
     pub header: Markup,
     pub main: Markup,
-    /// Rules beside those of all pages.
+    /// CSS rules in addition to `page.css`.
     pub style: &'a str,
     pub scripts: &'a [&'a str],
-    /// What the page may do beside running its scripts, as directives of a content security policy.
-    pub allows: &'a str,
+    /// Additional directives for the Content Security Policy. Each starts with `;`.
+    pub extra_policy: &'a str,
 }
 
-impl Frame<'_> {
+impl PageTemplate<'_> {
+    /// Renders the complete HTML page.
     pub fn page(&self) -> String {
         let page = html! {
             (DOCTYPE)
             html lang="en" {
                 head {
                     meta charset="utf-8";
-                    meta http-equiv="Content-Security-Policy" content={ (policy(self.scripts)) (self.allows) };
+                    meta http-equiv="Content-Security-Policy" content={ (policy(self.scripts)) (self.extra_policy) };
                     meta name="viewport" content="width=device-width, initial-scale=1";
                     meta name="color-scheme" content="light dark";
                     meta name="generator" content={ "isrlab " (VERSION) };
@@ -99,8 +112,8 @@ impl Frame<'_> {
                         button #theme type="button" aria-label="Light or dark" title="Light or dark" { "◐" }
                     }
                     main #main { (self.main) }
-                    footer { "Made by isrlab " (VERSION) "." @if self.allows.is_empty() { " This file works offline." } }
-                    noscript { p.noscript { "The charts need JavaScript; tables and texts do not." } }
+                    footer { "Made by isrlab " (VERSION) "." @if self.extra_policy.is_empty() { " This file works offline." } }
+                    noscript { p.noscript { "The charts need JavaScript; tables and text do not." } }
                     @for script in self.scripts { script { (PreEscaped(script)) } }
                 }
             }
@@ -109,7 +122,7 @@ impl Frame<'_> {
     }
 }
 
-/// The colours of the figures, light and dark, before the rules that use them.
+/// Returns the palette as CSS variables for both themes, followed by `page.css`.
 fn style() -> String {
     let (light, dark) = (palette::css_variables(false), palette::css_variables(true));
     format!(
@@ -119,155 +132,148 @@ fn style() -> String {
 }
 
 fn policy(scripts: &[&str]) -> String {
-    let hashes =
-        scripts.iter().map(|script| format!(" 'sha256-{}'", base64(&Sha256::digest(script.as_bytes()))));
+    let hashes = scripts.iter().map(|script| format!(" 'sha256-{}'", BASE64_STANDARD.encode(Sha256::digest(script))));
     format!(
         "default-src 'none'; style-src 'unsafe-inline'; img-src data:; base-uri 'none'; form-action 'none'; script-src{}",
         hashes.collect::<String>()
     )
 }
 
-fn base64(bytes: &[u8]) -> String {
-    const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut text = String::new();
-    for chunk in bytes.chunks(3) {
-        let word =
-            chunk.iter().fold(0_u32, |word, byte| word << 8 | u32::from(*byte)) << (8 * (3 - chunk.len()));
-        for digit in 0..4 {
-            let sextet = (word >> (18 - 6 * digit) & 63) as usize;
-            text.push(if digit <= chunk.len() { char::from(ALPHABET[sextet]) } else { '=' });
-        }
-    }
-    text
-}
-
-/// Data for a script, in which an HTML parser sees no tag: only strings have these characters, and
-/// there an escape means the same.
-fn data(value: &impl serde::Serialize) -> Markup {
+/// Embeds a value as JSON. `<` is escaped, so that no string can close the `script` element.
+fn json_script(value: &impl serde::Serialize) -> Markup {
     let json = serde_json::to_string(value).expect("figures are plain data");
     let safe = json.replace('<', "\\u003c").replace('\u{2028}', "\\u2028").replace('\u{2029}', "\\u2029");
     html! { script type="application/json" { (PreEscaped(safe)) } }
 }
 
-fn sign(mark: Mark) -> Markup {
-    let (sign, class, meaning) = mark.parts();
-    html! { span class={ "mark " (class) } role="img" aria-label=(meaning) { (sign) } }
+impl Status {
+    fn css_class(self) -> &'static str {
+        match self {
+            Status::Ok => "good",
+            Status::Failed => "bad",
+            Status::Warning | Status::Inconclusive => "unsure",
+        }
+    }
 }
 
-pub fn blocks(all: &[Block]) -> Markup {
-    html! { @for one in all { (block(one)) } }
+impl Render for Status {
+    fn render(&self) -> Markup {
+        let label = format!("{self:?}").to_lowercase();
+        html! { span class={ "mark " (self.css_class()) } role="img" aria-label=(label) { (self.symbol()) } }
+    }
 }
 
-fn block(block: &Block) -> Markup {
-    html! { @match block {
-        Block::Text(text) => p { (text) },
-        Block::Note(text) => p.hint { (text) },
-        Block::Table(found) => (table(found)),
-        Block::Items(items) => ul.items { @for one in items { (item(one)) } },
-        Block::Property(statement, results) => {
-            p { (statement) }
-            ul.items { @for (mark, text) in results { li { p.item { (sign(*mark)) " " (text) } } } }
-        },
-        Block::Command { label, command: line } => (command(label, line)),
-        Block::Facts(facts) => dl.facts { @for (name, value) in facts { dt { (name) } dd { (value) } } },
-        Block::Source(text) => div.command { div.line {
-            pre.text tabindex="0" { (text) }
-            button.copy type="button" data-copy=(text) { "Copy" }
-        } },
-        Block::Figure(figure) => {
-            div.figure data-figure=(figure.name) role="group" aria-label=(figure.about) {}
-            (data(figure))
-        },
-        Block::Map(map) => { div.figure data-map role="group" aria-label="A metric over the varied keys" {} (data(map)) },
-        Block::Counterexample(found) => (found.markup()),
-        Block::Fold(title, content) => details { summary { (title) } (blocks(content)) },
-    } }
+impl Render for Block {
+    fn render(&self) -> Markup {
+        html! { @match self {
+            Block::Text(text) => p { (text) },
+            Block::Note(text) => p.hint { (text) },
+            Block::Table(table) => (table),
+            Block::Items(items) => ul.items { @for item in items { (item) } },
+            Block::Property(statement, results) => {
+                p { (statement) }
+                ul.items { @for (status, text) in results { li { p.item { (status) " " (text) } } } }
+            },
+            Block::Command { label, command } => (command_line(label, command)),
+            Block::Definitions(pairs) => dl.facts { @for (name, value) in pairs { dt { (name) } dd { (value) } } },
+            Block::Preformatted(text) => div.command { div.line {
+                pre.text tabindex="0" { (text) }
+                button.copy type="button" data-copy=(text) { "Copy" }
+            } },
+            Block::Figure(figure) => {
+                div.figure data-figure=(figure.name) role="group" aria-label=(figure.description) {}
+                (json_script(figure))
+            },
+            Block::HeatMap(map) => {
+                div.figure data-map role="group" aria-label="A metric over the varied keys" {}
+                (json_script(map))
+            },
+            Block::Counterexample(counterexample) => (counterexample),
+            Block::Collapsed(title, blocks) => details { summary { (title) } @for block in blocks { (block) } },
+        } }
+    }
 }
 
-pub fn command(label: &str, command: &str) -> Markup {
+fn copy_button(text: &str) -> Markup {
+    html! { button.copy type="button" data-copy=(text) aria-label={ "Copy: " (text) } { "Copy" } }
+}
+
+fn command_line(label: &str, command: &str) -> Markup {
     html! { div.command {
         @if !label.is_empty() { p.label { (label) } }
-        div.line {
-            code tabindex="0" { (command) }
-            button.copy type="button" data-copy=(command) aria-label={ "Copy: " (command) } { "Copy" }
-        }
+        div.line { code tabindex="0" { (command) } (copy_button(command)) }
     } }
 }
 
-fn item(item: &Item) -> Markup {
-    html! { li {
-        p.item { (sign(item.mark)) " " (item.text) }
-        @for detail in &item.details { p.detail { (detail) } }
-        @if item.commands.len() > 3 {
-            details { summary { (item.commands.len()) " commands to repeat it" } @for line in &item.commands { (command("", line)) } }
-        } @else { @for line in &item.commands { (command("Repeat it:", line)) } }
-    } }
+impl Render for Item {
+    fn render(&self) -> Markup {
+        html! { li {
+            p.item { (self.status) " " (self.text) }
+            @for detail in &self.details { p.detail { (detail) } }
+            @if self.commands.len() > 3 {
+                details {
+                    summary { (self.commands.len()) " commands to repeat it" }
+                    @for command in &self.commands { (command_line("", command)) }
+                }
+            } @else {
+                @for command in &self.commands { (command_line("Repeat it:", command)) }
+            }
+        } }
+    }
 }
 
-/// A table that sorts. On a phone each row is a card, so that nothing is cut off.
-fn table(table: &Table) -> Markup {
-    let class = match table.heads.iter().filter(|head| head.is_number).count() {
-        _ if table.heads.len() <= 4 => "sorts",
-        0 | 1 => "sorts cards texts",
-        _ => "sorts cards",
-    };
-    html! {
-        div.scroll role="region" aria-label=(table.caption) tabindex="0" {
+/// A sortable table. On a phone each row of a wide table becomes a card, so that nothing is cut off.
+impl Render for Table {
+    fn render(&self) -> Markup {
+        let class = match self.columns.iter().filter(|column| column.is_number).count() {
+            _ if self.columns.len() <= 4 => "sortable",
+            0 | 1 => "sortable cards texts",
+            _ => "sortable cards",
+        };
+        html! { div.scroll role="region" aria-label=(self.caption) tabindex="0" {
             table class=(class) {
-                caption.unseen { (table.caption) }
-                thead { tr { @for head in &table.heads {
-                    th scope="col" class=[head.is_number.then_some("num")] aria-sort="none" {
-                        button type="button" title=[(!head.help.is_empty()).then_some(&head.help)] { (head.title) }
+                caption.visually-hidden { (self.caption) }
+                thead { tr { @for column in &self.columns {
+                    th scope="col" class=[column.is_number.then_some("num")] aria-sort="none" {
+                        button type="button" title=[(!column.help.is_empty()).then_some(&column.help)] { (column.title) }
                     }
                 } } }
-                tbody { @for row in &table.rows { tr { @for (cell, head) in row.iter().zip(&table.heads) {
-                    @let class = format!("{} {}", if head.is_number { "num" } else { "" }, if cell.text == "0" { "zero" } else { "" });
-                    td class=[(class != " ").then(|| class.trim())] data-head=(head.title) data-sort=[sort(cell, head.is_number)] { (content(cell)) }
+                tbody { @for row in 0..self.row_count() { tr { @for column in &self.columns {
+                    @let cell = &column.cells[row];
+                    @let class = [column.is_number.then_some("num"), (cell.text == "0").then_some("zero")].iter().flatten().join(" ");
+                    // An empty key sorts last.
+                    @let key = cell.value.map(|value| value.to_string()).or(column.is_number.then(String::new));
+                    td class=[(!class.is_empty()).then_some(class)] data-head=(column.title) data-sort=[key] { (cell) }
                 } } } }
             }
-        }
+        } }
     }
 }
 
-/// What a cell sorts by where its text does not say it.
-fn sort(cell: &Cell, is_number: bool) -> Option<String> {
-    match cell.sort {
-        Some(value) => Some(value.to_string()),
-        None => is_number.then(String::new),
-    }
-}
-
-fn content(cell: &Cell) -> Markup {
-    html! {
-        @if let Some(mark) = cell.mark { (sign(mark)) }
-        @if !cell.copy.is_empty() { button.copy type="button" data-copy=(cell.copy) aria-label={ "Copy: " (cell.copy) } { "Copy" } }
-        @else if let Some(time) = cell.link.strip_prefix('@') {
-            button type="button" data-time=(time) title="Show it in the timeline" { (cell.text) }
+impl Render for Cell {
+    fn render(&self) -> Markup {
+        html! {
+            @if let Some(status) = self.status { (status) }
+            @match &self.action {
+                Some(Action::Copy(text)) => (copy_button(text)),
+                Some(Action::ShowTime(ms)) => button type="button" data-time=(ms.to_string()) title="Show it in the timeline" { (self.text) },
+                Some(Action::Link(href)) => a href=(href) { (self.text) },
+                None => (self.text),
+            }
+            @if !self.subtext.is_empty() { small { (self.subtext) } }
         }
-        @else if !cell.link.is_empty() { a href=(cell.link) { (cell.text) } }
-        @else { (cell.text) }
-        @if !cell.small.is_empty() { small { (cell.small) } }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::Head;
+    use super::super::TableBuilder;
     use super::*;
 
     #[test]
-    fn bytes_are_encoded_as_in_rfc_4648() {
-        for (bytes, wanted) in
-            [("", ""), ("f", "Zg=="), ("fo", "Zm8="), ("foo", "Zm9v"), ("foobar", "Zm9vYmFy")]
-        {
-            assert_eq!(base64(bytes.as_bytes()), wanted);
-        }
-    }
-
-    #[test]
-    fn data_has_no_tags_and_means_the_same() {
+    fn embedded_json_has_no_tags_and_round_trips() {
         let name = "</script><img src=x onerror=alert(1)><!-- \u{2028}";
-        let found = data(&name).into_string();
+        let found = json_script(&name).into_string();
         let json =
             found.trim_start_matches("<script type=\"application/json\">").trim_end_matches("</script>");
         assert!(!json.contains('<') && !json.contains('\u{2028}'));
@@ -276,15 +282,13 @@ mod tests {
 
     #[test]
     fn names_are_escaped_and_numbers_sort_by_value() {
-        let table = Table {
-            caption: "a \"b\"".into(),
-            heads: vec![Head::text("<x>"), Head::number("n", "\"><script>")],
-            rows: vec![vec![
-                Cell::text("</td><img onerror=alert(1)>"),
-                Cell::number(Some(1200.5), |v| format!("{v} ms")),
-            ]],
-        };
-        let text = super::table(&table).into_string();
+        let text = TableBuilder::new("a \"b\"", [1200.5])
+            .text("<x>", |_| "</td><img onerror=alert(1)>")
+            .number("n", |&value| Cell::number(Some(value), |value| format!("{value} ms")))
+            .help("\"><script>")
+            .build()
+            .render()
+            .into_string();
         assert!(
             !text.contains("<img") && !text.contains("<script") && text.contains("&lt;/td&gt;"),
             "{text}"

@@ -1,216 +1,188 @@
-//! What a replay, a sweep or a check found, as one [`Document`]: for terminals ([`Document::text`]),
-//! for browsers ([`Document::page`]) and for programs ([`Document::json`]).
+//! Turns the results of a command into a [`Document`], which renders as terminal text ([`Document::text`]), HTML
+//! ([`Document::page`]) or JSON ([`Document::json`]).
 //!
-//! To add a section, write a function that gives one and add it to the document's list.
+//! To add a section, write a function that returns its blocks and add it to the document's list of sections.
+//! Empty blocks and sections are dropped.
 
 mod check;
 pub(crate) mod clients;
+mod counterexample;
 pub mod html;
-pub mod human;
-mod incidents;
 mod logs;
 mod replay;
 mod sections;
-mod sequence;
 mod skipped;
 mod snapshot;
 mod sweep;
-mod sweep_report;
-pub(crate) mod text;
-mod verdict;
+mod table;
+mod text;
 
 pub(crate) use check::page as check_page;
-pub use check::{CheckResults, CheckView, Detail};
+pub use check::{CheckResults, CheckView};
+pub use counterexample::{Counterexample, Detail};
 pub use logs::{logs, logs_files};
-pub(crate) use replay::grouped;
-pub use replay::{replay, replay_brief, replay_page};
-pub use sequence::Counterexample;
+pub use replay::{replay, replay_page, replay_with_summary};
 pub use snapshot::snapshot;
-pub use sweep::{seeds_in_words, sweep, sweep_page};
-pub use sweep_report::{Failure, MetricColumns, SweepReport};
+pub use sweep::{sweep, sweep_page};
 
+use crate::VerdictKind;
 use crate::figure::Figure;
 use serde_json::Value;
+use table::{Action, Cell, Table, TableBuilder};
 
+/// The results of one command, independent of the output format.
 pub struct Document {
-    /// `replay`, `sweep` or `check`.
-    pub kind: &'static str,
+    /// The command: `replay`, `sweep`, `check`, `logs` or `snapshot`.
+    kind: &'static str,
     pub name: String,
-    /// What it is about; may be empty.
-    pub title: String,
-    /// How much ran.
-    pub extent: String,
+    /// The scenario's title; may be empty.
+    title: String,
+    /// The size of the input or the run, such as `120 s of virtual time, seed 1`.
+    scope: String,
     pub verdict: Verdict,
     pub sections: Vec<Section>,
-    /// The same for programs. Fields are only ever added.
+    /// The JSON output. Programs read it, so fields may be added but never renamed or removed.
     pub data: Value,
 }
 
-/// How something is to be taken.
+/// The status symbol in front of a verdict, list item or table cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mark {
-    Good,
-    /// Not as it should be in a cluster, but nobody expected otherwise.
-    Alert,
-    Bad,
-    Unsure,
+pub enum Status {
+    Ok,
+    /// The cluster had a problem, but no check failed.
+    Warning,
+    Failed,
+    Inconclusive,
 }
 
-impl Mark {
-    /// Its sign, its style, and its meaning for those who see neither.
-    fn parts(self) -> (&'static str, &'static str, &'static str) {
+impl Status {
+    fn symbol(self) -> char {
         match self {
-            Mark::Good => ("✓", "good", "good"),
-            Mark::Alert => ("!", "unsure", "attention"),
-            Mark::Bad => ("✗", "bad", "failed"),
-            Mark::Unsure => ("?", "unsure", "inconclusive"),
+            Status::Ok => '✓',
+            Status::Warning => '!',
+            Status::Failed => '✗',
+            Status::Inconclusive => '?',
         }
     }
 }
 
-/// The answer.
+impl From<VerdictKind> for Status {
+    fn from(kind: VerdictKind) -> Self {
+        match kind {
+            VerdictKind::Held => Status::Ok,
+            VerdictKind::Violated => Status::Failed,
+            VerdictKind::PremiseNeverMet | VerdictKind::Inconclusive => Status::Inconclusive,
+        }
+    }
+}
+
+/// The summary at the top of a document.
 pub struct Verdict {
-    pub mark: Mark,
+    pub status: Status,
     pub headline: String,
     pub findings: Vec<String>,
 }
 
+/// A titled part of a document.
 pub struct Section {
+    /// The anchor in HTML.
     pub id: &'static str,
-    pub title: String,
-    pub place: Place,
-    pub blocks: Vec<Block>,
-}
-
-/// Where a section is shown.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Place {
-    Everywhere,
-    Page,
-    Terminal,
+    title: String,
+    in_html: bool,
+    in_text: bool,
+    blocks: Vec<Block>,
 }
 
 impl Section {
-    /// Its title and content for a page.
-    pub fn html(&self) -> String {
-        let content = html::blocks(&self.blocks).into_string();
-        format!("<h2>{}</h2>{content}", self.title)
+    fn new(id: &'static str, title: &str, blocks: impl IntoIterator<Item = Block>) -> Self {
+        let blocks = blocks.into_iter().filter(|block| !block.is_empty()).collect();
+        Section { id, title: title.into(), in_html: true, in_text: true, blocks }
     }
 
-    /// A section; none without content.
-    fn of(id: &'static str, title: &str, place: Place, blocks: Vec<Block>) -> Option<Section> {
-        (!blocks.is_empty()).then(|| Section { id, title: title.to_owned(), place, blocks })
+    fn html_only(self) -> Self {
+        Section { in_text: false, ..self }
+    }
+
+    fn text_only(self) -> Self {
+        Section { in_html: false, ..self }
     }
 }
 
-pub enum Block {
+fn non_empty(sections: impl IntoIterator<Item = Section>) -> Vec<Section> {
+    sections.into_iter().filter(|section| !section.blocks.is_empty()).collect()
+}
+
+enum Block {
     Text(String),
-    /// Something to know about what stands above it.
+    /// A remark on the block above it.
     Note(String),
     Table(Table),
     Items(Vec<Item>),
-    /// A statement, and where it holds or is violated.
-    Property(String, Vec<(Mark, String)>),
-    Command {
-        label: String,
-        command: String,
-    },
-    /// Pairs of a name and what it is.
-    Facts(Vec<(String, String)>),
-    /// Text as it stands.
-    Source(String),
+    /// A property's statement, and its result under each variant.
+    Property(String, Vec<(Status, String)>),
+    /// A shell command for the reader to copy.
+    Command { label: &'static str, command: String },
+    /// Pairs of a name and a value.
+    Definitions(Vec<(String, String)>),
+    Preformatted(String),
     Figure(Box<Figure>),
-    /// The map of a sweep: its data.
-    Map(Value),
+    /// The data of a sweep's interactive heat map, which `map.js` draws.
+    HeatMap(Value),
     Counterexample(Box<Counterexample>),
-    /// Folded on a page, and left out of a terminal.
-    Fold(String, Vec<Block>),
+    /// A title and its content. Collapsed in HTML, omitted from terminal text.
+    Collapsed(String, Vec<Block>),
 }
 
-/// An entry of a list with marks.
-pub struct Item {
-    pub mark: Mark,
-    pub text: String,
-    pub details: Vec<String>,
-    /// Commands that show it again.
-    pub commands: Vec<String>,
-}
-
-#[derive(Default)]
-pub struct Table {
-    /// What it shows, for those who do not see it.
-    pub caption: String,
-    pub heads: Vec<Head>,
-    pub rows: Vec<Vec<Cell>>,
-}
-
-pub struct Head {
-    pub title: String,
-    pub help: String,
-    pub is_number: bool,
-}
-
-impl Head {
-    pub fn text(title: impl Into<String>) -> Self {
-        Head { title: title.into(), help: String::new(), is_number: false }
+impl Block {
+    fn text(text: impl Into<String>) -> Self {
+        Block::Text(text.into())
     }
 
-    pub fn number(title: impl Into<String>, help: impl Into<String>) -> Self {
-        Head { title: title.into(), help: help.into(), is_number: true }
-    }
-}
-
-#[derive(Clone, Default, PartialEq)]
-pub struct Cell {
-    pub text: String,
-    /// A second line, on pages.
-    pub small: String,
-    /// What it sorts by, if not by its text.
-    pub sort: Option<f64>,
-    pub mark: Option<Mark>,
-    /// Where it leads: `#id`, or `@` and a time of the timeline in milliseconds.
-    pub link: String,
-    /// What a button copies.
-    pub copy: String,
-}
-
-impl Cell {
-    pub fn text(text: impl Into<String>) -> Self {
-        Cell { text: text.into(), ..Cell::default() }
+    fn note(text: impl Into<String>) -> Self {
+        Block::Note(text.into())
     }
 
-    pub fn number(value: Option<f64>, show: impl Fn(f64) -> String) -> Self {
-        Cell { text: value.map_or_else(|| "–".to_owned(), show), sort: value, ..Cell::default() }
+    fn items(items: impl IntoIterator<Item = Item>) -> Self {
+        Block::Items(items.into_iter().collect())
     }
 
-    pub fn marked(self, mark: Mark) -> Self {
-        Cell { mark: Some(mark), ..self }
+    fn definitions(pairs: impl IntoIterator<Item = (impl Into<String>, String)>) -> Self {
+        Block::Definitions(pairs.into_iter().map(|(name, value)| (name.into(), value)).collect())
     }
-}
 
-impl Table {
-    /// Takes out the number columns that are 0 or empty in every row, and gives back the titles of
-    /// those that are 0.
-    fn take_zeros(&mut self) -> Vec<String> {
-        let is_zero = |column: usize| {
-            self.heads[column].is_number && self.rows.iter().all(|row| row[column].sort.unwrap_or(0.0) == 0.0)
-        };
-        let zeros: Vec<bool> = (0..self.heads.len()).map(is_zero).collect();
-        let mut keep = zeros.iter();
-        let has_value = |column: usize| self.rows.iter().any(|row| row[column].sort.is_some());
-        let named = (0..self.heads.len()).filter(|&column| zeros[column] && has_value(column));
-        let taken = named.map(|column| self.heads[column].title.clone()).collect();
-        self.heads.retain(|_| !keep.next().expect("one for each column"));
-        for row in &mut self.rows {
-            let mut keep = zeros.iter();
-            row.retain(|_| !keep.next().expect("one for each column"));
+    fn collapsed(title: impl Into<String>, blocks: impl IntoIterator<Item = Block>) -> Self {
+        Block::Collapsed(title.into(), blocks.into_iter().collect())
+    }
+
+    fn is_empty(&self) -> bool {
+        match self {
+            Block::Text(text) | Block::Note(text) => text.is_empty(),
+            Block::Table(table) => table.row_count() == 0,
+            Block::Items(items) => items.is_empty(),
+            Block::Definitions(pairs) => pairs.is_empty(),
+            Block::Collapsed(_, blocks) => blocks.iter().all(Block::is_empty),
+            _ => false,
         }
-        taken
+    }
+}
+
+/// An entry of a list.
+struct Item {
+    status: Status,
+    text: String,
+    details: Vec<String>,
+    /// Commands that reproduce it.
+    commands: Vec<String>,
+}
+
+impl Item {
+    fn new(status: Status, text: String, details: Vec<String>) -> Self {
+        Item { status, text, details, commands: Vec::new() }
     }
 }
 
 impl Document {
-    /// For programs: `data`, with the verdict in words.
+    /// Renders `data` as JSON, with the headline and findings of the verdict added.
     pub fn json(&self) -> String {
         let mut data = self.data.clone();
         data["verdict"] = self.verdict.headline.as_str().into();

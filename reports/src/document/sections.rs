@@ -1,89 +1,86 @@
-//! Sections that replays and sweeps share: all of it is in their manifest.
+//! Sections and phrases that several documents share. Most are built from the manifest.
 
-use super::{Block, Place, Section, human};
+use super::{Block, Section};
 use crate::folder::{FileEntry, FolderKind, Manifest};
+use crate::human::{self, count, duration, ms};
+use itertools::Itertools;
+use std::path::Path;
 
-pub fn settings(manifest: &Manifest, about: &str) -> Option<Section> {
-    let mut blocks: Vec<Block> = about
-        .split("\n\n")
-        .map(str::trim)
-        .filter(|text| !text.is_empty())
-        .map(|text| Block::Text(text.to_owned()))
-        .collect();
-    let mut facts = vec![("scenario".to_owned(), manifest.scenario_reference.clone())];
-    facts.extend(manifest.vary.iter().map(|key| (key.key.clone(), key.values.join(", "))));
-    let mut fact = |name: &str, value: String| facts.push((name.to_owned(), value));
-    fact(variants(manifest).1, manifest.profiles.join(", "));
-    fact(
-        "changed settings",
-        if manifest.overrides.is_empty() { "none".to_owned() } else { manifest.overrides.join(", ") },
-    );
-    fact("seeds", seeds(manifest));
-    fact("virtual time", format!("{} per run", human::duration(manifest.duration_ns as f64 / 1e6)));
-    if let Some(every) = manifest.sample_every_ns {
-        fact("samples", format!("every {}", human::duration(every as f64 / 1e6)));
-    }
-    fact("progress", finished(manifest));
-    fact("isrlab", format!("version {}", manifest.version));
-    fact("files", files(&manifest.files));
-    blocks.push(Block::Facts(facts));
-    blocks.push(Block::Fold("Scenario file".to_owned(), vec![Block::Source(manifest.scenario_text.clone())]));
-    Section::of("settings", "Settings", Place::Page, blocks)
+pub const BUG: &str = "This is a bug in isrlab: a self-check failed. Do not trust these results";
+pub const SEEDS_AGREE: &str = "Every seed gives the same results: no random value of the scenario matters.";
+
+pub fn settings(manifest: &Manifest, description: &str) -> Section {
+    let mut pairs = vec![("scenario", manifest.scenario_reference.clone())];
+    pairs.extend(manifest.vary.iter().map(|key| (key.key.as_str(), key.values.join(", "))));
+    let overrides = if manifest.overrides.is_empty() { "none".into() } else { manifest.overrides.join(", ") };
+    let seeds = human::seeds(manifest.seeds.first, manifest.seeds.count);
+    pairs.extend([
+        (profile_noun(manifest).plural, manifest.profiles.join(", ")),
+        ("changed settings", overrides),
+        ("seeds", seeds.trim_start_matches(|c: char| !c.is_ascii_digit()).into()),
+        ("virtual time", format!("{} per run", duration(ms(manifest.duration_ns)))),
+    ]);
+    pairs.extend(manifest.sample_every_ns.map(|every| ("samples", format!("every {}", duration(ms(every))))));
+    pairs.extend([
+        ("progress", progress(manifest)),
+        ("isrlab", format!("version {}", manifest.version)),
+        ("files", file_list(&manifest.files)),
+    ]);
+    let paragraphs = description.split("\n\n").map(str::trim).map(Block::text);
+    let file = Block::collapsed("Scenario file", [Block::Preformatted(manifest.scenario_text.clone())]);
+    Section::new("settings", "Settings", paragraphs.chain([Block::definitions(pairs), file])).html_only()
 }
 
-/// What the runs are compared by, in the singular and in the plural.
-pub fn variants(manifest: &Manifest) -> (&'static str, &'static str) {
-    match manifest.profiles.iter().filter(|name| name.starts_with("kafka-")).count() {
+pub struct Noun {
+    pub singular: &'static str,
+    pub plural: &'static str,
+}
+
+/// Returns the word that the output uses for the compared profiles.
+pub fn profile_noun(manifest: &Manifest) -> Noun {
+    let (singular, plural) = match manifest.profiles.iter().filter(|name| name.starts_with("kafka-")).count() {
         0 => ("ISR rule", "ISR rules"),
         versions if versions == manifest.profiles.len() => ("version", "versions"),
         _ => ("rule or version", "rules and versions"),
-    }
+    };
+    Noun { singular, plural }
 }
 
-/// `1`, or `1 to 20`.
-pub fn seeds(manifest: &Manifest) -> String {
-    let seeds = manifest.seeds;
-    if seeds.count < 2 {
-        seeds.first.to_string()
-    } else {
-        format!("{} to {}", seeds.first, seeds.first + (seeds.count - 1))
-    }
-}
-
-pub fn finished(manifest: &Manifest) -> String {
-    format!(
-        "{} of {} runs finished",
-        human::count(manifest.runs_finished as f64),
-        human::count(manifest.runs as f64)
-    )
+pub fn progress(manifest: &Manifest) -> String {
+    format!("{} of {} runs finished", count(manifest.runs_finished), count(manifest.runs))
 }
 
 /// Lists the files, except tables without rows.
-pub fn files(files: &[FileEntry]) -> String {
-    let names = files.iter().filter(|entry| entry.rows != Some(0)).map(|entry| match entry.rows {
-        Some(rows) => format!("{} ({})", entry.file, human::plural(rows as f64, "row", "rows")),
+pub fn file_list(files: &[FileEntry]) -> String {
+    let name = |entry: &FileEntry| match entry.rows {
+        Some(rows) => format!("{} ({})", entry.file, human::counted(rows, "row")),
         None => entry.file.clone(),
-    });
-    names.collect::<Vec<_>>().join(", ")
+    };
+    files.iter().filter(|entry| entry.rows != Some(0)).map(name).join(", ")
 }
 
-/// The command that makes everything again, and `others` that show one thing.
-pub fn reproduce(manifest: &Manifest, others: Vec<Block>) -> Option<Section> {
-    let reference = &manifest.scenario_reference;
-    let mut blocks = Vec::new();
-    if reference.contains(['/', '\\']) || reference.ends_with(".toml") {
-        blocks.push(Block::Text(format!("First save the scenario file, under Settings, as {reference}.")));
-    }
-    let what = if manifest.kind == FolderKind::Sweep { "The whole sweep:" } else { "The whole replay:" };
-    blocks.push(Block::Command { label: what.to_owned(), command: manifest.command.clone() });
-    blocks.extend(others);
-    blocks.push(Block::Note(format!(
-        "Version {} of isrlab writes the same bytes on every machine and with any number of threads.",
-        manifest.version
-    )));
-    Section::of("reproduce", "Reproduce", Place::Page, blocks)
+pub fn files(manifest: &Manifest, folder: &Path, replaced: bool) -> Section {
+    let replaced = if replaced { ", in place of an earlier result" } else { "" };
+    let title = format!("Files in {}{replaced}", folder.display());
+    Section::new("files", &title, [Block::Text(file_list(&manifest.files))]).text_only()
 }
 
-pub fn notes(notes: Vec<String>) -> Option<Section> {
-    Section::of("notes", "About this page", Place::Page, notes.into_iter().map(Block::Text).collect())
+pub fn reproduce(manifest: &Manifest) -> Section {
+    let Manifest { scenario_reference: reference, version, .. } = manifest;
+    let is_file = reference.contains(['/', '\\']) || reference.ends_with(".toml");
+    let save = is_file.then(|| Block::Text(format!("First save the scenario file, under Settings, as {reference}.")));
+    let label = if manifest.kind == FolderKind::Sweep { "The whole sweep:" } else { "The whole replay:" };
+    let note = format!("Version {version} of isrlab writes the same bytes on every machine and with any number of threads.");
+    let blocks = [Block::Command { label, command: manifest.command.clone() }, Block::Note(note)];
+    Section::new("reproduce", "Reproduce", save.into_iter().chain(blocks)).html_only()
+}
+
+/// Names the columns that were removed from a table. Empty if there are none.
+pub fn always_zero(titles: &[String]) -> String {
+    if titles.is_empty() { String::new() } else { format!("Always 0: {}.", titles.join(", ")) }
+}
+
+/// Joins the non-empty sentences into one note.
+pub fn note_of(sentences: &[&str]) -> Block {
+    Block::Note(sentences.iter().filter(|sentence| !sentence.is_empty()).join(" "))
 }

@@ -1,26 +1,27 @@
 //! Expectations that apply to no run of a replay or sweep.
 
-use super::{Block, Item, Mark, Place, Section, Verdict, grouped, human};
+use super::{Block, Item, Section, Status, Verdict};
 use crate::folder::Manifest;
+use crate::group::grouped;
+use crate::human;
 
 /// Adds their number to a verdict. With `--strict` they make a result inconclusive.
-pub fn counted_in(mut verdict: Verdict, manifest: &Manifest) -> Verdict {
+pub fn add_to(mut verdict: Verdict, manifest: &Manifest) -> Verdict {
     if !manifest.skipped.is_empty() {
-        let count = human::plural(manifest.skipped.len() as f64, "expectation was", "expectations were");
+        let count = human::plural(manifest.skipped.len(), "expectation was", "expectations were");
         verdict.findings.push(format!("{count} skipped."));
-        if manifest.strict && verdict.mark != Mark::Bad {
-            verdict.mark = Mark::Unsure;
+        if manifest.strict && verdict.status != Status::Failed {
+            verdict.status = Status::Inconclusive;
         }
     }
     verdict
 }
 
 /// Lists them, grouped by reason.
-pub fn section(manifest: &Manifest) -> Option<Section> {
-    let groups = grouped(manifest.skipped.iter().map(|one| (&one.reason, one.expectation.clone())));
-    let blocks = groups.into_iter().map(|(reason, details)| {
-        let text = format!("{} skipped, because {reason}:", details.len());
-        Block::Items(vec![Item { mark: Mark::Unsure, text, details, commands: Vec::new() }])
+pub fn section(manifest: &Manifest) -> Section {
+    let groups = grouped(manifest.skipped.iter().map(|skipped| (&skipped.reason, skipped.expectation.clone())));
+    let items = groups.into_iter().map(|(reason, expectations)| {
+        Item::new(Status::Inconclusive, format!("{} skipped, because {reason}:", expectations.len()), expectations)
     });
-    Section::of("skipped", "Skipped expectations", Place::Everywhere, blocks.collect())
+    Section::new("skipped", "Skipped expectations", [Block::items(items)])
 }

@@ -1,239 +1,185 @@
-//! A document in a terminal.
+//! Renders a document as terminal text.
 
-use super::{Block, Document, Item, Mark, Place, Section, Table};
+use super::table::Column;
+use super::{Block, Document, Section, Table};
+use itertools::Itertools;
+use std::borrow::Cow;
+use textwrap::core::display_width;
+use textwrap::{Options, WordSplitter};
 
-/// Lines are no wider, except for commands, names and paths.
+/// The maximum line width. Only commands, names and paths may exceed it.
 const WIDTH: usize = 100;
-/// A table that is too wide is split rather than wrapped into columns narrower than this.
+/// A wide table is split rather than wrapped into columns narrower than this.
 const WRAPPED_WIDTH_MIN: usize = 20;
 
 impl Document {
+    /// Renders the document for a terminal of 100 columns.
     pub fn text(&self) -> String {
-        let mut out = wrap(&format!("{}: {}", self.name, self.extent), "  ");
-        out += "\n";
-        out += &wrap(&format!("{} {}", self.verdict.mark.parts().0, self.verdict.headline), "  ");
-        for finding in &self.verdict.findings {
-            out += &wrap(&format!("  {finding}"), "    ");
-        }
-        for section in self.sections.iter().filter(|section| section.place != Place::Page) {
-            write_section(section, &mut out);
-        }
+        let verdict = &self.verdict;
+        let mut out = wrap(&format!("{}: {}", self.name, self.scope), 0, 2) + "\n";
+        out += &wrap(&format!("{} {}", verdict.status.symbol(), verdict.headline), 0, 2);
+        out.extend(verdict.findings.iter().map(|finding| wrap(finding, 2, 4)));
+        out.extend(self.sections.iter().filter(|section| section.in_text).map(section));
         out
     }
 }
 
-fn write_section(section: &Section, out: &mut String) {
-    *out += "\n";
-    // A table says what it is.
-    if !section.title.is_empty() && !matches!(section.blocks[0], Block::Table(_)) {
-        *out += &format!("{}\n", section.title);
-    }
-    for block in &section.blocks {
-        match block {
-            Block::Text(text) => *out += &wrap(&format!("  {text}"), "  "),
-            Block::Note(text) => *out += &wrap(text, ""),
-            Block::Table(table) => *out += &columns(table),
-            Block::Items(items) => items.iter().for_each(|item| write_item(item, out)),
-            Block::Property(statement, results) => write_property(statement, results, out),
-            Block::Command { label, command } => {
-                *out += &if label.is_empty() {
-                    format!("  {command}\n")
-                } else {
-                    format!("  {label}\n    {command}\n")
-                };
+fn section(section: &Section) -> String {
+    // A table's headers replace the title.
+    let has_title = !section.title.is_empty() && !matches!(section.blocks[0], Block::Table(_));
+    let title = if has_title { format!("{}\n", section.title) } else { String::new() };
+    format!("\n{title}{}", section.blocks.iter().map(block).join(""))
+}
+
+fn block(block: &Block) -> String {
+    match block {
+        Block::Text(text) => wrap(text, 2, 2),
+        Block::Note(text) => wrap(text, 0, 0),
+        Block::Table(content) => table(content),
+        Block::Items(items) => {
+            let mut out = String::new();
+            for item in items {
+                out += &wrap(&format!("{} {}", item.status.symbol(), item.text), 2, 4);
+                out.extend(item.details.iter().map(|detail| wrap(detail, 6, 8)));
+                out.extend(item.commands.iter().map(|command| format!("        repeat it: {command}\n")));
             }
-            Block::Facts(facts) => {
-                facts.iter().for_each(|(name, value)| *out += &wrap(&format!("  {name}: {value}"), "    "));
-            }
-            Block::Source(text) => text.lines().for_each(|line| *out += &format!("  {line}\n")),
-            Block::Figure(_) | Block::Map(_) | Block::Counterexample(_) | Block::Fold(..) => {}
+            out
         }
-    }
-}
-
-/// Writes as many results on a line as fit.
-fn write_property(statement: &str, results: &[(Mark, String)], out: &mut String) {
-    *out += &wrap(&format!("  {statement}"), "  ");
-    let mut lines: Vec<String> = Vec::new();
-    for (mark, text) in results {
-        let result = format!("    {} {text}", mark.parts().0);
-        match lines.last_mut() {
-            Some(line) if width(line) + width(&result) <= WIDTH => *line += &result,
-            _ => lines.push(result),
+        Block::Property(statement, results) => {
+            let results = results.iter().map(|(status, text)| format!("{} {text}", status.symbol()));
+            // Put as many results on a line as fit.
+            let lines = results.coalesce(|line, next| {
+                let longer = format!("{line}    {next}");
+                if 4 + display_width(&longer) <= WIDTH { Ok(longer) } else { Err((line, next)) }
+            });
+            wrap(statement, 2, 2) + &lines.map(|line| wrap(&line, 4, 6)).join("")
         }
-    }
-    lines.iter().for_each(|line| *out += &wrap(line, "      "));
-}
-
-fn write_item(item: &Item, out: &mut String) {
-    *out += &wrap(&format!("  {} {}", item.mark.parts().0, item.text), "    ");
-    for detail in &item.details {
-        *out += &wrap(&format!("      {detail}"), "        ");
-    }
-    for command in &item.commands {
-        *out += &format!("        repeat it: {command}\n");
+        Block::Command { label, command } => format!("  {label}\n    {command}\n"),
+        Block::Definitions(pairs) => pairs.iter().map(|(name, value)| wrap(&format!("{name}: {value}"), 2, 4)).collect(),
+        Block::Preformatted(text) => text.lines().map(|line| format!("  {line}\n")).collect(),
+        Block::Figure(_) | Block::HeatMap(_) | Block::Counterexample(_) | Block::Collapsed(..) => String::new(),
     }
 }
 
-/// Lays out a table within [`WIDTH`]: columns two blanks apart, texts to the left, numbers to the right.
+/// Lays out a table within [`WIDTH`], with two spaces between columns.
 ///
-/// Long heads and cells are wrapped. If that is not enough, the columns are split into several
+/// Long headers and cells are wrapped. If that is not enough, the columns are split into several
 /// tables that repeat the first column.
-fn columns(table: &Table) -> String {
-    let layout =
-        |width_max| (0..table.heads.len()).map(|at| Column::of(table, at, width_max)).collect::<Vec<_>>();
-    let fits =
-        |widths: &mut dyn Iterator<Item = usize>| widths.map(|width| width + 2).sum::<usize>() <= WIDTH + 2;
-    let natural = layout(WIDTH);
+fn table(table: &Table) -> String {
+    let layout = |width_max| table.columns.iter().map(|column| WrappedColumn::new(column, width_max)).collect_vec();
+    let unwrapped = layout(WIDTH);
     let width_max = (WRAPPED_WIDTH_MIN..=WIDTH)
-        .rfind(|&most| fits(&mut natural.iter().map(|column| column.width.min(most))))
+        .rfind(|&width_max| fits(unwrapped.iter().map(|column| column.width.min(width_max))))
         .unwrap_or(WRAPPED_WIDTH_MIN);
     let columns = layout(width_max);
-    let Some((first, others)) = columns.split_first() else { return String::new() };
-    let mut parts = vec![vec![first]];
-    for column in others {
+    let mut parts = vec![vec![&columns[0]]];
+    for column in &columns[1..] {
         match parts.last_mut() {
-            Some(part) if fits(&mut part.iter().chain([&column]).map(|column| column.width)) => {
-                part.push(column)
-            }
-            _ => parts.push(vec![first, column]),
+            Some(part) if fits(part.iter().chain([&column]).map(|column| column.width)) => part.push(column),
+            _ => parts.push(vec![&columns[0], column]),
         }
     }
-    parts.iter().map(|part| side_by_side(part)).collect::<Vec<_>>().join("\n")
+    parts.iter().map(|part| side_by_side(part)).join("\n")
 }
 
-/// A column of a table, broken into lines.
-struct Column {
-    /// The lines of the head, of the rule below it, and of each cell.
+fn fits(column_widths: impl Iterator<Item = usize>) -> bool {
+    column_widths.map(|width| width + 2).sum::<usize>() <= WIDTH + 2
+}
+
+struct WrappedColumn {
+    /// The lines of the header, of the rule below it, and of each cell.
     rows: Vec<Vec<String>>,
     width: usize,
     is_number: bool,
 }
 
-impl Column {
-    /// Wraps at `width_max` characters, within a word only if the word is longer.
-    fn of(table: &Table, at: usize, width_max: usize) -> Self {
-        let lines = |text: &str| -> Vec<String> {
-            let wrapped = wrap_at(text, "", width_max);
-            let lines = wrapped.lines().map(|line| line.chars().collect::<Vec<char>>());
-            lines.flat_map(|line| line.chunks(width_max).map(String::from_iter).collect::<Vec<_>>()).collect()
-        };
-        let widest = |rows: &[Vec<String>]| rows.iter().flatten().map(|line| width(line)).max().unwrap_or(0);
-        let mut rows: Vec<Vec<String>> = table.rows.iter().map(|row| lines(&row[at].text)).collect();
-        let head = lines_of_head(&table.heads[at].title, widest(&rows));
-        rows.insert(0, head.iter().flat_map(|line| lines(line)).collect());
+impl WrappedColumn {
+    fn new(column: &Column, width_max: usize) -> Self {
+        let lines = |text: &str| wrapped_lines(text, Options::new(width_max));
+        let widest = |rows: &[Vec<String>]| rows.iter().flatten().map(|line| display_width(line)).max().unwrap_or(0);
+        let mut rows = column.cells.iter().map(|cell| lines(&cell.text)).collect_vec();
+        rows.insert(0, header_lines(&column.title, widest(&rows)).flat_map(|line| lines(&line)).collect());
         let width = widest(&rows);
         rows.insert(1, vec!["─".repeat(width)]);
-        Column { rows, width, is_number: table.heads[at].is_number }
+        WrappedColumn { rows, width, is_number: column.is_number }
     }
 }
 
-fn side_by_side(columns: &[&Column]) -> String {
+fn side_by_side(columns: &[&WrappedColumn]) -> String {
     let mut out = String::new();
     for row in 0..columns[0].rows.len() {
         let height = columns.iter().map(|column| column.rows[row].len()).fold(1, usize::max);
         for line in 0..height {
-            let padded = columns.iter().map(|Column { rows, width, is_number }| {
-                // Short heads stand at the bottom.
+            let mut padded = columns.iter().map(|WrappedColumn { rows, width, is_number }| {
+                // Headers are aligned at the bottom.
                 let above = if row == 0 { height - rows[row].len() } else { 0 };
-                let text =
-                    line.checked_sub(above).and_then(|line| rows[row].get(line)).map_or("", String::as_str);
+                let text = line.checked_sub(above).and_then(|line| rows[row].get(line)).map_or("", String::as_str);
                 if *is_number { format!("{text:>width$}") } else { format!("{text:<width$}") }
             });
-            out += &format!("{}\n", padded.collect::<Vec<_>>().join("  ").trim_end());
+            out += &format!("{}\n", padded.join("  ").trim_end());
         }
     }
     out
 }
 
-/// A head in lines that are little wider than the column needs: broken at blanks and within names
-/// like `UnderReplicated`.
-fn lines_of_head(title: &str, wanted: usize) -> Vec<String> {
-    let mut words: Vec<String> = Vec::new();
-    for word in title.split(' ') {
-        let mut part = String::new();
-        for c in word.chars() {
-            if c.is_uppercase() && part.ends_with(char::is_lowercase) {
-                words.push(std::mem::take(&mut part));
-            }
-            part.push(c);
-        }
-        words.push(part + " ");
-    }
-    let mut lines: Vec<String> = Vec::new();
-    for word in words {
-        match lines.last_mut() {
-            Some(line) if width(line.trim_end()) + width(word.trim_end()) < wanted.max(8) => *line += &word,
-            _ => lines.push(word),
-        }
-    }
-    lines.iter().map(|line| line.trim_end().to_owned()).collect()
+/// Breaks a header into lines of about the width of its cells, at spaces and within names like `UnderReplicated`.
+fn header_lines(title: &str, cell_width: usize) -> impl Iterator<Item = String> {
+    let chars = title.chars().collect_vec();
+    let words = chars.chunk_by(|last, next| *last != ' ' && !(last.is_lowercase() && next.is_uppercase()));
+    words.map(String::from_iter).collect_vec().into_iter().coalesce(move |line, word| {
+        let fits = display_width(line.trim_end()) + display_width(word.trim_end()) < cell_width.max(8);
+        if fits { Ok(line + &word) } else { Err((line, word)) }
+    })
 }
 
-fn width(text: &str) -> usize {
-    text.chars().count()
+/// Wraps a paragraph at [`WIDTH`]. The first line is indented by `indent` spaces, the others by `hanging_indent`.
+fn wrap(text: &str, indent: usize, hanging_indent: usize) -> String {
+    let (first, others) = (" ".repeat(indent), " ".repeat(hanging_indent));
+    let options = Options::new(WIDTH).initial_indent(&first).subsequent_indent(&others).break_words(false);
+    wrapped_lines(text, options).join("\n") + "\n"
 }
 
-/// Breaks a text into lines: the first keeps its indent, the others get `indent`. A number stays
-/// with its unit.
-pub fn wrap(text: &str, indent: &str) -> String {
-    wrap_at(text, indent, WIDTH)
-}
-
-fn wrap_at(text: &str, indent: &str, width_max: usize) -> String {
-    let words = text.trim_start();
-    let mut out = String::new();
-    let mut line = text[..text.len() - words.len()].to_owned();
-    let mut has_word = false;
-    let mut words = words.split(' ').peekable();
-    while let Some(word) = words.next() {
-        let mut word = word.to_owned();
-        let is_unit = |next: &&str| {
-            matches!(next.trim_end_matches([',', '.', ';', ')', ':']), "%" | "µs" | "ms" | "s" | "min" | "h")
-        };
-        while let Some(unit) = words.next_if(is_unit) {
-            word = format!("{word} {unit}");
+/// Never breaks a line at a hyphen, or between a number and its unit.
+fn wrapped_lines(text: &str, options: Options<'_>) -> Vec<String> {
+    const NO_BREAK_SPACE: &str = "\u{a0}";
+    let words = text.split(' ').map(Cow::from).coalesce(|word, next| {
+        match next.trim_end_matches([',', '.', ';', ')', ':']) {
+            "%" | "µs" | "ms" | "s" | "min" | "h" => Ok(word + NO_BREAK_SPACE + next),
+            _ => Err((word, next)),
         }
-        if has_word && width(&line) + 1 + width(&word) > width_max {
-            out += &format!("{line}\n");
-            line = indent.to_owned();
-        } else if has_word {
-            line.push(' ');
-        }
-        line += &word;
-        has_word = true;
-    }
-    out + &line + "\n"
+    });
+    let text = words.collect_vec().join(" ");
+    let lines = textwrap::wrap(&text, options.word_splitter(WordSplitter::NoHyphenation));
+    lines.iter().map(|line| line.replace(NO_BREAK_SPACE, " ")).collect()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Cell, Head};
+    use super::super::{Cell, TableBuilder};
     use super::*;
 
     #[test]
     fn columns_line_up() {
-        let row =
-            |name: &str, count: f64| vec![Cell::text(name), Cell::number(Some(count), |n| n.to_string())];
-        let heads = vec![Head::text("criterion"), Head::number("UnderReplicated", "")];
-        let table = Table { heads, rows: vec![row("pre-4485", 6.0), row("é", 12.0)], ..Table::default() };
+        let mut builder = TableBuilder::new("", [("pre-4485", 6), ("é", 12)]);
+        builder.text("criterion", |row| row.0).number("UnderReplicated", |row| Cell::count(row.1));
         let wanted = "                Under\ncriterion  Replicated\n─────────  ──────────\npre-4485            6\n\
                       é                  12\n";
-        assert_eq!(columns(&table), wanted);
+        assert_eq!(table(&builder.table), wanted);
     }
 
     #[test]
     fn wide_tables_are_wrapped_and_then_split() {
         let table = |numbers: usize| {
-            let mut heads = vec![Head::text("version"), Head::text("cause")];
-            heads.extend((0..numbers).map(|at| Head::number(format!("n{at}"), "")));
-            let mut row = vec![Cell::text("kafka-4.4"), Cell::text("word ".repeat(40) + &"#".repeat(120))];
-            row.extend((0..numbers).map(|_| Cell::text("1,000,000")));
-            columns(&Table { heads, rows: vec![row], ..Table::default() })
+            let mut builder = TableBuilder::new("", [()]);
+            builder.text("version", |_| "kafka-4.4").text("cause", |_| "word ".repeat(40) + &"#".repeat(120));
+            for index in 0..numbers {
+                builder.number(&format!("n{index}"), |_| Cell::count(1_000_000));
+            }
+            table(&builder.table)
         };
         for (numbers, parts) in [(2, 1), (20, 3)] {
             let text = table(numbers);
-            assert!(text.lines().all(|line| width(line) <= WIDTH), "{text}");
+            assert!(text.lines().all(|line| display_width(line) <= WIDTH), "{text}");
             let counts = ["kafka-4.4", "word", "#", "1,000,000"].map(|part| text.matches(part).count());
             assert_eq!(counts, [parts, 40, 120, numbers], "{text}");
         }
@@ -241,22 +187,8 @@ mod tests {
 
     #[test]
     fn long_lines_are_broken_but_not_between_a_number_and_its_unit() {
-        let long = format!("  {} 20 ms.", "x".repeat(92));
-        assert_eq!(wrap(&long, "    "), format!("  {}\n    20 ms.\n", "x".repeat(92)));
-        assert_eq!(wrap("short", ""), "short\n");
-    }
-
-    #[test]
-    fn columns_of_zeros_are_taken_out() {
-        let row = |a: f64, b: Option<f64>| {
-            vec![Cell::text("x"), Cell::number(Some(a), human), Cell::number(b, human)]
-        };
-        fn human(value: f64) -> String {
-            value.to_string()
-        }
-        let heads = vec![Head::text("x"), Head::number("a", ""), Head::number("b", "")];
-        let mut table = Table { heads, rows: vec![row(1.0, None), row(0.0, Some(0.0))], ..Table::default() };
-        assert_eq!(table.take_zeros(), ["b"]);
-        assert_eq!((table.heads.len(), table.rows[1].len()), (2, 2));
+        let long = format!("{} 20 ms.", "x".repeat(92));
+        assert_eq!(wrap(&long, 2, 4), format!("  {}\n    20 ms.\n", "x".repeat(92)));
+        assert_eq!(wrap("short", 0, 0), "short\n");
     }
 }

@@ -1,26 +1,27 @@
-//! Lines on paper. Where a line turns more often than can be drawn it becomes the area between its
-//! extremes, so that a spike is seen however long the run was.
+//! Converts lines to SVG paths. Where a line oscillates too fast to be drawn, it becomes the area between its extremes.
+//! A spike therefore stays visible however long the run is.
 
-use super::Course;
+use super::Interpolation;
 use super::shapes::number;
 
-/// The width of a column, in points: what lies within one is drawn together.
-const COLUMN: f64 = 0.5;
-/// A line with this many turns within [`REACH`] columns to either side is an area there.
-const TURNS: u32 = 4;
-const REACH: usize = 8;
-/// The area has the extremes of this many columns to either side.
-const WAVE: usize = 5;
+/// Vertices within a column of this width are merged. In points.
+const COLUMN_WIDTH: f64 = 0.5;
+/// A line is dense where it changes direction this often within [`DENSITY_RADIUS`] columns on either side.
+const DENSE_TURNS: u32 = 4;
+const DENSITY_RADIUS: usize = 8;
+/// The envelope of a dense part follows the extremes of this many columns on either side.
+const ENVELOPE_RADIUS: usize = 5;
 
-/// The paths of a line: strokes, and the areas between dense parts of it.
+/// SVG path data.
 #[derive(Default)]
 pub struct Paths {
     pub strokes: String,
+    /// The filled envelopes of the dense parts.
     pub areas: String,
 }
 
-/// The vertices of a line, one list for each unbroken part.
-pub fn vertices(x: &[f64], y: &[Option<f64>], course: Course, end: f64) -> Vec<Vec<(f64, f64)>> {
+/// Returns the vertices of a line, one list for each unbroken part. The last value extends to `end`.
+pub fn vertices(x: &[f64], y: &[Option<f64>], interpolation: Interpolation, end: f64) -> Vec<Vec<(f64, f64)>> {
     let mut parts: Vec<Vec<(f64, f64)>> = vec![Vec::new()];
     for (index, (&at, value)) in x.iter().zip(y).enumerate() {
         let part = parts.last_mut().expect("there is always a part");
@@ -30,10 +31,10 @@ pub fn vertices(x: &[f64], y: &[Option<f64>], course: Course, end: f64) -> Vec<V
             Some(value) => {
                 part.push((at, value));
                 let next = x.get(index + 1).copied().unwrap_or(end).max(at);
-                match course {
-                    Course::Straight => {}
-                    Course::Step => part.push((next, value)),
-                    Course::Grow => part.push((next, value + next - at)),
+                match interpolation {
+                    Interpolation::Linear => {}
+                    Interpolation::Step => part.push((next, value)),
+                    Interpolation::Ramp => part.push((next, value + next - at)),
                 }
             }
         }
@@ -51,12 +52,12 @@ struct Column {
     last: f64,
 }
 
-/// Draws places on paper.
-pub fn draw(places: &[(f64, f64)], paths: &mut Paths) {
+/// Adds a line through `vertices`, which are in points.
+pub fn draw(vertices: &[(f64, f64)], paths: &mut Paths) {
     let mut columns: Vec<Column> = Vec::new();
-    for &(x, y) in places {
+    for &(x, y) in vertices {
         match columns.last_mut() {
-            Some(column) if x - column.x < COLUMN => {
+            Some(column) if x - column.x < COLUMN_WIDTH => {
                 column.low = column.low.min(y);
                 column.high = column.high.max(y);
                 column.last = y;
@@ -64,28 +65,28 @@ pub fn draw(places: &[(f64, f64)], paths: &mut Paths) {
             _ => columns.push(Column { x, first: y, low: y, high: y, last: y }),
         }
     }
-    if places.len() < 2 * columns.len() + 200 {
-        stroke(places.iter().copied(), &mut paths.strokes);
+    if vertices.len() < 2 * columns.len() + 200 {
+        stroke(vertices.iter().copied(), &mut paths.strokes);
         return;
     }
     let turns = turns(&columns);
-    let is_dense = |at: usize| near(&turns, at, REACH).iter().sum::<u32>() >= TURNS;
+    let is_dense = |at: usize| around(&turns, at, DENSITY_RADIUS).iter().sum::<u32>() >= DENSE_TURNS;
     let mut from = 0;
     while from < columns.len() {
         let dense = is_dense(from);
         let to = (from..columns.len()).find(|&at| is_dense(at) != dense).unwrap_or(columns.len());
         if dense {
-            let hull = |at: usize, pick: fn(f64, f64) -> f64, of: fn(&Column) -> f64| {
-                near(&columns[from..to], at - from, WAVE).iter().map(of).reduce(pick).unwrap_or(0.0)
+            let envelope = |at: usize, pick: fn(f64, f64) -> f64, of: fn(&Column) -> f64| {
+                around(&columns[from..to], at - from, ENVELOPE_RADIUS).iter().map(of).reduce(pick).unwrap_or(0.0)
             };
-            let upper = (from..to).map(|at| (columns[at].x, hull(at, f64::min, |column| column.low)));
-            let lower = (from..to).rev().map(|at| (columns[at].x, hull(at, f64::max, |column| column.high)));
+            let upper = (from..to).map(|at| (columns[at].x, envelope(at, f64::min, |column| column.low)));
+            let lower = (from..to).rev().map(|at| (columns[at].x, envelope(at, f64::max, |column| column.high)));
             stroke(upper.clone(), &mut paths.strokes);
             stroke(lower.clone(), &mut paths.strokes);
             stroke(upper.chain(lower), &mut paths.areas);
             paths.areas.push('Z');
         } else {
-            // From where the line was, so that there is no gap beside an area.
+            // Start at the previous column, so that there is no gap next to an envelope.
             let begin = columns[from.saturating_sub(1)];
             let through = columns[from..to].iter().flat_map(|column| {
                 [column.first, column.low, column.high, column.last].map(|y| (column.x, y))
@@ -96,11 +97,11 @@ pub fn draw(places: &[(f64, f64)], paths: &mut Paths) {
     }
 }
 
-fn near<T>(columns: &[T], at: usize, reach: usize) -> &[T] {
-    &columns[at.saturating_sub(reach)..(at + reach + 1).min(columns.len())]
+fn around<T>(columns: &[T], at: usize, radius: usize) -> &[T] {
+    &columns[at.saturating_sub(radius)..(at + radius + 1).min(columns.len())]
 }
 
-/// By column: how often the line turns from rising to falling or back.
+/// Counts how often the line changes between rising and falling in each column.
 fn turns(columns: &[Column]) -> Vec<u32> {
     let (mut at, mut rising) = (columns[0].first, None);
     let of = |column: &Column| {
@@ -118,20 +119,20 @@ fn turns(columns: &[Column]) -> Vec<u32> {
     columns.iter().map(of).collect()
 }
 
-/// Adds a path through some places; those that change nothing on paper are left out.
-fn stroke(places: impl Iterator<Item = (f64, f64)>, path: &mut String) {
+/// Appends a path through `vertices`. It omits those that do not change the picture.
+fn stroke(vertices: impl Iterator<Item = (f64, f64)>, path: &mut String) {
     let (mut x_last, mut y_last) = (String::new(), String::new());
-    // Where the `H` at the end of the path begins, and whether it goes to the right.
+    // The position of the path's trailing `H` command, if any, and whether it goes to the right.
     let mut level: Option<(usize, bool)> = None;
     let mut x_before = 0.0;
-    for (x_exact, y) in places {
+    for (x_exact, y) in vertices {
         let (x, y) = (number(x_exact), number(y));
         let to_right = x_exact > x_before;
         if x == x_last && y == y_last {
             continue;
         }
         let begin = match level {
-            Some((begin, way)) if y == y_last && way == to_right => {
+            Some((begin, was_to_right)) if y == y_last && was_to_right == to_right => {
                 path.truncate(begin);
                 begin
             }
@@ -153,28 +154,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn steps_stay_and_lags_grow_until_the_next_point() {
+    fn steps_are_level_and_ramps_rise_until_the_next_point() {
         let y = [Some(1.0), None, Some(3.0)];
-        let of = |course| vertices(&[0.0, 2.0, 4.0], &y, course, 5.0);
-        assert_eq!(of(Course::Step), [[(0.0, 1.0), (2.0, 1.0)], [(4.0, 3.0), (5.0, 3.0)]]);
-        assert_eq!(of(Course::Grow), [[(0.0, 1.0), (2.0, 3.0)], [(4.0, 3.0), (5.0, 4.0)]]);
+        let of = |interpolation| vertices(&[0.0, 2.0, 4.0], &y, interpolation, 5.0);
+        assert_eq!(of(Interpolation::Step), [[(0.0, 1.0), (2.0, 1.0)], [(4.0, 3.0), (5.0, 3.0)]]);
+        assert_eq!(of(Interpolation::Ramp), [[(0.0, 1.0), (2.0, 3.0)], [(4.0, 3.0), (5.0, 4.0)]]);
     }
 
     #[test]
     fn a_spike_in_a_long_line_is_drawn() {
-        let places: Vec<(f64, f64)> =
+        let vertices: Vec<(f64, f64)> =
             (0..100_000).map(|at| (f64::from(at) / 300.0, if at == 50_000 { 1.0 } else { 9.0 })).collect();
         let mut paths = Paths::default();
-        draw(&places, &mut paths);
+        draw(&vertices, &mut paths);
         assert!(paths.strokes.contains("V1") && paths.strokes.len() < 200, "{}", paths.strokes);
     }
 
     #[test]
-    fn what_turns_too_often_is_an_area() {
-        let places: Vec<(f64, f64)> =
+    fn a_dense_line_becomes_an_area() {
+        let vertices: Vec<(f64, f64)> =
             (0..100_000).map(|at| (f64::from(at) / 300.0, f64::from(at % 7))).collect();
         let mut paths = Paths::default();
-        draw(&places, &mut paths);
+        draw(&vertices, &mut paths);
         assert!(paths.areas.starts_with("M0 0H") && paths.areas.ends_with('Z'), "{}", paths.areas);
     }
 }

@@ -1,16 +1,17 @@
-//! Figures: what to draw, in the units of the data. [`svg`] draws a figure on paper, the page's
-//! script draws the same one with zoom; both get colours, units and titles from here.
+//! Figures, described in data units and independent of the renderer. [`svg`] renders a [`Figure`] to a file.
+//! `assets/figure.js` renders the same figure, serialized as JSON, on an HTML page with zoom.
 //!
-//! To add a figure, write one file that builds it and add it to `FIGURES`.
+//! A figure has panels, a panel has subplots that share the x axis, and a subplot has marks.
+//! To add a figure of a replay, write one file that builds it and add it to `FIGURES`.
 
 mod lag;
+mod lanes;
 mod line;
 mod observed;
 mod overview;
-pub mod palette;
+pub(crate) mod palette;
 #[cfg(feature = "png")]
 mod png;
-mod quantity;
 mod scale;
 mod shapes;
 pub mod svg;
@@ -19,60 +20,63 @@ mod text_width;
 mod timeline;
 mod timestamps;
 
-pub use observed::observed;
+pub(crate) use observed::observed;
 #[cfg(feature = "png")]
-pub use png::svg_to_png;
-pub use quantity::Quantity;
-pub use scale::{Scale, Spread, Unit};
-pub use sweep::{meaning, regions, show, sweep, sweep_files};
+pub use png::{PngError, svg_to_png};
+pub use scale::{Scale, ScaleKind, Unit};
+pub use sweep::{regions, sweep, sweep_files};
 
+use crate::group::grouped;
+use crate::human::{self, ms};
 use crate::recording::{FaultRecording, Recording, RunRecording};
-use crate::results::{Report};
+use crate::results::Report;
+use itertools::Itertools;
 use serde::{Serialize, Serializer};
 
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Serialize)]
 pub struct Figure {
-    /// The file's name without its end, and the id on the page.
+    /// The file stem, and the id on the HTML page.
     pub name: String,
     pub title: String,
-    /// What it shows, for those who do not see it.
-    pub about: String,
+    /// The text alternative for screen readers.
+    pub description: String,
     pub x: Scale,
-    pub key: Vec<Sign>,
-    /// Panels side by side on paper.
+    pub legend: Vec<LegendEntry>,
+    /// The number of panels side by side in the SVG file.
     #[serde(skip)]
     pub columns: usize,
     pub panels: Vec<Panel>,
-    /// Sentences below it on paper.
+    /// The text below the figure in the SVG file.
     #[serde(skip)]
     pub caption: String,
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Sign {
+#[derive(Serialize)]
+pub struct LegendEntry {
     pub text: String,
-    pub look: Look,
+    pub style: Style,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub struct Look {
-    /// A name of [`palette`].
+#[derive(Clone, Copy, Serialize)]
+pub struct Style {
+    /// The name of a colour in the palette, such as `c0` or `ink`.
     pub colour: &'static str,
     pub shape: Shape,
+    /// Alternating lengths of dashes and gaps, in points. Empty for a solid line.
     pub dash: &'static [f64],
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Shape {
     Line,
-    /// A line wide enough to be seen under another.
+    /// A line that is wide enough to remain visible under another.
     Wide,
-    /// A tinted stretch of a lane.
+    /// A tinted span of a lane.
     Box,
     /// A dark line through a lane.
     Bar,
-    /// A hatched stretch of a lane.
+    /// A hatched span of a lane.
     Hatch,
     Dot,
     Cross,
@@ -80,258 +84,305 @@ pub enum Shape {
     Down,
     /// A triangle below a lane, pointing up.
     Up,
-    /// Behind everything.
+    /// A plain fill in the background.
     Band,
 }
 
-/// A limit that values are compared with.
-const LIMIT: Look = Look { colour: "ink", shape: Shape::Line, dash: &[2.5, 1.5] };
+/// A configured limit, such as `replica.lag.time.max.ms`.
+const LIMIT: Style = Style { colour: "ink", shape: Shape::Line, dash: &[2.5, 1.5] };
 
-impl Look {
-    pub const fn of(colour: &'static str, shape: Shape) -> Look {
-        Look { colour, shape, dash: &[] }
+impl Style {
+    pub const fn new(colour: &'static str, shape: Shape) -> Style {
+        Style { colour, shape, dash: &[] }
+    }
+
+    /// Returns the legend entry for this style.
+    pub fn labelled(self, text: impl Into<String>) -> LegendEntry {
+        LegendEntry { text: text.into(), style: self }
+    }
+
+    /// Returns a mark in this style.
+    pub fn mark(self, name: impl Into<String>, data: Data) -> Mark {
+        Mark { name: name.into(), style: self, data }
     }
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+/// One run, partition or profile within a figure.
+#[derive(Default, Serialize)]
 pub struct Panel {
     pub title: String,
-    /// What it comes to, in a few words.
-    pub facts: String,
-    /// What the page offers to choose: `("seed", "1")`.
+    /// The result in a few words, shown next to the title.
+    pub summary: String,
+    /// The values of the page's drop-down lists that select this panel, such as `("seed", "1")`.
     pub choices: Vec<(&'static str, String)>,
-    /// Whether it is drawn on paper too.
+    /// Whether the SVG file has this panel. The HTML page has all.
     #[serde(skip)]
-    pub is_on_paper: bool,
+    pub in_svg: bool,
     pub bands: Vec<Band>,
-    pub areas: Vec<Area>,
+    pub subplots: Vec<Subplot>,
     pub steps: Option<Steps>,
 }
 
-/// Something that lasted, such as a fault.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+/// The time windows of a fault, shaded behind all subplots.
+#[derive(Serialize)]
 pub struct Band {
     pub name: String,
+    /// Start and end, in milliseconds.
     pub windows: Vec<(f64, f64)>,
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Area {
+#[derive(Serialize)]
+pub struct Subplot {
     pub title: String,
-    /// Points of paper.
+    /// In points (1/72 inch).
     pub height: f64,
     pub y: Scale,
-    pub detail: Detail,
+    pub visibility: Visibility,
     pub marks: Vec<Mark>,
 }
 
-/// Where and when an area is shown.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Detail {
-    Always,
-    /// On paper; on the page until single steps are in view.
-    Far,
-    /// As [`Detail::Far`], but only on the page.
-    More,
-    /// On the page when single steps are in view.
-    Near,
+impl Subplot {
+    /// Creates a subplot that is always visible. Lines and point sets without data are dropped.
+    fn new(title: impl Into<String>, height: f64, y: Scale, marks: impl IntoIterator<Item = Mark>) -> Self {
+        let is_empty = |mark: &Mark| matches!(&mark.data, Data::Line { x, .. } | Data::Points { x, .. } if x.is_empty());
+        let marks = marks.into_iter().filter(|mark| !is_empty(mark)).collect();
+        Subplot { title: title.into(), height, y, visibility: Visibility::Always, marks }
+    }
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize)]
+/// The zoom levels at which a subplot is shown. "Zoomed in" means that single [`Steps`] are visible; an SVG file never is.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Visibility {
+    Always,
+    ZoomedOut,
+    ZoomedOutHtmlOnly,
+    ZoomedIn,
+}
+
+/// One data series and its style.
+#[derive(Serialize)]
 pub struct Mark {
+    /// The label; may be empty.
     pub name: String,
-    pub look: Look,
+    pub style: Style,
     pub data: Data,
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Serialize)]
 #[serde(rename_all = "lowercase", tag = "kind")]
 pub enum Data {
-    /// `None` breaks the line.
+    /// A `y` of `None` breaks the line.
     Line {
-        #[serde(serialize_with = "packed")]
+        #[serde(serialize_with = "delta_encode_times")]
         x: Vec<f64>,
         y: Vec<Option<f64>>,
-        course: Course,
+        interpolation: Interpolation,
     },
     /// The area between two lines.
     Between { x: Vec<f64>, low: Vec<f64>, high: Vec<f64> },
     Points {
-        #[serde(serialize_with = "packed")]
+        #[serde(serialize_with = "delta_encode_times")]
         x: Vec<f64>,
         y: Vec<f64>,
     },
-    /// Stretches in a lane, or without one over the whole height.
+    /// Ranges of x. They fill one lane, or the whole height if `lane` is `None`.
     Spans { lane: Option<usize>, spans: Vec<(f64, f64)> },
-    /// A line across the whole area.
+    /// A horizontal line across the subplot.
     Level { y: f64 },
-    /// A map: rows from the first lane down.
+    /// A heat map, row by row from the top. `low` and `high` are the ends of the colour scale.
     Cells { values: Vec<Vec<Option<f64>>>, texts: Vec<Vec<String>>, low: f64, high: f64 },
 }
 
-/// How a line goes from one point to the next.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+/// The path of a line between two points.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Course {
-    Straight,
-    /// A value stays until the next.
+pub enum Interpolation {
+    Linear,
+    /// The value is constant until the next point.
     Step,
-    /// A lag in time grows as time passes.
-    Grow,
+    /// The value rises with slope 1 until the next point, as a lag in time does.
+    Ramp,
 }
 
-/// Single steps: columns of numbers, one entry for each step.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+/// The appends, fetches and ISR checks of a leader. `x`, `kind` and each column have one entry per step.
+#[derive(Serialize)]
 pub struct Steps {
-    #[serde(serialize_with = "packed")]
-    pub x: Vec<f64>,
-    /// Stretches of the run of which every step is here.
-    pub spans: Vec<(f64, f64)>,
-    /// What happens: its words, its lane and its colour.
-    pub kinds: Vec<(String, usize, &'static str)>,
-    pub kind: Vec<usize>,
-    pub columns: Vec<StepColumn>,
+    /// Virtual time, in milliseconds.
+    #[serde(serialize_with = "delta_encode_times")]
+    x: Vec<f64>,
+    /// The time ranges in which every step was recorded.
+    spans: Vec<(f64, f64)>,
+    /// The label, lane and colour of each kind of step.
+    kinds: Vec<(String, usize, &'static str)>,
+    /// Indexes into `kinds`.
+    kind: Vec<usize>,
+    columns: Vec<StepColumn>,
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct StepColumn {
-    pub title: &'static str,
-    pub unit: Unit,
-    #[serde(serialize_with = "packed_whole")]
-    pub values: Vec<i64>,
+#[derive(Serialize)]
+struct StepColumn {
+    title: &'static str,
+    unit: Unit,
+    #[serde(serialize_with = "delta_encode")]
+    values: Vec<i64>,
 }
 
-/// Times in milliseconds as differences in nanoseconds, divided by what they have in common: few
-/// bytes for even steps.
-fn packed<S: Serializer>(values: &[f64], serializer: S) -> Result<S::Ok, S::Error> {
-    let nanos: Vec<i64> = values.iter().map(|value| (value * 1e6).round() as i64).collect();
-    packed_whole(&nanos, serializer)
+/// Converts milliseconds to nanoseconds, and serializes those with [`delta_encode`].
+fn delta_encode_times<S: Serializer>(times_ms: &[f64], serializer: S) -> Result<S::Ok, S::Error> {
+    delta_encode(&times_ms.iter().map(|ms| (ms * 1e6).round() as i64).collect_vec(), serializer)
 }
 
-fn packed_whole<S: Serializer>(values: &[i64], serializer: S) -> Result<S::Ok, S::Error> {
-    let (mut last, mut unit) = (0, 0_u64);
-    let mut deltas: Vec<i64> = Vec::with_capacity(values.len());
-    for &value in values {
-        let delta = value.wrapping_sub(last);
-        let (mut a, mut b) = (unit, delta.unsigned_abs());
-        while b != 0 {
-            (a, b) = (b, a % b);
-        }
-        unit = a;
-        deltas.push(delta);
-        last = value;
-    }
+/// Serializes `[unit, deltas]`: the differences between consecutive values, divided by their greatest common divisor.
+/// Evenly spaced values then take two bytes each.
+fn delta_encode<S: Serializer>(values: &[i64], serializer: S) -> Result<S::Ok, S::Error> {
+    let deltas = || [0].iter().chain(values).zip(values).map(|(last, value)| value.wrapping_sub(*last));
+    let unit = deltas().map(i64::unsigned_abs).fold(0, gcd);
     let unit = i64::try_from(unit).unwrap_or(1).max(1);
-    deltas.iter_mut().for_each(|delta| *delta /= unit);
-    (unit, deltas).serialize(serializer)
+    (unit, deltas().map(|delta| delta / unit).collect_vec()).serialize(serializer)
 }
 
-/// A length of paper that a page's text is wide, in points.
-pub const WIDTH: f64 = 510.24;
-/// Panels of a replay's figure on paper.
+fn gcd(a: u64, b: u64) -> u64 {
+    if b == 0 { a } else { gcd(b, a % b) }
+}
+
+/// The maximum number of panels in a replay's SVG file.
 const PANELS_MAX: usize = 6;
 
-/// The figures of a replay; each gives none if the scenario has nothing for it.
-const FIGURES: [fn(&Source<'_>) -> Option<Figure>; 4] =
-    [overview::figure, timeline::figure, lag::figure, timestamps::figure];
+/// Each function builds one figure of a replay, or returns `None` if the scenario has no data for it.
+const FIGURES: [fn(&Replay<'_>) -> Option<Figure>; 4] =
+[overview::figure, timeline::figure, lag::figure, timestamps::figure];
 
-/// What the figures of a replay are drawn from.
-pub struct Source<'a> {
-    pub report: &'a Report,
-    pub recording: &'a Recording,
-    /// The distinct runs of each seed: the criteria that share one, the seed, the run.
-    pub groups: Vec<(String, u64, &'a RunRecording)>,
+/// The input of a replay's figures.
+struct Replay<'a> {
+    report: &'a Report,
+    recording: &'a Recording,
+    groups: Vec<RunGroup<'a>>,
 }
 
-/// The figures of a replay, the most telling first.
+/// The runs of one seed whose recordings are equal. They share their panels.
+struct RunGroup<'a> {
+    /// The names of the profiles, separated by commas.
+    profiles: String,
+    seed: u64,
+    run: &'a RunRecording,
+}
+
+/// Builds the figures of a replay, the most important first.
 pub fn figures(report: &Report, recording: &Recording) -> Vec<Figure> {
-    let mut groups: Vec<(String, u64, &RunRecording)> = Vec::new();
-    for (at, run) in recording.runs.iter().enumerate() {
-        let seeds = recording.seeds.len().max(1);
-        let (criterion, seed) = (&recording.criteria[at / seeds], recording.seeds[at % seeds]);
-        match groups.iter_mut().find(|(_, of, known)| *of == seed && *known == run) {
-            Some((names, ..)) => names.extend([", ", criterion]),
-            None => groups.push((criterion.clone(), seed, run)),
+    let runs = recording.profiles.iter().cartesian_product(&recording.seeds).zip(&recording.runs);
+    let groups = grouped(runs.map(|((profile, &seed), run)| ((seed, run), profile))).into_iter();
+    let groups = groups.map(|((seed, run), profiles)| RunGroup { profiles: profiles.iter().join(", "), seed, run });
+    let replay = Replay { report, recording, groups: groups.collect() };
+    FIGURES.iter().filter_map(|figure| figure(&replay)).collect()
+}
+
+/// Returns the name and content of each SVG file of a replay.
+pub fn replay(report: &Report, recording: &Recording) -> Vec<(String, String)> {
+    figures(report, recording).iter().map(Figure::svg_file).collect()
+}
+
+impl Figure {
+    fn svg_file(&self) -> (String, String) {
+        (format!("{}.svg", self.name), svg::draw(self))
+    }
+}
+
+/// The texts that differ between the figures of a replay.
+struct Texts<'a> {
+    name: &'a str,
+    /// Follows the scenario's name in the title.
+    subject: &'a str,
+    description: &'a str,
+    /// Sentences for the caption, each preceded by a space.
+    note: &'a str,
+}
+
+impl Replay<'_> {
+    fn runs(&self) -> impl Iterator<Item = &RunRecording> {
+        self.groups.iter().map(|group| group.run)
+    }
+
+    /// Returns the groups of the first seed, the only ones in SVG files.
+    fn first_seed(&self) -> impl Iterator<Item = &RunGroup<'_>> {
+        self.groups.iter().filter(|group| Some(&group.seed) == self.recording.seeds.first())
+    }
+
+    /// Creates panel number `index` of a group.
+    fn panel(&self, group: &RunGroup<'_>, index: usize, title: String, subplots: Vec<Subplot>) -> Panel {
+        let panels_per_group = (PANELS_MAX / self.first_seed().count().max(1)).max(1);
+        Panel {
+            title,
+            choices: vec![("seed", group.seed.to_string())],
+            in_svg: Some(&group.seed) == self.recording.seeds.first() && index < panels_per_group,
+            bands: bands(&group.run.faults, None),
+            subplots,
+            ..Panel::default()
         }
     }
-    let source = Source { report, recording, groups };
-    FIGURES.iter().filter_map(|figure| figure(&source)).collect()
-}
 
-/// The files that a replay draws, as SVG.
-pub fn replay(report: &Report, recording: &Recording) -> Vec<(String, String)> {
-    figures(report, recording)
-        .iter()
-        .map(|figure| (format!("{}.svg", figure.name), svg::draw(figure)))
-        .collect()
-}
-
-impl Source<'_> {
-    fn title(&self, what: &str) -> String {
-        format!("{}: {what}", self.report.manifest.scenario.split_whitespace().collect::<Vec<_>>().join(" "))
+    /// Returns a note for the caption if the SVG file omits some of the first seed's series.
+    fn omission_note(&self, panels: &[Panel], total: fn(&RunRecording) -> usize, noun: &str) -> String {
+        let shown = panels.iter().filter(|panel| panel.in_svg).count();
+        let total: usize = self.first_seed().map(|group| total(group.run)).sum();
+        if shown < total { format!(" Shown: {shown} of {total} {noun}.") } else { String::new() }
     }
 
-    /// Whether a panel is drawn on paper: those of the first seed, as many as there is room for.
-    fn is_on_paper(&self, seed: u64, index: usize) -> bool {
-        let of_seed = self.groups.iter().filter(|(_, of, _)| *of == seed).count();
-        Some(&seed) == self.recording.seeds.first() && index < (PANELS_MAX / of_seed.max(1)).max(1)
-    }
-
-    /// How many of the first seed's series are on paper, if not all are.
-    fn left_out(&self, panels: &[Panel], total: fn(&RunRecording) -> usize, what: &str) -> String {
-        let shown = panels.iter().filter(|panel| panel.is_on_paper).count();
-        let first = self.recording.seeds.first();
-        let runs = self.groups.iter().filter(|(_, seed, _)| Some(seed) == first);
-        let total: usize = runs.map(|(_, _, run)| total(run)).sum();
-        if shown < total { format!(" Shown: {shown} of {total} {what}.") } else { String::new() }
-    }
-
-    /// Which runs are drawn, and what of them is not.
-    fn caption(&self, left_out: &str) -> String {
-        let (report, recording) = (self.report, self.recording);
-        let seed = recording.seeds.first().copied().unwrap_or(0);
-        let first = match recording.seeds_total {
-            0 | 1 => String::new(),
-            seeds => format!(" (the first of {seeds})"),
-        };
-        let changed = match report.manifest.overrides.as_slice() {
-            [] => String::new(),
-            changes => format!(", with {}", changes.join(", ")),
-        };
-        let cut = self.groups.iter().filter(|(_, of, run)| *of == seed && run.end_ns < recording.duration_ns);
-        let cut = cut.map(|(name, _, run)| {
-            format!(" {name} was cut short at {}.", crate::document::human::duration(run.end_ns as f64 / 1e6))
-        });
-        let cut: String = cut.collect();
-        let name = &report.manifest.scenario;
-        format!("Scenario {name}, seed {seed}{first}{changed}, isrlab {}.{left_out}{cut}", crate::VERSION)
+    fn figure(&self, texts: Texts<'_>, legend: Vec<LegendEntry>, panels: Vec<Panel>) -> Figure {
+        let (scenario, recording) = (&self.report.manifest.scenario, self.recording);
+        let mut seed = format!("seed {}", recording.seeds.first().unwrap_or(&0));
+        if recording.seeds_total > 1 {
+            seed += &format!(" (the first of {})", recording.seeds_total);
+        }
+        let mut caption = provenance(&self.report.manifest, &seed) + texts.note;
+        for RunGroup { profiles, run, .. } in self.first_seed().filter(|group| group.run.end_ns < recording.duration_ns) {
+            caption += &format!(" {profiles} was cut short at {}.", human::duration(ms(run.end_ns)));
+        }
+        Figure {
+            name: texts.name.into(),
+            title: format!("{}: {}", scenario.split_whitespace().join(" "), texts.subject),
+            description: texts.description.into(),
+            x: Scale::virtual_time(recording.duration_ns),
+            legend,
+            columns: 1,
+            panels,
+            caption,
+        }
     }
 }
 
-/// The faults that concern an actor, or those that concern no single one.
+/// Returns the sentence of a caption that names the scenario, seeds, changed settings and version.
+fn provenance(manifest: &crate::folder::Manifest, seeds: &str) -> String {
+    let overrides = if manifest.overrides.is_empty() { String::new() } else { format!(", with {}", manifest.overrides.join(", ")) };
+    format!("Scenario {}, {seeds}{overrides}, isrlab {}.", manifest.scenario, crate::VERSION)
+}
+
+/// Returns the legend entry for faults if any panel has one.
+fn fault_legend(panels: &[Panel]) -> Option<LegendEntry> {
+    panels.iter().any(|panel| !panel.bands.is_empty()).then(|| Style::new("band", Shape::Band).labelled("fault"))
+}
+
+/// Returns the bands of the faults that affect the whole cluster or the mirror or share group `actor`.
 fn bands(faults: &[FaultRecording], actor: Option<&str>) -> Vec<Band> {
-    let concerns = |fault: &&FaultRecording| match (&fault.actor, actor) {
-        (None, _) => true,
-        (Some(of), Some(actor)) => of == actor,
-        (Some(_), None) => false,
-    };
-    let happened = faults.iter().filter(concerns).filter(|fault| !fault.windows.is_empty());
+    let applies = |fault: &&FaultRecording| !fault.windows.is_empty() && (fault.actor.is_none() || fault.actor.as_deref() == actor);
     let band = |fault: &FaultRecording| Band {
-        name: if fault.count > 1 {
-            format!("{} ({}×)", fault.name, fault.count)
-        } else {
-            fault.name.clone()
-        },
-        windows: fault.windows.iter().map(|(from, to)| (ms(*from), ms(*to))).collect(),
+        name: if fault.count > 1 { format!("{} ({}×)", fault.name, fault.count) } else { fault.name.clone() },
+        windows: spans_ms(&fault.windows),
     };
-    happened.map(band).collect()
+    faults.iter().filter(applies).map(band).collect()
 }
 
-fn ms(ns: u64) -> f64 {
-    ns as f64 / 1e6
+fn times_ms(times_ns: &[u64]) -> Vec<f64> {
+    times_ns.iter().copied().map(ms).collect()
 }
 
-fn all_ms(times: &[u64]) -> Vec<f64> {
-    times.iter().copied().map(ms).collect()
+fn spans_ms(spans_ns: &[(u64, u64)]) -> Vec<(f64, f64)> {
+    spans_ns.iter().map(|&(from, to)| (ms(from), ms(to))).collect()
+}
+
+/// Returns the time ranges, in milliseconds, in which a step function is true. `changes` has times in nanoseconds.
+fn spans_where(changes: impl Iterator<Item = (u64, bool)>, end_ns: u64) -> Vec<(f64, f64)> {
+    let steps = changes.chain([(end_ns, false)]).tuple_windows();
+    let spans = steps.filter(|&((from, is_true), (to, _))| is_true && from <= to).map(|((from, _), (to, _))| (ms(from), ms(to)));
+    spans.coalesce(|span, next| if span.1 == next.0 { Ok((span.0, next.1)) } else { Err((span, next)) }).collect()
 }

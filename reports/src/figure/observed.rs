@@ -1,57 +1,36 @@
 //! The ISR and the leaders of a real cluster over time.
 
-use super::timeline::lanes;
-use super::{Figure, Look, Panel, Scale, Shape, Sign};
-use crate::logs::{History, Logs};
-use crate::recording::{ReplicaSeries, Samples, Story};
+use super::lanes::{Lane, lane_legend, lanes};
+use super::{Figure, Panel, Scale};
+use crate::logs::Logs;
+use itertools::Itertools;
 
-/// A panel for each of these partitions.
+/// Builds a figure with a panel for each of `partitions`, which are indexes into the history.
 pub fn observed(logs: &Logs, partitions: &[usize]) -> Figure {
-    let (start, end) = logs.span();
-    let sign = |text: &str, colour, shape| Sign { text: text.to_owned(), look: Look::of(colour, shape) };
-    let panel = |&partition: &usize| panel(&logs.history, partition, start, end);
+    let (history, (start, end)) = (&logs.history, logs.span());
+    let since_start_ns = |ms: i64| (ms - start).max(0) as u64 * 1_000_000;
+    let panel = |&index: &usize| {
+        let partition = &history.partitions[index];
+        let elections = history.elections.iter().filter(|election| election.partition == index).collect_vec();
+        let mut leaders = vec![(0, elections.first().map_or(partition.leader, |election| election.from))];
+        leaders.extend(elections.iter().map(|election| (since_start_ns(election.at), election.to)));
+        let replicas = partition.replicas.iter().map(|&broker| {
+            let mut isr = vec![(0, Some(partition.first_isr.iter().flatten().contains(&broker)))];
+            let changes = history.changes.iter().filter(|change| change.partition == index && change.replica == broker);
+            isr.extend(changes.map(|change| (since_start_ns(change.at), Some(change.joined))));
+            Lane { broker, isr }
+        });
+        let subplots = vec![lanes(replicas, &leaders, Vec::new(), since_start_ns(end))];
+        Panel { title: partition.to_string(), in_svg: true, subplots, ..Panel::default() }
+    };
     Figure {
-        name: "timeline".to_owned(),
-        title: "Leaders and ISR in the logs".to_owned(),
-        about: "For each partition: which broker led, and which replicas were in the in-sync replica set."
-            .to_owned(),
-        x: Scale { title: "time since the logs begin".to_owned(), ..Scale::virtual_time(nanos(end - start)) },
-        key: vec![
-            sign("in the ISR", "c0", Shape::Box),
-            sign("leads", "ink", Shape::Bar),
-            sign("left the ISR", "bad", Shape::Down),
-            sign("rejoined", "good", Shape::Up),
-        ],
+        name: "timeline".into(),
+        title: "Leaders and ISR in the logs".into(),
+        description: "For each partition: which broker led, and which replicas were in the in-sync replica set.".into(),
+        x: Scale::virtual_time(since_start_ns(end)).titled("time since the logs begin"),
+        legend: lane_legend(),
         columns: 1,
         panels: partitions.iter().map(panel).collect(),
         caption: String::new(),
-    }
-}
-
-fn nanos(millis: i64) -> u64 {
-    millis.max(0) as u64 * 1_000_000
-}
-
-fn panel(history: &History, place: usize, start: i64, end: i64) -> Panel {
-    let partition = &history.partitions[place];
-    let first = partition.first_isr.as_deref().unwrap_or_default();
-    let replicas = partition.replicas.iter().map(|&broker| {
-        let own =
-            history.changes.iter().filter(|change| change.partition == place && change.replica == broker);
-        let moves = own.map(|change| (nanos(change.at - start), Some(change.joined)));
-        let isr = [(0, Some(first.contains(&broker)))].into_iter().chain(moves).collect();
-        ReplicaSeries { broker, isr, ..ReplicaSeries::default() }
-    });
-    let samples = Samples { replicas: replicas.collect(), ..Samples::default() };
-    let mut elections = history.elections.iter().filter(|election| election.partition == place).peekable();
-    let first_leader = elections.peek().map_or(partition.leader, |election| election.from);
-    let mut leaders = vec![(0, first_leader), (0, first_leader)];
-    leaders.extend(elections.map(|election| (nanos(election.at - start), election.to)));
-    let story = Story { leaders, unwritable: Vec::new() };
-    Panel {
-        title: partition.to_string(),
-        is_on_paper: true,
-        areas: vec![lanes(&samples, &story, nanos(end - start))],
-        ..Panel::default()
     }
 }

@@ -1,142 +1,110 @@
-//! The whole cluster over time: throughput, the waits of producers, and unhealthy partitions.
+//! The whole cluster over time: throughput, produce latency, and unhealthy partitions.
 
-use super::{
-    Area, Course, Data, Detail, Figure, Look, Mark, Panel, Scale, Shape, Sign, Source, Spread, Unit, bands,
-    ms,
-};
-use crate::document::human;
+use super::{Data, Figure, Interpolation, Panel, Replay, Scale, ScaleKind, Shape, Style, Subplot, Texts, Unit, fault_legend};
+use crate::human::{self, ms};
 use crate::recording::RunRecording;
 use isrlab_sim::history::Interval;
+use itertools::Itertools;
 
-const LOST: Look = Look::of("bad", Shape::Cross);
-/// Shorter waits are drawn at this height, in milliseconds.
+const LOST: Style = Style::new("bad", Shape::Cross);
+/// Lower latencies are drawn at this value, because the scale is logarithmic.
 const WAIT_MS_MIN: f64 = 0.1;
 
-/// A line: its name, its colour, and its value in an interval of some seconds.
+/// A line: its name, its colour, and its value for an interval and the interval's length in seconds.
 type Series = (&'static str, &'static str, fn(&Interval, f64) -> Option<f64>);
 
-/// The title of each area, and its lines. The first one is wide, so that it is seen under an equal one.
-const AREAS: [(&str, &[Series]); 3] = [
+/// The title and the lines of each subplot. The first line is wide, so that it remains visible under an equal one.
+const SUBPLOTS: [(&str, &[Series]); 3] = [
     (
         "records per second",
         &[
-            ("offered", "c5", |own, seconds| Some(own.offered as f64 / seconds)),
-            ("acknowledged", "c6", |own, seconds| Some(own.acknowledged as f64 / seconds)),
+            ("offered", "c5", |interval, seconds| Some(interval.offered as f64 / seconds)),
+            ("acknowledged", "c6", |interval, seconds| Some(interval.acknowledged as f64 / seconds)),
         ],
     ),
     (
         "produce latency of the records offered at that time",
         &[
-            ("max latency", "c3", |own, _| {
-                own.wait_mean().map(|_| ms(own.wait_max.as_nanos()).max(WAIT_MS_MIN))
+            ("max latency", "c3", |interval, _| {
+                interval.wait_mean().map(|_| ms(interval.wait_max.as_nanos()).max(WAIT_MS_MIN))
             }),
-            ("mean latency", "c2", |own, _| own.wait_mean().map(|mean| ms(mean.as_nanos()).max(WAIT_MS_MIN))),
+            ("mean latency", "c2", |interval, _| interval.wait_mean().map(|mean| ms(mean.as_nanos()).max(WAIT_MS_MIN))),
         ],
     ),
     (
         "partitions",
         &[
-            ("under-replicated", "c4", |own, _| Some(own.partitions.under_replicated.into())),
-            ("not writable", "c0", |own, _| Some(own.partitions.unavailable.into())),
-            ("offline", "c1", |own, _| Some(own.partitions.offline.into())),
+            ("under-replicated", "c4", |interval, _| Some(interval.partitions.under_replicated.into())),
+            ("not writable", "c0", |interval, _| Some(interval.partitions.unavailable.into())),
+            ("offline", "c1", |interval, _| Some(interval.partitions.offline.into())),
         ],
     ),
 ];
 
-pub fn figure(source: &Source<'_>) -> Option<Figure> {
-    let all = || source.groups.iter().map(|(_, _, run)| *run);
-    let range = |area: usize| {
-        let values =
-            all().flat_map(|run| AREAS[area].1.iter().flat_map(|series| points(run, series).1)).flatten();
+pub fn figure(replay: &Replay<'_>) -> Option<Figure> {
+    let range = |series: &[Series]| {
+        let values = replay.runs().flat_map(|run| series.iter().flat_map(|series| points(run, series).1)).flatten();
         values.fold((f64::MAX, 0.0), |(low, high): (f64, f64), value| (low.min(value), high.max(value)))
     };
+    let [throughput, latency, partitions] = SUBPLOTS.map(|(_, series)| series);
+    // A backlog is acknowledged in one burst, which would flatten the rest. So the scale ends at 3 times the offered rate.
+    let throughput_max = (range(throughput).1 * 1.2).min(range(&throughput[..1]).1 * 3.0);
+    let (latency_min, latency_max) = range(latency);
     let scales = [
-        throughput_scale(all(), range(0).1),
-        wait_scale(range(1)),
-        Scale::even("", Unit::Count, 0.0, range(2).1.max(1.0) * 1.1),
+        Scale::linear(Unit::Count, 0.0, throughput_max),
+        latency_scale(latency_min, latency_max),
+        Scale::linear(Unit::Count, 0.0, range(partitions).1.max(1.0) * 1.1),
     ];
-    let panels = source.groups.iter().map(|(criteria, seed, run)| {
-        let mut areas: Vec<Area> =
-            AREAS.iter().zip(&scales).map(|(area, y)| self::area(run, area, y)).collect();
+    let panels = replay.groups.iter().map(|group| {
+        let run = group.run;
+        let subplots = SUBPLOTS.iter().zip(&scales).map(|((title, series), scale)| subplot(run, title, series, scale));
+        let mut panel = replay.panel(group, 0, group.profiles.clone(), subplots.collect());
         let lost: u64 = run.losses.iter().map(|loss| loss.records).sum();
         if lost > 0 {
-            let x: Vec<f64> =
-                run.overview.iter().filter(|(_, own)| own.lost > 0).map(|(time, _)| ms(time.start)).collect();
-            let data = Data::Points { y: vec![scales[0].high * 0.93; x.len()], x };
-            areas[0].marks.push(Mark { name: "records lost".to_owned(), look: LOST, data });
+            let x = run.overview.iter().filter(|(_, interval)| interval.lost > 0).map(|(time, _)| ms(time.start)).collect_vec();
+            panel.subplots[0].marks.push(LOST.mark("records lost", Data::Points { y: vec![scales[0].high * 0.93; x.len()], x }));
+            panel.summary = human::counted(lost, "acknowledged record") + " lost";
         }
-        let facts = (lost > 0)
-            .then(|| human::plural(lost as f64, "acknowledged record lost", "acknowledged records lost"));
-        Panel {
-            title: criteria.clone(),
-            facts: facts.unwrap_or_default(),
-            choices: vec![("seed", seed.to_string())],
-            is_on_paper: source.is_on_paper(*seed, 0),
-            bands: bands(&run.faults, None),
-            areas,
-            steps: None,
-        }
+        panel
     });
     let panels: Vec<Panel> = panels.collect();
-    let sign = |is_shown: bool, text: &str, look| is_shown.then(|| Sign { text: text.to_owned(), look });
-    let key = [
-        sign(all().any(|run| !run.losses.is_empty()), "records lost", LOST),
-        sign(panels.iter().any(|panel| !panel.bands.is_empty()), "fault", Look::of("band", Shape::Band)),
-    ];
-    let interval = human::duration(ms(all().next()?.overview.interval.as_nanos()));
-    Some(Figure {
-        name: "overview".to_owned(),
-        title: source.title("throughput, latency and partitions"),
-        about: "For each run: records offered and acknowledged, produce latency, and unhealthy partitions."
-            .to_owned(),
-        x: Scale::virtual_time(source.recording.duration_ns),
-        key: key.into_iter().flatten().collect(),
-        columns: 1,
-        panels,
-        caption: source.caption(&format!(" Intervals of {interval}.")),
-    })
+    let lost = replay.runs().any(|run| !run.losses.is_empty()).then(|| LOST.labelled("records lost"));
+    let texts = Texts {
+        name: "overview",
+        subject: "throughput, latency and partitions",
+        description: "For each run: records offered and acknowledged, produce latency, and unhealthy partitions.",
+        note: &format!(" Intervals of {}.", human::duration(ms(replay.runs().next()?.overview.interval.as_nanos()))),
+    };
+    Some(replay.figure(texts, lost.into_iter().chain(fault_legend(&panels)).collect(), panels))
 }
 
-/// The begin of each interval and the end of the last one, with the values from there on.
+/// Returns the x and y values of a step line: one point at the start of each interval, and one at the end of the run.
 fn points(run: &RunRecording, (.., value): &Series) -> (Vec<f64>, Vec<Option<f64>>) {
-    let mut points: Vec<_> = run
-        .overview
-        .iter()
-        .map(|(time, own)| (ms(time.start), value(&own, ms(time.end - time.start) / 1e3)))
-        .collect();
+    let intervals = run.overview.iter();
+    let mut points = intervals.map(|(time, interval)| (ms(time.start), value(&interval, ms(time.end - time.start) / 1e3))).collect_vec();
     points.extend(points.last().map(|&(_, last)| (ms(run.end_ns), last)));
     points.into_iter().unzip()
 }
 
-fn area(run: &RunRecording, (title, series): &(&str, &[Series]), scale: &Scale) -> Area {
-    let marks = series.iter().enumerate().map(|(index, series)| {
-        let (x, y) = points(run, series);
-        let y = y.into_iter().map(|value| value.map(|value| value.min(scale.high))).collect();
-        let look = Look::of(series.1, if index == 0 { Shape::Wide } else { Shape::Line });
-        Mark { name: series.0.to_owned(), look, data: Data::Line { x, y, course: Course::Step } }
-    });
-    let is_cut =
-        series.iter().flat_map(|series| points(run, series).1).flatten().any(|value| value > scale.high);
-    let title = format!("{title}{}", if is_cut { " (peaks are cut off)" } else { "" });
-    Area { title, height: 44.0, y: scale.clone(), detail: Detail::Always, marks: marks.collect() }
+fn subplot(run: &RunRecording, title: &str, series: &[Series], scale: &Scale) -> Subplot {
+    let (mut marks, mut note) = (Vec::new(), "");
+    for series @ (name, colour, _) in series {
+        let (x, mut y) = points(run, series);
+        for peak in y.iter_mut().flatten().filter(|value| **value > scale.high) {
+            (*peak, note) = (scale.high, " (peaks are cut off)");
+        }
+        let style = Style::new(colour, if marks.is_empty() { Shape::Wide } else { Shape::Line });
+        marks.push(style.mark(*name, Data::Line { x, y, interpolation: Interpolation::Step }));
+    }
+    Subplot::new(format!("{title}{note}"), 44.0, scale.clone(), marks)
 }
 
-/// A backlog is acknowledged in one burst, which would flatten the rest: the scale ends at 3 times the offered rate.
-fn throughput_scale<'a>(runs: impl Iterator<Item = &'a RunRecording>, highest: f64) -> Scale {
-    let offered = runs.flat_map(|run| points(run, &AREAS[0].1[0]).1).flatten().fold(0.0, f64::max);
-    Scale::even("", Unit::Count, 0.0, (highest * 1.2).min(offered * 3.0))
-}
-
-/// A logarithmic scale over whole powers of ten.
-fn wait_scale((low, high): (f64, f64)) -> Scale {
+/// Returns a logarithmic scale whose ends are powers of ten.
+fn latency_scale(low: f64, high: f64) -> Scale {
     let high = libm::log10(high.max(10.0)).ceil() as i32;
     let low = (libm::log10(low).floor().min(0.0) as i32).min(high - 1);
     let power = |exponent: i32| libm::pow(10.0, exponent.into());
-    let ticks = (low..=high)
-        .rev()
-        .step_by(1 + (high - low) as usize / 4)
-        .map(|exponent| (power(exponent), human::duration(power(exponent))));
-    let mut ticks: Vec<_> = ticks.collect();
-    ticks.reverse();
-    Scale { spread: Spread::Ratio, ticks, ..Scale::even("", Unit::Time, power(low) * 0.7, power(high)) }
+    let exponents = (low..=high).rev().step_by(1 + (high - low) as usize / 4).sorted();
+    let ticks = exponents.map(|exponent| (power(exponent), human::duration(power(exponent)))).collect();
+    Scale { kind: ScaleKind::Log, ticks, ..Scale::linear(Unit::Time, power(low) * 0.7, power(high)) }
 }

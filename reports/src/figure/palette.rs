@@ -1,11 +1,11 @@
-//! The colours of plots and pages, by name, for light and dark. Lines have the hues of Okabe and
-//! Ito, which colour-blind readers can tell apart, and a dash each for print in grey.
+//! The named colours of figures and pages, for the light and the dark theme. Lines use the Okabe–Ito hues, which
+//! colour-blind readers can distinguish, and each has its own dash pattern for greyscale printing.
 
-use super::Look;
+use super::Style;
 use super::Shape::Line;
 
-/// Name (`--NAME` in the page's style), light, dark. Plots on paper are light.
-const COLOURS: [(&str, &str, &str); 29] = [
+/// The name (`--NAME` in CSS), the light value and the dark value of each colour. SVG files use the light values.
+const COLOURS: [(&str, &str, &str); 28] = [
     ("paper", "#ffffff", "#14171a"),
     ("sheet", "#f6f7f8", "#1c2024"),
     ("ink", "#1b1f23", "#e7eaed"),
@@ -29,15 +29,18 @@ const COLOURS: [(&str, &str, &str); 29] = [
     ("c5", "#3c94cc", "#8fd0ff"),
     ("c6", "#3f464d", "#c3cad1"),
     ("c7", "#7a7000", "#d8cc4a"),
-    // Little to much, in a map of a sweep.
+    // The colour scale of heat maps, from low to high.
     ("m0", "#f7fbff", "#00204d"),
     ("m1", "#c6dbef", "#3c4d6e"),
     ("m2", "#6baed6", "#7c7b78"),
     ("m3", "#2171b5", "#bbaf71"),
     ("m4", "#08306b", "#ffea46"),
-    ("none", "none", "none"),
 ];
 
+/// The names of the stops of a heat map's colour scale.
+pub const HEAT_STOPS: [&str; 5] = ["m0", "m1", "m2", "m3", "m4"];
+
+/// The colour and dash pattern of each line.
 const SERIES: [(&str, &[f64]); 8] = [
     ("c0", &[]),
     ("c1", &[4.0, 1.4]),
@@ -49,23 +52,23 @@ const SERIES: [(&str, &[f64]); 8] = [
     ("c7", &[8.0, 1.2, 2.0, 1.2]),
 ];
 
-/// The line of the nth series.
-pub fn series(index: usize) -> Look {
+/// Returns the line style of series number `index`.
+pub fn series(index: usize) -> Style {
     let (colour, dash) = SERIES[index % SERIES.len()];
-    Look { colour, dash, shape: Line }
+    Style { colour, dash, shape: Line }
 }
 
-/// The line of a broker, the same in every partition and figure.
-pub fn broker(id: i32) -> Look {
+/// Returns the line style of a broker, which is the same in every partition and figure.
+pub fn broker(id: i32) -> Style {
     series((id - 1).rem_euclid(SERIES.len() as i32) as usize)
 }
 
-/// The colour on paper.
-pub fn on_paper(name: &str) -> &'static str {
+/// Returns the light theme's value of a colour, or black if the name is unknown.
+pub fn light(name: &str) -> &'static str {
     COLOURS.iter().find(|(known, ..)| *known == name).map_or("#000000", |(_, light, _)| light)
 }
 
-/// `--NAME: COLOUR; …` for a style sheet.
+/// Returns `--NAME:COLOUR;…` for a style sheet.
 pub fn css_variables(is_dark: bool) -> String {
     let colours = COLOURS.iter().map(|(name, light, dark)| (name, if is_dark { dark } else { light }));
     colours.map(|(name, colour)| format!("--{name}:{colour};")).collect()
@@ -75,24 +78,24 @@ fn channels(colour: &str) -> [f64; 3] {
     [1, 3, 5].map(|at| f64::from(u8::from_str_radix(colour.get(at..at + 2).unwrap_or("00"), 16).unwrap_or(0)))
 }
 
-/// A mixture of two colours; `share` of the second.
+/// Interpolates between two colours. `share` is 0 for `a` and 1 for `b`.
 fn mixed(a: &str, b: &str, share: f64) -> String {
     let (a, b) = (channels(a), channels(b));
     let [red, green, blue] = [0, 1, 2].map(|at| (a[at] + (b[at] - a[at]) * share).round() as u8);
     format!("#{red:02x}{green:02x}{blue:02x}")
 }
 
-/// A colour light enough to stand under black marks.
+/// Lightens a colour enough to be the background of black marks.
 pub fn tint(colour: &str) -> String {
     mixed(colour, "#ffffff", 0.62)
 }
 
-/// The colour of a share of a map's range, and that of text on it.
+/// Returns the background and text colours of a heat map cell. `share` is its position on the scale, from 0 to 1.
 pub fn heat(share: f64) -> (String, &'static str) {
     let at = share.clamp(0.0, 1.0) * 4.0;
     let index = (at.floor() as usize).min(3);
-    let stop = |index: usize| on_paper(["m0", "m1", "m2", "m3", "m4"][index]);
-    let text = if share > 0.55 { "#ffffff" } else { on_paper("ink") };
+    let stop = |index: usize| light(HEAT_STOPS[index]);
+    let text = if share > 0.55 { "#ffffff" } else { light("ink") };
     (mixed(stop(index), stop(index + 1), at - index as f64), text)
 }
 
@@ -101,14 +104,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn more_is_darker_on_paper() {
-        let light = |share: f64| channels(&heat(share).0).iter().sum::<f64>();
-        assert!((0..100).all(|step| light(f64::from(step) / 100.0) > light(f64::from(step + 1) / 100.0)));
+    fn higher_values_are_darker() {
+        let brightness = |step: u8| channels(&heat(f64::from(step) / 100.0).0).iter().sum::<f64>();
+        assert!((0..100).all(|step| brightness(step) > brightness(step + 1)));
         assert_eq!((heat(0.0).0, heat(7.0).0), ("#f7fbff".to_owned(), "#08306b".to_owned()));
     }
 
     #[test]
     fn every_series_has_a_colour() {
-        assert!(SERIES.iter().all(|(name, _)| on_paper(name) != "#000000"));
+        assert!(SERIES.iter().all(|(name, _)| light(name) != "#000000"));
     }
 }

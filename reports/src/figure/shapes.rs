@@ -1,23 +1,23 @@
-//! SVG shapes with numbers of fixed precision and escaped texts.
+//! A minimal SVG writer. Numbers have fixed precision, and text is escaped.
 
-use std::fmt::Write;
+use crate::human;
 
-/// An SVG document under construction. Lengths are points of paper.
-#[derive(Debug, Default)]
+/// An SVG document under construction. Lengths are in points (1/72 inch).
+#[derive(Default)]
 pub struct Svg {
-    body: String,
+    elements: Vec<String>,
     clips: usize,
 }
 
-/// Which part of a text is at its point.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// SVG's `text-anchor`.
+#[derive(Clone, Copy)]
 pub enum Anchor {
     Start,
     Middle,
     End,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy)]
 pub struct TextStyle {
     pub size: f64,
     pub bold: bool,
@@ -25,122 +25,90 @@ pub struct TextStyle {
     pub anchor: Anchor,
 }
 
-/// A length with at most two decimals.
+/// Formats a length with at most two decimals.
 pub fn number(value: f64) -> String {
-    let text = format!("{value:.2}");
-    let text = text.trim_end_matches('0').trim_end_matches('.');
-    if text == "-0" { "0".to_owned() } else { text.to_owned() }
+    human::trimmed(value, 2)
 }
 
-/// A text as XML takes it: special characters escaped, what XML cannot hold replaced.
-pub fn escape(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for c in text.chars() {
-        match c {
-            '&' => escaped.push_str("&amp;"),
-            '<' => escaped.push_str("&lt;"),
-            '>' => escaped.push_str("&gt;"),
-            '"' => escaped.push_str("&quot;"),
-            '\n' | '\r' | '\t' => escaped.push(' '),
-            '\0'..='\u{1f}' | '\u{7f}'..='\u{9f}' | '\u{fffe}' | '\u{ffff}' => escaped.push('\u{fffd}'),
-            c => escaped.push(c),
-        }
-    }
-    escaped
+/// Escapes text for XML, and replaces the characters that XML cannot represent.
+fn escape(text: &str) -> String {
+    let is_invalid = |c: char| c.is_control() || matches!(c, '\u{fffe}' | '\u{ffff}');
+    let valid = text.replace(['\n', '\r', '\t'], " ").replace(is_invalid, "\u{fffd}");
+    maud::Render::render(&valid).into_string()
 }
 
-macro_rules! push {
-    ($svg:expr, $($part:tt)*) => {
-        writeln!($svg.body, $($part)*).expect("a String takes everything")
-    };
+fn fill_attributes(colour: &str, opacity: f64) -> String {
+    let opacity = if opacity < 1.0 { format!(r#" fill-opacity="{}""#, number(opacity)) } else { String::new() };
+    format!(r#"fill="{colour}"{opacity}"#)
 }
 
 impl Svg {
-    pub fn rect(&mut self, x: f64, y: f64, width: f64, height: f64, fill: &str, opacity: f64) {
-        let opacity =
-            if opacity < 1.0 { format!(" fill-opacity=\"{}\"", number(opacity)) } else { String::new() };
-        push!(
-            self,
-            "<rect x=\"{}\" y=\"{}\" width=\"{}\" height=\"{}\" fill=\"{fill}\"{opacity}/>",
-            number(x),
-            number(y),
-            number(width),
-            number(height)
-        );
+    pub fn rect(&mut self, x: f64, y: f64, width: f64, height: f64, colour: &str, opacity: f64) {
+        let ([x, y, width, height], fill) = ([x, y, width, height].map(number), fill_attributes(colour, opacity));
+        self.elements.push(format!(r#"<rect x="{x}" y="{y}" width="{width}" height="{height}" {fill}/>"#));
     }
 
-    pub fn line(&mut self, from: (f64, f64), to: (f64, f64), stroke: &str, width: f64, dash: &str) {
-        let path = format!("M{} {}L{} {}", number(from.0), number(from.1), number(to.0), number(to.1));
-        self.stroke(&path, stroke, width, dash);
+    pub fn line(&mut self, from: (f64, f64), to: (f64, f64), colour: &str, width: f64, dash: &[f64]) {
+        let [x1, y1, x2, y2] = [from.0, from.1, to.0, to.1].map(number);
+        self.stroke(&format!("M{x1} {y1}L{x2} {y2}"), colour, width, dash);
     }
 
-    pub fn stroke(&mut self, path: &str, stroke: &str, width: f64, dash: &str) {
-        let dash = if dash.is_empty() { String::new() } else { format!(" stroke-dasharray=\"{dash}\"") };
-        push!(
-            self,
-            "<path d=\"{path}\" fill=\"none\" stroke=\"{stroke}\" stroke-width=\"{}\" stroke-linejoin=\"round\"{dash}/>",
-            number(width)
-        );
+    /// Outlines a path. An empty path adds nothing.
+    pub fn stroke(&mut self, path: &str, colour: &str, width: f64, dash: &[f64]) {
+        let (width, lengths) = (number(width), itertools::join(dash.iter().copied().map(number), " "));
+        let dash = if dash.is_empty() { lengths } else { format!(r#" stroke-dasharray="{lengths}""#) };
+        self.path(path, &format!(r#"fill="none" stroke="{colour}" stroke-width="{width}" stroke-linejoin="round"{dash}"#));
     }
 
-    pub fn fill(&mut self, path: &str, fill: &str, opacity: f64) {
-        let opacity =
-            if opacity < 1.0 { format!(" fill-opacity=\"{}\"", number(opacity)) } else { String::new() };
-        push!(self, "<path d=\"{path}\" fill=\"{fill}\"{opacity}/>");
+    /// Fills a path. An empty path adds nothing.
+    pub fn fill(&mut self, path: &str, colour: &str, opacity: f64) {
+        self.path(path, &fill_attributes(colour, opacity));
     }
 
-    /// `y` is the base line.
+    fn path(&mut self, path: &str, attributes: &str) {
+        if !path.is_empty() {
+            self.elements.push(format!(r#"<path d="{path}" {attributes}/>"#));
+        }
+    }
+
+    /// `y` is the baseline.
     pub fn text(&mut self, x: f64, y: f64, text: &str, style: TextStyle) {
-        let weight = if style.bold { " font-weight=\"700\"" } else { "" };
+        let weight = if style.bold { r#" font-weight="700""# } else { "" };
         let anchor = match style.anchor {
             Anchor::Start => "",
-            Anchor::Middle => " text-anchor=\"middle\"",
-            Anchor::End => " text-anchor=\"end\"",
+            Anchor::Middle => r#" text-anchor="middle""#,
+            Anchor::End => r#" text-anchor="end""#,
         };
-        push!(
-            self,
-            "<text x=\"{}\" y=\"{}\" font-size=\"{}\" fill=\"{}\"{weight}{anchor}>{}</text>",
-            number(x),
-            number(y),
-            number(style.size),
-            style.fill,
-            escape(text)
-        );
+        let ([x, y, size], fill, text) = ([x, y, style.size].map(number), style.fill, escape(text));
+        self.elements.push(format!(r#"<text x="{x}" y="{y}" font-size="{size}" fill="{fill}"{weight}{anchor}>{text}</text>"#));
     }
 
-    /// A group with a name, for people who edit the figure.
+    /// Opens a labelled group, which helps people who edit the figure.
     pub fn open_group(&mut self, label: &str) {
-        push!(self, "<g aria-label=\"{}\">", escape(label));
+        self.elements.push(format!(r#"<g aria-label="{}">"#, escape(label)));
     }
 
-    /// A group that is cut off at a rectangle.
+    /// Opens a group that is clipped to a rectangle.
     pub fn open_clip(&mut self, x: f64, y: f64, width: f64, height: f64) {
         self.clips += 1;
-        let id = self.clips;
-        push!(self, "<clipPath id=\"clip{id}\">");
+        self.elements.push(format!(r#"<clipPath id="clip{}">"#, self.clips));
         self.rect(x, y, width, height, "#000", 1.0);
-        push!(self, "</clipPath>\n<g clip-path=\"url(#clip{id})\">");
+        self.elements.push(format!("</clipPath>\n<g clip-path=\"url(#clip{})\">", self.clips));
     }
 
     pub fn close_group(&mut self) {
-        push!(self, "</g>");
+        self.elements.push("</g>".into());
     }
 
-    /// The document, `width` points wide on paper.
     pub fn finish(self, width: f64, height: f64, title: &str, description: &str) -> String {
-        let millimetres = |points: f64| number(points * 25.4 / 72.0);
+        let [width_mm, height_mm] = [width, height].map(|points| number(points * 25.4 / 72.0));
+        let ([width, height], [title, description]) = ([width, height].map(number), [title, description].map(escape));
         format!(
-            "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{}mm\" height=\"{}mm\" viewBox=\"0 0 {} {}\" role=\"img\" \
-             font-family=\"'Noto Sans', 'Helvetica Neue', Helvetica, Arial, sans-serif\">\n\
-             <title>{}</title>\n<desc>{}</desc>\n\
-             <rect width=\"100%\" height=\"100%\" fill=\"#fff\"/>\n{}</svg>\n",
-            millimetres(width),
-            millimetres(height),
-            number(width),
-            number(height),
-            escape(title),
-            escape(description),
-            self.body
+            "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width_mm}mm\" height=\"{height_mm}mm\" viewBox=\"0 0 {width} {height}\" \
+            role=\"img\" font-family=\"'Noto Sans', 'Helvetica Neue', Helvetica, Arial, sans-serif\">\n\
+            <title>{title}</title>\n<desc>{description}</desc>\n\
+            <rect width=\"100%\" height=\"100%\" fill=\"#fff\"/>\n{}\n</svg>\n",
+            self.elements.join("\n")
         )
     }
 }

@@ -1,6 +1,6 @@
-//! How wide a text is in Noto Sans, so that a figure can be laid out without any font.
+//! Measures text in Noto Sans, so that a figure can be laid out without loading a font.
 
-/// Advances of the printable ASCII characters from the blank on, thousandths of the font size.
+/// The advance widths of the printable ASCII characters, from the space on, in thousandths of the font size.
 #[rustfmt::skip]
 const REGULAR: [u16; 95] = [
     260, 269, 408, 646, 572, 831, 732, 225, 300, 300, 551, 572, 268, 322, 268, 372, 572, 572, 572,
@@ -20,8 +20,7 @@ const BOLD: [u16; 95] = [
     305, 982, 657, 619, 633, 633, 454, 497, 434, 657, 569, 856, 578, 569, 488, 394, 551, 394, 572,
 ];
 
-/// The width of `text` at a font size, in the unit of the size. What is not ASCII counts as
-/// wide, so that there is rather too much room than too little.
+/// Returns the width of `text`, in the unit of the font size `size`. It overestimates non-ASCII characters.
 pub fn text_width(text: &str, size: f64, bold: bool) -> f64 {
     let advances = if bold { &BOLD } else { &REGULAR };
     let thousandths: u64 = text
@@ -36,21 +35,14 @@ pub fn text_width(text: &str, size: f64, bold: bool) -> f64 {
     thousandths as f64 * size / 1_000.0
 }
 
-/// The longest beginning of `text` that is no wider than `width_max`, with an ellipsis where
-/// something is missing.
-pub fn fitted(text: &str, size: f64, bold: bool, width_max: f64) -> String {
+/// Shortens `text` to at most `width_max`, and marks the cut with an ellipsis.
+pub fn ellipsized(text: &str, size: f64, bold: bool, width_max: f64) -> String {
     if text_width(text, size, bold) <= width_max {
         return text.to_owned();
     }
-    let mut kept = String::new();
-    for c in text.chars() {
-        kept.push(c);
-        if text_width(&format!("{kept}…"), size, bold) > width_max {
-            kept.pop();
-            break;
-        }
-    }
-    format!("{}…", kept.trim_end())
+    let prefixes = text.char_indices().map(|(end, _)| &text[..end]);
+    let longest = prefixes.take_while(|prefix| text_width(&format!("{prefix}…"), size, bold) <= width_max).last();
+    format!("{}…", longest.unwrap_or_default().trim_end())
 }
 
 #[cfg(test)]
@@ -59,8 +51,8 @@ mod tests {
 
     #[test]
     fn long_texts_are_cut() {
-        assert_eq!(fitted("broker 1", 7.0, false, 100.0), "broker 1");
-        let cut = fitted("a-very-long-name-of-a-fault", 7.0, false, 50.0);
+        assert_eq!(ellipsized("broker 1", 7.0, false, 100.0), "broker 1");
+        let cut = ellipsized("a-very-long-name-of-a-fault", 7.0, false, 50.0);
         assert!(cut.ends_with('…') && text_width(&cut, 7.0, false) <= 50.0, "{cut}");
     }
 

@@ -1,93 +1,66 @@
-//! How far stored times, and those of rejected records, are from the true ones.
+//! The difference between each record's timestamp and its true creation time.
 
-use super::{Area, Data, Detail, Figure, LIMIT, Look, Mark, Panel, Scale, Shape, Sign, Source, bands, ms};
-use crate::document::human;
-use crate::recording::StampSeries;
+use super::{Data, Figure, LIMIT, Mark, Panel, Replay, Scale, Shape, Style, Subplot, Texts};
+use crate::group::grouped;
+use crate::human::{self, ms};
+use crate::recording::TimestampSeries;
+use itertools::Itertools;
 
-const STORED: Look = Look::of("c0", Shape::Dot);
-const REJECTED: Look = Look::of("c1", Shape::Cross);
-const TRUE: Look = Look::of("soft", Shape::Line);
+const STORED: Style = Style::new("c0", Shape::Dot);
+const REJECTED: Style = Style::new("c1", Shape::Cross);
+const TRUE: Style = Style::new("soft", Shape::Line);
 
-pub fn figure(source: &Source<'_>) -> Option<Figure> {
-    let all = || source.groups.iter().flat_map(|(_, _, run)| &run.stamps);
+pub fn figure(replay: &Replay<'_>) -> Option<Figure> {
+    let all = || replay.runs().flat_map(|run| &run.timestamps);
     all().next()?;
-    let offs = all().flat_map(|stamps| stamps.stored.iter().chain(&stamps.sent)).flatten();
-    let (low, high) = offs.fold((0, 0), |(low, high), &off| (low.min(off), high.max(off)));
-    // Limits far beyond what was sent are left out: they would flatten it.
-    let reach = high.saturating_sub(low) / 2;
-    let is_near = |limit: &i64| *limit >= low.saturating_sub(reach) && *limit <= high.saturating_add(reach);
-    let limits: Vec<i64> = all().flat_map(|stamps| &stamps.limits).copied().filter(is_near).collect();
-    let (low, high) =
-        limits.iter().fold((low, high), |(low, high), &limit| (low.min(limit), high.max(limit)));
-    let y = Scale::distance("", low as f64, high as f64);
+    let extend = |(low, high): (i64, i64), &value: &i64| (low.min(value), high.max(value));
+    let (low, high) = all().flat_map(|series| &series.points).flat_map(|point| &point.error_ms).fold((0, 0), extend);
+    // Limits far beyond the data are omitted, because they would flatten it.
+    let margin = high.saturating_sub(low) / 2;
+    let visible = low.saturating_sub(margin)..=high.saturating_add(margin);
+    let limits = all().flat_map(|series| &series.limits).copied().filter(|limit| visible.contains(limit)).collect_vec();
+    let (low, high) = limits.iter().fold((low, high), extend);
+    let y = Scale::time_difference(low as f64, high as f64);
+    let height = if y.ticks.is_empty() { 62.0 } else { 92.0 };
     let mut panels = Vec::new();
-    for (criteria, seed, run) in &source.groups {
-        for (index, stamps) in run.stamps.iter().enumerate() {
-            let marks = marks(stamps, &limits);
-            let height = if y.ticks.is_empty() { 62.0 } else { 92.0 };
-            let title = "stored (or sent) minus true time".to_owned();
+    for group in &replay.groups {
+        for (index, series) in group.run.timestamps.iter().enumerate() {
+            let subplot = Subplot::new("stored (or sent) minus true time", height, y.clone(), marks(series, &limits));
+            let stored = human::counted(series.total - series.rejected, "record");
             panels.push(Panel {
-                title: format!("{}, {criteria}", stamps.partition),
-                facts: format!(
-                    "{}: {} stored, {} rejected",
-                    stamps.policy,
-                    human::plural((stamps.total - stamps.rejected) as f64, "record", "records"),
-                    human::count(stamps.rejected as f64)
-                ),
-                choices: vec![("seed", seed.to_string())],
-                is_on_paper: source.is_on_paper(*seed, index),
-                bands: bands(&run.faults, None),
-                areas: vec![Area { title, height, y: y.clone(), detail: Detail::Always, marks }],
-                ..Panel::default()
+                summary: format!("{}: {stored} stored, {} rejected", series.policy, human::count(series.rejected)),
+                ..replay.panel(group, index, format!("{}, {}", series.partition, group.profiles), vec![subplot])
             });
         }
     }
-    let sign = |text: &str, look| Sign { text: text.to_owned(), look };
-    let mut key = vec![sign("stored", STORED), sign("the true time", TRUE)];
-    if all().any(|stamps| stamps.rejected > 0) {
-        key.insert(1, sign("rejected, as sent", REJECTED));
-    }
-    if !limits.is_empty() {
-        key.push(sign("limits around the leader's clock", LIMIT));
-    }
-    let left_out = source.left_out(&panels, |run| run.stamps_total, "partitions");
-    Some(Figure {
-        name: "timestamps".to_owned(),
-        title: source.title("stored and true record times"),
-        about: "How far the stored times of records are from the true times at which they were created."
-            .to_owned(),
-        x: Scale { title: "true time".to_owned(), ..Scale::virtual_time(source.recording.duration_ns) },
-        key,
-        columns: 1,
-        panels,
-        caption: source.caption(&left_out),
-    })
+    let legend = [
+        Some(STORED.labelled("stored")),
+        all().any(|series| series.rejected > 0).then(|| REJECTED.labelled("rejected, as sent")),
+        Some(TRUE.labelled("the true time")),
+        (!limits.is_empty()).then(|| LIMIT.labelled("limits around the leader's clock")),
+    ];
+    let texts = Texts {
+        name: "timestamps",
+        subject: "stored and true record times",
+        description: "How far the stored times of records are from the true times at which they were created.",
+        note: &replay.omission_note(&panels, |run| run.timestamps_total, "partitions"),
+    };
+    let figure = replay.figure(texts, legend.into_iter().flatten().collect(), panels);
+    Some(Figure { x: figure.x.titled("true time"), ..figure })
 }
 
-fn marks(stamps: &StampSeries, limits: &[i64]) -> Vec<Mark> {
-    let level = |name: &str, look, y| Mark { name: name.to_owned(), look, data: Data::Level { y } };
-    let mut marks = vec![level("", TRUE, 0.0)];
-    marks.extend(
-        stamps
-            .limits
-            .iter()
-            .filter(|limit| limits.contains(limit))
-            .map(|limit| level("limit", LIMIT, *limit as f64)),
-    );
-    for is_rejected in [false, true] {
-        for (fault, reason) in stamps.faults.iter().enumerate() {
-            let of = (0..stamps.at.len())
-                .filter(|&at| stamps.is_rejected[at] == is_rejected && stamps.fault[at] == fault);
-            let times = if is_rejected { &stamps.sent } else { &stamps.stored };
-            let mut points: Vec<(f64, f64)> =
-                of.filter_map(|at| Some((ms(stamps.made[at]), times[at]? as f64))).collect();
-            points.sort_by(|a, b| a.0.total_cmp(&b.0));
-            let (name, look) = if is_rejected { ("rejected", REJECTED) } else { ("stored", STORED) };
-            let name = if reason.is_empty() { name.to_owned() } else { format!("{name} ({reason})") };
-            let (x, y) = points.into_iter().unzip();
-            marks.push(Mark { name, look, data: Data::Points { x, y } });
-        }
+fn marks(series: &TimestampSeries, visible_limits: &[i64]) -> Vec<Mark> {
+    let mut marks = vec![TRUE.mark("", Data::Level { y: 0.0 })];
+    let limits = series.limits.iter().filter(|limit| visible_limits.contains(limit));
+    marks.extend(limits.map(|&limit| LIMIT.mark("limit", Data::Level { y: limit as f64 })));
+    let by_reason = grouped(series.points.iter().map(|point| (&point.rejection, point)));
+    for (rejection, mut points) in by_reason.into_iter().sorted_by_key(|(rejection, _)| rejection.is_some()) {
+        points.sort_by_key(|point| point.created_ns);
+        let (x, y) = points.iter().filter_map(|point| Some((ms(point.created_ns), point.error_ms? as f64))).unzip();
+        marks.push(match rejection {
+            None => STORED.mark("stored", Data::Points { x, y }),
+            Some(reason) => REJECTED.mark(format!("rejected ({reason})"), Data::Points { x, y }),
+        });
     }
-    marks.retain(|mark| !matches!(&mark.data, Data::Points { x, .. } if x.is_empty()));
     marks
 }

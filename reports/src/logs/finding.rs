@@ -4,8 +4,8 @@ use super::history::{Author, BrokerChange, Change, History};
 use super::input::Entries;
 use super::line::{BrokerEvent, Event};
 use super::text::clock;
-use crate::document::grouped;
-use crate::document::human::{count, duration, listed, plural};
+use crate::group::grouped;
+use crate::human::{count, duration, listed, plural};
 use std::collections::BTreeSet;
 
 /// Leaders look for lagging followers at different times. Removals of a broker that are no further

@@ -38,7 +38,7 @@ pub struct ReplayObserver<'a, O> {
 
 impl<O: AsMut<[CsvFile]>> ReplayObserver<'_, O> {
     fn flush_if_due(&mut self) {
-        let is_full = self.tables.iter_mut().any(|table| table.rows().waiting() >= BYTES_MAX);
+        let is_full = self.tables.iter_mut().any(|table| table.rows().buffered_bytes() >= BYTES_MAX);
         if is_full || self.output.take_flush_request() {
             match spool(&mut self.tables, &mut self.spools) {
                 Ok(()) => self.output.write_if_next(&mut |output| drain(&mut self.spools, output.as_mut())),

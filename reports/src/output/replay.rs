@@ -214,8 +214,7 @@ impl ReplayOutput<'_> {
         };
         let mut recording = Recording {
             duration_ns: manifest.duration_ns,
-            sample_every_ns: plan.scenario.sample_every().as_nanos(),
-            criteria: manifest.profiles.clone(),
+            profiles: manifest.profiles.clone(),
             seeds: (0..plan.seeds.count.min(SEEDS_MAX as u64)).map(|seed| plan.seeds.first + seed).collect(),
             seeds_total: plan.seeds.count as usize,
             runs: self.recordings,

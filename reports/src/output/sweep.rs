@@ -4,9 +4,9 @@
 //! shards give the same bytes.
 
 use super::{dataset, write_figures};
-use crate::document::SweepReport;
+use crate::SweepReport;
 use crate::folder::{FileEntry, Folder, Manifest, RunState, open_member};
-use crate::judge::{ExitCode, RunViolation, VerdictKind};
+use crate::evaluate::{ExitCode, RunViolation, VerdictKind};
 use crate::results::{CellResult, violation_facts};
 use crate::table::{
     CellRow, Cells, Column, CsvFile, Expectations, FailureRow, Failures, Rows, Runs, Table, TableFile, identity_fields, plan_columns, used_metrics,
@@ -133,7 +133,7 @@ fn merge_table(
             record.iter().for_each(|field| rows.text(field));
             rows.end();
         }
-        if rows.waiting() > 32 * 1024 {
+        if rows.buffered_bytes() > 32 * 1024 {
             file.push(&rows.take())?;
         }
     }

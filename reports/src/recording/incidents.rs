@@ -1,6 +1,6 @@
-//! Incidents: the times in which clients were harmed or leaders changed, with the reasons.
+//! Incidents: the periods in which clients were affected or leaders changed, with the reasons.
 //!
-//! The history checker finds waits and losses. The reasons come from inside the brokers.
+//! The history checker finds waits and losses. The brokers report the reasons.
 
 use crate::layout::{Layout, PartitionName};
 use isrlab_sim::cluster::{
@@ -11,12 +11,12 @@ use isrlab_sim::history::{DELAY_THRESHOLD, Findings};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// Episodes closer together than this are one incident, nanoseconds.
+/// Episodes that are closer together than this form one incident.
 const INCIDENT_GAP_NS: u64 = 10_000_000_000;
-/// Events of a partition closer together than this are one episode, nanoseconds.
+/// Events of a partition that are closer together than this form one episode.
 const EPISODE_GAP_NS: u64 = 1_000_000_000;
-/// Broker events this long before an incident belong to it: a session may take that long to end.
-const CAUSE_NS: u64 = 30_000_000_000;
+/// Broker events up to this long before an incident belong to it, because a session may take that long to expire.
+const LOOKBACK_NS: u64 = 30_000_000_000;
 const EVENTS_MAX: usize = 2_000;
 /// The last incident takes all later episodes, so that the totals are complete.
 const INCIDENTS_MAX: usize = 20;
@@ -28,16 +28,17 @@ pub type BrokerEvent = (u64, i32, &'static str);
 /// Episodes that follow each other closely.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Incident {
+    /// The broker events that may have caused it.
     pub events: Vec<BrokerEvent>,
-    /// In order of their begin; at least one.
+    /// Sorted by start time; never empty.
     pub episodes: Vec<Episode>,
 }
 
-/// The time in which one partition had trouble without a break.
+/// An uninterrupted period of trouble in one partition.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Episode {
     pub partition: String,
-    /// The leader before it, then each new one; `None` for no leader.
+    /// The leader at the start, then each new one; `None` for no leader.
     pub leaders: Vec<Option<i32>>,
     pub impact: Impact,
 }
@@ -46,15 +47,15 @@ pub struct Episode {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Impact {
     pub time: Range<u64>,
-    /// The longest time without a break in which one partition could not commit.
+    /// The longest uninterrupted time in which one partition could not commit.
     pub unavailable_ns: u64,
     /// The longest wait of a record; 0 if none was delayed.
     pub wait_ns: u64,
-    /// The reasons for both, in the order in which they began.
+    /// The reasons for the unavailability and the waits, in the order in which they began.
     pub reasons: Vec<String>,
     /// Failed attempts to send a batch, by Kafka's name for the error.
     pub errors: BTreeMap<&'static str, u64>,
-    /// Acknowledged records, by the name of the cause.
+    /// The number of lost acknowledged records, by the name of the cause.
     pub lost: BTreeMap<&'static str, u64>,
     pub duplicated: u64,
 }
@@ -75,12 +76,12 @@ impl Impact {
     }
 
     fn add_reason(&mut self, reason: &str) {
-        if !self.reasons.iter().any(|known| known == reason) {
+        if !self.reasons.iter().any(|other| other == reason) {
             self.reasons.push(reason.to_owned());
         }
     }
 
-    /// The combined impact of some episodes.
+    /// Combines the impacts of episodes.
     pub fn of<'a>(episodes: impl IntoIterator<Item = &'a Episode>) -> Impact {
         let mut impacts = episodes.into_iter().map(|episode| &episode.impact);
         let mut sum = impacts.next().cloned().unwrap_or_default();
@@ -91,10 +92,10 @@ impl Impact {
 
 /// The leaders of one partition, and the times in which it could not commit.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Story {
-    /// Each leader, with the time from which it led; `None` for no leader.
+pub struct PartitionTimeline {
+    /// Each leader, with the time in nanoseconds from which it led; `None` for no leader.
     pub leaders: Vec<(u64, Option<i32>)>,
-    /// Begin, end and reason, in order.
+    /// Start and end in nanoseconds, and the reason. Sorted by time.
     pub unwritable: Vec<(u64, u64, Unavailability)>,
 }
 
@@ -102,27 +103,28 @@ pub struct Story {
 #[derive(Default)]
 pub struct Incidents {
     /// By partition.
-    pub stories: Vec<Story>,
+    pub timelines: Vec<PartitionTimeline>,
     pub incidents: Vec<Incident>,
-    /// From the first failure of each broker on.
+    /// The events of each broker, from its first failure on.
     pub broker_events: Vec<BrokerEvent>,
 }
 
+/// An observer that collects the incidents of a run.
 pub struct IncidentRecorder {
-    stories: Vec<Story>,
+    timelines: Vec<PartitionTimeline>,
     /// Bursts of produce errors, by partition.
     errors: Vec<Vec<Impact>>,
     events: Vec<BrokerEvent>,
-    /// The name of each fault, and the times in which it lasted.
+    /// The name of each fault, and the time windows in which it was active.
     faults: Vec<(String, Vec<Range<u64>>)>,
 }
 
 impl Observer for IncidentRecorder {
     fn leader_changed(&mut self, change: &LeaderChange) {
         let at = change.at.as_nanos();
-        let leaders = &mut self.stories[change.partition].leaders;
+        let leaders = &mut self.timelines[change.partition].leaders;
         match leaders.last_mut() {
-            // The first leader of a run is no change.
+            // The first election of a run is not a change.
             Some(last) if last.0 == at || change.from.is_none() && last.0 == 0 && last.1 == change.to => {
                 last.1 = change.to
             }
@@ -131,7 +133,7 @@ impl Observer for IncidentRecorder {
     }
 
     fn unavailable(&mut self, time: &Unavailable) {
-        self.stories[time.partition].unwritable.push((
+        self.timelines[time.partition].unwritable.push((
             time.from.as_nanos(),
             time.until.as_nanos(),
             time.reason,
@@ -151,7 +153,7 @@ impl Observer for IncidentRecorder {
     fn broker_changed(&mut self, change: &BrokerChange) {
         use BrokerChangeKind::{Fenced, Paused, ShuttingDown, Stopped};
         let is_trouble = matches!(change.kind, Fenced | Paused | ShuttingDown | Stopped);
-        // The start of a broker at the beginning of a run is no part of an incident.
+        // A broker's first start is not part of an incident.
         let is_relevant = is_trouble || self.events.iter().any(|(_, broker, _)| *broker == change.broker);
         if is_relevant && self.events.len() < EVENTS_MAX {
             self.events.push((change.at.as_nanos(), change.broker, change.kind.name()));
@@ -169,18 +171,19 @@ impl Observer for IncidentRecorder {
 
 impl IncidentRecorder {
     pub fn new(spec: &ClusterSpec, layout: &Layout) -> Self {
-        let story = |name: &PartitionName| Story {
+        let timeline = |name: &PartitionName| PartitionTimeline {
             leaders: vec![(0, name.brokers.first().copied())],
-            ..Story::default()
+            ..PartitionTimeline::default()
         };
         IncidentRecorder {
-            stories: layout.partitions.iter().map(story).collect(),
+            timelines: layout.partitions.iter().map(timeline).collect(),
             errors: vec![Vec::new(); layout.partitions.len()],
             events: Vec::new(),
             faults: spec.faults.iter().map(|fault| (fault.name.clone(), Vec::new())).collect(),
         }
     }
 
+    /// Combines the recorded events with the history checker's findings.
     pub fn finish(mut self, layout: &Layout, findings: &Findings) -> Incidents {
         let mut impacts = std::mem::take(&mut self.errors);
         for stall in &findings.stalls {
@@ -200,9 +203,9 @@ impl IncidentRecorder {
             impacts[found.partition]
                 .push(Impact { duplicated: found.records, ..Impact::during(found.at, found.at) });
         }
-        let partitions = impacts.into_iter().zip(&self.stories).zip(&layout.partitions);
+        let partitions = impacts.into_iter().zip(&self.timelines).zip(&layout.partitions);
         let mut episodes: Vec<Episode> =
-            partitions.flat_map(|((impacts, story), name)| self.episodes(name, story, impacts)).collect();
+            partitions.flat_map(|((impacts, timeline), name)| self.episodes(name, timeline, impacts)).collect();
         episodes.sort_by_key(|episode| episode.impact.time.start);
         let (mut incidents, mut until): (Vec<Incident>, u64) = (Vec::new(), 0);
         for episode in episodes {
@@ -220,37 +223,37 @@ impl IncidentRecorder {
             incident.events = self.events_of(&time, after);
             after = time.end;
         }
-        Incidents { stories: self.stories, incidents, broker_events: self.events }
+        Incidents { timelines: self.timelines, incidents, broker_events: self.events }
     }
 
-    /// The first event of each kind for each broker that has a part in an incident. The one before ended at `after`.
+    /// Returns the first event of each kind for each broker involved in an incident. The previous incident ended at `after`.
     fn events_of(&self, time: &Range<u64>, after: u64) -> Vec<BrokerEvent> {
-        let begin = time.start.saturating_sub(CAUSE_NS).max(after);
+        let begin = time.start.saturating_sub(LOOKBACK_NS).max(after);
         let mut events: Vec<BrokerEvent> = Vec::new();
-        for &(at, broker, what) in self.events.iter().filter(|(at, ..)| (begin..=time.end).contains(at)) {
-            // A broker that was back before has no part in it.
-            if at < time.start && matches!(what, "unfenced" | "resumed") {
-                events.retain(|known| known.1 != broker);
-            } else if !events.iter().any(|known| (known.1, known.2) == (broker, what)) {
-                events.push((at, broker, what));
+        for &(at, broker, change) in self.events.iter().filter(|(at, ..)| (begin..=time.end).contains(at)) {
+            // A broker that recovered before the incident is not involved.
+            if at < time.start && matches!(change, "unfenced" | "resumed") {
+                events.retain(|other| other.1 != broker);
+            } else if !events.iter().any(|other| (other.1, other.2) == (broker, change)) {
+                events.push((at, broker, change));
             }
         }
         events
     }
 
     /// Merges the impacts on one partition with its outages and elections.
-    fn episodes(&self, name: &PartitionName, story: &Story, mut impacts: Vec<Impact>) -> Vec<Episode> {
-        for outage in story.unwritable.chunk_by(|one, next| one.1 == next.0) {
+    fn episodes(&self, name: &PartitionName, timeline: &PartitionTimeline, mut impacts: Vec<Impact>) -> Vec<Episode> {
+        for outage in timeline.unwritable.chunk_by(|one, next| one.1 == next.0) {
             let time = outage[0].0..outage[outage.len() - 1].1;
             let unavailable_ns = time.end - time.start;
-            // Not the milliseconds in which a new leader learns that it leads.
+            // Ignore reasons that lasted less than 1 % of the outage, such as a new leader learning of its election.
             let long = outage.iter().filter(|(from, to, _)| (to - from) * 100 >= unavailable_ns);
             let mut impact = Impact { time, unavailable_ns, ..Impact::default() };
             long.for_each(|(.., reason)| impact.add_reason(&reason.to_string()));
             impacts.push(impact);
         }
         impacts
-            .extend(story.leaders[1..].iter().map(|&(at, _)| Impact { time: at..at, ..Impact::default() }));
+            .extend(timeline.leaders[1..].iter().map(|&(at, _)| Impact { time: at..at, ..Impact::default() }));
         impacts.sort_by_key(|impact| (impact.time.start, impact.wait_ns));
         impacts.dedup_by(|next, impact| {
             let is_close = next.time.start <= impact.time.end + EPISODE_GAP_NS;
@@ -260,8 +263,8 @@ impl IncidentRecorder {
             is_close
         });
         let episode = |mut impact: Impact| {
-            let first = story.leaders.partition_point(|(at, _)| *at < impact.time.start).max(1) - 1;
-            let leaders = story.leaders[first..].iter().take_while(|(at, _)| *at <= impact.time.end);
+            let first = timeline.leaders.partition_point(|(at, _)| *at < impact.time.start).max(1) - 1;
+            let leaders = timeline.leaders[first..].iter().take_while(|(at, _)| *at <= impact.time.end);
             let mut leaders: Vec<_> = leaders.map(|(_, leader)| *leader).collect();
             leaders.dedup();
             self.explain(&mut impact, leaders.len() > 1);

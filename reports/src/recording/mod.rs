@@ -1,59 +1,60 @@
-//! What is kept of a replay for figures and documents. Long series are thinned once, here, so that
-//! extremes stay and memory does not grow with the length of a run.
+//! The data of a replay that figures and documents need. Long series are downsampled while they are recorded, so that
+//! memory does not grow with the length of a run. Downsampling keeps the extremes.
 
-mod clients;
+mod bursts;
+mod downsampler;
 mod incidents;
+mod lag;
+mod partition;
 mod recorder;
-mod series;
 mod steps;
-mod thin;
+pub(crate) mod timestamps;
 
-pub use clients::Burst;
-pub use incidents::{BrokerEvent, Episode, Impact, Incident, IncidentRecorder, Incidents, Story};
+pub use bursts::Burst;
+pub use incidents::{BrokerEvent, Episode, Impact, Incident, IncidentRecorder, Incidents, PartitionTimeline};
+pub use lag::{LagRule, LagSeries};
 pub use recorder::RunRecorder;
-pub use steps::Steps;
+pub use steps::{StepRecord, Steps};
+pub use timestamps::TimestampSeries;
 
 use crate::layout::PartitionName;
 use isrlab_sim::cluster::Truncation;
 use isrlab_sim::history::{Loss, Overview};
 use isrlab_sim::protocol::controller::kraft::ControllerError;
-use serde::Serialize;
 
-/// Seeds that are recorded.
+/// The maximum number of seeds that are recorded.
 pub const SEEDS_MAX: usize = 5;
-/// Partitions that are shown.
-pub const PARTITIONS_MAX: usize = 6;
+/// The maximum number of partitions that figures show.
+const PARTITIONS_MAX: usize = 6;
 
 /// The recorded runs of a replay.
 #[derive(Clone, Debug, Default)]
 pub struct Recording {
     pub duration_ns: u64,
-    pub sample_every_ns: u64,
-    pub criteria: Vec<String>,
+    pub profiles: Vec<String>,
     /// The first [`SEEDS_MAX`] seeds.
     pub seeds: Vec<u64>,
     pub seeds_total: usize,
-    /// The partitions shown, the same in every run: those whose ISR or leader changed most
-    /// come first.
+    /// The partitions that figures show, the same in every run. Those with the most ISR and leader changes come first.
     pub partitions: Vec<PartitionName>,
-    /// Their numbers among all partitions.
+    /// Their indexes among all partitions.
     pub numbers: Vec<usize>,
     pub partitions_total: usize,
     /// Partitions whose ISR or leader changed in any recorded run.
     pub partitions_changed: usize,
-    /// By criterion, then by seed.
+    /// Sorted by profile, then by seed.
     pub runs: Vec<RunRecording>,
 }
 
 /// One recorded run.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RunRecording {
-    /// Where the run ended; before the planned end if it was cut short.
+    /// The virtual time at which the run ended. Earlier than planned if it was cut short.
     pub end_ns: u64,
     pub limit: LagLimit,
     /// In the order of [`Recording::partitions`].
     pub partitions: Vec<PartitionRecording>,
-    /// All other partitions by number, without steps.
+    /// The partitions that are not shown, by index and without steps. The entries of shown partitions are empty.
     pub others: Vec<PartitionRecording>,
     pub overview: Overview,
     /// The first bursts of produce errors.
@@ -62,23 +63,25 @@ pub struct RunRecording {
     pub changes: Vec<Change>,
     pub changes_total: u64,
     pub incidents: Vec<Incident>,
-    /// From the first failure of each broker on.
+    /// The events of each broker, from its first failure on.
     pub broker_events: Vec<BrokerEvent>,
     pub losses: Vec<Loss>,
     /// The first truncations.
     pub truncations: Vec<Truncation>,
-    /// The first refused ISR changes: time, partition, leader, error.
+    /// The first rejected ISR changes: time in nanoseconds, partition, leader, error.
     pub refusals: Vec<(u64, usize, i32, ControllerError)>,
     /// Faults, then scripted events of mirrors and share groups.
     pub faults: Vec<FaultRecording>,
+    /// The first 16 mirrors and share groups.
     pub lags: Vec<LagSeries>,
     pub lags_total: usize,
-    pub stamps: Vec<StampSeries>,
-    pub stamps_total: usize,
+    /// The first 6 partitions with a timestamp policy.
+    pub timestamps: Vec<TimestampSeries>,
+    pub timestamps_total: usize,
 }
 
 /// The lag above which a replica leaves the ISR.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub enum LagLimit {
     Milliseconds(f64),
     Records(i64),
@@ -98,16 +101,15 @@ pub struct PartitionRecording {
     pub shrinks: u64,
     pub expands: u64,
     pub first_shrink_ns: Option<u64>,
-    /// Samples with another leader than the one before.
+    /// The number of samples whose leader differs from the previous sample's.
     pub elections: u64,
-    /// Who led, and when the partition could not be written.
-    pub story: Story,
-    /// When a replaced leader still believed that it led: from, until, broker.
+    pub timeline: PartitionTimeline,
+    /// The periods in which a replaced leader still acted as leader: start and end in nanoseconds, and the broker.
     pub stale_leaders: Vec<(u64, u64, i32)>,
 }
 
 impl PartitionRecording {
-    /// Changes of the ISR and of the leader.
+    /// Returns the number of ISR and leader changes.
     pub fn changes(&self) -> u64 {
         self.shrinks + self.expands + self.elections
     }
@@ -123,10 +125,11 @@ pub struct Samples {
     pub hw: Vec<i64>,
     /// In the order of the assignment.
     pub replicas: Vec<ReplicaSeries>,
-    /// Samples before thinning.
+    /// The number of samples before downsampling.
     pub total: u64,
 }
 
+/// The sampled state of one replica. All vectors but `isr` have one entry per kept sample.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ReplicaSeries {
     pub broker: i32,
@@ -135,13 +138,13 @@ pub struct ReplicaSeries {
     pub lag_messages: Vec<i64>,
     /// `None` if the replica was never caught up under this leader.
     pub lag_ms: Vec<Option<i64>>,
-    /// ISR membership from each time (nanoseconds) on. Exact, not only at the samples. `None` while the
-    /// broker has no replica.
+    /// ISR membership from each time on, in nanoseconds. It has every change, not only those at samples. `None` while
+    /// the broker has no replica.
     pub isr: Vec<(u64, Option<bool>)>,
 }
 
 /// One replica that left an ISR or joined it.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Change {
     /// Nanoseconds.
     pub at: u64,
@@ -160,74 +163,20 @@ pub struct Change {
     pub since: Option<i64>,
 }
 
-/// A fault, or something scripted that happened to a mirror or share group.
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+/// A fault, or a scripted event of a mirror or share group.
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct FaultRecording {
     pub name: String,
-    /// The mirror or share group it concerns, if it concerns only one.
+    /// The affected mirror or share group, if it affects only one.
     pub actor: Option<String>,
-    /// How often it happened; `windows` has the first 2,000.
+    /// The number of occurrences; `windows` has the first 2,000.
     pub count: u64,
-    /// Start and end, nanoseconds; equal for something instantaneous.
+    /// Start and end in nanoseconds; equal for an instantaneous event.
     pub windows: Vec<(u64, u64)>,
 }
 
-/// The lag of a mirror or share group, one entry per kept sample in every vector.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct LagSeries {
-    pub actor: String,
-    /// `topic-0`.
-    pub partition: String,
-    /// Nanoseconds.
-    pub at: Vec<u64>,
-    /// Records really missing.
-    pub truth: Vec<i64>,
-    pub rules: Vec<LagRule>,
-    /// Samples before thinning.
-    pub total: u64,
-}
-
-/// What one rule reported.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct LagRule {
-    pub rule: String,
-    /// `None` where the rule had no answer.
-    pub reported: Vec<Option<i64>>,
-    /// Samples before thinning without an answer, and with a wrong one.
-    pub unknown: u64,
-    pub wrong: u64,
-}
-
-/// The record timestamps of a partition, one entry per kept record in every vector.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct StampSeries {
-    /// `topic-0`.
-    pub partition: String,
-    /// How the topic treats timestamps.
-    pub policy: String,
-    /// The accepted range around the leader's clock, milliseconds, for CreateTime topics with limits.
-    pub limits: Vec<i64>,
-    /// When the leader handled the record, nanoseconds.
-    pub at: Vec<u64>,
-    /// When the record was created, nanoseconds.
-    pub made: Vec<u64>,
-    /// Stored minus true time, milliseconds; `None` if no time was stored.
-    pub stored: Vec<Option<i64>>,
-    /// Sent minus true time, milliseconds; `None` if none was sent.
-    pub sent: Vec<Option<i64>>,
-    /// Whether the record's batch was rejected.
-    pub is_rejected: Vec<bool>,
-    /// Index into `faults`.
-    pub fault: Vec<usize>,
-    /// What was wrong with records; the empty text for nothing.
-    pub faults: Vec<String>,
-    /// Records before thinning.
-    pub total: u64,
-    pub rejected: u64,
-}
-
 impl Recording {
-    /// The partitions of a run by number.
+    /// Returns all partitions of a run, by index.
     pub fn all_partitions<'a>(&self, run: &'a RunRecording) -> Vec<&'a PartitionRecording> {
         let mut all: Vec<_> = run.others.iter().collect();
         for (&number, shown) in self.numbers.iter().zip(&run.partitions) {
@@ -236,7 +185,7 @@ impl Recording {
         all
     }
 
-    /// Chooses the partitions to show in all `runs`, which still hold every recorded partition.
+    /// Selects the partitions that figures show. Call it once, while each run's `partitions` still has all of them.
     pub(crate) fn choose_partitions(&mut self, names: &[PartitionName]) {
         let mut changes = vec![0; names.len()];
         for run in &self.runs {

@@ -1,7 +1,7 @@
 //! Records one run.
 
-use super::clients::add_error;
-use super::series::{LagRecorder, PartitionRecorder, StampRecorder};
+use super::bursts::add_error;
+use super::{lag::LagRecorder, partition::PartitionRecorder, timestamps::TimestampRecorder};
 use super::steps::{StepRecorder, Steps};
 use super::{Change, FaultRecording, Incidents, LagLimit, PartitionRecording, RunRecording};
 use crate::layout::Layout;
@@ -16,12 +16,12 @@ use isrlab_sim::protocol::controller::kraft::ControllerError;
 use std::sync::Arc;
 
 const CHANGES_MAX: usize = 5_000;
-/// Truncations and refused ISR changes, each.
-const FIRST_MAX: usize = 500;
+/// The maximum number of recorded truncations, and of rejected ISR changes.
+const LIST_MAX: usize = 500;
 const FAULT_WINDOWS_MAX: usize = 2_000;
 const LAGS_MAX: usize = 16;
-const STAMPS_MAX: usize = 6;
-/// Partitions of one run whose samples stay in memory when it ends.
+const TIMESTAMP_SERIES_MAX: usize = 6;
+/// The maximum number of partitions whose samples stay in memory when a run ends.
 const PARTITIONS_KEPT: usize = 256;
 /// Above this many partitions, the steps of leaders are not recorded.
 const PARTITIONS_WITH_STEPS: usize = 256;
@@ -33,17 +33,17 @@ pub struct RunRecorder {
     /// By partition; empty in large clusters.
     steps: Vec<StepRecorder>,
     lags: Vec<LagRecorder>,
-    stamps: Vec<StampRecorder>,
-    /// By fault: when it began, if it is under way.
+    timestamps: Vec<TimestampRecorder>,
+    /// The start time of each fault, while it is active.
     open_faults: Vec<Option<u64>>,
     recording: RunRecording,
 }
 
 impl RunRecorder {
-    /// `runs` runs are recorded in all; they share the room there is.
+    /// `runs` is the total number of recorded runs. They share one memory budget.
     pub fn new(spec: &ClusterSpec, layout: &Arc<Layout>, runs: usize) -> Self {
         let count = layout.partitions.len().max(1);
-        let share = |of: usize, least: usize, most: usize| (of / runs.max(1) / count).clamp(least, most);
+        let share = |budget: usize, min: usize, max: usize| (budget / runs.max(1) / count).clamp(min, max);
         let samples_max = share(600_000, 100, 6_000);
         let steps_max = share(300_000, 500, 24_000);
         let partitions = layout.partitions.iter();
@@ -76,23 +76,23 @@ impl RunRecorder {
             partitions: partitions.collect(),
             steps: (0..if has_steps { count } else { 0 }).map(|_| StepRecorder::new(steps_max)).collect(),
             lags: mirrors.chain(groups).take(LAGS_MAX).collect(),
-            stamps: stamped()
-                .take(STAMPS_MAX)
-                .map(|(partition, policy)| StampRecorder::new(partition, name(partition), policy, series_max))
+            timestamps: stamped()
+                .take(TIMESTAMP_SERIES_MAX)
+                .map(|(partition, policy)| TimestampRecorder::new(partition, name(partition), policy, series_max))
                 .collect(),
             open_faults: vec![None; spec.faults.len()],
             recording: RunRecording {
                 limit,
                 faults: faults.chain(scripted(spec)).collect(),
                 lags_total: spec.lag.mirrors.len() + spec.lag.share_groups.len(),
-                stamps_total: stamped().count(),
+                timestamps_total: stamped().count(),
                 ..RunRecording::default()
             },
             layout: layout.clone(),
         }
     }
 
-    /// The recording of a run that ended, or was cut short.
+    /// Returns the recording of a run that ended or was cut short.
     pub fn finish(mut self, summary: RunSummary, incidents: Incidents) -> RunRecording {
         let end_ns = summary.duration_ns;
         for (fault, open) in self.recording.faults.iter_mut().zip(&self.open_faults) {
@@ -111,12 +111,12 @@ impl RunRecorder {
         let mut is_kept = vec![false; order.len()];
         order.iter().take(PARTITIONS_KEPT).for_each(|&partition| is_kept[partition] = true);
         let mut steps = self.steps.into_iter();
-        let Incidents { stories, incidents, broker_events } = incidents;
-        let partitions = self.partitions.into_iter().zip(is_kept).zip(stories);
-        let partitions = partitions.map(|((partition, is_kept), story)| {
+        let Incidents { timelines, incidents, broker_events } = incidents;
+        let partitions = self.partitions.into_iter().zip(is_kept).zip(timelines);
+        let partitions = partitions.map(|((partition, is_kept), timeline)| {
             let steps = steps.next().map_or_else(Steps::default, |steps| steps.finish(end_ns));
-            match is_kept || partition.changes() > 0 || !story.unwritable.is_empty() {
-                true => PartitionRecording { story, ..partition.finish(end_ns, steps, is_kept) },
+            match is_kept || partition.changes() > 0 || !timeline.unwritable.is_empty() {
+                true => PartitionRecording { timeline, ..partition.finish(end_ns, steps, is_kept) },
                 false => PartitionRecording::default(),
             }
         });
@@ -128,7 +128,7 @@ impl RunRecorder {
             overview: summary.history.overview,
             losses: summary.history.losses,
             lags: self.lags.into_iter().map(LagRecorder::finish).collect(),
-            stamps: self.stamps.into_iter().map(StampRecorder::finish).collect(),
+            timestamps: self.timestamps.into_iter().map(TimestampRecorder::finish).collect(),
             ..self.recording
         }
     }
@@ -170,11 +170,11 @@ impl Observer for RunRecorder {
     }
 
     fn isr_refused(&mut self, at: SimTime, partition: usize, leader: i32, error: ControllerError) {
-        keep_first(&mut self.recording.refusals, (at.as_nanos(), partition, leader, error));
+        push_if_room(&mut self.recording.refusals, (at.as_nanos(), partition, leader, error));
     }
 
     fn truncated(&mut self, truncation: &Truncation) {
-        keep_first(&mut self.recording.truncations, *truncation);
+        push_if_room(&mut self.recording.truncations, *truncation);
     }
 
     fn produce_failed(&mut self, at: SimTime, partition: usize, latency_ns: u64) {
@@ -200,14 +200,14 @@ impl Observer for RunRecorder {
     }
 
     fn lag_sampled(&mut self, sample: &LagSample<'_>) {
-        if let Some(lag) = self.lags.iter_mut().find(|lag| lag.is_of(sample)) {
+        if let Some(lag) = self.lags.iter_mut().find(|lag| lag.series.actor == sample.actor) {
             lag.sampled(sample);
         }
     }
 
     fn timestamps_checked(&mut self, batch: &TimestampCheck<'_>) {
-        if let Some(stamps) = self.stamps.iter_mut().find(|stamps| stamps.partition == batch.partition) {
-            stamps.timestamps_checked(batch);
+        if let Some(timestamps) = self.timestamps.iter_mut().find(|timestamps| timestamps.partition == batch.partition) {
+            timestamps.timestamps_checked(batch);
         }
     }
 
@@ -226,21 +226,21 @@ impl Observer for RunRecorder {
     }
 }
 
-fn keep_first<T>(list: &mut Vec<T>, item: T) {
-    if list.len() < FIRST_MAX {
+fn push_if_room<T>(list: &mut Vec<T>, item: T) {
+    if list.len() < LIST_MAX {
         list.push(item);
     }
 }
 
-/// What the scenario scripts for mirrors and share groups.
+/// Returns the scripted events of mirrors and share groups.
 fn scripted(spec: &ClusterSpec) -> Vec<FaultRecording> {
     let several = spec.lag.mirrors.len() + spec.lag.share_groups.len() > 1;
     let mut events = Vec::new();
-    let mut event = |actor: &str, what: &str, mut times: Vec<SimTime>| {
+    let mut event = |actor: &str, event_name: &str, mut times: Vec<SimTime>| {
         times.sort_unstable();
         if !times.is_empty() {
             events.push(FaultRecording {
-                name: if several { format!("{actor}: {what}") } else { what.to_owned() },
+                name: if several { format!("{actor}: {event_name}") } else { event_name.to_owned() },
                 actor: Some(actor.to_owned()),
                 count: 0,
                 windows: times.iter().map(|at| (at.as_nanos(), at.as_nanos())).collect(),
@@ -248,8 +248,8 @@ fn scripted(spec: &ClusterSpec) -> Vec<FaultRecording> {
         }
     };
     for mirror in &spec.lag.mirrors {
-        let steps = |is_it: fn(&MirrorStep) -> bool| {
-            mirror.script.iter().filter(move |(_, step)| is_it(step)).map(|(at, _)| *at)
+        let steps = |matches: fn(&MirrorStep) -> bool| {
+            mirror.script.iter().filter(move |(_, step)| matches(step)).map(|(at, _)| *at)
         };
         let restarts = steps(|step| matches!(step, MirrorStep::Restart { .. }));
         event(&mirror.name, "task restarts", restarts.chain(mirror.restarts.iter().copied()).collect());
@@ -257,8 +257,8 @@ fn scripted(spec: &ClusterSpec) -> Vec<FaultRecording> {
         event(&mirror.name, "source recreated", recreated.chain(mirror.source_recreated).collect());
     }
     for group in &spec.lag.share_groups {
-        let steps = |is_it: fn(&ShareStep) -> bool| {
-            group.script.iter().filter(move |(_, step)| is_it(step)).map(|(at, _)| *at)
+        let steps = |matches: fn(&ShareStep) -> bool| {
+            group.script.iter().filter(move |(_, step)| matches(step)).map(|(at, _)| *at)
         };
         let listed = |times: &[(SimTime, i64)]| times.iter().map(|(at, _)| *at).collect::<Vec<SimTime>>();
         let fail_overs = steps(|step| *step == ShareStep::FailOver);

@@ -1,9 +1,8 @@
 //! `brokers.csv`: when brokers stopped, were fenced and came back.
 
-use super::{Columns, Millis, Table, Writer, has_faults};
+use super::{Columns, Table, Writer, has_faults};
 use isrlab_sim::cluster::{BrokerChange, ClusterSpec, Observer};
 
-#[derive(Default)]
 pub struct Brokers;
 
 impl Table for Brokers {
@@ -16,9 +15,9 @@ impl Table for Brokers {
     fn columns() -> Columns<Self> {
         let states = "stopped, started, registration-refused, registered, fenced, unfenced, shutting-down, paused, resumed";
         Columns::<Self>::new()
-            .value("time_ms", "ms", "Virtual time of the change.", |change| Millis(change.at.as_nanos()))
+                .time("Virtual time of the change.", |change| change.at)
             .value("broker", "broker id", "The broker.", |change| change.broker)
-            .text("change", states, "`fenced`: the controller takes its leaderships away.", |change| {
+                .text("change", states, "`fenced`: the controller moves its leaderships to other brokers.", |change| {
                 change.kind.name()
             })
     }

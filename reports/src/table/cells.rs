@@ -5,10 +5,9 @@ use super::{Columns, Table};
 use crate::results::{MetricStats};
 use crate::stats::{Interval, wilson_interval};
 
-#[derive(Default)]
 pub struct Cells;
 
-/// A metric, or the share of runs in which something happened.
+/// The statistics of a metric, or the share of runs in which an event occurred.
 pub enum CellRow<'a> {
     Metric { name: &'a str, unit: &'a str, stats: &'a MetricStats },
     Share { name: &'a str, runs: u64, hits: u64 },
@@ -34,14 +33,13 @@ impl Table for Cells {
     type Row<'a> = CellRow<'a>;
     const NAME: &'static str = "cells";
     const ROW: &'static str = "one metric, or one share of runs, in one cell";
-    const NOTE: &'static str = "";
 
     fn columns() -> Columns<Self> {
         let columns = Columns::<Self>::new()
             .text(
                 "metric",
                 "name",
-                "The metric as it is called in `runs`, or the name of the share.",
+                "The metric's column name in `runs`, or the name of the share.",
                 |row| match row {
                     CellRow::Metric { name, .. } | CellRow::Share { name, .. } => name,
                 },
@@ -59,7 +57,7 @@ impl Table for Cells {
                     CellRow::Share { runs, .. } => *runs,
                 },
             )
-            .value("hits", "runs", "For a share: runs in which it happened.", |row| match row {
+                .value("hits", "runs", "For a share: runs in which the event occurred.", |row| match row {
                 CellRow::Share { hits, .. } => Some(*hits),
                 CellRow::Metric { .. } => None,
             })
@@ -84,7 +82,7 @@ impl Table for Cells {
         let columns = quantiles.into_iter().fold(columns, |columns, (name, doc, share)| {
             columns.value(name, "as in unit", doc, move |row| {
                 let MetricStats { moments, quantiles } = row.stats()?;
-                // The middle of a bin may lie outside of what was measured.
+                // The midpoint of a bin may lie outside the measured range.
                 Some(Digits(quantiles.at(share)?.clamp(moments.min()?, moments.max()?)))
             })
         });

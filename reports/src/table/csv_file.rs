@@ -1,4 +1,4 @@
-//! CSV files that are open for appending.
+//! Appends rows to CSV files, and computes their digests for the manifest.
 
 use super::{Chunk, Column, Rows, Table, Writer, omitted_columns, plan_columns};
 use crate::ReportError;
@@ -8,7 +8,7 @@ use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
-/// Holds its header and whole rows, even after a failed write.
+/// A CSV file that never ends in a partial row, even after a failed write.
 #[derive(Debug)]
 pub struct CsvFile {
     name: String,
@@ -18,7 +18,7 @@ pub struct CsvFile {
     rows: u64,
 }
 
-/// Without a file, only the digest is of interest.
+/// A file, or a sink if only the digest is needed.
 #[derive(Debug)]
 struct Target(Option<File>);
 
@@ -33,7 +33,7 @@ impl Write for Target {
 }
 
 impl CsvFile {
-    /// Creates `name.csv` with its header.
+    /// Creates `name.csv` and writes its header. Without a folder, only the digest is computed.
     pub fn create(folder: Option<&Folder>, name: &str, columns: &[Column]) -> Result<Self, ReportError> {
         let name = format!("{name}.csv");
         let path = folder.map_or_else(PathBuf::new, |folder| folder.file(&name));
@@ -43,7 +43,7 @@ impl CsvFile {
         Ok(file)
     }
 
-    /// Appends whole rows, all of them or none.
+    /// Appends complete rows. If that fails, the file is truncated to its previous length.
     pub fn append_from(&mut self, bytes: &mut dyn Read, rows: u64) -> Result<(), ReportError> {
         match io::copy(bytes, &mut self.file) {
             Ok(length) => {
@@ -53,7 +53,7 @@ impl CsvFile {
             }
             Err(source) => {
                 if let Some(file) = &mut self.file.inner().0 {
-                    // If this fails, too, the first error is still the one to report.
+                    // If this fails too, the first error is still the one to report.
                     let _ = file.set_len(self.length);
                     let _ = file.seek(SeekFrom::Start(self.length));
                 }
@@ -70,13 +70,13 @@ impl CsvFile {
         &self.path
     }
 
-    /// The finished file in the manifest.
+    /// Returns the file's entry for the manifest.
     pub fn entry(&self) -> FileEntry {
         FileEntry { file: self.name.clone(), rows: Some(self.rows), sha256: Some(self.file.digest()) }
     }
 }
 
-/// The file of a table.
+/// A buffered CSV file of one table.
 pub struct TableFile<T: Table> {
     writer: Writer<T>,
     file: CsvFile,
@@ -91,7 +91,7 @@ impl<T: Table> TableFile<T> {
     /// Adds a row that begins with the fields of [`identity_columns`](super::identity_columns).
     pub fn push(&mut self, identity: &[String], row: &T::Row<'_>) -> Result<(), ReportError> {
         self.writer.push_of(identity, row);
-        if self.writer.rows().waiting() > 32 * 1024 { self.flush() } else { Ok(()) }
+        if self.writer.rows().buffered_bytes() > 32 * 1024 { self.flush() } else { Ok(()) }
     }
 
     pub fn flush(&mut self) -> Result<(), ReportError> {

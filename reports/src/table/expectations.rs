@@ -5,7 +5,6 @@ use super::{Columns, Table};
 use crate::results::{ExpectationResult};
 use crate::stats::{Interval, share_bounds};
 
-#[derive(Default)]
 pub struct Expectations;
 
 fn bounds(result: &ExpectationResult) -> Option<Interval> {
@@ -17,18 +16,17 @@ impl Table for Expectations {
     type Row<'a> = &'a ExpectationResult;
     const NAME: &'static str = "expectations";
     const ROW: &'static str = "one expectation in one cell";
-    const NOTE: &'static str = "";
 
     fn columns() -> Columns<Self> {
         Columns::<Self>::new()
             .text("expectation", "text", "The expectation as a sentence.", |result| &result.expectation)
-            .text("place", "file:line", "Where the scenario states it.", |result| &result.place)
+                .text("place", "file:line", "Its location in the scenario file.", |result| &result.place)
             .text("verdict", "held, premise-never-met, violated, inconclusive", "The verdict.", |result| {
                 result.kind().name()
             })
             .value("runs", "runs", "Runs in which it was checked.", |result| result.runs())
             .value("held", "runs", "Runs in which it held.", |result| result.held)
-            .value("premise_never_met", "runs", "Runs in which its subject never happened.", |result| {
+                .value("premise_never_met", "runs", "Runs that did not test it, because its premise was never met.", |result| {
                 result.premise_never_met
             })
             .value("violated", "runs", "Runs in which it did not hold.", |result| result.violated)
@@ -58,9 +56,9 @@ impl Table for Expectations {
             )
             .text("got", "text", "The result of that run.", |result| &result.first.got)
             .text("wanted", "text", "The expected result.", |result| &result.first.wanted)
-            .text("premise", "text", "What must happen for the expectation to mean anything.", |result| {
+                .text("premise", "text", "The event that must occur for the expectation to be tested.", |result| {
                 &result.first.premise
             })
-            .text("command", "text", "Repeats that run.", |result| &result.first.command)
+                .text("command", "text", "The command that repeats that run.", |result| &result.first.command)
     }
 }

@@ -2,7 +2,6 @@
 
 use super::{Columns, Millis, Table};
 
-#[derive(Default)]
 pub struct Failures;
 
 pub struct FailureRow<'a> {
@@ -18,7 +17,6 @@ impl Table for Failures {
     type Row<'a> = FailureRow<'a>;
     const NAME: &'static str = "failures";
     const ROW: &'static str = "one violation in one run that sets the exit code";
-    const NOTE: &'static str = "";
 
     fn columns() -> Columns<Self> {
         Columns::<Self>::new()
@@ -41,6 +39,6 @@ impl Table for Failures {
             .text("wanted", "text", "The expected result, or the statement of the property.", |row| {
                 row.wanted
             })
-            .text("command", "text", "Repeats the run.", |row| row.command)
+                .text("command", "text", "The command that repeats the run.", |row| row.command)
     }
 }

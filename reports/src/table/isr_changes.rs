@@ -1,10 +1,9 @@
-//! `isr_changes.csv`: who left an ISR or joined it, when and why.
+//! `isr_changes.csv`: each replica that left or joined an ISR, with the time and cause.
 
-use super::{Columns, Millis, Table, Writer, author};
+use super::{Columns, Table, Writer, author, known_offset};
 use crate::layout::PartitionName;
 use isrlab_sim::cluster::{IsrChange, IsrChangeReplica, Observer};
 
-#[derive(Default)]
 pub struct IsrChanges;
 
 pub struct Row<'a> {
@@ -21,9 +20,8 @@ impl Table for IsrChanges {
 
     fn columns() -> Columns<Self> {
         Columns::<Self>::new()
-            .value("time_ms", "ms", "Virtual time of the change.", |row| Millis(row.change.at.as_nanos()))
-            .text("topic", "name", "The topic.", |row| &row.name.topic)
-            .value("partition", "number", "The partition of the topic, from 0.", |row| row.name.number)
+                .time("Virtual time of the change.", |row| row.change.at)
+                .partition(|row| row.name)
             .text("change", "shrink, expand", "`shrink`: the replica left. `expand`: it joined.", |row| {
                 row.change.kind.name()
             })
@@ -44,27 +42,27 @@ impl Table for IsrChanges {
                  `replica.lag.max.messages` behind. `fetch`: a fetch showed that it may join. `controller`: the controller decided it.",
                 |row| row.replica.cause.name(),
             )
-            .value("leo", "offset", "The leader's log end offset.", |row| known(row.change.leo))
+            .value("leo", "offset", "The leader's log end offset.", |row| known_offset(row.change.leo))
             .value("hw", "offset", "The high watermark after the change.", |row| {
-                known(row.change.high_watermark)
+                known_offset(row.change.high_watermark)
             })
             .value(
                 "replica_leo",
                 "offset",
                 "The replica's log end offset as the leader knows it. Empty if the leader does not know it.",
-                |row| known(row.replica.known_leo),
+                |row| known_offset(row.replica.known_leo),
             )
             .value(
                 "since_caught_up_ms",
                 "ms",
                 "Time since the replica was last caught up, as the leader knows it. For `max-messages`: since its \
-                 last fetch. Empty if it never was under this leader.",
+                 last fetch. Empty if it has never been caught up under this leader.",
                 |row| row.replica.since_caught_up_ms,
             )
             .text(
                 "by",
                 "leader, fence, unfence, register, shutdown, reassign",
-                "Who changed the ISR: the leader, or the controller in one of these operations.",
+                "`leader` if the leader changed the ISR; otherwise the controller's operation.",
                 |row| author(row.change.by),
             )
     }
@@ -77,9 +75,4 @@ impl Observer for Writer<IsrChanges> {
             self.push(&Row { name: &layout.partitions[change.partition], change, replica });
         }
     }
-}
-
-/// An offset that the leader may not know.
-pub(super) fn known(offset: i64) -> Option<i64> {
-    (offset >= 0).then_some(offset)
 }

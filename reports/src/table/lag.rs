@@ -1,10 +1,9 @@
 //! `lag.csv`: the lag that each rule reports, and the true one.
 
-use super::{Columns, Millis, Table, Writer};
+use super::{Columns, Table, Writer};
 use crate::layout::PartitionName;
 use isrlab_sim::cluster::{ClusterSpec, LagSample, Observer};
 
-#[derive(Default)]
 pub struct Lag;
 
 pub struct Row<'a> {
@@ -23,10 +22,9 @@ impl Table for Lag {
 
     fn columns() -> Columns<Self> {
         Columns::<Self>::new()
-            .value("time_ms", "ms", "Virtual time.", |row| Millis(row.sample.at.as_nanos()))
-            .text("topic", "name", "The topic that the mirror or share group reads.", |row| &row.name.topic)
-            .value("partition", "number", "The partition of the topic, from 0.", |row| row.name.number)
-            .text("actor", "name", "The mirror or share group.", |row| row.sample.actor)
+                .time("Virtual time of the sample.", |row| row.sample.at)
+                .partition(|row| row.name)
+                .text("actor", "name", "The mirror or share group that reads the partition.", |row| row.sample.actor)
             .text("rule", "name", "The rule that computes the lag.", |row| row.sample.rule)
             .value("reported_records", "records", "The reported lag. Empty if unknown.", |row| row.sample.reported)
             .value("true_records", "records", "Records still to be replicated or delivered.", |row| row.sample.truth)

@@ -1,40 +1,36 @@
-//! `leadership.csv`: who led when, as the controller decided.
+//! `leadership.csv`: each leader change that the controller decided.
 
-use super::{Columns, Millis, Table, Writer, author, has_faults};
+use super::{Columns, Table, Writer, author, has_faults};
 use crate::layout::PartitionName;
 use isrlab_sim::cluster::{ClusterSpec, LeaderChange, Observer};
 
-#[derive(Default)]
 pub struct Leadership;
 
 pub struct Row<'a> {
     pub(super) name: &'a PartitionName,
     pub(super) change: &'a LeaderChange,
-    /// Logs do not have the last columns.
+    /// Whether the row comes from the logs of real brokers, which lack `partition_epoch` and `unclean`.
     pub(super) is_observed: bool,
 }
 
 impl Table for Leadership {
     type Row<'a> = Row<'a>;
     const NAME: &'static str = "leadership";
-    const ROW: &'static str = "one partition that got another leader, or lost its leader";
+    const ROW: &'static str = "one partition that got a new leader, or lost its leader";
     const NOTE: &'static str = "Written during the run. Only runs with faults have rows.";
     const APPLIES: fn(&ClusterSpec) -> bool = has_faults;
 
     fn columns() -> Columns<Self> {
         Columns::<Self>::new()
-            .value("time_ms", "ms", "Virtual time of the controller's decision.", |row| {
-                Millis(row.change.at.as_nanos())
-            })
-            .text("topic", "name", "The topic.", |row| &row.name.topic)
-            .value("partition", "number", "The partition of the topic, from 0.", |row| row.name.number)
-            .value("old_leader", "broker id", "The leader before. Empty if there was none.", |row| {
+                .time("Virtual time of the controller's decision.", |row| row.change.at)
+                .partition(|row| row.name)
+                .value("old_leader", "broker id", "The previous leader. Empty if there was none.", |row| {
                 row.change.from
             })
             .value(
                 "new_leader",
                 "broker id",
-                "The leader from now on. Empty: the partition is offline.",
+                "The new leader. Empty if the partition is offline.",
                 |row| row.change.to,
             )
             .value("leader_epoch", "number", "The new leader epoch.", |row| row.change.leader_epoch)
@@ -47,7 +43,7 @@ impl Table for Leadership {
             .text(
                 "by",
                 "fence, unfence, register, shutdown, reassign",
-                "What the controller was doing.",
+                "The controller's operation that caused the change.",
                 |row| author(row.change.by),
             )
     }

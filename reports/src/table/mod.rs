@@ -1,8 +1,8 @@
-//! Tables: CSV files, their Parquet copies and their reference pages, all from one list of columns.
+//! CSV files, their Parquet copies and their reference pages, all generated from one list of columns per table.
 //!
-//! Each table is one file here, which describes every column once: name, unit, meaning and value.
-//! A table about what happens in a run implements [`Observer`] for its [`Writer`] and has a line in
-//! [`EVENT_TABLES`]. The rows of the others come from [`crate::run`].
+//! Each table is one file here, which defines each column's name, unit, meaning and value. A table of the events in a
+//! run implements [`Observer`] for its [`Writer`] and is listed in [`EVENT_TABLES`]. The other tables get their rows
+//! from the results of finished runs.
 
 mod brokers;
 mod cells;
@@ -24,7 +24,7 @@ mod reference;
 mod rows;
 mod runs;
 mod timeline;
-pub(crate) mod timestamps;
+mod timestamps;
 mod truncations;
 mod violations;
 
@@ -41,30 +41,31 @@ pub use rows::{Chunk, Millis, Rows};
 pub(crate) use plan::{identity_fields, omitted_columns, plan_columns, used_metrics};
 pub use runs::{Runs, Summary, is_unused};
 
-use crate::judge::RunViolation;
-use crate::layout::Layout;
+use crate::evaluate::RunViolation;
+use crate::layout::{Layout, PartitionName};
 use crate::recording::Incident;
 use isrlab_scenarios::Axis;
 use isrlab_sim::cluster::{ClusterSpec, IsrAuthor, Observer, RunSummary};
+use isrlab_sim::engine::SimTime;
+use rows::Digits;
 use std::sync::Arc;
 
-/// A table with one row after another of the same kind.
-pub trait Table: Default + Send + 'static {
-    /// What the columns read their values from.
+/// The definition of a table.
+pub trait Table: Sized + Send + 'static {
+    /// The source of one row's values.
     type Row<'a>;
-    /// The file's name without its extension.
+    /// The file stem.
     const NAME: &'static str;
-    /// What one row is.
+    /// Completes the sentence "One row is …" on the reference page.
     const ROW: &'static str;
-    /// When there are rows.
-    const NOTE: &'static str;
-
-    /// Whether a cluster can have rows.
+    /// Sentences for the reference page about when rows are written.
+    const NOTE: &'static str = "";
+    /// Whether a cluster can produce rows. If not, the file is not created.
     const APPLIES: fn(&ClusterSpec) -> bool = |_| true;
 
     fn columns() -> Columns<Self>;
 
-    /// Called when a run reached its end, not when it was cut short.
+    /// Adds rows at the end of a run. Not called if the run was cut short.
     fn at_end(_: &mut Writer<Self>, _: &RunResults<'_>) {}
 }
 
@@ -75,27 +76,25 @@ pub struct RunResults<'a> {
     pub incidents: &'a [Incident],
 }
 
-/// What a column holds.
+/// The data type of a column in Parquet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     Text,
-    /// A whole number without a sign.
-    Whole,
-    /// A whole number with a sign.
+    Unsigned,
     Signed,
     Real,
 }
 
-/// A column without its value.
+/// The name, type and documentation of a column.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Column {
-    /// Ends in its unit, if it has one.
+    /// Ends with the unit, if there is one.
     pub name: String,
     /// The unit, or the possible values.
     pub unit: String,
     pub doc: String,
     pub kind: Kind,
-    /// Whether it may be empty.
+    /// Whether a value may be empty.
     pub optional: bool,
 }
 
@@ -124,14 +123,7 @@ macro_rules! values {
     };
 }
 
-values!(u64: Whole, usize: Whole, i64: Signed, i32: Signed, Millis: Real, bool: Text, rows::Digits: Real);
-
-impl Value for String {
-    const KIND: Kind = Kind::Text;
-    fn write(&self, rows: &mut Rows) {
-        rows.text(self);
-    }
-}
+values!(u64: Unsigned, usize: Unsigned, i64: Signed, i32: Signed, Millis: Real, Digits: Real, bool: Text, String: Text);
 
 impl<V: Value> Value for Option<V> {
     const KIND: Kind = V::KIND;
@@ -163,7 +155,7 @@ impl<T: Table> Columns<T> {
         self
     }
 
-    /// A column whose type follows from its value.
+    /// Adds a column whose type follows from its value.
     pub fn value<V: Value>(
         self,
         name: &str,
@@ -175,7 +167,7 @@ impl<T: Table> Columns<T> {
         self.push(column, move |row, rows| value(row).write(rows))
     }
 
-    /// A column of text that the row already has.
+    /// Adds a column of text that is borrowed from the row.
     pub fn text(
         self,
         name: &str,
@@ -186,12 +178,19 @@ impl<T: Table> Columns<T> {
         self.push(Column::new(name, unit, doc, Kind::Text), move |row, rows| rows.text(text(row)))
     }
 
-    pub fn list(&self) -> impl Iterator<Item = &Column> {
-        self.0.iter().map(|(column, _)| column)
+    /// Adds the column `time_ms`.
+    fn time(self, doc: &str, time: fn(&T::Row<'_>) -> SimTime) -> Self {
+        self.value("time_ms", "ms", doc, move |row| Millis(time(row).as_nanos()))
+    }
+
+    /// Adds the columns `topic` and `partition`.
+    fn partition(self, name: for<'a> fn(&'a T::Row<'_>) -> &'a PartitionName) -> Self {
+        let columns = self.text("topic", "name", "The topic.", move |row| &name(row).topic);
+        columns.value("partition", "number", "The partition of the topic, from 0.", move |row| name(row).number)
     }
 }
 
-/// The columns that say which run, or which cell of a sweep, a row belongs to.
+/// Returns the leading columns of every table, which identify the run or the cell of a sweep.
 pub fn identity_columns(sweep: Option<&[Axis]>, has_seed: bool) -> Vec<Column> {
     let criterion = "The Kafka version or ISR rule, such as `kafka-0.10.1` or `pre-4485`.";
     let mut columns = vec![
@@ -199,11 +198,11 @@ pub fn identity_columns(sweep: Option<&[Axis]>, has_seed: bool) -> Vec<Column> {
         Column::new("criterion", "name", criterion, Kind::Text),
     ];
     if has_seed {
-        columns.push(Column::new("seed", "number", "The seed of the run.", Kind::Whole));
+        columns.push(Column::new("seed", "number", "The seed of the run.", Kind::Unsigned));
     }
     if let Some(axes) = sweep {
         let cell = "The cell, counted from 0. The ISR rule varies fastest, then the last varied key.";
-        columns.insert(0, Column::new("cell", "number", cell, Kind::Whole));
+        columns.insert(0, Column::new("cell", "number", cell, Kind::Unsigned));
         columns.extend(axes.iter().map(|axis| {
             let kind = if axis.is_numeric() { Kind::Real } else { Kind::Text };
             let doc = format!("The value of `{}`.", axis.key());
@@ -213,14 +212,14 @@ pub fn identity_columns(sweep: Option<&[Axis]>, has_seed: bool) -> Vec<Column> {
     columns
 }
 
-/// All columns of a table, without those that `omit` names.
+/// Returns `identity` followed by the table's own columns, except those named in `omit`.
 pub fn columns_of<T: Table>(mut identity: Vec<Column>, omit: &[String]) -> Vec<Column> {
     let own = T::columns().0.into_iter().map(|(column, _)| column);
     identity.extend(own.filter(|column| !omit.contains(&column.name)));
     identity
 }
 
-/// Writes the rows of a table.
+/// Formats the rows of a table into a buffer.
 pub struct Writer<T: Table> {
     columns: Columns<T>,
     identity: Vec<String>,
@@ -244,7 +243,7 @@ impl<T: Table> Writer<T> {
         self.rows.end();
     }
 
-    /// Adds a row about the run that is being watched.
+    /// Adds a row with the identity of the observed run.
     fn push(&mut self, row: &T::Row<'_>) {
         let identity = std::mem::take(&mut self.identity);
         self.push_of(&identity, row);
@@ -256,7 +255,7 @@ impl<T: Table> Writer<T> {
     }
 }
 
-/// A table that watches a run.
+/// The type-erased [`Writer`] of an [`EventTable`].
 pub trait RunTable: Observer + Send {
     fn at_end(&mut self, results: &RunResults<'_>);
     fn rows(&mut self) -> &mut Rows;
@@ -275,14 +274,14 @@ where
     }
 }
 
-/// A [`Table`] about what happens in a run.
+/// A type-erased [`Table`] whose rows are the events of a run.
 pub struct EventTable {
     pub name: &'static str,
     pub row: &'static str,
     pub note: &'static str,
     pub columns: fn() -> Vec<Column>,
     pub applies: fn(&ClusterSpec) -> bool,
-    /// Starts watching a run of this identity.
+    /// Creates a writer for the run with these values of the [`identity_columns`].
     pub start: fn(&[String], &Arc<Layout>) -> Box<dyn RunTable>,
 }
 
@@ -305,7 +304,7 @@ impl EventTable {
     }
 }
 
-/// The tables about what happens in a run, in the order of the manifest.
+/// All event tables, in the order of the manifest.
 pub static EVENT_TABLES: [EventTable; 11] = [
     EventTable::of::<violations::Violations>(),
     EventTable::of::<overview::Overview>(),
@@ -320,12 +319,17 @@ pub static EVENT_TABLES: [EventTable; 11] = [
     EventTable::of::<lag::Lag>(),
 ];
 
-/// Whether brokers may fail and leaderships move in a run.
+/// Without faults, no broker fails and no leader changes.
 fn has_faults(spec: &ClusterSpec) -> bool {
     !spec.faults.is_empty()
 }
 
-/// Who changed an ISR or a leader: `leader`, or what the controller was doing.
+/// Converts Kafka's −1 for an unknown offset to `None`.
+fn known_offset(offset: i64) -> Option<i64> {
+    (offset >= 0).then_some(offset)
+}
+
+/// Returns `leader`, or the name of the controller's operation.
 pub(crate) fn author(by: IsrAuthor) -> &'static str {
     match by {
         IsrAuthor::Leader => "leader",

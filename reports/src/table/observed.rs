@@ -9,7 +9,7 @@ use isrlab_sim::cluster::{IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChan
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::{ReplicaSet, UNKNOWN_OFFSET};
 
-/// Both files. Times count from the beginning of the logs.
+/// Returns the name and content of both files. Times are relative to the start of the logs.
 pub fn observed(logs: &Logs) -> Vec<(String, Vec<u8>)> {
     let (history, start) = (&logs.history, logs.span().0);
     let at = |at: i64| SimTime::from_millis((at - start).max(0) as u64);
@@ -52,7 +52,7 @@ fn name_of(history: &History, partition: usize, brokers: Vec<i32>) -> PartitionN
     PartitionName { topic: known.topic.clone(), number: known.number as usize, brokers }
 }
 
-/// A change as a simulation would report it.
+/// Converts a logged ISR change to the simulator's type.
 fn as_simulated(logs: &Logs, change: &Change, at: SimTime) -> (PartitionName, IsrChange) {
     let mut brokers = change.old_isr.clone();
     brokers.extend(change.new_isr.iter().filter(|id| !change.old_isr.contains(id)));
@@ -85,7 +85,7 @@ fn as_simulated(logs: &Logs, change: &Change, at: SimTime) -> (PartitionName, Is
             broker: change.replica,
             cause,
             known_leo: event.late(change.replica).and_then(|late| late.end_offset).unwrap_or(UNKNOWN_OFFSET),
-            // It is in UTC, and the times of the log are in an unknown zone.
+            // Kafka logs the last caught-up time in UTC, but the time zone of the log line is unknown.
             since_caught_up_ms: None,
         }],
     };

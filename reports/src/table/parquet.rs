@@ -14,7 +14,7 @@ use std::io::Write;
 use std::path::Path;
 use std::sync::Arc;
 
-/// Rows held in memory.
+/// The size of a row group, which is held in memory.
 const GROUP_ROWS: usize = 16_384;
 
 /// Writes `name.parquet` from `name.csv`.
@@ -22,7 +22,7 @@ pub fn write_parquet(folder: &Folder, name: &str, columns: &[Column]) -> Result<
     let csv = folder.file(&format!("{name}.csv"));
     folder.write_by(&format!("{name}.parquet"), |file| {
         let convert = || -> Result<(), ParquetError> {
-            let mut writer = begin(file, columns)?;
+            let mut writer = create_writer(file, columns)?;
             let external = |error: csv::Error| ParquetError::External(Box::new(error));
             let mut reader = csv::Reader::from_path(&csv).map_err(external)?;
             let mut records = reader.records();
@@ -46,14 +46,14 @@ pub fn write_parquet_rows(
     rows: &[csv::StringRecord],
 ) -> Result<(), ReportError> {
     let write = || {
-        let mut writer = begin(std::fs::File::create(path)?, columns)?;
+        let mut writer = create_writer(std::fs::File::create(path)?, columns)?;
         write_group(&mut writer, columns, rows)?;
         writer.close().map(drop)
     };
     write().map_err(|error| ReportError::results("write", path, std::io::Error::other(error)))
 }
 
-fn begin<W: Write + Send>(file: W, columns: &[Column]) -> Result<SerializedFileWriter<W>, ParquetError> {
+fn create_writer<W: Write + Send>(file: W, columns: &[Column]) -> Result<SerializedFileWriter<W>, ParquetError> {
     let properties = WriterProperties::builder()
         .set_compression(Compression::SNAPPY)
         .set_writer_version(WriterVersion::PARQUET_1_0)
@@ -66,7 +66,7 @@ fn schema(columns: &[Column]) -> Result<TypePtr, ParquetError> {
     let fields = columns.iter().map(|column| {
         let (physical, logical, converted) = match column.kind {
             Kind::Text => (Physical::BYTE_ARRAY, Some(LogicalType::String), ConvertedType::UTF8),
-            Kind::Whole => (Physical::INT64, Some(LogicalType::integer(64, false)), ConvertedType::UINT_64),
+            Kind::Unsigned => (Physical::INT64, Some(LogicalType::integer(64, false)), ConvertedType::UINT_64),
             Kind::Signed => (Physical::INT64, None, ConvertedType::NONE),
             Kind::Real => (Physical::DOUBLE, None, ConvertedType::NONE),
         };
@@ -106,24 +106,24 @@ fn write_column(
     let levels: Option<Vec<i16>> =
         column.optional.then(|| texts.iter().map(|text| i16::from(!text.is_empty())).collect());
     let levels = levels.as_deref();
-    let wrong =
+    let not_a_number =
         |text: &str| ParquetError::General(format!("column {} is {text:?}, not a number", column.name));
     match column.kind {
         Kind::Text => {
             let values: Vec<ByteArray> = present().map(|text| ByteArray::from(*text)).collect();
             out.typed::<ByteArrayType>().write_batch(&values, levels, None)?;
         }
-        Kind::Whole | Kind::Signed => {
+        Kind::Unsigned | Kind::Signed => {
             // Parquet stores unsigned numbers as the bits of signed ones.
             let number = |text: &&str| match column.kind {
-                Kind::Whole => text.parse::<u64>().map(|value| value as i64).map_err(|_| wrong(text)),
-                _ => text.parse::<i64>().map_err(|_| wrong(text)),
+                Kind::Unsigned => text.parse::<u64>().map(|value| value as i64).map_err(|_| not_a_number(text)),
+                _ => text.parse::<i64>().map_err(|_| not_a_number(text)),
             };
             let values = present().map(number).collect::<Result<Vec<i64>, _>>()?;
             out.typed::<Int64Type>().write_batch(&values, levels, None)?;
         }
         Kind::Real => {
-            let number = |text: &&str| text.parse::<f64>().map_err(|_| wrong(text));
+            let number = |text: &&str| text.parse::<f64>().map_err(|_| not_a_number(text));
             let values = present().map(number).collect::<Result<Vec<f64>, _>>()?;
             out.typed::<DoubleType>().write_batch(&values, levels, None)?;
         }

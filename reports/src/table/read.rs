@@ -7,19 +7,18 @@ use std::fs::File;
 use std::io::{self, BufReader, Read};
 use std::path::Path;
 
-/// Reads a CSV file row by row. The fields of `T` are found by the names of their columns; other
-/// columns are ignored.
-pub fn read_rows<T: DeserializeOwned>(
-    path: &Path,
-    mut each: impl FnMut(T) -> Result<(), ReportError>,
-) -> Result<(), ReportError> {
+/// Reads a CSV file row by row. Columns are matched to the fields of `T` by name; other columns are ignored.
+///
+/// # Errors
+/// Fails if the file is missing or unreadable, or if a row does not match `T`.
+pub fn read_rows<T: DeserializeOwned>(path: &Path, mut visit: impl FnMut(T)) -> Result<(), ReportError> {
     let file = open_member(path)?.ok_or_else(|| ReportError::input(path, None, "is missing"))?;
     let mut reader = csv::Reader::from_reader(BufReader::with_capacity(1 << 18, file));
     let header = reader.headers().map_err(|error| csv_error(path, &error, None))?.clone();
     let mut record = csv::StringRecord::new();
     while reader.read_record(&mut record).map_err(|error| csv_error(path, &error, None))? {
         let row = record.deserialize(Some(&header));
-        each(row.map_err(|error| csv_error(path, &error, Some((&header, &record))))?)?;
+        visit(row.map_err(|error| csv_error(path, &error, Some((&header, &record))))?);
     }
     Ok(())
 }
@@ -39,8 +38,8 @@ fn csv_error(
         csv::ErrorKind::Utf8 { .. } => "is not UTF-8".to_owned(),
         csv::ErrorKind::Deserialize { err, .. } => match (row, err.field()) {
             (Some((header, record)), Some(field)) => {
-                let of = |record: &csv::StringRecord| record.get(field as usize).unwrap_or("").to_owned();
-                format!("column {} is \"{}\": {}", of(header), of(record), err.kind())
+                let text = |record: &csv::StringRecord| record.get(field as usize).unwrap_or("").to_owned();
+                format!("column {} is \"{}\": {}", text(header), text(record), err.kind())
             }
             _ => err.kind().to_string(),
         },
@@ -50,7 +49,7 @@ fn csv_error(
     ReportError::input(path, line_of(path, position), problem)
 }
 
-/// The line of a position. The parser's own number is one too low where lines end with CR LF.
+/// Returns the line number of a position. The parser's own number is one too low if lines end with CR LF.
 fn line_of(path: &Path, position: Option<&csv::Position>) -> Option<u64> {
     let before = BufReader::new(File::open(path).ok()?).take(position?.byte() + 1);
     Some(1 + before.bytes().filter(|byte| matches!(byte, Ok(b'\n'))).count() as u64)
@@ -71,10 +70,7 @@ mod tests {
         let path = folder.path().join("t.csv");
         std::fs::write(&path, content).unwrap();
         let mut sum = 0.0;
-        let read = read_rows(&path, |row: Row| {
-            sum += row.a as f64 + row.b.unwrap_or(0.5);
-            Ok(())
-        });
+        let read = read_rows(&path, |row: Row| sum += row.a as f64 + row.b.unwrap_or(0.5));
         read.map(|()| sum).map_err(|error| {
             assert_eq!(error.exit_code(), crate::ExitCode::BadInput, "{error}");
             error.to_string().rsplit_once("t.csv").unwrap().1.to_owned()

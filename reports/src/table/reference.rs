@@ -4,10 +4,8 @@ use super::{
     Cells, Column, EVENT_TABLES, Expectations, Failures, Kind, Runs, Summary, Table, columns_of,
     identity_columns,
 };
-use isrlab_runner::{SHARES};
-use isrlab_scenarios::Axis;
-use isrlab_sim::cluster::METRICS;
-use std::fmt::Write;
+use isrlab_runner::SHARES;
+use isrlab_sim::cluster::Metric;
 
 const INTRODUCTION: &str = "\
 # CSV files of a replay
@@ -18,7 +16,7 @@ const INTRODUCTION: &str = "\
 - An empty field means that there is no value.
 - All times are virtual and start at 0 with the run. Columns ending in `_ms` are in milliseconds.
 - Rows are sorted by ISR rule or version, then by seed, then by time.
-- After an interrupt every row is whole. After a power failure, delete the last line if it has no CR LF.
+- An interrupt leaves only complete rows. After a power failure, delete the last line if it has no CR LF.
 
 This page is generated from the source code.
 
@@ -29,56 +27,39 @@ Every file begins with these columns:
 /// `docs/reference/csv.md`.
 pub fn csv_reference() -> String {
     let identity = identity_columns(None, true);
-    let mut page = INTRODUCTION.to_owned();
-    columns(&mut page, &identity);
-    let own = |columns: Vec<Column>| columns[identity.len()..].to_vec();
+    let mut page = INTRODUCTION.to_owned() + &markdown_table(&identity);
     let summary = columns_of::<Summary>(identity.clone(), &[]);
     let events = EVENT_TABLES.iter().map(|table| (table.name, table.row, table.note, (table.columns)()));
-    for (name, row, note, all) in events.chain([(Summary::NAME, Summary::ROW, Summary::NOTE, summary)]) {
-        write!(page, "\n## {name}.csv\n\nOne row is {row}. {note}\n\n").expect("a String takes everything");
-        columns(&mut page, &own(all));
+    for (name, row, note, columns) in events.chain([(Summary::NAME, Summary::ROW, Summary::NOTE, summary)]) {
+        page += &format!("\n## {name}.csv\n\nOne row is {row}. {note}\n\n{}", markdown_table(&columns[identity.len()..]));
     }
     page
 }
 
 /// The section about columns in `docs/guides/sweep.md`.
 pub fn sweep_reference() -> String {
-    let mut out = String::new();
-    table::<Runs>(&mut out, true);
-    table::<Cells>(&mut out, false);
-    out.push_str("The shares are:\n\n");
-    for share in &SHARES {
-        writeln!(out, "- `{}`: {}", share.name, share.doc).expect("a String takes everything");
-    }
-    out.push('\n');
-    table::<Expectations>(&mut out, false);
-    table::<Failures>(&mut out, true);
-    out
+    let shares: String = SHARES.iter().map(|share| format!("- `{}`: {}\n", share.name, share.doc)).collect();
+    [
+        sweep_table::<Runs>(true),
+        sweep_table::<Cells>(false),
+        format!("The shares are:\n\n{shares}\n"),
+        sweep_table::<Expectations>(false),
+        sweep_table::<Failures>(true),
+    ]
+        .concat()
 }
 
-fn table<T: Table>(out: &mut String, has_seed: bool) {
-    let axis: Axis = "KEY=1,2".parse().expect("an axis of two values");
-    let is_metric = |name: &str| METRICS.iter().any(|metric| metric.name == name);
-    let mut all = columns_of::<T>(identity_columns(Some(&[axis]), has_seed), &[]);
-    let metrics = all.iter().any(|column| is_metric(&column.name));
-    all.retain(|column| !is_metric(&column.name));
-    for column in all.iter_mut().filter(|column| column.name == "KEY") {
-        let doc = "One column for each varied key. Durations are in ms and sizes in bytes, as the name says.";
-        (column.name, column.doc) = ("KEY".to_owned(), doc.to_owned());
-    }
-    write!(out, "### `{0}.csv` and `{0}.parquet`\n\nOne row is {1}.\n\n", T::NAME, T::ROW)
-        .expect("a String takes everything");
-    columns(out, &all);
-    if metrics {
-        out.push_str("| *metrics* | | As in `summary.csv`, see [csv.md](../reference/csv.md#summarycsv). |\n");
-    }
-    out.push('\n');
+fn sweep_table<T: Table>(has_seed: bool) -> String {
+    let mut identity = identity_columns(Some(&[]), has_seed);
+    let doc = "One column for each varied key. Durations are in ms and sizes in bytes, as the name says.";
+    identity.push(Column::new("KEY", "value", doc, Kind::Real));
+    let (metrics, columns): (Vec<_>, Vec<_>) =
+    columns_of::<T>(identity, &[]).into_iter().partition(|column| Metric::find(&column.name).is_some());
+    let metrics = if metrics.is_empty() { "" } else { "| *metrics* | | As in `summary.csv`, see [csv.md](../reference/csv.md#summarycsv). |\n" };
+    format!("### `{0}.csv` and `{0}.parquet`\n\nOne row is {1}.\n\n{2}{metrics}\n", T::NAME, T::ROW, markdown_table(&columns))
 }
 
-fn columns(page: &mut String, columns: &[Column]) {
-    page.push_str("| column | unit or values | meaning |\n|---|---|---|\n");
-    for Column { name, unit, doc, kind, .. } in columns {
-        debug_assert!(*kind != Kind::Real || !unit.is_empty(), "{name} has no unit");
-        writeln!(page, "| `{name}` | {unit} | {doc} |").expect("a String takes everything");
-    }
+fn markdown_table(columns: &[Column]) -> String {
+    let rows = columns.iter().map(|Column { name, unit, doc, .. }| format!("| `{name}` | {unit} | {doc} |\n"));
+    "| column | unit or values | meaning |\n|---|---|---|\n".to_owned() + &rows.collect::<String>()
 }

@@ -1,4 +1,4 @@
-//! Rows on their way to a file, always whole.
+//! Buffers CSV rows, so that only complete rows reach a file.
 
 use super::Column;
 use std::fmt::{self, Display, Write};
@@ -13,7 +13,7 @@ impl Display for Millis {
     }
 }
 
-/// A statistic, written with at most nine significant digits: the same on every machine.
+/// A statistic, written with at most nine significant digits so that it is the same on every machine.
 #[derive(Clone, Copy, Debug)]
 pub struct Digits(pub f64);
 
@@ -27,7 +27,7 @@ impl Display for Digits {
     }
 }
 
-/// Whole rows as bytes.
+/// Complete rows as bytes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Chunk {
     /// Each row ends with CR LF.
@@ -58,7 +58,7 @@ fn new_writer() -> csv::Writer<Vec<u8>> {
 }
 
 impl Rows {
-    /// The header line of a file.
+    /// Returns the header line of a file.
     pub fn header(columns: &[Column]) -> Vec<u8> {
         let mut rows = Rows::default();
         columns.iter().for_each(|column| rows.text(&column.name));
@@ -66,17 +66,17 @@ impl Rows {
         rows.take().bytes
     }
 
-    /// Adds a field.
+    /// Adds a field of text.
     pub fn text(&mut self, text: &str) {
         self.bytes += text.len() + 1;
-        self.writer.write_field(text).expect("a Vec takes everything");
+        self.writer.write_field(text).expect("writing to a Vec cannot fail");
     }
 
-    /// Adds a field.
+    /// Formats a value and adds it as a field.
     pub fn value(&mut self, value: impl Display) {
         let mut scratch = std::mem::take(&mut self.scratch);
         scratch.clear();
-        write!(scratch, "{value}").expect("a String takes everything");
+        write!(scratch, "{value}").expect("writing to a String cannot fail");
         self.text(&scratch);
         self.scratch = scratch;
     }
@@ -87,12 +87,12 @@ impl Rows {
         self.rows += 1;
     }
 
-    /// About how many bytes are waiting.
-    pub fn waiting(&self) -> usize {
+    /// Returns the approximate size of the buffered rows, in bytes.
+    pub fn buffered_bytes(&self) -> usize {
         self.bytes
     }
 
-    /// Takes the rows out; to be called between rows.
+    /// Removes and returns the buffered rows. Call it only between rows.
     pub fn take(&mut self) -> Chunk {
         let rows = std::mem::take(&mut self.rows);
         self.bytes = 0;
@@ -100,7 +100,7 @@ impl Rows {
             return Chunk::default();
         }
         let writer = std::mem::replace(&mut self.writer, new_writer());
-        Chunk { bytes: writer.into_inner().expect("a Vec takes everything"), rows }
+        Chunk { bytes: writer.into_inner().expect("writing to a Vec cannot fail"), rows }
     }
 }
 

@@ -1,15 +1,13 @@
 //! `summary.csv` of a replay and `runs.csv` of a sweep: the metrics of each run.
 
 use super::{Column, Columns, Kind, Millis, Rows, Table};
-use crate::judge::{ExitCode, VerdictKind};
+use crate::evaluate::{ExitCode, VerdictKind};
 use isrlab_runner::{RunRecord};
 use isrlab_sim::cluster::metric::Unit;
 use isrlab_sim::cluster::{ClusterSpec, METRICS, Metric, MetricValue};
 
-#[derive(Default)]
 pub struct Summary;
 
-#[derive(Default)]
 pub struct Runs;
 
 impl Table for Summary {
@@ -32,7 +30,6 @@ impl Table for Runs {
     type Row<'a> = &'a RunRecord;
     const NAME: &'static str = "runs";
     const ROW: &'static str = "one run";
-    const NOTE: &'static str = "";
 
     fn columns() -> Columns<Self> {
         let outcome =
@@ -50,7 +47,7 @@ impl Table for Runs {
             .value(
                 "expectations_premise_never_met",
                 "expectations",
-                "Expectations about something that never happened.",
+                "Expectations that were not tested, because their premise was never met.",
                 |run| count(run, VerdictKind::PremiseNeverMet),
             )
             .value("expectations_violated", "expectations", "Expectations that did not hold.", |run| {
@@ -84,7 +81,7 @@ fn metrics<T: for<'a> Table<Row<'a> = &'a RunRecord>>(columns: Columns<T>) -> Co
     })
 }
 
-/// Whether a metric is about a part that the cluster does not have.
+/// Returns whether a metric is about a component that the cluster does not have.
 pub fn is_unused(metric: &Metric, spec: &ClusterSpec) -> bool {
     let (mirrors, groups) = (!spec.lag.mirrors.is_empty(), !spec.lag.share_groups.is_empty());
     let stamps = spec.topics.iter().any(|topic| topic.timestamps.is_some());

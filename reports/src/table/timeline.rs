@@ -1,11 +1,9 @@
 //! `timeline.csv`: the state of every replica at each sampling time.
 
-use super::isr_changes::known;
-use super::{Columns, Millis, Table, Writer};
+use super::{Columns, Table, Writer, known_offset};
 use crate::layout::PartitionName;
 use isrlab_sim::cluster::{Observer, ReplicaSample, Sample};
 
-#[derive(Default)]
 pub struct Timeline;
 
 pub struct Row<'a> {
@@ -22,11 +20,8 @@ impl Table for Timeline {
 
     fn columns() -> Columns<Self> {
         Columns::<Self>::new()
-            .value("time_ms", "ms", "Virtual time of the sample. Events of exactly that time come after it.", |row| {
-                Millis(row.sample.at.as_nanos())
-            })
-            .text("topic", "name", "The topic.", |row| &row.name.topic)
-            .value("partition", "number", "The partition of the topic, from 0.", |row| row.name.number)
+                .time("Virtual time of the sample. Events at exactly that time come after it.", |row| row.sample.at)
+                .partition(|row| row.name)
             .value("leader", "broker id", "The leader.", |row| row.sample.leader)
             .value("leo", "offset", "The leader's log end offset.", |row| row.sample.leo)
             .value("hw", "offset", "The leader's high watermark.", |row| row.sample.high_watermark)
@@ -39,7 +34,7 @@ impl Table for Timeline {
                 "replica_known_leo",
                 "offset",
                 "The replica's log end offset as the leader knows it. Empty if the leader does not know it.",
-                |row| known(row.replica.known_leo),
+                |row| known_offset(row.replica.known_leo),
             )
             .value("lag_messages", "records", "Records that the leader has and the replica does not.", |row| {
                 row.replica.lag_messages
@@ -48,7 +43,7 @@ impl Table for Timeline {
                 "lag_ms",
                 "ms",
                 "Time since the replica was last caught up, as the leader knows it; 0 for the leader. Empty if it \
-                 never was under this leader.",
+                 has never been caught up under this leader.",
                 |row| row.replica.lag_ms,
             )
             .value("in_isr", "true, false", "Whether the replica is in the ISR.", |row| row.replica.in_isr)

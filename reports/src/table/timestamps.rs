@@ -1,20 +1,19 @@
-//! `timestamps.csv`: what leaders did to the timestamp of each record.
+//! `timestamps.csv`: the timestamp of each record, as sent and as stored.
 
-use super::{Columns, Millis, Table, Writer};
+use super::{Columns, Table, Writer};
 use crate::layout::PartitionName;
+use crate::recording::timestamps::{created_at, record_fault};
 use isrlab_sim::cluster::clock::ClockSpec;
 use isrlab_sim::cluster::{BatchOutcome, ClusterSpec, Observer, TimestampCheck};
-use isrlab_sim::engine::SimTime;
-use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, RecordFault, TimestampError};
+use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, TimestampError};
 
-#[derive(Default)]
 pub struct Timestamps;
 
 pub struct Row<'a> {
     name: &'a PartitionName,
     batch: &'a TimestampCheck<'a>,
     policy: &'a str,
-    /// The record's place in the batch.
+    /// The record's index in the batch.
     index: usize,
 }
 
@@ -39,11 +38,8 @@ impl Table for Timestamps {
     fn columns() -> Columns<Self> {
         const SINCE: &str = "ms since 1970";
         Columns::<Self>::new()
-            .value("time_ms", "ms", "Virtual time at which the leader handled the batch.", |row| {
-                Millis(row.batch.at.as_nanos())
-            })
-            .text("topic", "name", "The topic.", |row| &row.name.topic)
-            .value("partition", "number", "The partition of the topic, from 0.", |row| row.name.number)
+                .time("Virtual time at which the leader handled the batch.", |row| row.batch.at)
+                .partition(|row| row.name)
             .value("offset", "offset", "The record's offset. Empty if its batch was rejected.", |row| {
                 match row.batch.outcome {
                     BatchOutcome::Appended(stored) => Some(stored.base_offset + row.index as i64),
@@ -53,11 +49,11 @@ impl Table for Timestamps {
             .text(
                 "policy",
                 "text",
-                "How the topic treats timestamps: the rules, `message.timestamp.type` and its limits.",
+                "The topic's timestamp rules, `message.timestamp.type` and limits.",
                 |row| row.policy,
             )
             .value("made_ms", SINCE, "When the record was created, by a correct clock.", |row| {
-                ClockSpec::default().read_ms(made(row.batch, row.index))
+                ClockSpec::default().read_ms(created_at(row.batch, row.index))
             })
             .value("broker_clock_ms", SINCE, "The time on the leader's clock.", |row| row.batch.broker_clock)
             .value("sent_ms", SINCE, "The timestamp that the producer sent. Empty for none (−1).", |row| {
@@ -83,14 +79,14 @@ impl Table for Timestamps {
             .text(
                 "error",
                 "name",
-                "Kafka's name of the error in the answer. Empty if there was none.",
+                "Kafka's name for the error in the response. Empty if there was none.",
                 |row| row.error().map_or("", |error| error.produce_error().name()),
             )
             .text(
                 "fault",
                 "out-of-range, marked-log-append-time, negative",
-                "What is wrong with this record. Empty if the leader found nothing.",
-                |row| row.error().and_then(|error| fault_of(error, row.index)).unwrap_or(""),
+                "The reason why this record is invalid. Empty if it is valid.",
+                |row| row.error().and_then(|error| record_fault(error, row.index)).unwrap_or(""),
             )
     }
 }
@@ -105,22 +101,6 @@ impl Observer for Writer<Timestamps> {
     }
 }
 
-/// The true time at which a record was created.
-pub(crate) fn made(batch: &TimestampCheck<'_>, index: usize) -> SimTime {
-    let since_first = batch.spacing.as_nanos().saturating_mul(index as u64);
-    SimTime::from_nanos(batch.first_created.as_nanos().saturating_add(since_first))
-}
-
 fn known(timestamp: i64) -> Option<i64> {
     (timestamp != NO_TIMESTAMP).then_some(timestamp)
-}
-
-/// What is wrong with one record of a rejected batch.
-pub(crate) fn fault_of(error: &TimestampError, index: usize) -> Option<&'static str> {
-    let record = error.records.iter().find(|record| record.index == index)?;
-    Some(match record.fault {
-        RecordFault::OutOfRange => "out-of-range",
-        RecordFault::MarkedLogAppendTime => "marked-log-append-time",
-        RecordFault::Negative => "negative",
-    })
 }

@@ -1,10 +1,9 @@
 //! `truncations.csv`: records that followers removed from their logs.
 
-use super::{Columns, Millis, Table, Writer, has_faults};
+use super::{Columns, Table, Writer, has_faults};
 use crate::layout::PartitionName;
 use isrlab_sim::cluster::{ClusterSpec, Observer, Truncation};
 
-#[derive(Default)]
 pub struct Truncations;
 
 pub struct Row<'a> {
@@ -22,12 +21,11 @@ impl Table for Truncations {
 
     fn columns() -> Columns<Self> {
         Columns::<Self>::new()
-            .value("time_ms", "ms", "Virtual time.", |row| Millis(row.truncation.at.as_nanos()))
-            .text("topic", "name", "The topic.", |row| &row.name.topic)
-            .value("partition", "number", "The partition of the topic, from 0.", |row| row.name.number)
+                .time("Virtual time of the truncation.", |row| row.truncation.at)
+                .partition(|row| row.name)
             .value("broker", "broker id", "The follower.", |row| row.truncation.broker)
-            .value("old_leo", "offset", "Its log end offset before.", |row| row.truncation.from)
-            .value("new_leo", "offset", "Its log end offset after.", |row| row.truncation.to)
+                .value("old_leo", "offset", "Its log end offset before the truncation.", |row| row.truncation.from)
+                .value("new_leo", "offset", "Its log end offset after the truncation.", |row| row.truncation.to)
             .value("records", "records", "Records removed.", |row| row.truncation.from - row.truncation.to)
     }
 }

@@ -1,10 +1,9 @@
 //! `violations.csv`: the properties that did not hold.
 
 use super::{Columns, Millis, RunResults, Table, Writer};
-use crate::judge::RunViolation;
+use crate::evaluate::RunViolation;
 use isrlab_sim::cluster::Observer;
 
-#[derive(Default)]
 pub struct Violations;
 
 impl Table for Violations {
@@ -16,7 +15,7 @@ impl Table for Violations {
 
     fn columns() -> Columns<Self> {
         Columns::<Self>::new()
-            .text("kind", "guarantee, allowed-loss, self-check", "How it counts.", |row| row.kind.name())
+                .text("kind", "guarantee, allowed-loss, self-check", "The kind of violation.", |row| row.kind.name())
             .text("property", "name", "The property.", |row| &row.property)
             .text("cause", "name", "The cause, or `unknown`.", |row| &row.cause)
             .value("allowed_by", "setting", "The setting that allows it.", |row| row.allowed_by.clone())

@@ -25,7 +25,7 @@ pub use filter::{Filter, Window};
 pub use reference::trace_reference;
 
 use crate::ExitCode;
-use crate::document::human;
+use crate::human;
 use isrlab_runner::{ClusterSimulator, RunStop, Simulator};
 use export::Exporter;
 use isrlab_scenarios::Scenario;

@@ -6,7 +6,7 @@ use super::line::Line;
 use super::names::{Actor, Names};
 use super::state::State;
 use super::{TraceRequest, TraceSummary};
-use crate::document::human::plural;
+use crate::human::plural;
 use isrlab_sim::engine::SimTime;
 use std::fmt::Display;
 use std::io::{self, Write};

@@ -4,7 +4,7 @@ mod shards;
 
 use crate::common::{contents, sweeps, read_csv, script, summary, violating};
 use isrlab_reports::ci::Outcome;
-use isrlab_reports::document::SweepReport;
+use isrlab_reports::SweepReport;
 use isrlab_reports::folder::{Folder, FolderKind, Replace, Seeds};
 use isrlab_reports::output::SweepFiles;
 use isrlab_runner::default_plots;

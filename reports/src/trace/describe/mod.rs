@@ -8,7 +8,7 @@ use super::json::{JsonObject, decimal};
 use super::line::Line;
 use super::names::{Actor, Names};
 use super::state::State;
-use crate::document::human;
+use crate::human;
 use isrlab_sim::cluster::trace::{Subject, TraceEvent};
 use isrlab_sim::cluster::{BatchOutcome, LagSample, TimestampCheck};
 use isrlab_sim::engine::{SimDuration, SimTime};

@@ -1,6 +1,18 @@
-//! Numbers as people read them.
+//! Formats numbers and lists for people.
 
-/// A duration given in milliseconds: `0`, `0.12 ms`, `150 ms`, `40.03 s`, `1 h 2 min`.
+use itertools::Itertools;
+use num_traits::AsPrimitive;
+use std::fmt::Display;
+
+/// One of the formatting functions of this module.
+pub type Format = fn(f64) -> String;
+
+/// Converts nanoseconds to milliseconds.
+pub fn ms(ns: u64) -> f64 {
+    ns as f64 / 1e6
+}
+
+/// Formats a duration given in milliseconds: `0`, `0.12 ms`, `150 ms`, `40.03 s`, `1 h 2 min`.
 pub fn duration(ms: f64) -> String {
     let rounded = ms.round();
     if ms == 0.0 {
@@ -21,30 +33,24 @@ pub fn duration(ms: f64) -> String {
     }
 }
 
-/// A time given in milliseconds, in seconds: `20.000 s`.
+/// Formats a point in time given in milliseconds: `20.000 s`.
 pub fn time(ms: f64) -> String {
     format!("{:.3} s", ms / 1_000.0)
 }
 
-/// A count or a mean of counts: `6`, `6.25`, `12,000`.
-pub fn count(value: f64) -> String {
-    let text = trimmed(value, 2);
-    let (whole, decimals) = text.split_once('.').map_or((text.as_str(), None), |(w, d)| (w, Some(d)));
-    let (sign, digits) = whole.strip_prefix('-').map_or(("", whole), |digits| ("-", digits));
-    let mut grouped = String::new();
-    for (index, digit) in digits.chars().enumerate() {
-        if index > 0 && (digits.len() - index) % 3 == 0 {
-            grouped.push(',');
-        }
-        grouped.push(digit);
+/// Formats a count or a mean of counts: `6`, `6.25`, `12,000`.
+pub fn count(value: impl AsPrimitive<f64>) -> String {
+    let mut text = trimmed(value.as_(), 2);
+    let first_digit = usize::from(text.starts_with('-'));
+    let mut end = text.find('.').unwrap_or(text.len());
+    while end > first_digit + 3 {
+        end -= 3;
+        text.insert(end, ',');
     }
-    match decimals {
-        Some(decimals) => format!("{sign}{grouped}.{decimals}"),
-        None => format!("{sign}{grouped}"),
-    }
+    text
 }
 
-/// A part of 1 in per cent: `30 %`, `0.3 %`.
+/// Formats a fraction between 0 and 1 as a percentage: `30 %`, `0.3 %`.
 pub fn share(share: f64) -> String {
     let percent = share * 100.0;
     let decimals = match percent {
@@ -60,31 +66,40 @@ pub fn share(share: f64) -> String {
     }
 }
 
-/// At most `decimals` decimals, without trailing zeros.
+/// Formats a number with at most `decimals` decimals and no trailing zeros.
 pub fn trimmed(value: f64, decimals: usize) -> String {
     let text = format!("{value:.decimals$}");
     let text = if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.') } else { &text };
     if text == "-0" { "0".to_owned() } else { text.to_owned() }
 }
 
-/// `a`, `a and b`, `a, b and c`.
-pub fn listed(names: &[&str]) -> String {
-    match names.split_last() {
-        Some((last, [])) => (*last).to_owned(),
-        Some((last, rest)) => format!("{} and {last}", rest.join(", ")),
-        None => String::new(),
+/// Joins names: `a`, `a and b`, `a, b and c`.
+pub fn listed(names: impl IntoIterator<Item: Display>) -> String {
+    match names.into_iter().collect_vec().as_slice() {
+        [rest @ .., last] if !rest.is_empty() => format!("{} and {last}", rest.iter().join(", ")),
+        names => names.iter().join(""),
     }
 }
 
-/// The text with its first letter in upper case.
+/// Converts the first letter to upper case.
 pub fn capitalized(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
 }
 
-/// `1 replica`, `2 replicas`.
-pub fn plural(value: f64, one: &str, many: &str) -> String {
-    format!("{} {}", count(value), if value == 1.0 { one } else { many })
+/// Formats a count with the matching form of a phrase: `1 property is`, `2 properties are`.
+pub fn plural(value: impl AsPrimitive<f64>, one: &str, many: &str) -> String {
+    format!("{} {}", count(value), if value.as_() == 1.0 { one } else { many })
+}
+
+/// Formats a count with a noun whose plural ends in `s`: `1 replica`, `2 replicas`.
+pub fn counted(value: impl AsPrimitive<f64>, noun: &str) -> String {
+    plural(value, noun, &format!("{noun}s"))
+}
+
+/// Formats consecutive seeds: `seed 1`, `seeds 1 to 20`.
+pub fn seeds(first: u64, count: u64) -> String {
+    if count < 2 { format!("seed {first}") } else { format!("seeds {first} to {}", first + (count - 1)) }
 }
 
 #[cfg(test)]
@@ -92,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_keep_what_matters() {
+    fn durations_are_rounded_to_a_fitting_unit() {
         let cases = [
             (0.0, "0"),
             (0.1234, "0.12 ms"),
@@ -117,11 +132,11 @@ mod tests {
         {
             assert_eq!(count(value), expected);
         }
-        assert_eq!(plural(1.0, "replica", "replicas"), "1 replica");
+        assert_eq!([counted(1, "replica"), counted(2, "replica")], ["1 replica", "2 replicas"]);
     }
 
     #[test]
-    fn shares_keep_their_size() {
+    fn small_shares_get_more_decimals() {
         for (value, expected) in [
             (0.0, "0 %"),
             (0.3, "30 %"),

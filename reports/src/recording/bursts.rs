@@ -2,14 +2,14 @@
 
 use isrlab_sim::engine::SimTime;
 
-/// Errors of one kind that are closer together than this are one burst, nanoseconds.
+/// Errors of one kind that are closer together than this form one burst.
 const GAP_NS: u64 = 5_000_000_000;
 const BURSTS_MAX: usize = 500;
 
 /// Produce errors of one kind in quick succession.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Burst {
-    /// Kafka's name for the error; `None` if producers gave the batches up.
+    /// Kafka's name for the error of a failed attempt; `None` for batches that failed for good.
     pub error: Option<&'static str>,
     pub from_ns: u64,
     pub until_ns: u64,
@@ -19,7 +19,7 @@ pub struct Burst {
     pub created_ns: u64,
 }
 
-/// Adds a failed attempt, or a failed batch, that was created `age_ns` ago.
+/// Records a failed attempt or a failed batch. The batch was created `age_ns` before `at`.
 pub(super) fn add_error(
     bursts: &mut Vec<Burst>,
     at: SimTime,

@@ -1,28 +1,42 @@
-//! A counterexample, step by step: who sends what to whom, and what it changes.
+//! Renders a model checker's counterexample step by step, as text or as a sequence diagram.
 
-use super::{Block, Detail, html, human};
-use maud::{Markup, html};
+use super::Block;
+use crate::human::counted;
+use itertools::Itertools;
+use maud::{Markup, Render, html};
 use serde::Deserialize;
 use serde_json::Value;
+use std::cmp::Ordering;
 
-/// As a model writes it, with an id and a title for the page.
+/// The level of detail of a counterexample as text.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Detail {
+    /// No steps.
+    Conclusion,
+    /// Each step with the variables that it changed.
+    Changes,
+    /// Each step with all variables.
+    States,
+}
+
+/// A counterexample in the JSON form that the models write, plus an anchor and a title for HTML.
 #[derive(Clone, Debug, Deserialize)]
 pub struct Counterexample {
     #[serde(default)]
-    pub id: String,
+    pub(super) id: String,
     #[serde(default)]
-    pub title: String,
+    pub(super) title: String,
     #[serde(default)]
     pub(super) model: String,
-    pub(super) violated: Violated,
+    pub(super) violated: ViolatedProperty,
     pub(super) participants: Vec<String>,
-    /// The first is the initial state.
+    /// The first step is the initial state.
     pub(super) steps: Vec<Step>,
     pub(super) conclusion: Vec<String>,
 }
 
 #[derive(Clone, Debug, Deserialize)]
-pub(super) struct Violated {
+pub(super) struct ViolatedProperty {
     #[serde(default)]
     name: String,
     statement: String,
@@ -58,40 +72,34 @@ struct Variable {
 }
 
 impl Counterexample {
-    /// Returns a heading, the steps in that detail, and the conclusion.
+    /// Renders a heading, the steps and the conclusion as text.
     pub fn text(&self, detail: Detail) -> String {
-        let length = human::plural(self.steps.len().saturating_sub(1) as f64, "step", "steps");
+        let length = counted(self.steps.len().saturating_sub(1) as f64, "step");
         let mut lines = vec![format!("{} violated after {length} ({})", self.violated.name, self.model)];
         for step in self.steps.iter().filter(|_| detail != Detail::Conclusion) {
             lines.push(format!("  {:>2}. {}", step.number, step.action));
-            let changes =
-                step.changed.iter().filter(|_| detail == Detail::Changes).map(|change| match added(change) {
-                    Some(added) => format!("        {}: + {added}", change.name),
-                    None => format!(
-                        "        {}: {} → {}",
-                        change.name,
-                        shown(&change.before),
-                        shown(&change.after)
-                    ),
-                });
-            let state = step.state.iter().filter(|_| detail == Detail::States).map(|variable| {
-                let change = step.changed.iter().find(|change| change.name == variable.name);
-                let was =
-                    change.map_or(String::new(), |change| format!("   (was {})", shown(&change.before)));
-                format!("        {} = {}{was}", variable.name, shown(&variable.value))
-            });
-            lines.extend(changes.chain(state));
+            if detail == Detail::Changes {
+                lines.extend(step.changed.iter().map(|change| match appended(change) {
+                    Some(elements) => format!("        {}: + {elements}", change.name),
+                    None => format!("        {}: {} → {}", change.name, unquoted(&change.before), unquoted(&change.after)),
+                }));
+                continue;
+            }
+            for Variable { name, value } in &step.state {
+                let change = step.changed.iter().find(|change| change.name == *name);
+                let was = change.map_or(String::new(), |change| format!("   (was {})", unquoted(&change.before)));
+                lines.push(format!("        {name} = {}{was}", unquoted(value)));
+            }
         }
         lines.push(format!("  violated: {}", self.violated.statement));
         lines.extend(self.conclusion.iter().map(|sentence| format!("  {sentence}")));
         lines.join("\n") + "\n"
     }
+}
 
-    pub fn markup(&self) -> Markup {
+impl Render for Counterexample {
+    fn render(&self) -> Markup {
         let columns = self.participants.len().max(1);
-        let state = |step: &Step| {
-            step.state.iter().map(|variable| (variable.name.clone(), shown(&variable.value))).collect()
-        };
         html! { details.trace id=(self.id) {
             summary { (self.title) }
             p { "Must hold: " (self.violated.statement) }
@@ -108,7 +116,7 @@ impl Counterexample {
                     tbody { @for step in &self.steps {
                         tr class=[(step.number + 1 == self.steps.len() as u64).then_some("last")] {
                             td.num { (step.number) }
-                            (self.lanes(step, columns))
+                            (self.action_cells(step, columns))
                             td.changes {
                                 @if step.changed.is_empty() && step.number > 0 { span.hint { "nothing" } }
                                 @for change in &step.changed { div { code { (change.name) } " " (difference(change)) } }
@@ -118,31 +126,34 @@ impl Counterexample {
                 }
             }
             @if let Some(last) = self.steps.last() {
-                (html::blocks(&[Block::Fold("The whole state at the end".to_owned(), vec![Block::Facts(state(last))])]))
+                @let state = last.state.iter().map(|variable| (&variable.name, unquoted(&variable.value)));
+                (Block::collapsed("Final state", [Block::definitions(state)]))
             }
         } }
     }
+}
 
-    /// A message spans from its sender's column to its receiver's.
-    fn lanes(&self, step: &Step, columns: usize) -> Markup {
-        let place = |name: &str| self.participants.iter().position(|known| known == name);
+impl Counterexample {
+    /// Renders a step's action. A message spans from its sender's column to its receiver's.
+    fn action_cells(&self, step: &Step, columns: usize) -> Markup {
+        let column = |name: &str| self.participants.iter().position(|participant| participant == name);
         let ends = step
             .message
             .as_ref()
-            .and_then(|message| Some((message, place(&message.from)?, place(&message.to)?)));
+                .and_then(|message| Some((message, column(&message.from)?, column(&message.to)?)));
         let Some((message, from, to)) = ends else {
             return html! { td.note colspan=(columns) { (step.action) } };
         };
         let (class, before, after) = match from.cmp(&to) {
-            std::cmp::Ordering::Equal => ("message alone", "", ""),
-            std::cmp::Ordering::Less => ("message right", "", " →"),
-            std::cmp::Ordering::Greater => ("message left", "← ", ""),
+            Ordering::Equal => ("message alone", "", ""),
+            Ordering::Less => ("message right", "", " →"),
+            Ordering::Greater => ("message left", "← ", ""),
         };
         html! {
             @for _ in 0..from.min(to) { td.lane {} }
             td class=(class) colspan=(from.abs_diff(to) + 1) title=(step.action) {
                 span aria-hidden="true" { (before) } (message.text) span aria-hidden="true" { (after) }
-                span.unseen { " (" (message.from) " to " (message.to) ")" }
+                span.visually-hidden { " (" (message.from) " to " (message.to) ")" }
             }
             @for _ in from.max(to) + 1..columns { td.lane {} }
         }
@@ -150,23 +161,23 @@ impl Counterexample {
 }
 
 /// Returns the new elements of a list that only grew.
-fn added(change: &Change) -> Option<String> {
+fn appended(change: &Change) -> Option<String> {
     let added = change.after.as_array()?.strip_prefix(change.before.as_array()?.as_slice())?;
-    Some(added.iter().map(shown).collect::<Vec<_>>().join(", "))
+    Some(added.iter().map(unquoted).join(", "))
 }
 
 fn difference(change: &Change) -> Markup {
-    match added(change) {
+    match appended(change) {
         Some(added) => html! { ins { "+ " (added) } },
-        None => html! { del { (shown(&change.before)) } " → " ins { (shown(&change.after)) } },
+        None => html! { del { (unquoted(&change.before)) } " → " ins { (unquoted(&change.after)) } },
     }
 }
 
-/// A value without quotes.
-pub fn shown(value: &Value) -> String {
+/// Formats a JSON value without the quotes around strings.
+pub fn unquoted(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
-        Value::Array(values) => format!("[{}]", values.iter().map(shown).collect::<Vec<_>>().join(", ")),
+        Value::Array(values) => format!("[{}]", values.iter().map(unquoted).join(", ")),
         other => other.to_string(),
     }
 }
@@ -191,7 +202,7 @@ mod tests {
             "conclusion": [],
         }))
         .unwrap();
-        let text = found.markup().into_string();
+        let text = found.render().into_string();
         assert!(text.contains("<th scope=\"col\">&lt;b&gt;</th>"), "{text}");
         assert!(text.contains("<td class=\"lane\"></td><td class=\"message left\" colspan=\"2\""), "{text}");
         assert!(text.contains("<ins>+ 2</ins>"), "{text}");

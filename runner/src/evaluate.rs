@@ -1,4 +1,4 @@
-//! Judges one run: its violations, its expectations, and the exit code that follows from them.
+//! Evaluates one run: its violations, its expectations, and the exit code that follows from them.
 
 pub use crate::exit::ExitCode;
 use crate::plan::Cell;
@@ -12,9 +12,9 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum VerdictKind {
-    /// It held, and there was something to check.
+    /// It held, and its premise was met.
     Held,
-    /// It held because its subject never happened.
+    /// It held only because its premise was never met.
     PremiseNeverMet,
     Violated,
     /// More runs are needed.
@@ -22,7 +22,7 @@ pub enum VerdictKind {
 }
 
 impl VerdictKind {
-    /// The worst of several verdicts. A premise counts as met if it was met once.
+    /// Combines counts of verdicts into the worst one. A premise counts as met if any run met it.
     pub fn worst(violated: u64, inconclusive: u64, held: u64) -> Self {
         if violated > 0 {
             VerdictKind::Violated
@@ -35,6 +35,7 @@ impl VerdictKind {
         }
     }
 
+    /// With `strict`, an unmet premise is inconclusive.
     pub fn exit_code(self, strict: bool) -> ExitCode {
         match self {
             VerdictKind::Violated => ExitCode::Violated,
@@ -57,16 +58,16 @@ impl VerdictKind {
 /// The verdict on one expectation in one run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunVerdict {
-    /// The number of the `[[expect]]` block in the scenario, from 0.
+    /// The index of the `[[expect]]` table in the scenario.
     pub index: usize,
     pub kind: VerdictKind,
     pub got: String,
     pub wanted: String,
-    /// What must happen for the expectation to mean anything.
+    /// The event that must occur for the expectation to be tested.
     pub premise: String,
 }
 
-/// The verdicts on a run that reached its end.
+/// Evaluates the expectations of a run that reached its end.
 pub fn verdicts(cell: &Cell, observer: &ExpectationObserver, summary: &RunSummary) -> Vec<RunVerdict> {
     let verdicts = cell.scenario.evaluate(&cell.spec.profile, observer, summary);
     let verdicts = verdicts.into_iter().map(|verdict| RunVerdict {
@@ -117,15 +118,17 @@ pub struct RunViolation {
     pub allowed_by: Option<String>,
     /// Whether an `[[expect]]` table of the scenario expects it.
     pub expected: bool,
-    /// When and where it first happened.
+    /// The virtual time and the partition of the first occurrence.
     pub at_ns: u64,
     pub partition: String,
+    /// The number of affected partitions.
     pub partitions: u64,
-    /// 0 if the property is not about records.
+    /// The number of affected records; 0 if the property is not about records.
     pub records: u64,
 }
 
 impl RunViolation {
+    /// With `strict`, an allowed loss fails unless the scenario expects it.
     pub fn exit_code(&self, strict: bool) -> ExitCode {
         match self.kind {
             ViolationKind::SelfCheck => ExitCode::Bug,
@@ -135,13 +138,13 @@ impl RunViolation {
         }
     }
 
-    /// Whether both are of the same property, for the same reason, and count the same.
+    /// Returns whether both can be merged: they agree in property, cause, allowing setting and expectation.
     pub fn is_like(&self, other: &RunViolation) -> bool {
         (&self.property, &self.cause, &self.allowed_by, self.expected)
             == (&other.property, &other.cause, &other.allowed_by, other.expected)
     }
 
-    /// The statement of the property.
+    /// Returns the statement of the property.
     pub fn sentence(&self) -> &'static str {
         Property::ALL
             .iter()
@@ -149,13 +152,13 @@ impl RunViolation {
             .map_or("", |found| found.sentence())
     }
 
-    /// The explanation of the cause, in whole sentences.
+    /// Returns the explanation of the cause, in complete sentences.
     pub fn explanation(&self) -> &'static str {
         Cause::all().find(|cause| cause.name() == self.cause).map_or("", |found| found.describe().1)
     }
 }
 
-/// The violations of a run that reached its end, the most serious first.
+/// Returns the violations of a run that reached its end, merged over partitions, the most serious first.
 pub fn violations(cell: &Cell, findings: &Findings) -> Vec<RunViolation> {
     let mut merged: Vec<RunViolation> = Vec::new();
     for violation in &findings.violations {

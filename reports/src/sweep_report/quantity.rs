@@ -1,44 +1,43 @@
-//! What a varied key means: the quantity and the unit that a reader looks for, not the key.
+//! Presents a varied key of a sweep as the quantity that a reader thinks in, such as a request rate.
 
-use crate::document::human;
+use crate::human;
 use crate::folder::VariedKey;
 use isrlab_scenarios::Axis;
-use serde::Serialize;
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+/// A varied key as it is shown on an axis.
 pub struct Quantity {
-    /// With its unit: `request rate of p (requests/s)`.
+    /// Includes the unit: `request rate of p (requests/s)`.
     pub title: String,
-    /// In the order of the manifest.
+    /// The formatted values, in the order of the manifest.
     pub values: Vec<String>,
-    /// The same as numbers, if all are.
+    /// The same values as numbers, or `None` if any is not a number.
     pub numbers: Option<Vec<f64>>,
 }
 
 impl Quantity {
-    pub fn of(key: &VariedKey) -> Quantity {
+    pub fn new(key: &VariedKey) -> Quantity {
         let axis: Option<Axis> = key.given.parse().ok();
         let numbers: Option<Vec<f64>> =
             axis.and_then(|axis| axis.values().iter().map(|value| value.number()).collect());
         let parts: Vec<&str> = key.key.split('.').collect();
         let text = || key.values.clone();
-        let shown = |numbers: &Option<Vec<f64>>, show: fn(f64) -> String| {
-            numbers.as_ref().map_or_else(text, |numbers| numbers.iter().copied().map(show).collect())
+        let formatted = |numbers: &Option<Vec<f64>>, format: fn(f64) -> String| {
+            numbers.as_ref().map_or_else(text, |numbers| numbers.iter().copied().map(format).collect())
         };
         let title = match parts.as_slice() {
-            // The time between two requests is given; a rate is what people compare.
+            // The scenario has the time between requests, but people compare rates.
             ["producer", name, "arrivals", "mean" | "interval"] if key.unit.as_deref() == Some("ms") => {
                 let rates: Option<Vec<f64>> = numbers
                     .filter(|all| all.iter().all(|ms| *ms > 0.0))
                     .map(|all| all.iter().map(|ms| 1e3 / ms).collect());
                 let title = format!("request rate of {name} (requests/s)");
-                return Quantity { title, values: shown(&rates, human::count), numbers: rates };
+                return Quantity { title, values: formatted(&rates, human::count), numbers: rates };
             }
-            // The latency is given for each way; the ISR rules depend on both together.
+            // The scenario has the one-way latency, but the ISR rules depend on the round trip.
             ["link", "follower", "latency", "median"] if key.unit.as_deref() == Some("ms") => {
                 let trips = numbers.map(|all| all.iter().map(|ms| 2.0 * ms).collect());
                 let title = "round trip of a fetch".to_owned();
-                return Quantity { title, values: shown(&trips, human::duration), numbers: trips };
+                return Quantity { title, values: formatted(&trips, human::duration), numbers: trips };
             }
             ["link", name, "latency", rest @ ..] => {
                 let kind = rest.first().map_or(String::new(), |kind| format!("{kind} "));
@@ -53,15 +52,15 @@ impl Quantity {
             _ => key.key.clone(),
         };
         let values = match key.unit.as_deref() {
-            Some("ms") => shown(&numbers, human::duration),
-            Some(_) => shown(&numbers, human::count),
+            Some("ms") => formatted(&numbers, human::duration),
+            Some(_) => formatted(&numbers, human::count),
             None => text(),
         };
         Quantity { title, values, numbers }
     }
 
-    /// The numbers of the values, smallest first; words keep their order.
-    pub fn rising(&self) -> Vec<usize> {
+    /// Returns the indexes of the values in ascending order. Values that are not numbers keep their order.
+    pub fn ascending(&self) -> Vec<usize> {
         let mut order: Vec<usize> = (0..self.values.len()).collect();
         if let Some(numbers) = &self.numbers {
             order.sort_by(|&a, &b| numbers[a].total_cmp(&numbers[b]));
@@ -79,7 +78,7 @@ mod tests {
         let of = |given: &str| {
             let axis: Axis = given.parse().unwrap();
             let values = axis.values().iter().map(|value| value.text().to_owned()).collect();
-            Quantity::of(&VariedKey {
+            Quantity::new(&VariedKey {
                 key: axis.key().to_owned(),
                 given: given.to_owned(),
                 column: axis.column().to_owned(),
@@ -92,7 +91,7 @@ mod tests {
             (rate.title.as_str(), rate.values.join(" ")),
             ("request rate of p (requests/s)", "500 10,000".into())
         );
-        assert_eq!(rate.rising(), [0, 1]);
+        assert_eq!(rate.ascending(), [0, 1]);
         let lag = of("replica.lag.time.max.ms=30s,10000");
         assert_eq!(
             (lag.title.as_str(), lag.values.join(" ")),

@@ -1,0 +1,128 @@
+//! Tables within a document. A table is built column by column, so that each header stands next to its values.
+
+use super::{Block, Status};
+use crate::human;
+use num_traits::AsPrimitive;
+
+#[derive(Default)]
+pub struct Table {
+    /// Read by screen readers; not displayed.
+    pub caption: String,
+    /// All have the same number of cells.
+    pub columns: Vec<Column>,
+}
+
+pub struct Column {
+    pub title: String,
+    /// The tooltip of the header; may be empty.
+    pub help: String,
+    /// Numbers are right-aligned.
+    pub is_number: bool,
+    pub cells: Vec<Cell>,
+}
+
+#[derive(Clone, Default, PartialEq)]
+pub struct Cell {
+    pub text: String,
+    /// A second line, shown only in HTML.
+    pub subtext: String,
+    /// The sort key in HTML. Without one, the cell sorts by its text.
+    pub value: Option<f64>,
+    pub status: Option<Status>,
+    pub action: Option<Action>,
+}
+
+/// The effect of a click on a cell.
+#[derive(Clone, PartialEq)]
+pub enum Action {
+    Link(String),
+    /// Zooms the timeline to this virtual time, in milliseconds.
+    ShowTime(f64),
+    /// Copies this text to the clipboard.
+    Copy(String),
+}
+
+impl<T: Into<String>> From<T> for Cell {
+    fn from(text: T) -> Self {
+        Cell { text: text.into(), ..Cell::default() }
+    }
+}
+
+impl Cell {
+    /// Shows a dash for `None`.
+    pub fn number(value: Option<f64>, format: impl Fn(f64) -> String) -> Self {
+        Cell { value, ..value.map_or("–".into(), format).into() }
+    }
+
+    pub fn count(count: impl AsPrimitive<f64>) -> Self {
+        Cell::number(Some(count.as_()), human::count)
+    }
+}
+
+impl Table {
+    pub fn row_count(&self) -> usize {
+        self.columns.first().map_or(0, |column| column.cells.len())
+    }
+}
+
+/// Builds a table that has one row for each `R`.
+pub struct TableBuilder<R> {
+    rows: Vec<R>,
+    pub table: Table,
+}
+
+impl<R> TableBuilder<R> {
+    pub fn new(caption: &str, rows: impl IntoIterator<Item = R>) -> Self {
+        TableBuilder { rows: rows.into_iter().collect(), table: Table { caption: caption.into(), columns: Vec::new() } }
+    }
+
+    /// Adds a column of text.
+    pub fn text<C: Into<Cell>>(&mut self, title: &str, cell: impl Fn(&R) -> C) -> &mut Self {
+        let cells = self.rows.iter().map(|row| cell(row).into()).collect();
+        self.table.columns.push(Column { title: title.into(), help: String::new(), is_number: false, cells });
+        self
+    }
+
+    /// Adds a column of numbers.
+    pub fn number(&mut self, title: &str, cell: impl Fn(&R) -> Cell) -> &mut Self {
+        self.text(title, cell).last_column().is_number = true;
+        self
+    }
+
+    /// Sets the tooltip of the column that was added last.
+    pub fn help(&mut self, help: &str) -> &mut Self {
+        self.last_column().help = help.into();
+        self
+    }
+
+    fn last_column(&mut self) -> &mut Column {
+        self.table.columns.last_mut().expect("a column was added")
+    }
+
+    /// Removes the number columns that are 0 or empty in every row. Returns the titles of those that had a 0.
+    pub fn remove_zero_columns(&mut self) -> Vec<String> {
+        let is_zero = |column: &mut Column| {
+            column.is_number && column.cells.iter().all(|cell| cell.value.unwrap_or(0.0) == 0.0)
+        };
+        let removed = self.table.columns.extract_if(.., is_zero);
+        removed.filter(|column| column.cells.iter().any(|cell| cell.value.is_some())).map(|column| column.title).collect()
+    }
+
+    pub fn build(&mut self) -> Block {
+        Block::Table(std::mem::take(&mut self.table))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn columns_of_zeros_are_removed() {
+        let mut builder = TableBuilder::new("", [(1, None), (0, Some(0.0))]);
+        builder.text("x", |_| "x").number("a", |row| Cell::count(row.0));
+        builder.number("b", |row| Cell::number(row.1, human::count));
+        assert_eq!(builder.remove_zero_columns(), ["b"]);
+        assert_eq!((builder.table.columns.len(), builder.table.row_count()), (2, 2));
+    }
+}

@@ -1,0 +1,82 @@
+//! Records the true lag of a mirror or share group, and the lag that each rule reports.
+
+use super::downsampler::Downsampler;
+use isrlab_sim::cluster::LagSample;
+
+/// The lag of one mirror or share group over time.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct LagSeries {
+    /// The name of the mirror or share group.
+    pub actor: String,
+    /// Such as `orders-0`.
+    pub partition: String,
+    pub rules: Vec<LagRule>,
+    pub points: Vec<LagPoint>,
+    /// The number of points before downsampling.
+    pub total: u64,
+}
+
+/// The accuracy of one rule, over all points before downsampling.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct LagRule {
+    pub name: String,
+    /// The number of points at which it reported no lag.
+    pub unknown: u64,
+    /// The number of points at which it reported a wrong lag.
+    pub wrong: u64,
+}
+
+/// The lags at one time, in records.
+#[derive(Clone, Debug, PartialEq)]
+pub struct LagPoint {
+    pub at_ns: u64,
+    pub truth: i64,
+    /// In the order of [`LagSeries::rules`]; may be shorter. `None` if the rule reported no lag.
+    pub reported: Vec<Option<i64>>,
+}
+
+pub struct LagRecorder {
+    pub series: LagSeries,
+    /// Each rule reports separately, so a point is complete only when the time moves on.
+    current: Option<LagPoint>,
+    points: Downsampler<LagPoint, 2>,
+}
+
+impl LagRecorder {
+    pub fn new(actor: &str, partition: String, points_max: usize) -> Self {
+        let series = LagSeries { actor: actor.into(), partition, ..LagSeries::default() };
+        LagRecorder { series, current: None, points: Downsampler::new(points_max) }
+    }
+
+    pub fn sampled(&mut self, sample: &LagSample<'_>) {
+        let at_ns = sample.at.as_nanos();
+        if self.current.as_ref().is_some_and(|point| point.at_ns != at_ns) {
+            self.complete_point();
+        }
+        let rules = &mut self.series.rules;
+        let index = rules.iter().position(|rule| rule.name == sample.rule).unwrap_or_else(|| {
+            rules.push(LagRule { name: sample.rule.into(), ..LagRule::default() });
+            rules.len() - 1
+        });
+        match sample.reported {
+            None => rules[index].unknown += 1,
+            Some(reported) => rules[index].wrong += u64::from(reported != sample.truth),
+        }
+        let point = self.current.get_or_insert(LagPoint { at_ns, truth: sample.truth, reported: Vec::new() });
+        point.reported.resize(rules.len(), None);
+        point.reported[index] = sample.reported;
+    }
+
+    fn complete_point(&mut self) {
+        let Some(point) = self.current.take() else { return };
+        let errors = point.reported.iter().flatten().map(|reported| (reported - point.truth) as f64);
+        let scores = [errors.clone().reduce(f64::max), errors.map(|error| -error).reduce(f64::max)];
+        self.points.push(scores, || point);
+    }
+
+    pub fn finish(mut self) -> LagSeries {
+        self.complete_point();
+        let (points, total) = self.points.finish();
+        LagSeries { points, total, ..self.series }
+    }
+}

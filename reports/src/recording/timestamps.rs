@@ -1,0 +1,95 @@
+//! Records how far the timestamps of records are from their true creation times.
+
+use super::downsampler::Downsampler;
+use isrlab_sim::cluster::clock::ClockSpec;
+use isrlab_sim::cluster::{BatchOutcome, TimestampCheck};
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, RecordFault, TimestampError, TimestampPolicy, TimestampType};
+
+/// The record timestamps of one partition.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct TimestampSeries {
+    /// Such as `orders-0`.
+    pub partition: String,
+    /// The topic's timestamp policy, in words.
+    pub policy: String,
+    /// The ends of the accepted range relative to the leader's clock, in milliseconds. Only `CreateTime` has any.
+    pub limits: Vec<i64>,
+    pub points: Vec<TimestampPoint>,
+    /// The number of records before downsampling.
+    pub total: u64,
+    /// The number of rejected records before downsampling.
+    pub rejected: u64,
+}
+
+/// One record.
+#[derive(Clone, Debug, PartialEq)]
+pub struct TimestampPoint {
+    pub created_ns: u64,
+    /// The timestamp as stored, or as sent if it was rejected, minus the true time. `None` without a timestamp.
+    pub error_ms: Option<i64>,
+    /// The reason why the record's batch was rejected.
+    pub rejection: Option<String>,
+}
+
+pub struct TimestampRecorder {
+    pub partition: usize,
+    series: TimestampSeries,
+    points: Downsampler<TimestampPoint, 3>,
+}
+
+impl TimestampRecorder {
+    pub fn new(partition: usize, name: String, policy: &TimestampPolicy, points_max: usize) -> Self {
+        let limits = [(policy.limits.before_max, -1), (policy.limits.after_max, 1)];
+        let has_limits = policy.timestamp_type == TimestampType::CreateTime;
+        let limits = limits.into_iter().filter(|(limit, _)| has_limits && *limit < i64::MAX);
+        let series = TimestampSeries {
+            partition: name,
+            policy: policy.to_string(),
+            limits: limits.map(|(limit, sign)| sign * limit).collect(),
+            ..TimestampSeries::default()
+        };
+        TimestampRecorder { partition, series, points: Downsampler::new(points_max) }
+    }
+
+    pub fn timestamps_checked(&mut self, batch: &TimestampCheck<'_>) {
+        for (index, record) in batch.batch.records.iter().enumerate() {
+            let created = created_at(batch, index);
+            let error = |timestamp: i64| {
+                (timestamp != NO_TIMESTAMP).then(|| timestamp.saturating_sub(ClockSpec::default().read_ms(created)))
+            };
+            let (error_ms, rejection) = match batch.outcome {
+                BatchOutcome::Appended(stored) => (error(stored.timestamp(record)), None),
+                BatchOutcome::Rejected(rejection) => {
+                    let fault = record_fault(rejection, index).unwrap_or("another record of its batch");
+                    (error(record.timestamp), Some(format!("{}: {fault}", rejection.produce_error().name())))
+                }
+            };
+            self.series.rejected += u64::from(rejection.is_some());
+            let score = error_ms.or(error(record.timestamp)).map(|ms| ms as f64);
+            let scores = [score, score.map(|ms| -ms), rejection.as_ref().map(|_| 1.0)];
+            self.points.push(scores, || TimestampPoint { created_ns: created.as_nanos(), error_ms, rejection });
+        }
+    }
+
+    pub fn finish(self) -> TimestampSeries {
+        let (points, total) = self.points.finish();
+        TimestampSeries { points, total, ..self.series }
+    }
+}
+
+/// Returns the true time at which record `index` of a batch was created.
+pub fn created_at(batch: &TimestampCheck<'_>, index: usize) -> SimTime {
+    let since_first = batch.spacing.as_nanos().saturating_mul(index as u64);
+    SimTime::from_nanos(batch.first_created.as_nanos().saturating_add(since_first))
+}
+
+/// Returns the reason why record `index` of a rejected batch is invalid, or `None` if it is valid.
+pub fn record_fault(error: &TimestampError, index: usize) -> Option<&'static str> {
+    let record = error.records.iter().find(|record| record.index == index)?;
+    Some(match record.fault {
+        RecordFault::OutOfRange => "out-of-range",
+        RecordFault::MarkedLogAppendTime => "marked-log-append-time",
+        RecordFault::Negative => "negative",
+    })
+}
