@@ -3,7 +3,7 @@
 use crate::args::{Changes, Format, ListArgs, ShowArgs, ValidateArgs};
 use crate::output;
 use isrlab_reports::ExitCode;
-use isrlab_scenarios::{Diagnostic, Diagnostics, Scenario, library, schema};
+use isrlab_scenarios::{Diagnostic, LoadError, Scenario, library, schema};
 use isrlab_sim::protocol::profile::{Defect, Profile};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ pub fn list(args: &ListArgs) -> ExitCode {
         return output::result(&profiles(args.format), ExitCode::Held);
     }
     let scenarios = library().iter().map(|entry| Scenario::from_library(entry.name));
-    let scenarios = match scenarios.collect::<Result<Vec<Scenario>, Diagnostics>>() {
+    let scenarios = match scenarios.collect::<Result<Vec<Scenario>, LoadError>>() {
         Ok(scenarios) => scenarios,
         Err(diagnostics) => return refuse(&diagnostics),
     };
@@ -121,12 +121,11 @@ pub fn validate(args: &ValidateArgs) -> ExitCode {
             }
             Err(diagnostics) => {
                 code = ExitCode::BadInput;
-                let list: Vec<Value> = diagnostics.list().iter().map(diagnostic_json).collect();
                 findings.push(json!({
                     "file": name,
                     "sound": false,
-                    "diagnostics": list,
-                    "omitted": diagnostics.omitted(),
+                    "diagnostics": [diagnostic_json(&diagnostics)],
+                    "omitted": 0,
                 }));
                 if args.format == Format::Text {
                     output::error(&diagnostics.to_string());
@@ -147,7 +146,7 @@ pub fn print_schema() -> ExitCode {
 }
 
 /// Says what is wrong with a scenario.
-pub fn refuse(diagnostics: &Diagnostics) -> ExitCode {
+pub fn refuse(diagnostics: &LoadError) -> ExitCode {
     output::error(&diagnostics.to_string());
     ExitCode::BadInput
 }

@@ -8,7 +8,7 @@ use isrlab_reports::folder::{Replace, Seeds};
 use isrlab_runner::{Control, cores};
 use isrlab_reports::{ExitCode, document};
 use isrlab_runner::{ClusterSimulator, Plan};
-use isrlab_scenarios::{Diagnostics, Properties, Scenario, library};
+use isrlab_scenarios::{LoadError, Properties, Scenario, library};
 use isrlab_sim::protocol::Profile;
 use std::path::{Path, PathBuf};
 
@@ -49,7 +49,7 @@ pub fn replay(args: &ReplayArgs) -> ExitCode {
 
 /// Loads a scenario by its name in the library, or from a file. Whatever exists or looks like a path
 /// is a file.
-pub fn load(reference: &str, changes: &Changes) -> Result<Scenario, Diagnostics> {
+pub fn load(reference: &str, changes: &Changes) -> Result<Scenario, LoadError> {
     let in_library = library().iter().any(|entry| entry.name == reference);
     let looks_like_path = reference.contains(['/', '\\']) || reference.ends_with(".toml");
     let scenario = if !in_library && (looks_like_path || Path::new(reference).exists()) {
@@ -69,7 +69,7 @@ pub fn load(reference: &str, changes: &Changes) -> Result<Scenario, Diagnostics>
     if overrides.is_empty() { Ok(scenario) } else { scenario.with_overrides(&overrides) }
 }
 
-fn with_properties(scenario: &Scenario, changes: &Changes) -> Result<Scenario, Diagnostics> {
+fn with_properties(scenario: &Scenario, changes: &Changes) -> Result<Scenario, LoadError> {
     let (scenario, properties) = scenario.with_properties(&changes.properties)?;
     note_unused(properties);
     Ok(scenario)

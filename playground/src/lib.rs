@@ -79,7 +79,7 @@ enum Error {
     #[error(transparent)]
     Toml(#[from] toml_edit::TomlError),
     #[error(transparent)]
-    Scenario(#[from] isrlab_scenarios::Diagnostics),
+    Scenario(#[from] isrlab_scenarios::LoadError),
     #[error(transparent)]
     Run(ReportError),
 }

@@ -211,7 +211,7 @@ impl Plan {
             Ok((scenario, spec))
         };
         let (scenario, spec) =
-            prepare().map_err(|diagnostics: isrlab_scenarios::Diagnostics| match self.kind {
+            prepare().map_err(|diagnostics: isrlab_scenarios::LoadError| match self.kind {
                 FolderKind::Sweep => self.cannot_run(number, &format!("\n{diagnostics}")),
                 _ => ReportError::refused(diagnostics.to_string()),
             })?;

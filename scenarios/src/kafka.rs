@@ -1,6 +1,6 @@
-//! Settings that Kafka has and isrlab does not simulate.
+//! The names of Kafka's settings, including those that isrlab does not simulate.
 
-use crate::section::TABLES;
+use crate::schema::SchemaNode;
 
 /// Names of the settings of brokers, topics, producers and consumers in Kafka 3.9 to 4.4, without
 /// those that start with `ssl.` or `sasl.`.
@@ -14,5 +14,5 @@ pub(crate) fn is_setting(name: &str) -> bool {
 /// Whether a name is a setting of Kafka, but not a key of any table here.
 pub(crate) fn is_not_simulated(name: &str) -> bool {
     let is_security = name.starts_with("ssl.") || name.starts_with("sasl.");
-    (is_security || is_setting(name)) && TABLES.iter().all(|table| table.key(name).is_none())
+    (is_security || is_setting(name)) && SchemaNode::tables().all(|table| table.key(name).is_none())
 }

@@ -1,13 +1,15 @@
-//! Scenarios describe a cluster, what happens to it, and what must hold.
+//! Loads scenarios: TOML files that describe a cluster, its faults, and the expected results.
 //!
-//! A scenario is a TOML file with Kafka's own setting names. [`Scenario`] reads one from a file or
-//! from the [`library`], and turns it into a [`ClusterSpec`](isrlab_sim::cluster::ClusterSpec) for a
-//! Kafka version or ISR criterion. Mistakes come back as [`Diagnostics`] with file, line, column,
-//! key, and what would be accepted. [`ExpectationObserver`] watches a run, and
-//! [`Scenario::evaluate`] then checks the `[[expect]]` tables.
+//! - [`file::ScenarioFile`] is the format as serde types. Code that writes a scenario builds one.
+//! - [`Scenario`] is a checked file, from disk or from the [`library()`]. It applies `--set`, and gives
+//!   a [`ClusterSpec`](isrlab_sim::cluster::ClusterSpec) for each Kafka version or ISR rule.
+//! - [`LoadError`] names the file, line and key of a mistake, and the accepted values.
+//! - [`ExpectationObserver`] watches a run, and [`Scenario::evaluate`] then checks the `[[expect]]` tables.
+//! - [`schema()`] and [`reference()`] generate the JSON Schema and the reference page from the serde types.
 //!
-//! The format is declared once, with one row for each key. Loader, JSON Schema ([`schema`]) and
-//! reference page ([`reference`](reference())) all follow from these rows.
+//! Loading has two stages. `document` parses the text into the serde types and records positions.
+//! `build` resolves names and defaults, and makes the specification. To add a key, add a field in
+//! `file` and use it in `build`.
 //!
 //! ```
 //! use isrlab_scenarios::Scenario;
@@ -25,36 +27,31 @@
 //! assert!(message.contains("did you mean \"replica.lag.time.max.ms\"?"));
 //! ```
 
+mod build;
 mod diagnostic;
+mod document;
 mod expect;
-mod fields;
 pub mod file;
 mod kafka;
-mod key;
 mod library;
-mod names;
-mod overrides;
 mod properties;
-mod read;
 mod reference;
-mod scalar;
 mod scenario;
 mod schema;
-mod section;
 mod source;
 mod suggest;
 mod sweep;
-mod tree;
 mod versions;
 
-pub use diagnostic::{DIAGNOSTICS_MAX, Diagnostic, Diagnostics};
+pub use build::InputFile;
+pub use diagnostic::{Diagnostic, LoadError};
 pub use expect::{Expectation, ExpectationObserver, ShareRule, Verdict};
 pub use library::{LibraryEntry, library};
-pub use properties::{Properties, entries as property_entries};
+pub use properties::{Properties, property_entries};
 pub use reference::{keys_of, reference};
-pub use scenario::{FILE_BYTES_MAX, InputFile, Scenario};
+pub use scenario::{FILE_BYTES_MAX, Scenario};
 pub use schema::schema;
 pub use source::{Position, Snippet};
 pub use suggest::similar_metrics;
-pub use sweep::{Axis, AxisValue, SweepSpec, VaryError};
+pub use sweep::{Axis, AxisValue, RangeError, SweepSpec, VaryError};
 pub use versions::versions;

@@ -1,5 +1,6 @@
 //! The scenarios that come with isrlab.
 
+/// A scenario file that is compiled into isrlab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LibraryEntry {
     /// Its name on the command line.
@@ -80,14 +81,9 @@ const LIBRARY: &[LibraryEntry] = entries![
     "share-lag-moves-back",
 ];
 
-/// Every scenario of the library, in the best order for reading them.
+/// Returns every scenario of the library, in the recommended reading order.
 pub fn library() -> &'static [LibraryEntry] {
     LIBRARY
-}
-
-/// What messages call the file of a library scenario.
-pub(crate) fn file_name(name: &str) -> String {
-    format!("library/{name}.toml")
 }
 
 #[cfg(test)]

@@ -1,14 +1,17 @@
-//! `server.properties`: the settings of a real broker.
+//! Java properties files such as `server.properties`.
 
-use crate::fields::{Datum, Fields};
-use crate::kafka::{is_not_simulated, is_setting};
-use crate::section::SETTINGS;
 use std::collections::BTreeMap;
 
-/// The settings of properties files.
+use isrlab_sim::engine::SimDuration;
+use serde::Serialize;
+
+use crate::kafka::{is_not_simulated, is_setting};
+use crate::schema::SchemaNode;
+
+/// The broker settings of `server.properties` files, sorted by whether isrlab uses them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Properties {
-    /// Those that a scenario can have in `[settings]`.
+    /// Names and values of the settings that are keys of `[settings]`.
     pub used: Vec<(String, String)>,
     /// Settings of Kafka that are not simulated.
     pub not_simulated: Vec<String>,
@@ -16,62 +19,72 @@ pub struct Properties {
     pub unknown: Vec<String>,
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("{name} is {value}, and {earlier} in another file; brokers with different settings are not simulated")]
+pub(crate) struct ConflictingSetting {
+    name: String,
+    value: String,
+    earlier: String,
+}
+
 impl Properties {
-    /// Whether a scenario can have this broker setting.
+    /// Whether `[settings]` has a key of this name.
     pub fn is_used(name: &str) -> bool {
-        SETTINGS.key(name).is_some()
+        SchemaNode::root().key("settings").and_then(|settings| settings.key(name)).is_some()
     }
 
-    /// Adds the settings of a file, one for each line.
-    ///
-    /// # Errors
-    /// If another file has another value: all simulated brokers have the same settings.
-    pub(crate) fn add(&mut self, text: &str) -> Result<(), String> {
+    /// Adds the settings of one more file.
+    pub(crate) fn add(&mut self, text: &str) -> Result<(), ConflictingSetting> {
         // Within a file the last value counts, as in Kafka.
-        let entries = entries(text).into_iter().collect::<BTreeMap<_, _>>();
-        for (name, value) in entries {
-            let list = if Properties::is_used(&name) {
-                match self.used.iter().find(|(known, _)| *known == name) {
-                    Some((_, other)) if *other != value => {
-                        return Err(format!(
-                            "{name} is {value}, and {other} in another file; brokers with different settings are not simulated"
-                        ));
-                    }
-                    Some(_) => {}
-                    None => self.used.push((name, value)),
+        for (name, value) in BTreeMap::from_iter(property_entries(text)) {
+            if !Properties::is_used(&name) {
+                let names = if is_not_simulated(&name) { &mut self.not_simulated } else { &mut self.unknown };
+                if !names.contains(&name) {
+                    names.push(name);
                 }
                 continue;
-            } else if is_not_simulated(&name) {
-                &mut self.not_simulated
-            } else {
-                &mut self.unknown
-            };
-            if !list.contains(&name) {
-                list.push(name);
+            }
+            match self.used.iter().find(|(known, _)| *known == name) {
+                None => self.used.push((name, value)),
+                Some((_, earlier)) if *earlier == value => {}
+                Some((_, earlier)) => return Err(ConflictingSetting { earlier: earlier.clone(), name, value }),
             }
         }
         Ok(())
     }
 }
 
-/// The settings that a table of a scenario has, as Kafka writes them; keys that Kafka does not have come second.
-pub(crate) fn given(table: &Fields) -> (Vec<(&'static str, String)>, Vec<&'static str>) {
-    let (mut settings, mut others) = (Vec::new(), Vec::new());
-    for (&name, field) in table.entries.iter().filter(|(_, field)| field.given) {
-        match &field.datum {
-            Some(Datum::Duration(time)) if is_setting(name) => {
-                settings.push((name, time.as_millis().to_string()));
-            }
-            Some(Datum::Integer(value)) if is_setting(name) => settings.push((name, value.to_string())),
-            Some(Datum::Text(value)) if is_setting(name) => settings.push((name, value.clone())),
-            _ => others.push(name),
-        }
-    }
-    (settings, others)
+/// A table of a scenario in Kafka's format.
+pub(crate) struct KafkaSettings {
+    /// One `name=value` on each line, sorted by name.
+    pub lines: String,
+    /// The keys of the table that are not settings of Kafka.
+    pub other_keys: Vec<String>,
 }
 
-/// Names and values as Java reads them: `=`, `:` or a blank between, `\` at the end of a line that goes on.
-pub fn entries(text: &str) -> Vec<(String, String)> {
+pub(crate) fn to_kafka_settings(table: Option<impl Serialize>) -> KafkaSettings {
+    let table = table.and_then(|table| toml::Table::try_from(table).ok()).unwrap_or_default();
+    let mut settings = KafkaSettings { lines: String::new(), other_keys: vec![] };
+    for (name, value) in BTreeMap::from_iter(table) {
+        let text = match value {
+            toml::Value::String(text) => text.parse().map_or(text, |time: SimDuration| time.as_millis().to_string()),
+            toml::Value::Integer(number) => number.to_string(),
+            other => (other.as_bool() == Some(true)).to_string(),
+        };
+        if is_setting(&name) {
+            settings.lines += &format!("{name}={text}\n");
+        } else {
+            settings.other_keys.push(name);
+        }
+    }
+    settings
+}
+
+/// Parses names and values like Java's `Properties.load`.
+///
+/// `=`, `:` or a space separates a name from its value, and a backslash continues a line. Unlike
+/// Java, this trims values and does not unescape names.
+pub fn property_entries(text: &str) -> Vec<(String, String)> {
     let mut entries = Vec::new();
     let mut lines = text.lines();
     while let Some(line) = lines.next() {
@@ -86,12 +99,12 @@ pub fn entries(text: &str) -> Vec<(String, String)> {
         let end = line.find(['=', ':', ' ', '\t']).unwrap_or(line.len());
         let value = line[end..].trim_start();
         let value = value.strip_prefix(['=', ':']).unwrap_or(value).trim();
-        entries.push((line[..end].to_owned(), unescaped(value)));
+        entries.push((line[..end].to_owned(), unescape(value)));
     }
     entries
 }
 
-fn unescaped(value: &str) -> String {
+fn unescape(value: &str) -> String {
     let (mut text, mut chars) = (String::new(), value.chars());
     while let Some(c) = chars.next() {
         if c != '\\' {
@@ -116,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn settings_are_sorted_by_what_becomes_of_them() {
+    fn settings_are_used_or_not_simulated_or_unknown() {
         let mut properties = Properties::default();
         let text = "# a broker\nreplica.lag.time.max.ms=10000\nlog.dirs = /a,\\\n  /b\nmin.insync.replicas: 2\nmy.own x\n";
         properties.add(text).unwrap();
@@ -129,8 +142,8 @@ mod tests {
             (properties.not_simulated, properties.unknown),
             (vec!["log.dirs".into()], vec!["my.own".into()])
         );
-        assert_eq!(entries("a=\\\nb"), [pair("a", "b")]);
-        assert_eq!(entries("a==\\:\\u00e9\\n\\\\\nb"), [pair("a", "=:é\n\\"), pair("b", "")]);
+        assert_eq!(property_entries("a=\\\nb"), [pair("a", "b")]);
+        assert_eq!(property_entries("a==\\:\\u00e9\\n\\\\\nb"), [pair("a", "=:é\n\\"), pair("b", "")]);
     }
 
     #[test]
@@ -138,7 +151,7 @@ mod tests {
         let mut properties = Properties::default();
         properties.add("min.insync.replicas=2").unwrap();
         properties.add("min.insync.replicas=2").unwrap();
-        let error = properties.add("min.insync.replicas=1").unwrap_err();
+        let error = properties.add("min.insync.replicas=1").unwrap_err().to_string();
         assert!(error.starts_with("min.insync.replicas is 1, and 2 in another file"), "{error}");
     }
 }

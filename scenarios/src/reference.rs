@@ -1,14 +1,11 @@
 //! The scenario reference, as Markdown.
 
-use std::fmt::Write;
-
 use isrlab_sim::cluster::METRICS;
 
-use crate::key::{Default, KIND, Key, TableSpec};
-use crate::section::TABLES;
+use crate::schema::SchemaNode;
 
 const INTRODUCTION: &str = "\
-<!-- Generated from the declarations in scenarios/src/section. Do not edit; see scenarios/tests/integration/documentation.rs. -->
+<!-- Generated from the types in scenarios/src/file. Do not edit; see scenarios/tests/integration/documentation.rs. -->
 
 # Scenario reference
 
@@ -28,54 +25,36 @@ FILE` checks a file, and `isrlab schema` prints a JSON Schema for editors.
   `broker.2.num.io.threads=1`. The new value is checked like the one in the file.
 ";
 
-/// The reference of the format: every table, key and metric, as Markdown.
+/// Returns the reference of the format as Markdown: every table, key and metric.
 pub fn reference() -> String {
     let mut page = INTRODUCTION.to_owned();
-    for spec in TABLES {
-        table(&mut page, spec);
-    }
+    SchemaNode::tables().for_each(|schema| table(&mut page, schema));
     metrics(&mut page);
     page
 }
 
-fn table(page: &mut String, spec: &TableSpec) {
-    let heading = if spec.title.starts_with('[') { code(spec.title) } else { capital(spec.title) };
-    let _ = write!(page, "\n## {heading}\n\n{}\n", spec.about);
-    keys(page, spec.own_keys());
-    if let Some(rest) = spec.rest {
-        let _ = write!(page, "\nAny other name: {}.\n", code(rest.title));
+fn table(page: &mut String, table: SchemaNode) {
+    let title = table.text("title");
+    let heading = if title.starts_with('[') { code(title) } else { title[..1].to_uppercase() + &title[1..] };
+    *page += &format!("\n## {heading}\n\n{}\n\n", table.text("description"));
+    *page += "| key | value | default | meaning |\n| --- | --- | --- | --- |\n";
+    for (name, key) in table.keys() {
+        let (meaning, default) = key.meaning_and_default();
+        row(page, &[&code(name), &key.accepts(), default.unwrap_or("required"), meaning]);
     }
-    for variant in spec.variants {
-        let _ = write!(page, "\n### `{KIND} = \"{}\"`\n\n{}\n", variant.name, variant.about);
-        keys(page, variant.keys());
+    if table.kinds().next().is_some() {
+        *page += "\n| `kind` | required keys | optional keys | meaning |\n| --- | --- | --- | --- |\n";
     }
-}
-
-fn keys(page: &mut String, keys: impl Iterator<Item = &'static Key>) {
-    let mut keys = keys.peekable();
-    if keys.peek().is_none() {
-        return;
-    }
-    page.push_str("\n| key | value | default | meaning |\n| --- | --- | --- | --- |\n");
-    for key in keys {
-        let cells = [code(key.name), key.kind.accepts(), default(key), key.about.to_owned()];
-        row(page, &cells);
+    for kind in table.kinds() {
+        let keys = |keyword| kind.strings(keyword).into_iter().map(code).collect::<Vec<_>>().join(", ");
+        row(page, &[&code(kind.text("const")), &keys("x-requires"), &keys("x-allows"), kind.text("description")]);
     }
 }
 
-fn default(key: &Key) -> String {
-    match key.default {
-        Default::Required => "required".to_owned(),
-        Default::Int(value) => format!("`{value}`"),
-        Default::Str(text) => format!("`\"{text}\"`"),
-        Default::Says(words) => words.to_owned(),
-    }
-}
-
-/// The keys of a table such as `[settings]`, each with its meaning and default.
+/// Returns the keys of a table such as `[settings]`, each with its meaning and default.
 pub fn keys_of(title: &str) -> Vec<(&'static str, String)> {
-    let keys = TABLES.iter().filter(|spec| spec.title == title).flat_map(|spec| spec.own_keys());
-    keys.map(|key| (key.name, format!("{} Default: {}.", key.about, default(key)))).collect()
+    let keys = SchemaNode::tables().filter(|table| table.text("title") == title).flat_map(SchemaNode::keys);
+    keys.map(|(name, key)| (name, key.text("description").to_owned())).collect()
 }
 
 fn metrics(page: &mut String) {
@@ -85,22 +64,16 @@ fn metrics(page: &mut String) {
          | metric | unit | meaning | premise |\n| --- | --- | --- | --- |\n",
     );
     for metric in METRICS {
-        let cells =
-            [code(metric.name), metric.unit.name().into(), metric.doc.into(), metric.premise.sentence.into()];
-        row(page, &cells);
+        row(page, &[&code(metric.name), metric.unit.name(), metric.doc, metric.premise.sentence]);
     }
 }
 
-pub(crate) fn row(page: &mut String, cells: &[String]) {
+/// Appends a row of a Markdown table.
+pub(crate) fn row(page: &mut String, cells: &[&str]) {
     let escaped: Vec<String> = cells.iter().map(|cell| cell.replace('|', "\\|")).collect();
-    let _ = writeln!(page, "| {} |", escaped.join(" | "));
+    *page += &format!("| {} |\n", escaped.join(" | "));
 }
 
 pub(crate) fn code(text: &str) -> String {
     format!("`{text}`")
-}
-
-fn capital(text: &str) -> String {
-    let mut chars = text.chars();
-    chars.next().map_or(String::new(), |first| first.to_uppercase().chain(chars).collect())
 }

@@ -1,9 +1,8 @@
-//! A scenario that has been read and checked.
+//! Loading a scenario, and applying overrides to it.
 
 use std::collections::HashSet;
-use std::io::Read;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use isrlab_sim::cluster::RunSummary;
 use isrlab_sim::cluster::spec::ClusterSpec;
@@ -11,55 +10,44 @@ use isrlab_sim::engine::SimDuration;
 use isrlab_sim::history::{Cause, Findings, Violation};
 use isrlab_sim::protocol::Profile;
 
-use crate::diagnostic::{Diagnostics, Problems};
-use crate::expect::{self, Expectation, ExpectationObserver, Verdict};
-use crate::library::{self, library};
-use crate::overrides;
-use crate::properties::{self, Properties};
-use crate::read;
-use crate::section::{self, Context, Model, Scope, TOP};
-use crate::source::{Sources, position};
-use crate::suggest::nearest;
+use crate::build::{self, Blueprint, InputFile, Recordings, Scope};
+use crate::diagnostic::LoadError;
+use crate::document::Document;
+use crate::expect::{self, Expectation, ExpectationObserver, RunLength, Verdict};
+use crate::file::{ExpectationScope, ScenarioFile};
+use crate::library::library;
+use crate::properties::{Properties, to_kafka_settings};
+use crate::source::{OVERRIDE_NAME, Sources, position};
+use crate::suggest::did_you_mean;
 use crate::sweep::{Axis, Cells, SweepSpec};
-use crate::tree;
 
-/// The most bytes of a scenario file. Long recordings belong in a CSV file of their own.
+/// Maximum size of a scenario file in bytes. Long recordings belong in a CSV file of their own.
 pub const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
 /// Keys that can be set without changing the cluster that the expectations were written for.
 const RUN_KEYS: [&str; 5] = ["seed", "sample.every", "duration", "compare", "expectations.scope"];
 
-/// A recorded file that a scenario reads.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InputFile {
-    /// As the scenario names it.
-    pub name: String,
-    pub text: Arc<str>,
-}
-
-/// A checked scenario: the cluster that it describes can be run.
+/// A checked scenario. Its cluster can be simulated under each of its [variants](Scenario::variants).
 #[derive(Clone, Debug)]
 pub struct Scenario {
-    document: Document,
+    input: Input,
     overrides: Vec<(String, String)>,
     notes: Vec<String>,
     sources: Sources,
-    model: Model,
-    /// The duration in the file, for which the expectations were written.
+    blueprint: Blueprint,
+    /// The duration in the file, before overrides.
     written_duration: SimDuration,
-    /// The profiles that the file compares.
+    /// The profiles that the file compares, before overrides.
     written_compare: Vec<Profile>,
 }
 
-/// Where a scenario comes from.
+/// Everything that is needed to load a scenario again with other overrides.
 #[derive(Clone, Debug)]
-struct Document {
+struct Input {
     name: String,
     origin: String,
     text: String,
-    folder: Option<PathBuf>,
-    outside_files: bool,
-    inputs: Vec<InputFile>,
+    recordings: Recordings,
 }
 
 impl Scenario {
@@ -67,26 +55,18 @@ impl Scenario {
     ///
     /// # Errors
     /// If the library has no scenario of that name; the message suggests a similar one.
-    pub fn from_library(name: &str) -> Result<Scenario, Diagnostics> {
+    pub fn from_library(name: &str) -> Result<Scenario, LoadError> {
         let Some(entry) = library().iter().find(|entry| entry.name == name) else {
-            return Err(Diagnostics::of_file(name, "no scenario has this name", Some(known(name))));
+            return Err(LoadError::in_file(name, "no scenario has this name", suggest_library_name(name)));
         };
-        Document {
-            name: entry.name.to_owned(),
-            origin: library::file_name(name),
-            text: entry.text.to_owned(),
-            folder: None,
-            outside_files: false,
-            inputs: vec![],
-        }
-        .read(&[], Scope::FILE)
+        Input::new(format!("library/{name}.toml"), entry.text, Recordings::default()).load(&[], Scope::FILE)
     }
 
     /// Reads a scenario file. Recorded files must be in its folder.
     ///
     /// # Errors
     /// If the file cannot be read, is too large, is not UTF-8, or has mistakes.
-    pub fn from_path(path: impl AsRef<Path>) -> Result<Scenario, Diagnostics> {
+    pub fn from_path(path: impl AsRef<Path>) -> Result<Scenario, LoadError> {
         Scenario::from_file(path.as_ref(), false)
     }
 
@@ -94,59 +74,54 @@ impl Scenario {
     ///
     /// # Errors
     /// As for [`Scenario::from_path`].
-    pub fn from_path_with_outside_files(path: impl AsRef<Path>) -> Result<Scenario, Diagnostics> {
+    pub fn from_path_with_outside_files(path: impl AsRef<Path>) -> Result<Scenario, LoadError> {
         Scenario::from_file(path.as_ref(), true)
     }
 
-    fn from_file(path: &Path, outside_files: bool) -> Result<Scenario, Diagnostics> {
-        let origin = path.display().to_string();
-        let text = read_file(path, &origin)?;
-        let folder = Some(path.parent().unwrap_or(Path::new("")).to_owned());
-        let name = stem(&origin);
-        Document { name, origin, text, folder, outside_files, inputs: vec![] }.read(&[], Scope::FILE)
+    fn from_file(path: &Path, allow_outside: bool) -> Result<Scenario, LoadError> {
+        let recordings = Recordings { folder: path.parent().map(Path::to_owned), allow_outside, files: vec![] };
+        Input::new(path.display().to_string(), &read_file(path)?, recordings).load(&[], Scope::FILE)
     }
 
-    /// Reads a scenario from a text. Messages call it `origin`, and recorded files are in the folder
-    /// of `origin`, if that is a path with a folder.
+    /// Reads a scenario from a text. `origin` is its name in messages. If that is a path with a
+    /// folder, recorded files are looked up there.
     ///
     /// # Errors
-    /// If the text has mistakes.
-    pub fn parse(text: &str, origin: &str) -> Result<Scenario, Diagnostics> {
+    /// If the text has a mistake.
+    pub fn parse(text: &str, origin: &str) -> Result<Scenario, LoadError> {
         Scenario::parse_with(text, origin, vec![])
     }
 
     /// Like [`Scenario::parse`], with recorded files that were read before.
     ///
     /// # Errors
-    /// If the text has mistakes.
-    pub fn parse_with(text: &str, origin: &str, inputs: Vec<InputFile>) -> Result<Scenario, Diagnostics> {
+    /// If the text has a mistake.
+    pub fn parse_with(text: &str, origin: &str, inputs: Vec<InputFile>) -> Result<Scenario, LoadError> {
         let folder = Path::new(origin).parent().filter(|folder| !folder.as_os_str().is_empty());
-        Document {
-            name: stem(origin),
-            origin: origin.to_owned(),
-            text: text.to_owned(),
-            folder: folder.map(Path::to_owned),
-            outside_files: false,
-            inputs,
-        }
-        .read(&[], Scope::FILE)
+        let recordings = Recordings { folder: folder.map(Path::to_owned), allow_outside: false, files: inputs };
+        Input::new(origin.to_owned(), text, recordings).load(&[], Scope::FILE)
     }
 
-    /// Takes the settings of real brokers from their `server.properties`. Also gives what is not simulated.
+    /// Overrides the broker settings with those in `server.properties` files. Also returns the
+    /// settings of the files, including those that are not simulated.
     ///
     /// # Errors
     /// If a file cannot be read, if two have different values, or if a value is wrong.
-    pub fn with_properties(&self, files: &[PathBuf]) -> Result<(Scenario, Properties), Diagnostics> {
+    pub fn with_properties(&self, files: &[PathBuf]) -> Result<(Scenario, Properties), LoadError> {
         let mut properties = Properties::default();
         for file in files {
-            let origin = file.display().to_string();
-            let text = std::fs::read_to_string(file)
-                .map_err(|error| Diagnostics::of_file(&origin, format!("cannot be read: {error}"), None))?;
-            properties.add(&text).map_err(|problem| Diagnostics::of_file(&origin, problem, None))?;
+            let error = |message: String| LoadError::in_file(&file.display().to_string(), message, None);
+            let text = std::fs::read_to_string(file).map_err(|cause| error(format!("cannot be read: {cause}")))?;
+            properties.add(&text).map_err(|conflict| error(conflict.to_string()))?;
         }
         let mut all = self.overrides.clone();
         all.extend(properties.used.iter().map(|(name, value)| (format!("settings.{name}"), value.clone())));
-        let scenario = self.reread(&all, None).map_err(|wrong| wrong.given_with("--properties"))?;
+        let scenario = self.reload(&all, None).map_err(|mut error| {
+            if error.file == OVERRIDE_NAME {
+                error.0.file = "--properties".to_owned();
+            }
+            error
+        })?;
         Ok((scenario, properties))
     }
 
@@ -154,13 +129,13 @@ impl Scenario {
     ///
     /// # Errors
     /// If a key cannot be set, or if the scenario has mistakes with the new value.
-    pub fn with_overrides(&self, overrides: &[(String, String)]) -> Result<Scenario, Diagnostics> {
+    pub fn with_overrides(&self, overrides: &[(String, String)]) -> Result<Scenario, LoadError> {
         let all: Vec<(String, String)> = self.overrides.iter().chain(overrides).cloned().collect();
-        let mut scenario = self.reread(&all, None)?;
+        let mut scenario = self.reload(&all, None)?;
         for left_out in self.overrides.len()..all.len() {
             let mut others = all.clone();
             let (key, value) = others.remove(left_out);
-            if self.reread(&others, None).is_ok_and(|without| without.runs_like(&scenario)) {
+            if self.reload(&others, None).is_ok_and(|without| without.runs_like(&scenario)) {
                 scenario
                     .notes
                     .push(format!("{key}={value} changes nothing: the scenario already has this value"));
@@ -169,43 +144,40 @@ impl Scenario {
         Ok(scenario)
     }
 
-    /// Whether both have the same runs.
+    /// Whether both scenarios make the same runs and apply their expectations to the same ones.
     fn runs_like(&self, other: &Scenario) -> bool {
-        let (one, two) = (&self.model, &other.model);
-        let scope = |model: &Model| model.fields.get::<String>("expectations.scope");
-        (one.seed, one.sample_every, &one.compare) == (two.seed, two.sample_every, &two.compare)
-            && scope(one) == scope(two)
-            && one.compare.iter().all(|profile| {
-                matches!((self.cluster_spec(profile), other.cluster_spec(profile)), (Ok(a), Ok(b)) if a == b)
-            })
+        let as_written = |scenario: &Scenario| scenario.file().expectations_scope == Some(ExpectationScope::AsWritten);
+        (self.seed(), self.sample_every(), self.variants()) == (other.seed(), other.sample_every(), other.variants())
+            && as_written(self) == as_written(other)
+            && self.variants().iter().all(|profile| self.cluster_spec(profile) == other.cluster_spec(profile))
     }
 
-    /// The scenario in one cell of a sweep: each varied key has the value of the given number, and
-    /// only expectations about this cell apply. Earlier overrides stay.
+    /// Returns the scenario for one cell of a sweep. `point` has each axis with the index of its
+    /// value. Only expectations about this cell apply. Earlier overrides stay.
     ///
     /// # Errors
     /// If a key cannot be set, or if the scenario has mistakes with the values.
     ///
     /// # Panics
-    /// If an axis has no value of the given number.
-    pub fn at(&self, point: &[(&Axis, usize)]) -> Result<Scenario, Diagnostics> {
+    /// If an axis has no value with that index.
+    pub fn at(&self, point: &[(&Axis, usize)]) -> Result<Scenario, LoadError> {
         let values = point
             .iter()
             .map(|(axis, value)| (axis.key().to_owned(), axis.values()[*value].text().to_owned()));
         let all: Vec<(String, String)> = self.overrides.iter().cloned().chain(values).collect();
-        self.reread(&all, Some(point))
+        self.reload(&all, Some(point))
     }
 
-    /// What its own `[sweep]` table varies, if it has one.
+    /// Returns its `[sweep]` table, if it has one.
     pub fn sweep(&self) -> Option<&SweepSpec> {
-        self.model.sweep.as_ref()
+        self.blueprint.sweep.as_ref()
     }
 
     /// Checks that every value of its own `[sweep]` table can be set, each by itself.
     ///
     /// # Errors
-    /// What is wrong with the first value that cannot be set.
-    pub fn check_sweep(&self) -> Result<(), Diagnostics> {
+    /// For the first value that cannot be set.
+    pub fn check_sweep(&self) -> Result<(), LoadError> {
         let axes = self.sweep().map_or(&[][..], |sweep| &sweep.axes);
         for axis in axes {
             for value in 0..axis.values().len() {
@@ -215,69 +187,71 @@ impl Scenario {
         Ok(())
     }
 
-    /// Reads the same text under other overrides, for a cell of a sweep or (`None`) for a replay.
-    fn reread(
+    /// Loads the same text with other overrides. `point` is a cell of a sweep, or `None` for a replay.
+    fn reload(
         &self,
         overrides: &[(String, String)],
         point: Option<&[(&Axis, usize)]>,
-    ) -> Result<Scenario, Diagnostics> {
+    ) -> Result<Scenario, LoadError> {
         let read = |overrides: &[(String, String)], as_written| {
             let scope = Scope { point, as_written, compare: Some(&self.written_compare) };
-            let scenario = self.document.clone().read(overrides, scope)?;
+            let scenario = self.input.clone().load(overrides, scope)?;
             let written_compare = self.written_compare.clone();
             Ok(Scenario { written_duration: self.written_duration, written_compare, ..scenario })
         };
-        let mut of_run = overrides.to_vec();
-        of_run.retain(|(key, _)| RUN_KEYS.contains(&key.trim()));
-        if of_run.len() == overrides.len() {
+        let mut run_only = overrides.to_vec();
+        run_only.retain(|(key, _)| RUN_KEYS.contains(&key.trim()));
+        if run_only.len() == overrides.len() {
             return read(overrides, true);
         }
         let changed = read(overrides, false)?;
+        // Overrides that repeat the values of the file leave the cluster as written.
         let matters = changed.expectations().iter().any(|known| known.cells == Cells::AsWritten);
-        if matters && read(&of_run, false).is_ok_and(|written| written.runs_like(&changed)) {
+        if matters && read(&run_only, false).is_ok_and(|written| written.runs_like(&changed)) {
             return read(overrides, true);
         }
         Ok(changed)
     }
 
-    /// Name in the library, or name of the file without its extension.
+    /// Returns its name in the library, or the name of the file without its extension.
     pub fn name(&self) -> &str {
-        &self.document.name
+        &self.input.name
     }
 
-    /// What messages call its file.
+    /// Returns the name of its file in messages.
     pub fn origin(&self) -> &str {
-        &self.document.origin
+        &self.input.origin
     }
 
-    /// The text of its file, unchanged.
+    /// Returns the text of its file, unchanged.
     pub fn source_text(&self) -> &str {
-        &self.document.text
+        &self.input.text
     }
 
-    /// The recorded files that it reads. Each is read once, so that all cells of a sweep get the
+    /// Returns the recorded files that it reads. Each is read once, so that all cells of a sweep get the
     /// same content.
     pub fn inputs(&self) -> &[InputFile] {
-        &self.document.inputs
+        &self.input.recordings.files
     }
 
-    /// The overrides, in the order in which they were applied.
+    /// Returns the overrides as keys and values, in the order in which they were applied.
     pub fn overrides(&self) -> &[(String, String)] {
         &self.overrides
     }
 
-    /// Sentences about overrides, and values that `axes` vary, that have no effect under `profiles`,
-    /// or that also replace, or do not reach, a value that the scenario sets explicitly elsewhere.
+    /// Returns warnings about the overrides and the keys that `axes` vary. A key gets one if it has
+    /// no effect under one of the `profiles`, if it replaces another key of the file, or if a more
+    /// specific key takes precedence.
     pub fn notes(&self, axes: &[Axis], profiles: &[Profile]) -> Vec<String> {
         let mut notes = self.notes.clone();
         let varied = axes.iter().filter_map(|axis| self.at(&[(axis, 0)]).ok());
         notes.extend(varied.flat_map(|scenario| scenario.notes));
         let keys = self.overrides.iter().map(|(key, _)| key.as_str()).chain(axes.iter().map(Axis::key));
         for key in keys {
-            let is_idle = |profile: &&Profile| !section::has_effect(key, profile);
-            let idle: Vec<&str> = profiles.iter().filter(is_idle).map(|profile| profile.name).collect();
-            if !idle.is_empty() {
-                notes.push(format!("{key} has no effect under {}", idle.join(", ")));
+            let is_ignored = |profile: &&Profile| !build::has_effect(key, profile);
+            let ignoring: Vec<&str> = profiles.iter().filter(is_ignored).map(|profile| profile.name).collect();
+            if !ignoring.is_empty() {
+                notes.push(format!("{key} has no effect under {}", ignoring.join(", ")));
             }
         }
         let mut known = HashSet::new();
@@ -285,83 +259,85 @@ impl Scenario {
         notes
     }
 
+    /// Returns the values of the file, with the overrides applied.
+    pub fn file(&self) -> &ScenarioFile {
+        &self.blueprint.file
+    }
+
     pub fn title(&self) -> &str {
-        &self.model.title
+        &self.file().title
     }
 
-    /// The background, in several lines; may be empty.
+    /// Returns the background, in several lines; may be empty.
     pub fn about(&self) -> &str {
-        &self.model.about
+        self.file().about.as_deref().unwrap_or_default().trim()
     }
 
-    /// The lines that explain the results in a short report; empty if the scenario has none.
+    /// Returns the lines that explain the results in a short report; may be empty.
     pub fn summary(&self) -> &str {
-        &self.model.summary
+        self.file().summary.as_deref().unwrap_or_default().trim()
     }
 
     pub fn duration(&self) -> SimDuration {
-        self.model.cluster.duration
+        self.file().duration.0
     }
 
     pub fn seed(&self) -> u64 {
-        self.model.seed
+        self.file().seed.unwrap_or(1)
     }
 
-    /// Time between two samples of the timeline; above 0.
+    /// Returns the time between two samples of the timeline; above 0.
     pub fn sample_every(&self) -> SimDuration {
-        self.model.sample_every
+        self.blueprint.sample_every
     }
 
-    /// The profiles and ISR rules that it compares; at least one.
+    /// Returns the profiles and ISR rules that it compares; at least one.
     pub fn variants(&self) -> &[Profile] {
-        &self.model.compare
+        &self.blueprint.compare
     }
 
-    /// What the scenario sets for its brokers, as a `server.properties`.
+    /// Returns `[settings]` as a `server.properties` file. Keys that Kafka lacks become comments.
     pub fn server_properties(&self) -> String {
-        let (settings, others) =
-            self.model.fields.table("settings").map(properties::given).unwrap_or_default();
-        let others = others.iter().map(|name| format!("# {name} is not a broker setting of Kafka\n"));
-        others.chain(settings.iter().map(|(name, value)| format!("{name}={value}\n"))).collect()
+        let settings = to_kafka_settings(self.file().settings.as_ref());
+        let comments = settings.other_keys.iter().map(|name| format!("# {name} is not a broker setting of Kafka\n"));
+        comments.chain([settings.lines]).collect()
     }
 
-    /// What the scenario sets for a `producer`, `consumer` or `topic`, as Kafka reads it.
-    pub fn properties_of(&self, table: &'static str, name: &str) -> String {
-        let mut tables = self.model.fields.tables(table);
-        let table = tables.find(|table| table.get::<String>("name").as_deref() == Some(name));
-        let settings = table.map(properties::given).unwrap_or_default().0;
-        settings.iter().map(|(name, value)| format!("{name}={value}\n")).collect()
-    }
-
-    pub fn expectations(&self) -> &[Expectation] {
-        &self.model.expectations
-    }
-
-    /// The place of one of its expectations, `file:line`.
-    pub fn place(&self, expectation: &Expectation) -> String {
-        let file = &self.sources.get(expectation.span.source).name;
-        match self.sources.position(expectation.span) {
-            Some(position) => format!("{file}:{}", position.line),
-            None => file.clone(),
+    /// Returns the Kafka settings of a `producer`, `consumer` or `topic` table as Java properties.
+    /// The text is empty if there is no such table.
+    pub fn properties_of(&self, section: &str, name: &str) -> String {
+        let file = self.file();
+        match section {
+            "producer" => to_kafka_settings(file.producers.iter().find(|table| table.name == name)).lines,
+            "consumer" => to_kafka_settings(file.consumers.iter().find(|table| table.name == name)).lines,
+            "topic" => to_kafka_settings(file.topics.iter().find(|table| table.name == name)).lines,
+            _ => String::new(),
         }
     }
 
-    /// The cluster under a profile, with all defaults.
+    pub fn expectations(&self) -> &[Expectation] {
+        &self.blueprint.expectations
+    }
+
+    /// Returns `file:line` of one of its expectations.
+    pub fn place(&self, expectation: &Expectation) -> String {
+        let line = self.sources.position(expectation.span).map_or(0, |position| position.line);
+        format!("{}:{line}", self.origin())
+    }
+
+    /// Returns the cluster under a profile, with all defaults.
     ///
     /// # Errors
     /// If the scenario's settings contradict the defaults of the profile. Never for one of
     /// [`Scenario::variants`].
-    pub fn cluster_spec(&self, profile: &Profile) -> Result<ClusterSpec, Diagnostics> {
-        let mut problems = Problems::default();
-        let spec = self.model.cluster(profile, &mut problems);
-        problems.into_result(&self.sources)?;
-        Ok(spec)
+    pub fn cluster_spec(&self, profile: &Profile) -> Result<ClusterSpec, LoadError> {
+        self.blueprint.cluster(profile).map_err(|problem| problem.resolve(&self.sources))
     }
 
     /// Whether an expectation that applies to `profile` expects a violation among `findings`.
     ///
-    /// One defect often violates several properties. So a violation also counts as expected if one with the same
-    /// known cause is, unless only that one is allowed by the settings.
+    /// One defect often violates several properties. So a violation also counts as expected if another one
+    /// with the same known cause is expected, unless the settings allow only the other one.
     pub fn expects(&self, profile: &Profile, violation: &Violation, findings: &Findings) -> bool {
         let is_named = |violation: &Violation| {
             self.expectations().iter().any(|own| own.applies_to(profile) && own.expects(violation))
@@ -384,93 +360,70 @@ impl Scenario {
         observer: &ExpectationObserver,
         summary: &RunSummary,
     ) -> Vec<Verdict> {
-        let length = expect::Length { written: self.written_duration, ran: self.model.cluster.duration };
-        expect::evaluate(&self.model.expectations, &self.sources, length, profile, observer, summary)
+        let length = RunLength { written: self.written_duration, actual: self.duration() };
+        let applying = self.expectations().iter().filter(|expectation| expectation.applies_to(profile));
+        applying.map(|expectation| expect::evaluate(expectation, &self.sources, length, observer, summary)).collect()
     }
 }
 
-impl Document {
-    fn read(mut self, overrides: &[(String, String)], scope: Scope<'_>) -> Result<Scenario, Diagnostics> {
-        let unmarked = self.text.strip_prefix('\u{FEFF}').unwrap_or(&self.text);
-        let mut sources = Sources::new(&self.origin, unmarked);
-        let mut syntax = Problems::default();
-        let mut top = tree::parse(unmarked, &mut syntax);
-        // Errors that follow from a syntax error would only hide it.
-        syntax.into_result(&sources)?;
-        let mut problems = Problems::default();
-        let mut notes = Vec::new();
-        for (key, value) in overrides {
-            notes.extend(overrides::apply(&mut top, key, value, &mut sources, &mut problems));
-        }
-        let fields = read::document(&top, &TOP, &mut problems);
-        let mut context = Context {
-            folder: self.folder.as_deref(),
-            outside_files: self.outside_files,
-            inputs: std::mem::take(&mut self.inputs),
-            problems,
-            scope,
-        };
-        let model = section::model(&fields, &mut context);
-        let Context { inputs, mut problems, .. } = context;
-        for (model, profile) in
-            model.iter().flat_map(|model| model.compare.iter().map(move |profile| (model, profile)))
-        {
-            model.cluster(profile, &mut problems);
-        }
-        problems.into_result(&sources)?;
-        let Some(model) = model else {
-            return Err(Diagnostics::of_file(&self.origin, "cannot be read", None));
-        };
+impl ExpectationObserver {
+    /// Returns an observer for one run of `scenario` under `profile`.
+    pub fn new(scenario: &Scenario, profile: &Profile) -> Self {
+        Self::for_expectations(scenario.expectations(), profile)
+    }
+}
+
+impl Input {
+    fn new(origin: String, text: &str, recordings: Recordings) -> Self {
+        let name = Path::new(&origin).file_stem().map_or(origin.clone(), |stem| stem.display().to_string());
+        Input { name, origin, text: text.to_owned(), recordings }
+    }
+
+    fn load(mut self, overrides: &[(String, String)], scope: Scope<'_>) -> Result<Scenario, LoadError> {
+        let text = self.text.strip_prefix('\u{FEFF}').unwrap_or(&self.text);
+        let mut sources = Sources::new(&self.origin, text);
+        let Document { file, root, notes } =
+            Document::read(text, overrides, &mut sources).map_err(|problem| problem.resolve(&sources))?;
+        let blueprint =
+            Blueprint::new(file, root, &mut self.recordings, scope).map_err(|problem| problem.resolve(&sources))?;
         Ok(Scenario {
-            document: Document { inputs, ..self },
+            input: self,
             overrides: overrides.to_vec(),
             notes,
             sources,
-            written_duration: model.cluster.duration,
-            written_compare: model.compare.clone(),
-            model,
+            written_duration: blueprint.file.duration.0,
+            written_compare: blueprint.compare.clone(),
+            blueprint,
         })
     }
 }
 
-/// The name of a file without its folder and extension.
-fn stem(origin: &str) -> String {
-    Path::new(origin).file_stem().map_or(origin.to_owned(), |stem| stem.to_string_lossy().into_owned())
+fn suggest_library_name(name: &str) -> Option<String> {
+    did_you_mean(name, library().iter().map(|entry| entry.name)).or(Some("`isrlab list` shows all scenarios".into()))
 }
 
-/// Suggests a library scenario.
-fn known(name: &str) -> String {
-    match nearest(name, library().iter().map(|entry| entry.name)) {
-        Some(near) => format!("did you mean \"{near}\"?"),
-        None => "`isrlab list` shows all scenarios".to_owned(),
-    }
-}
-
-fn read_file(path: &Path, shown: &str) -> Result<String, Diagnostics> {
-    let fail = |message: String, help: Option<String>| Err(Diagnostics::of_file(shown, message, help));
-    let metadata = match std::fs::metadata(path) {
-        Ok(metadata) => metadata,
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-            let stem = path.file_stem().unwrap_or_default().to_string_lossy();
-            return fail("does not exist".to_owned(), Some(known(&stem)));
+fn read_file(path: &Path) -> Result<String, LoadError> {
+    let error = |message: &str, help| LoadError::in_file(&path.display().to_string(), message, help);
+    let unreadable = |cause: io::Error| match cause.kind() {
+        io::ErrorKind::NotFound => {
+            error("does not exist", suggest_library_name(&path.file_stem().unwrap_or_default().to_string_lossy()))
         }
-        Err(error) => return fail(format!("cannot be read: {error}"), None),
+        _ => error(&format!("cannot be read: {cause}"), None),
     };
+    let metadata = path.metadata().map_err(unreadable)?;
     if !metadata.is_file() {
-        let what = if metadata.is_dir() { "a folder" } else { "a special file" };
-        return fail(format!("is {what}, not a scenario file"), None);
+        let kind = if metadata.is_dir() { "a folder" } else { "a special file" };
+        return Err(error(&format!("is {kind}, not a scenario file"), None));
     }
     let mut bytes = Vec::new();
-    let file = std::fs::File::open(path);
-    if let Err(error) = file.and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)) {
-        return fail(format!("cannot be read: {error}"), None);
-    }
+    std::fs::File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)).map_err(unreadable)?;
     if bytes.len() as u64 > FILE_BYTES_MAX {
         let help = "put recorded times into a CSV file of their own (arrivals of kind \"recorded\")";
-        return fail(format!("is larger than {FILE_BYTES_MAX} bytes"), Some(help.to_owned()));
+        return Err(error(&format!("is larger than {FILE_BYTES_MAX} bytes"), Some(help.to_owned())));
     }
-    String::from_utf8(bytes).map_err(|error| {
-        let at = position(error.as_bytes(), error.utf8_error().valid_up_to());
-        Diagnostics::at(shown, at, "is not UTF-8 here")
+    String::from_utf8(bytes).map_err(|invalid| {
+        let mut error = error("is not UTF-8 here", None);
+        error.0.position = Some(position(invalid.as_bytes(), invalid.utf8_error().valid_up_to()));
+        error
     })
 }

@@ -1,214 +1,280 @@
-//! The JSON Schema of the format, for editors and other tools.
+//! The JSON Schema that `schemars` derives from the types in [`crate::file`].
+//!
+//! [`SchemaNode`] reads it for the loader and the reference page. [`schema`] turns it into standard
+//! JSON Schema for editors.
 
-use isrlab_sim::cluster::METRICS;
-use isrlab_sim::protocol::Profile;
+use std::sync::LazyLock;
+
+use schemars::transform::{RecursiveTransform, Transform};
+use schemars::{Schema, schema_for};
 use serde_json::{Map, Value, json};
-use std::collections::BTreeMap;
 
-use crate::key::{Default, INT_MAX, KIND, Key, Kind, LIST_MAX, Section, TableSpec, Variant};
-use crate::section::{DISTRIBUTION, TABLES, TABLES_MAX, TOP};
+use crate::file::{INT_MAX, MILLIS_MAX, NAME_PATTERN, ScenarioFile};
+use crate::suggest::quoted_list;
 
-/// The JSON Schema (draft 2020-12) of a scenario file that was read as TOML.
+/// The key that selects the variant of a table.
+pub(crate) const KIND: &str = "kind";
+
+/// The tables below the top level, in the order of the reference page.
+const TABLES: [&str; 15] = [
+    "Settings",
+    "Broker",
+    "Topic",
+    "Producer",
+    "Arrivals",
+    "Consumer",
+    "Link",
+    "DistributionTable",
+    "Fault",
+    "Mirror",
+    "MirrorStep",
+    "ShareGroup",
+    "ShareStep",
+    "Expect",
+    "Sweep",
+];
+
+static DERIVED: LazyLock<Schema> = LazyLock::new(|| {
+    let mut schema = schema_for!(ScenarioFile);
+    RecursiveTransform(adapt_to_toml).transform(&mut schema);
+    schema
+});
+
+/// Removes `null`, which TOML lacks, gives integers their default range, and unwraps descriptions.
+fn adapt_to_toml(schema: &mut Schema) {
+    let Some(schema) = schema.as_object_mut() else { return };
+    if schema.get("anyOf").is_some_and(|choices| choices[1]["type"] == "null")
+        && let Some(Value::Object(inner)) = schema.remove("anyOf").map(|mut choices| choices[0].take())
+    {
+        schema.extend(inner);
+    }
+    if let Some(Value::Array(names)) = schema.get_mut("enum") {
+        names.retain(|name| !name.is_null());
+    }
+    if let Some(Value::Array(types)) = schema.get_mut("type") {
+        types.retain(|name| name != "null");
+        if let [only] = &mut types[..] {
+            schema["type"] = only.take();
+        }
+    }
+    if let Some(format) = schema.remove("format").filter(|format| format != "double") {
+        schema.entry("minimum").or_insert(0.into());
+        schema.entry("maximum").or_insert(if format == "int64" { 1 << 53 } else { INT_MAX }.into());
+    }
+    if let Some(Value::String(description)) = schema.get_mut("description") {
+        *description = description.replace('\n', " ");
+    }
+}
+
+/// The schema of one key, table or kind.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SchemaNode(&'static Value);
+
+impl SchemaNode {
+    pub fn root() -> Self {
+        Self(DERIVED.as_value())
+    }
+
+    fn definition(name: &str) -> Self {
+        Self(&DERIVED.as_value()["$defs"][name])
+    }
+
+    /// Returns the top level and all other tables.
+    pub fn tables() -> impl Iterator<Item = Self> {
+        std::iter::once(Self::root()).chain(TABLES.map(Self::definition))
+    }
+
+    /// Returns the value of a keyword, or null. Follows `$ref`, and the table form of a delay.
+    pub fn get(self, keyword: &str) -> &'static Value {
+        let referenced = self.0["$ref"].as_str().map(|path| Self::definition(path.trim_start_matches("#/$defs/")));
+        let inherited = || Some(referenced.or(self.0["anyOf"].get(1).map(Self))?.get(keyword));
+        self.0.get(keyword).or_else(inherited).unwrap_or(&Value::Null)
+    }
+
+    /// Returns the value of a keyword that holds a string; empty if it is absent.
+    pub fn text(self, keyword: &str) -> &'static str {
+        self.get(keyword).as_str().unwrap_or_default()
+    }
+
+    /// Returns the value of a keyword that holds one string or an array of them.
+    pub fn strings(self, keyword: &str) -> Vec<&'static str> {
+        let value = self.get(keyword);
+        let values = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+        values.iter().filter_map(Value::as_str).collect()
+    }
+
+    /// Returns the schema under a keyword such as `items`.
+    pub fn subschema(self, keyword: &str) -> Option<Self> {
+        Some(self.get(keyword)).filter(|schema| schema.is_object()).map(Self)
+    }
+
+    pub fn key(self, name: &str) -> Option<Self> {
+        self.get("properties").get(name).map(Self)
+    }
+
+    /// Returns the keys of a table: the required ones, then the others in alphabetical order.
+    pub fn key_names(self) -> Vec<&'static str> {
+        let required = self.strings("required");
+        let all = self.get("properties").as_object().into_iter().flat_map(Map::keys).map(String::as_str);
+        required.iter().copied().chain(all.filter(|name| !required.contains(name))).collect()
+    }
+
+    /// Returns the keys with their schemas, in the order of [`SchemaNode::key_names`].
+    pub fn keys(self) -> impl Iterator<Item = (&'static str, Self)> {
+        self.key_names().into_iter().filter_map(move |name| Some((name, self.key(name)?)))
+    }
+
+    /// Whether the value is a table or an array of tables.
+    pub fn holds_tables(self) -> bool {
+        self.subschema("items").unwrap_or(self).text("type") == "object"
+    }
+
+    /// Returns the accepted names of an enumeration; empty for other values.
+    pub fn choices(self) -> Vec<&'static str> {
+        self.variants().map(|variant| variant.text("const")).chain(self.strings("enum")).collect()
+    }
+
+    fn variants(self) -> impl Iterator<Item = Self> {
+        self.get("oneOf").as_array().into_iter().flatten().map(Self)
+    }
+
+    /// Returns the variants of a table's `kind`. The first is the default if `kind` is optional.
+    pub fn kinds(self) -> impl Iterator<Item = Self> {
+        self.key(KIND).into_iter().flat_map(Self::variants)
+    }
+
+    /// Returns the keys that a kind requires or allows.
+    pub fn kind_keys(self) -> Vec<&'static str> {
+        [self.strings("x-requires"), self.strings("x-allows")].concat()
+    }
+
+    /// Returns the keys that a table may have if it is of this kind.
+    pub fn keys_for(self, kind: Self) -> Vec<&'static str> {
+        let specific: Vec<&str> = self.kinds().flat_map(Self::kind_keys).collect();
+        self.key_names().into_iter().filter(|name| !specific.contains(name)).chain(kind.kind_keys()).collect()
+    }
+
+    /// Splits the description of a key into its meaning and its default, if it has one.
+    pub fn meaning_and_default(self) -> (&'static str, Option<&'static str>) {
+        let description = self.text("description");
+        let parts = description.rsplit_once(" Default: ");
+        parts.map_or((description, None), |(meaning, default)| (meaning, default.strip_suffix('.')))
+    }
+
+    /// Describes the accepted values as a phrase.
+    pub fn accepts(self) -> String {
+        let range = match (self.get("minimum").as_f64(), self.get("maximum").as_f64()) {
+            (Some(min), Some(max)) if self.get("maximum").as_i64().is_none_or(|max| max < MILLIS_MAX) => {
+                format!(" from {min} to {max}")
+            }
+            (Some(min), _) => format!(" of {min} or more"),
+            _ => String::new(),
+        };
+        let title = self.subschema("items").or(self.subschema("additionalProperties")).unwrap_or(self).text("title");
+        match self.text("type") {
+            _ if !self.text("x-accepts").is_empty() => format!("{}{range}", self.text("x-accepts")),
+            _ if !self.choices().is_empty() => quoted_list(&self.choices()),
+            "integer" => format!("an integer{range}"),
+            "number" => format!("a number{range}"),
+            "boolean" => "true or false".into(),
+            "object" => format!("a table ({title})"),
+            "array" if self.holds_tables() => format!("an array of tables ({title})"),
+            "array" => self.accepts_array(),
+            _ if self.text("pattern") == NAME_PATTERN => {
+                "a name of 1 to 249 letters, digits, dots, underscores and hyphens, such as \"orders\"".into()
+            }
+            _ => "a string that is not empty".into(),
+        }
+    }
+
+    fn accepts_array(self) -> String {
+        let element = self.subschema("items").map(Self::accepts).unwrap_or_default();
+        let array = match (self.get("minItems").as_u64().unwrap_or(0), self.get("maxItems").as_u64()) {
+            _ if self.is_one_or_many() => return format!("{element}; or an array of these"),
+            (0, None) => "an array".into(),
+            (_, None) => "a non-empty array".into(),
+            (min, Some(max)) if min == max => format!("an array of {min}"),
+            (min, Some(max)) => format!("an array of {min} to {max}"),
+        };
+        format!("{array}, each element {element}")
+    }
+
+    pub fn is_one_or_many(self) -> bool {
+        self.get("x-one-or-many") == true
+    }
+}
+
+/// Returns the JSON Schema (draft 2020-12) of a scenario file that was parsed as TOML.
 ///
-/// It covers names, types and ranges, for quoted and unquoted names with dots. Only the loader checks
-/// how keys depend on each other.
+/// It covers names, types and ranges, for quoted and unquoted keys with dots. Only the loader checks
+/// how values depend on each other.
 pub fn schema() -> Value {
-    let mut definitions = Map::new();
-    for spec in TABLES.into_iter().filter(|spec| spec.title != TOP.title) {
-        definitions.insert(slug(spec), table(spec));
-    }
-    definitions.insert("duration".to_owned(), duration());
-    definitions.insert("profile".to_owned(), names(Profile::all().map(|profile| profile.name)));
-    definitions.insert("metric".to_owned(), names(METRICS.iter().map(|metric| metric.name)));
-    let mut schema = match table(&TOP) {
-        Value::Object(schema) => schema,
-        _ => Map::new(),
-    };
-    schema.insert("$schema".to_owned(), json!("https://json-schema.org/draft/2020-12/schema"));
-    schema.insert("title".to_owned(), json!("isrlab scenario"));
-    schema.insert("$defs".to_owned(), Value::Object(definitions));
-    Value::Object(schema)
-}
-
-/// The name of a table's definition: the letters and digits of its title.
-fn slug(spec: &TableSpec) -> String {
-    let words = spec.title.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
-    words.map(str::to_lowercase).collect::<Vec<_>>().join("-")
-}
-
-fn reference(spec: &TableSpec) -> Value {
-    json!({ "$ref": format!("#/$defs/{}", slug(spec)) })
-}
-
-fn table(spec: &TableSpec) -> Value {
-    if spec.variants.is_empty() {
-        let mut object = object(spec.own_keys(), spec.about);
-        if let Some(rest) = spec.rest {
-            object.insert("additionalProperties".to_owned(), reference(rest));
-        }
-        return Value::Object(object);
-    }
-    let variants: Vec<Value> = spec.variants.iter().map(|own| variant(spec, own)).collect();
-    json!({ "description": spec.about, "oneOf": variants })
-}
-
-fn variant(spec: &TableSpec, variant: &'static Variant) -> Value {
-    let mut object = object(spec.own_keys().chain(variant.keys()), variant.about);
-    if let Some(Value::Object(properties)) = object.get_mut("properties") {
-        properties.insert(KIND.to_owned(), json!({ "const": variant.name, "description": variant.about }));
-    }
-    let is_default =
-        spec.kind_is_optional && spec.variants.first().is_some_and(|first| first.name == variant.name);
-    if let Some(Value::Array(required)) = object.get_mut("required").filter(|_| !is_default) {
-        required.push(json!(KIND));
-    }
-    Value::Object(object)
-}
-
-fn object<'a>(keys: impl Iterator<Item = &'a Key>, about: &str) -> Map<String, Value> {
-    let keys: Vec<&Key> = keys.collect();
-    let required: Vec<&str> =
-        keys.iter().filter(|key| matches!(key.default, Default::Required)).map(|key| key.name).collect();
-    let named: Vec<(&str, &Key)> = keys.iter().map(|key| (key.name, *key)).collect();
-    let mut properties = properties(&named);
-    for key in keys {
-        properties.insert(key.name.to_owned(), described(key));
-    }
-    let mut object = Map::new();
-    object.insert("description".to_owned(), json!(about));
-    object.insert("type".to_owned(), json!("object"));
-    object.insert("properties".to_owned(), Value::Object(properties));
-    object.insert("required".to_owned(), json!(required));
-    object.insert("additionalProperties".to_owned(), json!(false));
-    object
-}
-
-/// The schema of a key with its description and default.
-fn described(key: &Key) -> Value {
-    let mut schema = match kind(&key.kind) {
-        Value::Object(schema) => schema,
-        _ => Map::new(),
-    };
-    let about = match key.default {
-        Default::Says(words) => format!("{} Default: {words}.", key.about),
-        _ => key.about.to_owned(),
-    };
-    schema.insert("description".to_owned(), json!(about));
-    match key.default {
-        Default::Int(value) => schema.insert("default".to_owned(), json!(value)),
-        Default::Str(text) => schema.insert("default".to_owned(), json!(text)),
-        Default::Required | Default::Says(_) => None,
-    };
-    Value::Object(schema)
-}
-
-/// The properties of keys by (the rest of) their names. A name with dots is one property. TOML turns
-/// the unquoted name into nested tables, so it is also a property of a nested object.
-fn properties(keys: &[(&str, &Key)]) -> Map<String, Value> {
-    let mut properties = Map::new();
-    let mut nested: BTreeMap<&str, Vec<(&str, &Key)>> = BTreeMap::new();
-    for (name, key) in keys {
-        properties.insert((*name).to_owned(), kind(&key.kind));
-        if let Some((first, rest)) = name.split_once('.') {
-            nested.entry(first).or_default().push((rest, key));
+    let mut schema = DERIVED.clone();
+    RecursiveTransform(add_short_forms).transform(&mut schema);
+    RecursiveTransform(add_unquoted_keys).transform(&mut schema);
+    let mut schema = schema.to_value();
+    for name in TABLES {
+        let table = SchemaNode::definition(name);
+        let rules: Vec<Value> = table.kinds().enumerate().map(|(index, kind)| kind_rule(table, kind, index == 0)).collect();
+        if !rules.is_empty() {
+            schema["$defs"][name]["allOf"] = rules.into();
         }
     }
-    for (first, keys) in nested {
-        let inner = self::properties(&keys);
-        let object = json!({
-            "description": format!("The keys that begin with `{first}.`, unquoted."),
-            "type": "object",
-            "properties": inner,
-            "additionalProperties": false,
-            "minProperties": 1,
-        });
-        properties.insert(first.to_owned(), object);
-    }
-    properties
+    schema["title"] = "isrlab scenario".into();
+    schema
 }
 
-fn kind(kind: &Kind) -> Value {
-    let duration = || json!({ "$ref": "#/$defs/duration" });
-    match *kind {
-        Kind::Text => json!({ "type": "string", "pattern": "\\S" }),
-        Kind::Name => json!({ "type": "string", "pattern": "^[A-Za-z0-9._-]{1,249}$" }),
-        Kind::Of(Section::Broker) => integer(0, INT_MAX),
-        Kind::Of(_) => self::kind(&Kind::Name),
-        Kind::BrokerOrLeader | Kind::Node => {
-            json!({ "anyOf": [integer(0, INT_MAX), { "type": "string", "pattern": "\\S" }] })
-        }
-        Kind::Count { min, max } => integer(min, max),
-        Kind::CountOr { min, max, words } => {
-            json!({ "anyOf": [integer(min, max), names(words.iter().copied())] })
-        }
-        Kind::Number { min, max } => {
-            let mut number = Map::new();
-            number.insert("type".to_owned(), json!("number"));
-            if min > f64::MIN {
-                number.insert("minimum".to_owned(), json!(min));
-            }
-            if max < f64::MAX {
-                number.insert("maximum".to_owned(), json!(max));
-            }
-            Value::Object(number)
-        }
-        Kind::Bytes { min, max } => json!({ "anyOf": [integer(min, max), size("")] }),
-        Kind::Bandwidth => json!({ "anyOf": [integer(1, i64::MAX), size("(/s)?")] }),
-        Kind::Rate => json!({ "type": "string", "pattern": "^[0-9]+(\\.[0-9]+)?/s$" }),
-        Kind::Duration { .. } => duration(),
-        Kind::SignedDuration => {
-            json!({ "type": "string", "pattern": "^-?[0-9]+(\\.[0-9]+)?(ns|us|ms|s|m|h)$" })
-        }
-        Kind::Millis { min, max } => json!({ "anyOf": [duration(), integer(min, max)] }),
-        Kind::Choice(words) => {
-            let numbers = words.iter().filter_map(|word| word.parse::<i64>().ok()).map(Value::from);
-            let truths = words.iter().filter_map(|word| word.parse::<bool>().ok()).map(Value::from);
-            let words = words.iter().map(|word| json!(word));
-            json!({ "enum": words.chain(numbers).chain(truths).collect::<Vec<_>>() })
-        }
-        Kind::Distribution => json!({ "anyOf": [duration(), reference(&DISTRIBUTION)] }),
-        Kind::Profile => json!({ "$ref": "#/$defs/profile" }),
-        Kind::ClientVersion => json!({ "type": "string", "pattern": "^[0-9]+(\\.[0-9]+)+$" }),
-        Kind::Metric => json!({ "$ref": "#/$defs/metric" }),
-        Kind::Quantity => json!({ "anyOf": [duration(), { "type": "number" }] }),
-        Kind::List { item, min, max, .. } => array(self::kind(item), min, max),
-        Kind::OneOrList(item) => {
-            let item = self::kind(item);
-            json!({ "anyOf": [item, array(item.clone(), 1, LIST_MAX)] })
-        }
-        Kind::Table(spec) => reference(spec),
-        Kind::Tables(spec) => array(reference(spec), 0, TABLES_MAX),
-    }
-}
-
-fn duration() -> Value {
+/// Expresses `x-requires` and `x-allows` in standard keywords.
+fn kind_rule(table: SchemaNode, kind: SchemaNode, is_first: bool) -> Value {
+    let mut names = table.keys_for(kind);
+    names.extend(names.clone().iter().filter_map(|name| Some(name.split_once('.')?.0)));
+    names.sort_unstable();
+    names.dedup();
+    let required: &[&str] = if is_first { &[] } else { &[KIND] };
     json!({
-        "description": "A plain decimal number and a unit, without a space: 500us, 25ms, 1.5s.",
-        "type": "string",
-        "pattern": "^[0-9]+(\\.[0-9]+)?(ns|us|ms|s|m|h)$",
+        "if": { "properties": { KIND: { "const": kind.get("const") } }, "required": required },
+        "then": { "required": kind.strings("x-requires"), "propertyNames": { "enum": names } },
     })
 }
 
-fn size(after: &str) -> Value {
-    json!({ "type": "string", "pattern": format!("^[0-9]+(B|kB|MB|GB|KiB|MiB|GiB|TiB){after}$") })
-}
-
-fn integer(min: i64, max: i64) -> Value {
-    let mut integer = Map::new();
-    integer.insert("type".to_owned(), json!("integer"));
-    if min > i64::MIN {
-        integer.insert("minimum".to_owned(), json!(min));
+/// Adds the other spellings that the loader accepts, and the literal default of a key.
+fn add_short_forms(schema: &mut Schema) {
+    let Some(schema) = schema.as_object_mut() else { return };
+    if schema.contains_key("x-one-or-many") {
+        let items = schema.remove("items");
+        schema.remove("type");
+        schema.insert("anyOf".into(), json!([items, { "type": "array", "items": items, "minItems": 1 }]));
     }
-    if max < i64::MAX {
-        integer.insert("maximum".to_owned(), json!(max));
+    if schema.get("type").is_some_and(|name| name == "boolean") {
+        schema.insert("enum".into(), json!(["true", "false"]));
     }
-    Value::Object(integer)
+    if let Some(Value::Array(names)) = schema.get_mut("enum") {
+        let bare = names.iter().filter_map(|name| name.as_str()?.parse::<Value>().ok());
+        names.extend(bare.filter(|value| !value.is_f64()).collect::<Vec<_>>());
+        schema.remove("type");
+    }
+    let default = schema.get("description").and_then(|text| text.as_str()?.rsplit_once(" Default: `"));
+    if let Some(value) = default.and_then(|(_, literal)| literal.strip_suffix("`.")?.parse().ok()) {
+        schema.insert("default".into(), value);
+    }
+    schema.retain(|keyword, _| !keyword.starts_with("x-"));
 }
 
-fn array(item: Value, min: usize, max: usize) -> Value {
-    json!({ "type": "array", "items": item, "minItems": min, "maxItems": max })
-}
-
-fn names<'a>(names: impl Iterator<Item = &'a str>) -> Value {
-    json!({ "enum": names.collect::<Vec<_>>() })
+/// TOML reads an unquoted `a.b` as the key `b` of a table `a`. Adds these tables.
+fn add_unquoted_keys(schema: &mut Schema) {
+    let Some(Value::Object(properties)) = schema.get_mut("properties") else { return };
+    let declared = properties.clone();
+    for (name, key) in &declared {
+        let Some((first, rest)) = name.split_once('.').filter(|(first, _)| !declared.contains_key(*first)) else {
+            continue;
+        };
+        let table = properties.entry(first).or_insert(json!({
+            "description": format!("The keys that begin with `{first}.`, unquoted."),
+            "type": "object",
+            "additionalProperties": false,
+        }));
+        let mut key = key.clone();
+        key.as_object_mut().map(|key| key.remove("description"));
+        table["properties"][rest] = key;
+    }
 }

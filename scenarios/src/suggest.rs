@@ -1,16 +1,15 @@
-//! The known name that was probably meant by an unknown one.
+//! Wording for error messages: "did you mean" suggestions, lists and excerpts.
 
-/// The most similar of `known`, if it is similar enough to be a spelling mistake or a part of the
-/// name.
-pub(crate) fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+/// Returns the most similar known name, if `name` could be a misspelling or a part of it.
+fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     // Nobody misspells such a long name, and comparing it is slow.
     if name.len() > 300 {
         return None;
     }
-    let plain = |text: &str| text.to_lowercase().replace(['_', '-', ' '], ".");
-    let wanted = plain(name);
+    let normalize = |text: &str| text.to_lowercase().replace(['_', '-', ' '], ".");
+    let wanted = normalize(name);
     let distance = |candidate: &str| {
-        let candidate = plain(candidate);
+        let candidate = normalize(candidate);
         let distance = strsim::damerau_levenshtein(&wanted, &candidate);
         let misspelt = distance <= (wanted.len() / 5).max(1) && distance < wanted.len();
         (misspelt || has_words_of(&candidate, &wanted) || has_words_of(&wanted, &candidate))
@@ -28,20 +27,28 @@ fn has_words_of(long: &str, short: &str) -> bool {
     short.split('.').count() > 1 && short.split('.').all(|word| words.any(|other| other == word))
 }
 
-/// `did you mean "x"?`, if there is a similar name.
+/// Returns `did you mean "x"?` if there is a similar name.
 pub(crate) fn did_you_mean<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<String> {
     nearest(name, known).map(|near| format!("did you mean \"{near}\"?"))
 }
 
-/// Up to three metrics with names like an unknown one, and where to find the others.
+/// Suggests up to three known metrics for an unknown name, and says where all are listed.
 pub fn similar_metrics<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> String {
-    let likeness = |known: &str| if known.contains(name) { 1.0 } else { strsim::jaro_winkler(name, known) };
-    let mut near: Vec<(f64, &str)> = known.map(|known| (likeness(known), known)).collect();
-    near.retain(|(likeness, _)| (4..300).contains(&name.len()) && *likeness > 0.85);
+    let similarity = |known: &str| if known.contains(name) { 1.0 } else { strsim::jaro_winkler(name, known) };
+    let mut near: Vec<(f64, &str)> = known.map(|known| (similarity(known), known)).collect();
+    near.retain(|(similarity, _)| (4..300).contains(&name.len()) && *similarity > 0.85);
     near.sort_by(|a, b| b.0.total_cmp(&a.0));
     let near: Vec<&str> = near.iter().take(3).map(|(_, known)| *known).collect();
     let hint = if near.is_empty() { String::new() } else { format!("did you mean {}? ", near.join(" or ")) };
     format!("{hint}docs/reference/csv.md describes all metrics, under summary.csv")
+}
+
+/// Returns `"a", "b" or "c"`.
+pub(crate) fn quoted_list(words: &[&str]) -> String {
+    match words {
+        [first @ .., last] if !first.is_empty() => format!("\"{}\" or \"{last}\"", first.join("\", \"")),
+        _ => format!("\"{}\"", words.concat()),
+    }
 }
 
 /// Shortens user input for one line of a message, and replaces control characters.
@@ -74,6 +81,12 @@ mod tests {
             assert_eq!(near(stranger), None, "{stranger}");
         }
         assert_eq!(near(&"x".repeat(1_000_000)), None);
+    }
+
+    #[test]
+    fn excerpts_are_short_and_printable() {
+        assert_eq!(excerpt("a\u{1b}[31m\n"), "a\u{FFFD}[31m\u{FFFD}");
+        assert_eq!(excerpt(&"x".repeat(1_000)).chars().count(), 61);
     }
 
     #[test]

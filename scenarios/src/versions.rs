@@ -1,7 +1,5 @@
 //! The page about Kafka versions, as Markdown.
 
-use std::fmt::Write;
-
 use isrlab_sim::protocol::IsrCriterion;
 use isrlab_sim::protocol::profile::{ClientProfile, Defect, Profile};
 
@@ -27,11 +25,11 @@ release of its version. Versions up to 3.2 run with ZooKeeper, later ones with K
 | --- | --- | --- |
 ";
 
-/// The page about versions: what each changed, default settings, defects, ISR rules and clients.
+/// Returns the page about versions as Markdown: changes, default settings, defects, ISR rules and clients.
 pub fn versions() -> String {
     let mut page = INTRODUCTION.to_owned();
     for profile in Profile::VERSIONS {
-        row(&mut page, &[code(profile.name), code(profile.criterion.name()), profile.changes.into()]);
+        row(&mut page, &[&code(profile.name), &code(profile.criterion.name()), profile.changes]);
     }
     defaults(&mut page);
     defects(&mut page);
@@ -47,19 +45,18 @@ fn defaults(page: &mut String) {
     );
     let all = Profile::VERSIONS.map(|profile| (profile.name, profile.defaults.by_name()));
     for (index, (name, first)) in all[0].1.iter().enumerate() {
-        let mut text = shown(first);
-        for versions in all.windows(2) {
-            let (before, (version, after)) =
-                (&versions[0].1[index].1, (versions[1].0, &versions[1].1[index].1));
+        let mut text = format_default(first);
+        for [(_, older), (version, newer)] in all.array_windows() {
+            let (before, after) = (&older[index].1, &newer[index].1);
             if before != after {
-                let _ = write!(text, ", {} from {version} on", shown(after));
+                text += &format!(", {} from {version} on", format_default(after));
             }
         }
-        row(page, &[code(name), text]);
+        row(page, &[&code(name), &text]);
     }
 }
 
-fn shown(value: &str) -> String {
+fn format_default(value: &str) -> String {
     if value == u64::MAX.to_string() { "no limit".into() } else { code(value) }
 }
 
@@ -77,8 +74,7 @@ fn defects(page: &mut String) {
             (Some(first), Some(last)) => format!("{} to {}", code(first.name), code(last.name)),
             _ => "none".into(),
         };
-        let (name, effect) = (defect.name(), defect.description());
-        row(page, &[name.into(), range, effect.into()]);
+        row(page, &[defect.name(), &range, defect.description()]);
     }
 }
 
@@ -89,7 +85,7 @@ fn criteria(page: &mut String) {
          | ISR rule | Kafka versions |\n| --- | --- |\n",
     );
     for criterion in IsrCriterion::ALL {
-        row(page, &[code(criterion.name()), criterion.versions().to_owned()]);
+        row(page, &[&code(criterion.name()), criterion.versions()]);
     }
 }
 
@@ -99,6 +95,6 @@ fn clients(page: &mut String) {
          listed behaves like the last one before it.\n\n| clients | changes |\n| --- | --- |\n",
     );
     for client in ClientProfile::VERSIONS {
-        row(page, &[client.name.to_owned(), client.changes.to_owned()]);
+        row(page, &[client.name, client.changes]);
     }
 }

@@ -9,7 +9,7 @@ pub use restart::{Answer, Restart};
 pub use tools::Tools;
 
 use isrlab_protocol::Profile;
-use isrlab_scenarios::Diagnostics;
+use isrlab_scenarios::LoadError;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -44,7 +44,7 @@ pub enum ScenarioError {
     #[error("the cluster is too large for one scenario; choose topics with --topic")]
     TooLarge,
     #[error("the cluster cannot be simulated; --topic leaves topics out\n{0}")]
-    Invalid(Diagnostics),
+    Invalid(LoadError),
 }
 
 #[derive(Clone, Debug, Default)]

@@ -1,7 +1,7 @@
 //! The errors of this crate.
 
 use isrlab_reports::ReportError;
-use isrlab_scenarios::Diagnostics;
+use isrlab_scenarios::LoadError;
 use isrlab_sim::SelfCheckFailure;
 use isrlab_sim::cluster::SpecError;
 use std::io;
@@ -34,7 +34,7 @@ pub enum Error {
     #[error("{path}: {source}")]
     File { path: PathBuf, source: io::Error },
     #[error(transparent)]
-    Scenario(#[from] Diagnostics),
+    Scenario(#[from] LoadError),
     #[error(transparent)]
     Logs(#[from] ReportError),
     #[error(transparent)]

@@ -1,6 +1,6 @@
 //! The settings of the brokers that wrote the logs.
 
-use isrlab_scenarios::{Diagnostics, Properties, Scenario, property_entries};
+use isrlab_scenarios::{LoadError, Properties, Scenario, property_entries};
 use isrlab_sim::protocol::Profile;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -17,7 +17,7 @@ impl Settings {
     ///
     /// # Errors
     /// If a file cannot be read, if two have different values, or if a value is wrong.
-    pub fn read(files: &[PathBuf], profile: &Profile) -> Result<(Settings, Properties), Diagnostics> {
+    pub fn read(files: &[PathBuf], profile: &Profile) -> Result<(Settings, Properties), LoadError> {
         // The smallest scenario checks the values, even if the logs show no failure.
         let smallest = format!(
             "title = \"Settings\"\nduration = \"1s\"\ncompare = \"{}\"\nbrokers = 1\n\

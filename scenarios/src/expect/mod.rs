@@ -1,13 +1,14 @@
-//! The `[[expect]]` tables, and whether they held.
+//! Expectations: the checks of `[[expect]]` tables, the observer that collects their data during a
+//! run, and their verdicts.
 
 mod evaluate;
 mod observer;
 mod state;
 
 pub use evaluate::Verdict;
-pub(crate) use evaluate::{Length, evaluate};
+pub(crate) use evaluate::{RunLength, evaluate};
 pub use observer::ExpectationObserver;
-pub(crate) use state::{Subject, Value};
+pub(crate) use state::{State, StateValue, Subject};
 
 use isrlab_sim::cluster::MetricValue;
 use isrlab_sim::cluster::metric::Metric;
@@ -19,25 +20,25 @@ use isrlab_sim::protocol::Profile;
 use crate::source::Span;
 use crate::sweep::Cells;
 
-/// The share of a cell's runs in which an expectation must hold.
+/// The share of a sweep cell's runs in which an expectation must hold.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ShareRule {
-    /// The share of all possible runs, from 0 to 1.
+    /// The share of all possible runs, from 0 to below 1.
     pub share: f64,
-    /// The probability that each bound of the share is right, from 0.5 to below 1.
+    /// The confidence level of each bound of the share, from 0.5 to below 1.
     pub confidence: f64,
 }
 
+/// One checked `[[expect]]` table.
 #[derive(Clone, Debug)]
 pub struct Expectation {
-    /// Its number among the tables of the file, from 0.
     pub(crate) index: usize,
-    /// Whether it is about this run. One about certain cells of a sweep is not about a replay.
-    pub(crate) judged: bool,
+    /// Whether the replay or sweep cell that the scenario was loaded for is among `cells`.
+    pub(crate) in_scope: bool,
     pub(crate) cells: Cells,
     pub(crate) share: Option<ShareRule>,
     pub(crate) that: String,
-    /// `None`: every profile.
+    /// `None` stands for every profile.
     pub(crate) under: Option<Vec<Profile>>,
     pub(crate) given_faults: Vec<String>,
     pub(crate) check: Check,
@@ -45,17 +46,17 @@ pub struct Expectation {
 }
 
 impl Expectation {
-    /// The expectation as a sentence.
+    /// Returns the value of `that`: the expectation as a sentence.
     pub fn that(&self) -> &str {
         &self.that
     }
 
-    /// Its number among the `[[expect]]` tables, from 0.
+    /// Returns its index among the `[[expect]]` tables, from 0.
     pub fn index(&self) -> usize {
         self.index
     }
 
-    /// Whether it names cells of a sweep by conditions, so that it never applies to a replay.
+    /// Whether it selects sweep cells by conditions, so that it never applies to a replay.
     pub fn is_only_for_sweeps(&self) -> bool {
         matches!(self.cells, Cells::Where(_))
     }
@@ -72,81 +73,96 @@ impl Expectation {
         }
     }
 
-    /// Whether it is about a profile, in the cells that it applies to.
+    /// Whether `under` includes the profile. Unlike [`Expectation::applies_to`], this ignores `cells`.
     pub fn is_under(&self, profile: &Profile) -> bool {
         self.under.as_ref().is_none_or(|under| under.iter().any(|own| own.name == profile.name))
     }
 
-    /// Whether it expects a violation: by the name of its property, or, if the settings allow the loss, by a
-    /// positive lower bound on `records_lost`.
+    /// Whether it expects a violation. It must name the property; for a loss that the settings
+    /// allow, a positive lower bound on `records_lost` is enough.
     pub(crate) fn expects(&self, violation: &Violation) -> bool {
         match &self.check {
             Check::Violates { property, cause } => {
                 *property == violation.property && cause.is_none_or(|cause| cause == violation.cause)
             }
-            Check::Metric { metric, bounds, .. } => {
-                let expects_loss =
-                    metric.name == "records_lost" && bounds.least.is_some_and(|least| least.as_f64() > 0.0);
-                expects_loss && violation.allowed_by.is_some()
+            Check::Metric(MetricCheck { metric, min: Some(min), .. }) => {
+                metric.name == "records_lost" && min.as_f64() > 0.0 && violation.allowed_by.is_some()
             }
             _ => false,
         }
     }
 
-    /// The share of runs in which it must hold; all if `None`.
+    /// Returns the share of runs in which it must hold; `None` if it must hold in all.
     pub fn share(&self) -> Option<ShareRule> {
         self.share
     }
 
-    /// Whether the run must be sampled for it.
+    /// Whether the run must sample its partitions for this expectation.
     pub fn needs_samples(&self) -> bool {
-        self.judged && matches!(self.check, Check::State { subject: Subject::Partition { .. }, .. })
+        self.in_scope && matches!(self.check, Check::State(StateCheck { subject: Subject::Partition(_), .. }))
     }
 
-    /// Whether it must hold under a profile.
+    /// Whether it must hold in this replay or sweep cell under the profile.
     pub fn applies_to(&self, profile: &Profile) -> bool {
-        self.judged && self.is_under(profile)
+        self.in_scope && self.is_under(profile)
     }
 }
 
 #[derive(Clone, Debug)]
 pub(crate) enum Check {
-    /// The expectation does not apply to this cluster, so its check was not read.
-    Unread,
-    /// A metric of the run, or of one topic: its name and number.
-    Metric { metric: &'static Metric, topic: Option<(String, usize)>, bounds: Bounds },
-    /// A property is violated, with this cause if one is given.
+    /// The expectation is about other sweep cells, so its check was not resolved.
+    OutOfScope,
+    Metric(MetricCheck),
     Violates { property: Property, cause: Option<Cause> },
-    /// The times at which a replica, or any replica, left or joined an ISR.
-    IsrTimes {
-        /// `orders-0`.
-        partition: String,
-        /// Counted through all topics.
-        global_partition: usize,
-        broker: Option<i32>,
-        shrinks: Option<Vec<SimTime>>,
-        expands: Option<Vec<SimTime>>,
-        within: SimDuration,
-    },
-    /// Who led a partition, and when that changed.
-    Leaders {
-        partition: String,
-        global_partition: usize,
-        /// The leader at the start of the run.
-        first: i32,
-        /// An unknown number stands for no leader.
-        leaders: Option<Vec<Value>>,
-        changes: Option<Vec<SimTime>>,
-        within: SimDuration,
-    },
-    /// The state of a partition, a mirror or a share group at a sampling time: keys of the
-    /// expectation and the value of each.
-    State { subject: Subject, at: SimTime, wanted: Vec<(&'static str, Value)> },
+    Isr(IsrCheck),
+    Leaders(LeaderCheck),
+    State(StateCheck),
 }
 
-/// The smallest and largest value of a metric, in its unit.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Bounds {
-    pub least: Option<MetricValue>,
-    pub most: Option<MetricValue>,
+/// Inclusive bounds on a metric; at least one.
+#[derive(Clone, Debug)]
+pub(crate) struct MetricCheck {
+    pub metric: &'static Metric,
+    /// The name and index of the topic; `None` for the whole cluster.
+    pub topic: Option<(String, usize)>,
+    pub min: Option<MetricValue>,
+    pub max: Option<MetricValue>,
+}
+
+/// The times at which replicas leave and join an ISR.
+#[derive(Clone, Debug)]
+pub(crate) struct IsrCheck {
+    pub partition: Partition,
+    /// `None` stands for all replicas.
+    pub broker: Option<i32>,
+    pub shrinks: Option<Vec<SimTime>>,
+    pub expands: Option<Vec<SimTime>>,
+    pub within: SimDuration,
+}
+
+/// The leaders of a partition, and the times at which they change.
+#[derive(Clone, Debug)]
+pub(crate) struct LeaderCheck {
+    pub partition: Partition,
+    pub first_leader: i32,
+    /// An element is `None` while the partition has no leader.
+    pub leaders: Option<Vec<Option<i32>>>,
+    pub changes: Option<Vec<SimTime>>,
+    pub within: SimDuration,
+}
+
+/// The state of a partition, a mirror or a share group in one sample.
+#[derive(Clone, Debug)]
+pub(crate) struct StateCheck {
+    pub subject: Subject,
+    pub at: SimTime,
+    pub expected: State,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Partition {
+    /// Such as `orders-0`.
+    pub name: String,
+    /// Counted through all topics.
+    pub index: usize,
 }

@@ -63,6 +63,12 @@ impl From<SimDuration> for Delay {
     }
 }
 
+impl From<Delay> for Distribution {
+    fn from(delay: Delay) -> Self {
+        delay.0
+    }
+}
+
 impl Serialize for Delay {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut table = DistributionTable::default();

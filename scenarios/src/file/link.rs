@@ -5,6 +5,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{Bandwidth, Delay};
 
+/// The names of the tables that hold defaults.
+pub(crate) const DEFAULT_LINKS: [&str; 3] = ["follower", "producer", "controller"];
+
 /// Network links. `[link.follower]` is the default for the links over which followers fetch,
 /// `[link.producer]` for those of producers and consumers, and `[link.controller]` for those
 /// between brokers and the controller. A table with any other name describes links that differ from

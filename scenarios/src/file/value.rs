@@ -103,6 +103,10 @@ impl<const MAY_BE_ZERO: bool> Duration<MAY_BE_ZERO> {
     pub fn time(self) -> SimTime {
         SimTime::ZERO + self.0
     }
+
+    pub(crate) fn times(durations: &[Self]) -> Vec<SimTime> {
+        durations.iter().map(|duration| duration.time()).collect()
+    }
 }
 
 impl<const MAY_BE_ZERO: bool> From<SimDuration> for Duration<MAY_BE_ZERO> {

@@ -1,11 +1,10 @@
 //! One varied key with its values: `KEY=V1,V2,FIRST..LAST/COUNT`.
 
-use std::fmt;
 use std::str::FromStr;
 
 use super::quantity::Quantity;
-use super::range::{self, VALUES_MAX};
-use crate::scalar::shown;
+use super::range::{self, RangeError, VALUES_MAX};
+use crate::suggest::excerpt;
 
 /// A key and the values that it takes in a sweep.
 #[derive(Clone, Debug, PartialEq)]
@@ -22,27 +21,23 @@ pub struct Axis {
 pub struct AxisValue {
     text: String,
     column_text: String,
-    quantity: Quantity,
+    pub(super) quantity: Quantity,
 }
 
 impl AxisValue {
-    /// As for `--set`.
+    /// Returns the value as `--set` accepts it.
     pub fn text(&self) -> &str {
         &self.text
     }
 
-    /// The value in a table: a number in the column's unit, or the text.
+    /// Returns the value for a table: a number in the column's unit, or the text.
     pub fn in_column(&self) -> &str {
         &self.column_text
     }
 
-    /// The number in the column's unit; `None` for a text.
+    /// Returns the number in the column's unit; `None` for a text.
     pub fn number(&self) -> Option<f64> {
         self.quantity.number()
-    }
-
-    pub(super) fn quantity(&self) -> Quantity {
-        self.quantity
     }
 }
 
@@ -51,22 +46,22 @@ impl Axis {
         &self.key
     }
 
-    /// The text that the axis was made from, `KEY=…`.
+    /// Returns the text that the axis was parsed from, `KEY=…`.
     pub fn given(&self) -> &str {
         &self.given
     }
 
-    /// At least one value, without duplicates.
+    /// Returns at least one value, without duplicates.
     pub fn values(&self) -> &[AxisValue] {
         &self.values
     }
 
-    /// The name of its column in tables: the key, and the unit if the key does not contain it.
+    /// Returns the name of its column in tables: the key, and the unit if the key does not contain it.
     pub fn column(&self) -> &str {
         &self.column
     }
 
-    /// The unit of its column, `ms`, `bytes` or `per_s`; `None` for plain numbers and texts.
+    /// Returns the unit of its column, `ms`, `bytes` or `per_s`; `None` for plain numbers and texts.
     pub fn unit(&self) -> Option<&'static str> {
         self.unit
     }
@@ -77,72 +72,72 @@ impl Axis {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct VaryError {
-    message: String,
+/// The reason why a text is not an [`Axis`].
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum VaryError {
+    #[error("\"{}\" has no `=`", excerpt(.0))]
+    NoEquals(String),
+    #[error("\"{}\" names no key", excerpt(.0))]
+    NoKey(String),
+    #[error("{key} has an empty value")]
+    EmptyValue { key: String },
+    #[error("{key} has more than {VALUES_MAX} values")]
+    TooManyValues { key: String },
+    #[error("{key} has the value {value} twice")]
+    Duplicate { key: String, value: String },
+    #[error("{key}: the range \"{}\" {reason}", excerpt(.range))]
+    Range { key: String, range: String, reason: RangeError },
 }
 
 impl VaryError {
-    fn new(message: impl Into<String>) -> Self {
-        VaryError { message: message.into() }
-    }
-
-    /// What would be accepted, as a phrase.
+    /// The accepted syntax, as a phrase.
     pub const ACCEPTED: &'static str = "KEY=V1,V2,…, where a value may be a range FIRST..LAST/COUNT or \
                                         FIRST..LAST/COUNT/log, such as link.follower.latency=1ms..50ms/8";
 }
-
-impl fmt::Display for VaryError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
-    }
-}
-
-impl std::error::Error for VaryError {}
 
 impl FromStr for Axis {
     type Err = VaryError;
 
     fn from_str(given: &str) -> Result<Self, VaryError> {
-        let Some((key, list)) = given.split_once('=') else {
-            return Err(VaryError::new(format!("\"{}\" has no `=`", shown(given))));
-        };
+        let (key, list) = given.split_once('=').ok_or_else(|| VaryError::NoEquals(given.into()))?;
         let key = key.trim();
         if key.is_empty() {
-            return Err(VaryError::new(format!("\"{}\" names no key", shown(given))));
+            return Err(VaryError::NoKey(given.into()));
         }
         let mut values: Vec<AxisValue> = Vec::new();
-        for item in split(list) {
-            for (text, quantity) in item_values(key, item)? {
+        for item in split(list).into_iter().map(str::trim) {
+            if item.is_empty() {
+                return Err(VaryError::EmptyValue { key: key.into() });
+            }
+            let range_error = |reason| VaryError::Range { key: key.into(), range: item.into(), reason };
+            for (text, quantity) in expand(key, item).map_err(range_error)? {
                 if values.len() == VALUES_MAX {
-                    return Err(VaryError::new(format!("{key} has more than {VALUES_MAX} values")));
+                    return Err(VaryError::TooManyValues { key: key.into() });
                 }
                 let column_text = quantity.in_column().unwrap_or_else(|| text.clone());
                 if values.iter().any(|known| known.column_text == column_text) {
-                    return Err(VaryError::new(format!("{key} has the value {text} twice")));
+                    return Err(VaryError::Duplicate { key: key.into(), value: text });
                 }
                 values.push(AxisValue { text, column_text, quantity });
             }
         }
         let all = |fits: fn(&Quantity) -> bool| values.iter().all(|value| fits(&value.quantity));
-        let unit = match () {
-            () if all(|quantity| matches!(quantity, Quantity::Nanos(_))) => Some("ms"),
-            () if all(|quantity| matches!(quantity, Quantity::Bytes(_) | Quantity::Whole(_)))
-                && (key.ends_with(".bytes") || !all(|quantity| matches!(quantity, Quantity::Whole(_)))) =>
-            {
-                Some("bytes")
-            }
-            () if all(|quantity| matches!(quantity, Quantity::PerSecond(_))) => Some("per_s"),
-            () if all(|quantity| matches!(quantity, Quantity::Whole(_) | Quantity::Real(_))) => None,
-            () => {
-                // Values of several kinds are texts in a table, because they have no common unit.
-                for value in &mut values {
-                    value.column_text.clone_from(&value.text);
-                    value.quantity = Quantity::Text;
-                }
-                None
-            }
+        let is_whole = all(|quantity| matches!(quantity, Quantity::Whole(_)));
+        let is_size = all(|quantity| matches!(quantity, Quantity::Bytes(_) | Quantity::Whole(_)));
+        let unit = if all(|quantity| matches!(quantity, Quantity::Nanos(_))) {
+            Some("ms")
+        } else if is_size && (key.ends_with(".bytes") || !is_whole) {
+            Some("bytes")
+        } else {
+            all(|quantity| matches!(quantity, Quantity::PerSecond(_))).then_some("per_s")
         };
+        if unit.is_none() && !all(|quantity| matches!(quantity, Quantity::Whole(_) | Quantity::Real(_))) {
+            // Values without a common unit are texts in a table.
+            for value in &mut values {
+                value.column_text.clone_from(&value.text);
+                value.quantity = Quantity::Text;
+            }
+        }
         let column = match unit {
             Some(unit) if !key.ends_with(&format!(".{unit}")) => format!("{key}_{unit}"),
             _ => key.to_owned(),
@@ -151,39 +146,23 @@ impl FromStr for Axis {
     }
 }
 
-/// The value of an item of the list, or the values of a range.
-fn item_values(key: &str, item: &str) -> Result<Vec<(String, Quantity)>, VaryError> {
-    let item = item.trim();
-    if item.is_empty() {
-        return Err(VaryError::new(format!("{key} has an empty value")));
-    }
-    let quantity = Quantity::of(key, item);
-    let bare = !item.starts_with(['{', '[', '"', '\'']);
-    let Some((first, rest)) = item.split_once("..").filter(|_| bare) else {
-        return Ok(vec![(item.to_owned(), quantity)]);
+/// Returns the value of one item of the list, or the values of a range.
+fn expand(key: &str, item: &str) -> Result<Vec<(String, Quantity)>, RangeError> {
+    let Some((first, rest)) = item.split_once("..").filter(|_| !item.starts_with(['{', '[', '"', '\''])) else {
+        return Ok(vec![(item.to_owned(), Quantity::of(key, item))]);
     };
-    let wrong = |why: String| VaryError::new(format!("{key}: the range \"{}\" {why}", shown(item)));
     // The slash of a rate, `1000/s`, does not end the value.
-    let end = rest
-        .find('/')
-        .map_or(rest.len(), |slash| slash + if rest[slash..].starts_with("/s/") { 2 } else { 0 });
-    let last = &rest[..end];
-    let mut parts = rest[end..].split('/').skip(1);
-    let (count, scale) = (parts.next(), parts.next());
-    let Some(count) = count.and_then(|count| count.trim().parse::<usize>().ok()) else {
-        return Err(wrong("does not end in /COUNT, the number of its values".to_owned()));
+    let slash = rest.find('/').ok_or(RangeError::NoCount)?;
+    let (last, options) = rest.split_at(if rest[slash..].starts_with("/s/") { slash + 2 } else { slash });
+    let options: Vec<&str> = options[1..].split('/').map(str::trim).collect();
+    let count = options[0].parse().map_err(|_| RangeError::NoCount)?;
+    let logarithmic = match options[1..] {
+        [] => false,
+        ["log"] => true,
+        _ => return Err(RangeError::UnknownScale),
     };
-    let logarithmic = match (scale.map(str::trim), parts.next()) {
-        (None, _) => false,
-        (Some("log"), None) => true,
-        _ => return Err(wrong("has something after its COUNT that is not /log".to_owned())),
-    };
-    let (first, last) = (Quantity::of(key, first.trim()), Quantity::of(key, last.trim()));
-    let values = range::values(first, last, count, logarithmic).map_err(wrong)?;
-    Ok(values
-        .into_iter()
-        .map(|quantity| (quantity.as_override().expect("ranges are of numbers"), quantity))
-        .collect())
+    let values = range::values(Quantity::of(key, first.trim()), Quantity::of(key, last.trim()), count, logarithmic)?;
+    Ok(values.into_iter().filter_map(|quantity| Some((quantity.as_override()?, quantity))).collect())
 }
 
 /// Splits a list at its commas, except those within brackets, braces and quotes.
@@ -251,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_said() {
+    fn errors_give_the_reason() {
         for (given, why) in [
             ("latency", "has no `=`"),
             ("=1", "names no key"),

@@ -1,11 +1,10 @@
-//! The cells of a sweep that an expectation is about.
+//! The cells of a sweep that an expectation applies to.
 
-use std::cmp::Ordering;
+use std::cmp::Ordering::{self, Equal, Greater, Less};
 use std::str::FromStr;
 
 use super::axis::Axis;
 use super::quantity::Quantity;
-use crate::scalar::shown;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Cells {
@@ -19,75 +18,54 @@ pub(crate) enum Cells {
 /// `KEY OPERATOR VALUE`.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Condition {
-    key: String,
-    operator: Operator,
+    pub key: String,
+    /// The results of comparing a cell's value with `value` that meet the condition. `None` stands
+    /// for values that cannot be compared.
+    operator: &'static [Option<Ordering>],
     text: String,
     value: Quantity,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Operator {
-    Less,
-    LessOrEqual,
-    Equal,
-    NotEqual,
-    GreaterOrEqual,
-    Greater,
+/// The message follows `is "TEXT", `.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ConditionError {
+    #[error("which is not a condition")]
+    Syntax,
+    #[error("but texts can only be compared with = and !=")]
+    OrderedText,
 }
 
-const OPERATORS: [(&str, Operator); 6] = [
-    ("<", Operator::Less),
-    ("<=", Operator::LessOrEqual),
-    ("=", Operator::Equal),
-    ("!=", Operator::NotEqual),
-    (">=", Operator::GreaterOrEqual),
-    (">", Operator::Greater),
-];
-
 impl Condition {
-    pub fn key(&self) -> &str {
-        &self.key
-    }
-
-    /// Whether a cell meets it, given the number of each axis' value. False if the key is not varied,
-    /// or has values of another kind.
-    pub fn is_met<'a>(&self, mut point: impl Iterator<Item = (&'a Axis, usize)>) -> bool {
-        let Some((axis, index)) = point.find(|(axis, _)| axis.key() == self.key) else { return false };
-        let found = &axis.values()[index];
-        let order = match (found.quantity(), self.value) {
-            (Quantity::Text, _) | (_, Quantity::Text) if found.text() == self.text => Some(Ordering::Equal),
-            (found, wanted) => found.compare(wanted),
-        };
-        match self.operator {
-            Operator::Less => order == Some(Ordering::Less),
-            Operator::LessOrEqual => order.is_some_and(Ordering::is_le),
-            Operator::Equal => order == Some(Ordering::Equal),
-            Operator::NotEqual => order != Some(Ordering::Equal),
-            Operator::GreaterOrEqual => order.is_some_and(Ordering::is_ge),
-            Operator::Greater => order == Some(Ordering::Greater),
-        }
+    /// Whether a cell meets it, given each axis with the index of its value. False if the key is not varied.
+    pub fn is_met(&self, point: &[(&Axis, usize)]) -> bool {
+        let Some((axis, index)) = point.iter().find(|(axis, _)| axis.key() == self.key) else { return false };
+        let found = &axis.values()[*index];
+        let order = if found.text() == self.text { Some(Equal) } else { found.quantity.compare(self.value) };
+        self.operator.contains(&order)
     }
 }
 
 impl FromStr for Condition {
-    type Err = String;
+    type Err = ConditionError;
 
-    fn from_str(text: &str) -> Result<Self, String> {
-        let mut words = text.split_whitespace();
-        let (Some(key), Some(operator), Some(value), None) =
-            (words.next(), words.next(), words.next(), words.next())
-        else {
-            return Err(format!("is \"{}\", which is not a condition", shown(text)));
+    fn from_str(text: &str) -> Result<Self, ConditionError> {
+        let [key, symbol, text] = text.split_whitespace().collect::<Vec<_>>()[..] else {
+            return Err(ConditionError::Syntax);
         };
-        let Some((_, operator)) = OPERATORS.iter().find(|(name, _)| *name == operator) else {
-            return Err(format!("is \"{}\", which is not a condition", shown(text)));
+        let operator: &[Option<Ordering>] = match symbol {
+            "<" => &[Some(Less)],
+            "<=" => &[Some(Less), Some(Equal)],
+            "=" => &[Some(Equal)],
+            "!=" => &[Some(Less), Some(Greater), None],
+            ">=" => &[Some(Greater), Some(Equal)],
+            ">" => &[Some(Greater)],
+            _ => return Err(ConditionError::Syntax),
         };
-        let quantity = Quantity::of(key, value);
-        let ordered = !matches!(operator, Operator::Equal | Operator::NotEqual);
-        if ordered && quantity == Quantity::Text {
-            return Err(format!("is \"{}\", but texts can only be compared with = and !=", shown(text)));
+        let value = Quantity::of(key, text);
+        if value == Quantity::Text && symbol.starts_with(['<', '>']) {
+            return Err(ConditionError::OrderedText);
         }
-        Ok(Condition { key: key.to_owned(), operator: *operator, text: value.to_owned(), value: quantity })
+        Ok(Condition { key: key.to_owned(), operator, text: text.to_owned(), value })
     }
 }
 
@@ -97,7 +75,7 @@ mod tests {
 
     fn met(condition: &str, axis: &str) -> Vec<bool> {
         let (condition, axis): (Condition, Axis) = (condition.parse().unwrap(), axis.parse().unwrap());
-        (0..axis.values().len()).map(|index| condition.is_met([(&axis, index)].into_iter())).collect()
+        (0..axis.values().len()).map(|index| condition.is_met(&[(&axis, index)])).collect()
     }
 
     #[test]
@@ -113,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_condition() {
+    fn malformed_conditions_are_refused() {
         for text in ["", "a", "a <", "a < 1 2", "a ~ 1", "a < b", "a<1"] {
             assert!(text.parse::<Condition>().is_err(), "{text}");
         }

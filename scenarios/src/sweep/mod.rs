@@ -1,4 +1,4 @@
-//! What a sweep varies, and the cells that an expectation is about.
+//! The axes of a sweep, and conditions that select its cells. A cell is one value of each axis.
 
 mod axis;
 mod condition;
@@ -6,6 +6,7 @@ mod quantity;
 mod range;
 
 pub use axis::{Axis, AxisValue, VaryError};
+pub use range::RangeError;
 pub(crate) use condition::{Cells, Condition};
 
 /// The `[sweep]` table.

@@ -1,11 +1,11 @@
-//! The value of an override as a number with a unit.
+//! A value of an axis, parsed as a number with a unit.
 
 use std::cmp::Ordering;
 
 use isrlab_sim::cluster::MetricValue;
 use isrlab_sim::engine::SimDuration;
 
-use crate::scalar;
+use crate::file::{Rate, parse_size};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Quantity {
@@ -35,16 +35,16 @@ impl Quantity {
         if let Some(real) = text.parse::<f64>().ok().filter(|real| real.is_finite() && starts_plain) {
             return Quantity::Real(real);
         }
-        if let Some(rate) = scalar::rate(text) {
+        if let Some(Rate(rate)) = Rate::parse(text) {
             return Quantity::PerSecond(rate);
         }
         if let Ok(duration) = text.parse::<SimDuration>() {
             return Quantity::Nanos(duration.as_nanos());
         }
-        scalar::size(text.strip_suffix("/s").unwrap_or(text)).map_or(Quantity::Text, Quantity::Bytes)
+        parse_size(text.strip_suffix("/s").unwrap_or(text)).map_or(Quantity::Text, Quantity::Bytes)
     }
 
-    /// The number in milliseconds, bytes, or as it is; `None` for a text.
+    /// Returns the number, with durations in milliseconds; `None` for a text.
     pub fn number(self) -> Option<f64> {
         match self {
             Quantity::Nanos(nanos) => Some(nanos as f64 / 1e6),
@@ -54,7 +54,7 @@ impl Quantity {
         }
     }
 
-    /// The same number as a text for a column.
+    /// Formats the number for a table, with durations in milliseconds; `None` for a text.
     pub fn in_column(self) -> Option<String> {
         match self {
             Quantity::Nanos(nanos) => Some(MetricValue::Nanos(nanos).to_string()),
@@ -64,7 +64,7 @@ impl Quantity {
         }
     }
 
-    /// As for `--set`; `None` for a text.
+    /// Formats the number with its unit, as `--set` accepts it; `None` for a text.
     pub fn as_override(self) -> Option<String> {
         match self {
             Quantity::Nanos(nanos) => Some(SimDuration::from_nanos(nanos).to_string()),
@@ -76,6 +76,7 @@ impl Quantity {
         }
     }
 
+    /// Names the type for messages.
     pub fn kind(self) -> &'static str {
         match self {
             Quantity::Nanos(_) => "a duration",
@@ -105,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_are_understood_as_numbers_where_they_are() {
+    fn numbers_are_parsed_with_their_units() {
         for (key, text, wanted) in [
             ("replica.lag.time.max.ms", "5s", Quantity::Nanos(5_000_000_000)),
             ("replica.lag.time.max.ms", "5000", Quantity::Nanos(5_000_000_000)),

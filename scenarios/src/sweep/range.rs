@@ -2,101 +2,70 @@
 
 use super::quantity::Quantity;
 
-/// The most values of a range, and of an axis.
+/// Maximum number of values of a range, and of an axis.
 pub(super) const VALUES_MAX: usize = 10_000;
 
-/// `count` values from `first` to `last`, both included.
-///
-/// # Errors
-/// If the ends or the count do not make a range.
-pub(super) fn values(
-    first: Quantity,
-    last: Quantity,
-    count: usize,
-    logarithmic: bool,
-) -> Result<Vec<Quantity>, String> {
+/// The reason why `FIRST..LAST/COUNT` is not a range.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum RangeError {
+    #[error("does not end in /COUNT, the number of its values")]
+    NoCount,
+    #[error("has something after its COUNT that is not /log")]
+    UnknownScale,
+    #[error("asks for {0} values; a range has 2 to {VALUES_MAX}")]
+    Count(usize),
+    #[error("goes from {first} to {last}; both ends must be durations, sizes, rates or plain numbers")]
+    Units { first: &'static str, last: &'static str },
+    #[error("does not rise: its first value must be below its last")]
+    NotRising,
+    #[error("has a first value of 0 or less; with /log it must be above 0")]
+    NotPositive,
+}
+
+/// Returns `count` values from `first` to `last`, both included.
+pub(super) fn values(first: Quantity, last: Quantity, count: usize, logarithmic: bool) -> Result<Vec<Quantity>, RangeError> {
+    use Quantity::{Bytes, Nanos, PerSecond, Real, Whole};
     if !(2..=VALUES_MAX).contains(&count) {
-        return Err(format!("asks for {count} values; a range has 2 to {VALUES_MAX}"));
+        return Err(RangeError::Count(count));
     }
-    let real = |value: Quantity| match value {
-        Quantity::Whole(whole) => Some(whole as f64),
-        Quantity::Real(real) => Some(real),
-        _ => None,
-    };
-    match (first, last) {
-        (Quantity::Nanos(a), Quantity::Nanos(b)) => {
-            let of = |value: i128| u64::try_from(value).map(Quantity::Nanos).ok();
-            whole(a.into(), b.into(), count, logarithmic, of)
-        }
-        (Quantity::Bytes(a), Quantity::Bytes(b)) => whole(a.into(), b.into(), count, logarithmic, |value| {
-            i64::try_from(value).map(Quantity::Bytes).ok()
-        }),
-        (Quantity::Whole(a), Quantity::Whole(b)) => whole(a.into(), b.into(), count, logarithmic, |value| {
-            i64::try_from(value).map(Quantity::Whole).ok()
-        }),
-        (Quantity::PerSecond(a), Quantity::PerSecond(b)) => {
-            reals(a, b, count, logarithmic, Quantity::PerSecond)
-        }
-        _ => match (real(first), real(last)) {
-            (Some(a), Some(b)) => reals(a, b, count, logarithmic, Quantity::Real),
-            _ => Err(format!(
-                "goes from {} to {}; both ends must be durations, sizes, rates or plain numbers",
-                first.kind(),
-                last.kind()
-            )),
-        },
+    let units = || RangeError::Units { first: first.kind(), last: last.kind() };
+    let (low, high) = first.number().zip(last.number()).ok_or_else(units)?;
+    if first.compare(last).ok_or_else(units)?.is_ge() {
+        return Err(RangeError::NotRising);
     }
-}
-
-fn whole(
-    first: i128,
-    last: i128,
-    count: usize,
-    logarithmic: bool,
-    quantity: impl Fn(i128) -> Option<Quantity>,
-) -> Result<Vec<Quantity>, String> {
-    check_ends(first < last, first > 0, logarithmic)?;
+    if logarithmic && low <= 0.0 {
+        return Err(RangeError::NotPositive);
+    }
     let steps = count as i128 - 1;
-    let at = |step: i128| match (step, logarithmic) {
-        (0, _) => first,
-        (step, _) if step == steps => last,
-        // Adding half a step makes the division round to the nearest.
-        (step, false) => first + ((last - first) * step * 2 + steps).div_euclid(2 * steps),
-        (step, true) => {
-            let between = geometric(first as f64, last as f64, step as f64 / steps as f64);
-            (three_digits(between).round() as i128).clamp(first, last)
+    let between = |step: i128| {
+        let share = step as f64 / steps as f64;
+        let real = || {
+            if logarithmic { three_digits(geometric(low, high, share)).clamp(low, high) } else { low + (high - low) * share }
+        };
+        let whole = |low: i128, high: i128| {
+            if logarithmic {
+                (three_digits(geometric(low as f64, high as f64, share)).round() as i128).clamp(low, high)
+            } else {
+                // Adding half a step makes the division round to the nearest.
+                low + ((high - low) * step * 2 + steps).div_euclid(2 * steps)
+            }
+        };
+        match (first, last) {
+            (Nanos(low), Nanos(high)) => Ok(Nanos(whole(low.into(), high.into()) as u64)),
+            (Bytes(low), Bytes(high)) => Ok(Bytes(whole(low.into(), high.into()) as i64)),
+            (Whole(low), Whole(high)) => Ok(Whole(whole(low.into(), high.into()) as i64)),
+            (PerSecond(_), PerSecond(_)) => Ok(PerSecond(real())),
+            (Real(_) | Whole(_), Real(_) | Whole(_)) => Ok(Real(real())),
+            _ => Err(units()),
         }
     };
-    Ok((0..=steps).filter_map(|step| quantity(at(step))).collect())
+    let mut values = (0..=steps).map(between).collect::<Result<Vec<_>, _>>()?;
+    // The ends are not rounded.
+    (values[0], values[count - 1]) = (first, last);
+    Ok(values)
 }
 
-fn reals(
-    first: f64,
-    last: f64,
-    count: usize,
-    logarithmic: bool,
-    quantity: fn(f64) -> Quantity,
-) -> Result<Vec<Quantity>, String> {
-    check_ends(first < last, first > 0.0, logarithmic)?;
-    let steps = count - 1;
-    let at = |step: usize| match (step, logarithmic) {
-        (0, _) => first,
-        (step, _) if step == steps => last,
-        (step, false) => first + (last - first) * (step as f64 / steps as f64),
-        (step, true) => three_digits(geometric(first, last, step as f64 / steps as f64)).clamp(first, last),
-    };
-    Ok((0..=steps).map(|step| quantity(at(step))).collect())
-}
-
-fn check_ends(rising: bool, positive: bool, logarithmic: bool) -> Result<(), String> {
-    match (rising, positive, logarithmic) {
-        (false, ..) => Err("does not rise: its first value must be below its last".to_owned()),
-        (true, false, true) => Err("has a first value of 0 or less; with /log it must be above 0".to_owned()),
-        _ => Ok(()),
-    }
-}
-
-/// `first × (last / first) ^ share`, the same on every machine.
+/// Returns `first × (last / first) ^ share`. `libm` gives the same result on every machine.
 fn geometric(first: f64, last: f64, share: f64) -> f64 {
     first * libm::exp(libm::log(last / first) * share)
 }
@@ -157,7 +126,7 @@ mod tests {
     fn wrong_ranges_say_why() {
         let of = |text| Quantity::of("k", text);
         let why =
-            |first, last, count, logarithmic| values(of(first), of(last), count, logarithmic).unwrap_err();
+            |first, last, count, logarithmic| values(of(first), of(last), count, logarithmic).unwrap_err().to_string();
         assert!(why("5s", "1s", 3, false).contains("does not rise"));
         assert!(why("1s", "1s", 3, false).contains("does not rise"));
         assert!(why("0s", "1s", 3, true).contains("above 0"));

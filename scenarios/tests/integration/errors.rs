@@ -1,6 +1,6 @@
 //! What the loader says of wrong files: place, key, reason, and what would be accepted.
 
-use isrlab_scenarios::{Diagnostic, Position, Scenario};
+use isrlab_scenarios::{Diagnostic, LoadError, Position, Scenario};
 
 const SOUND: &str = r#"title = "T"
 duration = "10s"
@@ -31,19 +31,14 @@ metric = "isr_shrinks"
 equals = 0
 "#;
 
-fn errors(text: &str) -> Vec<Diagnostic> {
-    match Scenario::parse(text, "s.toml") {
-        Ok(_) => panic!("accepted:\n{text}"),
-        Err(diagnostics) => diagnostics.list().to_vec(),
-    }
+fn error_in(text: &str) -> LoadError {
+    Scenario::parse(text, "s.toml").err().unwrap_or_else(|| panic!("accepted:\n{text}"))
 }
 
-/// The one error of the sound scenario after a change.
+/// Returns the error of the valid scenario after a replacement.
 fn error(from: &str, to: &str) -> Diagnostic {
     assert!(SOUND.contains(from), "{from}");
-    let errors = errors(&SOUND.replacen(from, to, 1));
-    assert_eq!(errors.len(), 1, "{errors:#?}");
-    errors[0].clone()
+    Diagnostic::clone(&error_in(&SOUND.replacen(from, to, 1)))
 }
 
 #[test]
@@ -142,7 +137,7 @@ fn every_wrong_value_is_named() {
         ),
         ("topic = \"orders\"", "record.bytes = \"1 MiB\"", "producer.p.record.bytes", "has no unit"),
         ("interval = \"10ms\"", "interval = \"0ms\"", "producer.p.arrivals.interval", "is 0"),
-        ("kind = \"constant\"", "kind = \"constnt\"", "producer.p.arrivals.kind", "unknown kind \"constnt\""),
+        ("kind = \"constant\"", "kind = \"constnt\"", "producer.p.arrivals.kind", "is \"constnt\""),
         (
             "kind = \"constant\", interval = \"10ms\"",
             "kind = \"ramp\", from = nan, to = 3, over = \"1s\"",
@@ -223,19 +218,20 @@ fn the_same_key_in_both_forms_is_given_twice() {
 }
 
 #[test]
-fn all_errors_come_at_once_in_the_order_of_the_file() {
-    let text = SOUND
-        .replace("\"10s\"\nbrokers", "10\nbrokers")
-        .replace("name = \"p\"\ntopic", "name = \"p\"\nacks = 7\ntopic")
-        .replace("broker = 3", "broker = 9")
-        .replace("isr_shrinks", "shrinks");
-    let keys: Vec<String> = errors(&text).into_iter().map(|error| error.key).collect();
-    assert_eq!(keys, ["duration", "producer.p.acks", "fault.gc.broker", "expect.1.metric"]);
+fn the_first_wrong_value_is_reported() {
+    let text = SOUND.replace("name = \"p\"\ntopic", "name = \"p\"\nacks = 7\ntopic").replace("isr_shrinks", "shrinks");
+    assert_eq!(error_in(&text).key, "producer.p.acks");
+}
+
+#[test]
+fn an_error_inside_a_distribution_names_its_key() {
+    let error = error("[[topic]]", "[link.follower]\nlatency = { kind = 'exponential', mean = '3' }\n[[topic]]");
+    assert_eq!((error.key.as_str(), error.position), ("link.follower.latency.mean", Some(Position { line: 9, column: 42 })));
 }
 
 #[test]
 fn duplicated_names_and_ids_are_refused() {
-    let twice = |table: &str| errors(&format!("{SOUND}\n{table}"));
+    let twice = |table: &str| error_in(&format!("{SOUND}\n{table}"));
     let cases = [
         ("[[topic]]\nname = \"orders\"\nreplicas = [1]", "like that of another topic"),
         (
@@ -250,17 +246,16 @@ fn duplicated_names_and_ids_are_refused() {
         ("[[broker]]\nid = 4", "is 4"),
     ];
     for (table, message) in cases {
-        let errors = twice(table);
-        assert!(errors.len() == 1 && errors[0].message.contains(message), "{table}: {errors:#?}");
+        let error = twice(table);
+        assert!(error.message.contains(message), "{table}: {error}");
     }
 }
 
 #[test]
 fn kafka_refuses_a_fetch_wait_above_the_lag_time() {
-    let errors = errors(&SOUND.replace("[[topic]]", "\"replica.fetch.wait.max.ms\" = \"20s\"\n[[topic]]"));
-    assert_eq!(errors.len(), 1, "{errors:#?}");
-    assert_eq!(errors[0].key, "settings.replica.fetch.wait.max.ms");
-    assert!(errors[0].message.ends_with("(20s) longer than replica.lag.time.max.ms (10s)"), "{}", errors[0]);
+    let error = error_in(&SOUND.replace("[[topic]]", "\"replica.fetch.wait.max.ms\" = \"20s\"\n[[topic]]"));
+    assert_eq!(error.key, "settings.replica.fetch.wait.max.ms");
+    assert!(error.message.ends_with("(20s) longer than replica.lag.time.max.ms (10s)"), "{}", error);
     // It depends on the profile's own default where the lag time is not given.
     let wait_only =
         SOUND.replace("\"replica.lag.time.max.ms\" = \"10s\"", "\"replica.fetch.wait.max.ms\" = \"20s\"");
@@ -277,7 +272,7 @@ fn time_must_pass() {
         "[[topic]]",
         "\"replica.fetch.min.bytes\" = 0\n[link.follower]\nlatency = \"0s\"\n[[topic]]",
     );
-    assert!(errors(&free)[0].message.contains("without time passing"));
+    assert!(error_in(&free).message.contains("without time passing"));
     assert!(Scenario::parse(&free.replace("\"0s\"", "\"1us\""), "s.toml").is_ok());
 }
 
@@ -289,12 +284,12 @@ fn too_much_is_refused_before_it_is_made() {
         "{}\n[[topic]]\nname = \"more\"\nreplicas = [1]",
         SOUND.replace("replicas = [1, 2, 3]", partitions)
     );
-    assert!(errors(&more)[0].message.contains("too many partitions"));
+    assert!(error_in(&more).message.contains("too many partitions"));
     let clones = SOUND.replace("name = \"p\"", "name = \"p\"\ncount = 100001");
-    assert_eq!(errors(&clones)[0].message, "is 100001");
+    assert_eq!(error_in(&clones).message, "is 100001");
     let connections =
         SOUND.replace("name = \"p\"", "name = \"p\"\ncount = 100000").replace("brokers = 3", "brokers = 11");
-    assert_eq!(errors(&connections)[0].message, "100000 producers and 11 brokers make 1100000 connections");
+    assert_eq!(error_in(&connections).message, "100000 producers and 11 brokers make 1100000 connections");
 }
 
 #[test]
@@ -333,13 +328,13 @@ fn syntax_errors_have_a_place_too() {
     for text in
         ["title = ", "= 1", "[a\n", "title = \"x\ny = 1", "a = 1\na = 2", "\u{0}", "a = [[[[", "\"\\x\" = 1"]
     {
-        let errors = errors(text);
-        assert!(errors.iter().all(|error| error.position.is_some() && !error.message.is_empty()), "{text:?}");
+        let error = error_in(text);
+        assert!(error.position.is_some() && !error.message.is_empty(), "{text:?}");
     }
     let deep = format!("a = {}{}", "[".repeat(100_000), "]".repeat(100_000));
-    assert!(!errors(&deep).is_empty());
+    assert!(error_in(&deep).position.is_some());
     let dotted = format!("a{} = 1", ".a".repeat(10_000));
-    assert!(!errors(&dotted).is_empty());
+    assert!(error_in(&dotted).position.is_some());
 }
 
 #[test]
@@ -347,6 +342,6 @@ fn byte_order_marks_and_carriage_returns_are_no_errors() {
     let text = format!("\u{FEFF}{}", SOUND.replace('\n', "\r\n"));
     let scenario = Scenario::parse(&text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
     assert_eq!(scenario.source_text(), text);
-    let wrong = errors(&text.replace("title", "titel"));
-    assert_eq!(wrong.last().unwrap().position, Some(Position { line: 1, column: 1 }));
+    let wrong = error_in(&text.replace("title", "titel"));
+    assert_eq!(wrong.position, Some(Position { line: 1, column: 1 }));
 }

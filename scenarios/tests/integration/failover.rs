@@ -177,7 +177,8 @@ fn faults_name_brokers_leaders_and_groups_of_nodes() {
         Ok(FaultKind::ControllerFailover { pauses: true, length })
     );
     for (text, wanted) in [
-        ("kind = \"crash\"\nbroker = \"leader of order-0\"", "leader of orders-0"),
+        ("kind = \"crash\"\nbroker = \"leader of order-0\"", "did you mean \"orders\"?"),
+        ("kind = \"crash\"\nbroker = \"orders-0\"", "leader of orders-0"),
         ("kind = \"crash\"\nbroker = \"leader of orders-9\"", "names partition 9, which does not exist"),
         ("kind = \"crash\"\nbroker = 9", "no broker has the id 9"),
         ("kind = \"partition\"\nfrom = [1, \"ap\"]\nfor = \"5s\"", "there is no producer \"ap\""),

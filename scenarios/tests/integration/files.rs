@@ -31,9 +31,9 @@ fn folders_large_files_and_other_encodings_are_refused() {
     assert!(message(&large).contains("is larger than"));
     let latin = folder.path().join("latin.toml");
     fs::write(&latin, b"title = \"t\"\nabout = \"caf\xe9\"\n").unwrap();
-    let diagnostics = Scenario::from_path(&latin).unwrap_err();
-    assert_eq!(diagnostics.list()[0].position, Some(Position { line: 2, column: 13 }));
-    assert!(diagnostics.to_string().contains("latin.toml:2:13: is not UTF-8 here"));
+    let error = Scenario::from_path(&latin).unwrap_err();
+    assert_eq!(error.position, Some(Position { line: 2, column: 13 }));
+    assert!(error.to_string().contains("latin.toml:2:13: is not UTF-8 here"));
 }
 
 const RECORDED: &str = "title = 'T'\nduration = '1s'\nbrokers = 1\n[[topic]]\nname = 't'\nreplicas = [1]\n[[producer]]\n\

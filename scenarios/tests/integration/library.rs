@@ -21,3 +21,13 @@ fn every_library_scenario_reads_and_makes_a_cluster() {
         }
     }
 }
+
+#[test]
+fn every_library_scenario_is_the_same_after_writing_and_reading() {
+    for entry in library() {
+        let scenario = Scenario::from_library(entry.name).unwrap();
+        let text = scenario.file().to_toml();
+        let again = Scenario::parse(&text, entry.name).unwrap_or_else(|error| panic!("{error}"));
+        assert_eq!(again.file(), scenario.file(), "{text}");
+    }
+}

@@ -1,7 +1,7 @@
 //! Whatever is done to a library scenario, it is either sound or said to be wrong somewhere:
 //! nothing panics, and nothing unsound gets through.
 
-use isrlab_scenarios::{Diagnostics, ExpectationObserver, Scenario, library};
+use isrlab_scenarios::{LoadError, ExpectationObserver, Scenario, library};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::ClusterSpec;
 use isrlab_sim::cluster::{NoObserver, RunOptions, RunSummary};
@@ -138,7 +138,7 @@ fn begin(spec: &ClusterSpec, seed: u64) -> Result<(), TestCaseError> {
 const LOOKS_MAX: usize = 3;
 
 /// Sound, or wrong somewhere.
-fn judge(outcome: Result<Scenario, Diagnostics>) -> Result<(), TestCaseError> {
+fn judge(outcome: Result<Scenario, LoadError>) -> Result<(), TestCaseError> {
     match outcome {
         Ok(scenario) => {
             for profile in scenario.variants() {
@@ -155,13 +155,10 @@ fn judge(outcome: Result<Scenario, Diagnostics>) -> Result<(), TestCaseError> {
                 scenario.evaluate(profile, &observer, &RunSummary::default());
             }
         }
-        Err(diagnostics) => {
-            prop_assert!(!diagnostics.list().is_empty());
-            for diagnostic in diagnostics.list() {
-                let placed = diagnostic.position.is_some() || diagnostic.file == "--set";
-                prop_assert!(placed && !diagnostic.message.is_empty(), "{diagnostic}");
-            }
-            let shown = diagnostics.to_string();
+        Err(error) => {
+            let has_position = error.position.is_some() || error.file == "--set";
+            prop_assert!(has_position && !error.message.is_empty(), "{error}");
+            let shown = error.to_string();
             prop_assert!(!shown.chars().any(|c| c.is_control() && c != '\n'), "{shown:?}");
         }
     }

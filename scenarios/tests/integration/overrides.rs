@@ -79,11 +79,11 @@ fn wrong_overrides_are_named_as_such() {
     assert_eq!(
         error("producer.p.record.byts", "5"),
         "--set: producer.p.record.byts: unknown key\n   | producer.p.record.byts=5\n   | ^^^^^^^^^^^^^^^^^^^^^^\n  \
-         help: did you mean \"record.bytes\"?\n  accepted: name, count, topic, partition, arrivals, rate, records, records.per.request, record.bytes, client.version, acks, \
-         enable.idempotence, linger.ms, batch.size, max.request.size, max.in.flight.requests.per.connection, \
-         request.timeout.ms, retries, retry.backoff.ms, retry.backoff.max.ms, delivery.timeout.ms, buffer.memory, \
-         max.block.ms, metadata.max.age.ms, timestamp.unit, \
-         record.spacing, compression.type, clock.offset, clock.drift.ppm"
+         help: did you mean \"record.bytes\"?\n  accepted: name, acks, arrivals, batch.size, buffer.memory, \
+         client.version, clock.drift.ppm, clock.offset, compression.type, count, delivery.timeout.ms, enable.idempotence, \
+         linger.ms, max.block.ms, max.in.flight.requests.per.connection, max.request.size, metadata.max.age.ms, partition, \
+         rate, record.bytes, record.spacing, records, records.per.request, request.timeout.ms, retries, \
+         retry.backoff.max.ms, retry.backoff.ms, timestamp.unit, topic"
     );
     let cases = [
         ("producer.q.acks", "1", "tables of this scenario: producer.p"),

@@ -2,160 +2,208 @@
 //!
 //! A failure prints a scenario file, which `isrlab replay` and `isrlab trace` can run.
 
-use isrlab_scenarios::{Scenario, reference};
+use isrlab_scenarios::file::*;
+use isrlab_scenarios::{Scenario, schema};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{NoObserver, RunEnd, RunOptions};
+use isrlab_sim::engine::{Distribution, SimDuration};
 use isrlab_sim::history::{Cause, Findings};
-use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::{Acks, Profile};
 use isrlab_sim::protocol::profile::ClientProfile;
 use proptest::prelude::*;
-use proptest::sample::{select, subsequence};
+use proptest::sample::{Index, select, subsequence};
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Each kind with its keys. [`fault`] replaces the words in capitals, and `; ` separates keys.
-const FAULTS: &[(&str, &str)] = &[
-    ("pause", "broker = BROKER; for = LENGTH"),
-    ("crash", "broker = BROKER; restart.after = LENGTH"),
-    ("crash", "broker = BROKER"),
-    ("power-loss", "broker = BROKER; restart.after = LENGTH; unflushed = EXTRA"),
-    ("disk-loss", "broker = BROKER; restart.after = LENGTH"),
-    ("shutdown", "broker = BROKER; restart.after = LENGTH"),
-    ("slow-disk", "broker = BROKER; for = LENGTH; extra = EXTRA"),
-    ("controller-failover", "for = LENGTH"),
-    ("controller-failover", "for = LENGTH; how = 'pause'"),
-    ("partition", "from = ID; for = LENGTH; both.ways = FLAG"),
-    ("partition", "from = [ID, 'p0']; for = LENGTH"),
-    ("partition", "from = ID; to = 'controller'; for = LENGTH; both.ways = FLAG"),
-    ("partition", "from = 'controller'; to = ID; for = LENGTH; both.ways = FLAG"),
-    ("link-stall", "client.broker = ID; for = LENGTH"),
-    ("link-stall", "client.producer = 'p0'; for = LENGTH"),
-    ("link-delay", "broker = ID; for = LENGTH; extra = EXTRA"),
-    ("link-loss", "broker = ID; for = LENGTH; one.in = 3"),
-    ("share-write-fails", "for = LENGTH"),
-    ("share-write-answer-lost", "for = LENGTH"),
-    ("share-write-late", "for = LENGTH; extra = EXTRA"),
-    ("election", "topic = 'a'; partition = 0; leader = MEMBER"),
-    ("delete-records", "topic = 'a'; partition = 0"),
-    ("offload-records", "topic = 'a'; partition = 0"),
-    ("delete-checkpoints", "broker = BROKER"),
-    ("empty-isr-change", "topic = 'a'; partition = 0"),
-    ("metadata-delay", "broker = BROKER; for = LENGTH"),
-    ("metadata-refresh", "broker = BROKER"),
-    ("fetch", "broker = BROKER; response.lost = FLAG"),
-    ("late-fetch", "broker = BROKER; follower = MEMBER"),
-    ("lag-timeout", "broker = BROKER; follower = MEMBER"),
-    ("isr-removal", "broker = BROKER"),
-    ("reassignment", "topic = 'a'; partition = 0; replicas = REPLICAS"),
-];
-
 const MILLISECONDS: &[u64] = &[3, 50, 400, 900, 5_000, 12_000, 25_000, 40_000];
 
-fn replicas() -> impl Strategy<Value = Vec<u32>> {
+fn replicas() -> impl Strategy<Value = Vec<i32>> {
     subsequence(vec![1, 2, 3, 4], 1..=4).prop_shuffle()
 }
 
-/// The time since the fault before, and the keys of a fault.
-fn fault() -> impl Strategy<Value = (u64, String)> {
+/// Random values from which each kind of fault takes those that it needs.
+struct FaultValues {
+    broker: BrokerRef,
+    id: i32,
+    length_ms: u64,
+    extra_ms: u64,
+    flag: bool,
+    replicas: Vec<i32>,
+}
+
+/// Returns one or more faults of each kind, without name and time.
+fn fault_choices(values: FaultValues) -> Vec<Fault> {
+    use FaultKind::*;
+    let FaultValues { broker, id, length_ms, extra_ms, flag, replicas } = values;
+    let (length, extra) = (Some(Duration::from_millis(length_ms)), Some(Duration::from_millis(extra_ms)));
+    let member = Some(id % 3 + 1);
+    let lasting = |kind| Fault { kind, length, ..Fault::default() };
+    let of_broker = |kind| Fault { kind, broker: Some(broker.clone()), ..Fault::default() };
+    let restarting = |kind| Fault { restart_after: length, ..of_broker(kind) };
+    let of_partition = |kind| Fault { kind, topic: Some("a".into()), partition: Some(0), ..Fault::default() };
+    let cut = |from, to| Fault { from: vec![from], to, both_ways: Some(flag), ..lasting(Partition) };
+    vec![
+        Fault { length, ..of_broker(Pause) },
+        restarting(Crash),
+        of_broker(Crash),
+        Fault { unflushed: Some(Duration::from_millis(extra_ms)), ..restarting(PowerLoss) },
+        restarting(DiskLoss),
+        restarting(Shutdown),
+        Fault { length, extra, ..of_broker(SlowDisk) },
+        lasting(ControllerFailover),
+        Fault { how: Some(FailoverCause::Pause), ..lasting(ControllerFailover) },
+        cut(Node::Broker(id), vec![]),
+        Fault { from: vec![Node::Broker(id), Node::Client("p0".into())], ..lasting(Partition) },
+        cut(Node::Broker(id), vec![Node::Controller]),
+        cut(Node::Controller, vec![Node::Broker(id)]),
+        Fault { client_broker: Some(id), ..lasting(LinkStall) },
+        Fault { client_producer: Some("p0".into()), ..lasting(LinkStall) },
+        Fault { broker: Some(BrokerRef::Id(id)), extra, ..lasting(LinkDelay) },
+        Fault { broker: Some(BrokerRef::Id(id)), one_in: Some(3), ..lasting(LinkLoss) },
+        lasting(ShareWriteFails),
+        lasting(ShareWriteAnswerLost),
+        Fault { extra, ..lasting(ShareWriteLate) },
+        Fault { leader: member, ..of_partition(Election) },
+        of_partition(DeleteRecords),
+        of_partition(OffloadRecords),
+        of_broker(DeleteCheckpoints),
+        of_partition(EmptyIsrChange),
+        Fault { length, ..of_broker(MetadataDelay) },
+        of_broker(MetadataRefresh),
+        Fault { response_lost: Some(flag), ..of_broker(Fetch) },
+        Fault { follower: member, ..of_broker(LateFetch) },
+        Fault { follower: member, ..of_broker(LagTimeout) },
+        of_broker(IsrRemoval),
+        Fault { replicas: Some(replicas), ..of_partition(Reassignment) },
+    ]
+}
+
+/// Draws a fault without a name. Its `at` counts from the fault before it.
+fn fault() -> impl Strategy<Value = Fault> {
     let times = prop::array::uniform4(select(MILLISECONDS));
-    (select(FAULTS), times, 1..=4u32, replicas(), any::<[bool; 3]>()).prop_map(
-        |((kind, keys), [gap, length, extra, pause], id, replicas, [flag, hits_leader, repeats])| {
-            let words = [
-                ("BROKER", if hits_leader { "'leader of a-0'".to_owned() } else { id.to_string() }),
-                ("ID", id.to_string()),
-                ("MEMBER", (id % 3 + 1).to_string()),
-                ("LENGTH", format!("'{length}ms'")),
-                ("EXTRA", format!("'{}ms'", extra.div_ceil(8))),
-                ("FLAG", flag.to_string()),
-                ("REPLICAS", format!("{replicas:?}")),
-            ];
-            let keys = words.iter().fold(keys.to_owned(), |keys, (word, value)| keys.replace(word, value));
-            let every = format!("; every = '{}ms'; until = '150s'", length + pause + 500);
-            (gap / 2, format!("kind = '{kind}'; {keys}{}", if repeats { &every } else { "" }))
-        },
-    )
-}
-
-fn client() -> impl Strategy<Value = String> {
-    select(&ClientProfile::VERSIONS).prop_map(|client| format!("client.version = '{}'", client.name))
-}
-
-fn producer() -> impl Strategy<Value = String> {
-    let acks = select(&[
-        "",
-        "acks = 0; enable.idempotence = false",
-        "acks = 1; enable.idempotence = false",
-        "acks = 'all'; enable.idempotence = false",
-        "acks = 'all'; enable.idempotence = true; retries = 1000000",
-        "acks = 'all'; enable.idempotence = true; retries = 2; max.in.flight.requests.per.connection = 1",
-    ]);
-    let more = select(&[
-        "",
-        "request.timeout.ms = 2000",
-        "buffer.memory = 40000; max.block.ms = 3000",
-        "linger.ms = 300",
-    ]);
-    (client(), acks, more, select(&["constant", "poisson"]), select(&[1, 4, 20])).prop_map(
-        |(client, acks, more, kind, rate)| {
-            format!(
-                "topic = 'a'; {client}; {acks}; {more}; arrivals = {{ kind = '{kind}', rate = '{rate}/s' }}"
-            )
-        },
-    )
-}
-
-/// Four brokers. The first partition is on the brokers 1 to 3.
-fn scenario() -> impl Strategy<Value = String> {
-    let settings = [
-        "min.insync.replicas = 2",
-        "unclean.leader.election.enable = true",
-        "replica.lag.time.max.ms = 3000",
-        "num.replica.fetchers = 2",
-        "replica.fetch.min.bytes = 3000",
-        "replica.fetch.max.bytes = 20000",
-    ];
-    let tables = [
-        "[[broker]]; id = 1; num.io.threads = 2; service.time = { kind = 'exponential', mean = '3ms' }",
-        "[link.follower]; latency = { kind = 'log-normal', median = '5ms', sigma = 1.0 }",
-        "[link.producer]; latency = '20ms'; bandwidth = '100kB'",
-        "[[mirror]]; name = 'm'; source = 'a'; target = 'b'; poll.interval = '500ms'",
-    ];
-    let profile = select(Profile::all().map(|profile| profile.name).collect::<Vec<_>>());
-    let options = (subsequence(settings.to_vec(), 0..=4), subsequence(tables.to_vec(), 0..=3));
-    let clients = (prop::collection::vec(producer(), 1..=3), prop::collection::vec(client(), 0..=2));
-    let others = prop::collection::vec(replicas(), 0..=2);
-    (any::<u32>(), profile, options, others, clients, prop::collection::vec(fault(), 1..=10)).prop_map(
-        |(seed, profile, (settings, tables), others, (producers, consumers), faults)| {
-            let layout: Vec<_> = std::iter::once(vec![1, 2, 3]).chain(others).collect();
-            let mut parts = vec![
-                format!(
-                    "title = 'random'; duration = '300s'; seed = {seed}; compare = '{profile}'; brokers = 4"
-                ),
-                format!("[settings]; {}", settings.join("; ")),
-                format!(
-                    "[[topic]]; name = 'a'; replicas = {layout:?}; [[topic]]; name = 'b'; replicas = [4, 3]"
-                ),
-                tables.join("; "),
-            ];
-            if faults.iter().any(|(_, keys)| keys.contains("share-write")) {
-                parts.push("[[share-group]]; name = 's'; topic = 'a'; fetch.interval = '500ms'".to_owned());
+    (any::<Index>(), times, 1..=4, replicas(), any::<[bool; 3]>()).prop_map(
+        |(choice, [gap, length_ms, extra, pause], id, replicas, [flag, hits_leader, repeats])| {
+            let broker = if hits_leader { BrokerRef::LeaderOf { topic: "a".into(), partition: 0 } } else { BrokerRef::Id(id) };
+            let values = FaultValues { broker, id, length_ms, extra_ms: extra.div_ceil(8), flag, replicas };
+            Fault {
+                at: Duration::from_millis(gap / 2),
+                every: repeats.then(|| Duration::from_millis(length_ms + pause + 500)),
+                until: repeats.then(|| Duration::from_millis(150_000)),
+                ..choice.get(&fault_choices(values)).clone()
             }
-            parts.extend(
-                (0..).zip(producers).map(|(id, keys)| format!("[[producer]]; name = 'p{id}'; {keys}")),
-            );
-            let consumers = (0..).zip(consumers);
-            parts.extend(
-                consumers.map(|(id, keys)| format!("[[consumer]]; name = 'c{id}'; topic = 'a'; {keys}")),
-            );
-            let mut at = 5_000;
-            for (id, (gap, keys)) in faults.iter().enumerate() {
-                at = (at + gap).min(140_000);
-                parts.push(format!("[[fault]]; name = 'f{id}'; at = '{at}ms'; {keys}"));
-            }
-            parts.join("\n\n").replace("; ", "\n")
         },
     )
+}
+
+fn client_version() -> impl Strategy<Value = Option<ClientVersion>> {
+    select(&ClientProfile::VERSIONS).prop_map(|client| Some(ClientVersion(client)))
+}
+
+fn producer() -> impl Strategy<Value = Producer> {
+    let with = |acks, idempotent| Producer {
+        acks: Some(Named(acks)),
+        enable_idempotence: Some(idempotent),
+        ..Producer::default()
+    };
+    let guarantees = select(vec![
+        Producer::default(),
+        with(Acks::None, false),
+        with(Acks::Leader, false),
+        with(Acks::All, false),
+        Producer { retries: Some(1_000_000), ..with(Acks::All, true) },
+        Producer { retries: Some(2), max_in_flight_requests_per_connection: Some(1), ..with(Acks::All, true) },
+    ]);
+    let tunings: [fn(&mut Producer); 4] = [
+        |_| {},
+        |producer| producer.request_timeout_ms = Some(Millis(2_000)),
+        |producer| (producer.buffer_memory, producer.max_block_ms) = (Some(Bytes(40_000)), Some(Millis(3_000))),
+        |producer| producer.linger_ms = Some(Millis(300)),
+    ];
+    let kinds = select(&[ArrivalKind::Constant, ArrivalKind::Poisson]);
+    (client_version(), guarantees, select(tunings.to_vec()), kinds, select(&[1.0, 4.0, 20.0])).prop_map(
+        |(client_version, mut producer, tune, kind, rate)| {
+            tune(&mut producer);
+            let arrivals = Arrivals { kind: Some(kind), rate: Some(Rate(rate)), ..Arrivals::default() };
+            Producer { topic: Some("a".into()), client_version, arrivals: Some(arrivals), ..producer }
+        },
+    )
+}
+
+fn settings() -> impl Strategy<Value = Settings> {
+    let choices = vec![
+        ("min.insync.replicas", "2"),
+        ("unclean.leader.election.enable", "true"),
+        ("replica.lag.time.max.ms", "3000"),
+        ("num.replica.fetchers", "2"),
+        ("replica.fetch.min.bytes", "3000"),
+        ("replica.fetch.max.bytes", "20000"),
+    ];
+    subsequence(choices, 0..=4).prop_map(|chosen| Settings::from_properties(chosen).unwrap())
+}
+
+/// Each function adds one table to a scenario.
+const OPTIONAL_TABLES: [fn(&mut ScenarioFile); 4] = [
+    |file| {
+        let service_time = Some(Delay(Distribution::Exponential { mean: SimDuration::from_millis(3) }));
+        file.brokers.push(Broker { id: 1, num_io_threads: Some(2), service_time, ..Broker::default() });
+    },
+    |file| {
+        let latency = Some(Delay(Distribution::LogNormal { median: SimDuration::from_millis(5), sigma: 1.0 }));
+        file.links.insert("follower".into(), Link { latency, ..Link::default() });
+    },
+    |file| {
+        let latency = Some(SimDuration::from_millis(20).into());
+        file.links.insert("producer".into(), Link { latency, bandwidth: Some(Bandwidth(100_000)), ..Link::default() });
+    },
+    |file| {
+        let poll_interval = Some(Duration::from_millis(500));
+        file.mirrors.push(Mirror { name: "m".into(), source: "a".into(), target: "b".into(), poll_interval, ..Mirror::default() });
+    },
+];
+
+prop_compose! {
+    /// Draws the text of a scenario with four brokers. The first partition is on the brokers 1 to 3.
+    fn scenario()(
+        seed in any::<u32>(),
+        profile in select(Profile::all().collect::<Vec<_>>()),
+        settings in settings(),
+        tables in subsequence(OPTIONAL_TABLES.to_vec(), 0..=3),
+        more_partitions in prop::collection::vec(replicas(), 0..=2),
+        producers in prop::collection::vec(producer(), 1..=3),
+        consumers in prop::collection::vec(client_version(), 0..=2),
+        faults in prop::collection::vec(fault(), 1..=10),
+    ) -> String {
+        let topic = |name: &str, replicas| Topic { name: name.into(), replicas, ..Topic::default() };
+        let mut file = ScenarioFile {
+            title: "random".into(),
+            duration: Duration::from_millis(300_000),
+            seed: Some(seed.into()),
+            compare: vec![Named(profile)],
+            broker_count: Some(4),
+            settings: Some(settings),
+            topics: vec![topic("a", [vec![vec![1, 2, 3]], more_partitions].concat()), topic("b", vec![vec![4, 3]])],
+            ..ScenarioFile::default()
+        };
+        tables.iter().for_each(|add| add(&mut file));
+        let share_faults = [FaultKind::ShareWriteFails, FaultKind::ShareWriteAnswerLost, FaultKind::ShareWriteLate];
+        if faults.iter().any(|fault| share_faults.contains(&fault.kind)) {
+            let fetch_interval = Some(Duration::from_millis(500));
+            file.share_groups.push(ShareGroup { name: "s".into(), topic: Some("a".into()), fetch_interval, ..ShareGroup::default() });
+        }
+        for (id, producer) in producers.into_iter().enumerate() {
+            file.producers.push(Producer { name: format!("p{id}"), ..producer });
+        }
+        for (id, client_version) in consumers.into_iter().enumerate() {
+            file.consumers.push(Consumer { name: format!("c{id}"), topic: Some("a".into()), client_version, ..Consumer::default() });
+        }
+        let mut at = SimDuration::from_secs(5);
+        for (id, fault) in faults.into_iter().enumerate() {
+            at = (at + fault.at.0).min(SimDuration::from_secs(140));
+            file.faults.push(Fault { name: format!("f{id}"), at: at.into(), ..fault });
+        }
+        file.to_toml()
+    }
 }
 
 /// Fails if the scenario is refused, does not finish, or fails a self-check.
@@ -172,10 +220,11 @@ fn run(text: &str) -> Result<Findings, String> {
 
 #[test]
 fn every_fault_kind_is_drawn() {
-    let reference = reference();
-    let faults = reference.split("\n## ").find(|section| section.contains("kind = \"pause\"")).unwrap();
-    let kinds = faults.lines().filter_map(|line| line.strip_prefix("### `kind = \"")?.strip_suffix("\"`"));
-    assert_eq!(kinds.collect::<BTreeSet<_>>(), FAULTS.iter().map(|(kind, _)| *kind).collect());
+    let values = FaultValues { broker: BrokerRef::Id(1), id: 1, length_ms: 1, extra_ms: 1, flag: true, replicas: vec![1] };
+    let drawn = fault_choices(values).into_iter().map(|fault| serde_json::to_string(&fault.kind).unwrap());
+    let schema = schema();
+    let all = schema["$defs"]["FaultKind"]["oneOf"].as_array().unwrap().iter().map(|kind| kind["const"].to_string());
+    assert_eq!(drawn.collect::<BTreeSet<_>>(), all.collect());
 }
 
 proptest! {

@@ -68,7 +68,7 @@ known.log.ends = [8, 5]
 "#;
 
 fn verdicts(text: &str) -> Vec<(bool, String)> {
-    let scenario = Scenario::parse(text, "s.toml").unwrap_or_else(|problems| panic!("{problems}"));
+    let scenario = Scenario::parse(text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
     let profile = scenario.variants()[0];
     let spec = scenario.cluster_spec(&profile).unwrap();
     let mut observer = ExpectationObserver::new(&scenario, &profile);
@@ -124,7 +124,7 @@ fn what_is_wrong_is_told_with_its_key() {
         ("earlier.isr = [1, 2]", "earlier.isr = [2]", "topic.t.earlier.isr", "does not contain the leader"),
         ("earlier.isr = [1, 2]", "earlier.isr = [1, 9]", "topic.t.earlier.isr", "no broker has the id 9"),
         ("ends = [5, 3]", "ends = [5, 6]", "topic.t.earlier.log.ends", "more than the leader"),
-        ("ends = [5, 3]", "ends = [5]", "topic.t.earlier.log.ends", "has 1 elements"),
+        ("ends = [5, 3]", "ends = [5]", "topic.t.earlier.log.ends", "has 1 element"),
         (
             "earlier.high.watermark = 2",
             "earlier.high.watermark = 4",
@@ -141,12 +141,12 @@ fn what_is_wrong_is_told_with_its_key() {
             "expect.1.shrinks",
             "cannot be combined with `when`",
         ),
-        ("known.log.ends = [5, -1]", "known.log.ends = [5]", "expect.1.known.log.ends", "has 1 elements"),
+        ("known.log.ends = [5, -1]", "known.log.ends = [5]", "expect.1.known.log.ends", "has 1 element"),
     ] {
         let changed = TEXT.replacen(from, to, 1);
         assert_ne!(changed, TEXT, "{from}");
-        let problems = Scenario::parse(&changed, "s.toml").err().unwrap_or_else(|| panic!("accepted: {to}"));
-        let found = problems.list().iter().any(|one| one.key.ends_with(key) && one.message.contains(message));
-        assert!(found, "{to}: wanted {key}: {message}, got\n{problems}");
+        let error = Scenario::parse(&changed, "s.toml").err().unwrap_or_else(|| panic!("accepted: {to}"));
+        let found = error.key.ends_with(key) && error.message.contains(message);
+        assert!(found, "{to}: wanted {key}: {message}, got\n{error}");
     }
 }

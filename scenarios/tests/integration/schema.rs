@@ -1,6 +1,6 @@
 //! The published schema accepts what the loader accepts, as far as it goes.
 
-use isrlab_scenarios::{library, schema};
+use isrlab_scenarios::{Scenario, library, schema};
 use serde_json::Value;
 use std::sync::LazyLock;
 
@@ -46,6 +46,8 @@ fn what_is_wrong_is_not_valid() {
         ("name = 't'", "name = ''"),
         ("replication.factor = 1", "replication.factor = 9"),
         ("replication.factor = 1", "replicas = []"),
+        ("[[topic]]", "[[fault]]\nname = 'f'\nkind = 'crash'\nat = '0s'\n[[topic]]"),
+        ("[[topic]]", "[[fault]]\nname = 'f'\nkind = 'crash'\nat = '0s'\nbroker = 1\nfor = '1s'\n[[topic]]"),
         ("[[topic]]", "[[fault]]\nname = 'f'\nkind = 'pauze'\nat = '0s'\n[[topic]]"),
     ] {
         let changed = sound.replace(from, to);
@@ -78,4 +80,49 @@ fn collect(value: &Value, into: &mut Vec<String>) {
         Value::Array(array) => array.iter().for_each(|value| collect(value, into)),
         _ => {}
     }
+}
+
+/// The defaults in the schema come from doc comments, and the loader has its own.
+#[test]
+fn setting_a_documented_default_changes_nothing() {
+    let text = "title = 'T'\nduration = '1s'\nbrokers = 1\ncompare = 'kafka-4.4'\nbroker = [{ id = 1 }]
+        topic = [{ name = 'a', replicas = [1] }, { name = 'b', replicas = [1] }]
+        producer = [{ name = 'p', topic = 'a', arrivals = { kind = 'paused', rate = '1/s' } }]
+        consumer = [{ name = 'c', topic = 'a' }]
+        mirror = [{ name = 'm', source = 'a', target = 'b' }]
+        share-group = [{ name = 's', topic = 'a' }]
+        fault = [
+            { name = 'power', kind = 'power-loss', at = '0s', broker = 1 },
+            { name = 'loss', kind = 'link-loss', at = '0s', for = '1s' },
+            { name = 'cut', kind = 'partition', at = '0s', for = '1s', from = 1 },
+            { name = 'failover', kind = 'controller-failover', at = '0s', for = '1s' },
+        ]";
+    let tables = [
+        ("Settings", "settings"),
+        ("Broker", "broker.1"),
+        ("Topic", "topic.a"),
+        ("Producer", "producer.p"),
+        ("Arrivals", "producer.p.arrivals"),
+        ("Consumer", "consumer.c"),
+        ("Mirror", "mirror.m"),
+        ("ShareGroup", "share-group.s"),
+        ("Fault", "fault.power"),
+        ("Fault", "fault.loss"),
+        ("Fault", "fault.cut"),
+        ("Fault", "fault.failover"),
+    ];
+    let (schema, scenario) = (schema(), Scenario::parse(text, "s.toml").unwrap());
+    let spec = |scenario: &Scenario| scenario.cluster_spec(&scenario.variants()[0]).unwrap();
+    let mut compared = 0;
+    for (definition, table) in tables {
+        for (key, value) in schema["$defs"][definition]["properties"].as_object().unwrap() {
+            let Some(default) = value.get("default").filter(|_| key != "kind") else { continue };
+            match scenario.with_overrides(&[(format!("{table}.{key}"), default.to_string())]) {
+                Ok(changed) => assert_eq!(spec(&changed), spec(&scenario), "{table}.{key}"),
+                Err(error) => assert!(error.message.starts_with("does not belong to kind"), "{error}"),
+            }
+            compared += 1;
+        }
+    }
+    assert!(compared > 50, "{compared}");
 }

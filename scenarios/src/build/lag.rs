@@ -1,0 +1,153 @@
+//! The `[[mirror]]` and `[[share-group]]` tables.
+
+use std::collections::HashSet;
+
+use isrlab_sim::cluster::spec::{self, LagSpec, MirrorSpec, ShareGroupSpec};
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::protocol::share::{ShareDefects, ShareSettings};
+
+use super::{Blueprint, check_order, claim_name, or_millis};
+use crate::diagnostic::Problem;
+use crate::document::Location;
+use crate::file::{
+    Duration, Fencing, Mirror, MirrorStep, MirrorStepKind, NonZeroDuration, ShareDefect, ShareGroup, ShareStep, ShareStepKind,
+};
+
+/// Maximum number of mirrors and share groups together.
+const ACTORS_MAX: usize = 1_000;
+
+pub(super) fn build(blueprint: &Blueprint) -> Result<LagSpec, Problem> {
+    let mut lag = LagSpec { watch_interval: blueprint.sample_every, ..LagSpec::default() };
+    let mut names = HashSet::new();
+    let mut claim = |name: &str, at: &Location| {
+        if names.len() == ACTORS_MAX {
+            return at.refuse("name", "makes too many mirrors and share groups", format!("at most {ACTORS_MAX}"));
+        }
+        claim_name(&mut names, name, "mirror or share group", at)
+    };
+    for (table, at) in blueprint.root.zip("mirror", &blueprint.file.mirrors) {
+        claim(&table.name, at)?;
+        lag.mirrors.push(mirror(blueprint, table, at)?);
+    }
+    for (table, at) in blueprint.root.zip("share-group", &blueprint.file.share_groups) {
+        claim(&table.name, at)?;
+        lag.share_groups.push(share_group(blueprint, table, at)?);
+    }
+    Ok(lag)
+}
+
+fn mirror(blueprint: &Blueprint, table: &Mirror, at: &Location) -> Result<MirrorSpec, Problem> {
+    let source_topic = blueprint.topic(Some(&table.source), at, "source")?;
+    let source = blueprint.partition(source_topic, table.source_partition, at, "source.partition")?;
+    let target_topic = blueprint.topic(Some(&table.target), at, "target")?;
+    let target = blueprint.partition(target_topic, table.target_partition, at, "target.partition")?;
+    if source == target {
+        return at.refuse("target", "is the mirror's source", "another partition than the source");
+    }
+    check_order(&table.gaps, PartialOrd::lt, at.entry("gaps"))?;
+    Ok(MirrorSpec {
+        name: table.name.clone(),
+        source,
+        target,
+        source_latency: or_millis(table.source_latency, 0),
+        target_latency: or_millis(table.target_latency, 0),
+        poll_interval: or_millis(table.poll_interval, 100),
+        flush_interval: or_millis(table.offset_flush_interval_ms, 60_000),
+        sample_interval: or_millis(table.lag_refresh_interval, 15_000),
+        lro_time_to_live: table.last_replicated_offset_ttl.map(Into::into),
+        restarts: rising_times(&table.restarts, at.entry("restarts"))?,
+        source_recreated: table.source_recreated.map(Duration::time),
+        gap_every: table.gap_every,
+        gaps: table.gaps.clone(),
+        record_bytes: table.record_bytes.map_or(100, Into::into),
+        script: script(table.steps.iter().map(|step| (step.at.time(), mirror_step(step))).collect(), at)?,
+    })
+}
+
+fn mirror_step(step: &MirrorStep) -> spec::MirrorStep {
+    match step.kind {
+        MirrorStepKind::PollAnswered => spec::MirrorStep::PollServed,
+        MirrorStepKind::PollReturns => spec::MirrorStep::PollReturns,
+        MirrorStepKind::Callback => spec::MirrorStep::Callback(step.offset.unwrap_or(0)),
+        MirrorStepKind::Flush => spec::MirrorStep::Flush,
+        MirrorStepKind::Restart => spec::MirrorStep::Restart { written: false },
+        MirrorStepKind::RestartWritten => spec::MirrorStep::Restart { written: true },
+        MirrorStepKind::SampleAnswered => spec::MirrorStep::SampleServed,
+        MirrorStepKind::SampleReturns => spec::MirrorStep::SampleReturns,
+        MirrorStepKind::SourceRecreated => spec::MirrorStep::Recreate,
+    }
+}
+
+fn share_group(blueprint: &Blueprint, table: &ShareGroup, at: &Location) -> Result<ShareGroupSpec, Problem> {
+    let (describe_gap, describe_interval) = (or_millis(table.describe_gap, 0), or_millis(table.describe_interval, 1_000));
+    if describe_gap >= describe_interval {
+        let message = format!("is {describe_gap}, but `describe.interval` is {describe_interval}");
+        return at.refuse("describe.gap", message, "less than `describe.interval`");
+    }
+    let log_start_times = rising_times(&table.log_start_at, at.entry("log.start.at"))?;
+    let alter_times = rising_times(&table.alter_at, at.entry("alter.at"))?;
+    at.require_length("log.start.to", log_start_times.len())?;
+    at.require_length("alter.to", alter_times.len())?;
+    Ok(ShareGroupSpec {
+        name: table.name.clone(),
+        partition: blueprint.topic_partition(table.topic.as_deref(), table.partition, at)?,
+        members: table.members.unwrap_or(1),
+        fetch_interval: or_millis(table.fetch_interval, 10),
+        max_records: table.max_poll_records.unwrap_or(500),
+        process_time: or_millis(table.process_time, 0),
+        release_every: table.release_every,
+        reject_every: table.reject_every,
+        forget_every: table.forget_every,
+        settings: ShareSettings {
+            delivery_count_limit: table.delivery_count_limit.unwrap_or(5),
+            max_record_locks: table.max_record_locks.unwrap_or(200),
+            record_lock_duration_ms: table.record_lock_duration_ms.map_or(30_000, |millis| millis.0 as i64),
+            defects: ShareDefects {
+                start_offset_moves_back: table.defect == Some(ShareDefect::StartOffsetMovesBack),
+                loses_acquired_at_failover: table.defect == Some(ShareDefect::LosesAcquired),
+                ..ShareDefects::default()
+            },
+        },
+        write_latency: or_millis(table.write_latency, 0),
+        describe_interval,
+        describe_gap,
+        written_before_upgrade: table.state_version == Some(0),
+        fail_overs: rising_times(&table.fail_overs, at.entry("fail.overs"))?,
+        log_starts: log_start_times.into_iter().zip(table.log_start_to.clone()).collect(),
+        alterations: alter_times.into_iter().zip(table.alter_to.clone()).collect(),
+        fencing: table.fencing != Some(Fencing::Off),
+        first_reading: table.describe_first.map(|named| named.0).unwrap_or_default(),
+        script: script(table.steps.iter().map(|step| (step.at.time(), share_step(step))).collect(), at)?,
+    })
+}
+
+fn share_step(step: &ShareStep) -> spec::ShareStep {
+    let offset = step.offset.unwrap_or(0);
+    match step.kind {
+        ShareStepKind::Acquire => spec::ShareStep::Acquire(offset),
+        ShareStepKind::Accept => spec::ShareStep::Accept(offset),
+        ShareStepKind::Release => spec::ShareStep::Release(offset),
+        ShareStepKind::Reject => spec::ShareStep::Reject(offset),
+        ShareStepKind::LockExpires => spec::ShareStep::LockExpires(offset),
+        ShareStepKind::WriteArrives => spec::ShareStep::WriteArrives,
+        ShareStepKind::WriteLost => spec::ShareStep::WriteLost,
+        ShareStepKind::WriteAnswerLost => spec::ShareStep::ResponseLost,
+        ShareStepKind::FailOver => spec::ShareStep::FailOver,
+        ShareStepKind::LogStartMoves => spec::ShareStep::MoveLogStart(offset),
+        ShareStepKind::Alter => spec::ShareStep::Alter(offset),
+        ShareStepKind::ReadAgain => spec::ShareStep::ReadAgain,
+        ShareStepKind::FirstReading => spec::ShareStep::ReadFirst,
+        ShareStepKind::Answer => spec::ShareStep::ReadSecond,
+    }
+}
+
+fn rising_times(times: &[NonZeroDuration], at: &Location) -> Result<Vec<SimTime>, Problem> {
+    check_order(times, PartialOrd::lt, at).map(|()| Duration::times(times))
+}
+
+/// Checks that the steps of a script are in rising order of time.
+fn script<S>(steps: Vec<(SimTime, S)>, at: &Location) -> Result<Vec<(SimTime, S)>, Problem> {
+    check_order(&steps, |before, after| before.0 < after.0, at.entry("step"))
+        .map_err(|problem| problem.accepted("steps in rising order of their times"))?;
+    Ok(steps)
+}

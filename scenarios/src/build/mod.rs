@@ -1,0 +1,316 @@
+//! Turns a [`ScenarioFile`] into the simulator's specification.
+//!
+//! The schema has checked each value by itself. This module resolves names, fills in defaults, and
+//! checks how values depend on each other. Each function gets a table and its [`Location`], `at`.
+
+mod brokers;
+mod clients;
+mod expect;
+mod faults;
+mod lag;
+mod links;
+mod recorded;
+mod settings;
+mod sweep;
+mod topics;
+
+pub(crate) use expect::Scope;
+pub use recorded::InputFile;
+pub(crate) use recorded::Recordings;
+pub(crate) use settings::has_effect;
+
+use std::collections::HashSet;
+
+use isrlab_sim::cluster::clock::ClockSpec;
+use isrlab_sim::cluster::spec::{
+    BrokerSpec, ClusterSpec, FaultSpec, LagSpec, PartitionRef, ProducerSpec, TopicSpec, replicas_ever,
+};
+use isrlab_sim::engine::SimDuration;
+use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::profile::Defect;
+
+use crate::diagnostic::Problem;
+use crate::document::Location;
+use crate::expect::{Check, Expectation};
+use crate::file::{Named, ScenarioFile, SignedDuration};
+use crate::suggest::{did_you_mean, excerpt};
+use crate::sweep::SweepSpec;
+
+/// Maximum number of samples of a run, all partitions together.
+const SAMPLES_MAX: u64 = 10_000_000;
+
+/// Number of samples of all partitions without `sample.every`. They make a `timeline.csv` of a few megabytes.
+const DEFAULT_SAMPLES: u64 = 30_000;
+
+/// A checked file, and the parts of its specification that are the same under every profile.
+#[derive(Clone, Debug)]
+pub(crate) struct Blueprint {
+    pub file: ScenarioFile,
+    root: Location,
+    pub compare: Vec<Profile>,
+    pub sample_every: SimDuration,
+    pub expectations: Vec<Expectation>,
+    pub sweep: Option<SweepSpec>,
+    /// Sorted by id.
+    brokers: Vec<BrokerSpec>,
+    topics: Vec<TopicSpec>,
+    /// With one element for each clone. The client settings depend on the profile, and are set later.
+    producers: Vec<ProducerSpec>,
+    faults: Vec<FaultSpec>,
+    lag: LagSpec,
+}
+
+impl Blueprint {
+    /// Checks a file under each of its compared profiles.
+    pub fn new(file: ScenarioFile, root: Location, recordings: &mut Recordings, scope: Scope<'_>) -> Result<Self, Problem> {
+        // Each step may refer to the results of the steps before it.
+        let mut this = Blueprint {
+            brokers: brokers::build(&file, &root)?,
+            sweep: file.sweep.as_ref().map(|table| sweep::build(table, root.entry("sweep"))).transpose()?,
+            sample_every: file.sample_every.map_or(round_up(file.duration.0 / 1_000), Into::into),
+            file,
+            root,
+            compare: vec![],
+            expectations: vec![],
+            topics: vec![],
+            producers: vec![],
+            faults: vec![],
+            lag: LagSpec::default(),
+        };
+        this.topics = topics::build(&this)?;
+        this.producers = clients::producers(&this, recordings)?;
+        this.lag = lag::build(&this)?;
+        this.faults = faults::build(&this)?;
+        this.compare = this.compared_profiles()?;
+        this.expectations = expect::build(&this, scope)?;
+        this.sample_every = this.limited_sample_interval()?;
+        for profile in &this.compare {
+            this.cluster(profile)?;
+        }
+        Ok(this)
+    }
+
+    /// Returns the cluster under a profile.
+    ///
+    /// # Errors
+    /// If the file's settings contradict the defaults of the profile.
+    pub fn cluster(&self, profile: &Profile) -> Result<ClusterSpec, Problem> {
+        let unwrap = |defects: &[Named<Defect>]| defects.iter().map(|defect| defect.0).collect::<Vec<_>>();
+        let defects = unwrap(&self.file.defects);
+        if let Some(defect) = defects.iter().find(|defect| !defect.occurs_in(profile)) {
+            let accepted = if *defect == Defect::Kip320FirstTry { "a version up to 2.6" } else { "a later version" };
+            return self.root.refuse("defects", format!("{} cannot happen under {}", defect.name(), profile.name), accepted);
+        }
+        let mut profile = profile.with_defects(&defects, &unwrap(&self.file.fixed));
+        let settings = self.file.settings.clone().unwrap_or_default();
+        let spec = ClusterSpec {
+            replication: settings::build(&settings, self.root.entry("settings"), &mut profile)?,
+            profile,
+            duration: self.file.duration.0,
+            brokers: self.brokers.clone(),
+            topics: self.topics.clone(),
+            producers: clients::producers_under(self, &profile)?,
+            consumers: clients::consumers(self, &profile)?,
+            links: links::build(self)?,
+            controller_link: links::controller(self),
+            faults: self.faults.clone(),
+            lag: self.lag.clone(),
+            checks_properties: self.file.expectations.iter().any(|own| own.violates.is_some() && own.when.is_some()),
+        };
+        spec.check().map_err(|error| {
+            let path = error.key();
+            let (section, name) = path.split_once('.').unwrap_or_default();
+            let fault = self.root.zip("fault", &self.faults).find(|(fault, _)| section == "fault" && fault.name == name);
+            let at = fault.map_or(self.root.entry(section).entry(name), |(_, at)| at);
+            Problem::new(at.span, &path, error.message()).accepted(error.accepted())
+        })?;
+        Ok(spec)
+    }
+
+    fn compared_profiles(&self) -> Result<Vec<Profile>, Problem> {
+        let profiles: Vec<Profile> = self.file.compare.iter().map(|profile| profile.0).collect();
+        if let Some(name) = first_duplicate(profiles.iter().map(|profile| profile.name)) {
+            return self.root.refuse("compare", format!("names \"{name}\" twice"), "each name once");
+        }
+        Ok(if !profiles.is_empty() {
+            profiles
+        } else if self.faults.iter().any(|fault| fault.kind.stops_a_node()) {
+            Profile::VERSIONS.last().copied().into_iter().collect()
+        } else {
+            ["pre-4485", "post-4485", "equal-leo"].iter().filter_map(|name| name.parse().ok()).collect()
+        })
+    }
+
+    /// Refuses a `sample.every` that makes too many samples, and lengthens the default for many partitions.
+    fn limited_sample_interval(&self) -> Result<SimDuration, Problem> {
+        let (duration, every) = (self.file.duration.0, self.sample_every);
+        let partitions = self.global_partition((self.topics.len(), 0)) as u64;
+        let samples_max = SAMPLES_MAX / partitions;
+        let checks_state = self.expectations.iter().any(|own| matches!(own.check, Check::State(_)));
+        match self.file.sample_every {
+            Some(_) if duration.as_nanos() / every.as_nanos() > samples_max => {
+                let message = format!("is {every}, which makes more than {samples_max} samples in {duration}");
+                self.root.refuse("sample.every", message, format!("{} or longer", round_up(duration / samples_max)))
+            }
+            None if !checks_state => Ok(round_up(duration / (DEFAULT_SAMPLES / partitions).clamp(4, 1_000))),
+            _ => Ok(every),
+        }
+    }
+
+    /// Returns the time that faults and expectations must not exceed. There is no limit if an
+    /// override sets the duration, because the file was not written for that length.
+    fn end(&self) -> SimDuration {
+        if self.root.entry("duration").span.is_override() { SimDuration::MAX } else { self.file.duration.0 }
+    }
+
+    /// Checks that brokers exist. `at` is the location of one id or of an array of them.
+    fn check_brokers(&self, ids: &[i32], at: &Location) -> Result<(), Problem> {
+        let is_unknown = |id: &i32| self.brokers.binary_search_by_key(id, |broker| broker.id).is_err();
+        let Some(index) = ids.iter().position(is_unknown) else { return Ok(()) };
+        let known: Vec<String> = self.brokers.iter().map(|broker| broker.id.to_string()).collect();
+        let problem = at.element(index).problem(format!("no broker has the id {}", ids[index]));
+        Err(problem.accepted("the id of a broker").help(list_names("broker", &known)))
+    }
+
+    /// Checks the brokers of a replica assignment.
+    fn check_assignment(&self, ids: &[i32], at: &Location) -> Result<(), Problem> {
+        self.check_brokers(ids, at)?;
+        match first_duplicate(ids) {
+            Some(id) => Err(at.problem(format!("names broker {id} twice")).accepted("ids of different brokers")),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the index of the topic that `key` names, or of the only topic if the key is absent.
+    fn topic(&self, name: Option<&str>, at: &Location, key: &str) -> Result<usize, Problem> {
+        let names: Vec<&str> = self.topics.iter().map(|topic| topic.name.as_str()).collect();
+        find_or_only("topic", name, &names, at, key)
+    }
+
+    /// Checks that a topic has the partition that `key` names; partition 0 if the key is absent.
+    fn partition(&self, topic: usize, number: Option<usize>, at: &Location, key: &str) -> Result<PartitionRef, Problem> {
+        let (TopicSpec { name, partitions, .. }, number) = (&self.topics[topic], number.unwrap_or(0));
+        if number >= partitions.len() {
+            let accepted = format!("0 to {}, the partitions of topic \"{name}\"", partitions.len() - 1);
+            return at.refuse(key, format!("is {number}"), accepted);
+        }
+        Ok((topic, number))
+    }
+
+    /// Resolves the keys `topic` and `partition` of a table.
+    fn topic_partition(&self, topic: Option<&str>, number: Option<usize>, at: &Location) -> Result<PartitionRef, Problem> {
+        self.partition(self.topic(topic, at, "topic")?, number, at, "partition")
+    }
+
+    /// Returns the index of a partition, counted through all topics.
+    fn global_partition(&self, (topic, partition): PartitionRef) -> usize {
+        self.topics[..topic].iter().map(|topic| topic.partitions.len()).sum::<usize>() + partition
+    }
+
+    /// Returns the brokers that have a replica of a partition at some time of the run.
+    fn replicas(&self, partition: PartitionRef, faults: &[FaultSpec]) -> Vec<i32> {
+        replicas_ever(&self.topics[partition.0].partitions[partition.1], faults, partition)
+    }
+
+    /// Returns the producers that a name refers to: one producer, or all clones of a table.
+    fn producers_named(&self, name: &str, at: &Location) -> Result<Vec<String>, Problem> {
+        if self.producers.iter().any(|producer| producer.name == name) {
+            return Ok(vec![name.to_owned()]);
+        }
+        let names: Vec<&str> = self.file.producers.iter().map(|producer| producer.name.as_str()).collect();
+        Ok(clients::producer_names(&self.file.producers[find("producer", name, &names, at)?]))
+    }
+}
+
+/// Returns the index of a name among the `names` of a section's tables.
+fn find(section: &str, name: &str, names: &[&str], at: &Location) -> Result<usize, Problem> {
+    names.iter().position(|known| *known == name).ok_or_else(|| {
+        at.problem(format!("there is no {section} \"{}\"", excerpt(name)))
+            .accepted(format!("the name of a {section}"))
+            .help(did_you_mean(name, names.iter().copied()).unwrap_or_else(|| list_names(section, names)))
+    })
+}
+
+/// Like [`find`] for the value of `key`, which may be absent if the section has only one table.
+fn find_or_only(section: &str, name: Option<&str>, names: &[&str], at: &Location, key: &str) -> Result<usize, Problem> {
+    match (name, names.len()) {
+        (Some(name), _) => find(section, name, names, at.entry(key)),
+        (None, 1) => Ok(0),
+        (None, count) => at.refuse(key, format!("is missing, and there are {count} to choose from"), names.join(", ")),
+    }
+}
+
+fn list_names(section: &str, names: &[impl std::borrow::Borrow<str>]) -> String {
+    match names.len() {
+        0 => format!("the scenario has no {section}"),
+        1..=20 => format!("{section}s of this scenario: {}", names.join(", ")),
+        _ => format!("{section}s of this scenario: {}, …", names[..20].join(", ")),
+    }
+}
+
+/// Checks that the broker under `key` is one of a partition's `replicas`.
+fn check_replica(id: i32, replicas: &[i32], at: &Location, key: &str) -> Result<(), Problem> {
+    if replicas.contains(&id) {
+        return Ok(());
+    }
+    let ids: Vec<String> = replicas.iter().map(i32::to_string).collect();
+    at.refuse(key, format!("is {id}"), format!("a broker with a replica of the partition: {}", ids.join(", ")))
+}
+
+/// Adds the name of a table to the `names` of its kind, which must not have it yet.
+fn claim_name(names: &mut HashSet<String>, name: &str, kind: &str, at: &Location) -> Result<(), Problem> {
+    if names.insert(name.to_owned()) {
+        return Ok(());
+    }
+    at.refuse("name", format!("is \"{name}\", like that of another {kind}"), "a unique name")
+}
+
+/// Checks that `in_order` holds for each element of an array and the next.
+fn check_order<T>(values: &[T], in_order: fn(&T, &T) -> bool, at: &Location) -> Result<(), Problem> {
+    let Some(before) = values.windows(2).position(|pair| !in_order(&pair[0], &pair[1])) else { return Ok(()) };
+    let message = format!("element {} is not greater than the one before it", before + 2);
+    Err(at.element(before + 1).problem(message).accepted("values in rising order"))
+}
+
+fn first_duplicate<T: Copy + Eq + std::hash::Hash>(values: impl IntoIterator<Item = T>) -> Option<T> {
+    let mut seen = HashSet::new();
+    values.into_iter().find(|value| !seen.insert(*value))
+}
+
+/// Replaces a default by the value in the file, if there is one.
+fn set<T>(default: &mut T, value: Option<impl Into<T>>) {
+    if let Some(value) = value {
+        *default = value.into();
+    }
+}
+
+/// Returns the duration in the file, or the default.
+fn or_millis(value: Option<impl Into<SimDuration>>, default: u64) -> SimDuration {
+    value.map_or(SimDuration::from_millis(default), Into::into)
+}
+
+fn clock(offset: Option<SignedDuration>, drift_ppm: Option<i64>) -> ClockSpec {
+    ClockSpec { offset_ns: offset.unwrap_or_default().nanos, drift_ppm: drift_ppm.unwrap_or(0) }
+}
+
+/// Rounds up to 1, 2 or 5 times a power of ten nanoseconds.
+fn round_up(duration: SimDuration) -> SimDuration {
+    let powers = std::iter::successors(Some(1u64), |power| power.checked_mul(10));
+    let mut steps = powers.flat_map(|power| [1, 2, 5].map(|factor| power.saturating_mul(factor)));
+    steps.find(|step| *step >= duration.as_nanos()).map_or(SimDuration::MAX, SimDuration::from_nanos)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sampling_periods_are_round() {
+        let rounded = |text: &str| round_up(text.parse().unwrap()).to_string();
+        assert_eq!(rounded("70ms"), "100ms");
+        assert_eq!(rounded("120ms"), "200ms");
+        assert_eq!(rounded("20ms"), "20ms");
+        assert_eq!(rounded("0s"), "1ns");
+        assert_eq!(round_up(SimDuration::MAX), SimDuration::MAX);
+    }
+}

@@ -1,0 +1,178 @@
+//! Recorded arrivals, from a CSV file or from the scenario itself.
+//!
+//! Messages name lines of a CSV file but never quote them. A scenario from a stranger must not be
+//! able to print the user's files.
+
+use std::io::{self, Read};
+use std::path::{Component, Path, PathBuf};
+use std::sync::Arc;
+
+use isrlab_sim::cluster::spec::RecordedArrival;
+use isrlab_sim::engine::SimTime;
+
+use super::check_order;
+use crate::diagnostic::Problem;
+use crate::document::Location;
+use crate::file::Arrivals;
+use crate::source::position;
+use crate::suggest::excerpt;
+
+const BYTES_MAX: u64 = 512 * 1024 * 1024;
+const ROWS_MAX: usize = 10_000_000;
+
+const ACCEPTED: &str = "a CSV file with a header: a column time_ns, time_us, time_ms or time_s in rising order, and \
+                        an optional column records";
+
+/// A CSV file of recorded arrivals that a scenario reads.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct InputFile {
+    /// The path as the scenario has it.
+    pub name: String,
+    pub text: Arc<str>,
+}
+
+/// Finds the CSV files of a scenario, and reads each one once.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Recordings {
+    /// The folder that relative paths start from; `None` if the scenario is not from a file.
+    pub folder: Option<PathBuf>,
+    /// Whether files may be outside that folder.
+    pub allow_outside: bool,
+    pub files: Vec<InputFile>,
+}
+
+/// A mistake in a CSV file. The message follows the name of the file and a colon.
+#[derive(Debug, thiserror::Error)]
+enum CsvError {
+    #[error(" cannot be found, because this scenario is not in a folder")]
+    NoFolder,
+    #[error(" is outside the scenario's folder; to allow that, use --allow-outside-files")]
+    Outside,
+    #[error(" cannot be read: {0}")]
+    Io(#[from] io::Error),
+    #[error(" is not a regular file")]
+    NotAFile,
+    #[error(" has more than {BYTES_MAX} bytes")]
+    TooLarge,
+    #[error(" has no rows")]
+    Empty,
+    #[error("{line}: {reason}")]
+    Line { line: u64, reason: String },
+}
+
+impl From<csv::Error> for CsvError {
+    fn from(error: csv::Error) -> Self {
+        let reason = match error.kind() {
+            csv::ErrorKind::UnequalLengths { expected_len, len, .. } => {
+                format!("has {len} columns, but the header has {expected_len}")
+            }
+            _ => "is not valid CSV".to_owned(),
+        };
+        CsvError::Line { line: error.position().map_or(1, csv::Position::line), reason }
+    }
+}
+
+impl Recordings {
+    /// Returns the arrivals of a table of kind `recorded`.
+    pub(super) fn arrivals(&mut self, table: &Arrivals, at: &Location) -> Result<Vec<RecordedArrival>, Problem> {
+        if table.records.is_some() && table.times.is_none() {
+            return at.refuse("records", "is given without `times`", "`records` together with `times`");
+        }
+        at.require_one_of(["file", "times"], "a CSV file, or `times`")?;
+        if let Some(name) = &table.file {
+            let arrivals = self.text(name).and_then(|text| parse_rows(&text));
+            return arrivals.or_else(|error| at.refuse("file", format!("{}:{error}", excerpt(name)), ACCEPTED));
+        }
+        let times = table.times.as_deref().unwrap_or_default();
+        check_order(times, PartialOrd::le, at.entry("times"))?;
+        if table.records.is_some() {
+            at.require_length("records", times.len())?;
+        }
+        let records = |index: usize| table.records.as_ref().map(|records| records[index]);
+        Ok(times.iter().enumerate().map(|(index, at)| RecordedArrival { at: at.time(), records: records(index) }).collect())
+    }
+
+    fn text(&mut self, name: &str) -> Result<Arc<str>, CsvError> {
+        if let Some(known) = self.files.iter().find(|known| known.name == name) {
+            return Ok(known.text.clone());
+        }
+        let path = self.path(name)?;
+        if !path.metadata()?.is_file() {
+            return Err(CsvError::NotAFile);
+        }
+        let mut bytes = Vec::new();
+        if std::fs::File::open(path)?.take(BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > BYTES_MAX {
+            return Err(CsvError::TooLarge);
+        }
+        let text: Arc<str> = str::from_utf8(&bytes).map(Arc::from).map_err(|error| CsvError::Line {
+            line: position(&bytes, error.valid_up_to()).line as u64,
+            reason: "is not UTF-8".to_owned(),
+        })?;
+        self.files.push(InputFile { name: name.to_owned(), text: text.clone() });
+        Ok(text)
+    }
+
+    fn path(&self, name: &str) -> Result<PathBuf, CsvError> {
+        let folder = Path::new(".").join(self.folder.as_ref().ok_or(CsvError::NoFolder)?);
+        let path = folder.join(name);
+        // The name is checked first, so that the error does not reveal whether an outside file exists.
+        let stays_inside = Path::new(name).components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
+        if self.allow_outside || stays_inside && path.canonicalize()?.starts_with(folder.canonicalize()?) {
+            return Ok(path);
+        }
+        Err(CsvError::Outside)
+    }
+}
+
+fn parse_rows(text: &str) -> Result<Vec<RecordedArrival>, CsvError> {
+    let mut reader = csv::ReaderBuilder::new().trim(csv::Trim::All).from_reader(text.as_bytes());
+    let columns = Columns::find(reader.headers()?)?;
+    let mut arrivals: Vec<RecordedArrival> = Vec::new();
+    let mut row = csv::StringRecord::new();
+    while reader.read_record(&mut row)? {
+        let error = |reason| CsvError::Line { line: row.position().map_or(1, csv::Position::line), reason };
+        let Ok(since_start) = format!("{}{}", &row[columns.time], columns.unit).parse() else {
+            return Err(error(format!("has no plain decimal number in column time_{}", columns.unit)));
+        };
+        let records = columns.records.map(|column| &row[column]).filter(|text| !text.is_empty()).map(|text| {
+            let count = text.parse().ok().filter(|count| (1..=i32::MAX as u32).contains(count));
+            count.ok_or_else(|| error(format!("has no integer from 1 to {} in column records", i32::MAX)))
+        });
+        let arrival = RecordedArrival { at: SimTime::ZERO + since_start, records: records.transpose()? };
+        if arrivals.last().is_some_and(|last| last.at > arrival.at) {
+            return Err(error("is earlier than the row before".to_owned()));
+        }
+        if arrivals.len() == ROWS_MAX {
+            return Err(error(format!("has more than {ROWS_MAX} rows")));
+        }
+        arrivals.push(arrival);
+    }
+    if arrivals.is_empty() { Err(CsvError::Empty) } else { Ok(arrivals) }
+}
+
+/// The indexes of the columns, and the unit of the times.
+struct Columns {
+    time: usize,
+    unit: String,
+    records: Option<usize>,
+}
+
+impl Columns {
+    fn find(header: &csv::StringRecord) -> Result<Columns, CsvError> {
+        let error = |reason: &str| CsvError::Line { line: 1, reason: reason.to_owned() };
+        let (mut time, mut records) = (None, None);
+        for (index, name) in header.iter().enumerate() {
+            // Spreadsheets write a byte order mark.
+            let is_duplicate = match name.trim_start_matches('\u{FEFF}') {
+                name @ ("time_ns" | "time_us" | "time_ms" | "time_s") => time.replace((index, name.replace("time_", ""))).is_some(),
+                "records" => records.replace(index).is_some(),
+                _ => return Err(error(&format!("has an unknown name for column {}", index + 1))),
+            };
+            if is_duplicate {
+                return Err(error("has two columns of the same kind"));
+            }
+        }
+        let (time, unit) = time.ok_or(error("has no column with a time"))?;
+        Ok(Columns { time, unit, records })
+    }
+}

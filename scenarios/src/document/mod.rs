@@ -1,0 +1,171 @@
+//! Reads the text of a scenario into a [`ScenarioFile`], and records where each value is.
+//!
+//! The steps are: parse the TOML with spans, apply each `--set`, check keys and ranges against the
+//! derived schema, and deserialize.
+
+mod check;
+mod overrides;
+
+use std::collections::BTreeMap;
+
+use serde_path_to_error::Segment;
+use toml::Spanned;
+use toml::de::{DeString, DeTable, DeValue};
+
+use crate::diagnostic::Problem;
+use crate::file::ScenarioFile;
+use crate::schema::SchemaNode;
+use crate::source::{Sources, Span};
+
+/// A file with its overrides applied. Its values have the right types and ranges.
+#[derive(Clone, Debug)]
+pub(crate) struct Document {
+    pub file: ScenarioFile,
+    pub root: Location,
+    /// Remarks on overrides that replace other keys, or that other keys take precedence over.
+    pub notes: Vec<String>,
+}
+
+/// The position of a value in the sources, with the positions of its keys or elements.
+#[derive(Clone, Debug)]
+pub(crate) struct Location {
+    pub span: Span,
+    /// The path in messages, such as `producer.p.acks`.
+    path: String,
+    schema: SchemaNode,
+    entries: BTreeMap<String, Location>,
+    pub elements: Vec<Location>,
+}
+
+impl Document {
+    /// Reads `text`, the file in `sources`, and adds the overrides to `sources`.
+    pub fn read(text: &str, overrides: &[(String, String)], sources: &mut Sources) -> Result<Self, Problem> {
+        let mut table = DeTable::parse(text).map(Spanned::into_inner).map_err(|error| {
+            let span = error.span().unwrap_or(text.len()..text.len());
+            Problem::new(span.into(), "", error.message()).accepted("a TOML 1.0 document")
+        })?;
+        let mut notes = Vec::new();
+        for (key, value) in overrides {
+            notes.extend(overrides::apply(&mut table, key.trim(), value, sources)?);
+        }
+        let table = Spanned::new(0..0, DeValue::Table(table));
+        let (value, root) = check::check(table, SchemaNode::root(), String::new())?;
+        let file = serde_path_to_error::deserialize(value).map_err(|error| {
+            let at = error.path().iter().fold(&root, |at, segment| match segment {
+                Segment::Seq { index } => at.element(*index),
+                Segment::Map { key } => at.entry(key),
+                _ => at,
+            });
+            at.invalid(error.inner().message())
+        })?;
+        Ok(Document { file, root, notes })
+    }
+}
+
+impl Location {
+    /// Whether the table has this key.
+    pub fn has(&self, key: &str) -> bool {
+        debug_assert!(self.schema.key(key).is_some(), "{} has no key {key}", self.path);
+        self.entries.contains_key(key)
+    }
+
+    /// Returns the keys that the table has, in the order of the file.
+    pub fn keys(&self) -> Vec<&str> {
+        let mut keys: Vec<&str> = self.entries.keys().map(String::as_str).collect();
+        keys.sort_by_key(|key| self.entry(key).span);
+        keys
+    }
+
+    /// Returns the location of a key's value, or of the table if the key is absent.
+    pub fn entry(&self, key: &str) -> &Location {
+        self.entries.get(key).unwrap_or(self)
+    }
+
+    /// Returns the location of an array element, or of the value if it has no such element.
+    pub fn element(&self, index: usize) -> &Location {
+        self.elements.get(index).unwrap_or(self)
+    }
+
+    /// Pairs the elements of the array under `key` with their locations.
+    pub fn zip<'a, T>(&'a self, key: &str, values: &'a [T]) -> impl Iterator<Item = (&'a T, &'a Location)> {
+        values.iter().zip(&self.entry(key).elements)
+    }
+
+    /// Returns a problem with this value.
+    pub fn problem(&self, message: impl Into<String>) -> Problem {
+        Problem::new(self.span, &self.path, message)
+    }
+
+    /// Returns a problem with this value that lists the values its schema accepts.
+    pub fn invalid(&self, message: impl Into<String>) -> Problem {
+        self.problem(message).accepted(self.schema.accepts())
+    }
+
+    /// Fails with a problem about a key of this table, which may be absent.
+    pub fn refuse<T>(&self, key: &str, message: impl Into<String>, accepted: impl Into<String>) -> Result<T, Problem> {
+        Err(Problem::new(self.entry(key).span, join(&self.path, key), message).accepted(accepted))
+    }
+
+    /// Fails unless the table has exactly one of two keys.
+    pub fn require_one_of(&self, [first, second]: [&str; 2], accepted: &str) -> Result<(), Problem> {
+        match (self.has(first), self.has(second)) {
+            (false, false) => self.refuse(first, "is missing", accepted),
+            _ => self.forbid_both([first, second]),
+        }
+    }
+
+    pub fn forbid_both(&self, [first, second]: [&str; 2]) -> Result<(), Problem> {
+        if self.has(first) && self.has(second) {
+            return self.refuse(second, format!("cannot be combined with `{first}`"), "one of the two");
+        }
+        Ok(())
+    }
+
+    /// Fails unless the array under `key` has `count` elements. An absent key has none.
+    pub fn require_length(&self, key: &str, count: usize) -> Result<(), Problem> {
+        match self.entry(key).elements.len() {
+            length if length == count => Ok(()),
+            length => self.refuse(key, format!("has {}", element_count(length)), element_count(count)),
+        }
+    }
+}
+
+fn element_count(count: usize) -> String {
+    format!("{count} element{}", if count == 1 { "" } else { "s" })
+}
+
+/// Returns `path.key`, or `key` at the top level.
+fn join(path: &str, key: &str) -> String {
+    if path.is_empty() { key.to_owned() } else { format!("{path}.{key}") }
+}
+
+/// Returns the `name` or `id` of a table in an array.
+fn label(table: &DeValue<'_>) -> Option<String> {
+    match table.get("name").or_else(|| table.get("id"))?.get_ref() {
+        DeValue::String(name) => Some(name.to_string()),
+        DeValue::Integer(id) => i64::from_str_radix(id.as_str(), id.radix()).ok().map(|id| id.to_string()),
+        _ => None,
+    }
+}
+
+/// TOML reads an unquoted `min.insync.replicas` as nested tables. Turns those into one key.
+fn join_dotted_keys(table: &mut DeTable<'_>, schema: SchemaNode, path: &str) -> Result<(), Problem> {
+    let names = schema.key_names();
+    let mut pending: Vec<_> = std::mem::take(table).into_iter().rev().collect();
+    while let Some((key, mut value)) = pending.pop() {
+        let name: &str = key.get_ref();
+        let is_prefix = |known: &&str| known.strip_prefix(name).is_some_and(|rest| rest.starts_with('.'));
+        if let DeValue::Table(inner) = value.get_mut()
+            && !names.contains(&name)
+            && names.iter().any(is_prefix)
+        {
+            pending.extend(std::mem::take(inner).into_iter().rev().map(|(rest, value)| {
+                (Spanned::new(rest.span(), DeString::Owned(join(name, rest.get_ref()))), value)
+            }));
+        } else if table.insert(key.clone(), value).is_some() {
+            let help = "an unquoted name with dots and the quoted name are the same key: keep one of them";
+            return Err(Problem::new(key.span().into(), join(path, name), "is given twice").help(help.to_owned()));
+        }
+    }
+    Ok(())
+}
