@@ -2,6 +2,7 @@
 
 use crate::evaluate::{RunVerdict, RunViolation};
 use isrlab_sim::cluster::{Exercised, METRICS, MetricValue, RunSummary};
+use isrlab_sim::history::{Findings, RecordCounts, Recovery};
 use isrlab_sim::properties::Property;
 use serde::{Deserialize, Serialize};
 
@@ -91,7 +92,7 @@ impl RunOutcome {
         let metrics = METRICS.iter().map(|metric| (metric.value)(summary).map(ExactValue::from)).collect();
         let details = RunDetails {
             exercised: summary.exercised.clone(),
-            untested: summary.history.untested(),
+            untested: untested(&summary.history),
             unhealthy_at_end: summary.history.health.unhealthy_at_end,
         };
         RunOutcome::Finished { duration_ns: summary.duration_ns, metrics, verdicts, violations, details }
@@ -126,6 +127,29 @@ impl RunOutcome {
             _ => &[],
         }
     }
+}
+
+/// The properties of the history that the run did not test, each with the reason.
+fn untested(findings: &Findings) -> Vec<(Property, String)> {
+    let RecordCounts { kept, lost, .. } = findings.records;
+    let recovery = match findings.health.recovery {
+        Recovery::NoFault => Some("no fault".to_owned()),
+        Recovery::FaultActive => Some("a fault lasts to the end".to_owned()),
+        Recovery::TooShort(needed) => {
+            Some(format!("the run ends less than {needed} after the last fault"))
+        }
+        Recovery::CatchingUp => Some("a follower is still catching up".to_owned()),
+        Recovery::Held | Recovery::Violated => None,
+    };
+    let unless = |is_tested: bool, reason: &str| (!is_tested).then(|| reason.to_owned());
+    let reasons = [
+        (Property::AcknowledgedIsKept, unless(kept + lost > 0, "nothing was acknowledged")),
+        (Property::ReadIsKept, unless(findings.reads.read > 0, "nothing was read")),
+        (Property::NoDuplicates, unless(findings.has_idempotence, "no idempotent writes")),
+        (Property::NoReordering, unless(findings.has_idempotence, "no idempotent writes")),
+        (Property::Recovers, recovery),
+    ];
+    reasons.into_iter().filter_map(|(property, reason)| Some((property, reason?))).collect()
 }
 
 #[cfg(test)]

@@ -81,7 +81,7 @@ pub trait Observer {
     }
 
     /// Receives each entry of the trace, if [`Observer::wants_trace`] is true.
-    fn traced(&mut self, at: SimTime, happening: &TraceEvent<'_>) {}
+    fn traced(&mut self, at: SimTime, event: &TraceEvent<'_>) {}
 }
 
 impl Observer for HistoryChecker {
@@ -135,7 +135,7 @@ impl Observer for Tee<'_> {
         timestamps_checked(batch: &TimestampCheck<'_>);
         fault(at: SimTime, fault: usize, started: bool);
         event_started(at: SimTime, number: u64);
-        traced(at: SimTime, happening: &TraceEvent<'_>);
+        traced(at: SimTime, event: &TraceEvent<'_>);
     }
 }
 

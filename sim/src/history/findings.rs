@@ -1,6 +1,6 @@
 //! The output of the history checker.
 
-use super::{Allowance, Cause, HealthSummary, LatencyQuantiles, Overview, Recovery, Stall};
+use super::{Allowance, Cause, HealthSummary, LatencyQuantiles, Overview, Stall};
 use crate::engine::{SimDuration, SimTime};
 use crate::properties::Property;
 use crate::protocol::Acks;
@@ -131,29 +131,6 @@ impl Findings {
     /// The violations that no setting allows.
     pub fn forbidden(&self) -> impl Iterator<Item = &Violation> {
         self.violations.iter().filter(|violation| violation.allowed_by.is_none())
-    }
-
-    /// The properties of the history that the run did not test, each with the reason.
-    pub fn untested(&self) -> Vec<(Property, String)> {
-        let RecordCounts { kept, lost, .. } = self.records;
-        let recovery = match self.health.recovery {
-            Recovery::NoFault => Some("no fault".to_owned()),
-            Recovery::FaultActive => Some("a fault lasts to the end".to_owned()),
-            Recovery::TooShort(needed) => {
-                Some(format!("the run ends less than {needed} after the last fault"))
-            }
-            Recovery::CatchingUp => Some("a follower is still catching up".to_owned()),
-            Recovery::Held | Recovery::Violated => None,
-        };
-        let unless = |is_tested: bool, reason: &str| (!is_tested).then(|| reason.to_owned());
-        let reasons = [
-            (Property::AcknowledgedIsKept, unless(kept + lost > 0, "nothing was acknowledged")),
-            (Property::ReadIsKept, unless(self.reads.read > 0, "nothing was read")),
-            (Property::NoDuplicates, unless(self.has_idempotence, "no idempotent writes")),
-            (Property::NoReordering, unless(self.has_idempotence, "no idempotent writes")),
-            (Property::Recovers, recovery),
-        ];
-        reasons.into_iter().filter_map(|(property, reason)| Some((property, reason?))).collect()
     }
 
     /// Adds a violation, or its records to an equal one of the same partition.
