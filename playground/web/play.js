@@ -321,9 +321,7 @@
   function perPlayback(draw) {
     const { playbacks } = state.run;
     const heading = ({ profile }) => (playbacks.length > 1 ? el("h3", { text: profile }) : null);
-    return playbacks.map((playback) =>
-      el("div", { class: "playback" }, heading(playback), ...draw(playback)),
-    );
+    return playbacks.map((playback) => el("div", {}, heading(playback), ...draw(playback)));
   }
 
   function showEvents() {

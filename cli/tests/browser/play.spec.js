@@ -59,7 +59,7 @@ async function tour(page) {
       await page.locator("#versions select").last().selectOption(version);
       await expect(page.locator("#difference")).toContainText(`${version}:`);
     }
-    await expect(page.locator(".playback")).toHaveCount(3);
+    await expect(page.locator("#brokers > div")).toHaveCount(3);
   });
 
   await test.step("a cut link loses records with acks=1", async () => {
@@ -207,6 +207,56 @@ test("edits understand any TOML syntax and keep comments", async ({ serverUrl, o
   await button(page, "gc").press("ArrowRight");
   await expectEvent(page, "11.000 s Broker 1: paused");
   await expect(page.getByLabel("Scenario as TOML")).toHaveValue(/at = "11s" # Early.\nfor = '60s'/);
+});
+
+test("every fault action makes a valid scenario", async ({ serverUrl, open }) => {
+  const page = await open(serverUrl);
+  const problems = await page.evaluate(async () => {
+    /* global isrlab */
+    const { backends, faultActions } = isrlab;
+    const { send } = backends.server();
+    const actions = [
+      ...faultActions.ofBroker(1),
+      ...faultActions.ofController,
+      ...faultActions.ofLink(2, 1),
+      ...faultActions.ofLink(2, ["app", "reader"]),
+      ...faultActions.ofPartition("orders-0", 1, [2]),
+    ];
+    let { text } = await send({ type: "open", name: "" });
+    const problems = [];
+    for (const [index, { fault }] of actions.entries()) {
+      const edit = { type: "add_fault", fault: { name: "f", at: `${index}s`, ...fault } };
+      const response = await send({ type: "edit", text, edit });
+      problems.push(response.problem);
+      text = response.text ?? text;
+    }
+    problems.push((await send({ type: "run", text, name: "all", profiles: [] })).problem);
+    return problems.filter(Boolean);
+  });
+  expect(problems).toEqual([]);
+});
+
+test("a run can be compared with the one before, undone and played", async ({
+  serverUrl,
+  open,
+}) => {
+  const page = await open(serverUrl);
+  await button(broker(page, 1), "Kill").click();
+  await expectEvent(page, "Broker 1: fenced");
+  await page.locator("#versions select").last().selectOption("before the last change");
+  await expect(page.locator("#difference")).toContainText("before the last change: never");
+  await idle(page);
+  await page.keyboard.press("Control+z");
+  await expect(page.locator("#faults > *")).toHaveCount(0);
+  await idle(page);
+  await button(page, "Redo").click();
+  await expectEvent(page, "Broker 1: fenced");
+  await seek(page, 0);
+  await button(page, "Event ▶").click();
+  await expect(page.locator("#now")).toHaveText("30.000 s");
+  await seek(page, 118);
+  await button(page, "▶ Play").click();
+  await expect(page.locator("#now")).toHaveText("120.000 s");
 });
 
 /**
