@@ -1,12 +1,12 @@
 //! Reports the result of a replay or sweep: to the terminal, as JUnit XML and to GitHub.
 
-use crate::args::{Format, Wanted};
+use crate::args::{Format, OutputOptions};
 use crate::output;
 use isrlab_reports::ci::{Case, annotations, write_junit};
 use isrlab_reports::document::Document;
 use isrlab_reports::{ExitCode, ReportError};
 
-impl Wanted {
+impl OutputOptions {
     pub fn report(
         &self,
         document: &Document,
@@ -14,14 +14,13 @@ impl Wanted {
         code: ExitCode,
     ) -> ExitCode {
         let text = match self.format {
-            Format::Json => document.json(),
             Format::Text if self.quiet && code == ExitCode::Held => String::new(),
-            Format::Text => document.text(),
+            format => format.render(document),
         };
         let code = output::result(&text, code);
         match cases.and_then(|cases| self.annotate(&document.name, &cases)) {
             Ok(()) => code,
-            Err(error) => ExitCode::worst([code, output::failure(&error)]),
+            Err(error) => ExitCode::worst([code, output::failure(error)]),
         }
     }
 

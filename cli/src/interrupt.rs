@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Catches Ctrl-C and the request to terminate; returns the flag that they set. To be called once.
+/// Catches SIGINT and SIGTERM, and returns the flag that they set. Call it only once.
 pub fn catch() -> Arc<AtomicBool> {
     let stop = Arc::new(AtomicBool::new(false));
     let set = Arc::clone(&stop);
@@ -11,10 +11,10 @@ pub fn catch() -> Arc<AtomicBool> {
         if set.swap(true, Ordering::Relaxed) {
             std::process::exit(isrlab_reports::ExitCode::Inconclusive as i32);
         }
-        crate::output::note("stopping; once more ends at once");
+        crate::output::note("stopping; press Ctrl-C again to exit immediately");
     });
     if let Err(error) = caught {
-        crate::output::note(&format!("note: Ctrl-C will end at once: {error}"));
+        crate::output::note(&format!("note: Ctrl-C will exit immediately: {error}"));
     }
     stop
 }

@@ -1,23 +1,59 @@
-//! The verbs that read scenarios without running them.
+//! The commands that read scenarios without running them.
 
-use crate::args::{Changes, Format, ListArgs, ShowArgs, ValidateArgs};
-use crate::output;
+use crate::args::Format;
+use crate::output::{self, Error};
+use crate::scenario::{Changes, load};
+use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
+use std::path::PathBuf;
 use isrlab_reports::ExitCode;
-use isrlab_scenarios::{Diagnostic, LoadError, Scenario, library, schema};
+use isrlab_scenarios::{Diagnostic, Scenario, library, schema};
 use isrlab_sim::protocol::profile::{Defect, Profile};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// `isrlab list`.
-pub fn list(args: &ListArgs) -> ExitCode {
+#[derive(Debug, Args)]
+pub struct ListArgs {
+    /// List the Kafka versions and ISR rules that --profile accepts
+    #[arg(long)]
+    profiles: bool,
+    /// Output format
+    #[arg(long, value_enum, default_value = "text")]
+    format: Format,
+}
+
+#[derive(Debug, Args)]
+pub struct ShowArgs {
+    /// Name of a built-in scenario (see `isrlab list`), or a scenario file
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    scenario: String,
+    /// Print its broker settings as a server.properties
+    #[arg(long, conflicts_with = "format")]
+    as_properties: bool,
+    /// Output format
+    #[arg(long, value_enum, default_value = "text")]
+    format: Format,
+}
+
+#[derive(Debug, Args)]
+pub struct ValidateArgs {
+    /// Scenario files, or names of built-in scenarios
+    #[arg(required = true)]
+    files: Vec<PathBuf>,
+    /// Output format
+    #[arg(long, value_enum, default_value = "text")]
+    format: Format,
+    /// Allow the scenario to read recorded files outside its folder
+    #[arg(long)]
+    allow_outside_files: bool,
+}
+
+pub fn list(args: &ListArgs) -> Result<ExitCode, Error> {
     if args.profiles {
-        return output::result(&profiles(args.format), ExitCode::Held);
+        return Ok(output::result(&profiles(args.format), ExitCode::Held));
     }
     let scenarios = library().iter().map(|entry| Scenario::from_library(entry.name));
-    let scenarios = match scenarios.collect::<Result<Vec<Scenario>, LoadError>>() {
-        Ok(scenarios) => scenarios,
-        Err(diagnostics) => return refuse(&diagnostics),
-    };
+    let scenarios = scenarios.collect::<Result<Vec<Scenario>, _>>()?;
     let compared = |scenario: &Scenario| -> Vec<&str> {
         scenario.variants().iter().map(|profile| profile.name).collect()
     };
@@ -48,10 +84,10 @@ pub fn list(args: &ListArgs) -> ExitCode {
             scenarios.iter().map(line).collect()
         }
     };
-    output::result(&text, ExitCode::Held)
+    Ok(output::result(&text, ExitCode::Held))
 }
 
-/// What each Kafka version changed, then the ISR rules.
+/// Lists the Kafka versions with their changes, then the ISR rules.
 fn profiles(format: Format) -> String {
     let about = |profile: &Profile| match profile.changes {
         "" => format!("Only the ISR rule; Kafka versions: {}.", profile.criterion.versions()),
@@ -77,11 +113,8 @@ fn profiles(format: Format) -> String {
     }
 }
 
-/// `isrlab show`.
-pub fn show(args: &ShowArgs) -> ExitCode {
-    match crate::replay::load(&args.scenario, &Changes::default()) {
-        Err(diagnostics) => refuse(&diagnostics),
-        Ok(scenario) => {
+pub fn show(args: &ShowArgs) -> Result<ExitCode, Error> {
+    let scenario = load(&args.scenario, &Changes::default())?;
             let text = match args.format {
                 _ if args.as_properties => match scenario.server_properties() {
                     none if none.is_empty() => "# The scenario uses Kafka's defaults.\n".to_owned(),
@@ -95,12 +128,9 @@ pub fn show(args: &ShowArgs) -> ExitCode {
                     "text": scenario.source_text(),
                 })),
             };
-            output::result(&text, ExitCode::Held)
-        }
-    }
+    Ok(output::result(&text, ExitCode::Held))
 }
 
-/// `isrlab validate`.
 pub fn validate(args: &ValidateArgs) -> ExitCode {
     let mut code = ExitCode::Held;
     let mut text = String::new();
@@ -108,7 +138,7 @@ pub fn validate(args: &ValidateArgs) -> ExitCode {
     for file in &args.files {
         let name = file.display().to_string();
         let changes = Changes { allow_outside_files: args.allow_outside_files, ..Changes::default() };
-        let read = crate::replay::load(&name, &changes)
+        let read = load(&name, &changes)
             .and_then(|scenario| scenario.check_sweep().map(|()| scenario));
         match read {
             Ok(scenario) => {
@@ -143,12 +173,6 @@ pub fn validate(args: &ValidateArgs) -> ExitCode {
 /// `isrlab schema`.
 pub fn print_schema() -> ExitCode {
     output::result(&document(&schema()), ExitCode::Held)
-}
-
-/// Says what is wrong with a scenario.
-pub fn refuse(diagnostics: &LoadError) -> ExitCode {
-    output::error(&diagnostics.to_string());
-    ExitCode::BadInput
 }
 
 fn diagnostic_json(diagnostic: &Diagnostic) -> Value {

@@ -1,50 +1,88 @@
 //! `isrlab logs`.
 
-use crate::args::{Format, LogsArgs};
-use crate::progress::Bar;
-use crate::{interrupt, library, output, replay};
-use isrlab_reports::folder::{Folder, FolderKind, Replace, AtomicFile, write_results};
-use isrlab_reports::logs::{Logs, Settings, Trial};
-use isrlab_runner::{Control, quoted};
-use isrlab_reports::{ExitCode, ReportError, document};
+use crate::args::{Format, key_value};
+use crate::output::{self, Error};
+use crate::progress::with_progress;
+use crate::{interrupt, scenario};
+use clap::Args;
+use isrlab_kafka::logs::{Change, Logs, Settings, format_time};
+use isrlab_reports::document::{self, Trial};
+use isrlab_runner::folder::{AtomicFile, Folder, FolderKind, Replace, Seeds, write_results};
+use isrlab_runner::{ClusterSimulator, Control, ExitCode, Plan, ReportError, quoted};
+use isrlab_scenarios::Scenario;
+use isrlab_sim::protocol::Profile;
+use std::collections::HashSet;
+use std::fmt::Display;
+use std::io::Write;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 
-pub fn logs(args: &LogsArgs) -> ExitCode {
-    let mut settings = Settings::default();
-    if !args.properties.is_empty() {
-        match Settings::read(&args.properties, &args.profile) {
-            Ok((read, properties)) => {
-                settings = read;
-                replay::note_unused(properties);
-            }
-            Err(diagnostics) => return library::refuse(&diagnostics),
-        }
-    }
-    try_logs(args, settings).unwrap_or_else(|error| output::failure(&error))
+/// The logs do not show the phase of heartbeats and ISR checks, so `--what-if` draws it this many times.
+const WHAT_IF_SEEDS: u64 = 50;
+const FOLLOW_INTERVAL: Duration = Duration::from_millis(200);
+
+#[derive(Debug, Args)]
+pub struct LogsArgs {
+    /// Logs of brokers and controllers (server.log, controller.log, state-change.log), in any order,
+    /// also compressed; `-` reads standard input
+    #[arg(required = true, value_name = "FILE")]
+    files: Vec<PathBuf>,
+    /// min.insync.replicas of the topics, to see how long partitions were below it
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=32))]
+    min_insync_replicas: Option<u32>,
+    /// Use the settings of the brokers and controllers (server.properties); repeatable.
+    /// --min-insync-replicas is applied after it
+    #[arg(long, value_name = "FILE")]
+    properties: Vec<PathBuf>,
+    /// Write the failures in the logs to this file, as a scenario for `isrlab replay`
+    #[arg(long, value_name = "FILE")]
+    to_scenario: Option<PathBuf>,
+    /// Simulate the failures in the logs with and without this change: a setting, such as
+    /// replica.lag.time.max.ms=60s, or a version, such as kafka=4.4; repeatable
+    #[arg(long, value_name = "KEY=VALUE", value_parser = key_value)]
+    what_if: Vec<(String, String)>,
+    /// Kafka version of the brokers, for --what-if and --to-scenario, such as kafka-3.9
+    #[arg(long, value_name = "NAME", default_value = "kafka-4.4")]
+    profile: Profile,
+    /// Write isr_changes.csv, leadership.csv and report.html to this folder
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    /// Then wait for new lines, and print each change of an ISR as it is logged
+    #[arg(long, conflicts_with_all = ["out", "to_scenario", "what_if", "format"])]
+    follow: bool,
+    /// Replace an existing scenario, or other results in the output folder
+    #[arg(long)]
+    force: bool,
+    /// Output format
+    #[arg(long, value_enum, default_value = "text")]
+    format: Format,
 }
 
-fn try_logs(args: &LogsArgs, settings: Settings) -> Result<ExitCode, ReportError> {
+pub fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
+    let mut settings = Settings::default();
+    if !args.properties.is_empty() {
+        let properties;
+        (settings, properties) = Settings::read(&args.properties, &args.profile)?;
+        scenario::print_unused(properties);
+    }
     if let Some(path) = &args.to_scenario {
         check_new(path, args)?;
     }
     if args.follow && args.files.contains(&PathBuf::from("-")) {
         let problem = "--follow: standard input cannot be followed; name the log files";
-        return Err(ReportError::refused(problem));
+        return Err(ReportError::refused(problem).into());
     }
-    let mut logs = Logs::read_with(&args.files, settings)?;
-    let min_isr = args.min_insync_replicas.map(|least| least as usize);
-    let trials = if args.what_if.is_empty() { Ok(Vec::new()) } else { try_changes(&logs, args, min_isr) };
-    let (found, code) = document::logs(&logs, min_isr, trials.as_deref().unwrap_or_default());
-    let text = match args.format {
-        Format::Text => found.text(),
-        Format::Json => found.json(),
-    };
-    let code = output::result(&text, code);
-    // What the logs say was worth printing all the same.
+    let mut logs = Logs::read(&args.files, settings)?;
+    let min_isr = args.min_insync_replicas.map(|minimum| minimum as usize);
+    let trials = if args.what_if.is_empty() { Ok(Vec::new()) } else { with_progress(true, |control| what_if(&logs, args, min_isr, control)) };
+    let (report, code) = document::logs(&logs, min_isr, trials.as_deref().unwrap_or_default());
+    let code = output::result(&args.format.render(&report), code);
+    // The findings are printed even if the simulation failed.
     trials?;
     if args.follow {
         output::note("Waiting for new lines; Ctrl-C stops.");
-        logs.follow(&interrupt::catch(), &mut std::io::stdout())?;
+        follow(&mut logs)?;
     }
     if let Some(folder) = &args.out {
         let replace = if args.force { Replace::Any } else { Replace::Same };
@@ -59,7 +97,7 @@ fn try_logs(args: &LogsArgs, settings: Settings) -> Result<ExitCode, ReportError
             "",
             &command,
             code as u8,
-            document::logs_files(&logs, &found),
+            document::logs_files(&logs, &report),
         )?;
         output::note(&format!("Wrote {0}; {0}/report.html shows the timeline", folder.path().display()));
     }
@@ -76,13 +114,58 @@ fn try_logs(args: &LogsArgs, settings: Settings) -> Result<ExitCode, ReportError
     Ok(code)
 }
 
-fn try_changes(logs: &Logs, args: &LogsArgs, min_isr: Option<usize>) -> Result<Vec<Trial>, ReportError> {
-    let bar = Bar::new(true);
+/// Simulates the failures in the logs as they were, and then with each change of `--what-if`.
+fn what_if(logs: &Logs, args: &LogsArgs, min_isr: Option<usize>, control: Control<'_>) -> Result<Vec<Trial>, ReportError> {
+    fn invalid(problem: impl Display) -> ReportError {
+        ReportError::refused(format!("--what-if: {problem}"))
+    }
+    let text = logs.scenario(&args.profile, min_isr).map_err(invalid)?;
+    let scenario = Scenario::parse(&text, "logs.toml").map_err(invalid)?;
+    let trial = |change: Option<&(String, String)>| {
+        let mut plan = Plan::replay(scenario.clone(), "logs.toml");
+        plan.seeds = Seeds { first: 1, count: WHAT_IF_SEEDS };
+        match change {
+            Some((key, version)) if key == "kafka" => {
+                let name = format!("kafka-{}", version.trim_start_matches("kafka-"));
+                plan.profiles = vec![name.parse().map_err(invalid)?];
+            }
+            Some((key, value)) => {
+                plan.scenario = scenario.with_overrides(&[(format!("settings.{key}"), value.clone())]).map_err(invalid)?;
+            }
+            None => {}
+        }
+        let cell = isrlab_reports::output::replay(&plan, &ClusterSimulator, control)?.cells.pop();
+        Ok(Trial {
+            change: change.map_or(String::new(), |(key, value)| format!("{key}={value}")),
+            assumptions: logs.assumptions(&args.profile),
+            result: cell.filter(|cell| cell.runs_finished == WHAT_IF_SEEDS).ok_or(ReportError::Interrupted)?,
+        })
+    };
+    [None].into_iter().chain(args.what_if.iter().map(Some)).map(trial).collect()
+}
+
+/// Prints each new ISR change until Ctrl-C, or until standard output is closed.
+fn follow(logs: &mut Logs) -> Result<(), Error> {
+    let lines = |logs: &Logs| -> Vec<String> {
+        let line = |Change { at, partition, replica, joined, new_isr, .. }: &Change| {
+            let (at, partition) = (format_time(*at), &logs.history.partitions[*partition]);
+            let verb = if *joined { "joined" } else { "left" };
+            format!("{at}  {partition}: broker {replica} {verb} the ISR, now {new_isr:?}")
+        };
+        logs.history.changes.iter().map(line).collect()
+    };
     let stop = interrupt::catch();
-    let control = Control { stop: &stop, progress: &|progress| bar.update(progress) };
-    let trials = logs.trials(&args.what_if, &args.profile, min_isr, control);
-    bar.finish();
-    trials
+    let mut printed: HashSet<String> = lines(logs).into_iter().collect();
+    while !stop.load(Ordering::Relaxed) {
+        std::thread::sleep(FOLLOW_INTERVAL);
+        if logs.read_appended()? {
+            let mut new = lines(logs).into_iter().filter(|line| printed.insert(line.clone()));
+            if new.any(|line| writeln!(std::io::stdout(), "{line}").is_err()) {
+                break;
+            }
+        }
+    }
+    Ok(())
 }
 
 /// A scenario must not replace a log, nor one that somebody has edited.

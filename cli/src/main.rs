@@ -3,6 +3,7 @@
 mod annotate;
 mod args;
 mod check;
+mod command;
 mod http;
 mod interrupt;
 mod library;
@@ -15,30 +16,35 @@ mod progress;
 mod remote;
 mod replay;
 mod report;
+mod scenario;
 mod snapshot;
 mod sweep;
 mod trace;
 mod trace_args;
 
-use args::{Cli, Command};
+use command::{Cli, Command};
 use clap::CommandFactory;
 use isrlab_reports::ExitCode;
 
 fn main() -> std::process::ExitCode {
-    let cli = Cli::from_args();
-    let code = match cli.command {
+    let code = run(Cli::from_args().command).unwrap_or_else(output::failure);
+    std::process::ExitCode::from(code as u8)
+}
+
+fn run(command: Command) -> Result<ExitCode, output::Error> {
+    Ok(match command {
         Command::Check(command) => check::check(&command),
         Command::Explore(args) => check::explore(&args),
-        Command::Replay(args) => replay::replay(&args),
-        Command::Report(args) => report::report(&args),
-        Command::Sweep(args) => sweep::sweep(&args),
-        Command::Merge(args) => sweep::merge(&args),
+        Command::Replay(args) => replay::replay(&args)?,
+        Command::Report(args) => report::report(&args)?,
+        Command::Sweep(args) => sweep::sweep(&args)?,
+        Command::Merge(args) => sweep::merge(&args)?,
         Command::Trace(args) => trace::trace(&args),
-        Command::Logs(args) => logs::logs(&args),
-        Command::Snapshot(args) => snapshot::snapshot(&args),
+        Command::Logs(args) => logs::logs(&args)?,
+        Command::Snapshot(args) => snapshot::snapshot(&args)?,
         Command::Play(args) => play::play(&args),
-        Command::List(args) => library::list(&args),
-        Command::Show(args) => library::show(&args),
+        Command::List(args) => library::list(&args)?,
+        Command::Show(args) => library::show(&args)?,
         Command::Validate(args) => library::validate(&args),
         #[cfg(feature = "mcp")]
         Command::Mcp(args) => mcp::serve(args),
@@ -49,14 +55,13 @@ fn main() -> std::process::ExitCode {
             );
             ExitCode::BadInput
         }
-        Command::Worker { round, until_eof } => remote::worker(&round, until_eof).unwrap_or_else(|error| output::failure(&error)),
-        Command::SlurmMerge { round } => remote::merge_job(&round).unwrap_or_else(|error| output::failure(&error)),
+        Command::Worker { round, until_eof } => remote::worker(&round, until_eof)?,
+        Command::SlurmMerge { round } => remote::merge_job(&round)?,
         Command::Schema => library::print_schema(),
         Command::Completions { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "isrlab", &mut script);
             output::result(&String::from_utf8_lossy(&script), ExitCode::Held)
         }
-    };
-    std::process::ExitCode::from(code as u8)
+    })
 }

@@ -1,7 +1,18 @@
 //! Results go to standard output, everything else to standard error.
 
 use isrlab_reports::{ExitCode, ReportError};
+use isrlab_kafka::{logs, snapshot};
 use std::io::{ErrorKind, Write};
+
+/// The reason why a command failed.
+#[derive(Debug, thiserror::Error)]
+#[error(transparent)]
+pub enum Error {
+    Runner(#[from] ReportError),
+    Scenario(#[from] isrlab_scenarios::LoadError),
+    Logs(#[from] logs::Error),
+    Snapshot(#[from] snapshot::Error),
+}
 
 /// Prints a result and returns `code`. A reader that closed the pipe is not an error.
 pub fn result(text: &str, code: ExitCode) -> ExitCode {
@@ -21,15 +32,20 @@ pub fn error(message: &str) {
 }
 
 /// Prints an error and returns its exit code.
-pub fn failure(error: &ReportError) -> ExitCode {
+pub fn failure(error: impl Into<Error>) -> ExitCode {
+    let error = error.into();
     match error {
-        ReportError::Detached { .. } => note(&error.to_string()),
+        Error::Runner(ReportError::Detached { .. }) => note(&error.to_string()),
         _ => self::error(&error.to_string()),
     }
-    error.exit_code()
+    match error {
+        Error::Runner(error) => error.exit_code(),
+        Error::Logs(logs::Error::Read { .. }) | Error::Snapshot(snapshot::Error::ToolFailed { .. }) => ExitCode::Inconclusive,
+        _ => ExitCode::BadInput,
+    }
 }
 
-/// Prints something to know beside the result.
+/// Prints a line to standard error.
 pub fn note(message: &str) {
     let _ = writeln!(std::io::stderr(), "{message}");
 }

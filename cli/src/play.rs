@@ -1,8 +1,9 @@
 //! `isrlab play`: serves the playground, or exports it as a static site.
 
-use crate::args::{Changes, PlayArgs};
+use crate::args::PlayArgs;
+use crate::scenario::Changes;
 use crate::http::{self, Request, StatusCode};
-use crate::{output, replay};
+use crate::{output, scenario};
 use isrlab_playground::{Backend, WORKER, page, percent_done, respond};
 use isrlab_reports::folder::AtomicFile;
 use isrlab_reports::{ExitCode, ReportError};
@@ -19,7 +20,7 @@ const MODULE: &str = "isrlab_playground.wasm";
 pub fn play(args: &PlayArgs) -> ExitCode {
     let (name, text) = match &args.scenario {
         None => (String::new(), String::new()),
-        Some(reference) => match replay::load(reference, &Changes::default()) {
+        Some(reference) => match scenario::load(reference, &Changes::default()) {
             Ok(scenario) => (scenario.name().to_owned(), scenario.source_text().to_owned()),
             Err(error) => {
                 output::error(&error.to_string());
@@ -31,7 +32,7 @@ pub fn play(args: &PlayArgs) -> ExitCode {
         Some(folder) => export(folder, args.module.as_deref(), &page(Backend::Wasm, &name, &text)),
         None => serve(args.port, page(Backend::Server, &name, &text)),
     };
-    result.unwrap_or_else(|error| output::failure(&error))
+    result.unwrap_or_else(output::failure)
 }
 
 /// Serves the page on the loopback address until Ctrl-C.

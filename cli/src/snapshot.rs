@@ -1,8 +1,8 @@
 //! `isrlab snapshot`.
 
-use crate::args::{Format, profile};
-use crate::output;
-use isrlab_kafka::snapshot::{Error, Snapshot, Tools};
+use crate::args::Format;
+use crate::output::{self, Error};
+use isrlab_kafka::snapshot::{Snapshot, Tools};
 use isrlab_reports::folder::AtomicFile;
 use isrlab_reports::{ExitCode, ReportError, document};
 use isrlab_sim::protocol::Profile;
@@ -50,7 +50,7 @@ pub struct SnapshotArgs {
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     topic: Vec<String>,
     /// Kafka version of the scenario, such as kafka-3.9 [default: that of the cluster]
-    #[arg(long, value_name = "NAME", value_parser = profile)]
+    #[arg(long, value_name = "NAME")]
     profile: Option<Profile>,
     /// Write no scenario
     #[arg(long, conflicts_with_all = ["to_scenario", "topic"])]
@@ -66,14 +66,10 @@ pub struct SnapshotArgs {
     format: Format,
 }
 
-pub fn snapshot(args: &SnapshotArgs) -> ExitCode {
-    try_snapshot(args).unwrap_or_else(|error| output::failure(&error))
-}
-
-fn try_snapshot(args: &SnapshotArgs) -> Result<ExitCode, ReportError> {
+pub fn snapshot(args: &SnapshotArgs) -> Result<ExitCode, Error> {
     if let Some(path) = args.to_scenario.as_ref().filter(|path| path.exists() && !args.force) {
         let problem = "exists; choose another file, or replace it with --force";
-        return Err(ReportError::refused(format!("--to-scenario: {} {problem}", path.display())));
+        return Err(ReportError::refused(format!("--to-scenario: {} {problem}", path.display())).into());
     }
     let writes = !args.no_files && args.can_restart.is_empty();
     let tools = args.bootstrap_server.clone().map(|bootstrap_server| Tools {
@@ -83,20 +79,17 @@ fn try_snapshot(args: &SnapshotArgs) -> Result<ExitCode, ReportError> {
         timeout: Duration::from_secs(args.timeout),
     });
     let snapshot = tools.map_or_else(|| Snapshot::from_files(&args.files), |tools| tools.snapshot(writes));
-    let mut snapshot = snapshot.map_err(|error| match error {
-        Error::ToolFailed { .. } => ReportError::Incomplete(error.to_string()),
-        _ => ReportError::refused(error.to_string()),
-    })?;
+    let mut snapshot = snapshot?;
     snapshot.profile = args.profile.or(snapshot.profile);
     let together = Vec::from_iter(BTreeSet::from_iter(args.can_restart.iter().copied()));
     if let Some(id) = together.iter().find(|id| !snapshot.brokers.contains_key(id)) {
         let known = snapshot.brokers.keys();
         return Err(ReportError::refused(format!(
             "--can-restart: the cluster has no broker {id}; its brokers are {known:?}"
-        )));
+        )).into());
     }
-    let (found, code) = document::snapshot(&snapshot, &together);
-    let code = output::result(&if args.format == Format::Json { found.json() } else { found.text() }, code);
+    let (report, code) = document::snapshot(&snapshot, &together);
+    let code = output::result(&args.format.render(&report), code);
     if writes && !snapshot.partitions.is_empty() {
         let scenario = snapshot.scenario(&args.topic);
         let scenario = scenario

@@ -1,106 +1,129 @@
 //! `isrlab sweep` and `isrlab merge`.
 
-use crate::args::{MergeArgs, SweepArgs, Wanted};
-use crate::library::refuse;
-use crate::progress::Bar;
-use crate::replay::{chosen, default_folder, load, print_notes};
-use crate::{interrupt, output};
+use crate::args::{RunOptions, OutputOptions};
+use crate::output::Error;
+use crate::progress::with_progress;
+use crate::scenario::{Changes, default_folder, load, print_notes};
+use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
 use isrlab_reports::{SweepReport, document};
-use isrlab_reports::folder::{DATASET, FolderKind, Replace, Seeds};
 use isrlab_reports::output::SweepFiles;
+use isrlab_runner::folder::{DATASET, FolderKind, Replace, Shard};
 use isrlab_runner::remote::Sweep;
 use isrlab_runner::shards::add_dataset;
-use isrlab_runner::{Control, ExitCode, Plan, ReportError, SweepResult, cores, default_plots};
+use isrlab_runner::{ExitCode, Plan, ReportError, SweepResult, default_plots, plottable};
 use isrlab_scenarios::{Axis, VaryError};
+use std::path::PathBuf;
 
-pub fn sweep(args: &SweepArgs) -> ExitCode {
-    let plan = match &args.resume {
-        Some(_) => None,
-        None => match plan(args) {
-            Ok(plan) => Some(plan),
-            Err(code) => return code,
-        },
-    };
-    let bar = Bar::new(!args.wanted.quiet);
-    let stop = interrupt::catch();
-    let control = Control { stop: &stop, progress: &|progress| bar.update(progress) };
-    let report = run(args, plan.as_ref(), control);
-    bar.finish();
-    end(report, &args.wanted)
+#[derive(Debug, Args)]
+pub struct SweepArgs {
+    /// Name of a built-in scenario (see `isrlab list`), or a scenario file
+    #[arg(value_name = "SCENARIO-or-FILE", value_parser = NonEmptyStringValueParser::new(), required_unless_present = "resume")]
+    scenario: Option<String>,
+    /// Try several values of a setting: a list, such as replica.lag.time.max.ms=5s,10s,30s, or a
+    /// range, such as link.follower.latency=1ms..50ms/8 (8 evenly spaced values; 1ms..1s/7/log for
+    /// logarithmic spacing). Repeat the option to run all combinations [default: the scenario's
+    /// own]
+    #[arg(long, value_name = "KEY=VALUES")]
+    vary: Vec<String>,
+    /// Number of seeds per combination of values [default: the scenario's, or 1]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+    seeds: Option<u64>,
+    #[command(flatten)]
+    run: RunOptions,
+    #[command(flatten)]
+    changes: Changes,
+    /// Output folder for tables, plots and manifest [default: isrlab-out/SCENARIO-sweep]
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    /// Split the sweep across N machines and run part K here; `isrlab merge` combines the results
+    #[arg(long, value_name = "K/N", default_value = "1/1")]
+    shard: Shard,
+    /// Resume the interrupted sweep in this folder; finished runs are skipped
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["scenario", "vary", "seeds", "seed", "profile", "set", "properties", "duration", "out", "shard", "plot", "force", "restart", "strict"])]
+    resume: Option<PathBuf>,
+    /// Print this metric, and plot it as a heat map (last two --vary keys) and a line chart (last key);
+    /// repeatable [default: print the main metrics that differ, plot isr_flaps and isr_shrinks]
+    #[arg(long, value_name = "METRIC", value_parser = plottable)]
+    plot: Vec<String>,
+    /// Replace an unfinished sweep in the output folder
+    #[arg(long)]
+    restart: bool,
+    /// Exit with 1 on a loss that the settings allow, and with 3 if an expectation was skipped or never tested
+    #[arg(long)]
+    strict: bool,
+    #[command(flatten)]
+    output: OutputOptions,
+    #[command(flatten)]
+    remote: crate::remote::Remote,
 }
 
-/// Without a plan, the sweep is resumed.
-fn run(args: &SweepArgs, plan: Option<&Plan>, control: Control<'_>) -> Result<SweepResult, ReportError> {
-    let sweep = plan.map(Sweep::New).unwrap_or_else(|| Sweep::Resumed {
-        folder: args.resume.as_deref().expect("the command line has a scenario or --resume"),
-        threads: args.threads.map_or_else(cores, |threads| threads.get()),
-    });
-    let mut result = args.remote.run(sweep, control)?;
+#[derive(Debug, Args)]
+pub struct MergeArgs {
+    /// Output folders of all parts, in any order
+    #[arg(required = true, value_name = "DIR")]
+    folders: Vec<PathBuf>,
+    /// Output folder for the whole sweep
+    #[arg(long, value_name = "DIR")]
+    out: PathBuf,
+    #[command(flatten)]
+    output: OutputOptions,
+}
+
+pub fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
+    let sweep = match &args.resume {
+        Some(folder) => Sweep::Resumed { folder, threads: args.run.threads() },
+        None => Sweep::New(&plan(args)?),
+    };
+    let mut result = with_progress(!args.output.quiet, |control| args.remote.run(sweep, control))?;
     if args.remote.dataset && result.manifest.is_finished() {
         add_dataset(&result.folder, &SweepFiles)?;
         result.notes.push(format!("The data set is {}", result.folder.join(DATASET).display()));
     }
-    Ok(result)
+    print(result, &args.output)
 }
 
-pub fn merge(args: &MergeArgs) -> ExitCode {
-    end(isrlab_runner::merge(&args.folders, &args.out, &SweepFiles), &args.wanted)
+pub fn merge(args: &MergeArgs) -> Result<ExitCode, Error> {
+    print(isrlab_runner::merge(&args.folders, &args.out, &SweepFiles)?, &args.output)
 }
 
-fn end(result: Result<SweepResult, ReportError>, wanted: &Wanted) -> ExitCode {
-    match result.and_then(SweepReport::try_from) {
-        Ok(report) => wanted.report(&document::sweep(&report), report.cases(), report.exit_code()),
-        Err(error) => output::failure(&error),
-    }
+fn print(result: SweepResult, options: &OutputOptions) -> Result<ExitCode, Error> {
+    let report = SweepReport::try_from(result)?;
+    Ok(options.report(&document::sweep(&report), report.cases(), report.exit_code()))
 }
 
-/// The plan on the command line; or, if it is wrong, the exit code after the error was printed.
-fn plan(args: &SweepArgs) -> Result<Plan, ExitCode> {
-    let usage = |message: String| {
-        output::error(&message);
-        ExitCode::BadInput
-    };
+fn plan(args: &SweepArgs) -> Result<Plan, Error> {
     let reference = args.scenario.as_deref().unwrap_or_default();
-    let scenario = load(reference, &args.changes).map_err(|wrong| refuse(&wrong))?;
-    let given = args.vary.iter().map(|text| {
-        let wrong =
-            |error: VaryError| usage(format!("--vary {text}: {error}\n  accepted: {}", VaryError::ACCEPTED));
-        text.parse::<Axis>().map_err(wrong)
+    let scenario = load(reference, &args.changes)?;
+    let axes = args.vary.iter().map(|text| {
+        let invalid = |error| ReportError::refused(format!("--vary {text}: {error}\n  accepted: {}", VaryError::ACCEPTED));
+        text.parse::<Axis>().map_err(invalid)
     });
-    let mut axes = given.collect::<Result<Vec<Axis>, ExitCode>>()?;
-    let own = scenario.sweep();
-    if let (true, Some(own)) = (axes.is_empty(), own) {
-        axes.clone_from(&own.axes);
+    let mut axes = axes.collect::<Result<Vec<Axis>, _>>()?;
+    if let Some(sweep) = scenario.sweep().filter(|_| axes.is_empty()) {
+        axes.clone_from(&sweep.axes);
     }
-    let seeds = args.seeds.or(own.map(|own| own.seeds)).unwrap_or(1);
+    let seeds = args.seeds.or(scenario.sweep().map(|sweep| sweep.seeds)).unwrap_or(1);
     if axes.is_empty() && seeds == 1 {
-        return Err(usage(format!(
+        let message = format!(
             "there is nothing to sweep: the scenario has no [sweep] table; use --vary {}, or --seeds N",
             VaryError::ACCEPTED
-        )));
+        );
+        return Err(ReportError::refused(message).into());
     }
     let mut default_folder = default_folder(&scenario).into_os_string();
     default_folder.push("-sweep");
-    let mut plan = Plan {
+    let replay = args.run.plan(scenario, reference, seeds);
+    let plan = Plan {
         kind: FolderKind::Sweep,
         axes,
-        seeds: Seeds { first: args.seed.unwrap_or(scenario.seed()), count: seeds },
         shard: args.shard,
-        threads: args.threads.map_or_else(cores, |threads| threads.get()),
         out: Some(args.out.clone().unwrap_or_else(|| default_folder.into())),
         plots: if args.plot.is_empty() { default_plots() } else { args.plot.clone() },
-        replace: match (args.restart, args.force) {
-            (true, _) => Replace::Unfinished,
-            (false, true) => Replace::Any,
-            (false, false) => Replace::Same,
-        },
+        replace: if args.restart { Replace::Unfinished } else { replay.replace },
         strict: args.strict,
-        ..Plan::replay(scenario, reference)
+        ..replay
     };
-    let chosen = chosen(&args.profile);
-    if !chosen.is_empty() {
-        plan.profiles = chosen;
-    }
     print_notes(&plan);
     Ok(plan)
 }

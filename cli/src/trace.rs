@@ -1,7 +1,6 @@
 //! `isrlab trace`: prints the events in a time window of one run.
 
-use crate::library::refuse;
-use crate::replay::load;
+use crate::scenario::load;
 use crate::trace_args::TraceArgs;
 use crate::{interrupt, output};
 use isrlab_reports::folder::AtomicFile;
@@ -16,12 +15,12 @@ use std::sync::atomic::AtomicBool;
 pub fn trace(args: &TraceArgs) -> ExitCode {
     let scenario = match load(&args.scenario, &args.changes) {
         Ok(scenario) => scenario,
-        Err(diagnostics) => return refuse(&diagnostics),
+        Err(diagnostics) => return output::failure(diagnostics),
     };
     let profile = args.profile.unwrap_or(scenario.variants()[0]);
     let spec = match scenario.cluster_spec(&profile) {
         Ok(spec) => spec,
-        Err(diagnostics) => return refuse(&diagnostics),
+        Err(diagnostics) => return output::failure(diagnostics),
     };
     let stop = interrupt::catch();
     let request = match request(args, &scenario, spec, &stop) {
@@ -47,7 +46,7 @@ pub fn trace(args: &TraceArgs) -> ExitCode {
             }
             summary.exit_code()
         }
-        Err(error) => output::failure(&error),
+        Err(error) => output::failure(error),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Options of `isrlab trace`.
 
-use crate::args::{Changes, profile};
+use crate::scenario::Changes;
 use clap::Args;
 use clap::builder::{NonEmptyStringValueParser, PossibleValue, PossibleValuesParser, TypedValueParser};
 use isrlab_reports::trace::{AnchorKind, TraceFormat};
@@ -44,7 +44,7 @@ pub struct TraceArgs {
     pub limit: Option<u64>,
     /// Kafka version or ISR rule, such as kafka-3.9 or pre-4485. `isrlab list --profiles` shows all
     /// [default: the first one of the scenario]
-    #[arg(long, value_name = "NAME", value_parser = profile, alias = "criterion")]
+    #[arg(long, value_name = "NAME", alias = "criterion")]
     pub profile: Option<Profile>,
     /// Random seed [default: the scenario's]
     #[arg(long, value_name = "N", allow_negative_numbers = true)]

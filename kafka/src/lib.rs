@@ -1,5 +1,22 @@
-//! Reads the state of a real Kafka cluster. The crate knows neither Kafka's wire protocol nor how results are shown.
+//! Reads the evidence of a real Kafka cluster, and turns it into a scenario.
 //!
-//! [`snapshot::Tools`] runs Kafka's own command-line tools, and [`snapshot::Snapshot`] reads what they print.
+//! - [`logs::Logs`] reads broker logs. It finds the ISR changes, the elections and their causes.
+//! - [`snapshot::Snapshot`] reads the output of Kafka's command-line tools, which [`snapshot::Tools`] runs.
+//!
+//! The crate knows neither Kafka's wire protocol nor how results are shown.
 
+pub mod logs;
 pub mod snapshot;
+
+use isrlab_scenarios::file::{Named, Producer, Rate};
+
+/// A producer with `acks=all` that sends to a topic `per_second` times a second.
+fn producer(topic: &str, per_second: f64) -> Producer {
+    Producer {
+        name: format!("to-{topic:.246}"),
+        topic: Some(topic.to_owned()),
+        acks: Some(Named(isrlab_protocol::Acks::All)),
+        rate: Some(Rate(per_second)),
+        ..Producer::default()
+    }
+}

@@ -24,7 +24,6 @@ pub mod document;
 pub mod figure;
 mod group;
 pub mod human;
-pub mod logs;
 pub mod output;
 pub mod recording;
 pub mod results;

@@ -6,7 +6,7 @@ mod progress;
 
 pub use args::{CheckArgs, ExploreArgs};
 
-use crate::args::{Format, Wanted};
+use crate::args::{Format, OutputOptions};
 use crate::{interrupt, output};
 use args::{Common, Show};
 use isrlab_checker::trace::{Trace, itf};
@@ -24,11 +24,11 @@ use std::collections::BTreeSet;
 use std::io::IsTerminal;
 
 pub fn check(args: &CheckArgs) -> ExitCode {
-    try_check(args).unwrap_or_else(|error| output::failure(&error))
+    try_check(args).unwrap_or_else(output::failure)
 }
 
 pub fn explore(args: &ExploreArgs) -> ExitCode {
-    explore::serve(args).map_or_else(|error| output::failure(&error), |()| ExitCode::Held)
+    explore::serve(args).map_or_else(output::failure, |()| ExitCode::Held)
 }
 
 fn try_check(args: &CheckArgs) -> Result<ExitCode, ReportError> {
@@ -54,7 +54,7 @@ fn try_check(args: &CheckArgs) -> Result<ExitCode, ReportError> {
     let stored = format!("{data}\n");
     document.data = data;
     let format = if common.format == args::Format::Json { Format::Json } else { Format::Text };
-    let wanted = Wanted { junit: common.junit.clone(), format, quiet: false };
+    let wanted = OutputOptions { junit: common.junit.clone(), format, quiet: false };
     let code = wanted.report(&document, Ok(report.cases()), check_code);
 
     if let Some(folder) = folder {

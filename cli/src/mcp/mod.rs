@@ -1,22 +1,71 @@
-//! `isrlab mcp`: the verbs of the command line as tools of the Model Context Protocol.
+//! `isrlab mcp`: the commands of the command line as tools of the Model Context Protocol.
 
-mod answer;
 mod request;
+mod response;
 mod workspace;
 
 use crate::args::McpArgs;
 use crate::output;
-use answer::{Answer, Library, Validation};
+use response::{Summary, Library, Validation};
 use isrlab_reports::ExitCode;
 use request::{Check, Logs, Replay, Scenario, Sweep};
 use rmcp::handler::server::common::schema_for_output;
 use rmcp::handler::server::wrapper::Parameters;
-use rmcp::model::CallToolResult;
+use rmcp::model::{CallToolResult, ContentBlock, IntoContents};
+use isrlab_runner::ReportError;
+use std::path::PathBuf;
 use rmcp::service::RequestContext;
 use rmcp::{Json, RoleServer, ServerHandler, ServiceExt, tool, tool_handler, tool_router};
 use workspace::Workspace;
 
+const SCENARIO_BYTES_MAX: usize = 1_000_000;
+const LIMIT_ADVICE: &str = "ask for fewer seeds, a shorter duration or a smaller model";
+
 type Context = RequestContext<RoleServer>;
+
+/// A tool call failed. The client gets the message as the result of the call.
+#[derive(Debug, thiserror::Error)]
+enum Error {
+    #[error("{given:?} is not a file inside {}", root.display())]
+    OutsideRoot { given: String, root: PathBuf },
+    #[error("{0}, nor a scenario that `list` names")]
+    UnknownScenario(Box<Error>),
+    #[error("the scenario has {0} bytes; the maximum is {SCENARIO_BYTES_MAX}")]
+    ScenarioTooLarge(usize),
+    #[error("there is no model {name:?}; accepted: {}", accepted.join(", "))]
+    UnknownModel { name: String, accepted: Vec<String> },
+    #[error("{model} has no option {name:?}; accepted: {}", accepted.join(", "))]
+    UnknownOption { model: String, name: String, accepted: Vec<String> },
+    #[error("{} is a link; results need a real folder", .0.display())]
+    Symlink(PathBuf),
+    #[error(transparent)]
+    File(#[from] ReportError),
+    #[error("failed to start isrlab: {0}")]
+    Spawn(std::io::Error),
+    #[error("the call was stopped at {0} MB of files (--max-megabytes); {LIMIT_ADVICE}")]
+    SizeLimit(u64),
+    #[error("the call was stopped after {0} s (--max-seconds); {LIMIT_ADVICE}")]
+    TimeLimit(u64),
+    #[error("the call was cancelled")]
+    Cancelled,
+    #[error("isrlab ended without a result ({0})")]
+    NoResult(std::process::ExitStatus),
+    #[error("{stderr}")]
+    Failed { stderr: String },
+}
+
+impl IntoContents for Error {
+    fn into_contents(self) -> Vec<ContentBlock> {
+        self.to_string().into_contents()
+    }
+}
+
+fn shortened(text: &str, bytes_max: usize) -> String {
+    match text.len() > bytes_max {
+        true => format!("{}… (shortened)", &text[..text.floor_char_boundary(bytes_max)]),
+        false => text.to_owned(),
+    }
+}
 
 pub fn serve(args: McpArgs) -> ExitCode {
     let serve = || -> Result<(), Box<dyn std::error::Error>> {
@@ -28,7 +77,7 @@ pub fn serve(args: McpArgs) -> ExitCode {
                 async { Ok(server.serve(rmcp::transport::stdio()).await?.waiting().await.map(drop)?) };
             let stopped = async {
                 while !stop.load(std::sync::atomic::Ordering::Relaxed) {
-                    tokio::time::sleep(workspace::TICK).await;
+                    tokio::time::sleep(workspace::POLL_INTERVAL).await;
                 }
             };
             tokio::select! { served = serving => served, () = stopped => Ok(()) }
@@ -58,69 +107,69 @@ impl Server {
         &self,
         Parameters(request): Parameters<Scenario>,
         context: Context,
-    ) -> Result<String, String> {
-        let words = ["show".to_owned(), self.0.scenario(&request.scenario)?];
-        let shown = self.0.run(&words, None, &context).await?.json;
-        Ok(answer::shortened(shown["text"].as_str().unwrap_or_default(), 16_000))
+    ) -> Result<String, Error> {
+        let arguments = ["show".to_owned(), self.0.scenario(&request.scenario)?];
+        let shown = self.0.run(&arguments, None, &context).await?.json;
+        Ok(response::shortened(shown["text"].as_str().unwrap_or_default(), 16_000))
     }
 
-    /// Check a scenario without running it. Each mistake has its line, its key and what is accepted.
+    /// Check a scenario without running it. An error has its line, its key and what is accepted.
     #[tool]
     async fn validate(
         &self,
         Parameters(request): Parameters<Scenario>,
         context: Context,
-    ) -> Result<Json<Validation>, String> {
-        let words = ["validate".to_owned(), self.0.scenario(&request.scenario)?];
-        Ok(Json(Validation::of(&self.0.run(&words, None, &context).await?.json[0])))
+    ) -> Result<Json<Validation>, Error> {
+        let arguments = ["validate".to_owned(), self.0.scenario(&request.scenario)?];
+        Ok(Json(Validation::of(&self.0.run(&arguments, None, &context).await?.json[0])))
     }
 
     /// Simulate a scenario under one or more Kafka versions or ISR rules.
-    #[tool(output_schema = schema_for_output::<Answer>())]
+    #[tool(output_schema = schema_for_output::<Summary>())]
     async fn replay(
         &self,
         Parameters(request): Parameters<Replay>,
         context: Context,
-    ) -> Result<CallToolResult, String> {
-        self.answer(request.words("replay", &self.0)?, &context).await
+    ) -> Result<CallToolResult, Error> {
+        self.run(request.arguments("replay", &self.0)?, &context).await
     }
 
     /// Simulate a scenario with every combination of several settings. cells.csv has the statistics.
-    #[tool(output_schema = schema_for_output::<Answer>())]
+    #[tool(output_schema = schema_for_output::<Summary>())]
     async fn sweep(
         &self,
         Parameters(request): Parameters<Sweep>,
         context: Context,
-    ) -> Result<CallToolResult, String> {
-        self.answer(request.words(&self.0)?, &context).await
+    ) -> Result<CallToolResult, Error> {
+        self.run(request.arguments(&self.0)?, &context).await
     }
 
-    /// Search every possible run of a small cluster for violated claims, such as a lost record.
-    #[tool(output_schema = schema_for_output::<Answer>())]
+    /// Search every possible run of a small cluster for violated properties, such as a lost record.
+    #[tool(output_schema = schema_for_output::<Summary>())]
     async fn check(
         &self,
         Parameters(request): Parameters<Check>,
         context: Context,
-    ) -> Result<CallToolResult, String> {
-        self.answer(request.words()?, &context).await
+    ) -> Result<CallToolResult, Error> {
+        self.run(request.arguments()?, &context).await
     }
 
     /// Read the logs of real Kafka brokers: which ISRs flapped, and why.
-    #[tool(output_schema = schema_for_output::<Answer>())]
+    #[tool(output_schema = schema_for_output::<Summary>())]
     async fn logs(
         &self,
         Parameters(request): Parameters<Logs>,
         context: Context,
-    ) -> Result<CallToolResult, String> {
-        self.answer(request.words(&self.0)?, &context).await
+    ) -> Result<CallToolResult, Error> {
+        self.run(request.arguments(&self.0)?, &context).await
     }
 
-    async fn answer(&self, words: Vec<String>, context: &Context) -> Result<CallToolResult, String> {
-        let folder = self.0.new_folder(&words[0])?;
-        let ended = self.0.run(&words, Some(&folder), context).await;
+    async fn run(&self, arguments: Vec<String>, context: &Context) -> Result<CallToolResult, Error> {
+        let folder = self.0.new_folder(&arguments[0])?;
+        let output = self.0.run(&arguments, Some(&folder), context).await;
         // Only an empty folder is removed: that of a refused call.
-        let ended = ended.inspect_err(|_| drop(std::fs::remove_dir(&folder)))?;
-        answer::write(&ended, &folder)
+        let output = output.inspect_err(|_| drop(std::fs::remove_dir(&folder)))?;
+        response::write(&output, &folder)
     }
 }
 

@@ -1,7 +1,8 @@
-//! What the tools take. Each value becomes one word `--option=value`, so it cannot add another option.
+//! The parameters of the tools. Each value becomes one argument `--option=value`, so it cannot add another option.
 
+use super::Error;
 use super::workspace::Workspace;
-use crate::args::Cli;
+use crate::command::Cli;
 use clap::CommandFactory;
 use rmcp::schemars::{self, JsonSchema};
 use serde::Deserialize;
@@ -78,49 +79,45 @@ pub struct Logs {
 }
 
 impl Replay {
-    pub fn words(&self, verb: &str, workspace: &Workspace) -> Result<Vec<String>, String> {
-        let start = vec![verb.to_owned(), workspace.scenario(&self.scenario)?, "--quiet".to_owned()];
+    pub fn arguments(&self, command: &str, workspace: &Workspace) -> Result<Vec<String>, Error> {
+        let start = vec![command.to_owned(), workspace.scenario(&self.scenario)?, "--quiet".to_owned()];
         Ok([start, each("profile", &self.profiles), pairs("set", &self.set), each("seeds", self.seeds)]
             .concat())
     }
 }
 
 impl Sweep {
-    pub fn words(self, workspace: &Workspace) -> Result<Vec<String>, String> {
+    pub fn arguments(self, workspace: &Workspace) -> Result<Vec<String>, Error> {
         let Sweep { scenario, vary, profiles, set, seeds, plot } = self;
-        let start = Replay { scenario, profiles, set, seeds }.words("sweep", workspace)?;
+        let start = Replay { scenario, profiles, set, seeds }.arguments("sweep", workspace)?;
         Ok([start, pairs("vary", &vary), each("plot", plot)].concat())
     }
 }
 
 impl Check {
-    pub fn words(&self) -> Result<Vec<String>, String> {
+    pub fn arguments(&self) -> Result<Vec<String>, Error> {
         let models = models();
         let Some(model) = models.iter().find(|model| model.get_name() == self.model) else {
-            let names: Vec<&str> = models.iter().map(clap::Command::get_name).collect();
-            return Err(format!("there is no model {:?}; accepted: {}", self.model, names.join(", ")));
+            let accepted = models.iter().map(|model| model.get_name().to_owned()).collect();
+            return Err(Error::UnknownModel { name: self.model.clone(), accepted });
         };
-        let mut words = ["check", &self.model, "--quiet", "--max-memory=2GB"].map(str::to_owned).to_vec();
+        let mut arguments = ["check", &self.model, "--quiet", "--max-memory=2GB"].map(str::to_owned).to_vec();
         let accepted = options_of(model);
         for (name, value) in &self.options {
             if !accepted.contains(name) {
-                return Err(format!(
-                    "{} has no option {name:?}; accepted: {}",
-                    self.model,
-                    accepted.join(", ")
-                ));
+                return Err(Error::UnknownOption { model: self.model.clone(), name: name.clone(), accepted });
             }
             match value {
-                Value::Bool(is_set) => words.extend(is_set.then(|| format!("--{name}"))),
-                _ => words.extend(each(name, texts(value))),
+                Value::Bool(is_set) => arguments.extend(is_set.then(|| format!("--{name}"))),
+                _ => arguments.extend(each(name, texts(value))),
             }
         }
-        Ok(words)
+        Ok(arguments)
     }
 }
 
 impl Logs {
-    pub fn words(&self, workspace: &Workspace) -> Result<Vec<String>, String> {
+    pub fn arguments(&self, workspace: &Workspace) -> Result<Vec<String>, Error> {
         let files = self.files.iter().map(|file| workspace.file(file)).collect::<Result<_, _>>()?;
         let min_isr = each("min-insync-replicas", self.min_insync_replicas);
         Ok([

@@ -1,25 +1,24 @@
 //! Keeps the tools inside the folder in which the server started, and within their limits.
 
-use super::Context;
-use super::answer::shortened;
+use super::{Context, Error, SCENARIO_BYTES_MAX, shortened};
+use isrlab_runner::ReportError;
 use crate::args::McpArgs;
 use std::path::{Component, Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 const OUT: [&str; 2] = ["isrlab-out", "mcp"];
-const SCENARIO_BYTES_MAX: usize = 1_000_000;
-pub const TICK: Duration = Duration::from_millis(100);
+pub const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub struct Workspace {
     root: PathBuf,
     limits: McpArgs,
     /// Commands run one after the other: each uses all cores.
-    turn: tokio::sync::Mutex<()>,
+    lock: tokio::sync::Mutex<()>,
 }
 
 /// A command that has printed a result.
-pub struct Ended {
+pub struct CommandOutput {
     pub code: Option<i32>,
     pub json: serde_json::Value,
     pub stderr: String,
@@ -27,51 +26,48 @@ pub struct Ended {
 
 impl Workspace {
     pub fn new(limits: McpArgs) -> std::io::Result<Self> {
-        Ok(Workspace { root: Path::new(".").canonicalize()?, limits, turn: Default::default() })
+        Ok(Workspace { root: Path::new(".").canonicalize()?, limits, lock: Default::default() })
     }
 
     /// Resolves links, and returns a path that starts with a dot. All refusals look the same, so
     /// that they do not show which files exist outside.
-    pub fn file(&self, given: &str) -> Result<String, String> {
+    pub fn file(&self, given: &str) -> Result<String, Error> {
         let path = self.root.join(given);
         let is_direct = !path.components().any(|part| part == Component::ParentDir);
         let real = path.canonicalize().ok().filter(|real| is_direct && real.is_file());
         let inside = real.as_deref().and_then(|real| real.strip_prefix(&self.root).ok());
         inside.and_then(|inside| Path::new(".").join(inside).into_os_string().into_string().ok()).ok_or_else(
-            || format!("{:?} is not a file inside {}", shortened(given, 200), self.root.display()),
+            || Error::OutsideRoot { given: shortened(given, 200), root: self.root.clone() },
         )
     }
 
-    /// The word for a scenario on the command line. Text is saved, so that the run can be repeated.
-    pub fn scenario(&self, given: &str) -> Result<String, String> {
+    /// The command-line argument for a scenario. Text is saved, so that the run can be repeated.
+    pub fn scenario(&self, given: &str) -> Result<String, Error> {
         if isrlab_scenarios::library().iter().any(|entry| entry.name == given) {
             return Ok(given.to_owned());
         }
         if !given.contains('\n') {
-            return self.file(given).map_err(|error| format!("{error}, nor a scenario that `list` names"));
+            return self.file(given).map_err(|error| Error::UnknownScenario(error.into()));
         }
         if given.len() > SCENARIO_BYTES_MAX {
-            return Err(format!(
-                "the scenario has {} bytes; the maximum is {SCENARIO_BYTES_MAX}",
-                given.len()
-            ));
+            return Err(Error::ScenarioTooLarge(given.len()));
         }
         let file = self.new_folder("scenario")?.join("scenario.toml");
         std::fs::write(&file, given)
-            .map_err(|error| format!("failed to write {}: {error}", file.display()))?;
+            .map_err(|error| ReportError::io("write", &file, error))?;
         Ok(file.display().to_string())
     }
 
     /// Creates `isrlab-out/mcp/NAME-N`. No call replaces the files of another.
-    pub fn new_folder(&self, name: &str) -> Result<PathBuf, String> {
+    pub fn new_folder(&self, name: &str) -> Result<PathBuf, Error> {
         let mut out = PathBuf::new();
         for part in OUT {
             out.push(part);
             if out.is_symlink() {
-                return Err(format!("{} is a link; results need a real folder", out.display()));
+                return Err(Error::Symlink(out));
             }
         }
-        let failed = |error| format!("failed to create a folder in {}: {error}", out.display());
+        let failed = |error| Error::File(ReportError::io("create a folder in", &out, error));
         std::fs::create_dir_all(&out).map_err(failed)?;
         let mut number = 0u64;
         loop {
@@ -87,43 +83,41 @@ impl Workspace {
     /// Runs `isrlab` as a child process. A limit or a cancelled call kills it.
     pub async fn run(
         &self,
-        words: &[String],
+        arguments: &[String],
         out: Option<&Path>,
         context: &Context,
-    ) -> Result<Ended, String> {
+    ) -> Result<CommandOutput, Error> {
         let mut command =
-            tokio::process::Command::new(crate::remote::this_program().map_err(|error| error.to_string())?);
-        command.args(words).arg("--format=json").args(out.map(|out| format!("--out={}", out.display())));
+            tokio::process::Command::new(std::env::current_exe().map_err(Error::Spawn)?);
+        command.args(arguments).arg("--format=json").args(out.map(|out| format!("--out={}", out.display())));
         command.stdin(Stdio::null()).env_remove("GITHUB_ACTIONS").kill_on_drop(true);
-        let _turn = self.turn.lock().await;
+        let _guard = self.lock.lock().await;
         let output = tokio::select! {
-            output = command.output() => output.map_err(|error| format!("failed to start isrlab: {error}"))?,
-            limit = self.limit_reached(out) => {
-                return Err(format!("{limit}; ask for fewer seeds, a shorter duration or a smaller model"));
-            }
-            () = context.ct.cancelled() => return Err("the call was cancelled".to_owned()),
+            output = command.output() => output.map_err(Error::Spawn)?,
+            limit = self.limit_reached(out) => return Err(limit),
+            () = context.ct.cancelled() => return Err(Error::Cancelled),
         };
         let stderr = shortened(String::from_utf8_lossy(&output.stderr).trim(), 4_000);
         match serde_json::from_slice(&output.stdout) {
             Ok(json) if !stderr.lines().any(|line| line.starts_with("error: ")) => {
-                Ok(Ended { code: output.status.code(), json, stderr })
+                Ok(CommandOutput { code: output.status.code(), json, stderr })
             }
-            _ if stderr.is_empty() => Err(format!("isrlab ended without a result ({})", output.status)),
-            _ => Err(stderr),
+            _ if stderr.is_empty() => Err(Error::NoResult(output.status)),
+            _ => Err(Error::Failed { stderr }),
         }
     }
 
-    async fn limit_reached(&self, out: Option<&Path>) -> String {
+    async fn limit_reached(&self, out: Option<&Path>) -> Error {
         let (McpArgs { max_seconds, max_megabytes }, started) = (&self.limits, Instant::now());
         loop {
-            tokio::time::sleep(TICK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
             let files = out.into_iter().flat_map(std::fs::read_dir).flatten().flatten();
             let bytes: u64 = files.flat_map(|file| file.metadata()).map(|file| file.len()).sum();
             if bytes / 1_000_000 >= *max_megabytes {
-                return format!("the call was stopped at {max_megabytes} MB of files (--max-megabytes)");
+                return Error::SizeLimit(*max_megabytes);
             }
             if started.elapsed().as_secs() >= *max_seconds {
-                return format!("the call was stopped after {max_seconds} s (--max-seconds)");
+                return Error::TimeLimit(*max_seconds);
             }
         }
     }

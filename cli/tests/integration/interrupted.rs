@@ -46,7 +46,7 @@ mod unix {
         let timeline = lab.path("out/timeline.csv");
         let begun = || std::fs::metadata(&timeline).is_ok_and(|file| file.len() > 100_000);
         let got = interrupted(&lab, &args, "-INT", begun).code(3);
-        let got = got.err_has("stopping; once more ends at once");
+        let got = got.err_has("stopping; press Ctrl-C again to exit immediately");
         got.out_has("Interrupted: 0 of 1 ").out_has("post-4485, seed 1: stopped at ");
         for name in lab.names("out").iter().filter(|name| name.ends_with(".csv")) {
             is_whole_csv(name, &lab.bytes(&format!("out/{name}")));

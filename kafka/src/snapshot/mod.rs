@@ -39,6 +39,8 @@ pub enum Error {
 pub enum ScenarioError {
     #[error("the cluster's Kafka version is unknown; give it with --profile")]
     UnknownVersion,
+    #[error("the brokers report an invalid setting: {0}")]
+    Setting(Box<dyn std::error::Error + Send + Sync>),
     #[error("--topic: the cluster has no topic {0:?}; --format json lists all")]
     UnknownTopic(String),
     #[error("the cluster is too large for one scenario; choose topics with --topic")]

@@ -1,21 +1,17 @@
 //! A snapshot as a scenario for `isrlab replay`.
 
 use super::{Partition, ScenarioError, Snapshot, State};
+use isrlab_scenarios::file::{Broker, BrokerRef, Duration, Fault, FaultKind, Named, Producer, ScenarioFile, Settings, TomlDocument, Topic};
 use isrlab_scenarios::{FILE_BYTES_MAX, Scenario};
 
 /// A faster producer sends several records at a time, so that the replay stays short.
 const SENDS_PER_SECOND_MAX: f64 = 100.0;
 
-const HEAD: &str = r#"title = "A snapshot of a live cluster"
-
-about = """
+const ABOUT: &str = "\
 Brokers, topics and settings are those of the cluster. The current leader is the first replica of each partition.
 Brokers that were down stop at time 0; all other replicas start in sync. Rates of producers are measured.
 Record sizes, latencies and settings of clients are isrlab's defaults.
-"""
-
-duration = "60s"
-"#;
+";
 
 impl Snapshot {
     /// The scenario as TOML, with these topics, or with all if none is named.
@@ -27,23 +23,25 @@ impl Snapshot {
         if let Some(name) = topics.iter().find(|name| self.topics().all(|topic| topic[0].topic != **name)) {
             return Err(ScenarioError::UnknownTopic(name.clone()));
         }
-        let mut text = format!("{HEAD}compare = \"{}\"\n\n[settings]\n", profile.name);
-        for (name, value) in &self.settings {
-            if name == "broker.session.timeout.ms" {
-                text += "# The brokers report this value. Change it if your controllers have another one.\n";
-            }
-            text += &format!("\"{name}\" = {value}\n");
-        }
-        for (id, broker) in &self.brokers {
-            let rack =
-                broker.rack.as_ref().map_or(String::new(), |rack| format!(" # rack {}", rack.escape_debug()));
-            text += &format!("\n[[broker]]\nid = {id}{rack}\n");
-        }
-        for partitions in self.topics().filter(|topic| topics.is_empty() || topics.contains(&topic[0].topic))
-        {
-            text += &(topic(partitions) + &producer(partitions));
-        }
-        text += &self.faults();
+        let topics: Vec<&[Partition]> =
+            self.topics().filter(|topic| topics.is_empty() || topics.contains(&topic[0].topic)).collect();
+        let (down, running): (Vec<i32>, Vec<i32>) = self.brokers.keys().partition(|&&id| self.state(id) == State::Down);
+        let settings = Settings::from_properties(&self.settings);
+        let file = ScenarioFile {
+            title: "A snapshot of a live cluster".to_owned(),
+            about: Some(ABOUT.to_owned()),
+            duration: Duration::from_millis(60_000),
+            compare: vec![Named(profile)],
+            settings: Some(settings.map_err(|error| ScenarioError::Setting(error.into()))?),
+            brokers: self.brokers.keys().map(|&id| Broker { id, ..Broker::default() }).collect(),
+            topics: topics.iter().copied().map(topic).collect(),
+            producers: topics.iter().copied().filter_map(producer).collect(),
+            faults: down.into_iter().map(shutdown).collect(),
+            ..ScenarioFile::default()
+        };
+        let mut document = file.to_document();
+        self.add_comments(&mut document, &topics);
+        let text = document.to_string() + &running.first().map_or(String::new(), |&id| restart_example(id));
         if text.len() as u64 > FILE_BYTES_MAX {
             return Err(ScenarioError::TooLarge);
         }
@@ -57,48 +55,57 @@ impl Snapshot {
         self.partitions.chunk_by(|one, next| one.topic == next.topic)
     }
 
-    fn faults(&self) -> String {
-        let (down, running): (Vec<i32>, Vec<i32>) =
-            self.brokers.keys().partition(|&&id| self.state(id) == State::Down);
-        let stops = down.iter().map(|id| {
-            format!("\n[[fault]]\nname = \"broker-{id}-is-down\"\nkind = \"shutdown\"\nbroker = {id}\nat = \"0s\"\n")
-        });
-        let example = running.first().map(|id| {
-            format!(
-                "\n# Uncomment this to simulate a restart. With kind = \"crash\" the broker is killed.\n# [[fault]]\n\
-                 # name = \"restart\"\n# kind = \"shutdown\"\n# broker = {id}\n# at = \"10s\"\n# \"restart.after\" = \"20s\"\n"
-            )
-        });
-        stops.chain(example).collect()
-    }
-}
-
-fn topic(partitions: &[Partition]) -> String {
-    let mut text = format!("\n[[topic]]\nname = {:?}\n", partitions[0].topic);
-    if let Some(least) = partitions.iter().filter_map(|partition| partition.min_insync_replicas).max() {
-        text += &format!("\"min.insync.replicas\" = {least}\n");
-    }
-    text += "replicas = [\n";
-    for partition in partitions {
-        let mut replicas = partition.replicas.clone();
-        replicas.sort_by_key(|&id| Some(id) != partition.leader);
-        text += &format!("  {replicas:?},");
-        if replicas != partition.replicas || partition.isr.len() < replicas.len() {
-            text += &format!(" # replicas {:?}, ISR {:?}", partition.replicas, partition.isr);
+    fn add_comments(&self, document: &mut TomlDocument, topics: &[&[Partition]]) {
+        let advice = "The brokers report this value. Change it if your controllers have another one.";
+        document.comment("settings/broker.session.timeout.ms", advice);
+        for (index, broker) in self.brokers.values().enumerate() {
+            if let Some(rack) = &broker.rack {
+                document.comment(&format!("broker/{index}"), &format!("rack {}", rack.escape_debug()));
+            }
         }
-        text += "\n";
+        for (topic, partitions) in topics.iter().enumerate() {
+            for (index, partition @ Partition { replicas, isr, .. }) in partitions.iter().enumerate() {
+                if leader_first(partition) != *replicas || isr.len() < replicas.len() {
+                    let path = format!("topic/{topic}/replicas/{index}");
+                    document.comment(&path, &format!("replicas {replicas:?}, ISR {isr:?}"));
+                }
+            }
+        }
     }
-    text + "]\n"
 }
 
-fn producer(partitions: &[Partition]) -> String {
-    let rate: f64 = partitions.iter().filter_map(|partition| partition.records_per_second).sum();
-    if rate <= 0.0 {
-        return String::new();
+fn leader_first(partition: &Partition) -> Vec<i32> {
+    let mut replicas = partition.replicas.clone();
+    replicas.sort_by_key(|&id| Some(id) != partition.leader);
+    replicas
+}
+
+fn topic(partitions: &[Partition]) -> Topic {
+    let min_isr = partitions.iter().filter_map(|partition| partition.min_insync_replicas).max();
+    Topic {
+        name: partitions[0].topic.clone(),
+        min_insync_replicas: min_isr.map(|minimum| minimum as u32),
+        replicas: partitions.iter().map(leader_first).collect(),
+        ..Topic::default()
     }
-    let (topic, records) = (&partitions[0].topic, (rate / SENDS_PER_SECOND_MAX).ceil());
+}
+
+/// `None` if no load was measured.
+fn producer(partitions: &[Partition]) -> Option<Producer> {
+    let rate: f64 = partitions.iter().filter_map(|partition| partition.records_per_second).sum();
+    let records = (rate / SENDS_PER_SECOND_MAX).ceil();
+    let sends = (rate / records * 100.0).round() / 100.0;
+    (rate > 0.0).then(|| Producer { records: Some(records as u32), ..crate::producer(&partitions[0].topic, sends) })
+}
+
+fn shutdown(id: i32) -> Fault {
+    let broker = Some(BrokerRef::Id(id));
+    Fault { name: format!("broker-{id}-is-down"), kind: FaultKind::Shutdown, broker, ..Fault::default() }
+}
+
+fn restart_example(id: i32) -> String {
     format!(
-        "\n[[producer]]\nname = \"to-{topic:.246}\"\ntopic = {topic:?}\nacks = \"all\"\nrate = \"{:.2}/s\"\nrecords = {records}\n",
-        rate / records
+        "\n# Uncomment this to simulate a restart. With kind = \"crash\" the broker is killed.\n# [[fault]]\n\
+         # name = \"restart\"\n# kind = \"shutdown\"\n# broker = {id}\n# at = \"10s\"\n# \"restart.after\" = \"20s\"\n"
     )
 }

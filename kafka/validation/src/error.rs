@@ -1,6 +1,5 @@
 //! The errors of this crate.
 
-use isrlab_reports::ReportError;
 use isrlab_scenarios::LoadError;
 use isrlab_sim::SelfCheckFailure;
 use isrlab_sim::cluster::SpecError;
@@ -36,7 +35,7 @@ pub enum Error {
     #[error(transparent)]
     Scenario(#[from] LoadError),
     #[error(transparent)]
-    Logs(#[from] ReportError),
+    Logs(#[from] isrlab_kafka::logs::Error),
     #[error(transparent)]
     Spec(#[from] SpecError),
     #[error("{0}")]

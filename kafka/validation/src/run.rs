@@ -4,7 +4,7 @@ use crate::clients::ClientEvent;
 use crate::faults::is_network_fault;
 use crate::recording::{ClientStats, Event, EventKind, RecordCounts, RecordedAction, Recording, TimestampStats};
 use crate::{Clients, Cluster, Kafka, Plan, Result, network, read};
-use isrlab_reports::logs::{Author, Change, Logs, time};
+use isrlab_kafka::logs::{Author, Change, Logs, parse_time};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
@@ -42,7 +42,7 @@ pub fn record(kafka: &Kafka, plan: &Plan, repetition: u32) -> Result<Recording> 
     let (paths, client_log) = (Vec::from_iter(plan.nodes().map(|id| cluster.log(id))), cluster.client_log());
     drop(cluster);
 
-    recorder.add_partition_changes(&Logs::read(&paths)?);
+    recorder.add_partition_changes(&Logs::read(&paths, Default::default())?);
     for (node, path) in plan.nodes().zip(&paths) {
         recorder.add_node_log(node, &read(path)?);
     }
@@ -122,7 +122,7 @@ impl Recorder<'_> {
         // A restarted controller replays its whole log before it becomes active.
         let mut is_replaying = false;
         for line in log.lines() {
-            let Some(at) = time(line, 0) else { continue };
+            let Some(at) = parse_time(line, 0) else { continue };
             let at_ms = at - self.window.start;
             if line.contains("Creating new QuorumController") {
                 is_replaying = true;
@@ -188,7 +188,7 @@ impl Recorder<'_> {
             let partition = line.split(" on topic-partition ").nth(1).and_then(|rest| rest.split(',').next());
             let partition = partition.and_then(|name| name.rsplit('-').next()?.parse().ok());
             let error = line.split("Error: ").nth(1).and_then(|rest| rest.split(['.', ' ']).next());
-            if let (Some(partition), Some(error), Some(at)) = (partition, error, time(line, 0))
+            if let (Some(partition), Some(error), Some(at)) = (partition, error, parse_time(line, 0))
                 && self.window.contains(&at)
             {
                 let stats = self.recording.produce.entry(partition).or_default();

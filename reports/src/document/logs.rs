@@ -3,8 +3,10 @@
 use super::{Block, Cell, Document, Item, Section, Status, TableBuilder, Verdict, non_empty, sections};
 use crate::ExitCode;
 use crate::figure::observed;
+use super::log_finding::{describe, next_step};
+use crate::results::CellResult;
 use crate::human::{Format, count, counted, duration, plural};
-use crate::logs::{Cause, Finding, Logs, Trial, clock};
+use isrlab_kafka::logs::{Cause, Finding, Logs, format_time};
 use itertools::Itertools;
 use serde_json::{Value, json};
 
@@ -14,6 +16,15 @@ const ROWS_MAX: usize = 20;
 const PANELS_MAX: usize = 6;
 /// Quoted log lines are cut after this many characters. JSON has the full text.
 const LINE_CHARS_MAX: usize = 180;
+
+/// The failures in the logs, simulated with one change or with none.
+pub struct Trial {
+    /// Such as `replica.lag.time.max.ms=60s`; empty for none.
+    pub change: String,
+    /// See [`Logs::assumptions`].
+    pub assumptions: Vec<&'static str>,
+    pub result: CellResult,
+}
 
 /// The totals of one partition.
 struct Row {
@@ -33,7 +44,7 @@ pub fn logs(logs: &Logs, min_isr: Option<usize>, trials: &[Trial]) -> (Document,
     let code = if logs.entries.all.is_empty() { ExitCode::NothingRan } else { ExitCode::Held };
     let (start, end) = logs.span();
     let (files, lines) = (counted(logs.entries.files.len(), "file"), counted(logs.entries.lines, "line"));
-    let when = logs.entries.span.map_or(String::new(), |_| format!(", {} to {}", clock(start), clock(end)));
+    let when = logs.entries.span.map_or(String::new(), |_| format!(", {} to {}", format_time(start), format_time(end)));
     let changed = rows.iter().filter(|row| row.removals > 0).collect_vec();
     let drawn = changed.iter().take(PANELS_MAX).map(|row| row.index).collect_vec();
     let figure = (!drawn.is_empty()).then(|| Block::Figure(observed(logs, &drawn).into()));
@@ -74,8 +85,8 @@ fn rows(logs: &Logs, min_isr: Option<usize>) -> Vec<Row> {
         let time = |times: &Option<Vec<i64>>| times.as_ref().map(|times| times[index]);
         Row {
             index,
-            removals: partition.unseen,
-            returns: partition.unseen,
+            removals: partition.unattributed_expansions,
+            returns: partition.unattributed_expansions,
             under_replicated_ms: under_replicated[index],
             // A topic can override the brokers' setting, so its leader's log lines take precedence.
             under_min_isr_ms: time(&by_option).or_else(|| logged_under_min_isr(logs, index)).or(time(&by_broker_setting)),
@@ -84,7 +95,7 @@ fn rows(logs: &Logs, min_isr: Option<usize>) -> Vec<Row> {
     let mut rows = rows.collect_vec();
     for change in history.changes.iter().filter(|change| !change.joined) {
         rows[change.partition].removals += 1;
-        rows[change.partition].returns += u64::from(change.back_at.is_some());
+        rows[change.partition].returns += u64::from(change.rejoined_at.is_some());
     }
     rows.sort_by_key(|row| std::cmp::Reverse((row.returns, row.removals)));
     rows
@@ -143,15 +154,15 @@ fn item(logs: &Logs, finding: &Finding) -> Item {
         " Likely, from the pattern of the changes."
     };
     let when = match finding.times.as_slice() {
-        [first, .., last] => format!("{} to {}", clock(first.0), clock(last.0)),
-        all => clock(all[0].0),
+        [first, .., last] => format!("{} to {}", format_time(first.0), format_time(last.0)),
+        all => format_time(all[0].0),
     };
-    let mut details = vec![format!("{when}.{certainty} {}", finding.cause.next_step())];
+    let mut details = vec![format!("{when}.{certainty} {}", next_step(finding.cause))];
     details.extend(finding.lines.iter().map(|&line| {
         let entry = &logs.entries.all[line];
-        format!("{}: {}", logs.entries.place(entry.file, entry.line), shortened(&entry.text))
+        format!("{}: {}", logs.entries.location(entry.file, entry.line), shortened(&entry.text))
     }));
-    Item::new(status, format!("{}.", finding.text), details)
+    Item::new(status, format!("{}.", describe(logs, finding)), details)
 }
 
 fn shortened(line: &str) -> String {
@@ -174,7 +185,7 @@ fn effects(trials: &[Trial]) -> Vec<String> {
     let Some((baseline, changes)) = trials.split_first() else { return Vec::new() };
     let effect = |trial: &Trial| {
         let differs = |(metric, title, show): &(&str, &str, Format)| {
-            let [new, old] = [trial, baseline].map(|trial| trial.metric(metric).mean().unwrap_or(0.0));
+            let [new, old] = [trial, baseline].map(|trial| trial.result.metric(metric).mean().unwrap_or(0.0));
             // Differences this small are noise from the seeds.
             let is_same = (new - old).abs() <= 0.02 * old.max(new);
             (!is_same).then(|| format!("{title} {} instead of {}", show(new), show(old)))
@@ -193,7 +204,7 @@ fn what_if(trials: &[Trial]) -> Vec<Block> {
     table.text("what if", |trial| if trial.change.is_empty() { "as in the logs".into() } else { trial.change.clone() });
     for (metric, title, format) in COMPARED {
         let cell = |trial: &&Trial| {
-            let moments = trial.metric(metric);
+            let moments = trial.result.metric(metric);
             let [mean, min, max] = [moments.mean(), moments.min(), moments.max()].map(|value| value.unwrap_or(0.0));
             let range = if min == max { String::new() } else { format!(" ({} to {})", format(min), format(max)) };
             Cell::number(Some(mean), |mean| format(mean) + &range)
@@ -235,10 +246,10 @@ fn unreadable_lines(logs: &Logs) -> impl Iterator<Item = Block> {
     let entries = &logs.entries;
     let unreadable = entries.first_unreadable.map(|(file, line)| {
         let lines = plural(entries.unreadable, "line looks", "lines look");
-        format!("{lines} like one about the ISR but cannot be read; the first is {}.", entries.place(file, line))
+        format!("{lines} like one about the ISR but cannot be read; the first is {}.", entries.location(file, line))
     });
-    let undated = (entries.timeless > 0).then(|| {
-        let lines = plural(entries.timeless, "line has", "lines have");
+    let undated = (entries.without_time > 0).then(|| {
+        let lines = plural(entries.without_time, "line has", "lines have");
         format!("{lines} no date and time; the time of the line before is used.")
     });
     unreadable.into_iter().chain(undated).map(Block::Text)
@@ -260,31 +271,31 @@ fn data(logs: &Logs, rows: &[Row], trials: &[Trial]) -> Value {
     let finding = |finding: &Finding| {
         let lines = finding.lines.iter().map(|&line| {
             let entry = &logs.entries.all[line];
-            json!({ "place": logs.entries.place(entry.file, entry.line), "text": entry.text })
+            json!({ "place": logs.entries.location(entry.file, entry.line), "text": entry.text })
         });
         json!({
             "cause": finding.cause.name(),
-            "text": finding.text,
+            "text": describe(logs, finding),
             "broker": finding.broker,
             "certain": finding.cause.is_logged(),
-            "next_step": finding.cause.next_step(),
-            "first": clock(finding.times[0].0),
-            "last": clock(finding.times[finding.times.len() - 1].0),
+            "next_step": next_step(finding.cause),
+            "first": format_time(finding.times[0].0),
+            "last": format_time(finding.times[finding.times.len() - 1].0),
             "times": finding.times.len(),
             "lines": lines.collect_vec(),
         })
     };
     let trial = |trial: &Trial| {
         let metric = |name: &str| {
-            let moments = trial.metric(name);
+            let moments = trial.result.metric(name);
             json!({ "mean": moments.mean(), "min": moments.min(), "max": moments.max() })
         };
         let metrics = Value::from_iter(COMPARED.map(|(name, ..)| (name, metric(name))));
         json!({ "change": trial.change, "assumptions": trial.assumptions, "metrics": metrics })
     };
     json!({
-        "from": clock(start),
-        "to": clock(end),
+        "from": format_time(start),
+        "to": format_time(end),
         "lines": logs.entries.lines,
         "lines_unreadable": logs.entries.unreadable,
         "causes": logs.findings.iter().map(finding).collect_vec(),

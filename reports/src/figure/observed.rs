@@ -2,7 +2,7 @@
 
 use super::lanes::{Lane, lane_legend, lanes};
 use super::{Figure, Panel, Scale};
-use crate::logs::Logs;
+use isrlab_kafka::logs::Logs;
 use itertools::Itertools;
 
 /// Builds a figure with a panel for each of `partitions`, which are indexes into the history.

@@ -4,7 +4,7 @@ use super::isr_changes::{IsrChanges, Row as ChangeRow};
 use super::leadership::{Leadership, Row as LeaderRow};
 use super::{Rows, Table, Writer, columns_of, identity_columns};
 use crate::layout::PartitionName;
-use crate::logs::{Author, Change, History, Logs};
+use isrlab_kafka::logs::{Author, Change, History, Logs};
 use isrlab_sim::cluster::{IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, LeaderChange};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::{ReplicaSet, UNKNOWN_OFFSET};
@@ -69,7 +69,7 @@ fn as_simulated(logs: &Logs, change: &Change, at: SimTime) -> (PartitionName, Is
         (Author::Leader(_), false) => IsrCause::LagTime,
         _ => IsrCause::Controller,
     };
-    let event = &logs.entries.all[change.entry].found.event;
+    let event = &logs.entries.all[change.entry].observation.event;
     let (high_watermark, end_offset) = event.offsets();
     let simulated = IsrChange {
         at,
@@ -84,7 +84,7 @@ fn as_simulated(logs: &Logs, change: &Change, at: SimTime) -> (PartitionName, Is
             slot: brokers.iter().position(|&id| id == change.replica).unwrap_or(0),
             broker: change.replica,
             cause,
-            known_leo: event.late(change.replica).and_then(|late| late.end_offset).unwrap_or(UNKNOWN_OFFSET),
+            known_leo: event.out_of_sync(change.replica).and_then(|late| late.end_offset).unwrap_or(UNKNOWN_OFFSET),
             // Kafka logs the last caught-up time in UTC, but the time zone of the log line is unknown.
             since_caught_up_ms: None,
         }],

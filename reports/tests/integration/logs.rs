@@ -3,7 +3,7 @@
 use flate2::read::GzDecoder;
 use isrlab_reports::ExitCode;
 use isrlab_reports::document;
-use isrlab_reports::logs::Logs;
+use isrlab_kafka::logs::Logs;
 use std::io::Read;
 use std::path::PathBuf;
 
@@ -11,7 +11,7 @@ fn read(text: &str) -> Logs {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("server.log");
     std::fs::write(&file, text).unwrap();
-    Logs::read(&[file]).unwrap()
+    Logs::read(&[file], Default::default()).unwrap()
 }
 
 fn causes(logs: &Logs) -> Vec<String> {
@@ -168,11 +168,9 @@ fn a_follower_that_fails_for_all_leaders_is_one_cause() {
     }
     let logs = read(&text);
     assert_eq!(causes(&logs), ["follower-or-network:2"]);
-    assert!(
-        logs.findings[0].text.contains("from the ISR of 6 partitions by brokers 1 and 3"),
-        "{}",
-        logs.findings[0].text
-    );
+    let removals = logs.findings[0].removals.as_ref().unwrap();
+    assert_eq!((removals.partitions.len(), &removals.leaders), (6, &[1, 3].into()));
+    assert!(document::logs(&logs, None, &[]).0.json().contains("from the ISR of 6 partitions by brokers 1 and 3"));
 }
 
 #[test]
@@ -186,9 +184,9 @@ fn files_are_put_in_order_of_time_and_compressed_ones_opened() {
     let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     std::io::Write::write_all(&mut encoder, line(10, "Shrinking ISR from 1,2 to 1").as_bytes()).unwrap();
     std::fs::write(&packed, encoder.finish().unwrap()).unwrap();
-    let logs = Logs::read(&[plain, packed]).unwrap();
+    let logs = Logs::read(&[plain, packed], Default::default()).unwrap();
     assert_eq!(changes(&logs), "t-3: -2 +2");
-    let missing = Logs::read(&[PathBuf::from("no/such.log")]).err().unwrap().to_string();
+    let missing = Logs::read(&[PathBuf::from("no/such.log")], Default::default()).err().unwrap().to_string();
     assert!(missing.starts_with("failed to read no/such.log: "), "{missing}");
 }
 
@@ -221,7 +219,7 @@ mod any_input {
 
 #[test]
 fn zstd_needs_its_feature_and_says_so() {
-    let logs = Logs::read(&[PathBuf::from("tests/logs/server.log.zst")]);
+    let logs = Logs::read(&[PathBuf::from("tests/logs/server.log.zst")], Default::default());
     if cfg!(feature = "zstd") {
         assert_eq!(changes(&logs.unwrap()), "t-3: -2");
     } else {

@@ -1,6 +1,6 @@
 //! `isrlab logs` names the faults that the harness injected.
 
-use isrlab_reports::logs::Logs;
+use isrlab_kafka::logs::Logs;
 use isrlab_validation::compare::timeline::Timeline;
 use isrlab_validation::recording::Recording;
 use std::collections::BTreeSet;
@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 pub fn named(recording: &Recording) -> BTreeSet<(&'static str, i32)> {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, recording.log.join("\n")).unwrap();
-    let logs = Logs::read(&[file.path().to_owned()]).unwrap();
+    let logs = Logs::read(&[file.path().to_owned()], Default::default()).unwrap();
     assert_eq!(logs.entries.unreadable, 0, "{}", recording.name);
     logs.findings.iter().map(|finding| (finding.cause.name(), finding.broker.unwrap())).collect()
 }

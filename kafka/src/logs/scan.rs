@@ -1,9 +1,11 @@
-//! Pieces of log lines: names, numbers, lists of brokers, times.
+//! Parsers for the parts of a log line: names, numbers, broker lists and times.
 
-use super::line::Ids;
 use chrono::{DateTime, NaiveDate, TimeDelta};
 
-/// What follows `mark`.
+/// Broker ids, sorted: Kafka logs the members of an ISR in any order.
+pub type Ids = Vec<i32>;
+
+/// The text after the first `mark`.
 pub fn after<'a>(text: &'a str, mark: &str) -> Option<&'a str> {
     text.find(mark).map(|at| &text[at + mark.len()..])
 }
@@ -13,11 +15,16 @@ pub fn between<'a>(text: &'a str, from: &str, to: &str) -> Option<&'a str> {
     Some(&rest[..rest.find(to).unwrap_or(rest.len())])
 }
 
-/// The whole number that a text begins with.
+/// The integer at the start of `text`.
 pub fn number(text: &str) -> Option<i64> {
     let digits = text.strip_prefix('-').unwrap_or(text);
     let length = digits.bytes().take_while(u8::is_ascii_digit).count();
     text[..text.len() - digits.len() + length].parse().ok()
+}
+
+/// The id or epoch after `mark`.
+pub fn id_after(text: &str, mark: &str) -> Option<i32> {
+    after(text, mark).and_then(number).map(|id| id as i32)
 }
 
 /// `topic-0`, or `topic,0` up to 0.11. A topic's name may have dashes and dots.
@@ -29,8 +36,8 @@ pub fn partition(name: &str) -> Option<(String, u32)> {
     (!topic.is_empty() && topic.chars().all(is_plain)).then(|| (topic.to_owned(), number))
 }
 
-/// The brokers that a text begins with, `1,2`, `[1, 2]` or `Set(1, 2)`, and what follows them. No
-/// broker at all needs brackets.
+/// The broker list at the start of `text`, such as `1,2`, `[1, 2]` or `Set(1, 2)`, and the rest of the
+/// text. An empty list must have brackets.
 pub fn ids(text: &str) -> Option<(Ids, &str)> {
     let inner = text.trim_start_matches(|c: char| c.is_ascii_alphabetic());
     let closing = match inner.chars().next()? {
@@ -40,7 +47,7 @@ pub fn ids(text: &str) -> Option<(Ids, &str)> {
         _ => {
             let is_list = |c: char| c.is_ascii_digit() || c == ',' || c == ' ';
             let list = &inner[..inner.find(|c| !is_list(c)).unwrap_or(inner.len())];
-            // `1,2 and version …`: the blank is not of the list.
+            // `1,2 and version …`: the space is not part of the list.
             let list = list.trim_end_matches([' ', ',']);
             return Some((sorted(list)?, &inner[list.len()..]));
         }
@@ -56,12 +63,12 @@ fn sorted(list: &str) -> Option<Ids> {
     Some(ids)
 }
 
-/// 2000 to 2100: other dates are something else.
+/// The years 2000 to 2099. A date outside them is not the time of the line.
 const TIMES: std::ops::Range<i64> = 946_684_800_000..4_102_444_800_000;
 
-/// The time of a line in milliseconds since 1970. Kafka's own, the last one before `at`, has no zone;
-/// what a collector wrote in front of it is used only if there is no other.
-pub fn time(line: &str, at: usize) -> Option<i64> {
+/// The time of a line in milliseconds since 1970. It is the last date before byte `at`, so Kafka's own
+/// time wins over a prefix from a log collector. Without one, it is the first date after `at`.
+pub fn parse_time(line: &str, at: usize) -> Option<i64> {
     any_time(line, at).filter(|time| TIMES.contains(time))
 }
 
@@ -100,8 +107,8 @@ fn any_time(line: &str, at: usize) -> Option<i64> {
     Some(time.and_utc().timestamp_millis() + millis)
 }
 
-/// `2016-12-18 15:15:55.046`, as in the logs.
-pub fn clock(at: i64) -> String {
+/// Formats milliseconds since 1970 as `2016-12-18 15:15:55.046`. 0 stands for an unknown time.
+pub fn format_time(at: i64) -> String {
     if at == 0 {
         return "an unknown time".to_owned();
     }

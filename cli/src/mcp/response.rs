@@ -1,7 +1,8 @@
-//! What the tools return: a few sentences, and links to the rest.
+//! The responses of the tools: a few sentences, and links to the files.
 
 use super::request::{models, options_of};
-use super::workspace::Ended;
+use super::workspace::CommandOutput;
+use super::{Error, shortened};
 use isrlab_reports::folder::AtomicFile;
 use isrlab_scenarios::{Scenario, library};
 use isrlab_sim::protocol::Profile;
@@ -52,11 +53,11 @@ impl Library {
 pub struct Validation {
     valid: bool,
     /// The first 20.
-    mistakes: Vec<Mistake>,
+    mistakes: Vec<Diagnostic>,
 }
 
 #[derive(Serialize, JsonSchema)]
-struct Mistake {
+struct Diagnostic {
     line: Option<u64>,
     key: Option<String>,
     message: Option<String>,
@@ -69,14 +70,14 @@ impl Validation {
         let mistakes = items(&file["diagnostics"]).iter().take(ITEMS_MAX).map(|one| {
             let [key, message, accepted, help] =
                 ["key", "message", "accepted", "help"].map(|name| text(&one[name]));
-            Mistake { line: one["line"].as_u64(), key, message, accepted, help }
+            Diagnostic { line: one["line"].as_u64(), key, message, accepted, help }
         });
         Validation { valid: file["sound"] == true, mistakes: mistakes.collect() }
     }
 }
 
 #[derive(Serialize, JsonSchema)]
-pub struct Answer {
+pub struct Summary {
     status: Status,
     verdict: String,
     findings: Vec<String>,
@@ -105,14 +106,13 @@ enum Status {
 }
 
 /// Saves the whole result in the folder, and returns its summary.
-pub fn write(ended: &Ended, folder: &Path) -> Result<CallToolResult, String> {
-    let json = &ended.json;
-    AtomicFile::write(&folder.join(RESULT), format!("{json:#}\n").as_bytes())
-        .map_err(|error| error.to_string())?;
+pub fn write(output: &CommandOutput, folder: &Path) -> Result<CallToolResult, Error> {
+    let json = &output.json;
+    AtomicFile::write(&folder.join(RESULT), format!("{json:#}\n").as_bytes())?;
     let findings = findings(json);
-    let notes = ended.stderr.lines().filter(|line| line.starts_with("note: ")).map(str::to_owned);
-    let answer = Answer {
-        status: match ended.code {
+    let notes = output.stderr.lines().filter(|line| line.starts_with("note: ")).map(str::to_owned);
+    let summary = Summary {
+        status: match output.code {
             Some(0) => Status::AsExpected,
             Some(1) => Status::Violated,
             Some(5) => Status::Bug,
@@ -126,9 +126,9 @@ pub fn write(ended: &Ended, folder: &Path) -> Result<CallToolResult, String> {
         folder: folder.display().to_string(),
         files: files(folder),
     };
-    let mut result = CallToolResult::structured(json!(answer));
+    let mut result = CallToolResult::structured(json!(summary));
     let link = |name: &String| ContentBlock::resource_link(Resource::new(uri(&folder.join(name)), name));
-    result.content.extend(answer.files.iter().map(link));
+    result.content.extend(summary.files.iter().map(link));
     Ok(result)
 }
 
@@ -144,7 +144,7 @@ fn findings(json: &Value) -> Vec<String> {
     sentences.chain(failed.chain(rows).chain(&claims).map(row)).collect()
 }
 
-/// The plain fields of an object as one line.
+/// The scalar fields of an object as one line.
 fn row(row: &Value) -> String {
     let fields = row.as_object().into_iter().flatten().filter_map(|(name, value)| match value {
         Value::String(text) => Some(format!("{name}: {text}")),
@@ -180,9 +180,3 @@ fn text(value: &Value) -> Option<String> {
     value.as_str().map(|text| shortened(text, SENTENCE_BYTES_MAX))
 }
 
-pub fn shortened(text: &str, bytes_max: usize) -> String {
-    match text.len() > bytes_max {
-        true => format!("{}… (shortened)", &text[..text.floor_char_boundary(bytes_max)]),
-        false => text.to_owned(),
-    }
-}

@@ -1,64 +1,72 @@
-//! The incidents of logs as a scenario for `isrlab replay`. What a log does not say is estimated, and the
-//! scenario says so.
+//! Turns the failures in logs into a scenario. The scenario says which of its values are estimates.
 
 use super::finding::Cause;
-use super::settings::{LAG_TIME, MIN_ISR};
-use super::text::clock;
-use super::{BrokerChange, BrokerEvent, Ids, Logs};
-use isrlab_sim::protocol::Profile;
+use super::scan::format_time;
+use super::settings::MIN_ISR;
+use super::{BrokerChange, BrokerEvent, Error, Ids, Logs};
+use isrlab_protocol::Profile;
+use isrlab_scenarios::file::{self, Broker, BrokerRef, Duration, FailoverCause, FaultKind, Named, ScenarioFile, Topic};
 use std::collections::BTreeMap;
-use std::fmt::Write;
+use std::ops::Range;
 
-/// Before the first incident, and after the last one.
+/// The simulated time before the first failure; twice as much follows the last one.
 const MARGIN_MS: i64 = 20_000;
-/// Between two failures no more time is simulated.
-const CALM_MS: i64 = 60_000;
-/// Partitions of the scenario: those whose ISR changed most.
+/// The longest simulated time between two failures.
+const QUIET_MS_MAX: i64 = 60_000;
+/// The scenario keeps this many partitions: those whose ISR changed most.
 const PARTITIONS_MAX: usize = 50;
 const REPLICAS_MAX: usize = 8;
 
-const CONTROLLER: &str = "controller-failover";
 const CONTROLLER_PAUSED: &str = "The simulation assumes that the controller paused for the session timeout, not the \
     broker that it fenced. The real pause may have been longer, and the simulated controller may fence another broker.";
-const STALL: &str = "link-stall";
 const FETCHES_STALLED: &str = "The simulation assumes that only the fetches of the removed follower stalled. A pause \
     of this length would have ended its session.";
 const LEADER_FENCED: &str = "The simulation assumes that the leader paused for longer than the session timeout, so it \
     loses its session. The logs may not show this: check that the settings are those of that time.";
 
-/// Something that happened to a broker, or to the controller that fenced it.
+/// A failure of a broker, or of the controller that fenced it.
 struct Fault {
-    kind: &'static str,
+    kind: FaultKind,
     broker: i32,
     from: i64,
     until: Option<i64>,
+    /// The evidence, as a comment for the scenario.
     why: &'static str,
 }
 
 impl Fault {
-    /// The keys that say where it happens and for how long. The scenario ends at `end`.
-    fn keys(&self, end: i64) -> String {
+    /// `scenario` is the time that the scenario covers. `number` counts from 1.
+    fn to_file(&self, number: usize, scenario: Range<i64>) -> file::Fault {
         let Fault { kind, broker, from, until, .. } = *self;
-        let length = (until.unwrap_or(end) - from).max(1);
+        let length = Some(Duration::from_millis((until.unwrap_or(scenario.end) - from).max(1) as u64));
+        let at = Duration::from_millis((from - scenario.start) as u64);
+        let name = |kind: &str| format!("{kind}-{number}");
+        let on_broker = file::Fault { kind, at, broker: Some(BrokerRef::Id(broker)), ..file::Fault::default() };
+        let restart_after = until.and(length);
         match kind {
-            CONTROLLER => format!("how = \"pause\"\nfor = \"{length}ms\"\n"),
-            STALL => format!("\"client.broker\" = {broker}\nfor = \"{length}ms\"\n"),
-            "pause" => format!("broker = {broker}\nfor = \"{length}ms\"\n"),
-            _ if until.is_some() => format!("broker = {broker}\n\"restart.after\" = \"{length}ms\"\n"),
-            _ => format!("broker = {broker}\n"),
+            FaultKind::ControllerFailover => {
+                let how = Some(FailoverCause::Pause);
+                file::Fault { name: name("controller-failover"), broker: None, how, length, ..on_broker }
+            }
+            FaultKind::LinkStall => {
+                file::Fault { name: name("link-stall"), broker: None, client_broker: Some(broker), length, ..on_broker }
+            }
+            FaultKind::Pause => file::Fault { name: name("pause"), length, ..on_broker },
+            FaultKind::Crash => file::Fault { name: name("crash"), restart_after, ..on_broker },
+            _ => file::Fault { name: name("shutdown"), restart_after, ..on_broker },
         }
     }
 }
 
-/// Shortens the time between failures: a month of logs need not be simulated whole.
-fn leave_out_calm_times(faults: &mut [Fault]) {
+/// Shortens the time between failures: a month of logs need not be simulated in full.
+fn shorten_quiet_times(faults: &mut [Fault]) {
     let mut left_out = 0;
     let mut busy_until: Option<i64> = None;
     for fault in faults {
         let from = fault.from - left_out;
-        let calm = busy_until.map_or(0, |busy| (from - busy - CALM_MS).max(0));
-        left_out += calm;
-        fault.from = from - calm;
+        let excess = busy_until.map_or(0, |busy| (from - busy - QUIET_MS_MAX).max(0));
+        left_out += excess;
+        fault.from = from - excess;
         fault.until = fault.until.map(|until| until - left_out);
         busy_until = busy_until.max(Some(fault.until.unwrap_or(fault.from)));
     }
@@ -84,81 +92,74 @@ impl Logs {
     ///
     /// # Errors
     /// If no broker failed, or if the logs do not say enough.
-    pub fn scenario(&self, profile: &Profile, min_isr: Option<usize>) -> Result<String, String> {
+    pub fn scenario(&self, profile: &Profile, min_isr: Option<usize>) -> Result<String, Error> {
         let mut faults = self.faults(profile);
         faults.sort_by_key(|fault| fault.from);
-        let real: Vec<i64> = faults.iter().map(|fault| fault.from).collect();
-        leave_out_calm_times(&mut faults);
-        let Some(first) = faults.first() else {
-            return Err("the logs show no failure of a broker that could be simulated".to_owned());
-        };
+        let logged_starts: Vec<i64> = faults.iter().map(|fault| fault.from).collect();
+        shorten_quiet_times(&mut faults);
+        let first = faults.first().ok_or(Error::NoFailure)?;
         let start = first.from - MARGIN_MS;
         // A failure without an end must last until a leader or the controller notices it.
-        let noticed =
-            [LAG_TIME, session_timeout(profile).0].map(|name| self.settings.number(name).unwrap_or(0));
-        let noticed = noticed[0].max(noticed[1]) * 3 / 2;
-        let ends = faults.iter().map(|fault| fault.until.unwrap_or(fault.from + noticed));
+        let timeout = self.settings.lag_time_ms().max(self.settings.number(session_timeout(profile).0));
+        let detection_ms = timeout.unwrap_or(0) * 3 / 2;
+        let ends = faults.iter().map(|fault| fault.until.unwrap_or(fault.from + detection_ms));
         let end = ends.max().unwrap_or(start) + 2 * MARGIN_MS;
         let (brokers, topics) = self.topics();
         if topics.is_empty() {
-            return Err("the logs name no partition with its replicas".to_owned());
+            return Err(Error::NoPartition);
         }
-        let mut text = format!(
-            "title = \"What the logs show, as a simulation\"\n\nabout = \"\"\"\nMade from broker logs. Time 0 is {} in the \
-             logs. Calm times between failures are left out.\nHow long failures lasted is estimated from ISR changes and \
-             session timeouts. The load is not in the logs:\nchange `rate` to that of your producers.\n\"\"\"\n\nduration = \"{}ms\"\ncompare = \"{}\"\n",
-            clock(start),
-            end - start,
-            profile.name
-        );
-        text += &self.settings(profile, min_isr, &faults);
-        brokers.iter().for_each(|id| text += &format!("\n[[broker]]\nid = {id}\n"));
-        for (topic, partitions) in &topics {
-            let lists: Vec<String> = partitions.iter().map(|ids| format!("{ids:?}")).collect();
-            text += &format!("\n[[topic]]\nname = \"{topic}\"\nreplicas = [{}]\n", lists.join(", "));
+        let (settings, raised_timeout) = self.scenario_settings(profile, min_isr, &faults);
+        let file = ScenarioFile {
+            title: "The failures in the logs, as a simulation".to_owned(),
+            about: Some(format!(
+                "Made from broker logs. Time 0 is {} in the logs. Quiet times between failures are left out.\nThe length \
+                 of each failure is estimated from ISR changes and session timeouts. The load is not in the logs:\nchange \
+                 `rate` to that of your producers.\n",
+                format_time(start)
+            )),
+            duration: Duration::from_millis((end - start) as u64),
+            compare: vec![Named(*profile)],
+            settings: Some(settings).filter(|settings| *settings != file::Settings::default()),
+            brokers: brokers.into_iter().map(|id| Broker { id, ..Broker::default() }).collect(),
+            producers: topics.keys().map(|topic| crate::producer(topic, 100.0)).collect(),
+            topics: (topics.into_iter())
+                .map(|(name, replicas)| Topic { name: name.to_owned(), replicas, ..Topic::default() })
+                .collect(),
+            faults: faults.iter().zip(1..).map(|(fault, number)| fault.to_file(number, start..end)).collect(),
+            ..ScenarioFile::default()
+        };
+        let mut document = file.to_document();
+        if let Some(key) = raised_timeout {
+            let reason = "No session timed out in the logs, so the timeout was longer than the pauses.";
+            document.comment(&format!("settings/{key}"), reason);
         }
-        for topic in topics.keys() {
-            text += &format!(
-                "\n[[producer]]\nname = \"to-{topic}\"\ntopic = \"{topic}\"\nacks = \"all\"\nrate = \"100/s\"\n"
-            );
+        for (index, (fault, logged_at)) in faults.iter().zip(logged_starts).enumerate() {
+            document.comment(&format!("fault/{index}"), &format!("{}: {}", format_time(logged_at), fault.why));
         }
-        for (number, fault) in faults.iter().enumerate() {
-            let Fault { kind, from, why, .. } = fault;
-            let keys = fault.keys(end);
-            let at = from - start;
-            let _ = write!(
-                text,
-                "\n# {}: {why}\n[[fault]]\nname = \"{kind}-{}\"\nkind = \"{kind}\"\nat = \"{at}ms\"\n{keys}",
-                clock(real[number]),
-                number + 1
-            );
-        }
-        Ok(text)
+        Ok(document.to_string())
     }
 
-    fn settings(&self, profile: &Profile, min_isr: Option<usize>, faults: &[Fault]) -> String {
-        let mut known = self.settings.clone();
-        known.0.extend(min_isr.map(|least| (MIN_ISR.to_owned(), least.to_string())));
-        let mut settings = known.toml();
+    /// Also returns the key of the session timeout if it had to be raised.
+    fn scenario_settings(&self, profile: &Profile, min_isr: Option<usize>, faults: &[Fault]) -> (file::Settings, Option<&'static str>) {
+        let mut settings = self.settings.0.clone();
+        settings.extend(min_isr.map(|minimum| (MIN_ISR.to_owned(), minimum.to_string())));
         // A broker was paused, and its session did not end: the timeout must have been longer.
-        let lengths = faults
-            .iter()
-            .filter(|fault| fault.kind == "pause")
-            .map(|fault| fault.until.unwrap_or(0) - fault.from);
-        let longest = lengths.max().unwrap_or(0);
+        let pauses = faults.iter().filter(|fault| fault.kind == FaultKind::Pause);
+        let longest = pauses.map(|fault| fault.until.unwrap_or(0) - fault.from).max().unwrap_or(0);
         let is_fenced = self.history.brokers.iter().any(|change| change.event == BrokerEvent::Fenced);
         let (key, default) = session_timeout(profile);
-        if !is_fenced && known.number(key).is_none() && longest >= default {
-            settings += "# No session timed out in the logs, so the timeout was longer than the pauses.\n";
-            settings += &format!("\"{key}\" = {}\n", (longest / 1_000 + 5) * 1_000);
+        let is_raised = !is_fenced && !settings.contains_key(key) && longest >= default;
+        if is_raised {
+            settings.insert(key.to_owned(), ((longest / 1_000 + 5) * 1_000).min(i32::MAX.into()).to_string());
         }
-        if settings.is_empty() { settings } else { format!("\n[settings]\n{settings}") }
+        let settings = file::Settings::from_properties(settings).expect("a scenario has accepted these settings");
+        (settings, is_raised.then_some(key))
     }
 
     fn faults(&self, profile: &Profile) -> Vec<Fault> {
         let (key, default) = session_timeout(profile);
         let session = self.settings.number(key);
-        let lag = self.settings.number(LAG_TIME).unwrap_or(profile.defaults.replica_lag_time_max_ms);
+        let lag = self.settings.lag_time_ms().unwrap_or(profile.defaults.replica_lag_time_max_ms);
         let mut faults = self.logged_faults(session.unwrap_or(default));
         faults.extend(self.inferred_faults(lag, session));
         faults
@@ -179,9 +180,9 @@ impl Logs {
                 next(BrokerEvent::Restarted).is_some_and(|start| until.is_none_or(|until| start <= until));
             let (kind, from, why) = match event {
                 BrokerEvent::Returned | BrokerEvent::Restarted => continue,
-                BrokerEvent::ShutsDown => ("shutdown", at, "The logs say that it was shut down."),
+                BrokerEvent::ShutsDown => (FaultKind::Shutdown, at, "The logs say that it was shut down."),
                 BrokerEvent::Fenced if was_restarted => {
-                    ("crash", at - session, "Its session timed out, and its process was started again.")
+                    (FaultKind::Crash, at - session, "Its session timed out, and its process was started again.")
                 }
                 BrokerEvent::Fenced
                     if self
@@ -189,21 +190,21 @@ impl Logs {
                         .iter()
                         .any(|finding| finding.blames_controller(change, &self.entries)) =>
                 {
-                    (CONTROLLER, at - session, CONTROLLER_PAUSED)
+                    (FaultKind::ControllerFailover, at - session, CONTROLLER_PAUSED)
                 }
                 BrokerEvent::Fenced => (
-                    "pause",
+                    FaultKind::Pause,
                     at - session,
                     "Its session timed out: it was silent for about the session timeout.",
                 ),
             };
-            let until = if kind == CONTROLLER { Some(at) } else { until };
-            let is_under_way = |fault: &Fault| match fault.kind {
+            let until = if kind == FaultKind::ControllerFailover { Some(at) } else { until };
+            let is_active = |fault: &Fault| match fault.kind {
                 // One pause of the controller can fence several brokers.
-                CONTROLLER => kind == CONTROLLER && Some(from) <= fault.until,
+                FaultKind::ControllerFailover => kind == FaultKind::ControllerFailover && Some(from) <= fault.until,
                 _ => fault.broker == broker && fault.until.is_none_or(|until| at <= until),
             };
-            if !faults.iter().any(is_under_way) {
+            if !faults.iter().any(is_active) {
                 faults.push(Fault { kind, broker, from, until, why });
             }
         }
@@ -229,9 +230,9 @@ impl Logs {
                 let from = at - lag - lag / 4;
                 let ends_session = session.is_some_and(|session| until.unwrap_or(at) - from >= session);
                 let (kind, why) = match finding.cause {
-                    _ if !ends_session => ("pause", why),
-                    Cause::LeaderPaused => ("pause", LEADER_FENCED),
-                    _ => (STALL, FETCHES_STALLED),
+                    _ if !ends_session => (FaultKind::Pause, why),
+                    Cause::LeaderPaused => (FaultKind::Pause, LEADER_FENCED),
+                    _ => (FaultKind::LinkStall, FETCHES_STALLED),
                 };
                 Fault { kind, broker, from, until, why }
             }));
@@ -245,14 +246,14 @@ impl Logs {
         let mut changes = vec![0_usize; history.partitions.len()];
         history.changes.iter().for_each(|change| changes[change.partition] += 1);
         let mut order: Vec<usize> = (0..changes.len()).collect();
-        order.sort_by_key(|&place| (std::cmp::Reverse(changes[place]), place));
+        order.sort_by_key(|&index| (std::cmp::Reverse(changes[index]), index));
         let mut topics: BTreeMap<&str, Vec<Ids>> = BTreeMap::new();
         let mut brokers: Ids = history.brokers.iter().map(|change| change.broker).collect();
         order.truncate(PARTITIONS_MAX);
-        order.sort_by_key(|&place| history.partitions[place].number);
-        for place in order {
-            let partition = &history.partitions[place];
-            let elected = history.elections.iter().find(|election| election.partition == place);
+        order.sort_by_key(|&index| history.partitions[index].number);
+        for index in order {
+            let partition = &history.partitions[index];
+            let elected = history.elections.iter().find(|election| election.partition == index);
             let leader = elected.map_or(partition.leader, |election| election.from);
             let mut replicas = partition.replicas.clone();
             if let Some(leader) = leader

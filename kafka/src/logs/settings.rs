@@ -1,11 +1,11 @@
 //! The settings of the brokers that wrote the logs.
 
 use isrlab_scenarios::{LoadError, Properties, Scenario, property_entries};
-use isrlab_sim::protocol::Profile;
+use isrlab_scenarios::file::{Duration, Named, ScenarioFile, Topic};
+use isrlab_protocol::Profile;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-pub(super) const LAG_TIME: &str = "replica.lag.time.max.ms";
 pub(super) const MIN_ISR: &str = "min.insync.replicas";
 
 /// Checked values by name. Durations are in milliseconds.
@@ -13,18 +13,21 @@ pub(super) const MIN_ISR: &str = "min.insync.replicas";
 pub struct Settings(pub(super) BTreeMap<String, String>);
 
 impl Settings {
-    /// Reads `server.properties` files. Also gives the names that are not used.
+    /// Reads `server.properties` files. Also returns which names are used.
     ///
     /// # Errors
     /// If a file cannot be read, if two have different values, or if a value is wrong.
     pub fn read(files: &[PathBuf], profile: &Profile) -> Result<(Settings, Properties), LoadError> {
         // The smallest scenario checks the values, even if the logs show no failure.
-        let smallest = format!(
-            "title = \"Settings\"\nduration = \"1s\"\ncompare = \"{}\"\nbrokers = 1\n\
-             [[topic]]\nname = \"t\"\n\"replication.factor\" = 1\n",
-            profile.name
-        );
-        let (scenario, properties) = Scenario::parse(&smallest, "--properties")?.with_properties(files)?;
+        let smallest = ScenarioFile {
+            title: "Settings".to_owned(),
+            duration: Duration::from_millis(1_000),
+            compare: vec![Named(*profile)],
+            broker_count: Some(1),
+            topics: vec![Topic { name: "t".to_owned(), replication_factor: Some(1), ..Topic::default() }],
+            ..ScenarioFile::default()
+        };
+        let (scenario, properties) = Scenario::parse(&smallest.to_toml(), "--properties")?.with_properties(files)?;
         let without_units = property_entries(&scenario.server_properties());
         Ok((Settings(properties.used.iter().cloned().chain(without_units).collect()), properties))
     }
@@ -33,16 +36,13 @@ impl Settings {
         self.0.get(name)?.parse().ok()
     }
 
-    pub(crate) fn min_isr(&self) -> Option<usize> {
+    /// `min.insync.replicas`, if it is set.
+    pub fn min_isr(&self) -> Option<usize> {
         self.number(MIN_ISR)?.try_into().ok()
     }
 
-    /// The lines of a `[settings]` table.
-    pub(super) fn toml(&self) -> String {
-        let line = |(name, value): (&String, &String)| {
-            let is_bare = value.parse::<i64>().is_ok() || value.parse::<bool>().is_ok();
-            if is_bare { format!("{name:?} = {value}\n") } else { format!("{name:?} = {value:?}\n") }
-        };
-        self.0.iter().map(line).collect()
+    /// `replica.lag.time.max.ms`, if it is set.
+    pub fn lag_time_ms(&self) -> Option<i64> {
+        self.number("replica.lag.time.max.ms")
     }
 }

@@ -1,17 +1,19 @@
 //! The ISR and the leader of each partition, from the logs.
 
 use super::input::{Entries, Entry};
-use super::line::{BrokerEvent, Event, Found, Ids};
+use super::line::{BrokerEvent, Event, Observation};
+use super::scan::Ids;
 use std::collections::BTreeMap;
 
-/// How long after an event the last line about it is logged.
+/// All lines about one event are logged within this time.
 const LOGGED_MS: i64 = 60_000;
 
+/// The node that changed an ISR.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Author {
     Leader(i32),
     Controller,
-    /// No line is about it: it follows from a later one.
+    /// The change is not logged. It is inferred from a later line.
     #[default]
     Unknown,
 }
@@ -29,11 +31,12 @@ pub struct Change {
     pub by: Author,
     /// Index of the line in [`Entries::all`].
     pub entry: usize,
-    /// When a replica that left was back.
-    pub back_at: Option<i64>,
+    /// The time at which a removed replica rejoined.
+    pub rejoined_at: Option<i64>,
     is_refused: bool,
 }
 
+/// A change of leader. `None` stands for no leader or an unknown one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Election {
     pub at: i64,
@@ -54,14 +57,14 @@ pub struct Partition {
     pub first_isr: Option<Ids>,
     pub leader: Option<i32>,
     epoch: i32,
-    /// No line says when another leader took over.
+    /// The leader changed, and no line says when.
     has_moved: bool,
-    /// Changes that the leader's next line about the ISR confirms: the first of them.
+    /// The index of the first change that the leader's next line about the ISR will confirm.
     unconfirmed: Option<usize>,
-    /// Returns to the ISR whose cause was not logged, and whose replica is not known.
-    pub unseen: u64,
+    /// The number of ISR expansions for which neither the replica nor its removal is logged.
+    pub unattributed_expansions: u64,
     pub refusals: u64,
-    /// Times at which Kafka itself called the partition under min ISR, and at which it no longer did.
+    /// Each time at which Kafka reported a change of "under min ISR", with the new value.
     pub under_min: Vec<(i64, bool)>,
 }
 
@@ -79,6 +82,7 @@ impl BrokerChange {
     }
 }
 
+/// The ISR changes, elections and broker events in the logs, each in order of time.
 #[derive(Debug, Default)]
 pub struct History {
     /// The first time in the logs.
@@ -91,128 +95,128 @@ pub struct History {
     pub brokers: Vec<BrokerChange>,
     /// Indices of the lines that say, or show, that an ISR change was refused.
     pub refusals: Vec<usize>,
-    index: BTreeMap<(String, u32), usize>,
+    index_by_name: BTreeMap<(String, u32), usize>,
 }
 
 impl History {
-    pub fn of(entries: &Entries) -> Self {
+    pub(super) fn of(entries: &Entries) -> Self {
         let is_commit =
-            |entry: &Entry| matches!(entry.found.event, Event::Isr { .. }) && entry.found.broker.is_some();
+            |entry: &Entry| matches!(entry.observation.event, Event::Isr { .. }) && entry.observation.broker.is_some();
         let mut history = History {
             start: entries.span.unwrap_or_default().0,
             has_commits: entries.all.iter().any(is_commit),
             ..History::default()
         };
         for (index, entry) in entries.all.iter().enumerate() {
-            history.take(index, entry);
+            history.apply(index, entry);
         }
         history.changes.retain(|change| !change.is_refused);
-        // Some follow from later lines.
+        // Inferred changes were appended out of order.
         history.changes.sort_by_key(|change| (change.at, change.by != Author::Unknown));
-        history.note_returns();
+        history.record_returns();
         history
     }
 
-    fn note_returns(&mut self) {
+    fn record_returns(&mut self) {
         let mut out = BTreeMap::new();
         for index in 0..self.changes.len() {
             let Change { at, partition, replica, joined, .. } = self.changes[index];
             if !joined {
                 out.insert((partition, replica), index);
             } else if let Some(left) = out.remove(&(partition, replica)) {
-                self.changes[left].back_at = Some(at);
+                self.changes[left].rejoined_at = Some(at);
             }
         }
     }
 
-    fn take(&mut self, entry: usize, Entry { at, found, .. }: &Entry) {
-        let (at, Found { event, partition, broker }) = (*at, found);
-        let place = partition.as_ref().map(|name| self.place_of(name));
-        if let (Event::Change { .. } | Event::Isr { .. }, Some(place), Some(leader)) = (event, place, broker)
+    fn apply(&mut self, entry: usize, Entry { at, observation, .. }: &Entry) {
+        let (at, Observation { event, partition, broker }) = (*at, observation);
+        let index = partition.as_ref().map(|name| self.partition_index(name));
+        if let (Event::Change { .. } | Event::Isr { .. }, Some(index), Some(leader)) = (event, index, broker)
         {
-            self.partitions[place].note_leader(*leader);
+            self.partitions[index].record_leader(*leader);
         }
-        match (event, place) {
-            (Event::Change { from, to, .. }, Some(place)) => {
-                self.set_isr(place, from, at, Author::Unknown, entry);
+        match (event, index) {
+            (Event::Change { from, to, .. }, Some(index)) => {
+                self.set_isr(index, from, at, Author::Unknown, entry);
                 let first = self.changes.len();
-                self.set_isr(place, to, at, Author::Leader(broker.unwrap_or(-1)), entry);
-                self.partitions[place].unconfirmed = Some(first);
+                self.set_isr(index, to, at, Author::Leader(broker.unwrap_or(-1)), entry);
+                self.partitions[index].unconfirmed = Some(first);
             }
-            (Event::Isr { isr, under_min }, Some(place)) => {
+            (Event::Isr { isr, under_min }, Some(index)) => {
                 let by = broker.map_or(Author::Controller, Author::Leader);
-                let known = &mut self.partitions[place];
-                let is_confirmed = known.unconfirmed.take().is_some();
+                let state = &mut self.partitions[index];
+                let is_confirmed = state.unconfirmed.take().is_some();
                 // From 2.8 on there is no other line about a replica's return.
-                if known.isr.is_none()
+                if state.isr.is_none()
                     && !is_confirmed
                     && let Some(back) = self.last_failed_of(isr)
                 {
                     let others: Ids = isr.iter().copied().filter(|&id| id != back).collect();
-                    self.set_isr(place, &others, at, by, entry);
+                    self.set_isr(index, &others, at, by, entry);
                 }
-                let known = &mut self.partitions[place];
-                if known.isr.as_ref() == Some(isr) {
-                    known.unseen += u64::from(!is_confirmed && broker.is_some());
+                let state = &mut self.partitions[index];
+                if state.isr.as_ref() == Some(isr) {
+                    state.unattributed_expansions += u64::from(!is_confirmed && broker.is_some());
                 } else {
-                    self.set_isr(place, isr, at, by, entry);
+                    self.set_isr(index, isr, at, by, entry);
                 }
-                let known = &mut self.partitions[place];
+                let state = &mut self.partitions[index];
                 if broker.is_none() {
-                    known.unconfirmed = Some(self.changes.len());
+                    state.unconfirmed = Some(self.changes.len());
                 }
-                if known.under_min.last().map_or(*under_min, |(_, last)| last != under_min) {
-                    known.under_min.push((at, *under_min));
+                if state.under_min.last().map_or(*under_min, |(_, last)| last != under_min) {
+                    state.under_min.push((at, *under_min));
                 }
             }
-            (Event::Refused { .. }, Some(place)) => self.refuse(place, at, entry),
-            (Event::Leader { leader, epoch, isr, before }, Some(place)) => {
+            (Event::Refused { .. }, Some(index)) => self.refuse(index, at, entry),
+            (Event::Leader { leader, epoch, isr, before }, Some(index)) => {
                 // A former leader learns that its last change did not happen.
                 if self.has_commits
                     && broker.is_some()
                     && broker != leader
-                    && self.is_unconfirmed_by(place, *broker)
+                    && self.is_unconfirmed_by(index, *broker)
                 {
-                    self.refuse(place, at, entry);
+                    self.refuse(index, at, entry);
                 }
-                let epoch = epoch.unwrap_or(self.partitions[place].epoch + 1);
-                self.elect(place, (*before, *leader), epoch, at);
+                let epoch = epoch.unwrap_or(self.partitions[index].epoch + 1);
+                self.elect(index, *before, *leader, epoch, at);
                 if let Some(isr) = isr
-                    && epoch >= self.partitions[place].epoch
+                    && epoch >= self.partitions[index].epoch
                 {
                     // The former leader is out since it failed.
                     if let Some(before) = before
-                        && self.partitions[place].isr.is_none()
+                        && self.partitions[index].isr.is_none()
                         && !isr.contains(before)
                     {
-                        self.set_isr(place, &with(isr, *before), at, Author::Controller, entry);
+                        self.set_isr(index, &with(isr, *before), at, Author::Controller, entry);
                     }
-                    self.set_isr(place, isr, at, Author::Controller, entry);
-                    self.partitions[place].unconfirmed = Some(self.changes.len());
+                    self.set_isr(index, isr, at, Author::Controller, entry);
+                    self.partitions[index].unconfirmed = Some(self.changes.len());
                 }
             }
             (Event::Broker(event), _) => {
                 if let Some(broker) = *broker {
-                    self.note_broker(BrokerChange { at, broker, event: *event, entry });
+                    self.record_broker(BrokerChange { at, broker, event: *event, entry });
                 }
             }
             _ => {}
         }
     }
 
-    fn place_of(&mut self, name: &(String, u32)) -> usize {
-        if let Some(&place) = self.index.get(name) {
-            return place;
+    fn partition_index(&mut self, name: &(String, u32)) -> usize {
+        if let Some(&index) = self.index_by_name.get(name) {
+            return index;
         }
         let (topic, number) = name.clone();
-        self.index.insert(name.clone(), self.partitions.len());
+        self.index_by_name.insert(name.clone(), self.partitions.len());
         self.partitions.push(Partition { topic, number, epoch: -1, ..Partition::default() });
         self.partitions.len() - 1
     }
 
     /// From now on the ISR is `isr`. Each replica that left or joined is a change.
-    fn set_isr(&mut self, place: usize, isr: &Ids, at: i64, by: Author, entry: usize) {
-        let partition = &mut self.partitions[place];
+    fn set_isr(&mut self, index: usize, isr: &Ids, at: i64, by: Author, entry: usize) {
+        let partition = &mut self.partitions[index];
         let mut new = Ids::new();
         for &id in isr {
             if let Err(at) = partition.replicas.binary_search(&id) {
@@ -229,7 +233,7 @@ impl History {
         for (replica, joined) in left.chain(joined) {
             self.changes.push(Change {
                 at,
-                partition: place,
+                partition: index,
                 replica,
                 joined,
                 old_isr: old.clone(),
@@ -239,25 +243,25 @@ impl History {
                 ..Change::default()
             });
         }
-        new.into_iter().for_each(|replica| self.infer_removal(place, replica, &old, entry));
+        new.into_iter().for_each(|replica| self.infer_removal(index, replica, &old, entry));
     }
 
     /// A replica joined that was never seen in the ISR: the controller removed it when it failed, or it
     /// was out when the logs began.
-    fn infer_removal(&mut self, place: usize, replica: i32, isr: &Ids, joined: usize) {
+    fn infer_removal(&mut self, index: usize, replica: i32, isr: &Ids, joined: usize) {
         let failed = self.brokers.iter().rev().find(|change| change.is_failure_of(replica));
         let (at, entry, by) = match failed {
             Some(change) => (change.at, change.entry, Author::Controller),
             None => (self.start, joined, Author::Unknown),
         };
         let before = with(isr, replica);
-        let partition = &mut self.partitions[place];
+        let partition = &mut self.partitions[index];
         if partition.first_isr.as_ref() == Some(isr) {
             partition.first_isr = Some(before.clone());
         }
         let (old_isr, new_isr) = (before, isr.clone());
         let removal =
-            Change { at, partition: place, replica, old_isr, new_isr, by, entry, ..Change::default() };
+            Change { at, partition: index, replica, old_isr, new_isr, by, entry, ..Change::default() };
         self.changes.push(removal);
     }
 
@@ -268,23 +272,23 @@ impl History {
         found.map(|change| change.broker)
     }
 
-    fn is_unconfirmed_by(&self, place: usize, leader: Option<i32>) -> bool {
-        let own = self.partitions[place].unconfirmed.and_then(|first| self.changes.get(first));
-        own.is_some_and(|change| change.partition == place && leader.map(Author::Leader) == Some(change.by))
+    fn is_unconfirmed_by(&self, index: usize, leader: Option<i32>) -> bool {
+        let own = self.partitions[index].unconfirmed.and_then(|first| self.changes.get(first));
+        own.is_some_and(|change| change.partition == index && leader.map(Author::Leader) == Some(change.by))
     }
 
-    /// What the leader last asked for did not happen.
-    fn refuse(&mut self, place: usize, at: i64, entry: usize) {
+    /// Undoes the leader's last proposal, which was rejected.
+    fn refuse(&mut self, index: usize, at: i64, entry: usize) {
         self.refusals.push(entry);
-        self.partitions[place].refusals += 1;
-        let Some(first) = self.partitions[place].unconfirmed.take() else { return };
-        // A leader that was replaced does not know the ISR, so what it believed did not happen either.
+        self.partitions[index].refusals += 1;
+        let Some(first) = self.partitions[index].unconfirmed.take() else { return };
+        // A replaced leader has a stale ISR, so the changes inferred from its line are undone, too.
         let line = self.changes.get(first).map(|change| (change.at, change.entry));
         let is_of_line = |change: &Change| Some((change.at, change.entry)) == line;
-        let believed = self.changes[..first].iter().rev().take_while(|change| is_of_line(change)).count();
-        let own = self.changes.iter_mut().skip(first - believed);
+        let inferred = self.changes[..first].iter().rev().take_while(|change| is_of_line(change)).count();
+        let own = self.changes.iter_mut().skip(first - inferred);
         let mut before = None;
-        for change in own.filter(|change| change.partition == place && at - change.at <= LOGGED_MS) {
+        for change in own.filter(|change| change.partition == index && at - change.at <= LOGGED_MS) {
             let is_own = matches!(change.by, Author::Leader(_)) || is_of_line(change);
             if is_own && !change.is_refused {
                 change.is_refused = true;
@@ -292,12 +296,12 @@ impl History {
             }
         }
         if let Some(before) = before {
-            self.partitions[place].isr = Some(before);
+            self.partitions[index].isr = Some(before);
         }
     }
 
-    fn elect(&mut self, place: usize, (before, leader): (Option<i32>, Option<i32>), epoch: i32, at: i64) {
-        let partition = &mut self.partitions[place];
+    fn elect(&mut self, index: usize, before: Option<i32>, leader: Option<i32>, epoch: i32, at: i64) {
+        let partition = &mut self.partitions[index];
         // Each broker logs the same election.
         if epoch < partition.epoch || (epoch == partition.epoch && partition.leader == leader) {
             return;
@@ -306,24 +310,24 @@ impl History {
         partition.epoch = epoch;
         let from = std::mem::replace(&mut partition.leader, leader).or(before);
         if is_known && from != leader {
-            self.elections.push(Election { at, partition: place, from, to: leader, epoch });
+            self.elections.push(Election { at, partition: index, from, to: leader, epoch });
         }
     }
 
     /// The controller takes a broker out of every ISR. At INFO it does not log the partitions.
     fn fence(&mut self, broker: i32, at: i64, entry: usize) {
-        for place in 0..self.partitions.len() {
-            let Some(isr) = &self.partitions[place].isr else { continue };
+        for index in 0..self.partitions.len() {
+            let Some(isr) = &self.partitions[index].isr else { continue };
             let left: Ids = isr.iter().copied().filter(|&id| id != broker).collect();
             // The last member stays.
             if left.len() < isr.len() && !left.is_empty() {
-                self.set_isr(place, &left, at, Author::Controller, entry);
-                self.partitions[place].unconfirmed = None;
+                self.set_isr(index, &left, at, Author::Controller, entry);
+                self.partitions[index].unconfirmed = None;
             }
         }
     }
 
-    fn note_broker(&mut self, change: BrokerChange) {
+    fn record_broker(&mut self, change: BrokerChange) {
         let BrokerChange { at, broker, event, entry } = change;
         let is_known = |known: &BrokerChange| {
             (known.broker, known.event) == (broker, event) && at - known.at <= LOGGED_MS
@@ -338,17 +342,17 @@ impl History {
         }
     }
 
-    /// How long each partition's ISR had fewer members than `least` says, in milliseconds.
-    pub fn times_below(&self, least: impl Fn(&Partition) -> usize, end: i64) -> Vec<i64> {
+    /// For each partition, the milliseconds during which its ISR had fewer than `minimum` members.
+    pub fn times_below(&self, minimum: impl Fn(&Partition) -> usize, end: i64) -> Vec<i64> {
         let mut below = vec![0; self.partitions.len()];
         let mut last: Vec<Option<(i64, usize)>> = vec![None; self.partitions.len()];
-        let ends = (0..self.partitions.len()).map(|place| (place, end, usize::MAX));
+        let ends = (0..self.partitions.len()).map(|index| (index, end, usize::MAX));
         let changes = self.changes.iter().map(|change| (change.partition, change.at, change.new_isr.len()));
-        for (place, at, members) in changes.chain(ends) {
-            if let Some((since, members)) = last[place].replace((at, members))
-                && members < least(&self.partitions[place])
+        for (index, at, members) in changes.chain(ends) {
+            if let Some((since, members)) = last[index].replace((at, members))
+                && members < minimum(&self.partitions[index])
             {
-                below[place] += at - since;
+                below[index] += at - since;
             }
         }
         below
@@ -364,7 +368,7 @@ fn with(isr: &Ids, broker: i32) -> Ids {
 
 impl Partition {
     /// A leader logs a change. There may be no line about its election.
-    fn note_leader(&mut self, leader: i32) {
+    fn record_leader(&mut self, leader: i32) {
         if self.epoch < 0 && !self.has_moved {
             self.has_moved = self.leader.is_some_and(|known| known != leader);
             self.leader = (!self.has_moved).then_some(leader);

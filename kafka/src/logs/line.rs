@@ -1,34 +1,31 @@
-//! What a line of a broker's log says about the ISR and about leaders, in the words of Kafka 0.8 to 4.x.
+//! Parses the log lines of Kafka 0.8 to 4.x about ISRs, leaders and broker failures.
 //!
-//! A line may begin with whatever a container or a collector puts before it. To add a kind of line, add
-//! its words to [`KINDS`] and a function that reads it.
+//! A line may have any prefix from a container or log collector. To add a kind of line, add a row to
+//! [`KINDS`] and a function that parses it.
 
-use super::text::{after, between, ids, number, partition};
-
-/// The brokers of an ISR. Kafka does not keep them in order, so they are sorted.
-pub type Ids = Vec<i32>;
+use super::scan::{Ids, after, between, id_after, ids, number, partition};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// The leader changes the ISR. From 2.7 on it only asks for it.
+    /// The leader changes the ISR. From Kafka 2.7 on this is only a proposal (KIP-497).
     Change {
         from: Ids,
         to: Ids,
         high_watermark: Option<i64>,
         end_offset: Option<i64>,
-        late: Vec<Late>,
+        out_of_sync: Vec<OutOfSync>,
     },
-    /// The ISR, as the leader has it after a change.
+    /// The ISR after a committed change.
     Isr {
         isr: Ids,
         under_min: bool,
     },
-    /// The change that the leader asked for did not happen. The reason is Kafka's name for the error, or
+    /// The leader's proposal was rejected. The reason is Kafka's name for the error, or
     /// empty: another controller or leader had changed the partition.
     Refused {
         reason: String,
     },
-    /// A controller or a new leader says who leads, and the ISR. Without an epoch it is the next one.
+    /// A controller or a broker reports the leader and the ISR. Without an epoch, the epoch rises by 1.
     /// `before` is the former leader, if the line has it.
     Leader {
         leader: Option<i32>,
@@ -43,11 +40,12 @@ pub enum Event {
     TooLarge,
 }
 
-/// What happens to a whole broker.
+/// A change in the life cycle of a broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BrokerEvent {
-    /// The controller's session with it ended.
+    /// Its session with the controller or ZooKeeper expired.
     Fenced,
+    /// It was unfenced, or registered in ZooKeeper again.
     Returned,
     ShutsDown,
     /// Its process was started again.
@@ -55,10 +53,10 @@ pub enum BrokerEvent {
 }
 
 impl Event {
-    /// What the leader wrote about a follower that it removed.
-    pub fn late(&self, broker: i32) -> Option<Late> {
+    /// The leader's view of a follower that it removed.
+    pub fn out_of_sync(&self, broker: i32) -> Option<OutOfSync> {
         match self {
-            Event::Change { late, .. } => late.iter().copied().find(|late| late.broker == broker),
+            Event::Change { out_of_sync, .. } => out_of_sync.iter().copied().find(|replica| replica.broker == broker),
             _ => None,
         }
     }
@@ -74,39 +72,41 @@ impl Event {
 
 /// A follower that the leader removes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Late {
+pub struct OutOfSync {
     pub broker: i32,
     pub end_offset: Option<i64>,
     /// Milliseconds since 1970; 0: it has never caught up with this leader.
     pub caught_up_at: Option<i64>,
 }
 
+/// An event with its subject. One line can have several.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Found {
+pub struct Observation {
     pub event: Event,
-    /// `topic-0`; none if it concerns a whole broker.
+    /// The topic and the partition number; `None` for an event of a whole broker.
     pub partition: Option<(String, u32)>,
-    /// The broker that it is about: the leader, or the one that failed.
+    /// The leader, or the broker that failed.
     pub broker: Option<i32>,
 }
 
-type Read = fn(&str) -> Option<Vec<Found>>;
+/// Returns `None` if the line is malformed, and an empty list if it is irrelevant.
+type Parser = fn(&str) -> Option<Vec<Observation>>;
 
-/// Words that begin what is worth reading, and how it is read. The first that a line has counts.
-pub const KINDS: [(&str, Read); 26] = [
+/// The marker text of each kind of line, and its parser. The first matching row wins.
+pub const KINDS: [(&str, Parser); 26] = [
     ("Shrinking ISR", change),
     ("Expanding ISR", change),
-    ("ISR updated", updated),
+    ("ISR updated", isr_updated),
     ("skip updating ISR", stale),
     ("Failed to alter partition", refused),
     ("Failed to update ISR", refused),
     ("Rejecting AlterPartition", rejected),
-    (" starts at leader epoch ", starts),
-    (" with state LeaderAndIsr(", decided),
-    ("ew leader and ISR ", decided),
-    ("LeaderAndIsr request (Leader:", sent),
-    (" has altered ISR for ", altered),
-    ("artition change for ", replayed),
+    (" starts at leader epoch ", role_change),
+    (" with state LeaderAndIsr(", zookeeper_election),
+    ("ew leader and ISR ", zookeeper_election),
+    ("LeaderAndIsr request (Leader:", leader_and_isr_request),
+    (" has altered ISR for ", isr_altered),
+    ("artition change for ", partition_change),
     ("because its session has timed out", fenced),
     ("to unfence has been granted", returned),
     ("to shut down has been granted", shuts_down),
@@ -123,14 +123,8 @@ pub const KINDS: [(&str, Read); 26] = [
     ("CreateTime: ", |_| Some(Vec::new())),
 ];
 
-/// What a line says, if it has the words of a kind; `Err` if the rest is not as Kafka writes it.
-/// Lines of a kind that say nothing of interest give an empty list.
-pub fn read(kind: usize, line: &str) -> Result<Vec<Found>, ()> {
-    KINDS[kind].1(line).ok_or(())
-}
-
 /// The partition and the leader that a line of `kafka.cluster.Partition` begins with.
-fn of_partition(line: &str) -> Option<((String, u32), i32)> {
+fn partition_and_leader(line: &str) -> Option<((String, u32), i32)> {
     if let Some(rest) = after(line, "[Partition ") {
         let (name, rest) = rest.split_once(" broker=")?;
         return Some((partition(name)?, number(rest)? as i32));
@@ -139,47 +133,47 @@ fn of_partition(line: &str) -> Option<((String, u32), i32)> {
     Some((partition(name)?, number(rest)? as i32))
 }
 
-fn one(event: Event, partition: Option<(String, u32)>, broker: Option<i32>) -> Option<Vec<Found>> {
-    Some(vec![Found { event, partition, broker }])
+fn one(event: Event, partition: Option<(String, u32)>, broker: Option<i32>) -> Option<Vec<Observation>> {
+    Some(vec![Observation { event, partition, broker }])
 }
 
-fn change(line: &str) -> Option<Vec<Found>> {
-    let (name, leader) = of_partition(line)?;
+fn change(line: &str) -> Option<Vec<Observation>> {
+    let (name, leader) = partition_and_leader(line)?;
     let rest = after(line, "ing ISR ")?;
     let (from, rest) = ids(after(rest, "from ")?)?;
     let (to, rest) = ids(rest.strip_prefix(" to ")?)?;
     let offset = |name: &str, text: &str| after(text, name).and_then(number).filter(|&offset| offset >= 0);
-    let late = rest.split("(brokerId: ").skip(1).filter_map(|late| {
-        Some(Late {
-            broker: number(late)? as i32,
-            end_offset: offset("endOffset: ", late),
-            caught_up_at: after(late, "lastCaughtUpTimeMs: ").and_then(number),
+    let out_of_sync = rest.split("(brokerId: ").skip(1).filter_map(|replica| {
+        Some(OutOfSync {
+            broker: number(replica)? as i32,
+            end_offset: offset("endOffset: ", replica),
+            caught_up_at: after(replica, "lastCaughtUpTimeMs: ").and_then(number),
         })
     });
     let event = Event::Change {
         high_watermark: offset("highWatermark: ", rest),
         end_offset: offset("endOffset: ", rest),
-        late: late.collect(),
+        out_of_sync: out_of_sync.collect(),
         from,
         to,
     };
     one(event, Some(name), Some(leader))
 }
 
-fn updated(line: &str) -> Option<Vec<Found>> {
-    let (name, leader) = of_partition(line)?;
+fn isr_updated(line: &str) -> Option<Vec<Observation>> {
+    let (name, leader) = partition_and_leader(line)?;
     let (isr, rest) = ids(after(after(line, "ISR updated")?, "to ")?)?;
     after(rest, "ersion updated to ")?;
     one(Event::Isr { isr, under_min: rest.contains("under-min-isr") }, Some(name), Some(leader))
 }
 
-fn stale(line: &str) -> Option<Vec<Found>> {
-    let (name, leader) = of_partition(line)?;
+fn stale(line: &str) -> Option<Vec<Observation>> {
+    let (name, leader) = partition_and_leader(line)?;
     one(Event::Refused { reason: String::new() }, Some(name), Some(leader))
 }
 
-fn refused(line: &str) -> Option<Vec<Found>> {
-    let (name, leader) = of_partition(line)?;
+fn refused(line: &str) -> Option<Vec<Observation>> {
+    let (name, leader) = partition_and_leader(line)?;
     let rest = after(line, "Failed to ")?;
     // Kafka's names for errors are the only words in capitals with an underscore.
     let is_error =
@@ -188,7 +182,7 @@ fn refused(line: &str) -> Option<Vec<Found>> {
     one(Event::Refused { reason: reason.unwrap_or("an error").to_owned() }, Some(name), Some(leader))
 }
 
-fn rejected(line: &str) -> Option<Vec<Found>> {
+fn rejected(line: &str) -> Option<Vec<Observation>> {
     let rest = after(line, "from node ")?;
     let leader = number(rest)? as i32;
     let name = partition(after(rest, " for ")?.split(' ').next()?)?;
@@ -196,24 +190,24 @@ fn rejected(line: &str) -> Option<Vec<Found>> {
     one(Event::Refused { reason: reason.to_owned() }, Some(name), Some(leader))
 }
 
-/// A broker begins to lead or to follow.
-fn starts(line: &str) -> Option<Vec<Found>> {
-    let epoch = Some(number(after(line, "starts at leader epoch ")?)? as i32);
-    let broker = after(line, "[Broker id=").and_then(number).map(|id| id as i32);
+/// A broker becomes leader or follower.
+fn role_change(line: &str) -> Option<Vec<Observation>> {
+    let epoch = Some(id_after(line, "starts at leader epoch ")?);
+    let broker = id_after(line, "[Broker id=");
     let name = |role: &str| partition(after(line, role)?.split(' ').next()?);
     if let Some(name) = name("] Follower ") {
-        let leader = after(line, "Current leader is ").and_then(number).map(|id| id as i32);
+        let leader = id_after(line, "Current leader is ");
         let leader = leader.filter(|&id| id >= 0);
         return one(Event::Leader { leader, epoch, isr: None, before: None }, Some(name), broker);
     }
     let isr = Some(ids(after(line, " ISR ")?)?.0);
     let before =
-        after(line, "Previous leader Some(").and_then(number).map(|id| id as i32).filter(|&id| id >= 0);
+        id_after(line, "Previous leader Some(").filter(|&id| id >= 0);
     one(Event::Leader { leader: broker, epoch, isr, before }, Some(name("Leader ")?), broker)
 }
 
 /// A controller with ZooKeeper has chosen a leader and an ISR.
-fn decided(line: &str) -> Option<Vec<Found>> {
+fn zookeeper_election(line: &str) -> Option<Vec<Observation>> {
     let name = match after(line, " partition [") {
         Some(name) => partition(name.split(']').next()?)?,
         None => partition(after(line, " partition ")?.split([' ', '.']).next()?)?,
@@ -223,7 +217,7 @@ fn decided(line: &str) -> Option<Vec<Found>> {
     } else {
         ("(leader=", "leaderEpoch=", "isr=")
     };
-    let field = |name: &str| after(line, name).and_then(number).map(|value| value as i32);
+    let field = |name: &str| id_after(line, name);
     let event = Event::Leader {
         leader: field(leader).filter(|&id| id >= 0),
         epoch: Some(field(epoch)?),
@@ -234,12 +228,12 @@ fn decided(line: &str) -> Option<Vec<Found>> {
 }
 
 /// A request of a controller of 0.8 to 1.x.
-fn sent(line: &str) -> Option<Vec<Found>> {
+fn leader_and_isr_request(line: &str) -> Option<Vec<Observation>> {
     let rest = after(line, "(Leader:")?;
     let leader = number(rest).map(|id| id as i32).filter(|&id| id >= 0);
     let event = Event::Leader {
         leader,
-        epoch: Some(number(after(rest, "LeaderEpoch:")?)? as i32),
+        epoch: Some(id_after(rest, "LeaderEpoch:")?),
         isr: Some(ids(after(rest, "ISR:")?)?.0),
         before: None,
     };
@@ -249,9 +243,9 @@ fn sent(line: &str) -> Option<Vec<Found>> {
     one(event, Some(partition(name)?), None)
 }
 
-/// A KRaft controller at DEBUG takes the change of a leader: `t-0 to [1, 2].`, from 4.x on
+/// A KRaft controller at DEBUG accepts the proposal of a leader: `t-0 to [1, 2].`, from 4.x on
 /// `t-0. isr: [1] -> [1, 2], …`.
-fn altered(line: &str) -> Option<Vec<Found>> {
+fn isr_altered(line: &str) -> Option<Vec<Observation>> {
     let (name, isr) = after(line, " has altered ISR for ")?.split_once(' ')?;
     let isr = isr.strip_prefix("to ").or_else(|| after(isr, "-> "))?;
     let leader = number(after(line, "Node ")?)? as i32;
@@ -260,8 +254,8 @@ fn altered(line: &str) -> Option<Vec<Found>> {
 }
 
 /// A KRaft controller at DEBUG: `isr: [1, 2] -> [1], leader: 2 -> 1, leaderEpoch: 0 -> 1, …`.
-fn replayed(line: &str) -> Option<Vec<Found>> {
-    // The same again, with the topic's id in place of its name.
+fn partition_change(line: &str) -> Option<Vec<Observation>> {
+    // This line repeats the change, with the topic id instead of the name.
     if line.contains("Replayed partition change ") {
         return Some(Vec::new());
     }
@@ -285,8 +279,8 @@ fn replayed(line: &str) -> Option<Vec<Found>> {
 }
 
 /// A record of the metadata log, as Kafka's tools print it. It has the topic's id, not its name.
-fn record(line: &str) -> Option<Vec<Found>> {
-    let id = |name: &str| after(line, name).and_then(number).map(|value| value as i32);
+fn record(line: &str) -> Option<Vec<Observation>> {
+    let id = |name: &str| id_after(line, name);  
     let number = u32::try_from(id("\"partitionId\":")?).ok()?;
     let topic = between(line, "\"topicId\":\"", "\"")?.to_owned();
     let isr = match after(line, "\"isr\":") {
@@ -304,48 +298,48 @@ fn record(line: &str) -> Option<Vec<Found>> {
     one(event, Some((topic, number)), None)
 }
 
-fn broker(event: BrokerEvent, id: &str) -> Option<Vec<Found>> {
+fn broker(event: BrokerEvent, id: &str) -> Option<Vec<Observation>> {
     one(Event::Broker(event), None, Some(number(id)? as i32))
 }
 
-fn fenced(line: &str) -> Option<Vec<Found>> {
+fn fenced(line: &str) -> Option<Vec<Observation>> {
     broker(BrokerEvent::Fenced, after(line, "Fencing broker ")?)
 }
 
-fn returned(line: &str) -> Option<Vec<Found>> {
+fn returned(line: &str) -> Option<Vec<Observation>> {
     broker(BrokerEvent::Returned, after(line, "request from broker ")?)
 }
 
-fn shuts_down(line: &str) -> Option<Vec<Found>> {
+fn shuts_down(line: &str) -> Option<Vec<Observation>> {
     let marks = ["request from broker ", "Shutting down broker ", "nfenced broker "];
     broker(BrokerEvent::ShutsDown, marks.iter().find_map(|mark| after(line, mark))?)
 }
 
 /// The broker's own log: `[Kafka Server 2], Starting …`, `[KafkaServer id=2] Starting …`,
 /// `[BrokerLifecycleManager id=2] …`.
-fn begins_to_shut_down(line: &str) -> Option<Vec<Found>> {
+fn begins_to_shut_down(line: &str) -> Option<Vec<Observation>> {
     let id = after(line, " id=").or_else(|| after(line, "[Kafka Server "));
     Some(id.and_then(|id| broker(BrokerEvent::ShutsDown, id)).unwrap_or_default())
 }
 
-fn restarted(line: &str) -> Option<Vec<Found>> {
+fn restarted(line: &str) -> Option<Vec<Observation>> {
     broker(BrokerEvent::Restarted, after(line, "new incarnation of broker ")?)
 }
 
 /// The controller with ZooKeeper sees sessions end and begin.
-fn brokers(line: &str) -> Option<Vec<Found>> {
+fn brokers(line: &str) -> Option<Vec<Observation>> {
     let list = |from: &str, to: &str| ids(between(line, from, to)?.trim_end_matches(' ')).map(|(ids, _)| ids);
     let found = |ids: Option<Ids>, event: BrokerEvent| {
-        let found = move |id| Found { event: Event::Broker(event), partition: None, broker: Some(id) };
+        let found = move |id| Observation { event: Event::Broker(event), partition: None, broker: Some(id) };
         ids.into_iter().flatten().map(found)
     };
-    let left = list("deleted brokers: ", ", ");
-    let came = list("added brokers: ", ", ");
-    Some(found(left, BrokerEvent::Fenced).chain(found(came, BrokerEvent::Returned)).collect())
+    let deleted = list("deleted brokers: ", ", ");
+    let added = list("added brokers: ", ", ");
+    Some(found(deleted, BrokerEvent::Fenced).chain(found(added, BrokerEvent::Returned)).collect())
 }
 
-fn truncated(line: &str) -> Option<Vec<Found>> {
-    let broker = after(line, "replicaId=").and_then(number).map(|id| id as i32);
+fn truncated(line: &str) -> Option<Vec<Observation>> {
+    let broker = id_after(line, "replicaId=");
     if !line.contains("below high watermark") && !line.contains("truncation is not allowed") {
         return Some(Vec::new());
     }
@@ -354,8 +348,8 @@ fn truncated(line: &str) -> Option<Vec<Found>> {
     one(Event::Truncated, Some(partition(name)?), broker)
 }
 
-fn too_large(line: &str) -> Option<Vec<Found>> {
+fn too_large(line: &str) -> Option<Vec<Observation>> {
     let name = after(line, "for partition ").map(|name| name.trim_start_matches('['));
     let name = name.and_then(|name| partition(name.split([' ', ']']).next()?.trim_end_matches('.')));
-    one(Event::TooLarge, name, after(line, "replicaId=").and_then(number).map(|id| id as i32))
+    one(Event::TooLarge, name, id_after(line, "replicaId="))
 }

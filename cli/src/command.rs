@@ -1,0 +1,167 @@
+//! The commands, and the text of `--help`.
+
+use crate::args::{McpArgs, PlayArgs};
+use crate::check::{CheckArgs, ExploreArgs};
+use crate::library::{ListArgs, ShowArgs, ValidateArgs};
+use crate::logs::LogsArgs;
+use crate::replay::ReplayArgs;
+use crate::report::ReportArgs;
+use crate::snapshot::SnapshotArgs;
+use crate::sweep::{MergeArgs, SweepArgs};
+use crate::trace_args::TraceArgs;
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use std::path::PathBuf;
+
+/// Shown below the help of every command.
+const EXIT_CODES: &str = "\
+Exit codes:
+  0  success: all checks passed
+  1  failure: a guarantee or an expectation was violated; with --strict also any unexpected loss
+  2  invalid options or input
+  3  incomplete: interrupted, a limit was reached, or a file could not be read or written
+  4  nothing ran
+  5  a self-check failed: this is a bug in isrlab";
+
+/// Shown below the help of `report`, which checks nothing itself.
+const REPORT_EXIT_CODES: &str = "\
+Exit codes:
+  0  the report was written
+  2  invalid options, or not a folder of isrlab results
+  3  interrupted, or a file could not be read or written";
+
+/// Shown below the help of `logs`.
+const LOGS_EXIT_CODES: &str = "\
+Exit codes:
+  0  the logs were read
+  2  invalid options or input
+  3  interrupted, or a file could not be read or written
+  4  the logs say nothing about ISRs, leaders or failed brokers";
+
+/// Shown below the help of `play`.
+const PLAY_EXIT_CODES: &str = "\
+Exit codes:
+  0  the page was exported, or the server was stopped
+  2  invalid options or input
+  3  the port is taken, or a file could not be read or written";
+
+/// Simulator and model checker for Kafka's replication.
+#[derive(Debug, Parser)]
+#[command(name = "isrlab", version, after_help = EXIT_CODES, max_term_width = 100)]
+pub struct Cli {
+    #[command(subcommand)]
+    pub command: Command,
+}
+
+/// The headings of `--help`, with their commands.
+const GROUPS: [(&str, &[&str]); 5] = [
+    ("Replay and plot", &["replay", "sweep", "trace", "play", "report", "merge"]),
+    ("Check with stateright", &["check", "explore"]),
+    ("Write scenarios, for example for CI", &["list", "show", "validate", "schema"]),
+    ("Your own cluster", &["logs", "snapshot"]),
+    ("Other", &["mcp", "completions"]),
+];
+
+impl Cli {
+    /// Parses the command line. clap cannot group subcommands, so a template lists them.
+    pub fn from_args() -> Self {
+        let command = Self::command();
+        let mut template = "{about}\n\n{usage-heading} {usage}\n".to_owned();
+        let header = *command.get_styles().get_header();
+        for (heading, names) in GROUPS {
+            template += &format!("\n{header}{heading}:{header:#}\n");
+            for subcommand in names.iter().filter_map(|name| command.find_subcommand(name)) {
+                template += &format!(
+                    "  {:<13}{}\n",
+                    subcommand.get_name(),
+                    subcommand.get_about().unwrap_or_default()
+                );
+            }
+        }
+        template += &format!("\n{header}Options:{header:#}\n{{options}}{{after-help}}");
+        Self::from_arg_matches(&command.help_template(template).get_matches())
+            .unwrap_or_else(|error| error.exit())
+    }
+}
+
+#[derive(Debug, Subcommand)]
+pub enum Command {
+    /// Run a scenario under one or more ISR rules or Kafka versions
+    #[command(after_help = EXIT_CODES)]
+    Replay(ReplayArgs),
+    /// Run a scenario with many combinations of settings and seeds
+    #[command(after_help = EXIT_CODES)]
+    Sweep(Box<SweepArgs>),
+    /// Merge the parts of a sweep that ran on several machines
+    #[command(after_help = EXIT_CODES)]
+    Merge(MergeArgs),
+    /// Show every event in a time window of one run, as text, JSON Lines or for a viewer
+    #[command(after_help = EXIT_CODES)]
+    Trace(Box<TraceArgs>),
+    /// Read the logs of real brokers: which ISRs flapped, and why
+    #[command(after_help = LOGS_EXIT_CODES)]
+    Logs(LogsArgs),
+    /// Read a live cluster: which brokers can be restarted now, and a scenario of it
+    #[command(after_help = crate::snapshot::AFTER_HELP)]
+    Snapshot(SnapshotArgs),
+    /// Break a cluster in the browser, and watch the effects
+    #[command(after_help = PLAY_EXIT_CODES)]
+    Play(PlayArgs),
+    /// List the built-in scenarios
+    List(ListArgs),
+    /// Print a built-in scenario, for example as a template for your own
+    Show(ShowArgs),
+    /// Check scenario files without running them
+    #[command(after_help = EXIT_CODES)]
+    Validate(ValidateArgs),
+    /// Write an HTML report from a folder of results
+    #[command(after_help = REPORT_EXIT_CODES)]
+    Report(ReportArgs),
+    /// Check every possible run of a small cluster
+    #[command(subcommand)]
+    Check(CheckArgs),
+    /// Step through a model in a browser
+    #[command(subcommand)]
+    Explore(ExploreArgs),
+    /// Serve isrlab to an AI agent: the Model Context Protocol on standard input and output
+    Mcp(McpArgs),
+    /// Run shards for `sweep --on`
+    #[command(hide = true)]
+    Worker {
+        round: PathBuf,
+        /// End when standard input closes
+        #[arg(long)]
+        until_eof: bool,
+    },
+    /// Merge for `sweep --on slurm`, or submit the missing runs
+    #[command(hide = true)]
+    SlurmMerge { round: PathBuf },
+    /// Print the JSON Schema of scenario files
+    Schema,
+    /// Print a shell completion script
+    Completions {
+        /// The shell
+        shell: clap_complete::Shell,
+    },
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::CommandFactory;
+
+    #[test]
+    fn the_command_line_is_consistent() {
+        Cli::command().debug_assert();
+    }
+
+    #[test]
+    fn every_visible_command_is_in_one_group() {
+        let command = Cli::command();
+        let visible = command.get_subcommands().filter(|command| !command.is_hide_set());
+        let mut visible: Vec<&str> = visible.map(|command| command.get_name()).collect();
+        let mut grouped = GROUPS.map(|(_, names)| names).concat();
+        visible.sort_unstable();
+        grouped.sort_unstable();
+        assert_eq!(grouped, visible);
+    }
+}

@@ -1,0 +1,86 @@
+//! Loads the scenario that the command line names.
+
+use crate::args::key_value;
+use crate::output;
+use isrlab_runner::Plan;
+use isrlab_scenarios::{LoadError, Properties, Scenario, library};
+use std::path::{Path, PathBuf};
+
+// A doc comment would become the description of each command.
+#[derive(Debug, Default, clap::Args)]
+pub struct Changes {
+    /// Change a setting of the scenario, such as replica.lag.time.max.ms=5s or
+    /// link.follower.latency=1ms; repeatable
+    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = key_value)]
+    pub set: Vec<(String, String)>,
+    /// Use the settings of a real broker (server.properties); repeatable. --set is applied after it
+    #[arg(long, value_name = "FILE")]
+    pub properties: Vec<PathBuf>,
+    /// Simulated time per run, such as 70s or 10m [default: the scenario's]
+    #[arg(long, value_name = "D", allow_hyphen_values = true)]
+    pub duration: Option<String>,
+    /// Allow the scenario to read recorded files outside its folder
+    #[arg(long)]
+    pub allow_outside_files: bool,
+}
+
+/// Loads a scenario from the library or from a file. A reference that exists or looks like a path is a file.
+pub fn load(reference: &str, changes: &Changes) -> Result<Scenario, LoadError> {
+    let in_library = library().iter().any(|entry| entry.name == reference);
+    let looks_like_path = reference.contains(['/', '\\']) || reference.ends_with(".toml");
+    let scenario = if !in_library && (looks_like_path || Path::new(reference).exists()) {
+        let read = if changes.allow_outside_files {
+            Scenario::from_path_with_outside_files
+        } else {
+            Scenario::from_path
+        };
+        read(reference)?
+    } else {
+        Scenario::from_library(reference)?
+    };
+    let scenario =
+        if changes.properties.is_empty() { scenario } else { with_properties(&scenario, changes)? };
+    let mut overrides = changes.set.clone();
+    overrides.extend(changes.duration.clone().map(|duration| ("duration".to_owned(), duration)));
+    if overrides.is_empty() { Ok(scenario) } else { scenario.with_overrides(&overrides) }
+}
+
+fn with_properties(scenario: &Scenario, changes: &Changes) -> Result<Scenario, LoadError> {
+    let (scenario, properties) = scenario.with_properties(&changes.properties)?;
+    print_unused(properties);
+    Ok(scenario)
+}
+
+/// Prints the settings of `--properties` that are not used.
+pub fn print_unused(properties: Properties) {
+    const NAMES_MAX: usize = 8;
+    let all = properties.used.len() + properties.not_simulated.len();
+    for (names, what) in
+        [(properties.not_simulated, "not simulated"), (properties.unknown, "not settings of Kafka")]
+    {
+        if !names.is_empty() {
+            let more = names.len().saturating_sub(NAMES_MAX);
+            let more = if more == 0 { String::new() } else { format!(" and {more} more") };
+            let shown = names[..names.len().min(NAMES_MAX)].join(", ");
+            output::note(&format!("note: --properties: {what}: {shown}{more}"));
+        }
+    }
+    output::note(&format!("note: --properties: {} of {all} settings are used", properties.used.len()));
+}
+
+/// `isrlab-out/NAME`. Characters that a file system may reject, or that lead out of the folder, are
+/// replaced.
+pub fn default_folder(scenario: &Scenario) -> PathBuf {
+    let plain = |c: char| if c.is_alphanumeric() || "-_.".contains(c) { c } else { '_' };
+    let name: String = scenario.name().chars().map(plain).collect();
+    let visible = name.trim_start_matches('.');
+    let dots = "_".repeat(name.len() - visible.len());
+    Path::new("isrlab-out").join(dots + visible)
+}
+
+/// Warns about values on the command line that have no effect, or a surprising one.
+pub fn print_notes(plan: &Plan) {
+    for note in plan.scenario.notes(&plan.axes, &plan.profiles) {
+        output::note(&format!("note: {note}"));
+    }
+}

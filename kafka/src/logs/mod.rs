@@ -1,0 +1,83 @@
+//! Reads the logs of Kafka 0.8 to 4.x.
+//!
+//! Lines become [`Entries`]. Entries become a [`History`] of ISRs and leaders. The history yields
+//! [`Finding`]s, which name the cause of each removal from an ISR.
+//!
+//! All times are milliseconds since 1970, in the time zone of the log.
+
+mod finding;
+mod history;
+mod input;
+mod line;
+mod scan;
+mod scenario;
+mod settings;
+
+pub use finding::{Cause, Finding, Removals};
+pub use history::{Author, BrokerChange, Change, Election, History, Partition};
+pub use input::{Entries, Entry};
+pub use line::BrokerEvent;
+pub use scan::{Ids, format_time, parse_time};
+pub use settings::Settings;
+
+use std::path::PathBuf;
+
+/// A log file cannot be read, or the logs cannot be written as a scenario.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("failed to read {}: {source}", path.display())]
+    Read { path: PathBuf, source: std::io::Error },
+    #[error("{}: is a folder; name the log files in it", .0.display())]
+    Folder(PathBuf),
+    #[error("{}: is compressed in a way that cannot be read (accepted: gzip, zstd); decompress it first", .0.display())]
+    UnknownCompression(PathBuf),
+    #[error(
+        "{}: is compressed with zstd, which needs a build with --features full; or pipe it in: zstd -dc FILE | isrlab logs -",
+        .0.display()
+    )]
+    ZstdDisabled(PathBuf),
+    #[error("the logs show no failure of a broker that could be simulated")]
+    NoFailure,
+    #[error("the logs name no partition with its replicas")]
+    NoPartition,
+}
+
+/// The content of a set of log files.
+pub struct Logs {
+    pub entries: Entries,
+    pub history: History,
+    /// In order of time, with shutdowns last.
+    pub findings: Vec<Finding>,
+    pub settings: Settings,
+}
+
+impl Logs {
+    /// Reads log files, plain or compressed. The path `-` is standard input.
+    ///
+    /// # Errors
+    /// If a file cannot be read. Lines that cannot be parsed are only counted.
+    pub fn read(files: &[PathBuf], settings: Settings) -> Result<Self, Error> {
+        let entries = Entries::read(files)?;
+        let history = History::of(&entries);
+        let findings = finding::findings(&history, &entries);
+        Ok(Logs { entries, history, findings, settings })
+    }
+
+    /// Reads the lines that were appended since the last call, and updates [`history`](Self::history).
+    /// Returns whether any of them was relevant.
+    ///
+    /// # Errors
+    /// If a file cannot be read any more.
+    pub fn read_appended(&mut self) -> Result<bool, Error> {
+        let has_new_entries = self.entries.read_appended()?;
+        if has_new_entries {
+            self.history = History::of(&self.entries);
+        }
+        Ok(has_new_entries)
+    }
+
+    /// The first and the last time in the logs; `(0, 0)` if no line has a time.
+    pub fn span(&self) -> (i64, i64) {
+        self.entries.span.unwrap_or_default()
+    }
+}
