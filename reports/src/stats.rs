@@ -1,19 +1,19 @@
 //! Statistics over seeds: mean with a t interval, share with a Wilson interval, quantiles.
 
 use serde::Serialize;
-use statrs::distribution::{Beta, ContinuousCDF};
+use statrs::distribution::{Beta, ContinuousCDF, StudentsT};
 use std::collections::BTreeMap;
 
 /// An interval that covers the true value with 95 % confidence.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Interval {
-    /// Its lower end.
     pub low: f64,
-    /// Its upper end.
     pub high: f64,
 }
 
-/// Mean, spread and extremes of what was seen, in constant memory (Welford's recurrence).
+/// Mean, variance and extremes in constant memory (Welford's algorithm).
+///
+/// Each statistic is `None` until there are enough observations.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Moments {
     count: u64,
@@ -24,7 +24,6 @@ pub struct Moments {
 }
 
 impl Moments {
-    /// Adds one observation.
     pub fn add(&mut self, value: f64) {
         if self.count == 0 {
             (self.min, self.max) = (value, value);
@@ -37,33 +36,28 @@ impl Moments {
         self.squares += from_mean * (value - self.mean);
     }
 
-    /// Number of observations.
     pub fn count(&self) -> u64 {
         self.count
     }
 
-    /// Arithmetic mean; none without observations.
     pub fn mean(&self) -> Option<f64> {
         (self.count > 0).then_some(self.mean)
     }
 
-    /// Smallest observation.
     pub fn min(&self) -> Option<f64> {
         (self.count > 0).then_some(self.min)
     }
 
-    /// Largest observation.
     pub fn max(&self) -> Option<f64> {
         (self.count > 0).then_some(self.max)
     }
 
-    /// Standard deviation of the population that the observations are a sample of (divided by
-    /// n − 1); none with fewer than two.
+    /// The sample standard deviation, which divides by n − 1.
     pub fn standard_deviation(&self) -> Option<f64> {
         (self.count > 1).then(|| (self.squares / (self.count - 1) as f64).max(0.0).sqrt())
     }
 
-    /// The 95 % interval of the mean by Student's t; none with fewer than two observations.
+    /// The 95 % interval of the mean by Student's t.
     pub fn mean_interval(&self) -> Option<Interval> {
         let deviation = self.standard_deviation()?;
         let half = t_quantile_975(self.count - 1) * deviation / (self.count as f64).sqrt();
@@ -74,27 +68,14 @@ impl Moments {
 /// The 97.5 % quantile of the standard normal distribution.
 const NORMAL_QUANTILE_975: f64 = 1.959_963_984_540_054;
 
-/// The 97.5 % quantile of Student's t, by degrees of freedom: a table up to 30, above it the
-/// Cornish–Fisher series, whose error there is below 0.0001.
-pub fn t_quantile_975(degrees: u64) -> f64 {
-    const TABLE: [f64; 30] = [
-        12.706_205, 4.302_653, 3.182_446, 2.776_445, 2.570_582, 2.446_912, 2.364_624, 2.306_004, 2.262_157,
-        2.228_139, 2.200_985, 2.178_813, 2.160_369, 2.144_787, 2.131_450, 2.119_905, 2.109_816, 2.100_922,
-        2.093_024, 2.085_963, 2.079_614, 2.073_873, 2.068_658, 2.063_899, 2.059_539, 2.055_529, 2.051_831,
-        2.048_407, 2.045_230, 2.042_272,
-    ];
-    match degrees {
-        0 => f64::INFINITY,
-        1..=30 => TABLE[degrees as usize - 1],
-        _ => {
-            let (z, n) = (NORMAL_QUANTILE_975, degrees as f64);
-            let (z3, z5) = (z * z * z, z * z * z * z * z);
-            z + (z3 + z) / (4.0 * n) + (5.0 * z5 + 16.0 * z3 + 3.0 * z) / (96.0 * n * n)
-        }
-    }
+/// The 97.5 % quantile of Student's t; `degrees` is at least 1. It is rounded to six decimals, so that
+/// every platform gets the same value.
+fn t_quantile_975(degrees: u64) -> f64 {
+    let distribution = StudentsT::new(0.0, 1.0, degrees as f64).expect("the degrees of freedom are above 0");
+    (distribution.inverse_cdf(0.975) * 1e6).round() / 1e6
 }
 
-/// Wilson's 95 % interval for a share of `hits` in `total`; none when `total` is 0.
+/// Wilson's 95 % interval for a share of `hits` in `total`; `None` if `total` is 0.
 pub fn wilson_interval(hits: u64, total: u64) -> Option<Interval> {
     if total == 0 {
         return None;
@@ -110,9 +91,10 @@ pub fn wilson_interval(hits: u64, total: u64) -> Option<Interval> {
     Some(Interval { low, high })
 }
 
-/// The exact (Clopper–Pearson) lower and upper bound of a share of which `hits` of `total` are
-/// seen, each right with probability `confidence`, from 0.5 to below 1; 0 and 1 when `total`
-/// is 0. Rounded to nine decimals, so that every machine decides alike.
+/// The exact (Clopper–Pearson) bounds of a share of `hits` in `total`; 0 and 1 if `total` is 0.
+///
+/// Each bound is one-sided, with a `confidence` from 0.5 to below 1. It is rounded to nine decimals, so
+/// that every platform gets the same verdict.
 pub fn share_bounds(hits: u64, total: u64, confidence: f64) -> Interval {
     let quantile = |a: u64, b: u64, p: f64| {
         let beta = Beta::new(a as f64, b as f64).expect("both shapes are above 0");
@@ -123,24 +105,24 @@ pub fn share_bounds(hits: u64, total: u64, confidence: f64) -> Interval {
     Interval { low, high }
 }
 
-/// How many different values are told apart exactly.
+/// Up to this many distinct values are counted exactly.
 const EXACT_MAX: usize = 10_000;
-/// Bits of a number that are left away when there are more: ten bits of the fraction stay, so
-/// that a value is off by 0.1 % at most.
+/// The low bits that binning drops. Ten bits of the fraction stay, so the error is at most 0.1 %.
 const BINNED_BITS: u32 = 42;
 
-/// Quantiles in bounded memory: how often each value was seen, and beyond 10,000 different
-/// ones how often one of nearly that value was.
+/// Quantiles in bounded memory. They are exact up to 10,000 distinct values, and binned beyond.
+///
+/// An HDR histogram does not fit: it takes only non-negative integers, and is never exact for large ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Quantiles {
-    /// By value, as bits that sort as the numbers do; the lowest ones cut off when binned.
+    /// The key is a bit pattern that sorts like the value.
     counts: BTreeMap<u64, u64>,
     is_binned: bool,
     total: u64,
 }
 
 impl Quantiles {
-    /// Adds one observation, which is a number.
+    /// `value` must not be NaN.
     pub fn add(&mut self, value: f64) {
         *self.counts.entry(self.key(value)).or_default() += 1;
         self.total += 1;
@@ -152,13 +134,13 @@ impl Quantiles {
         }
     }
 
-    /// Whether every value was told apart.
+    /// Whether no value was binned.
     pub fn is_exact(&self) -> bool {
         !self.is_binned
     }
 
     /// The quantile of a share from 0 to 1, interpolated between the two nearest observations
-    /// (type 7 of Hyndman and Fan, as in NumPy and R); none without observations.
+    /// (type 7 of Hyndman and Fan, as in NumPy and R); `None` without observations.
     pub fn at(&self, share: f64) -> Option<f64> {
         let last = self.total.checked_sub(1)?;
         let rank = share.clamp(0.0, 1.0) * last as f64;
@@ -167,7 +149,7 @@ impl Quantiles {
         Some(low + (high - low) * (rank - below))
     }
 
-    /// The observation of a rank from 0.
+    /// The observation with this rank, counted from 0.
     fn observation(&self, rank: u64) -> Option<f64> {
         let mut seen = 0;
         let found = self.counts.iter().find(|(_, count)| {
