@@ -42,7 +42,7 @@ pub struct CellResult {
     pub expectations: Vec<ExpectationResult>,
     /// Sums over all runs.
     pub exercised: Exercised,
-    /// Of the first run of a replay, as is the next field.
+    /// The incidents and broker events are those of the first run of a replay.
     pub incidents: Vec<Incident>,
     pub broker_events: Vec<BrokerEvent>,
 }
@@ -52,7 +52,7 @@ pub struct CellResult {
 pub struct ExpectationResult {
     /// The number of the `[[expect]]` block in the scenario, from 0.
     pub index: usize,
-    /// As a sentence.
+    /// The `that` sentence of the table.
     pub expectation: String,
     /// `file:line`.
     pub place: String,
@@ -66,15 +66,15 @@ pub struct ExpectationResult {
     pub first: FirstCase,
 }
 
-/// One run, and what an expectation found in it.
+/// The actual and the expected value of an expectation in one run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FirstCase {
     pub seed: u64,
     pub got: String,
     pub wanted: String,
-    /// What must happen for the expectation to mean anything.
+    /// The event without which the expectation is not tested.
     pub premise: String,
-    /// Repeats the run.
+    /// The command that repeats the run.
     pub command: String,
 }
 
@@ -137,13 +137,13 @@ impl CellResult {
         }
     }
 
-    /// The values of a metric that exists.
+    /// The statistics of a metric. Panics if `name` is not in [`METRICS`].
     pub fn metric(&self, name: &str) -> &Moments {
         let index = METRICS.iter().position(|metric| metric.name == name);
         &self.metrics[index.unwrap_or_else(|| panic!("there is no metric {name}"))].moments
     }
 
-    /// Runs in which one of [`SHARES`] happened.
+    /// The number of runs that count towards a share. Panics if `name` is not in [`SHARES`].
     pub fn hits(&self, name: &str) -> u64 {
         let index = SHARES.iter().position(|share| share.name == name);
         self.hits[index.unwrap_or_else(|| panic!("there is no share {name}"))]
@@ -181,7 +181,7 @@ impl CellResult {
         for verdict in verdicts {
             let at = self.expectations.iter().position(|known| known.index == verdict.index);
             let at = at.unwrap_or_else(|| {
-                self.expectations.push(before_runs(plan, verdict.index));
+                self.expectations.push(empty_result(plan, verdict.index));
                 self.expectations.len() - 1
             });
             let case = || FirstCase {
@@ -204,8 +204,8 @@ impl CellResult {
     }
 }
 
-/// An expectation of the scenario before any run.
-fn before_runs(plan: &Plan, index: usize) -> ExpectationResult {
+/// The result of an expectation before the first run.
+fn empty_result(plan: &Plan, index: usize) -> ExpectationResult {
     let known = plan.scenario.expectations().iter().find(|known| known.index() == index);
     let [got, wanted, premise, command] = Default::default();
     ExpectationResult {
@@ -234,12 +234,12 @@ fn add_counts<N: PartialEq + Clone>(sums: &mut Vec<(N, u64)>, counts: &[(N, u64)
 /// A violation that happened in some runs of a cell.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct CellViolation {
-    /// As it was in the first of them.
+    /// The violation in the first of those runs.
     #[serde(flatten)]
     pub first: RunViolation,
     pub seed: u64,
     pub runs: u64,
-    /// Repeats that run.
+    /// The command that repeats that run.
     pub command: String,
 }
 
@@ -252,26 +252,26 @@ pub struct MissingRun {
     pub reached_ns: Option<u64>,
 }
 
-/// What a replay found.
+/// The results of a replay.
 #[derive(Clone, Debug)]
 pub struct Report {
-    /// What ran: scenario, seeds, command, number of runs, files.
+    /// The scenario, seeds, command, number of runs and files.
     pub manifest: Manifest,
     pub title: String,
     /// The scenario's own description, in paragraphs.
     pub about: String,
-    /// By profile.
+    /// One for each profile.
     pub cells: Vec<CellResult>,
     /// The first missing runs.
     pub missing: Vec<MissingRun>,
     pub missing_total: usize,
-    /// Where the files are, if any were written.
+    /// `None` if no files were written.
     pub folder: Option<std::path::PathBuf>,
     /// Whether files of an earlier result were replaced.
     pub replaced: bool,
 }
 
-/// Something that the scenario has and that never happened: it proves nothing.
+/// A fault that never happened, or an expectation that was never tested.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct NotExercised {
     pub criterion: String,

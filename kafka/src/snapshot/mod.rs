@@ -58,7 +58,7 @@ pub struct Snapshot {
     pub partitions: Vec<Partition>,
     /// The broker settings that isrlab simulates.
     pub settings: BTreeMap<String, String>,
-    /// What could not be read, or differs between brokers.
+    /// Sentences about data that could not be read, or that differs between brokers.
     pub warnings: Vec<String>,
 }
 
