@@ -16,6 +16,14 @@ pub struct Parameter {
     pub explore_only: bool,
     /// Whether it selects a variant, a rule or a bound. A check without such parameters is a survey.
     pub selects: bool,
+    pub alias: Option<Alias>,
+}
+
+/// A former name among [`ParameterKind::Names`] that is still accepted.
+#[derive(Clone, Copy, Debug)]
+pub struct Alias {
+    pub former: &'static str,
+    pub current: &'static str,
 }
 
 #[derive(Debug)]
@@ -28,7 +36,7 @@ pub enum ParameterKind {
 
 impl Parameter {
     const fn new(name: &'static str, kind: ParameterKind, about: &'static str) -> Self {
-        Self { name, kind, about, explore_only: false, selects: true }
+        Self { name, kind, about, explore_only: false, selects: true, alias: None }
     }
 
     pub(crate) const fn number(name: &'static str, default: u32, about: &'static str) -> Self {
@@ -49,6 +57,10 @@ impl Parameter {
 
     pub(crate) const fn explore_only(self) -> Self {
         Self { explore_only: true, ..self }
+    }
+
+    pub(crate) const fn alias(self, former: &'static str, current: &'static str) -> Self {
+        Self { alias: Some(Alias { former, current }), ..self }
     }
 
     /// Clears [`Parameter::selects`].
@@ -82,6 +94,10 @@ impl Values {
 
     /// Adds an argument, which must match the kind of the parameter.
     pub fn push(&mut self, parameter: &Parameter, argument: Argument) {
+        let argument = match (argument, parameter.alias) {
+            (Argument::Name(name), Some(alias)) if name == alias.former => Argument::Name(alias.current.to_owned()),
+            (argument, _) => argument,
+        };
         self.arguments.push((parameter.name, argument));
     }
 

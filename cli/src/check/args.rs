@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::builder::PossibleValuesParser;
+use clap::builder::{PossibleValue, PossibleValuesParser};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, Subcommand, ValueEnum};
 use isrlab_checker::Limits;
 use isrlab_models::CHECKS;
@@ -178,7 +178,7 @@ fn find_check(name: &str) -> Option<&'static Check> {
     CHECKS.into_iter().find(|check| check.name == name || variants(check).contains(&name))
 }
 
-fn option(Parameter { name, kind, about, .. }: &Parameter) -> Arg {
+fn option(Parameter { name, kind, about, alias, .. }: &Parameter) -> Arg {
     let arg = Arg::new(name).long(name).help(about);
     match kind {
         ParameterKind::Number { default } => {
@@ -186,7 +186,9 @@ fn option(Parameter { name, kind, about, .. }: &Parameter) -> Arg {
             arg.value_name("N").value_parser(clap::value_parser!(u32)).help(format!("{about}{default}"))
         }
         ParameterKind::Names(names) => {
-            arg.value_name("NAME").value_parser(PossibleValuesParser::new(names())).action(ArgAction::Append)
+            let former = |name| alias.filter(|alias| alias.current == name).map(|alias| alias.former);
+            let values = names().into_iter().map(|name| PossibleValue::new(name).aliases(former(name)));
+            arg.value_name("NAME").value_parser(PossibleValuesParser::new(values)).action(ArgAction::Append)
         }
         ParameterKind::Flag => arg.action(ArgAction::SetTrue),
     }

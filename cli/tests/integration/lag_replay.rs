@@ -1,5 +1,5 @@
-//! Every counterexample of the lag models in the simulator: the saved scenario goes through the
-//! same steps, sees the same state after each, and violates the same claim.
+//! Replays every counterexample of the lag models in the simulator. The saved scenario must take the same steps, reach
+//! the same state after each, and violate the same property.
 
 use crate::common::Lab;
 use crate::counterexample::{results, parse, run, unmet};
@@ -9,14 +9,14 @@ use isrlab_sim::cluster::{LagParts, LagSample, Observer};
 use isrlab_sim::protocol::share::RecordState;
 use std::collections::BTreeSet;
 
-/// What one look at a lag saw.
+/// A sample of a lag.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Seen {
+struct Sample {
     at_us: u64,
     rule: String,
     reported: Option<i64>,
     truth: i64,
-    then: Option<i64>,
+    truth_at_read: Option<i64>,
     end_age_ms: Option<i64>,
     leo: Option<i64>,
     lro: Option<i64>,
@@ -28,25 +28,25 @@ struct Seen {
     stuck: bool,
 }
 
-struct Eyes {
+struct Recorder {
     expectations: ExpectationObserver,
-    seen: Vec<Seen>,
+    samples: Vec<Sample>,
 }
 
-impl Observer for Eyes {
+impl Observer for Recorder {
     fn lag_sampled(&mut self, sample: &LagSample<'_>) {
         self.expectations.lag_sampled(sample);
-        let common = Seen {
+        let common = Sample {
             at_us: sample.at.as_nanos() / 1_000,
             rule: sample.rule.to_owned(),
             reported: sample.reported,
             truth: sample.truth,
             end_age_ms: sample.end_age_ms,
-            ..Seen::default()
+            ..Sample::default()
         };
-        self.seen.push(match sample.parts {
-            LagParts::Mirror { leo, lro, truth_at_read } => Seen { then: truth_at_read, leo, lro, ..common },
-            LagParts::Share { leader, persisted } => Seen {
+        self.samples.push(match sample.parts {
+            LagParts::Mirror { leo, lro, truth_at_read } => Sample { truth_at_read, leo, lro, ..common },
+            LagParts::Share { leader, persisted } => Sample {
                 start_offset: leader.start_offset(),
                 end_offset: leader.end_offset(),
                 in_flight: leader.runs().flat_map(|(run, _)| run.first..=run.last).collect(),
@@ -60,28 +60,27 @@ impl Observer for Eyes {
     }
 }
 
-/// Whether a claim about a mirror is violated by what was seen last, judged without the model. `all` is what was
-/// seen of the rule.
-fn mirror_violates(claim: &str, rule: MirrorRule, all: &[Seen]) -> bool {
+/// Whether the last of a rule's samples violates a property. This does not use the model.
+fn mirror_violates(property: &str, rule: MirrorRule, all: &[Sample]) -> bool {
     let [before @ .., now] = all else { return false };
     let bound = i64::from(rule.staleness_bound());
-    match claim {
+    match property {
         "never-negative" => now.reported.is_some_and(|lag| lag < 0),
         "never-below-now" => now.reported.is_some_and(|lag| lag < now.truth),
-        "never-below-then" => now.reported.zip(now.then).is_some_and(|(lag, then)| lag < then),
+        "never-below-then" => now.reported.zip(now.truth_at_read).is_some_and(|(lag, truth)| lag < truth),
         "quiet-does-not-rise" => before.iter().any(|earlier| earlier.reported < now.reported),
         "quiet-ends-true" => now.truth == 0 && now.reported != Some(0),
         "lro-never-back" => before.last().is_some_and(|before| before.lro.is_some() && now.lro < before.lro),
         "unknown-until-known" => now.reported.is_some() && (now.leo.is_none() || now.lro.is_none()),
         "staleness-within-bound" => now.end_age_ms.is_some_and(|age| age > bound),
         "staleness-below-bound" => now.end_age_ms.is_some_and(|age| age >= bound),
-        _ => panic!("{claim} is not known to this test"),
+        _ => panic!("{property} is not known to this test"),
     }
 }
 
-fn share_violates(claim: &str, all: &[Seen]) -> bool {
+fn share_violates(property: &str, all: &[Sample]) -> bool {
     let [before @ .., now] = all else { return false };
-    match claim {
+    match property {
         "exact-when-current" => now.reported.is_some_and(|lag| lag != now.truth),
         "never-negative" => now.reported.is_some_and(|lag| lag < 0),
         "never-understated" => now.reported.is_some_and(|lag| lag < now.truth),
@@ -94,18 +93,18 @@ fn share_violates(claim: &str, all: &[Seen]) -> bool {
             before.last().is_some_and(|before| before.persisted_count > now.persisted_count)
         }
         "acquired-until-expiry" => now.stuck,
-        _ => panic!("{claim} is not known to this test"),
+        _ => panic!("{property} is not known to this test"),
     }
 }
 
-fn violates(variant: &str, claim: &str, seen: &[Seen]) -> bool {
+fn violates(variant: &str, property: &str, samples: &[Sample]) -> bool {
     match MirrorRule::ALL.into_iter().find(|rule| rule.name() == variant) {
         Some(rule) => {
             let name = rule.lag_rule().name();
-            let of_rule: Vec<Seen> = seen.iter().filter(|seen| seen.rule == name).cloned().collect();
-            mirror_violates(claim, rule, &of_rule)
+            let of_rule: Vec<Sample> = samples.iter().filter(|sample| sample.rule == name).cloned().collect();
+            mirror_violates(property, rule, &of_rule)
         }
-        None => share_violates(claim, seen),
+        None => share_violates(property, samples),
     }
 }
 
@@ -118,23 +117,23 @@ fn replay_all(line: &str) -> usize {
         if results.trace(cell).is_none() {
             continue;
         }
-        let place = format!("{}, {}", cell.model, cell.property);
-        let text = results.scenario(cell).unwrap_or_else(|error| panic!("{place}: {error}"));
+        let case = format!("{}, {}", cell.model, cell.property);
+        let text = results.scenario(cell).unwrap_or_else(|error| panic!("{case}: {error}"));
         let text = text.expect("there is a counterexample");
         let scenario = parse(&text);
         let [profile] = scenario.variants() else { panic!("one version is compared") };
-        let mut eyes = Eyes { expectations: ExpectationObserver::new(&scenario, profile), seen: Vec::new() };
-        let summary = run(&scenario, profile, &mut eyes);
-        let last = eyes.seen.last().expect("a sample").at_us;
+        let mut recorder = Recorder { expectations: ExpectationObserver::new(&scenario, profile), samples: Vec::new() };
+        let summary = run(&scenario, profile, &mut recorder);
+        let last = recorder.samples.last().expect("a sample").at_us;
         let until = scenario.duration().as_nanos() / 1_000 - 10;
-        assert!(last >= until, "{place}: sampled until {last} us of {until}");
+        assert!(last >= until, "{case}: sampled until {last} us of {until}");
         // At even times a step is taken, and a sample may come before or after it.
-        let between = |seen: &&Seen| seen.at_us <= until && seen.at_us % 20 == 10;
-        let steps: Vec<Seen> = eyes.seen.iter().filter(between).cloned().collect();
-        let missed = unmet(&scenario, profile, &eyes.expectations, &summary);
-        differences.extend(missed.iter().map(|what| format!("{place}: {what}")));
+        let between = |sample: &&Sample| sample.at_us <= until && sample.at_us % 20 == 10;
+        let steps: Vec<Sample> = recorder.samples.iter().filter(between).cloned().collect();
+        let missed = unmet(&scenario, profile, &recorder.expectations, &summary);
+        differences.extend(missed.iter().map(|what| format!("{case}: {what}")));
         if !violates(&cell.variant, cell.property, &steps) {
-            differences.push(format!("{place}: the simulator does not show it: {:?}", steps.last()));
+            differences.push(format!("{case}: the simulator does not show it: {:?}", steps.last()));
         }
         replayed += 1;
     }
@@ -158,10 +157,10 @@ fn the_simulator_replays_every_counterexample_of_the_larger_lag_models() {
 #[test]
 fn a_saved_counterexample_replays_and_a_changed_one_does_not() {
     let lab = Lab::new();
-    let asked = ["check", "share-lag", "--variant", "kip-1226", "--condition", "answer-lost"];
+    let asked = ["check", "share-lag", "--variant", "kip-1226", "--condition", "response-lost"];
     let more = ["--claim", "quiet-does-not-rise", "--quiet", "--save", "saved.toml"];
     lab.run(&[&asked[..], &more].concat()).code(1).err_is("");
-    lab.run(&["replay", "saved.toml", "--no-files"]).code(0).out_has("quiet-does-not-rise is");
+    lab.run(&["replay", "saved.toml", "--no-files"]).code(0).out_has("reports lag 1; quiet-does-not-rise").out_has("is violated");
 
     let text = lab.read("saved.toml");
     for (from, to, got) in [
@@ -176,7 +175,7 @@ fn a_saved_counterexample_replays_and_a_changed_one_does_not() {
 }
 
 #[test]
-fn where_nothing_is_refuted_nothing_is_saved() {
+fn nothing_is_saved_without_a_counterexample() {
     let lab = Lab::new();
     let asked = ["check", "mirror-lag", "--rule", "jira-corrected", "--condition", "plain"];
     let more = ["--claim", "never-negative", "--quiet", "--save", "saved.toml"];
@@ -191,4 +190,11 @@ fn traces_have_a_scenario_each() {
     let asked = ["check", "mirror-lag", "--rule", "end-offsets", "--condition", "restart", "--quiet"];
     lab.run(&[&asked[..], &["--traces", "."]].concat()).code(1).err_is("");
     lab.run(&["replay", "end-offsets-restart-quiet-does-not-rise.toml", "--no-files"]).code(0);
+}
+
+#[test]
+fn the_former_name_of_a_condition_is_an_alias() {
+    let lab = Lab::new();
+    let asked = ["check", "share-lag", "--variant", "kip-1226", "--records", "1", "--quiet"];
+    lab.run(&[&asked[..], &["--condition", "answer-lost"]].concat()).code(1).out_has("--condition response-lost");
 }

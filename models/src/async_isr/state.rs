@@ -44,7 +44,7 @@ impl AsyncIsrState {
         members(self.requests[usize::from(version)]).map(|followers| followers << 1 | LEADER)
     }
 
-    /// Gives follower `old` the place `order[old]`. The first follower has place 0.
+    /// Gives follower `old` the index `order[old]`. The first follower has index 0.
     pub(super) fn rename_followers(&self, order: &[u8]) -> Self {
         let followers = |set: u8| permute(set.into(), order) as u8;
         let isr = |isr: u8| followers(isr >> 1) << 1 | (isr & LEADER);

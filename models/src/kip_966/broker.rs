@@ -14,15 +14,14 @@ fn replicated_end(leader: &Broker, id: Id, maximal_isr: BrokerSet) -> u8 {
     maximal_isr.without(id).ids().map(|other| leader.peer(other).end.max(1)).fold(leader.log.end(), u8::min)
 }
 
-/// Returns the latest epoch up to `epoch` that the log has, and the offset at which it ends.
+/// Returns the latest epoch up to `epoch` that the log has, and the offset at which it ends. If `is_latest`,
+/// `epoch` ends with the log.
 fn epoch_end(log: Log, epoch: u8, is_latest: bool) -> (u8, u8) {
-    let before = log.records().take_while(|record| record.epoch() <= epoch);
-    let before: (u8, Option<Record>) = before.fold((1, None), |(end, _), record| (end + 1, Some(record)));
-    match before {
-        _ if is_latest || log.end() == 1 => (epoch, log.end()),
-        (end, Some(last)) => (last.epoch(), end),
-        (end, None) => (epoch, end),
+    if is_latest {
+        return (epoch, log.end());
     }
+    let before = log.records().take_while(|record| record.epoch() <= epoch);
+    before.fold((epoch, 1), |(_, end), record| (record.epoch(), end + 1))
 }
 
 /// Sets the error of the response, or the point at which the logs diverge.

@@ -10,7 +10,7 @@ use super::action::Action;
 use super::log::{Log, Record};
 use super::message::{AlterPartitionRequest, AlterPartitionResponse, FetchRequest, FetchResponse, Message, RegistrationRequest, RegistrationResponse};
 use super::model::Kip966;
-use super::properties::{PROPERTIES, WITHOUT_ELR};
+use super::properties::{NOT_LOST, PROPERTIES, WITHOUT_ELR};
 use super::set::{BrokerSet, Id, NO_BROKER};
 use super::state::{ALL_MESSAGES, Broker, Partition, Role, State, Status};
 use super::symmetry;
@@ -166,7 +166,7 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
                 format!("broker {broker} sends a fetch to broker {leader}")
             }
             Action::HandleFetch(FetchRequest { from: follower, to, offset, .. }) => {
-                let label = format!("broker {to} answers the fetch of broker {follower} for offset {}", offset - 1);
+                let label = format!("broker {to} responds to the fetch of broker {follower} for offset {}", offset - 1);
                 match next.broker(to).last_proposal().filter(|&new| Some(new) != from.broker(to).last_proposal()) {
                     Some(request) => format!("{label}, and proposes the ISR {}", ids(request.isr)),
                     None => label,
@@ -293,8 +293,8 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
             *role == Role::Leader && metadata.leader_epoch == partition.leader_epoch
         };
         let leader = last.ids().find(leads).unwrap_or(partition.leader);
-        match property {
-            0 => {
+        match PROPERTIES[property].name {
+            NOT_LOST => {
                 let lost = last.lost_values();
                 let step = since(&|state| state.acknowledged & lost != 0);
                 let lost = capitalize(&record_list(lost));
@@ -303,11 +303,11 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
                     "No broker has it any more.".to_owned(),
                 ]
             }
-            1 => vec![
+            "leader-complete" => vec![
                 readable(),
                 format!("Broker {} leads now. {}", partition.leader, log_of(partition.leader)),
             ],
-            2 => {
+            "candidates-complete" => {
                 let lacks = |&id: &Id| {
                     let broker = last.broker(id);
                     broker.status == Status::Running && broker.log.end() < last.consumed.end()
@@ -316,14 +316,14 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
                 let each = candidates.map(|id| format!("Broker {id} can become leader. {}", log_of(id)));
                 [readable()].into_iter().chain(each).collect()
             }
-            3 => vec![readable(), format!("Broker {leader} leads now. {}", log_of(leader))],
-            4 => last.ids().map(log_of).collect(),
-            5 => vec![format!(
+            "read-consistent" => vec![readable(), format!("Broker {leader} leads now. {}", log_of(leader))],
+            "log-match" => last.ids().map(log_of).collect(),
+            "quorum-superset" => vec![format!(
                 "Leader {leader} commits a record when {} have it, but {} can become leader.",
                 ids(last.broker(leader).metadata.maximal_isr),
                 ids(partition.isr | partition.elr)
             )],
-            6 => vec![format!("The controller remembers {}.", ids(partition.last_known_elr))],
+            "recovery-quorum" => vec![format!("The controller remembers {}.", ids(partition.last_known_elr))],
             _ => vec![format!("The ISR is {}, and the ELR is {}.", ids(partition.isr), ids(partition.elr))],
         }
     }

@@ -1,13 +1,16 @@
 //! Messages between brokers and the controller. Each packs into a `u64`, which keeps states small.
 
 use isrlab_checker::Fields;
+use strum::{EnumDiscriminants, FromRepr};
 
 use super::log::Record;
 use super::set::{BROKERS_MAX, BrokerSet, Id};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, EnumDiscriminants, FromRepr)]
+#[repr(u8)]
 pub enum Message {
-    Registration(RegistrationRequest),
+    // No message packs to 0.
+    Registration(RegistrationRequest) = 1,
     RegistrationResponse(RegistrationResponse),
     AlterPartition(AlterPartitionRequest),
     AlterPartitionResponse(AlterPartitionResponse),
@@ -118,29 +121,13 @@ impl Message {
 
     #[inline]
     pub fn unpack(word: u64) -> Self {
-        let mut message = match word & 7 {
-            1 => Self::Registration(RegistrationRequest::default()),
-            2 => Self::RegistrationResponse(RegistrationResponse::default()),
-            3 => Self::AlterPartition(AlterPartitionRequest::default()),
-            4 => Self::AlterPartitionResponse(AlterPartitionResponse::default()),
-            5 => Self::Fetch(FetchRequest::default()),
-            6 => Self::FetchResponse(FetchResponse::default()),
-            _ => unreachable!("{word} is not a packed message"),
-        };
+        let mut message = Self::from_repr(word as u8 & 0b111).expect("a packed message");
         Fields::unpack(word, |fields| message.visit_fields(fields));
         message
     }
 
     fn visit_fields(&mut self, fields: &mut Fields<u64>) {
-        let mut kind = match self {
-            Self::Registration(_) => 1,
-            Self::RegistrationResponse(_) => 2,
-            Self::AlterPartition(_) => 3,
-            Self::AlterPartitionResponse(_) => 4,
-            Self::Fetch(_) => 5,
-            Self::FetchResponse(_) => 6,
-        };
-        fields.number(&mut kind, 3);
+        fields.number(&mut (MessageDiscriminants::from(&*self) as u8), 3);
         match self {
             Self::Registration(RegistrationRequest { broker, broker_epoch, incarnation }) => {
                 fields.number(broker, ID_BITS);
@@ -166,16 +153,16 @@ impl Message {
                 fields.number(offset, OFFSET_BITS);
                 fields.number(last_epoch, EPOCH_BITS);
             }
-            Self::FetchResponse(fetched) => {
-                fields.number(&mut fetched.from, ID_BITS);
-                fields.number(&mut fetched.to, ID_BITS);
-                fields.number(&mut fetched.error, 2);
-                fields.number(&mut fetched.leader_epoch, EPOCH_BITS);
-                fields.number(&mut fetched.offset, OFFSET_BITS);
-                fields.number(&mut fetched.diverging_epoch, EPOCH_BITS);
-                fields.number(&mut fetched.diverging_offset, OFFSET_BITS);
-                fields.number(&mut fetched.high_watermark, OFFSET_BITS);
-                fields.number(&mut fetched.record.0, u8::BITS);
+            Self::FetchResponse(response) => {
+                fields.number(&mut response.from, ID_BITS);
+                fields.number(&mut response.to, ID_BITS);
+                fields.number(&mut response.error, 2);
+                fields.number(&mut response.leader_epoch, EPOCH_BITS);
+                fields.number(&mut response.offset, OFFSET_BITS);
+                fields.number(&mut response.diverging_epoch, EPOCH_BITS);
+                fields.number(&mut response.diverging_offset, OFFSET_BITS);
+                fields.number(&mut response.high_watermark, OFFSET_BITS);
+                fields.number(&mut response.record.0, u8::BITS);
             }
         }
     }

@@ -22,8 +22,8 @@ const PROFILE: &str = "kafka-4.4";
 
 /// The time on every leader's clock. A follower was last caught up either now or at 0.
 const NOW: TimeMs = 1_000_000_000;
-/// The controller's session timeout. Every session starts at 0.
-const SESSION: TimeMs = 10;
+/// Every session starts at 0.
+const SESSION_TIMEOUT_MS: TimeMs = 10;
 const PARTITION: PartitionIndex = PartitionIndex(0);
 
 type Leader = PartitionLeader<BROKERS_MAX>;
@@ -50,7 +50,7 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
 
     /// Restores the controller. The session of broker `silent` is the first to expire.
     fn restore_controller(&self, state: &State<PROCESSED>, silent: Id) -> Controller {
-        let settings = ControllerSettings { session_timeout_ms: SESSION, ..ControllerSettings::default() };
+        let settings = ControllerSettings { session_timeout_ms: SESSION_TIMEOUT_MS, ..ControllerSettings::default() };
         let others = state.ids().filter(|&id| id != silent);
         let brokers = std::iter::once(silent).chain(others).map(|id| {
             let Registration { broker_epoch, incarnation } = state.registration(id);
@@ -76,7 +76,7 @@ fn slots(brokers: BrokerSet) -> ReplicaSet {
     ReplicaSet::from_bits(u32::from(brokers.0) >> 1)
 }
 
-fn members(slots: ReplicaSet) -> BrokerSet {
+fn broker_set(slots: ReplicaSet) -> BrokerSet {
     BrokerSet((slots.bits() << 1) as u8)
 }
 
@@ -182,7 +182,7 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
                 }
                 next.fencings += u8::from(!is_gone);
                 let mut controller = self.restore_controller(state, id);
-                controller.fence_stale_broker(SESSION + 1);
+                controller.fence_stale_broker(SESSION_TIMEOUT_MS + 1);
                 store_controller(&mut next, controller);
                 visit(Action::Fence { broker: id, leader: next.partition().leader }, next);
             } else if process.status == Status::Running && state.is_registered(id) {
@@ -205,7 +205,7 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
             incarnation: request.incarnation.into(),
             previous_epoch: (request.broker_epoch != 0).then_some(request.broker_epoch.into()),
         };
-        let broker_epoch = controller.register_broker(SESSION + 1, &registration).ok()? as u8;
+        let broker_epoch = controller.register_broker(SESSION_TIMEOUT_MS + 1, &registration).ok()? as u8;
         let mut next = state.without_message(index);
         store_controller(&mut next, controller);
         next.last_broker_epoch = broker_epoch;
@@ -234,7 +234,7 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
         });
         // To keep the message small, it carries the leader's reaction instead of Kafka's error code.
         let proposed = epochs(request.leader_epoch, request.partition_epoch);
-        let response = outcome.map(|own| Epochs { leader: own.leader_epoch, partition: own.partition_epoch });
+        let response = outcome.map(|new| Epochs { leader: new.leader_epoch, partition: new.partition_epoch });
         let result = match (ProposalOutcome::of(&self.profile, proposed, response), response) {
             (ProposalOutcome::Commit, Ok(altered)) => altered.partition as u8,
             (ProposalOutcome::Drop, _) => AlterPartitionResponse::INELIGIBLE,
@@ -282,9 +282,9 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
 
     fn restore_leader(&self, broker: &Broker, id: Id) -> Leader {
         let Broker { log, high_watermark, epoch_start, metadata, active, .. } = *broker;
-        let ends = FollowerLog { log_end_offset: offset(log.end()), high_watermark: offset(high_watermark) };
+        let offsets = FollowerLog { log_end_offset: offset(log.end()), high_watermark: offset(high_watermark) };
         let (count, isr) = (self.limits.brokers as usize, slots(metadata.isr));
-        let mut leader = Leader::restored(count, slot(id), ends, offset(epoch_start), isr);
+        let mut leader = Leader::restored(count, slot(id), offsets, offset(epoch_start), isr);
         leader.set_eligible(slots(active & metadata.replicas));
         for other in BrokerSet::first(self.limits.brokers as u8).without(id).ids() {
             let end = broker.peer(other).end;
@@ -313,7 +313,7 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
         broker.keeps_waiting = false;
         broker.epoch_start = model_offset(leader.epoch_start_offset());
         (broker.metadata.isr, broker.metadata.maximal_isr) =
-            (members(leader.isr()), members(leader.maximal_isr()));
+            (broker_set(leader.isr()), broker_set(leader.maximal_isr()));
         for other in leader.follower_slots() {
             broker.peer_mut(other as Id + 1).end = model_offset(leader.follower(other).log_end_offset);
         }
@@ -328,7 +328,7 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
 
     /// Sends the leader's proposed ISR to the controller, if it has one.
     fn send_proposal(next: &mut State<PROCESSED>, id: Id, leader: &Leader) {
-        let Some(isr) = leader.proposed_isr().map(members) else { return };
+        let Some(isr) = leader.proposed_isr().map(broker_set) else { return };
         let broker = next.broker_mut(id);
         let mut request = broker.alter_request(id, isr);
         for other in isr.without(id).ids() {
@@ -363,10 +363,10 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
 
     /// Sets the error of the response, or the point at which the logs diverge.
     pub fn validate_fetch(&self, leader: &Broker, fetch: &FetchRequest, response: &mut FetchResponse) {
-        let (own, offsets) = (epoch(leader.metadata.leader_epoch), 0..=offset(leader.log.end()));
+        let (own_epoch, offsets) = (epoch(leader.metadata.leader_epoch), 0..=offset(leader.log.end()));
         let (last_epoch, fetch_offset) = (epoch(fetch.last_epoch), offset(fetch.offset));
-        let diverging = check_leader(leader.role == Role::Leader, own, Some(epoch(fetch.leader_epoch)))
-            .and_then(|()| check_position(&self.profile, &leader.log, own, offsets, last_epoch, fetch_offset));
+        let diverging = check_leader(leader.role == Role::Leader, own_epoch, Some(epoch(fetch.leader_epoch)))
+            .and_then(|()| check_position(&self.profile, &leader.log, own_epoch, offsets, last_epoch, fetch_offset));
         match diverging {
             Ok(None) => {}
             Ok(Some(known)) => {
@@ -381,21 +381,21 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
     /// Truncates or appends, according to a response without an error.
     pub fn apply_fetch_response(&self, follower: &mut Broker, response: &FetchResponse) {
         let high_watermark = offset(follower.high_watermark);
-        let mut ends = FollowerLog { log_end_offset: offset(follower.log.end()), high_watermark };
+        let mut offsets = FollowerLog { log_end_offset: offset(follower.log.end()), high_watermark };
         if response.diverging_offset != 0 {
             let known =
                 EndOfEpoch { epoch: epoch(response.diverging_epoch), end: offset(response.diverging_offset) };
-            ends.truncate_to(
+            offsets.truncate_to(
                 truncation_step(self.profile.follower_truncation, &follower.log, high_watermark, Some(known)).to,
             );
-            follower.log.truncate(model_offset(ends.log_end_offset));
+            follower.log.truncate(model_offset(offsets.log_end_offset));
         } else if response.record == Record::default() {
-            ends.append(0, offset(response.high_watermark));
+            offsets.append(0, offset(response.high_watermark));
         } else {
-            ends.append(1, offset(response.high_watermark));
+            offsets.append(1, offset(response.high_watermark));
             follower.log.append(response.record);
         }
-        follower.high_watermark = model_offset(ends.high_watermark);
+        follower.high_watermark = model_offset(offsets.high_watermark);
     }
 
     /// Visits the steps that depend on `replica.lag.time.max.ms`: ISR shrinks, and waiting for followers outside the ISR.
@@ -403,7 +403,7 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
         let broker = state.broker(id);
         let leader = self.restore_leader(broker, id);
         if u32::from(state.shrinks) < self.limits.shrinks {
-            let late = members(leader.out_of_sync(&self.leader, TimeMs::MAX));
+            let late = broker_set(leader.out_of_sync(&self.leader, TimeMs::MAX));
             for removed in late.subsets().skip(1) {
                 let (mut next, mut leader) = (*state, leader);
                 if leader.propose_shrink(slots(removed)) {
@@ -456,7 +456,7 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
             true => Assignment::Follower,
             false => Assignment::None,
         };
-        let [known, latest] = [old, new].map(|own| epochs(own.leader_epoch, own.partition_epoch));
+        let [known, latest] = [old, new].map(|metadata| epochs(metadata.leader_epoch, metadata.partition_epoch));
         let change = RoleChange::of(&self.profile, known, latest, assignment);
         match change {
             RoleChange::Stale | RoleChange::Ignore => {}

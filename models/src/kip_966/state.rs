@@ -9,7 +9,7 @@ use super::set::{BROKERS_MAX, BrokerSet, Id};
 
 /// Maximum length of the metadata log. Partition epochs then fit into five bits.
 pub const METADATA_MAX: usize = 30;
-/// Capacity of [`State::processed`] when it keeps only AlterPartition requests, which a leader does not repeat.
+/// Capacity of [`State::processed`] when it keeps only AlterPartition requests, so that a leader does not repeat a rejected one.
 pub const ALTER_REQUESTS: usize = 24;
 /// Capacity of [`State::processed`] when it keeps all messages. This gives more states with the same behaviour.
 pub const ALL_MESSAGES: usize = 120;
@@ -77,7 +77,6 @@ pub enum Status {
     Starting,
     /// Stopped, with its log.
     Stopped,
-    /// Stopped, and its log is lost.
     #[strum(serialize = "stopped, log lost")]
     Wiped,
 }
@@ -251,7 +250,7 @@ impl Broker {
             let flags = flags >> (2 * index);
             (fetcher.delayed, fetcher.pending) = (flags & 1 == 1, flags >> 1 & 1 == 1);
         }
-        visitor.bytes(self.log.0.each_mut());
+        visitor.log(&mut self.log);
         visitor.word(&mut self.proposal);
         visitor.pairs(&mut self.fetchers, |fetcher| (&mut fetcher.offset, &mut fetcher.last_epoch));
         visitor.pairs(&mut self.peers, |peer| (&mut peer.end, &mut peer.broker_epoch));
@@ -441,8 +440,8 @@ impl<const PROCESSED: usize> State<PROCESSED> {
             &mut self.network.len,
             &mut self.processed.len,
         ]);
-        visitor.bytes(self.consumed.0.each_mut());
-        visitor.pairs(&mut self.registrations, |known| (&mut known.broker_epoch, &mut known.incarnation));
+        visitor.log(&mut self.consumed);
+        visitor.pairs(&mut self.registrations, |entry| (&mut entry.broker_epoch, &mut entry.incarnation));
         let brokers = usize::from(self.broker_count);
         self.brokers[..brokers].iter_mut().for_each(|broker| broker.visit_fields(visitor));
         let records = usize::from(self.metadata_len).next_multiple_of(2);
@@ -493,15 +492,22 @@ trait WordVisitor {
 
     #[inline]
     fn bytes(&mut self, bytes: [&mut u8; 8]) {
-        let mut word = u64::from_le_bytes(bytes.each_ref().map(|byte| **byte));
+        let mut word = u64::from_le_bytes([*bytes[0], *bytes[1], *bytes[2], *bytes[3], *bytes[4], *bytes[5], *bytes[6], *bytes[7]]);
         self.word(&mut word);
         bytes.into_iter().zip(word.to_le_bytes()).for_each(|(byte, new)| *byte = new);
     }
 
+    #[inline]
+    fn log(&mut self, log: &mut Log) {
+        let mut word = u64::from_le_bytes(log.0);
+        self.word(&mut word);
+        log.0 = word.to_le_bytes();
+    }
+
     /// Visits two bytes of each item.
     #[inline]
-    fn pairs<T>(&mut self, items: &mut [T; BROKERS_MAX], of: impl Fn(&mut T) -> (&mut u8, &mut u8)) {
-        let [(a, b), (c, d), (e, f), (g, h)] = items.each_mut().map(of);
+    fn pairs<T>(&mut self, items: &mut [T; BROKERS_MAX], pair: impl Fn(&mut T) -> (&mut u8, &mut u8)) {
+        let [(a, b), (c, d), (e, f), (g, h)] = items.each_mut().map(pair);
         self.bytes([a, b, c, d, e, f, g, h]);
     }
 }

@@ -63,7 +63,7 @@ impl Describe for MirrorLag {
             MirrorAction::Produce => format!("a record is appended to the source at offset {}", from.end),
             MirrorAction::Gap => format!("offset {} of the source holds no record", from.end),
             MirrorAction::Stop => "the producers stop".to_owned(),
-            MirrorAction::ServePoll => format!("the source answers a poll: end offset {}", from.end),
+            MirrorAction::ServePoll => format!("the source responds to a poll: end offset {}", from.end),
             MirrorAction::PollReturns => {
                 format!("the poll returns to the task: end offset {}", from.poll.unwrap_or_default().end)
             }
@@ -77,7 +77,7 @@ impl Describe for MirrorLag {
             MirrorAction::Restart { written: true } => {
                 "the task restarts; records in flight reach the target".to_owned()
             }
-            MirrorAction::ServeSample => format!("the source answers a sample: end offset {}", from.end),
+            MirrorAction::ServeSample => format!("the source responds to a sample request: end offset {}", from.end),
             MirrorAction::SampleReturns => {
                 format!("the sample reaches the rule: end offset {}", from.sample.unwrap_or_default().end)
             }
@@ -128,13 +128,13 @@ impl Describe for MirrorLag {
             state.seen_end,
             state.missing_below(state.seen_end)
         );
-        match property {
-            2 => vec![numbers, seen],
-            3 => vec![format!(
+        match PROPERTIES[property].info.name {
+            "never-below-then" => vec![numbers, seen],
+            "quiet-does-not-rise" => vec![format!(
                 "{numbers}; it was lower at the previous end offset, and nothing was produced since"
             )],
-            5 => vec![format!("the LRO is {} now and was higher", or_unknown(state.lro))],
-            7 | 8 => vec![format!("the end offset was read {} ticks ago", state.leo_age)],
+            "lro-never-back" => vec![format!("the LRO is {} now and was higher", or_unknown(state.lro))],
+            "staleness-within-bound" | "staleness-below-bound" => vec![format!("the end offset was read {} ticks ago", state.leo_age)],
             _ => vec![numbers],
         }
     }

@@ -7,7 +7,7 @@ use stateright::Model;
 use super::action::Action;
 use super::constants::Constants;
 use super::model::{Replication, State};
-use super::properties::{self, PROPERTIES};
+use super::properties::{self, PROPERTIES, STRONG_ISR, WEAK_ISR};
 use super::variant::TruncateWhen;
 use super::view::View;
 use crate::bit_set::indexes;
@@ -225,9 +225,9 @@ impl<W: Word> Describe for Replication<W> {
 
     fn conclusion(&self, property: usize, path: &[PathStep<State<W>, Action>]) -> Vec<String> {
         let views: Vec<_> = path.iter().map(|step| self.view(step.state)).collect();
-        let conclusion = match property {
-            0 | 1 => explain_missing_record(&views, property == 0),
-            2 => explain_divergence(&views),
+        let conclusion = match PROPERTIES[property].name {
+            name @ (WEAK_ISR | STRONG_ISR) => explain_missing_record(&views, name == WEAK_ISR),
+            "no-divergence" => explain_divergence(&views),
             _ => explain_lost_record(&views),
         };
         conclusion.unwrap_or_default()

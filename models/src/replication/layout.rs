@@ -68,7 +68,7 @@ pub(super) struct Layout {
     pub crashes: Field,
     /// Width of one record in a log.
     pub record_bits: u32,
-    /// The log end offset by the number of significant bits of the log.
+    /// The log end offset, indexed by the number of significant bits in the log.
     pub end_by_bits: [u8; 33],
     /// Width of the whole state.
     pub bits: u32,

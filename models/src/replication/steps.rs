@@ -147,15 +147,15 @@ impl<W: Word> Replication<W> {
     /// which the specification does not allow.
     #[inline]
     fn truncate(&self, word: W, view: &View<'_>, follower: usize, leader: usize) -> Option<W> {
-        let f = view.replica(follower);
+        let follower_view = view.replica(follower);
         // As specified, only KIP-101 has a leader that does not know an epoch.
         let rule = self.rules.truncation;
         let current_epoch = if rule == FollowerTruncation::EpochEnd { NO_EPOCH } else { i32::MAX };
-        let (log, high_watermark) = (view.log(follower, rule), f.high_watermark.into());
+        let (log, high_watermark) = (view.log(follower, rule), follower_view.high_watermark.into());
         let offset = truncation_offset(rule, &log, high_watermark, &view.log(leader, rule), current_epoch);
         let offset = u32::try_from(offset).ok()?;
-        let is_allowed = offset <= f.end_offset || self.rules.handles_out_of_range;
-        is_allowed.then(|| self.truncate_to(word, view, follower, offset.min(f.end_offset)))
+        let is_allowed = offset <= follower_view.end_offset || self.rules.handles_out_of_range;
+        is_allowed.then(|| self.truncate_to(word, view, follower, offset.min(follower_view.end_offset)))
     }
 
     pub(super) fn truncates_to_leader_end(&self) -> bool {
@@ -164,12 +164,12 @@ impl<W: Word> Replication<W> {
 
     #[inline]
     fn truncate_to(&self, word: W, view: &View<'_>, follower: usize, offset: u32) -> W {
-        let (f, fields) = (view.replica(follower), &self.layout.replicas[follower]);
-        let mut word = fields.log.set(word, self.layout.first_records(f.log, offset));
-        for gone in offset..f.end_offset {
-            word = self.clear_epoch_of_last_copy(word, view, follower, gone);
+        let (follower_view, fields) = (view.replica(follower), &self.layout.replicas[follower]);
+        let mut word = fields.log.set(word, self.layout.first_records(follower_view.log, offset));
+        for removed in offset..follower_view.end_offset {
+            word = self.clear_epoch_of_last_copy(word, view, follower, removed);
         }
-        fields.high_watermark.set(word, f.high_watermark.min(offset))
+        fields.high_watermark.set(word, follower_view.high_watermark.min(offset))
     }
 
     /// Clears the epoch of the record that `replica` loses at `offset`, if no other log has it. Otherwise equal states
@@ -204,14 +204,14 @@ impl<W: Word> Replication<W> {
     #[inline]
     fn write(&self, word: W, view: &View<'_>, leader: usize, visit: &mut impl FnMut(Action, W)) {
         let layout = &self.layout;
-        let l = view.replica(leader);
+        let leader_view = view.replica(leader);
         let id = view.next_record;
-        if l.end_offset == self.constants.log_size || id == self.constants.max_records {
+        if leader_view.end_offset == self.constants.log_size || id == self.constants.max_records {
             return;
         }
-        let log = l.log | (id + 1) << (l.end_offset * layout.record_bits);
+        let log = leader_view.log | (id + 1) << (leader_view.end_offset * layout.record_bits);
         let word = layout.replicas[leader].log.set(word, log);
-        let word = layout.record_epochs[id as usize].set(word, l.epoch - 1);
+        let word = layout.record_epochs[id as usize].set(word, leader_view.epoch - 1);
         visit(Action::Write { leader: leader as u8 }, layout.next_record.set(word, id + 1));
     }
 
@@ -226,19 +226,19 @@ impl<W: Word> Replication<W> {
         visit: &mut impl FnMut(Action, W),
     ) {
         let layout = &self.layout;
-        let (l, f) = (view.replica(leader), view.replica(follower));
+        let (leader_view, follower_view) = (view.replica(leader), view.replica(follower));
         let (from, to) = (leader as u8, follower as u8);
-        let offset = f.end_offset;
-        if l.end_offset > offset && view.is_caught_up(self.rules.fetch, leader, follower, offset) {
-            let record = layout.record_at(l.log, offset) << (offset * layout.record_bits);
+        let offset = follower_view.end_offset;
+        if leader_view.end_offset > offset && view.is_caught_up(self.rules.fetch, leader, follower, offset) {
+            let record = layout.record_at(leader_view.log, offset) << (offset * layout.record_bits);
             let fields = &layout.replicas[follower];
-            let next = fields.log.set(word, f.log | record);
+            let next = fields.log.set(word, follower_view.log | record);
             // This can lower the follower's high watermark.
-            let next = fields.high_watermark.set(next, l.high_watermark.min(offset + 1));
+            let next = fields.high_watermark.set(next, leader_view.high_watermark.min(offset + 1));
             visit(Action::Fetch { follower: to, leader: from }, next);
         }
-        if self.truncates_to_leader_end() && l.end_offset < offset {
-            let next = self.truncate_to(word, view, follower, l.end_offset);
+        if self.truncates_to_leader_end() && leader_view.end_offset < offset {
+            let next = self.truncate_to(word, view, follower, leader_view.end_offset);
             visit(Action::Truncate { follower: to, leader: from }, next);
         }
         let rule = self.rules.truncation;
@@ -259,12 +259,12 @@ impl<W: Word> Replication<W> {
         leader: usize,
         visit: &mut impl FnMut(Action, W),
     ) {
-        let l = view.replica(leader);
-        let raised = l.high_watermark + 1;
+        let leader_view = view.replica(leader);
+        let raised = leader_view.high_watermark + 1;
         let everyone_has_it = || {
-            indexes(l.isr).all(|member| view.is_caught_up(self.rules.high_watermark, leader, member, raised))
+            indexes(leader_view.isr).all(|member| view.is_caught_up(self.rules.high_watermark, leader, member, raised))
         };
-        if l.end_offset >= raised && everyone_has_it() {
+        if leader_view.end_offset >= raised && everyone_has_it() {
             let next = self.layout.replicas[leader].high_watermark.set(word, raised);
             visit(Action::RaiseHighWatermark { leader: leader as u8 }, next);
         }
@@ -274,7 +274,7 @@ impl<W: Word> Replication<W> {
     #[inline]
     fn leader_isr_steps(&self, word: W, view: &View<'_>, leader: usize, visit: &mut impl FnMut(Action, W)) {
         let layout = &self.layout;
-        let l = view.replica(leader);
+        let leader_view = view.replica(leader);
         let set = |isr| layout.quorum_isr.set(layout.replicas[leader].isr.set(word, isr), isr);
         let may_expand =
             !self.rules.expand_waits_for_own_epoch || view.high_watermark_reached_own_epoch(leader);
@@ -283,12 +283,12 @@ impl<W: Word> Replication<W> {
             let bit = 1 << replica;
             let caught_up = |offset| view.is_caught_up(fencing, leader, replica, offset);
             let replica = replica as u8;
-            if l.isr & bit != 0 {
-                if !caught_up(l.end_offset) {
-                    visit(Action::LeaderShrinkIsr { leader: leader_index, replica }, set(l.isr & !bit));
+            if leader_view.isr & bit != 0 {
+                if !caught_up(leader_view.end_offset) {
+                    visit(Action::LeaderShrinkIsr { leader: leader_index, replica }, set(leader_view.isr & !bit));
                 }
-            } else if may_expand && caught_up(l.high_watermark) {
-                visit(Action::LeaderExpandIsr { leader: leader_index, replica }, set(l.isr | bit));
+            } else if may_expand && caught_up(leader_view.high_watermark) {
+                visit(Action::LeaderExpandIsr { leader: leader_index, replica }, set(leader_view.isr | bit));
             }
         }
     }

@@ -157,25 +157,25 @@ impl<'a> View<'a> {
     /// Without fencing, the follower's records need not be the same as the leader's.
     #[inline]
     pub fn is_caught_up(&self, fencing: Fencing, leader: usize, follower: usize, offset: u32) -> bool {
-        let (l, f) = (&self.replicas[leader], &self.replicas[follower]);
-        if f.leader as usize != leader + 1 || f.end_offset < offset {
+        let (leader_view, follower_view) = (&self.replicas[leader], &self.replicas[follower]);
+        if follower_view.leader as usize != leader + 1 || follower_view.end_offset < offset {
             return false;
         }
         match fencing {
             Fencing::None => true,
             Fencing::LastEpoch => {
                 let last_epoch = |replica| self.record_epoch(self.record_at(replica, offset - 1));
-                offset == 0 || (l.end_offset >= offset && last_epoch(leader) == last_epoch(follower))
+                offset == 0 || (leader_view.end_offset >= offset && last_epoch(leader) == last_epoch(follower))
             }
-            Fencing::LeaderEpoch => f.epoch == l.epoch,
+            Fencing::LeaderEpoch => follower_view.epoch == leader_view.epoch,
         }
     }
 
     /// Whether a leader's high watermark is at its log's end, or at a record of its own epoch.
     #[inline]
     pub fn high_watermark_reached_own_epoch(&self, leader: usize) -> bool {
-        let l = &self.replicas[leader];
-        l.high_watermark == l.end_offset || self.record_epoch(self.record_at(leader, l.high_watermark)) + 1 == l.epoch
+        let leader_view = &self.replicas[leader];
+        leader_view.high_watermark == leader_view.end_offset || self.record_epoch(self.record_at(leader, leader_view.high_watermark)) + 1 == leader_view.epoch
     }
 }
 

@@ -98,7 +98,7 @@ impl Describe for ShareLag {
                 "the group coordinator makes the first of its two readings".to_owned()
             }
             ShareAction::SecondReading => format!(
-                "the group coordinator makes the second and answers lag {}",
+                "the group coordinator makes its second reading and reports lag {}",
                 or_unknown(self.lag_if_reported(from))
             ),
         }
@@ -132,22 +132,22 @@ impl Describe for ShareLag {
 
     fn conclusion(&self, property: usize, path: &[PathStep<ShareLagState, ShareAction>]) -> Vec<String> {
         let state = &path[path.len() - 1].state;
-        vec![match property {
-            3 => format!("the start offset is {}, and was {}", state.start_offset, state.start_offset_max),
-            4 => format!(
+        vec![match PROPERTIES[property].info.name {
+            "start-offset-never-back" => format!("the start offset is {}, and was {}", state.start_offset, state.start_offset_max),
+            "quiet-does-not-rise" => format!(
                 "the lag was {} and is {} now, although nothing was produced or altered",
                 or_unknown(path[path.len() - 2].state.last_quiet_lag),
                 or_unknown(state.last_quiet_lag)
             ),
-            5 => format!(
+            "no-record-lost" => format!(
                 "the start offset is {} and the end offset {}, but of the records below them only those at {} \
-                 are done with or in flight",
+                 are finished or in flight",
                 state.start_offset,
                 state.end_offset,
                 Value::set(members((state.done | state.tracked()) & below(state.end_offset)))
             ),
-            6 => format!("the persisted count is {} and was higher", state.persisted.count.map_or(-1, i64::from)),
-            7 => "a record is acquired and its lock has expired: no other member will ever receive it".to_owned(),
+            "count-never-falls" => format!("the persisted count is {} and was higher", state.persisted.count.map_or(-1, i64::from)),
+            "acquired-until-expiry" => "a record is acquired and its lock has expired: no other member will ever receive it".to_owned(),
             _ => format!(
                 "the reported lag would be {}, but the number of records still to be delivered is {}",
                 or_unknown(self.lag_if_reported(state)),

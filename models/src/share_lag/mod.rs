@@ -29,7 +29,7 @@ const CONDITIONS: [Condition<ShareConstants>; 6] = [
     Condition { name: "plain", when: NO_FAULTS, faults: PLAIN },
     Condition { name: "fail-over", when: "after a fail-over", faults: ShareConstants { failovers: 1, ..PLAIN } },
     Condition { name: "write-lost", when: "after a lost write", faults: ShareConstants { failures: 1, ..PLAIN } },
-    Condition { name: "answer-lost", when: "after a lost response", faults: ShareConstants { failures: 1, lost_responses: true, ..PLAIN } },
+    Condition { name: "response-lost", when: "after a lost response", faults: ShareConstants { failures: 1, lost_responses: true, ..PLAIN } },
     Condition { name: "log-start-moves", when: "after a deletion", faults: ShareConstants { log_moves: 1, ..PLAIN } },
     Condition { name: "altered", when: "after an offset reset", faults: ShareConstants { alterations: 1, ..PLAIN } },
 ];
@@ -47,7 +47,8 @@ pub static CHECK: Check = Check {
             "condition",
             || CONDITIONS.map(|condition| condition.name).to_vec(),
             "Check only this condition; repeatable",
-        ),
+        )
+        .alias("answer-lost", "response-lost"),
         Parameter::number("records", 2, "Number of records produced (1 to 3)"),
     ],
     models: |values| {

@@ -151,15 +151,17 @@ impl ShareLagState {
         }
         for slot in &mut self.writes {
             let (mut state, mut write) = (slot.map(|write| write.state), slot.unwrap_or(NO_WRITE));
-            visit_record_state(&mut state, fields);
+            let mut is_in_flight = slot.is_some();
+            fields.flag(&mut is_in_flight);
             fields.number(&mut write.leader_epoch, 2);
             fields.number(&mut write.state_epoch, 1);
             fields.number(&mut write.start_offset, 2);
             fields.number(&mut write.count, 2);
             fields.number(&mut write.offset, 2);
+            visit_record_state(&mut state, fields);
             fields.number(&mut write.deliveries, 2);
             fields.flag(&mut write.awaited);
-            *slot = state.map(|state| InFlightWrite { state, ..write });
+            *slot = state.filter(|_| is_in_flight).map(|state| InFlightWrite { state, ..write });
         }
         fields.number(&mut self.persisted.leader_epoch, 2);
         fields.number(&mut self.persisted.state_epoch, 1);

@@ -1,5 +1,5 @@
-//! The state spaces of KIP-966 and of the protocol before it, against what TLC gives for the specification
-//! that the model follows: distinct states, depths, verdicts, and the length of every counterexample.
+//! Compares the KIP-966 model with TLC's results for its specification: distinct states, depths, verdicts, and the
+//! length of every counterexample.
 
 use crate::command::results;
 use isrlab_checker::{Describe, Verdict};
@@ -12,12 +12,12 @@ const SMALL: u64 = 110_000;
 
 /// One line of `counts.txt`.
 struct Row {
-    /// The command that checks the same.
+    /// The arguments of `isrlab check` for this row.
     line: String,
     states: Option<u64>,
     depth: Option<u32>,
-    claim: String,
-    /// States of the shortest counterexample; `None` if the claim holds.
+    property: String,
+    /// States of the shortest counterexample; `None` if the property holds.
     length: Option<usize>,
 }
 
@@ -31,11 +31,11 @@ fn variant_name(name: &str) -> &'static str {
         "NOPEP" => "no-partition-epoch",
         "NOHWM" => "no-high-watermark-check",
         "NOLESO" => "no-epoch-start-check",
-        other => panic!("{other} is no variant"),
+        other => panic!("{other} is not a variant"),
     }
 }
 
-/// The command for the first columns of a line: the variant, its limits, and what counts as a state.
+/// Builds the arguments from the first columns of a line: the variant, its limits, and which messages a state keeps.
 fn command(columns: &[&str]) -> String {
     const OPTIONS: [&str; 10] = [
         "brokers",
@@ -57,8 +57,8 @@ fn command(columns: &[&str]) -> String {
     line + if columns[12] == "FULL" { " --all-messages" } else { "" }
 }
 
-/// `LeaderComplete` as the command line has it.
-fn claim(name: &str) -> String {
+/// Converts `LeaderComplete` to `leader-complete`.
+fn kebab_case(name: &str) -> String {
     let words = name.char_indices().map(|(at, letter)| match letter {
         'A'..='Z' if at > 0 => format!("-{}", letter.to_ascii_lowercase()),
         _ => letter.to_ascii_lowercase().to_string(),
@@ -74,7 +74,7 @@ fn rows() -> Vec<Row> {
             line: command(&columns),
             states: columns[13].parse().ok(),
             depth: columns[15].parse().ok(),
-            claim: claim(columns[16]),
+            property: kebab_case(columns[16]),
             length: columns[18].parse().ok(),
         }
     });
@@ -91,15 +91,15 @@ fn assert_rows(engine: &str, wanted: impl Fn(&Row) -> bool) {
         let report = &results.reports[0];
         assert_eq!(Some(report.distinct_states), of_space[0].states, "{line}");
         assert_eq!(report.depth, of_space[0].depth, "{line}");
-        let named = |name: &str| of_space.iter().find(|row| row.claim == name);
-        for claim in &report.properties {
-            // The last claim is not among those that TLC was asked about.
-            let expected = match named(claim.name).or(named("all")).or(named("others")) {
-                Some(row) if claim.name != "isr-elr-valid" => row.length,
+        let named = |name: &str| of_space.iter().find(|row| row.property == name);
+        for property in &report.properties {
+            // The last property was not checked with TLC.
+            let expected = match named(property.name).or(named("all")).or(named("others")) {
+                Some(row) if property.name != "isr-elr-valid" => row.length,
                 _ => continue,
             };
-            assert_eq!(claim.counterexample_states(), expected, "{line}: {}", claim.name);
-            assert_eq!(claim.verdict == Verdict::Holds, expected.is_none(), "{line}: {}", claim.name);
+            assert_eq!(property.counterexample_states(), expected, "{line}: {}", property.name);
+            assert_eq!(property.verdict == Verdict::Holds, expected.is_none(), "{line}: {}", property.name);
         }
     }
 }
@@ -115,12 +115,12 @@ fn an_unfinished_search_finds_the_counterexample_of_the_specification() {
     let rows = rows();
     let row = rows.iter().find(|row| row.states.is_none()).expect("there is one");
     let results = results(&format!("{} --max-states 100000", row.line));
-    let claim = results.reports[0].property(&row.claim).expect("a claim");
-    assert_eq!((claim.verdict, claim.counterexample_states()), (Verdict::Violated, row.length));
+    let property = results.reports[0].property(&row.property).expect("a property");
+    assert_eq!((property.verdict, property.counterexample_states()), (Verdict::Violated, row.length));
 }
 
 #[test]
-fn stateright_finds_the_same() {
+fn stateright_gives_the_same_results() {
     assert_rows("stateright", |row| row.states.is_some_and(|states| states <= SMALL / 10));
 }
 
@@ -130,8 +130,8 @@ fn large_spaces_are_those_of_the_specification() {
     assert_rows("fast", |row| row.states.is_some_and(|states| states > SMALL));
 }
 
-/// The metadata of one ISR change arrive after the leader has proposed the next one, and it forgets what it has
-/// proposed. No broker fails.
+/// The metadata of one ISR change arrive after the leader has proposed the next one, and the leader forgets that
+/// proposal. No broker fails.
 #[test]
 fn kafka_can_commit_a_record_that_a_member_of_the_isr_lacks() {
     let line = "kip-966 --variant as-released --replicas 3 --isr 1 --min-isr 1 --wipes 0 --fencings 0";
@@ -139,11 +139,11 @@ fn kafka_can_commit_a_record_that_a_member_of_the_isr_lacks() {
     let report = &results.reports[0];
     assert_eq!((report.distinct_states, report.depth), (14_945, Some(31)));
     let violated =
-        report.properties.iter().filter_map(|claim| Some((claim.name, claim.counterexample_states()?)));
+        report.properties.iter().filter_map(|property| Some((property.name, property.counterexample_states()?)));
     assert_eq!(violated.collect::<Vec<_>>(), [("candidates-complete", 20), ("quorum-superset", 12)]);
 }
 
-/// The name that the specification's traces have for a kind of action.
+/// Maps an action's name in TLC's traces to the model's, where they differ.
 fn kind(name: &str) -> &str {
     match name {
         "Metadata" => "read-metadata",
@@ -158,15 +158,15 @@ fn kind(name: &str) -> &str {
     }
 }
 
-/// Every path that TLC found is one of the model, and violates the same claim.
+/// Every path that TLC found is one of the model, and violates the same property.
 #[test]
 fn the_counterexamples_of_the_specification_are_possible() {
     let lines =
         include_str!("../kip_966_tlc/counterexamples.txt").lines().filter(|line| !line.starts_with('#'));
     for line in lines {
         let (space, path) = line.split_once(": ").expect("a space and a path");
-        let (violated, steps) = path.split_once(": ").expect("a claim and its steps");
-        let violated = claim(violated.split(',').next().expect("a name"));
+        let (violated, steps) = path.split_once(": ").expect("a property and its steps");
+        let violated = kebab_case(violated.split(',').next().expect("a name"));
         let columns: Vec<&str> = space.split_whitespace().collect();
         let number = |at: usize| columns[at].parse().expect("a number");
         let limits = Limits {
@@ -188,7 +188,7 @@ fn the_counterexamples_of_the_specification_are_possible() {
         let mut states = model.init_states();
         for step in steps.split_whitespace() {
             let (name, broker) = step.trim_end_matches(')').split_once('(').unwrap_or((step, ""));
-            let name = claim(kind(name));
+            let name = kebab_case(kind(name));
             let mut next = Vec::new();
             for state in &states {
                 model.for_each_step(state, &mut |action, state| {
@@ -202,7 +202,7 @@ fn the_counterexamples_of_the_specification_are_possible() {
             assert!(!next.is_empty(), "{line}: {step} is not possible");
             states = next;
         }
-        let number = model.property_info().iter().position(|claim| claim.name == violated).expect("a claim");
+        let number = model.property_info().iter().position(|property| property.name == violated).expect("a property");
         assert!(states.iter().any(|state| model.evaluate(state).violated >> number & 1 == 1), "{line}");
     }
 }

@@ -1,8 +1,8 @@
-//! What a simulated cluster does under `kafka-4.4`, the variant `as-released` allows.
+//! Conformance test: the variant `as-released` must allow every run of a simulated `kafka-4.4` cluster.
 //!
-//! An observer sees what the controller decides, whose process runs, how long the logs are, and what leaders know when
-//! they take a step. It does not see messages under way. So the test searches for one path through the model that
-//! passes all observations in their order.
+//! An observer records the controller's decisions, the running brokers, the log end offsets, and each leader's state
+//! after a step. It cannot see messages in flight. So the test searches the model for a path that passes all
+//! observations in order.
 
 use std::collections::{HashSet, VecDeque};
 
@@ -29,9 +29,9 @@ type Model = Kip966<ALTER_REQUESTS>;
 /// The test fails if the search for a path needs more states.
 const STATES_MAX: usize = 300_000;
 
-/// What was seen. Sets have a bit for each broker's id.
+/// The observable state of the cluster. Sets have a bit for each broker id.
 #[derive(Clone, Debug, PartialEq)]
-struct Seen {
+struct Snapshot {
     leader: i32,
     leader_epoch: i32,
     isr: u8,
@@ -43,11 +43,11 @@ struct Seen {
     ends: [i64; 5],
 }
 
-/// What a leader knows after a step.
+/// A leader's state after a step.
 #[derive(Clone, Debug, PartialEq)]
-struct View {
+struct LeaderView {
     leader: u8,
-    /// Whose fetch it was.
+    /// The follower whose fetch caused the step.
     follower: Option<u8>,
     high_watermark: i64,
     isr: u8,
@@ -62,41 +62,41 @@ fn set(slots: isrlab_sim::protocol::ReplicaSet) -> u8 {
 /// The cluster after an event of the simulator.
 #[derive(Clone, Debug, PartialEq)]
 struct Observation {
-    seen: Seen,
+    snapshot: Snapshot,
     /// Brokers that registered in this event.
     registered: u8,
     /// After the last step of a leader in this event.
-    view: Option<View>,
+    view: Option<LeaderView>,
 }
 
 impl Observation {
-    /// Whether the model may take a step on the way to what was seen. Messages travel unseen.
+    /// Whether the model may take a step on the way to this observation. Messages are not observed.
     fn may_take(&self, from: &State<ALTER_REQUESTS>, action: &Action, to: &State<ALTER_REQUESTS>) -> bool {
         let has = |set: u8, broker: u8| set >> broker & 1 == 1;
         let end = |state: &State<ALTER_REQUESTS>, broker: u8| i64::from(state.broker(broker).log.end()) - 1;
         match *action {
             Action::Write { broker, value } => {
                 value == (from.sent | 1).trailing_ones() as u8
-                    && end(to, broker) <= self.seen.ends[usize::from(broker)]
+                    && end(to, broker) <= self.snapshot.ends[usize::from(broker)]
             }
             Action::HandleFetchResponse(_) => to.ids().all(|broker| {
-                let (before, after, seen) =
-                    (end(from, broker), end(to, broker), self.seen.ends[usize::from(broker)]);
-                after == before || (before.min(seen)..=before.max(seen)).contains(&after)
+                let (before, after, snapshot) =
+                    (end(from, broker), end(to, broker), self.snapshot.ends[usize::from(broker)]);
+                after == before || (before.min(snapshot)..=before.max(snapshot)).contains(&after)
             }),
             // Other fetches can also come later.
             Action::SendFetch { broker, .. } => {
                 let is_fetching = self.view.as_ref().is_some_and(|view| view.follower == Some(broker));
-                is_fetching || end(from, broker) != self.seen.ends[usize::from(broker)]
+                is_fetching || end(from, broker) != self.snapshot.ends[usize::from(broker)]
             }
-            Action::Stop { broker, clean, .. } => !clean && !has(self.seen.running, broker),
-            Action::Wipe { broker, .. } => !has(self.seen.running, broker),
-            Action::Start { broker } => has(self.seen.running, broker),
-            Action::Fence { broker, .. } => !has(self.seen.unfenced, broker),
-            Action::Unfence { broker, .. } => has(self.seen.unfenced, broker),
+            Action::Stop { broker, clean, .. } => !clean && !has(self.snapshot.running, broker),
+            Action::Wipe { broker, .. } => !has(self.snapshot.running, broker),
+            Action::Start { broker } => has(self.snapshot.running, broker),
+            Action::Fence { broker, .. } => !has(self.snapshot.unfenced, broker),
+            Action::Unfence { broker, .. } => has(self.snapshot.unfenced, broker),
             Action::HandleRegistration { request, .. } => has(self.registered, request.broker),
             Action::HandleAlter { .. } => {
-                to.partition_epoch() == from.partition_epoch() || to.partition().isr.0 == self.seen.isr
+                to.partition_epoch() == from.partition_epoch() || to.partition().isr.0 == self.snapshot.isr
             }
             // Followers never stay behind for `replica.lag.time.max.ms` in these runs.
             Action::StopWaiting { .. } | Action::SendAlter { .. } | Action::Reassign { .. } => false,
@@ -104,23 +104,23 @@ impl Observation {
         }
     }
 
-    /// Whether the two differ at most by who fetched.
-    fn is_like(&self, other: &Self) -> bool {
-        let known = |view: &Option<View>| view.clone().map(|view| View { follower: None, ..view });
-        self.seen == other.seen && known(&self.view) == known(&other.view)
+    /// Whether the two are equal, apart from which follower fetched.
+    fn has_same_state(&self, other: &Self) -> bool {
+        let known = |view: &Option<LeaderView>| view.clone().map(|view| LeaderView { follower: None, ..view });
+        self.snapshot == other.snapshot && known(&self.view) == known(&other.view)
     }
 
-    fn fits(&self, state: &State<ALTER_REQUESTS>) -> bool {
+    fn matches(&self, state: &State<ALTER_REQUESTS>) -> bool {
         let partition = state.partition();
         let up = state.ids().filter(|&id| state.broker(id).is_up()).fold(0, |up, id| up | 1 << id);
         let ends = state
             .ids()
-            .all(|id| i64::from(state.broker(id).log.end()) - 1 == self.seen.ends[usize::from(id)]);
-        let seen = &self.seen;
-        ends && i32::from(partition.leader) == seen.leader.max(0)
-            && i32::from(partition.leader_epoch) - 1 == seen.leader_epoch
-            && (partition.isr.0, state.unfenced.0, up) == (seen.isr, seen.unfenced, seen.running)
-            && state.last_broker_epoch == seen.registrations
+            .all(|id| i64::from(state.broker(id).log.end()) - 1 == self.snapshot.ends[usize::from(id)]);
+        let snapshot = &self.snapshot;
+        ends && i32::from(partition.leader) == snapshot.leader.max(0)
+            && i32::from(partition.leader_epoch) - 1 == snapshot.leader_epoch
+            && (partition.isr.0, state.unfenced.0, up) == (snapshot.isr, snapshot.unfenced, snapshot.running)
+            && state.last_broker_epoch == snapshot.registrations
             && self.view.as_ref().is_none_or(|view| {
                 let leader = state.broker(view.leader);
                 i64::from(leader.high_watermark) - 1 == view.high_watermark
@@ -132,8 +132,8 @@ impl Observation {
 
 /// Returns the kinds of the actions, one bit each, on a path that passes all observations.
 ///
-/// The search takes as few unseen steps as possible to reach the next observation. It returns to an earlier
-/// observation only if there is no way on. All states that fit would be too many with three brokers.
+/// The search takes as few unobserved steps as possible to reach the next observation. It returns to an earlier
+/// observation only at a dead end. Keeping all matching states would need too much memory with three brokers.
 fn find_path(model: &Model, observations: &[(SimTime, Observation)]) -> Result<u32, String> {
     let mut queues = vec![VecDeque::new(); observations.len() + 1];
     queues[0].extend(model.init_states().into_iter().map(|state| (state, 0u32)));
@@ -151,30 +151,30 @@ fn find_path(model: &Model, observations: &[(SimTime, Observation)]) -> Result<u
                 queues[passed].push_back((to, kinds | 1 << model.action_kind(&action)));
             }
         });
-        if next.fits(&state) && reached.insert((passed + 1, model.pack(&state))) {
+        if next.matches(&state) && reached.insert((passed + 1, model.pack(&state))) {
             passed += 1;
             furthest = furthest.max(passed);
             queues[passed].push_back((state, kinds));
         }
     }
-    let (at, Observation { seen, view, .. }) = &observations[furthest.min(observations.len() - 1)];
+    let (at, Observation { snapshot, view, .. }) = &observations[furthest.min(observations.len() - 1)];
     let problem =
         if reached.len() < STATES_MAX { "the model does not allow" } else { "the search gave up at" };
-    Err(format!("{at}: {problem} {seen:?} with {view:?} after {:?}", observations[..furthest].last()))
+    Err(format!("{at}: {problem} {snapshot:?} with {view:?} after {:?}", observations[..furthest].last()))
 }
 
 struct Recorder {
     observations: Vec<(SimTime, Observation)>,
     at: SimTime,
-    seen: Seen,
+    snapshot: Snapshot,
     registered: u8,
-    view: Option<View>,
+    view: Option<LeaderView>,
 }
 
 impl Recorder {
     fn new(brokers: u8) -> Self {
         let all = (2u8 << brokers) - 2;
-        let seen = Seen {
+        let snapshot = Snapshot {
             leader: 1,
             leader_epoch: 0,
             isr: all,
@@ -183,17 +183,17 @@ impl Recorder {
             registrations: brokers,
             ends: [0; 5],
         };
-        Recorder { observations: Vec::new(), at: SimTime::ZERO, seen, registered: 0, view: None }
+        Recorder { observations: Vec::new(), at: SimTime::ZERO, snapshot, registered: 0, view: None }
     }
 
     fn end_event(&mut self) {
         let (view, registered) = (self.view.take(), std::mem::take(&mut self.registered));
-        let new = Observation { seen: self.seen.clone(), registered, view };
+        let new = Observation { snapshot: self.snapshot.clone(), registered, view };
         // Idle followers fetch again and again. Two of the same fetch are enough to deliver the response to one.
         let unchanged =
-            self.observations.iter().rev().map(|(_, old)| old).take_while(|old| old.is_like(&new));
+            self.observations.iter().rev().map(|(_, old)| old).take_while(|old| old.has_same_state(&new));
         let is_known = match new.view {
-            None => self.observations.last().is_some_and(|(_, last)| last.seen == new.seen),
+            None => self.observations.last().is_some_and(|(_, last)| last.snapshot == new.snapshot),
             Some(_) => unchanged.filter(|old| **old == new).count() >= 2,
         };
         if !is_known {
@@ -209,38 +209,38 @@ impl Observer for Recorder {
     }
 
     fn leader_changed(&mut self, change: &LeaderChange) {
-        (self.seen.leader, self.seen.leader_epoch) = (change.to.unwrap_or(0), change.leader_epoch);
+        (self.snapshot.leader, self.snapshot.leader_epoch) = (change.to.unwrap_or(0), change.leader_epoch);
     }
 
     fn isr_changed(&mut self, change: &IsrChange) {
-        self.seen.isr = set(change.new_isr);
+        self.snapshot.isr = set(change.new_isr);
     }
 
     fn broker_changed(&mut self, change: &BrokerChange) {
         let bit = 1 << change.broker;
         match change.kind {
-            BrokerChangeKind::Stopped => self.seen.running &= !bit,
-            BrokerChangeKind::Started => self.seen.running |= bit,
+            BrokerChangeKind::Stopped => self.snapshot.running &= !bit,
+            BrokerChangeKind::Started => self.snapshot.running |= bit,
             BrokerChangeKind::Registered => {
                 self.registered |= bit;
-                self.seen.registrations += 1;
-                self.seen.unfenced &= !bit;
+                self.snapshot.registrations += 1;
+                self.snapshot.unfenced &= !bit;
             }
-            BrokerChangeKind::Fenced => self.seen.unfenced &= !bit,
-            BrokerChangeKind::Unfenced => self.seen.unfenced |= bit,
+            BrokerChangeKind::Fenced => self.snapshot.unfenced &= !bit,
+            BrokerChangeKind::Unfenced => self.snapshot.unfenced |= bit,
             _ => {}
         }
     }
 
     fn truncated(&mut self, truncation: &Truncation) {
-        self.seen.ends[truncation.broker as usize] = truncation.to;
+        self.snapshot.ends[truncation.broker as usize] = truncation.to;
     }
 
     fn stepped(&mut self, step: &Step<'_>) {
         let leader = step.leader;
         let known =
             leader.follower_slots().map(|slot| (slot as u8 + 1, leader.follower(slot).log_end_offset));
-        self.view = Some(View {
+        self.view = Some(LeaderView {
             leader: leader.slot() as u8 + 1,
             follower: match step.kind {
                 StepKind::Fetched { slot, .. } => Some(slot as u8 + 1),
@@ -258,15 +258,15 @@ impl Observer for Recorder {
         true
     }
 
-    fn traced(&mut self, _: SimTime, happening: &TraceEvent<'_>) {
-        if let TraceEvent::Appended { broker, to, .. } = happening {
-            self.seen.ends[*broker as usize] = *to;
+    fn traced(&mut self, _: SimTime, event: &TraceEvent<'_>) {
+        if let TraceEvent::Appended { broker, to, .. } = event {
+            self.snapshot.ends[*broker as usize] = *to;
         }
     }
 }
 
 #[derive(Clone, Debug)]
-struct Shape {
+struct TestRun {
     brokers: u8,
     min_isr: u32,
     /// When records are written, and when faults begin, in milliseconds.
@@ -275,7 +275,7 @@ struct Shape {
     seed: u64,
 }
 
-impl Shape {
+impl TestRun {
     fn spec(&self, profile: &str) -> ClusterSpec {
         let profile: Profile = profile.parse().expect("known");
         let mut replication = ReplicationSettings::of_profile(&profile);
@@ -376,7 +376,7 @@ fn fault(brokers: i32) -> impl Strategy<Value = FaultKind> {
 
 /// A process that dies while it cannot reach the controller leaves heartbeats behind, which arrive later. The model has
 /// no such heartbeats.
-fn dies_cut_off(faults: &[(u64, FaultKind)]) -> bool {
+fn dies_while_partitioned(faults: &[(u64, FaultKind)]) -> bool {
     faults.iter().any(|(from, cut)| match cut {
         FaultKind::Partition { from: nodes, length, .. } => faults.iter().any(|(at, fault)| {
             let broker = match fault {
@@ -390,15 +390,15 @@ fn dies_cut_off(faults: &[(u64, FaultKind)]) -> bool {
     })
 }
 
-fn shape(brokers: u8) -> impl Strategy<Value = Shape> {
+fn test_run(brokers: u8) -> impl Strategy<Value = TestRun> {
     (1..=u32::from(brokers)).prop_flat_map(move |min_isr| {
         let writes = prop::collection::vec(1_000u64..80_000, 1..5).prop_map(|mut writes| {
             writes.sort_unstable();
             writes
         });
         let faults = prop::collection::vec((2_000u64..60_000, fault(brokers.into())), 1..3)
-            .prop_filter("a process that dies can reach the controller", |faults| !dies_cut_off(faults));
-        (writes, faults, any::<u64>()).prop_map(move |(writes, faults, seed)| Shape {
+            .prop_filter("a process that dies can reach the controller", |faults| !dies_while_partitioned(faults));
+        (writes, faults, any::<u64>()).prop_map(move |(writes, faults, seed)| TestRun {
             brokers,
             min_isr,
             writes,
@@ -412,14 +412,14 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, rng_seed: RngSeed::Fixed(966), ..ProptestConfig::default() })]
 
     #[test]
-    fn the_model_allows_what_the_simulator_does_with_two_brokers(shape in shape(2)) {
-        let followed = shape.follow("kafka-4.4");
+    fn the_model_allows_what_the_simulator_does_with_two_brokers(run in test_run(2)) {
+        let followed = run.follow("kafka-4.4");
         prop_assert!(followed.is_ok(), "{}", followed.err().unwrap_or_default());
     }
 
     #[test]
-    fn the_model_allows_what_the_simulator_does_with_three_brokers(shape in shape(3)) {
-        let followed = shape.follow("kafka-4.4");
+    fn the_model_allows_what_the_simulator_does_with_three_brokers(run in test_run(3)) {
+        let followed = run.follow("kafka-4.4");
         prop_assert!(followed.is_ok(), "{}", followed.err().unwrap_or_default());
     }
 }
@@ -428,17 +428,17 @@ proptest! {
 #[test]
 fn a_crash_and_the_fencing_that_follows_are_two_steps() {
     let restart_after = Some(SimDuration::from_secs(15));
-    let shape = Shape {
+    let run = TestRun {
         brokers: 2,
         min_isr: 2,
         writes: vec![1_000, 45_000],
         faults: vec![(10_000, FaultKind::DiskLoss { broker: 1.into(), restart_after })],
         seed: 1,
     };
-    let (followed, taken) = shape.follow("kafka-4.4").unwrap_or_else(|problem| panic!("{problem}"));
+    let (followed, taken) = run.follow("kafka-4.4").unwrap_or_else(|problem| panic!("{problem}"));
     assert!(followed.observations.len() > 10);
-    assert_eq!((followed.seen.leader, followed.seen.isr), (2, 0b110));
-    assert_eq!(followed.seen.ends[1..3], [2, 2]);
+    assert_eq!((followed.snapshot.leader, followed.snapshot.isr), (2, 0b110));
+    assert_eq!(followed.snapshot.ends[1..3], [2, 2]);
     let kinds = ["wipe", "fence", "start", "handle-registration", "unfence", "handle-alter", "write"];
     for kind in kinds {
         assert!(has_kind(taken, kind), "{kind}");
@@ -447,18 +447,18 @@ fn a_crash_and_the_fencing_that_follows_are_two_steps() {
 
 /// Before KIP-966 the last member stays in the ISR when it stops.
 #[test]
-fn a_run_under_other_rules_does_not_conform() {
+fn a_run_of_another_version_does_not_conform() {
     let crash = |broker: i32| FaultKind::Crash { broker: broker.into(), restart_after: None };
-    let shape = Shape {
+    let run = TestRun {
         brokers: 2,
         min_isr: 2,
         writes: vec![1_000],
         faults: vec![(10_000, crash(2)), (30_000, crash(1))],
         seed: 1,
     };
-    assert!(shape.follow("kafka-4.4").is_ok());
-    let problem = shape.follow("kafka-3.9").err().expect("another ISR");
-    assert!(problem.contains("the model does not allow Seen { leader: 0"), "{problem}");
+    assert!(run.follow("kafka-4.4").is_ok());
+    let problem = run.follow("kafka-3.9").err().expect("another ISR");
+    assert!(problem.contains("the model does not allow Snapshot { leader: 0"), "{problem}");
 }
 
 /// Broker 3 is fenced, and the high watermark passes it. It is unfenced before it fetches again.
@@ -471,8 +471,8 @@ fn a_follower_behind_the_high_watermark_can_hold_it_back() {
         (14_000, FaultKind::Partition { from, to, both_ways: true, length }),
         (25_000, FaultKind::LinkStall { link, length }),
     ];
-    let shape = Shape { brokers: 3, min_isr: 2, writes: vec![22_000, 28_000, 40_000], faults, seed: 1 };
-    let (_, taken) = shape.follow("kafka-4.4").unwrap_or_else(|problem| panic!("{problem}"));
+    let run = TestRun { brokers: 3, min_isr: 2, writes: vec![22_000, 28_000, 40_000], faults, seed: 1 };
+    let (_, taken) = run.follow("kafka-4.4").unwrap_or_else(|problem| panic!("{problem}"));
     assert!(has_kind(taken, "keep-waiting"));
 }
 

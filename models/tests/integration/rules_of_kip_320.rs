@@ -1,38 +1,37 @@
-//! Takes the rules of KIP-320 away one at a time, and puts one at a time on top of KIP-279: each is
-//! needed, and none alone is enough. So a rule that is changed by mistake is noticed here.
+//! Removes each rule from KIP-320, and adds each to KIP-279. Every rule is needed, and none is enough on its own.
 
 use isrlab_checker::{Options, check};
 use isrlab_models::replication::{Constants, Fencing, Replication, Rules, TruncateWhen, Variant};
 use isrlab_sim::protocol::FollowerTruncation;
 
-/// Lengths of the shortest counterexamples, in the order of the claims: weak ISR, strong ISR, no
+/// Lengths of the shortest counterexamples, in the order of the properties: weak ISR, strong ISR, no
 /// divergence, committed is forever.
 fn lengths(rules: Rules) -> [Option<usize>; 4] {
     let model = Replication::<u64>::with_rules("ablation", rules, Constants::new(3, 2, 2, 2), true);
     let options = Options { symmetry: true, ..Options::default() };
     let report = check(&model.expect("fits"), &options, &mut |_| ());
     assert!(report.is_complete());
-    let lengths: Vec<_> = report.properties.iter().map(|claim| claim.counterexample_states()).collect();
-    lengths.try_into().expect("four claims")
+    let lengths: Vec<_> = report.properties.iter().map(|property| property.counterexample_states()).collect();
+    lengths.try_into().expect("four properties")
 }
 
 #[test]
 #[ignore = "a large search: .ci/full searches"]
 fn each_rule_of_kip_320_is_needed() {
-    let whole = Variant::Kip320.rules();
-    assert_eq!(lengths(whole), [None; 4]);
+    let all = Variant::Kip320.rules();
+    assert_eq!(lengths(all), [None; 4]);
     let without = [
-        (Rules { fetch: Fencing::None, ..whole }, [Some(13), None, None, None]),
-        (Rules { high_watermark: Fencing::None, ..whole }, [Some(13), Some(13), None, None]),
-        (Rules { isr: Fencing::None, ..whole }, [Some(15), Some(15), None, None]),
-        (Rules { expand_waits_for_own_epoch: false, ..whole }, [Some(14), Some(12), Some(18), Some(14)]),
-        (Rules { truncate_when: TruncateWhen::BecomingFollower, ..whole }, [Some(14), Some(14), None, None]),
-        (Rules { truncate_when: TruncateWhen::Fetching, ..whole }, [Some(10), Some(10), Some(14), Some(12)]),
+        (Rules { fetch: Fencing::None, ..all }, [Some(13), None, None, None]),
+        (Rules { high_watermark: Fencing::None, ..all }, [Some(13), Some(13), None, None]),
+        (Rules { isr: Fencing::None, ..all }, [Some(15), Some(15), None, None]),
+        (Rules { expand_waits_for_own_epoch: false, ..all }, [Some(14), Some(12), Some(18), Some(14)]),
+        (Rules { truncate_when: TruncateWhen::BecomingFollower, ..all }, [Some(14), Some(14), None, None]),
+        (Rules { truncate_when: TruncateWhen::Fetching, ..all }, [Some(10), Some(10), Some(14), Some(12)]),
         (
-            Rules { truncation: FollowerTruncation::ToHighWatermark, ..whole },
+            Rules { truncation: FollowerTruncation::ToHighWatermark, ..all },
             [Some(12), Some(12), Some(17), Some(14)],
         ),
-        (Rules { truncation: FollowerTruncation::EpochEnd, ..whole }, [Some(14), Some(14), None, None]),
+        (Rules { truncation: FollowerTruncation::EpochEnd, ..all }, [Some(14), Some(14), None, None]),
     ];
     for (rules, expected) in without {
         assert_eq!(lengths(rules), expected, "{rules:?}");
@@ -41,7 +40,7 @@ fn each_rule_of_kip_320_is_needed() {
 
 #[test]
 #[ignore = "a large search: .ci/full searches"]
-fn no_rule_of_kip_320_alone_mends_kip_279() {
+fn no_rule_of_kip_320_alone_fixes_kip_279() {
     let before = Variant::Kip279.rules();
     let with = [
         Rules { fetch: Fencing::LeaderEpoch, ..before },

@@ -9,11 +9,11 @@ fn report(variant: &str, constants: TimestampConstants) -> Report {
 }
 
 #[test]
-fn a_counterexample_can_be_read() {
+fn a_counterexample_names_the_clocks_and_the_timestamps() {
     let report = report("append-2024", TimestampConstants::new(2, 2, 1));
-    let claim = report.properties.iter().find(|claim| claim.name == "append-time-rises").unwrap();
-    assert_eq!(claim.verdict, Verdict::Violated);
-    let text = serde_json::to_string(claim.counterexample.as_ref().unwrap()).unwrap();
+    let property = report.properties.iter().find(|property| property.name == "append-time-rises").unwrap();
+    assert_eq!(property.verdict, Verdict::Violated);
+    let text = serde_json::to_string(property.counterexample.as_ref().unwrap()).unwrap();
     for part in [
         "leadership moves from broker 1 to broker 2",
         "broker 1, whose clock reads 1, appends a batch",

@@ -1,4 +1,4 @@
-//! The lag models against their table of expected answers, and what the answers say.
+//! Tests the conclusions that the documentation draws from the expected results of the lag models.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use isrlab_checker::{Engine, Options, Verdict, check};
 use isrlab_models::mirror_lag::{MirrorConstants, MirrorLag, MirrorRule};
 use isrlab_models::share_lag::{ShareConstants, ShareLag, ShareVariant};
 
-/// The claims that a row of the table says are violated.
+/// Returns the properties that this model is expected to violate.
 fn violated(model: &str) -> BTreeSet<String> {
     let rows: Vec<_> = table().into_iter().filter(|row| row.model == model).collect();
     assert!(!rows.is_empty(), "{model}");
@@ -18,11 +18,11 @@ fn names(names: &[&str]) -> BTreeSet<String> {
     names.iter().map(|name| (*name).to_owned()).collect()
 }
 
-/// With callbacks in order and nothing else wrong, the corrected rule is only late.
+/// Without faults, the corrected rule's only flaw is that its lag is stale.
 #[test]
-fn the_corrected_rule_is_late_and_nothing_else() {
-    let late = names(&["never-below-now", "staleness-below-bound"]);
-    assert_eq!(violated("mirror-lag jira-corrected, 3 source offsets"), late);
+fn the_corrected_rule_is_only_stale() {
+    let stale = names(&["never-below-now", "staleness-below-bound"]);
+    assert_eq!(violated("mirror-lag jira-corrected, 3 source offsets"), stale);
     assert!(violated("mirror-lag jira, 3 source offsets").contains("quiet-ends-true"), "it ends at 1");
     assert!(violated("mirror-lag last-polled, 3 source offsets").contains("staleness-within-bound"));
     assert!(violated("mirror-lag end-offsets, 3 source offsets").contains("never-negative"));
@@ -33,7 +33,6 @@ fn the_corrected_rule_is_late_and_nothing_else() {
     }
 }
 
-/// Where the lag of KIP-1226 is never wrong, and exactly where it may rise.
 #[test]
 fn the_share_lag_rises_only_after_a_failed_write() {
     let of = |bound: &str| violated(&format!("share-lag kip-1226, {bound}"));
@@ -52,7 +51,6 @@ fn the_share_lag_rises_only_after_a_failed_write() {
     assert_eq!(of("2 records"), names(&["count-never-falls"]));
 }
 
-/// Each switch and each shortcut is found out.
 #[test]
 fn each_defect_has_a_counterexample() {
     let extra = |variant: &str, bound: &str| {
@@ -68,7 +66,6 @@ fn each_defect_has_a_counterexample() {
     assert!(extra("end-offset-first", "2 records").contains("never-negative"));
 }
 
-/// Both engines visit the same states and say the same.
 #[test]
 fn both_engines_agree() {
     let stateright = Options { engine: Engine::Stateright, ..Options::default() };

@@ -1,6 +1,7 @@
-//! The state spaces and shortest counterexamples of the replication models, against the figures
-//! that TLC gives for the specification they follow (distinct states, depth in states; whole
-//! state graph, no symmetry).
+//! Compares the replication model with TLC's results for its specification: distinct states, depth in states, and
+//! shortest counterexamples, without symmetry reduction.
+//!
+//! In the names of the bounds, R is the number of replicas, E the highest leader epoch, and L the log size.
 
 use isrlab_checker::{Engine, Options, Report, check};
 use isrlab_models::replication::{Constants, Replication, STRONG_ISR, Variant, WEAK_ISR};
@@ -65,7 +66,7 @@ fn assert_counterexamples(constants: Constants, variants: &[Variant], expected: 
         for (variant, expected) in variants.iter().zip(expected) {
             let report = run(engine, *variant, constants);
             let lengths = [WEAK_ISR, STRONG_ISR]
-                .map(|name| report.property(name).expect("a claim").counterexample_states());
+                .map(|name| report.property(name).expect("a property").counterexample_states());
             assert_eq!(lengths, *expected, "{engine:?} {variant:?} {constants:?}");
         }
     }
