@@ -4,7 +4,6 @@ use crate::engine::SimTime;
 use crate::protocol::TimeMs;
 use crate::protocol::node::CLOCK_AT_START_MS;
 use crate::protocol::timestamp::NO_TIMESTAMP;
-use std::str::FromStr;
 
 /// The offset and drift of a clock. The clock never runs backwards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
@@ -79,17 +78,6 @@ impl TimestampUnit {
     }
 }
 
-impl FromStr for TimestampUnit {
-    type Err = String;
-
-    /// # Errors
-    /// A message that lists the units there are.
-    fn from_str(text: &str) -> Result<Self, String> {
-        let found = TimestampUnit::ALL.into_iter().find(|unit| unit.name() == text);
-        found.ok_or_else(|| format!("a timestamp has no unit '{text}'; there are none, s, ms, us and ns"))
-    }
-}
-
 fn clamped(value: i128) -> i64 {
     value.clamp(i64::MIN.into(), i64::MAX.into()) as i64
 }
@@ -114,11 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn units_parse_by_name_and_scale_readings() {
-        for unit in TimestampUnit::ALL {
-            assert_eq!(unit.name().parse(), Ok(unit));
-        }
-        assert!("min".parse::<TimestampUnit>().is_err());
+    fn units_scale_readings() {
         let times = TimestampUnit::ALL.map(|unit| unit.timestamp(1_600_000_000_123_456_789));
         assert_eq!(
             times,

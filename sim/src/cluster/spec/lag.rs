@@ -14,7 +14,8 @@ pub struct LagSpec {
     pub share_groups: Vec<ShareGroupSpec>,
 }
 
-/// A partition: index into the topics of the cluster, and its number there.
+/// A partition: the index of its topic in [`ClusterSpec::topics`](super::ClusterSpec::topics), and
+/// its number within that topic.
 pub type PartitionRef = (usize, usize);
 
 /// One source task: it reads a partition and writes another.

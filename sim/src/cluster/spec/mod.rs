@@ -45,8 +45,8 @@ pub struct ClusterSpec {
 
 impl ClusterSpec {
     /// Broker ids of all replicas that a partition has at some time of the run.
-    pub fn replicas_ever(&self, place: PartitionRef) -> Vec<i32> {
-        replicas_ever(&self.topics[place.0].partitions[place.1], &self.faults, place)
+    pub fn replicas_ever(&self, target: PartitionRef) -> Vec<i32> {
+        replicas_ever(&self.topics[target.0].partitions[target.1], &self.faults, target)
     }
 
     /// The indices of a topic's partitions, counted across all topics.
@@ -81,11 +81,11 @@ impl ClusterSpec {
 }
 
 /// Broker ids of the replicas that a partition has at the start, and then of those that reassignments add.
-pub fn replicas_ever(partition: &PartitionSpec, faults: &[FaultSpec], place: PartitionRef) -> Vec<i32> {
+pub fn replicas_ever(partition: &PartitionSpec, faults: &[FaultSpec], target: PartitionRef) -> Vec<i32> {
     let mut ids = partition.replicas.clone();
     for fault in faults {
         if let FaultKind::Reassignment { topic, partition, replicas } = &fault.kind
-            && (*topic, *partition) == place
+            && (*topic, *partition) == target
         {
             let added: Vec<i32> = replicas.iter().filter(|id| !ids.contains(id)).copied().collect();
             ids.extend(added);
