@@ -326,7 +326,8 @@ impl<const R: usize> PartitionLeader<R> {
     /// (`Partition.appendRecordsToLeader`).
     ///
     /// # Errors
-    /// As [`Self::check_append`]. Nothing is appended then.
+    /// [`ProduceError::NotLeaderOrFollower`] on a follower. [`ProduceError::NotEnoughReplicas`] for
+    /// acks=all if the ISR is smaller than `min.insync.replicas`. Nothing is appended then.
     #[inline(always)]
     pub fn append(
         &mut self,
@@ -340,13 +341,9 @@ impl<const R: usize> PartitionLeader<R> {
         Ok(self.maybe_raise_high_watermark(settings, now))
     }
 
-    /// Checks whether an append is allowed.
-    ///
-    /// # Errors
-    /// [`ProduceError::NotLeaderOrFollower`] on a follower. [`ProduceError::NotEnoughReplicas`] for
-    /// acks=all if the ISR is smaller than `min.insync.replicas`.
+    /// Returns the error that [`Self::append`] would have.
     #[inline]
-    pub fn check_append(&self, settings: &LeaderSettings, acks: Acks) -> Result<(), ProduceError> {
+    pub(crate) fn check_append(&self, settings: &LeaderSettings, acks: Acks) -> Result<(), ProduceError> {
         match self.leading {
             false => Err(ProduceError::NotLeaderOrFollower),
             true if acks == Acks::All && self.is_under_min_isr(settings) => {
@@ -435,7 +432,7 @@ impl<const R: usize> PartitionLeader<R> {
     }
 
     /// Removes members from the ISR, and then evaluates the high watermark.
-    pub fn remove_from_isr(&mut self, settings: &LeaderSettings, members: ReplicaSet, now: TimeMs) {
+    pub(crate) fn remove_from_isr(&mut self, settings: &LeaderSettings, members: ReplicaSet, now: TimeMs) {
         if !members.is_empty() {
             self.isr = self.isr.without(members);
             self.evaluate_high_watermark(settings, now);

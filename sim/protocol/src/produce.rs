@@ -56,7 +56,7 @@ impl ProduceError {
 
     /// Whether it is a `RetriableException`. An idempotent producer also retries
     /// `OUT_OF_ORDER_SEQUENCE_NUMBER`.
-    pub fn is_retriable(self) -> bool {
+    pub(crate) fn is_retriable(self) -> bool {
         use ProduceError::{NotEnoughReplicas, NotEnoughReplicasAfterAppend, RequestTimedOut};
         self.means_stale_metadata()
             || matches!(self, NotEnoughReplicas | NotEnoughReplicasAfterAppend | RequestTimedOut)

@@ -109,7 +109,7 @@ impl BatchTable {
 
     /// Returns the batches of a request.
     #[inline]
-    pub fn of_request(&self, first: BatchId) -> impl Iterator<Item = BatchId> + Clone {
+    pub fn of_request(&self, first: BatchId) -> impl Iterator<Item = BatchId> {
         std::iter::successors(Some(first), |&id| present(self[id].next_in_request))
     }
 }
@@ -219,7 +219,7 @@ impl InFlight {
         self.count -= 1;
     }
 
-    pub fn newest_first(self, table: &BatchTable) -> impl Iterator<Item = BatchId> + Clone {
+    pub fn newest_first(self, table: &BatchTable) -> impl Iterator<Item = BatchId> {
         (0..self.count).scan(self.newest, |next, _| Some(std::mem::replace(next, table[*next].previous_request)))
     }
 }

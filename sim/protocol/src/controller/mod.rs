@@ -11,7 +11,7 @@ use kraft::{
 };
 
 /// The index of a broker, from 0 in ascending order of `broker.id`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BrokerId(pub u16);
 
 /// The index of a topic, from 0 in order of creation. Not reused after deletion.
@@ -132,7 +132,7 @@ impl Controller {
         }
     }
 
-    /// With ZooKeeper: removes a running broker from all ISRs, and elects nobody. Returns `false` with KRaft.
+    /// Removes a running broker from all ISRs without an election. ZooKeeper only; returns `false` with KRaft.
     pub fn remove_from_isrs(&mut self, broker: BrokerId) -> bool {
         let Controller::ZooKeeper(controller) = self else { return false };
         controller.leave_isrs(broker);
@@ -184,12 +184,12 @@ impl Controller {
         either!(self, controller => controller.partition(partition))
     }
 
-    pub fn violated_invariant(&self, partition: PartitionIndex) -> Option<Property> {
+    pub(crate) fn violated_invariant(&self, partition: PartitionIndex) -> Option<Property> {
         either!(self, controller => controller.violated_invariant(partition))
     }
 
     /// Returns the epoch of a broker that may join ISRs and lead.
-    pub fn active_epoch(&self, broker: BrokerId) -> Option<BrokerEpoch> {
+    pub(crate) fn active_epoch(&self, broker: BrokerId) -> Option<BrokerEpoch> {
         match self {
             Controller::Kraft(controller) => {
                 controller.broker(broker).filter(|state| state.is_active()).map(|state| state.epoch)
@@ -198,9 +198,9 @@ impl Controller {
         }
     }
 
-    /// Whether the broker gets metadata. With ZooKeeper the controller sends them to live brokers; with
+    /// Whether a broker receives metadata. With ZooKeeper the controller sends them to live brokers; with
     /// KRaft every broker fetches them.
-    pub fn informs(&self, broker: BrokerId) -> bool {
+    pub(crate) fn sends_metadata_to(&self, broker: BrokerId) -> bool {
         match self {
             Controller::Kraft(_) => true,
             Controller::ZooKeeper(controller) => controller.is_live(broker),

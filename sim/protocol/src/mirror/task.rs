@@ -14,8 +14,7 @@ pub struct SourceTask {
 }
 
 impl SourceTask {
-    /// A task that starts after the last offset in the offset store, or at `first` when there is
-    /// none.
+    /// Returns a task that starts after the offset in the offset store, or at `first` without one.
     pub fn start(stored: Option<Offset>, first: Offset) -> SourceTask {
         let position = stored.map_or(first, |offset| offset + 1);
         SourceTask { position, in_flight: VecDeque::new(), committable: stored }

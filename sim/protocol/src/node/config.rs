@@ -104,7 +104,7 @@ impl PartitionConfig {
         self.hosts.iter().position(|host| host.broker == broker)
     }
 
-    pub fn replica_on(&self, broker: BrokerId) -> Option<ReplicaIndex> {
+    pub(super) fn replica_on(&self, broker: BrokerId) -> Option<ReplicaIndex> {
         self.slot_of(broker).map(|slot| self.hosts[slot].replica)
     }
 

@@ -427,7 +427,7 @@ impl ControllerNode {
     /// delays records.
     fn may_update(&self, broker: BrokerId) -> bool {
         let is_held = self.last_offset_for(broker) < self.state.next_offset() - 1;
-        self.state.informs(broker) && (self.subscribers[broker].offset.is_some() || !is_held)
+        self.state.sends_metadata_to(broker) && (self.subscribers[broker].offset.is_some() || !is_held)
     }
 
     /// Returns the records that a broker lacks and may get. A pushed update has only the last

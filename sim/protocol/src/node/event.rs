@@ -152,7 +152,7 @@ pub enum KnownCause {
     Defect(Defect),
     /// A follower joined the ISR below the start of the leader's epoch.
     JoinedEarly,
-    /// A repeated metadata record made the leader forget that it had proposed a follower.
+    /// A repeated metadata record cleared the leader's pending proposal to add a follower.
     ForgottenProposal,
 }
 

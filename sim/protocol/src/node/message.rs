@@ -119,7 +119,7 @@ pub struct ProduceBatch {
     pub error: Option<ProduceError>,
 }
 
-/// An incremental fetch (KIP-227): it lists only what has changed since the last one on its connection.
+/// An incremental fetch (KIP-227): it lists only the changes since the last one on its connection.
 #[derive(Clone, Debug)]
 pub struct FetchRequest {
     pub client: FetchClient,
@@ -142,7 +142,7 @@ pub enum FetchClient {
 #[derive(Clone, Copy, Debug)]
 pub struct FetchPosition {
     pub partition: PartitionIndex,
-    /// The leader epoch that the client knows.
+    /// The leader epoch in the client's metadata.
     pub leader_epoch: i32,
     /// The fetch offset.
     pub offset: Offset,
@@ -194,7 +194,7 @@ impl FetchResult {
 pub struct OffsetQuery {
     pub partition: PartitionIndex,
     pub leader_epoch: i32,
-    /// Asks where this epoch ends (OffsetForLeaderEpoch); `None` asks where the log ends (ListOffsets).
+    /// The epoch of an OffsetForLeaderEpoch request; `None` for ListOffsets.
     pub epoch: Option<i32>,
 }
 
@@ -233,7 +233,7 @@ pub struct MetadataUpdate {
     /// The offset of its last record.
     pub offset: Offset,
     pub is_snapshot: bool,
-    /// The broker did not ask for it, so its own request is still open.
+    /// It is unsolicited, so the broker's own request is still pending.
     pub is_pushed: bool,
     /// Changes of the broker's own partitions, each with its offset.
     pub partitions: Vec<(Offset, PartitionIndex, PartitionState)>,

@@ -46,7 +46,7 @@ pub fn clock_ms(now: SimTime) -> TimeMs {
 }
 
 /// The link between two nodes. It outlasts the TCP connections on it, which have a [`Generation`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ConnectionId(pub u32);
 
 impl ConnectionId {
@@ -78,7 +78,7 @@ impl Generation {
 index_types!(ConnectionId, ReplicaIndex, FetcherIndex);
 
 /// One TCP connection on a link.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Socket {
     connection: ConnectionId,
     generation: Generation,

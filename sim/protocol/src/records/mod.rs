@@ -29,12 +29,12 @@ impl BatchSize {
     const PLACEHOLDER: BatchSize = BatchSize { record_bytes: 1, records: 1 };
 
     #[inline]
-    pub fn is_mixed(self) -> bool {
+    pub(crate) fn is_mixed(self) -> bool {
         self.record_bytes == 0
     }
 
     #[inline]
-    pub fn bytes_of(self, records: Offset) -> u64 {
+    pub(crate) fn bytes_of(self, records: Offset) -> u64 {
         (records as u64).saturating_mul(self.record_bytes.into())
     }
 
@@ -239,7 +239,7 @@ impl Records {
     }
 
     /// Returns the size of the batch at `offset` of a log that ends at `to`.
-    pub fn batch_at(&self, log: TermId, offset: Offset, to: Offset) -> BatchSize {
+    pub(crate) fn batch_at(&self, log: TermId, offset: Offset, to: Offset) -> BatchSize {
         let run = self.history.runs(log, to).find(|run| run.start <= offset);
         run.map_or(BatchSize::PLACEHOLDER, |run| self.sizes[run.term.index()].batch_at(offset, run.end))
     }

@@ -95,7 +95,7 @@ pub struct SharePartition {
 }
 
 impl SharePartition {
-    /// A partition whose state has not been read yet, on a leader of `leader_epoch`.
+    /// Returns a partition that waits for [`Self::initialize`].
     pub fn new(settings: ShareSettings, leader_epoch: i32) -> SharePartition {
         SharePartition {
             settings,
@@ -192,12 +192,13 @@ impl SharePartition {
         self.status
     }
 
-    /// SPSO: the first offset that may still be delivered.
+    /// Returns the share-partition start offset (SPSO): the first offset that may still be delivered.
     pub fn start_offset(&self) -> Offset {
         self.start_offset
     }
 
-    /// SPEO, exclusive: one above the last record in flight; the start offset if there is none.
+    /// Returns the share-partition end offset (SPEO), exclusive. Without records in flight it is the
+    /// start offset.
     pub fn end_offset(&self) -> Offset {
         self.end_offset
     }

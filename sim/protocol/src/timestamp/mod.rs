@@ -16,5 +16,5 @@ pub use batch::{Compression, NO_TIMESTAMP, SentBatch, SentHeader, SentRecord, Ti
 pub use error::{RecordFault, RejectedRecord, TimestampError};
 pub use policy::{AllowedTimes, TimestampLimits, TimestampPolicy, TimestampRules};
 pub use stored::{StoredBatch, StoredHeader};
-pub use time_index::{IndexedTime, TimeIndex};
+pub use time_index::TimeIndex;
 pub use validate::validate;

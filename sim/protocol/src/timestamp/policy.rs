@@ -117,7 +117,7 @@ impl TimestampPolicy {
     /// Whether a CreateTime is within the limits when the broker's clock reads `now`. It does not
     /// exempt timestamp −1.
     #[inline]
-    pub fn is_within_limits(&self, timestamp: TimeMs, now: TimeMs) -> bool {
+    pub(super) fn is_within_limits(&self, timestamp: TimeMs, now: TimeMs) -> bool {
         let (before, after) = self.rules.distances(timestamp, now);
         before <= self.limits.before_max && after <= self.limits.after_max
     }

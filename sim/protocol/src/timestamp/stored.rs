@@ -16,9 +16,9 @@ pub struct StoredHeader {
 /// The timestamp that is stored in each record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum RecordTimes {
-    /// The one that it was sent with.
+    /// Each keeps the timestamp that it was sent with.
     AsSent,
-    /// This one for all of them.
+    /// All get this timestamp.
     All(TimeMs),
 }
 

@@ -4,11 +4,11 @@ use crate::types::{Offset, TimeMs};
 
 /// An entry of the index: no record below `end_offset` has a time above `max_timestamp`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct IndexedTime {
+struct IndexedTime {
     /// The largest time of all records below `end_offset`, milliseconds.
-    pub max_timestamp: TimeMs,
+    max_timestamp: TimeMs,
     /// One above the last offset that the entry covers.
-    pub end_offset: Offset,
+    end_offset: Offset,
 }
 
 /// A partition's time index (KIP-33). Both the times and the offsets of its entries ascend.
@@ -39,20 +39,9 @@ impl TimeIndex {
         }
     }
 
-    /// Drops the entries above `end_offset` after a log truncation.
-    pub fn truncate(&mut self, end_offset: Offset) {
-        self.entries.retain(|entry| entry.end_offset <= end_offset);
-        self.running = self.entries.last().copied();
-    }
-
-    /// Returns the entries in ascending order.
-    pub fn entries(&self) -> &[IndexedTime] {
-        &self.entries
-    }
-
     /// Returns the offset at which a search for `timestamp` begins. Every record below it is
     /// earlier.
-    pub fn scan_from(&self, timestamp: TimeMs) -> Offset {
+    fn scan_from(&self, timestamp: TimeMs) -> Offset {
         let below = self.entries.partition_point(|entry| entry.max_timestamp < timestamp);
         below.checked_sub(1).map_or(0, |index| self.entries[index].end_offset)
     }
@@ -82,21 +71,9 @@ mod tests {
             index.observe(time, end, true);
         }
         let entry = |max_timestamp, end_offset| IndexedTime { max_timestamp, end_offset };
-        assert_eq!(index.entries(), [entry(10, 2), entry(12, 5)]);
+        assert_eq!(index.entries, [entry(10, 2), entry(12, 5)]);
         assert_eq!(index.running.map(|entry| entry.max_timestamp), Some(12));
         assert_eq!([9, 10, 11, 12, 13].map(|time| index.scan_from(time)), [0, 0, 2, 2, 5]);
-    }
-
-    #[test]
-    fn truncation_drops_later_entries() {
-        let mut index = TimeIndex::default();
-        for (time, end) in [(10, 1), (12, 2), (20, 3)] {
-            index.observe(time, end, true);
-        }
-        index.truncate(2);
-        assert_eq!((index.running.map(|entry| entry.max_timestamp), index.scan_from(20)), (Some(12), 2));
-        index.truncate(0);
-        assert_eq!((index.running, index.scan_from(20)), (None, 0));
     }
 
     proptest! {
@@ -116,7 +93,7 @@ mod tests {
             let rises = |a: &IndexedTime, b: &IndexedTime| {
                 a.max_timestamp < b.max_timestamp && a.end_offset < b.end_offset
             };
-            prop_assert!(index.entries().is_sorted_by(rises), "{:?}", index.entries());
+            prop_assert!(index.entries.is_sorted_by(rises), "{:?}", index.entries);
         }
     }
 }

@@ -49,8 +49,7 @@ fn effective_timestamp(batch: &SentBatch<'_>, record: &SentRecord) -> TimeMs {
     }
 }
 
-/// The codec that a batch is stored with.
-fn target(policy: &TimestampPolicy, batch: &SentBatch<'_>) -> Compression {
+fn target_codec(policy: &TimestampPolicy, batch: &SentBatch<'_>) -> Compression {
     policy.compression.unwrap_or(batch.compression)
 }
 
@@ -80,7 +79,7 @@ fn fault_0_10(
     record: &SentRecord,
     now: TimeMs,
 ) -> Option<Invalid> {
-    let by_codec = batch.compression.is_compressed() || target(policy, batch).is_compressed();
+    let by_codec = batch.compression.is_compressed() || target_codec(policy, batch).is_compressed();
     if by_codec && !batch.has_timestamps {
         return None;
     }
@@ -113,7 +112,7 @@ fn faults_2024(policy: &TimestampPolicy, batch: &SentBatch<'_>, now: TimeMs) -> 
         };
         rejected.extend(fault.map(|fault| RejectedRecord { index, timestamp, fault }));
     }
-    if rejected.is_empty() && target(policy, batch) != batch.compression {
+    if rejected.is_empty() && target_codec(policy, batch) != batch.compression {
         let negative = |record: &SentRecord| {
             let timestamp = effective_timestamp(batch, record);
             (timestamp < 0 && timestamp != NO_TIMESTAMP).then_some((timestamp, RecordFault::Negative))
@@ -138,7 +137,7 @@ fn largest(batch: &SentBatch<'_>) -> Option<(TimeMs, usize)> {
 /// KAFKA-3026 overwrites the timestamps with LogAppendTime. With CreateTime the wrapper of a
 /// compressed batch gets −1.
 fn store_3026(policy: &TimestampPolicy, batch: &SentBatch<'_>, base: Offset, now: TimeMs) -> StoredBatch {
-    let compression = target(policy, batch);
+    let compression = target_codec(policy, batch);
     let overwritten = policy.timestamp_type == TimestampType::LogAppendTime;
     let (max, index) = largest(batch).unwrap_or((NO_TIMESTAMP, 0));
     let header = compression.is_compressed().then_some(StoredHeader {
@@ -176,7 +175,7 @@ fn stored(batch: &SentBatch<'_>, compression: Compression, base_offset: Offset) 
 /// Kafka 0.10 overwrites each uncompressed message, but only the wrapper of compressed ones.
 /// Messages that are unpacked from a compressed batch keep their timestamps.
 fn store_0_10(policy: &TimestampPolicy, batch: &SentBatch<'_>, base: Offset, now: TimeMs) -> StoredBatch {
-    let compression = target(policy, batch);
+    let compression = target_codec(policy, batch);
     let uncompressed = !compression.is_compressed() && !batch.compression.is_compressed();
     let renumbered =
         (0..).zip(batch.records).any(|(expected, record): (Offset, _)| record.inner_offset != expected);
@@ -223,7 +222,7 @@ fn largest_0_10(batch: &SentBatch<'_>) -> (TimeMs, Option<usize>) {
 
 /// Kafka in 2024 changes only the header, unless the codec changes.
 fn store_2024(policy: &TimestampPolicy, batch: &SentBatch<'_>, base: Offset, now: TimeMs) -> StoredBatch {
-    let compression = target(policy, batch);
+    let compression = target_codec(policy, batch);
     let rebuilt = compression != batch.compression;
     let overwritten = policy.timestamp_type == TimestampType::LogAppendTime;
     let marked = batch.header.timestamp_type == TimestampType::LogAppendTime;

@@ -57,7 +57,7 @@ impl Producer {
         }
     }
 
-    pub(super) fn batches_in_flight(&self) -> impl Iterator<Item = BatchId> + Clone {
+    pub(super) fn batches_in_flight(&self) -> impl Iterator<Item = BatchId> {
         let requests = self.connections.iter().flat_map(|connection| connection.in_flight.newest_first(&self.batches));
         requests.flat_map(|first| self.batches.of_request(first))
     }

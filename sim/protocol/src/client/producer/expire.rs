@@ -48,14 +48,16 @@ impl Producer {
         if self.settings.rules.delivery_timeout {
             let can_expire =
                 |&id: &BatchId| self.batches[id].kind == RequestKind::Produce && !self.batches[id].expired_in_flight;
-            let in_flight: Vec<_> = self.batches_in_flight().filter(can_expire).collect();
-            for id in in_flight {
-                if self.expires_at(id) > effects.now() {
-                    next_expiry = next_expiry.min(self.expires_at(id));
-                } else {
-                    self.batches[id].expired_in_flight = true;
-                    self.fail_expired(id, effects);
+            let mut expired = Vec::new();
+            for id in self.batches_in_flight().filter(can_expire) {
+                match self.expires_at(id) {
+                    at if at > effects.now() => next_expiry = next_expiry.min(at),
+                    _ => expired.push(id),
                 }
+            }
+            for id in expired {
+                self.batches[id].expired_in_flight = true;
+                self.fail_expired(id, effects);
             }
         }
         self.set_timer(Timer::Expiry, 0, next_expiry, effects);

@@ -141,7 +141,7 @@ impl Controller {
             RestartRule::ByPreviousEpoch => was_clean,
         };
         if is_clean || !self.rules.eligible_leader_replicas {
-            self.leave_isrs(broker, BrokerTransition { leaving: Some(broker), ..BrokerTransition::default() });
+            self.leave_isrs(broker, BrokerTransition::leaving(broker));
         } else {
             self.leave_isrs_and_elrs(broker, BrokerTransition { restarted: Some(broker), ..BrokerTransition::default() });
         }
@@ -155,7 +155,7 @@ impl Controller {
         if self.broker(broker).is_none() {
             return Err(ControllerError::BrokerIdNotRegistered);
         }
-        self.leave_isrs_and_elrs(broker, BrokerTransition { leaving: Some(broker), ..BrokerTransition::default() });
+        self.leave_isrs_and_elrs(broker, BrokerTransition::leaving(broker));
         self.end_session(broker);
         self.brokers[broker] = None;
         self.log(MetadataChange::BrokerUnregistered(broker));
@@ -270,8 +270,8 @@ impl Controller {
         self.broker(*self.sessions.first()?).map(|state| self.session_end(state))
     }
 
-    /// A new active controller takes over with the same metadata. It gives every unfenced broker a
-    /// fresh session.
+    /// Fails over to a new active controller with the same metadata. Every unfenced broker gets a
+    /// new session.
     pub fn fail_over(&mut self, now_ms: TimeMs) {
         self.sessions.clear();
         self.tasks = Default::default();
@@ -287,7 +287,7 @@ impl Controller {
     }
 
     fn fence(&mut self, now_ms: TimeMs, broker: BrokerId) {
-        self.leave_isrs(broker, BrokerTransition { leaving: Some(broker), ..BrokerTransition::default() });
+        self.leave_isrs(broker, BrokerTransition::leaving(broker));
         self.state_mut(broker).fenced = true;
         self.registration_changed(now_ms, broker, MetadataChange::BrokerFenced(broker));
     }
@@ -304,7 +304,7 @@ impl Controller {
             state.in_controlled_shutdown = true;
             self.registration_changed(now_ms, broker, MetadataChange::BrokerShuttingDown(broker));
         }
-        self.leave_isrs(broker, BrokerTransition { leaving: Some(broker), ..BrokerTransition::default() });
+        self.leave_isrs(broker, BrokerTransition::leaving(broker));
     }
 
     fn registration_changed(&mut self, now_ms: TimeMs, broker: BrokerId, change: MetadataChange) {

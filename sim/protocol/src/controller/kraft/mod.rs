@@ -72,6 +72,12 @@ struct BrokerTransition {
     arriving: Option<BrokerId>,
 }
 
+impl BrokerTransition {
+    fn leaving(broker: BrokerId) -> Self {
+        BrokerTransition { leaving: Some(broker), ..BrokerTransition::default() }
+    }
+}
+
 impl Controller {
     pub fn new(rules: ControllerRules, settings: ControllerSettings) -> Controller {
         Controller {

@@ -318,7 +318,7 @@ fn the_last_known_leader_is_kept_while_there_is_none() {
     (0..BROKERS).for_each(|broker| cluster.heartbeat(broker, true, false));
     let last_known = cluster.partitions()[0].last_known_leader;
     assert!(matches!(last_known, LastKnownLeader::Broker(_)));
-    // Cancelling takes a replica away, which writes the missing leader once more.
+    // Cancelling removes a replica, which raises the leader epoch although there is no leader.
     cluster.apply(&Op::Set(TopicSetting::UncleanLeaderElection(Some(true))));
     let leader_epoch = cluster.partitions()[0].leader_epoch;
     cluster.apply(&Op::Cancel(0));

@@ -58,7 +58,7 @@ impl Controller {
     }
 
     /// Removes a dead broker from all ISRs. Partitions that it still led become leaderless.
-    pub fn leave_isrs(&mut self, broker: BrokerId) {
+    pub(crate) fn leave_isrs(&mut self, broker: BrokerId) {
         for partition in self.partition_numbers() {
             self.leave_isr(partition, broker);
         }

@@ -63,7 +63,7 @@ struct Broker {
     notifier: Notifier,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Partition {
     state: PartitionState,
     /// The ISR in the controller's cache, while ZooKeeper has a later one.
@@ -104,14 +104,7 @@ impl Controller {
             isr: replicas.into(),
             ..PartitionState::default()
         };
-        self.partitions.push(Partition {
-            state,
-            allows_unclean,
-            cached_isr: None,
-            is_written: false,
-            is_offline: false,
-            removal_ms: None,
-        });
+        self.partitions.push(Partition { state, allows_unclean, ..Partition::default() });
     }
 
     pub fn partition(&self, partition: PartitionIndex) -> Option<&PartitionState> {
@@ -129,7 +122,7 @@ impl Controller {
     }
 
     /// Whether the controller sends requests to the broker.
-    pub fn is_live(&self, broker: BrokerId) -> bool {
+    pub(super) fn is_live(&self, broker: BrokerId) -> bool {
         self.live_epoch(broker).is_some()
     }
 
@@ -138,12 +131,12 @@ impl Controller {
     }
 
     /// Returns the session of a broker that may join ISRs and lead.
-    pub fn active_epoch(&self, broker: BrokerId) -> Option<BrokerEpoch> {
+    pub(super) fn active_epoch(&self, broker: BrokerId) -> Option<BrokerEpoch> {
         self.live_epoch(broker).filter(|_| self.brokers[broker].shutdown.is_none())
     }
 
     /// Returns the first property that the state of a partition violates.
-    pub fn violated_invariant(&self, partition: PartitionIndex) -> Option<Property> {
+    pub(super) fn violated_invariant(&self, partition: PartitionIndex) -> Option<Property> {
         let state = self.partition(partition)?;
         if !state.isr.iter().all(|id| state.replicas.contains(id) || state.removing.contains(id)) {
             Some(Property::IsrWithinReplicas)
@@ -307,7 +300,7 @@ impl Controller {
     ///
     /// ZooKeeper accepts its writes, unless the successor has written that partition. Brokers
     /// ignore its requests, so the leaders miss the change.
-    pub fn finish_after_replacement(&mut self) {
+    pub(super) fn finish_after_replacement(&mut self) {
         for broker in std::mem::take(&mut self.dead_before) {
             for partition in self.partition_numbers() {
                 if !self.partitions[partition].is_written {

@@ -1,7 +1,7 @@
 //! ISR change notifications: up to 2.6 the controller learns of a leader's ISR write late.
 //!
 //! Elections, ISR removals and reassignments read ZooKeeper again. Only the automatic preferred election of 2.6
-//! looks at the controller's cache first.
+//! checks the controller's cache first.
 
 use super::Controller;
 use crate::TimeMs;
@@ -36,7 +36,7 @@ impl Notifier {
 
 impl Controller {
     /// Records that a leader has replaced the ISR `old` in ZooKeeper.
-    pub fn record_isr_write(
+    pub(crate) fn record_isr_write(
         &mut self,
         now_ms: TimeMs,
         leader: BrokerId,

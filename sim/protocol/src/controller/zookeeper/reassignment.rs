@@ -10,7 +10,7 @@ use crate::controller::{BrokerId, PartitionIndex};
 const REMOVAL_MS: TimeMs = 5;
 
 impl Controller {
-    pub fn is_reassigning(&self) -> bool {
+    pub(crate) fn is_reassigning(&self) -> bool {
         !self.reassigning.is_empty()
     }
 

@@ -2,8 +2,8 @@
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ControllerRules {
-    /// Version of the AlterPartition requests by which leaders ask for another ISR (KIP-497). `None`:
-    /// they write it to ZooKeeper themselves (up to 2.6).
+    /// The version of AlterPartition requests (KIP-497). `None` up to 2.6, where leaders write their
+    /// ISR to ZooKeeper themselves.
     pub alter_partition_version: Option<u8>,
     /// A request for the current ISR is refused if its partition epoch is stale (KAFKA-14144).
     pub refuses_repeated_changes: bool,

@@ -114,7 +114,7 @@ fn a_session_ends_at_the_first_tick_after_its_timeout() {
     // The new ISR has no dead member, so the election is the only change.
     assert_eq!(state(&controller), (Some(1), vec![1, 2], 1, 1));
     assert_eq!(ping(&mut controller, 9_000, 0, false), Err(ControllerError::StaleBrokerEpoch));
-    assert!(!ZooKeeper(controller).informs(BrokerId(0)));
+    assert!(!ZooKeeper(controller).sends_metadata_to(BrokerId(0)));
 }
 
 #[test]
@@ -243,7 +243,7 @@ fn leaderships_return_to_the_preferred_replicas() {
 #[test]
 fn nobody_is_replaced_while_there_is_no_controller() {
     let mut controller = controller((2, 6), false);
-    // ZooKeeper goes on: it ends the session of broker 0, and opens a new one.
+    // ZooKeeper keeps running: it ends the session of broker 0, and opens a new one.
     for now_ms in (1_000..=20_000).step_by(1_000) {
         for broker in [1, 2] {
             ping(&mut controller, now_ms, broker, false).unwrap();

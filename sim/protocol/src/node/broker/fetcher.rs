@@ -19,7 +19,7 @@ use crate::truncation::{TruncationStep, EndOfEpoch, truncation_step};
 use crate::{FollowerLog, FollowerTruncation, Offset, TermId};
 
 /// One thread that fetches from one leader. It has at most one request in flight.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Fetcher {
     leader: BrokerId,
     number: u32,
@@ -107,24 +107,8 @@ impl Broker {
         let fetcher = FetcherIndex(known.unwrap_or(fetchers.len()) as u16);
         if known.is_none() {
             let (connection, generation) = cx.effects.connect(leader, number);
-            fetchers.push(Fetcher {
-                leader,
-                number,
-                socket: Socket { connection, generation },
-                is_busy: false,
-                timers: Generation::default(),
-                timeout_at: None,
-                timeout: Deadline::NONE,
-                writing: Vec::new(),
-                fetches: 0,
-                members: Vec::new(),
-                changed: Vec::new(),
-                forgotten: Vec::new(),
-                joining: Vec::new(),
-                querying: Vec::new(),
-                delayed: Vec::new(),
-                has_queried: false,
-            });
+            let socket = Socket { connection, generation };
+            fetchers.push(Fetcher { leader, number, socket, ..Fetcher::default() });
         }
         fetchers[fetcher].joining.push(index);
         self.replicas[index].following = Some(Following { fetcher, stage: FetchStage::Joining, query: None });

@@ -232,7 +232,7 @@ impl Broker {
     /// Appends a mirror's records with `acks=all`. Returns the term and the log end offset.
     ///
     /// # Errors
-    /// As [`PartitionLeader::check_append`](crate::PartitionLeader::check_append).
+    /// As [`PartitionLeader::append`](crate::PartitionLeader::append).
     pub fn append_mirrored(
         &mut self,
         partition: PartitionIndex,
