@@ -19,7 +19,7 @@ import psutil
 from distributed import get_task_stream
 
 PROGRAM = isrlab._program()
-CLIENT = Path(__file__).resolve().parents[2] / "../runner/src/remote/dask_client.py"
+CLIENT = Path(__file__).resolve().parents[3] / "runner/src/remote/dask_client.py"
 CELLS = 256
 WORK_S = 6
 LARGE_SEEDS = 10_000
