@@ -61,9 +61,9 @@ fn a_run_that_is_cut_short_says_so_and_fails_nothing() {
     let args = ["replay", "kafka-4485-stall", "--no-files", "--duration", "30s"];
     let got = lab.run(&args).code(0).out_has("? the old rule removes follower 2 at every check");
     let flat = got.out.split_whitespace().collect::<Vec<_>>().join(" ");
-    let wanted = "it never happened that the run reached 40.000 s; it ended at 30.000 s";
+    let wanted = "this never happened: the run reached 40.000 s; it ended at 30.000 s";
     assert!(flat.contains(wanted), "{}", got.shown());
-    let wanted = "it never happened that the run lasted 70s; it lasted 30s";
+    let wanted = "this never happened: the run lasted 70s; it lasted 30s";
     assert!(flat.contains(wanted), "{}", got.shown());
     lab.run(&[&args[..], &["--strict"]].concat()).code(3);
     // What goes wrong within the time that is left is still wrong.

@@ -63,7 +63,7 @@ impl Evidence<'_> {
         let Evidence { got, wanted, premise, command } = self;
         match kind {
             VerdictKind::Held => Outcome::Passed,
-            VerdictKind::PremiseNeverMet => Outcome::Skipped(format!("not tested, because it never happened that {premise}")),
+            VerdictKind::PremiseNeverMet => Outcome::Skipped(format!("not tested, because this never happened: {premise}")),
             VerdictKind::Inconclusive => Outcome::Skipped(format!("inconclusive, more seeds are needed: got {got}, wanted {wanted}")),
             VerdictKind::Violated => Outcome::Failed {
                 message: format!("got {got}, wanted {wanted}"),
@@ -129,7 +129,7 @@ impl SweepReport {
         for (index, profile) in self.manifest.profiles.iter().enumerate() {
             let outcome = first_failures.remove(profile).unwrap_or(match self.indexes_of(index).next() {
                 Some(_) => Outcome::Passed,
-                None => Outcome::Skipped("no run for it has finished".into()),
+                None => Outcome::Skipped("no run has finished".into()),
             });
             cases.push(Case::new(profile, PROPERTIES, outcome));
         }

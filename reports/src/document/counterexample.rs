@@ -74,7 +74,7 @@ struct Variable {
 impl Counterexample {
     /// Renders a heading, the steps and the conclusion as text.
     pub fn text(&self, detail: Detail) -> String {
-        let length = counted(self.steps.len().saturating_sub(1) as f64, "step");
+        let length = counted(self.steps.len().saturating_sub(1), "step");
         let mut lines = vec![format!("{} violated after {length} ({})", self.violated.name, self.model)];
         for step in self.steps.iter().filter(|_| detail != Detail::Conclusion) {
             lines.push(format!("  {:>2}. {}", step.number, step.action));

@@ -54,7 +54,7 @@ pub fn logs(logs: &Logs, min_isr: Option<usize>, trials: &[Trial]) -> (Document,
         partitions(logs, &changed, ROWS_MAX).text_only(),
         Section::new("timeline", "Timeline", figure).html_only(),
         partitions(logs, &changed, usize::MAX).html_only(),
-        Section::new("unread", "Not read", unreadable_lines(logs)),
+        Section::new("unread", "Unreadable lines", unreadable_lines(logs)),
     ];
     let document = Document {
         kind: "logs",
@@ -115,7 +115,7 @@ fn verdict(logs: &Logs, rows: &[Row]) -> Verdict {
     let out = rows.iter().filter(|row| row.removals > row.returns).count();
     let is_all_harmless =
         !logs.findings.is_empty() && logs.findings.iter().all(|finding| is_harmless(finding.cause));
-        let has = |cause| logs.findings.iter().any(|finding| finding.cause == cause);
+    let has = |cause| logs.findings.iter().any(|finding| finding.cause == cause);
     let (status, headline) = if logs.entries.all.is_empty() {
         (Status::Inconclusive, "The logs say nothing about ISRs, leaders or failed brokers".to_owned())
     } else if has(Cause::LostRecords) {
@@ -123,8 +123,7 @@ fn verdict(logs: &Logs, rows: &[Row]) -> Verdict {
     } else if flapped + out > 0 && is_all_harmless {
         (Status::Ok, "Replicas left ISRs only because their brokers were shut down".to_owned())
     } else if flapped > 0 {
-        let what = "replicas left the ISR and came back";
-        (Status::Warning, format!("The ISR flapped in {} of {all}: {what}", count(flapped)))
+        (Status::Warning, format!("The ISR flapped in {} of {all}: replicas left the ISR and came back", count(flapped)))
     } else if out > 0 {
         (Status::Warning, format!("Replicas left the ISR of {} of {all} and stayed out", count(out)))
     } else if has(Cause::Fenced) || has(Cause::ControllerPaused) {
@@ -175,7 +174,7 @@ fn shortened(line: &str) -> String {
 /// The metric, title and format of each value that `--what-if` compares.
 const COMPARED: [(&str, &str, Format); 4] = [
     ("unavailable_ms_max", "longest time not writable", duration),
-    ("requests_failed", "requests given up", count),
+    ("requests_failed", "failed requests", count),
     ("isr_shrinks", "IsrShrinks", count),
     ("under_replicated_ms", "UnderReplicated", duration),
 ];
@@ -212,7 +211,7 @@ fn what_if(trials: &[Trial]) -> Vec<Block> {
         table.number(title, cell).help("Mean of the simulated runs, and their range.");
     }
     let note = "Simulated: the failures in the logs, with 100 requests per second and acks=all for each topic. Times under \
-                UnderReplicated are added up over all partitions. If the first row is not like the logs, give the version with \
+                UnderReplicated are added up over all partitions. If the first row does not match the logs, give the version with \
                 --profile and the brokers' settings with --properties (otherwise Kafka's defaults).";
     let notes = [note].into_iter().chain(baseline.assumptions.iter().copied());
     [table.build()].into_iter().chain(notes.map(Block::note)).collect()

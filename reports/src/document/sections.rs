@@ -60,7 +60,7 @@ pub fn file_list(files: &[FileEntry]) -> String {
 }
 
 pub fn files(manifest: &Manifest, folder: &Path, replaced: bool) -> Section {
-    let replaced = if replaced { ", in place of an earlier result" } else { "" };
+    let replaced = if replaced { ", replacing an earlier result" } else { "" };
     let title = format!("Files in {}{replaced}", folder.display());
     Section::new("files", &title, [Block::Text(file_list(&manifest.files))]).text_only()
 }

@@ -50,7 +50,7 @@ pub fn snapshot(snapshot: &Snapshot, together: &[i32]) -> (Document, ExitCode) {
             "{}, {}, {}, {}",
             snapshot.profile.map_or("unknown version", |profile| profile.name),
             counted(snapshot.brokers.len(), "broker"),
-            counted(snapshot.topics().count() as f64, "topic"),
+            counted(snapshot.topics().count(), "topic"),
             partitions(snapshot.partitions.len()),
         ),
         verdict: Verdict { status, headline, findings: health(snapshot) },

@@ -382,7 +382,7 @@ fn expectations(report: &SweepReport) -> Vec<Block> {
         let counts = [
             (expectation.held, "held in"),
             (expectation.violated, "failed in"),
-            (expectation.inconclusive, "need more seeds in"),
+            (expectation.inconclusive, "inconclusive in"),
             (expectation.premise_never_met, "not tested in"),
         ];
         let counts = counts.iter().filter(|(cells, _)| *cells > 0);

@@ -66,13 +66,13 @@ impl PartitionRecorder {
         self.update_stale_leaders(change.at.as_nanos(), |broker| Some(broker) != change.to);
     }
 
-    pub fn role_changed(&mut self, belief: &LocalRoleChange) {
+    pub fn role_changed(&mut self, change: &LocalRoleChange) {
         let elected = self.elected;
-        let still_leads = |broker| belief.leads || broker != belief.broker;
-        if self.acting_leaders.iter().all(|&(broker, _)| broker != belief.broker) {
-            self.acting_leaders.push((belief.broker, None));
+        let still_leads = |broker| change.leads || broker != change.broker;
+        if self.acting_leaders.iter().all(|&(broker, _)| broker != change.broker) {
+            self.acting_leaders.push((change.broker, None));
         }
-        self.update_stale_leaders(belief.at.as_nanos(), |broker| still_leads(broker) && Some(broker) != elected);
+        self.update_stale_leaders(change.at.as_nanos(), |broker| still_leads(broker) && Some(broker) != elected);
         self.acting_leaders.retain(|&(broker, _)| still_leads(broker));
     }
 
@@ -89,7 +89,7 @@ impl PartitionRecorder {
     fn set_membership(&mut self, slot: usize, at: u64, is_in: Option<bool>) {
         let Some(isr) = self.isr.get_mut(slot) else { return };
         match isr.last_mut() {
-            Some((_, known)) if *known == is_in => {}
+            Some((_, current)) if *current == is_in => {}
             // A change at the very start replaces the assumption that every replica is in sync.
             Some(last) if last.0 == at => last.1 = is_in,
             _ => isr.push((at, is_in)),

@@ -165,8 +165,8 @@ impl Observer for RunRecorder {
         self.partitions[change.partition].leader_changed(change);
     }
 
-    fn role_changed(&mut self, belief: &LocalRoleChange) {
-        self.partitions[belief.partition].role_changed(belief);
+    fn role_changed(&mut self, change: &LocalRoleChange) {
+        self.partitions[change.partition].role_changed(change);
     }
 
     fn isr_refused(&mut self, at: SimTime, partition: usize, leader: i32, error: ControllerError) {

@@ -149,6 +149,6 @@ mod tests {
     #[test]
     fn marks_beyond_the_capacity_are_ignored() {
         let steps = recorded(100_000, |at| at.is_multiple_of(1_000));
-        assert_eq!((steps.kept.len(), steps.spans.len()), (950, 4));
+        assert_eq!((steps.kept.len(), steps.spans.len()), (100 + 3 * 250, 4));
     }
 }

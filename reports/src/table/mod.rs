@@ -28,18 +28,18 @@ mod timestamps;
 mod truncations;
 mod violations;
 
-pub use cells::{CellRow, Cells};
-pub use csv_file::{CsvFile, TableFile};
-pub use expectations::Expectations;
-pub use failures::{FailureRow, Failures};
-pub use observed::observed;
+pub(crate) use cells::{CellRow, Cells};
+pub(crate) use csv_file::{CsvFile, TableFile};
+pub(crate) use expectations::Expectations;
+pub(crate) use failures::{FailureRow, Failures};
+pub(crate) use observed::observed;
 #[cfg(feature = "parquet")]
-pub use parquet::{write_parquet, write_parquet_rows};
-pub use read::read_rows;
+pub(crate) use parquet::{write_parquet, write_parquet_rows};
+pub(crate) use read::read_rows;
 pub use reference::{csv_reference, sweep_reference};
 pub use rows::{Chunk, Millis, Rows};
 pub(crate) use plan::{identity_fields, omitted_columns, plan_columns, used_metrics};
-pub use runs::{Runs, Summary, is_unused};
+pub(crate) use runs::{Runs, Summary, is_unused};
 
 use crate::evaluate::RunViolation;
 use crate::layout::{Layout, PartitionName};

@@ -24,7 +24,7 @@ Every file begins with these columns:
 
 ";
 
-/// `docs/reference/csv.md`.
+/// Generates `docs/reference/csv.md`.
 pub fn csv_reference() -> String {
     let identity = identity_columns(None, true);
     let mut page = INTRODUCTION.to_owned() + &markdown_table(&identity);
@@ -36,7 +36,7 @@ pub fn csv_reference() -> String {
     page
 }
 
-/// The section about columns in `docs/guides/sweep.md`.
+/// Generates the section about columns in `docs/guides/sweep.md`.
 pub fn sweep_reference() -> String {
     let shares: String = SHARES.iter().map(|share| format!("- `{}`: {}\n", share.name, share.doc)).collect();
     [

@@ -32,7 +32,7 @@ pub fn blocks(report: &Report) -> Vec<Block> {
     }
     let seeds = report.manifest.seeds;
     if seeds.count > 1 && !blocks.is_empty() {
-        blocks.insert(0, Block::Note(format!("Of seed {}.", seeds.first)));
+        blocks.insert(0, Block::Note(format!("Shown for seed {}.", seeds.first)));
     }
     blocks
 }

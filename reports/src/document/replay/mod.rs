@@ -282,7 +282,7 @@ fn describe_outcome(result: &ExpectationResult, runs: u64) -> String {
         VerdictKind::Violated => {
             format!("failed{}: expected {}, got {} (seed {})", in_runs(result.violated), first.wanted, first.got, first.seed)
         }
-        VerdictKind::PremiseNeverMet => format!("not tested, because it never happened that {}", first.premise),
+        VerdictKind::PremiseNeverMet => format!("not tested, because this never happened: {}", first.premise),
         VerdictKind::Inconclusive => format!("inconclusive{}: more seeds are needed", in_runs(result.inconclusive)),
     }
 }
@@ -327,7 +327,7 @@ fn isr_changes(report: &Report, recording: &Recording) -> Vec<Block> {
         .number("since caught up", |(change, _)| Cell::number(change.since.map(|ms| ms as f64), human::duration))
         .build();
     let more = (shown < total).then(|| format!("The first {} of {}; all are in isr_changes.csv.", count(shown), count(total)));
-    let seed = (recording.seeds_total > 1).then(|| format!("Of seed {}.", recording.seeds[0]));
+    let seed = (recording.seeds_total > 1).then(|| format!("Shown for seed {}.", recording.seeds[0]));
     [table].into_iter().chain(more.into_iter().chain(seed).map(Block::Note)).collect()
 }
 

@@ -201,7 +201,7 @@ fn producers(variant: &CellResult) -> Vec<String> {
     // With acks=0 no record waits in the producer, even if none reaches a broker.
     let pending = mean(variant, "records_pending");
     if !is_delayed && pending > PENDING_SHARE_MIN * offered {
-        clauses.push(format!("{} of {} records were still on their way when the run ended", count(pending), count(offered)));
+        clauses.push(format!("{} of {} records were still in flight when the run ended", count(pending), count(offered)));
     }
     clauses
 }
