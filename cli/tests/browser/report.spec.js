@@ -56,8 +56,12 @@ test("a replay is drawn in all views", { tag: "@smoke" }, async ({ report, open 
     await expectCharts(page, 3);
     await expect(page.locator("#timeline .panel")).toHaveCount(3);
     const title = page.locator("#timeline .panel h3").first();
-    expect(await title.evaluate((heading) => heading.firstChild.textContent)).toBe("pre-4485, kafka-0.10.1");
-    await expect(page.locator(".headline").first()).toContainText(/[Rr]eplicas left the ISR and came back/);
+    expect(await title.evaluate((heading) => heading.firstChild.textContent)).toBe(
+      "pre-4485, kafka-0.10.1",
+    );
+    await expect(page.locator(".headline").first()).toContainText(
+      /[Rr]eplicas left the ISR and came back/,
+    );
   }
 });
 
@@ -144,7 +148,11 @@ for (const [subject, args, selector] of [
   ["share group lag", ["share-lag"], "#lag .panel"],
   ["timestamps", ["timestamps"], "#timestamps .panel"],
   ["several seeds", [SCENARIO, "--seeds", "3"], "#timeline select"],
-  ["a failed expectation", [SCENARIO, "--set", "replica.lag.time.max.ms=30s", "--set", "expectations.scope=every-run"], ".verdict.bad"],
+  [
+    "a failed expectation",
+    [SCENARIO, "--set", "replica.lag.time.max.ms=30s", "--set", "expectations.scope=every-run"],
+    ".verdict.bad",
+  ],
 ]) {
   test(`the report shows ${subject}`, async ({ report, open }) => {
     const url = report(["replay", ...args]);
@@ -220,7 +228,9 @@ test("a hostile scenario is shown as text", async ({ report, open, complaints },
       );
     });
     expect(await page.evaluate(() => globalThis.broken)).toBeUndefined();
-    await expect.poll(() => complaints).toEqual([expect.stringContaining("Content Security Policy")]);
+    await expect
+      .poll(() => complaints)
+      .toEqual([expect.stringContaining("Content Security Policy")]);
     complaints.pop();
   });
 });
