@@ -211,7 +211,7 @@ fn empty_result(plan: &Plan, index: usize) -> ExpectationResult {
     ExpectationResult {
         index,
         expectation: known.map_or(String::new(), |known| known.that().to_owned()),
-        place: known.map_or(String::new(), |known| plan.scenario.place(known)),
+        place: known.map_or(String::new(), |known| plan.scenario.location_of(known)),
         share: known.and_then(|known| known.share()),
         held: 0,
         premise_never_met: 0,

@@ -132,7 +132,7 @@ impl Plan {
     fn command(&self) -> String {
         let mut words = self.command_words(self.kind.name(), &self.profiles, &[]);
         let mut option = |name: &str, value: &str| words.extend([name.to_owned(), quoted(value)]);
-        self.axes.iter().for_each(|axis| option("--vary", axis.given()));
+        self.axes.iter().for_each(|axis| option("--vary", axis.source_text()));
         option("--seed", &self.seeds.first.to_string());
         if self.kind == FolderKind::Sweep || self.seeds.count > 1 {
             option("--seeds", &self.seeds.count.to_string());
@@ -185,7 +185,7 @@ impl Plan {
         }
         let skipped = skipped.into_iter().map(|known| Skipped {
             expectation: known.that().to_owned(),
-            place: self.scenario.place(known),
+            place: self.scenario.location_of(known),
             reason: known.skip_reason(&self.profiles),
         });
         skipped.collect()
@@ -277,7 +277,7 @@ impl Plan {
         let scenario = &self.scenario;
         let vary = self.axes.iter().map(|axis| VariedKey {
             key: axis.key().to_owned(),
-            given: axis.given().to_owned(),
+            given: axis.source_text().to_owned(),
             column: axis.column().to_owned(),
             unit: axis.unit().map(str::to_owned),
             values: axis.values().iter().map(|value| value.text().to_owned()).collect(),

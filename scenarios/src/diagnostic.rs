@@ -28,8 +28,8 @@ pub struct Diagnostic {
 
 impl LoadError {
     /// Returns an error that concerns a whole file.
-    pub(crate) fn in_file(file: &str, message: impl ToString, help: Option<String>) -> Self {
-        let (file, message) = (file.to_owned(), message.to_string());
+    pub(crate) fn in_file(file: &str, message: impl Into<String>, help: Option<String>) -> Self {
+        let (file, message) = (file.to_owned(), message.into());
         LoadError(Box::new(Diagnostic { file, message, help, ..Diagnostic::default() }))
     }
 }

@@ -320,7 +320,7 @@ impl Scenario {
     }
 
     /// Returns `file:line` of one of its expectations.
-    pub fn place(&self, expectation: &Expectation) -> String {
+    pub fn location_of(&self, expectation: &Expectation) -> String {
         let line = self.sources.position(expectation.span).map_or(0, |position| position.line);
         format!("{}:{line}", self.origin())
     }
@@ -362,7 +362,7 @@ impl Scenario {
     ) -> Vec<Verdict> {
         let length = RunLength { written: self.written_duration, actual: self.duration() };
         let applying = self.expectations().iter().filter(|expectation| expectation.applies_to(profile));
-        applying.map(|expectation| expect::evaluate(expectation, &self.sources, length, observer, summary)).collect()
+        applying.map(|expectation| expect::evaluate(expectation, length, observer, summary)).collect()
     }
 }
 

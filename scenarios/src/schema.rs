@@ -134,7 +134,7 @@ impl SchemaNode {
         self.variants().map(|variant| variant.text("const")).chain(self.strings("enum")).collect()
     }
 
-    fn variants(self) -> impl Iterator<Item = Self> {
+    pub fn variants(self) -> impl Iterator<Item = Self> {
         self.get("oneOf").as_array().into_iter().flatten().map(Self)
     }
 
@@ -164,7 +164,7 @@ impl SchemaNode {
     /// Describes the accepted values as a phrase.
     pub fn accepts(self) -> String {
         let range = match (self.get("minimum").as_f64(), self.get("maximum").as_f64()) {
-            (Some(min), Some(max)) if self.get("maximum").as_i64().is_none_or(|max| max < MILLIS_MAX) => {
+            (Some(min), Some(max)) if self.get("maximum").as_i64().is_none_or(|max| max != MILLIS_MAX && max != i64::MAX) => {
                 format!(" from {min} to {max}")
             }
             (Some(min), _) => format!(" of {min} or more"),
@@ -232,7 +232,7 @@ fn kind_rule(table: SchemaNode, kind: SchemaNode, is_first: bool) -> Value {
     names.dedup();
     let required: &[&str] = if is_first { &[] } else { &[KIND] };
     json!({
-        "if": { "properties": { KIND: { "const": kind.get("const") } }, "required": required },
+        "if": { "properties": { KIND: { "enum": ([kind.strings("const"), kind.strings("x-alias")].concat()) } }, "required": required },
         "then": { "required": kind.strings("x-requires"), "propertyNames": { "enum": names } },
     })
 }
@@ -244,6 +244,10 @@ fn add_short_forms(schema: &mut Schema) {
         let items = schema.remove("items");
         schema.remove("type");
         schema.insert("anyOf".into(), json!([items, { "type": "array", "items": items, "minItems": 1 }]));
+    }
+    if let Some(alias) = schema.remove("x-alias") {
+        let name = schema.remove("const");
+        schema.insert("enum".into(), json!([name, alias]));
     }
     if schema.get("type").is_some_and(|name| name == "boolean") {
         schema.insert("enum".into(), json!(["true", "false"]));

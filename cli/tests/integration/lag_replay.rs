@@ -164,7 +164,7 @@ fn a_saved_counterexample_replays_and_a_changed_one_does_not() {
 
     let text = lab.read("saved.toml");
     for (from, to, got) in [
-        ("\"write-answer-lost\"", "\"write-arrives\"", "start offset 1"),
+        ("\"write-response-lost\"", "\"write-arrives\"", "start offset 1"),
         ("\"reported.lag\" = 1", "\"reported.lag\" = 2", "reported lag 1"),
         ("kind = \"accept\"\noffset = 0", "kind = \"accept\"\noffset = 1", "lag_script_steps_skipped = "),
     ] {

@@ -67,7 +67,7 @@ fn step_kind(action: ShareAction) -> Option<(ShareStepKind, Option<u8>)> {
         ShareAction::Expire { offset } => (ShareStepKind::LockExpires, Some(offset)),
         ShareAction::WriteArrives => (ShareStepKind::WriteArrives, None),
         ShareAction::WriteLost => (ShareStepKind::WriteLost, None),
-        ShareAction::ResponseLost => (ShareStepKind::WriteAnswerLost, None),
+        ShareAction::ResponseLost => (ShareStepKind::WriteResponseLost, None),
         ShareAction::FailOver => (ShareStepKind::FailOver, None),
         ShareAction::MoveLogStart { offset } => (ShareStepKind::LogStartMoves, Some(offset)),
         ShareAction::Alter { offset } => (ShareStepKind::Alter, Some(offset)),

@@ -78,7 +78,7 @@ impl FaultBuilder<'_> {
             FaultKind::LinkDelay => Kind::LinkDelay { link: self.link()?, length, extra },
             FaultKind::LinkLoss => Kind::LinkLoss { link: self.link()?, length, one_in: table.one_in.unwrap_or(100) },
             FaultKind::ShareWriteFails => share_writes(WriteFault::Fails)?,
-            FaultKind::ShareWriteAnswerLost => share_writes(WriteFault::ResponseLost)?,
+            FaultKind::ShareWriteResponseLost => share_writes(WriteFault::ResponseLost)?,
             FaultKind::ShareWriteLate => share_writes(WriteFault::Late(extra))?,
             FaultKind::Election => {
                 let (topic, partition) = partition()?;

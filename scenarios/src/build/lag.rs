@@ -131,7 +131,7 @@ fn share_step(step: &ShareStep) -> spec::ShareStep {
         ShareStepKind::LockExpires => spec::ShareStep::LockExpires(offset),
         ShareStepKind::WriteArrives => spec::ShareStep::WriteArrives,
         ShareStepKind::WriteLost => spec::ShareStep::WriteLost,
-        ShareStepKind::WriteAnswerLost => spec::ShareStep::ResponseLost,
+        ShareStepKind::WriteResponseLost => spec::ShareStep::ResponseLost,
         ShareStepKind::FailOver => spec::ShareStep::FailOver,
         ShareStepKind::LogStartMoves => spec::ShareStep::MoveLogStart(offset),
         ShareStepKind::Alter => spec::ShareStep::Alter(offset),

@@ -163,10 +163,10 @@ fn check_scalar(value: DeValue<'_>, at: &Location) -> Result<Value, Problem> {
         Value::Integer(number) if accepts("integer") || accepts("number") => check_range(number as f64, value, at),
         Value::Float(number) if accepts("number") => check_range(number, value, at),
         Value::Integer(number) => {
-            let help = match at.schema.text("x-accepts") {
-                text if text.starts_with("a duration") => format!("a duration needs a unit: \"{number}ms\" or \"{number}s\""),
-                text if text.starts_with("a rate") => format!("a rate needs a unit: \"{number}/s\""),
-                _ => return Err(at.invalid("is an integer")),
+            let help = match at.schema.text("x-type") {
+                "duration" => Some(format!("a duration needs a unit: \"{number}ms\" or \"{number}s\"")),
+                "rate" => Some(format!("a rate needs a unit: \"{number}/s\"")),
+                _ => None,
             };
             Err(at.invalid("is an integer").help(help))
         }
@@ -178,14 +178,16 @@ fn check_scalar(value: DeValue<'_>, at: &Location) -> Result<Value, Problem> {
 }
 
 fn check_choice(name: String, at: &Location) -> Result<Value, Problem> {
+    let renamed = at.schema.variants().find(|variant| *variant.get("x-alias") == name);
+    let name = renamed.map_or(name, |variant| variant.text("const").to_owned());
     let choices = at.schema.choices();
     if choices.contains(&name.as_str()) {
         return Ok(Value::String(name));
     }
     let near = did_you_mean(&name, choices.iter().copied());
-    let help = match at.schema.text("x-accepts") {
-        text if text.contains("metric") => Some(similar_metrics(&name, choices.into_iter())),
-        text if text.contains("profile") => near.or(excerpt(&name).parse::<Profile>().err().map(|error| error.to_string())),
+    let help = match at.schema.text("x-type") {
+        "metric" => Some(similar_metrics(&name, choices.into_iter())),
+        "profile" => near.or(excerpt(&name).parse::<Profile>().err().map(|error| error.to_string())),
         _ => near,
     };
     Err(at.invalid(format!("is \"{}\", which is not one of the accepted values", excerpt(&name))).help(help))

@@ -11,7 +11,6 @@ use super::observer::{EventTimes, IsrHistory, LeaderHistory};
 use super::{
     Check, Expectation, ExpectationObserver, IsrCheck, LeaderCheck, MetricCheck, ShareRule, State, StateCheck, Subject, state,
 };
-use crate::source::{Position, Sources};
 
 /// The result of one expectation in one run.
 #[derive(Clone, Debug, PartialEq)]
@@ -22,9 +21,6 @@ pub struct Verdict {
     pub index: usize,
     /// The share of runs in which it must hold; `None` if it must hold in all.
     pub share: Option<ShareRule>,
-    pub file: String,
-    /// The position of its table in `file`.
-    pub position: Option<Position>,
     pub held: bool,
     /// Whether the check had something to test.
     pub premise_held: bool,
@@ -90,7 +86,6 @@ impl RunLength {
 
 pub(crate) fn evaluate(
     expectation: &Expectation,
-    sources: &Sources,
     length: RunLength,
     observer: &ExpectationObserver,
     summary: &RunSummary,
@@ -136,8 +131,6 @@ pub(crate) fn evaluate(
         expectation: expectation.that.clone(),
         index,
         share: expectation.share,
-        file: sources.name(expectation.span).to_owned(),
-        position: sources.position(expectation.span),
         held,
         premise_held,
         premise,

@@ -140,6 +140,7 @@ impl JsonSchema for Delay {
         json_schema!({
             "type": ["string", "object"],
             "anyOf": [generator.subschema_for::<Duration>(), generator.subschema_for::<DistributionTable>()],
+            "x-type": "duration",
             "x-accepts": "a duration such as \"2ms\", or a distribution such as { kind = \"log-normal\", \
                           median = \"2ms\", sigma = 0.4 } (kinds constant, uniform, exponential, log-normal)",
         })

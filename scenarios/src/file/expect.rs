@@ -7,13 +7,13 @@ use serde::{Deserialize, Serialize};
 
 use super::{Duration, Leader, MILLIS_MAX, MaybeKnown, MetricName, Millis, Named, Quantity};
 
-/// Something that must hold at the end of a run: a `metric` with `equals`, `at.least`, `at.most` or
-/// `between`; or the exact times in `shrinks` and `expands`; or the `leaders` of a partition; or a
+/// A check of a run's results. It is one of these: a `metric` with `equals`, `at.least`, `at.most`
+/// or `between`; the exact times in `shrinks` and `expands`; the `leaders` of a partition; a
 /// property that the run `violates`; or the state of a partition, a `mirror` or a `share-group` at
-/// the time `when`. Each expectation has a premise: what must have happened for the check to mean
-/// anything. `--strict` turns a premise that did not hold into an error. Expectations assume the
-/// `duration` in the file. If `--duration` or `--set duration=` changes it, a difference that the
-/// new length alone can explain counts as a premise that did not hold, not as a failure.
+/// the time `when`. Each check has a premise: the events without which it means nothing. `--strict`
+/// turns a premise that did not hold into an error. Expectations assume the `duration` in the file.
+/// If `--duration` or `--set duration=` changes it, a difference that the new length alone can
+/// explain counts as a premise that did not hold, not as a failure.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "[[expect]]")]

@@ -89,7 +89,7 @@ pub struct MirrorStep {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum MirrorStepKind {
-    /// The source answers a poll; the response contains its end offset.
+    /// The source serves a poll. The response contains its end offset.
     #[default]
     PollAnswered,
     /// The response to the poll reaches the task.
@@ -103,7 +103,7 @@ pub enum MirrorStepKind {
     Restart,
     /// The task restarts; records in flight still reach the target.
     RestartWritten,
-    /// The source answers a request for its end offset.
+    /// The source serves a request for its end offset.
     SampleAnswered,
     /// The response with the end offset reaches the rule `end-offsets`.
     SampleReturns,

@@ -7,9 +7,10 @@
 //! Integers are 0 or more unless the field has a `range`. They are at most 2<sup>31</sup> - 1,
 //! like Kafka's INT settings; an `i64` is an offset, and at most 2<sup>53</sup>.
 //!
-//! The schema has four keywords of its own:
+//! The schema has some keywords of its own:
 //!
-//! - `x-accepts` describes the accepted values for messages.
+//! - `x-accepts` describes the accepted values for messages, and `x-type` selects the `help:` line.
+//! - `x-alias` is a former name of a `kind`, which is still accepted.
 //! - `x-one-or-many` lets a single value stand for an array with one element.
 //! - `x-requires` and `x-allows` list the keys that belong to one `kind` of a table. These tables
 //!   are flat structs, because serde loses the key of an error inside a tagged enum.
@@ -155,7 +156,7 @@ pub struct ScenarioFile {
     #[serde(rename = "share-group", default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = TABLES_MAX))]
     pub share_groups: Vec<ShareGroup>,
-    /// One table for each thing that must hold. Default: no expectation.
+    /// One table for each expectation. Default: no expectation.
     #[serde(rename = "expect", default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = TABLES_MAX))]
     pub expectations: Vec<Expect>,

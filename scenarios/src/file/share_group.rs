@@ -170,7 +170,8 @@ pub enum ShareStepKind {
     /// The oldest write in flight is lost, and the leader gives up on it.
     WriteLost,
     /// The oldest write in flight is applied, but the leader gives up on it.
-    WriteAnswerLost,
+    #[schemars(extend("x-alias" = "write-answer-lost"))]
+    WriteResponseLost,
     /// The share-partition leader fails, and another broker takes over.
     FailOver,
     /// The log start offset moves.
@@ -183,6 +184,6 @@ pub enum ShareStepKind {
     ReadAgain,
     /// The group coordinator makes the first of its two reads.
     FirstReading,
-    /// The group coordinator makes the second read and answers.
+    /// The group coordinator makes the second read and responds.
     Answer,
 }

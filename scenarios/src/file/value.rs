@@ -16,7 +16,7 @@ use toml::Value;
 use crate::suggest::excerpt;
 
 /// The largest value of a Kafka setting of type INT.
-pub const INT_MAX: i64 = i32::MAX as i64;
+pub(crate) const INT_MAX: i64 = i32::MAX as i64;
 
 /// The longest virtual time, in milliseconds.
 pub const MILLIS_MAX: i64 = (u64::MAX / 1_000_000) as i64;
@@ -133,6 +133,7 @@ scalar! {
     schema {
         "type": "string",
         "pattern": DURATION_PATTERN,
+        "x-type": "duration",
         "x-accepts": format!(
             "a duration{} such as \"500us\", \"25ms\" or \"1.5s\" (units ns, us, ms, s, m, h)",
             if MAY_BE_ZERO { "" } else { " above 0" },
@@ -173,6 +174,7 @@ scalar! {
     schema {
         "type": "string",
         "pattern": DURATION_PATTERN.replace('^', "^-?"),
+        "x-type": "duration",
         "x-accepts": "a duration such as \"2s\", or with a minus sign \"-1.5s\" (units ns, us, ms, s, m, h)",
     }
 }
@@ -311,6 +313,7 @@ scalar! {
     schema {
         "type": "string",
         "pattern": r"^[0-9]+(\.[0-9]+)?/s$",
+        "x-type": "rate",
         "x-accepts": "a rate above 0, such as \"5000/s\" or \"0.5/s\"",
     }
 }
@@ -487,7 +490,9 @@ pub struct Named<T>(pub T);
 /// A type with a fixed list of named values.
 pub trait Choice: Sized + PartialEq {
     /// Replaces the list of names in messages, if that list is long.
-    const SUMMARY: Option<&'static str> = None;
+    const SUMMARY: &'static str = "";
+    /// The value of `x-type` in the schema.
+    const TYPE: &'static str = "";
 
     /// Returns each name with its value. A value with several names is written with the first.
     fn choices() -> Vec<(&'static str, Self)>;
@@ -505,6 +510,7 @@ scalar! {
     schema {
         "type": "string",
         "enum": T::choices().iter().map(|(name, _)| *name).collect::<Vec<_>>(),
+        "x-type": T::TYPE,
         "x-accepts": T::SUMMARY,
     }
 }
@@ -514,7 +520,8 @@ scalar! {
 pub struct MetricName(pub &'static str);
 
 impl Choice for MetricName {
-    const SUMMARY: Option<&'static str> = Some("the name of a metric, such as \"isr_shrinks\"");
+    const SUMMARY: &'static str = "the name of a metric, such as \"isr_shrinks\"";
+    const TYPE: &'static str = "metric";
 
     fn choices() -> Vec<(&'static str, Self)> {
         METRICS.iter().map(|metric| (metric.name, Self(metric.name))).collect()
@@ -522,7 +529,8 @@ impl Choice for MetricName {
 }
 
 impl Choice for Profile {
-    const SUMMARY: Option<&'static str> = Some("a profile such as \"kafka-2.5\" or an ISR rule such as \"post-4485\"");
+    const SUMMARY: &'static str = "a profile such as \"kafka-2.5\" or an ISR rule such as \"post-4485\"";
+    const TYPE: &'static str = "profile";
 
     fn choices() -> Vec<(&'static str, Self)> {
         Profile::all().map(|profile| (profile.name, profile)).collect()

@@ -10,7 +10,7 @@ use crate::suggest::excerpt;
 #[derive(Clone, Debug, PartialEq)]
 pub struct Axis {
     key: String,
-    given: String,
+    source_text: String,
     values: Vec<AxisValue>,
     column: String,
     unit: Option<&'static str>,
@@ -47,8 +47,8 @@ impl Axis {
     }
 
     /// Returns the text that the axis was parsed from, `KEY=…`.
-    pub fn given(&self) -> &str {
-        &self.given
+    pub fn source_text(&self) -> &str {
+        &self.source_text
     }
 
     /// Returns at least one value, without duplicates.
@@ -142,7 +142,7 @@ impl FromStr for Axis {
             Some(unit) if !key.ends_with(&format!(".{unit}")) => format!("{key}_{unit}"),
             _ => key.to_owned(),
         };
-        Ok(Axis { key: key.to_owned(), given: given.trim().to_owned(), values, column, unit })
+        Ok(Axis { key: key.to_owned(), source_text: given.trim().to_owned(), values, column, unit })
     }
 }
 

@@ -1,11 +1,11 @@
-//! Small scenarios, each for a rule of Kafka that was once wrong here. One that Kafka refuses says so in its first line.
+//! Regression scenarios, one for each rule of Kafka. A file that must be refused begins with `# refused: REASON`.
 
-use crate::outcome::shortcomings;
+use crate::outcome::unmet_expectations;
 use isrlab_scenarios::Scenario;
 use std::path::Path;
 
 #[test]
-fn every_case_comes_out_as_in_kafka() {
+fn every_case_behaves_like_kafka() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases");
     let mut files: Vec<_> = folder.read_dir().unwrap().map(|entry| entry.unwrap().path()).collect();
     files.sort();
@@ -21,7 +21,7 @@ fn every_case_comes_out_as_in_kafka() {
         }
         let scenario = Scenario::from_path(&file).unwrap_or_else(|error| panic!("{error}"));
         for profile in scenario.variants() {
-            wrong += &shortcomings(&scenario, profile, scenario.seed());
+            wrong += &unmet_expectations(&scenario, profile, scenario.seed());
         }
     }
     assert!(wrong.is_empty(), "\n{wrong}");

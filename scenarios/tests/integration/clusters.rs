@@ -1,4 +1,4 @@
-//! What cluster a scenario makes.
+//! The cluster specification that a scenario produces.
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::cluster::spec::{
@@ -76,7 +76,7 @@ fn a_client_has_a_version_of_its_own() {
         (new.acks, new.enable_idempotence, new.linger),
         (Acks::Leader, false, SimDuration::from_millis(5))
     );
-    // What Kafka does not allow together with it switches idempotence off, unless it was asked for.
+    // Settings that conflict with idempotence switch it off, unless it is set explicitly.
     assert!(settings("", "kafka-3.0").enable_idempotence);
     assert!(!settings("max.in.flight.requests.per.connection = 6", "kafka-3.0").enable_idempotence);
 }
@@ -84,14 +84,14 @@ fn a_client_has_a_version_of_its_own() {
 #[test]
 fn replicas_are_spread_as_kafka_spreads_them() {
     let text = "brokers = 4\n[[topic]]\nname = \"t\"\npartitions = 9\nreplication.factor = 3\n";
-    // Kafka's rule with the first broker as the start and no shift, as its documentation draws it.
+    // Kafka's rule with the first broker as the start and no shift, as in its documentation.
     let wanted =
         [[1, 2, 3], [2, 3, 4], [3, 4, 1], [4, 1, 2], [1, 3, 4], [2, 4, 1], [3, 1, 2], [4, 2, 3], [1, 4, 2]];
     assert_eq!(replicas(&spec(text)), wanted);
 }
 
 #[test]
-fn replicas_are_placed_by_hand() {
+fn replicas_are_assigned_explicitly() {
     let topic = "brokers = 3\n[[topic]]\nname = \"t\"\n";
     let rotated = spec(&format!("{topic}partitions = 4\nreplicas = [3, 1, 2]"));
     assert_eq!(replicas(&rotated), [[3, 1, 2], [1, 2, 3], [2, 3, 1], [3, 1, 2]]);

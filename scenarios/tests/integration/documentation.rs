@@ -53,11 +53,11 @@ fn every_property_and_cause_is_documented() {
     assert_data_eq!(text, file!["../../../docs/reference/verdicts.md"].raw());
 }
 
-/// What failures do to each generation of Kafka.
+/// Returns a table of lost records and downtime for each failure and generation of Kafka.
 fn failures() -> String {
     const VERSIONS: [&str; 8] = ["0.8.2", "0.10.1", "0.11.0", "1.1", "2.1", "2.6", "3.9", "4.4"];
     const UNCLEAN: &str = "\"unclean.leader.election.enable\" = true\n";
-    // What happens, the scenario, and a change to its text.
+    // The failure, the scenario, and a change to its text.
     const ROWS: [(&str, &str, (&str, &str)); 7] = [
         ("a leader is killed", "broker-killed", ("", "")),
         ("all brokers lose power", "power-loss", ("", "")),

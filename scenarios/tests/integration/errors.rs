@@ -1,8 +1,8 @@
-//! What the loader says of wrong files: place, key, reason, and what would be accepted.
+//! Error messages for invalid files: position, key, reason and accepted values.
 
 use isrlab_scenarios::{Diagnostic, LoadError, Position, Scenario};
 
-const SOUND: &str = r#"title = "T"
+const VALID: &str = r#"title = "T"
 duration = "10s"
 brokers = 3
 
@@ -37,13 +37,13 @@ fn error_in(text: &str) -> LoadError {
 
 /// Returns the error of the valid scenario after a replacement.
 fn error(from: &str, to: &str) -> Diagnostic {
-    assert!(SOUND.contains(from), "{from}");
-    Diagnostic::clone(&error_in(&SOUND.replacen(from, to, 1)))
+    assert!(VALID.contains(from), "{from}");
+    Diagnostic::clone(&error_in(&VALID.replacen(from, to, 1)))
 }
 
 #[test]
-fn the_sound_scenario_is_sound() {
-    let scenario = Scenario::parse(SOUND, "s.toml").unwrap_or_else(|error| panic!("{error}"));
+fn the_valid_scenario_loads() {
+    let scenario = Scenario::parse(VALID, "s.toml").unwrap_or_else(|error| panic!("{error}"));
     assert_eq!((scenario.title(), scenario.name(), scenario.seed()), ("T", "s", 1));
     assert_eq!(scenario.sample_every().to_string(), "10ms");
     assert_eq!(scenario.variants().len(), 3);
@@ -51,7 +51,7 @@ fn the_sound_scenario_is_sound() {
 
 #[test]
 fn an_error_is_shown_with_its_line() {
-    let text = SOUND.replacen("\"10s\"\n\n[[topic]]", "0\n\n[[topic]]", 1);
+    let text = VALID.replacen("\"10s\"\n\n[[topic]]", "0\n\n[[topic]]", 1);
     let shown = Scenario::parse(&text, "s.toml").unwrap_err().to_string();
     let expected = r#"s.toml:6:29: settings.replica.lag.time.max.ms: is 0
   6 | "replica.lag.time.max.ms" = 0
@@ -62,7 +62,7 @@ fn an_error_is_shown_with_its_line() {
 
 #[test]
 fn every_wrong_value_is_named() {
-    // What is changed, into what, the key, and a part of the message.
+    // The text to replace, its replacement, the key, and a part of the message.
     let cases = [
         ("title = \"T\"\n", "", "title", "is missing"),
         ("\"T\"", "\" \"", "title", "is an empty string"),
@@ -219,7 +219,7 @@ fn the_same_key_in_both_forms_is_given_twice() {
 
 #[test]
 fn the_first_wrong_value_is_reported() {
-    let text = SOUND.replace("name = \"p\"\ntopic", "name = \"p\"\nacks = 7\ntopic").replace("isr_shrinks", "shrinks");
+    let text = VALID.replace("name = \"p\"\ntopic", "name = \"p\"\nacks = 7\ntopic").replace("isr_shrinks", "shrinks");
     assert_eq!(error_in(&text).key, "producer.p.acks");
 }
 
@@ -231,7 +231,7 @@ fn an_error_inside_a_distribution_names_its_key() {
 
 #[test]
 fn duplicated_names_and_ids_are_refused() {
-    let twice = |table: &str| error_in(&format!("{SOUND}\n{table}"));
+    let twice = |table: &str| error_in(&format!("{VALID}\n{table}"));
     let cases = [
         ("[[topic]]\nname = \"orders\"\nreplicas = [1]", "like that of another topic"),
         (
@@ -253,12 +253,12 @@ fn duplicated_names_and_ids_are_refused() {
 
 #[test]
 fn kafka_refuses_a_fetch_wait_above_the_lag_time() {
-    let error = error_in(&SOUND.replace("[[topic]]", "\"replica.fetch.wait.max.ms\" = \"20s\"\n[[topic]]"));
+    let error = error_in(&VALID.replace("[[topic]]", "\"replica.fetch.wait.max.ms\" = \"20s\"\n[[topic]]"));
     assert_eq!(error.key, "settings.replica.fetch.wait.max.ms");
     assert!(error.message.ends_with("(20s) longer than replica.lag.time.max.ms (10s)"), "{}", error);
     // It depends on the profile's own default where the lag time is not given.
     let wait_only =
-        SOUND.replace("\"replica.lag.time.max.ms\" = \"10s\"", "\"replica.fetch.wait.max.ms\" = \"20s\"");
+        VALID.replace("\"replica.lag.time.max.ms\" = \"10s\"", "\"replica.fetch.wait.max.ms\" = \"20s\"");
     let compared = format!("compare = \"kafka-2.5\"\n{wait_only}");
     let scenario = Scenario::parse(&compared, "s.toml").unwrap_or_else(|error| panic!("{error}"));
     let old = "kafka-2.4".parse().unwrap();
@@ -267,8 +267,8 @@ fn kafka_refuses_a_fetch_wait_above_the_lag_time() {
 }
 
 #[test]
-fn time_must_pass() {
-    let free = SOUND.replace(
+fn fetches_that_take_no_time_are_refused() {
+    let free = VALID.replace(
         "[[topic]]",
         "\"replica.fetch.min.bytes\" = 0\n[link.follower]\nlatency = \"0s\"\n[[topic]]",
     );
@@ -277,18 +277,18 @@ fn time_must_pass() {
 }
 
 #[test]
-fn too_much_is_refused_before_it_is_made() {
+fn limits_are_checked_before_the_cluster_is_built() {
     let partitions = "replicas = [1, 2, 3]\npartitions = 100000";
-    assert!(Scenario::parse(&SOUND.replace("replicas = [1, 2, 3]", partitions), "s.toml").is_ok());
+    assert!(Scenario::parse(&VALID.replace("replicas = [1, 2, 3]", partitions), "s.toml").is_ok());
     let more = format!(
         "{}\n[[topic]]\nname = \"more\"\nreplicas = [1]",
-        SOUND.replace("replicas = [1, 2, 3]", partitions)
+        VALID.replace("replicas = [1, 2, 3]", partitions)
     );
     assert!(error_in(&more).message.contains("too many partitions"));
-    let clones = SOUND.replace("name = \"p\"", "name = \"p\"\ncount = 100001");
+    let clones = VALID.replace("name = \"p\"", "name = \"p\"\ncount = 100001");
     assert_eq!(error_in(&clones).message, "is 100001");
     let connections =
-        SOUND.replace("name = \"p\"", "name = \"p\"\ncount = 100000").replace("brokers = 3", "brokers = 11");
+        VALID.replace("name = \"p\"", "name = \"p\"\ncount = 100000").replace("brokers = 3", "brokers = 11");
     assert_eq!(error_in(&connections).message, "100000 producers and 11 brokers make 1100000 connections");
 }
 
@@ -324,7 +324,7 @@ fn a_rate_and_arrivals_exclude_each_other() {
 }
 
 #[test]
-fn syntax_errors_have_a_place_too() {
+fn syntax_errors_have_a_position() {
     for text in
         ["title = ", "= 1", "[a\n", "title = \"x\ny = 1", "a = 1\na = 2", "\u{0}", "a = [[[[", "\"\\x\" = 1"]
     {
@@ -339,7 +339,7 @@ fn syntax_errors_have_a_place_too() {
 
 #[test]
 fn byte_order_marks_and_carriage_returns_are_no_errors() {
-    let text = format!("\u{FEFF}{}", SOUND.replace('\n', "\r\n"));
+    let text = format!("\u{FEFF}{}", VALID.replace('\n', "\r\n"));
     let scenario = Scenario::parse(&text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
     assert_eq!(scenario.source_text(), text);
     let wrong = error_in(&text.replace("title", "titel"));

@@ -1,4 +1,4 @@
-//! Brokers that die: the keys about it, and expectations about who leads.
+//! Broker failures: their settings and faults, and expectations about leaders.
 
 use isrlab_scenarios::{ExpectationObserver, Scenario, Verdict};
 use isrlab_sim::Simulation;
@@ -128,9 +128,9 @@ fn defects_are_added_and_fixed() {
     assert!(unknown.contains("\"KAFKA-8733\""), "{unknown}");
 }
 
-/// The defects that no profile has: without them nothing of what these scenarios expect happens.
+/// These scenarios add a defect that no profile has. Without it their first expectation fails.
 #[test]
-fn defects_cause_what_their_scenarios_expect() {
+fn added_defects_cause_the_expected_results() {
     let added = isrlab_scenarios::library().iter().filter(|entry| entry.text.contains("\ndefects = "));
     let names: Vec<&str> = added.clone().map(|entry| entry.name).collect();
     assert!(names.len() >= 5, "{names:?}");
@@ -141,7 +141,7 @@ fn defects_cause_what_their_scenarios_expect() {
 }
 
 #[test]
-fn defects_of_profiles_cause_what_their_scenarios_expect() {
+fn defects_of_profiles_cause_the_expected_results() {
     for (defect, profile) in [("KAFKA-16452", "kafka-3.7"), ("produce-stall", "kafka-0.10.2")] {
         let entry = isrlab_scenarios::library().iter().find(|entry| entry.name == defect.to_lowercase());
         let text = entry.unwrap().text;

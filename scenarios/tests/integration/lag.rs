@@ -1,4 +1,4 @@
-//! Mirrors and share groups in scenarios: what the defects change, and what mistakes are answered.
+//! Mirrors and share groups in scenarios: the effect of defects, and error messages.
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
@@ -44,22 +44,22 @@ fn a_share_group_from_before_the_upgrade_has_no_lag_until_it_writes() {
     assert!(summary.lag.share.unknown > 0 && summary.lag.share.last == Some(0));
 }
 
-/// Every sample says the truth, the report and the ages, in the order of the rules.
+/// Each sample has the true lag, the reported lag and the age of the end offset.
 #[test]
-fn each_look_at_a_mirror_is_told_by_every_rule() {
+fn a_mirror_is_sampled_once_for_each_rule() {
     #[derive(Default)]
-    struct Told(Vec<(String, Option<i64>, i64, Option<i64>)>);
-    impl Observer for Told {
+    struct Samples(Vec<(String, Option<i64>, i64, Option<i64>)>);
+    impl Observer for Samples {
         fn lag_sampled(&mut self, sample: &LagSample<'_>) {
             if sample.at.as_millis() == 1_050 {
                 self.0.push((sample.rule.to_owned(), sample.reported, sample.truth, sample.end_age_ms));
             }
         }
     }
-    let mut told = Told::default();
-    summary(&Scenario::from_library("mirror-lag").unwrap(), &mut told);
+    let mut samples = Samples::default();
+    summary(&Scenario::from_library("mirror-lag").unwrap(), &mut samples);
     // At 1.05 s record 10 is produced just now or not yet; 0 to 7 are in the target.
-    let truth = told.0[0].2;
+    let truth = samples.0[0].2;
     assert!((2..=3).contains(&truth), "{truth}");
     let expected = [
         ("jira", Some(5), Some(50)),
@@ -68,12 +68,12 @@ fn each_look_at_a_mirror_is_told_by_every_rule() {
         ("end-offsets", None, Some(1_050)),
     ];
     let got: Vec<_> =
-        told.0.iter().map(|(rule, reported, _, age)| (rule.as_str(), *reported, *age)).collect();
+        samples.0.iter().map(|(rule, reported, _, age)| (rule.as_str(), *reported, *age)).collect();
     assert_eq!(got, expected);
 }
 
 #[test]
-fn mistakes_are_answered_with_what_would_do() {
+fn errors_list_the_accepted_values() {
     let cases = [
         ("mirror-lag", "target = \"us.orders\"", "target = \"orders\"", "another partition than the source"),
         ("mirror-lag", "target = \"us.orders\"", "target = \"us.order\"", "us.orders"),
@@ -153,9 +153,8 @@ fn mistakes_are_answered_with_what_would_do() {
     }
 }
 
-/// What an expectation says of a lag at a time is held against what was seen then, and told.
 #[test]
-fn a_lag_at_a_time_is_compared() {
+fn a_lag_is_compared_with_the_sample_at_that_time() {
     use isrlab_scenarios::ExpectationObserver;
     let name = "share-lag-failed-writes";
     let verdicts = |scenario: &Scenario| {
@@ -164,8 +163,8 @@ fn a_lag_at_a_time_is_compared() {
         let summary = summary(scenario, &mut observer);
         scenario.evaluate(&profile, &observer, &summary)
     };
-    let sound = verdicts(&Scenario::from_library(name).unwrap());
-    assert!(sound.iter().all(|verdict| verdict.held && verdict.premise_held));
+    let unchanged = verdicts(&Scenario::from_library(name).unwrap());
+    assert!(unchanged.iter().all(|verdict| verdict.held && verdict.premise_held));
     for (from, to, got) in [
         ("\"reported.lag\" = 0", "\"reported.lag\" = \"unknown\"", "reported lag 0, true lag 1"),
         ("= 5\n\"true.lag\" = 7", "= 5\n\"true.lag\" = 6", "reported lag 5, true lag 7"),
@@ -174,13 +173,13 @@ fn a_lag_at_a_time_is_compared() {
         ("\"persisted.start.offset\" = 18", "\"start.offset\" = 19", "start offset 18"),
     ] {
         let verdicts = verdicts(&changed(name, from, to).unwrap());
-        let broken: Vec<_> = verdicts.iter().filter(|verdict| !verdict.held).collect();
-        assert_eq!(broken.len(), 1, "{to}");
-        assert!(broken[0].got.contains(got), "{to}: {}", broken[0].got);
+        let failed: Vec<_> = verdicts.iter().filter(|verdict| !verdict.held).collect();
+        assert_eq!(failed.len(), 1, "{to}");
+        assert!(failed[0].got.contains(got), "{to}: {}", failed[0].got);
     }
 }
 
-/// Late writes make the lag too high, and only as long as they are under way.
+/// Late writes make the lag too high, and only as long as they are in flight.
 #[test]
 fn late_writes_make_the_lag_too_high() {
     let late = |text: &str| {
@@ -199,13 +198,13 @@ fn late_writes_make_the_lag_too_high() {
     assert!(late.groups.writes_late >= 9, "{:?}", late.groups);
 }
 
-/// The numbers of a leader's writes begin anew when it reads altered state. The answer to a write
-/// from before must not be taken for one to a write of now.
+/// A leader restarts the numbering of its writes when it reads altered state. It must not mistake the
+/// response to an earlier write for the response to a new one.
 #[test]
-fn an_answer_from_before_an_alteration_settles_nothing() {
+fn a_response_from_before_an_alteration_is_ignored() {
     use isrlab_scenarios::ExpectationObserver;
     let text = r#"
-title = "An alteration while a write is under way"
+title = "An alteration while a write is in flight"
 duration = "1s"
 compare = ["kafka-3.9"]
 "sample.every" = "10ms"
@@ -220,7 +219,7 @@ topic = "jobs"
 arrivals = { kind = "recorded", times = ["5ms"] }
 [link.producer]
 latency = "0s"
-# Record 0 is acquired at 10 ms and accepted at 30 ms: write 1. It is applied at 110 ms, and its answer comes at
+# Record 0 is acquired at 10 ms and accepted at 30 ms: write 1. It is applied at 110 ms, and its response arrives at
 # 190 ms. Altered at 120 ms, the leader reads again; record 0 is accepted again at 150 ms or before: write 1 of the new state,
 # which is answered at 310 ms at the earliest.
 [[share-group]]
@@ -231,13 +230,13 @@ name = "workers"
 "alter.at" = ["120ms"]
 "alter.to" = [0]
 [[expect]]
-that = "the old answer does not settle the new write"
+that = "the old response does not complete the new write"
 when = "250ms"
 share-group = "workers"
 "start.offset" = 0
 "true.lag" = 1
 [[expect]]
-that = "its own does"
+that = "its own response does"
 when = "400ms"
 share-group = "workers"
 "start.offset" = 1

@@ -1,5 +1,5 @@
-//! Mirrors and share groups take any script, and any faults, without a panic: a step that is not
-//! possible is passed over.
+//! Mirrors and share groups run any script and any faults without a panic. They skip steps that
+//! are not possible.
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
@@ -19,7 +19,7 @@ fn run(spec: &ClusterSpec) -> RunSummary {
     run.unwrap_or_else(|violation| panic!("{violation}")).1
 }
 
-/// One after the other, from 1 s on: ten records a second come meanwhile.
+/// Schedules the steps 20 ms apart, from 1 s on. Meanwhile ten records per second are produced.
 fn timed<S: Copy>(steps: &[S]) -> Vec<(SimTime, S)> {
     let time = |number: usize| SimTime::from_millis(1_000 + 20 * number as u64);
     steps.iter().enumerate().map(|(number, step)| (time(number), *step)).collect()
@@ -94,9 +94,9 @@ proptest! {
         prop_assert_eq!(lag.script_steps + lag.script_steps_skipped, steps.len() as u64);
     }
 
-    /// However writes fail, a group goes on, and with the faults over it has delivered everything.
+    /// A group delivers every record once the faults have ended, however its writes failed.
     #[test]
-    fn a_share_group_gets_over_any_faults(
+    fn a_share_group_recovers_from_any_faults(
         faults in prop::collection::vec((0u64..9_000, 1u64..3_000, 0u64..3), 0..6),
         fail_overs in prop::collection::btree_set(1u64..15_000, 0..4),
         alterations in prop::collection::btree_map(1u64..15_000, 0i64..100, 0..3),
@@ -104,10 +104,10 @@ proptest! {
         let mut spec = spec("share-lag");
         let group = &mut spec.lag.share_groups[0];
         group.fail_overs = fail_overs.into_iter().map(SimTime::from_millis).collect();
-        // To what is there by then: an offset above the end makes the lag negative by itself.
-        let there = |at: u64, to: i64| to.min(at as i64 / 100 - 1).max(0);
+        // Alter only to offsets that exist by then. An offset above the end would make the lag negative.
+        let existing = |at: u64, to: i64| to.min(at as i64 / 100 - 1).max(0);
         let alterations = alterations.into_iter();
-        group.alterations = alterations.map(|(at, to)| (SimTime::from_millis(at), there(at, to))).collect();
+        group.alterations = alterations.map(|(at, to)| (SimTime::from_millis(at), existing(at, to))).collect();
         spec.faults = faults.iter().enumerate().map(|(number, &(at, length, kind))| FaultSpec {
             name: format!("fault-{number}"),
             kind: FaultKind::ShareWrites {
@@ -130,7 +130,6 @@ proptest! {
     }
 }
 
-/// The other way round, an end offset from before the summary makes the lag negative.
 #[test]
 fn with_the_end_offset_first_the_lag_can_be_negative() {
     let mut spec = spec("share-lag");

@@ -1,4 +1,4 @@
-//! Every scenario of the library is sound.
+//! Every scenario of the library is valid.
 
 use isrlab_scenarios::{Scenario, library};
 

@@ -1,5 +1,4 @@
-//! Whatever is done to a library scenario, it is either sound or said to be wrong somewhere:
-//! nothing panics, and nothing unsound gets through.
+//! A mutated library scenario either runs or is refused with a position. Nothing panics.
 
 use isrlab_scenarios::{LoadError, ExpectationObserver, Scenario, library};
 use isrlab_sim::Simulation;
@@ -8,7 +7,7 @@ use isrlab_sim::cluster::{NoObserver, RunOptions, RunSummary};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use proptest::prelude::*;
 
-/// What is put into a text: pieces of TOML and of the format, and numbers at the edges.
+/// Texts to insert: pieces of TOML and of the format, and numbers at the edges.
 const PIECES: [&str; 40] = [
     "",
     "\n",
@@ -54,27 +53,27 @@ const PIECES: [&str; 40] = [
 
 #[derive(Clone, Debug)]
 enum Mutation {
-    /// Cut so many characters from a place on.
+    /// Delete this many characters at a position.
     Cut(prop::sample::Index, usize),
-    /// Put a piece in at a place.
-    Put(prop::sample::Index, &'static str),
+    /// Insert a piece at a position.
+    Insert(prop::sample::Index, &'static str),
     /// Replace the value of a line.
     Value(prop::sample::Index, &'static str),
-    /// Move a line to another place.
+    /// Move a line to another position.
     Move(prop::sample::Index, prop::sample::Index),
     /// Write a line twice.
     Twice(prop::sample::Index),
 }
 
 fn mutation() -> impl Strategy<Value = Mutation> {
-    let place = any::<prop::sample::Index>;
+    let position = any::<prop::sample::Index>;
     let piece = || prop::sample::select(PIECES.to_vec());
     prop_oneof![
-        1 => (place(), 1..40usize).prop_map(|(at, length)| Mutation::Cut(at, length)),
-        1 => (place(), piece()).prop_map(|(at, piece)| Mutation::Put(at, piece)),
-        4 => (place(), piece()).prop_map(|(at, piece)| Mutation::Value(at, piece)),
-        1 => (place(), place()).prop_map(|(from, to)| Mutation::Move(from, to)),
-        1 => place().prop_map(Mutation::Twice),
+        1 => (position(), 1..40usize).prop_map(|(at, length)| Mutation::Cut(at, length)),
+        1 => (position(), piece()).prop_map(|(at, piece)| Mutation::Insert(at, piece)),
+        4 => (position(), piece()).prop_map(|(at, piece)| Mutation::Value(at, piece)),
+        1 => (position(), position()).prop_map(|(from, to)| Mutation::Move(from, to)),
+        1 => position().prop_map(Mutation::Twice),
     ]
 }
 
@@ -92,7 +91,7 @@ fn mutate(text: &str, mutation: &Mutation) -> String {
             chars.drain(from..to);
             return chars.into_iter().collect();
         }
-        Mutation::Put(at, piece) => {
+        Mutation::Insert(at, piece) => {
             let mut chars = chars();
             let at = at.index(chars.len());
             chars.splice(at..at, piece.chars());
@@ -118,38 +117,37 @@ fn mutate(text: &str, mutation: &Mutation) -> String {
     lines.join("\n")
 }
 
-/// The begin of a run: it can be built, no invariant breaks, and time passes.
-fn begin(spec: &ClusterSpec, seed: u64) -> Result<(), TestCaseError> {
-    let unsound = |error: String| TestCaseError::fail(format!("unsound: {error}"));
-    let mut cluster = Simulation::new(spec, seed).map_err(|error| unsound(error.to_string()))?;
-    let mut looks = Vec::new();
+/// Runs the beginning of a simulation. Checks that it can be built, no invariant breaks, and time passes.
+fn run_briefly(spec: &ClusterSpec, seed: u64) -> Result<(), TestCaseError> {
+    let invalid = |error: String| TestCaseError::fail(format!("invalid: {error}"));
+    let mut cluster = Simulation::new(spec, seed).map_err(|error| invalid(error.to_string()))?;
+    let mut check_times = Vec::new();
     let mut keep_going = |now: SimTime| {
-        looks.push(now);
-        looks.len() < LOOKS_MAX
+        check_times.push(now);
+        check_times.len() < CANCEL_CHECKS_MAX
     };
     cluster
         .run(&RunOptions::default(), &mut NoObserver, &mut keep_going)
-        .map_err(|violation| unsound(violation.to_string()))?;
-    prop_assert!(looks.windows(2).all(|pair| pair[0] < pair[1]), "time stands still: {looks:?}");
+        .map_err(|violation| invalid(violation.to_string()))?;
+    prop_assert!(check_times.windows(2).all(|pair| pair[0] < pair[1]), "time stands still: {check_times:?}");
     Ok(())
 }
 
-/// After so many looks at whether to go on, each some ten thousands of events, a run is stopped.
-const LOOKS_MAX: usize = 3;
+/// A run is stopped after this many cancellation checks. Each follows tens of thousands of events.
+const CANCEL_CHECKS_MAX: usize = 3;
 
-/// Sound, or wrong somewhere.
-fn judge(outcome: Result<Scenario, LoadError>) -> Result<(), TestCaseError> {
+fn runs_or_is_refused(outcome: Result<Scenario, LoadError>) -> Result<(), TestCaseError> {
     match outcome {
         Ok(scenario) => {
             for profile in scenario.variants() {
                 let spec =
                     scenario.cluster_spec(profile).map_err(|error| TestCaseError::fail(error.to_string()))?;
                 prop_assert!(!scenario.sample_every().is_zero() && spec.duration > SimDuration::ZERO);
-                // Building what is large takes long and shows nothing more.
+                // Large clusters take long to build and add no coverage.
                 let connections = spec.producers.len() * spec.brokers.len();
                 let partitions: usize = spec.topics.iter().map(|topic| topic.partitions.len()).sum();
                 if connections + partitions < 10_000 {
-                    begin(&spec, scenario.seed())?;
+                    run_briefly(&spec, scenario.seed())?;
                 }
                 let observer = ExpectationObserver::new(&scenario, profile);
                 scenario.evaluate(profile, &observer, &RunSummary::default());
@@ -173,21 +171,21 @@ proptest! {
     })]
 
     #[test]
-    fn mutated_scenarios_are_sound_or_wrong_somewhere(
+    fn mutated_scenarios_run_or_are_refused(
         entry in prop::sample::select(library().to_vec()),
         mutations in prop::collection::vec(mutation(), 1..5),
     ) {
         let text = mutations.iter().fold(entry.text.to_owned(), |text, mutation| mutate(&text, mutation));
-        judge(Scenario::parse(&text, "mutated.toml"))?;
+        runs_or_is_refused(Scenario::parse(&text, "mutated.toml"))?;
     }
 
     #[test]
-    fn any_text_is_wrong_somewhere(text in any::<String>()) {
-        judge(Scenario::parse(&text, "any.toml"))?;
+    fn any_text_is_refused_with_a_position(text in any::<String>()) {
+        runs_or_is_refused(Scenario::parse(&text, "any.toml"))?;
     }
 
     #[test]
-    fn any_override_is_sound_or_wrong(
+    fn any_override_runs_or_is_refused(
         key in prop_oneof![
             any::<String>(),
             "(replica|link|topic|producer|fault|broker|settings)(\\.(lag|time|max|ms|far|orders|p|f3-stall|2|latency|for|count|arrivals|kind)){1,5}",
@@ -199,6 +197,6 @@ proptest! {
         value in prop_oneof![any::<String>(), prop::sample::select(PIECES.to_vec()).prop_map(str::to_owned)],
     ) {
         let scenario = Scenario::from_library("kafka-4485-stall").map_err(|error| TestCaseError::fail(error.to_string()))?;
-        judge(scenario.with_overrides(&[(key, value)]))?;
+        runs_or_is_refused(scenario.with_overrides(&[(key, value)]))?;
     }
 }

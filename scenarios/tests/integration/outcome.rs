@@ -6,7 +6,7 @@ use isrlab_sim::cluster::RunOptions;
 use isrlab_sim::protocol::Profile;
 
 /// Expectations that do not hold, or whose premise does not; empty if there are none.
-pub fn shortcomings(scenario: &Scenario, profile: &Profile, seed: u64) -> String {
+pub fn unmet_expectations(scenario: &Scenario, profile: &Profile, seed: u64) -> String {
     let spec = scenario.cluster_spec(profile).unwrap_or_else(|error| panic!("{error}"));
     let mut cluster = Simulation::new(&spec, seed).unwrap_or_else(|error| panic!("{error}"));
     let mut observer = ExpectationObserver::new(scenario, profile);

@@ -106,7 +106,7 @@ fn wrong_overrides_are_named_as_such() {
 }
 
 #[test]
-fn what_an_override_leaves_out_is_no_mistake() {
+fn an_override_may_exclude_faults_and_profiles_of_the_file() {
     let short =
         set(&flapping(), &[("duration", "4s"), ("compare", "kafka-2.5")]).unwrap_or_else(|e| panic!("{e}"));
     assert_eq!(short.variants(), ["kafka-2.5".parse().unwrap()]);
@@ -141,7 +141,7 @@ fn the_latency_of_a_link_replaces_that_of_each_way() {
     let constant = |ms: u64| isrlab_sim::engine::Distribution::Constant(SimDuration::from_millis(ms));
     let (follower, far) = text("follower.latency");
     assert_eq!((follower.request_latency, follower.response_latency), (constant(7), constant(7)));
-    // The link of broker 2 says itself how long an answer takes.
+    // The link of broker 2 has its own response latency.
     assert_eq!((far.request_latency, far.response_latency), (constant(7), constant(25)));
     let (follower, far) = text("far.latency");
     assert_eq!((follower.request_latency, follower.response_latency), (constant(0), constant(3)));
@@ -149,7 +149,7 @@ fn the_latency_of_a_link_replaces_that_of_each_way() {
 }
 
 #[test]
-fn an_override_says_what_else_the_scenario_sets() {
+fn notes_name_the_keys_that_interact_with_an_override() {
     let notes = |key: &str, value: &str| set(&flapping(), &[(key, value)]).unwrap().notes(&[], &[]);
     let latency = notes("link.follower.latency", "50ms");
     let wanted = [
@@ -198,7 +198,7 @@ fn an_override_without_effect_says_so() {
 }
 
 #[test]
-fn the_sweeps_of_the_library_vary_what_has_an_effect() {
+fn the_sweeps_of_the_library_vary_only_keys_with_an_effect() {
     for entry in library() {
         let scenario = Scenario::from_library(entry.name).unwrap();
         let axes = scenario.sweep().map_or(&[][..], |sweep| &sweep.axes);

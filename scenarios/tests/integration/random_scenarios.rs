@@ -62,7 +62,7 @@ fn fault_choices(values: FaultValues) -> Vec<Fault> {
         Fault { broker: Some(BrokerRef::Id(id)), extra, ..lasting(LinkDelay) },
         Fault { broker: Some(BrokerRef::Id(id)), one_in: Some(3), ..lasting(LinkLoss) },
         lasting(ShareWriteFails),
-        lasting(ShareWriteAnswerLost),
+        lasting(ShareWriteResponseLost),
         Fault { extra, ..lasting(ShareWriteLate) },
         Fault { leader: member, ..of_partition(Election) },
         of_partition(DeleteRecords),
@@ -186,7 +186,7 @@ prop_compose! {
             ..ScenarioFile::default()
         };
         tables.iter().for_each(|add| add(&mut file));
-        let share_faults = [FaultKind::ShareWriteFails, FaultKind::ShareWriteAnswerLost, FaultKind::ShareWriteLate];
+        let share_faults = [FaultKind::ShareWriteFails, FaultKind::ShareWriteResponseLost, FaultKind::ShareWriteLate];
         if faults.iter().any(|fault| share_faults.contains(&fault.kind)) {
             let fetch_interval = Some(Duration::from_millis(500));
             file.share_groups.push(ShareGroup { name: "s".into(), topic: Some("a".into()), fetch_interval, ..ShareGroup::default() });
@@ -223,7 +223,9 @@ fn every_fault_kind_is_drawn() {
     let values = FaultValues { broker: BrokerRef::Id(1), id: 1, length_ms: 1, extra_ms: 1, flag: true, replicas: vec![1] };
     let drawn = fault_choices(values).into_iter().map(|fault| serde_json::to_string(&fault.kind).unwrap());
     let schema = schema();
-    let all = schema["$defs"]["FaultKind"]["oneOf"].as_array().unwrap().iter().map(|kind| kind["const"].to_string());
+    let all = schema["$defs"]["FaultKind"]["oneOf"].as_array().unwrap().iter();
+    // A kind with an alias has its name first in `enum`.
+    let all = all.map(|kind| kind.get("const").unwrap_or(&kind["enum"][0]).to_string());
     assert_eq!(drawn.collect::<BTreeSet<_>>(), all.collect());
 }
 
@@ -235,7 +237,7 @@ proptest! {
     }
 }
 
-/// Prints how many runs violate each property, by cause. Writes the runs that need a look to the folder in the message.
+/// Prints how many runs violate each property, by cause. Writes the runs with a failure or an unknown cause to the folder in the message.
 #[test]
 #[ignore = "20,000 runs: .ci/full searches"]
 fn no_self_check_fails_in_many_runs() {

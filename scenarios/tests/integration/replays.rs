@@ -1,5 +1,5 @@
-//! What a scenario needs to say exactly what happened: recorded fetches, inline arrivals, earlier terms, and
-//! the state at a time.
+//! The keys that replay an exact sequence: recorded fetches, inline arrivals, earlier leader terms,
+//! and the state at a time.
 
 use isrlab_scenarios::{ExpectationObserver, Scenario};
 use isrlab_sim::Simulation;
@@ -54,7 +54,7 @@ log.ends = [5, 3]
 known.log.ends = [5, -1]
 
 [[expect]]
-that = "then what was asked for, and the answer is there"
+that = "then it knows the fetch offset, and the follower has the response"
 when = "5ms"
 log.ends = [8, 5]
 known.log.ends = [8, 3]
@@ -87,7 +87,7 @@ fn the_state_is_as_expected_at_each_time() {
 }
 
 #[test]
-fn another_state_is_told() {
+fn a_different_state_is_reported() {
     let wrong = TEXT.replace("high.watermark = 5", "high.watermark = 6");
     let last = verdicts(&wrong).pop().unwrap();
     let got = "t-0 at 0.010 s: high watermark 5, log ends [8, 8], known log ends [8, 5]";
@@ -113,7 +113,7 @@ fn everything_reaches_the_specification() {
 }
 
 #[test]
-fn what_is_wrong_is_told_with_its_key() {
+fn errors_name_their_key() {
     for (from, to, key, message) in [
         ("[\"2ms\", \"5ms\"]", "[\"5ms\", \"5ms\"]", "broker.2.fetches", "is not greater"),
         ("records = [2, 1]", "records = [2]", "arrivals.records", "has 1 element"),

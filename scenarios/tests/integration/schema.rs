@@ -1,4 +1,4 @@
-//! The published schema accepts what the loader accepts, as far as it goes.
+//! The published schema agrees with the loader on names, types and ranges.
 
 use isrlab_scenarios::{Scenario, library, schema};
 use serde_json::Value;
@@ -34,9 +34,9 @@ fn quoted_and_unquoted_names_are_valid() {
 }
 
 #[test]
-fn what_is_wrong_is_not_valid() {
-    let sound = "title = 'T'\nduration = '1s'\nbrokers = 1\n[[topic]]\nname = 't'\nreplication.factor = 1\n";
-    assert_eq!(problems(sound), Vec::<String>::new());
+fn wrong_keys_and_values_are_not_valid() {
+    let valid = "title = 'T'\nduration = '1s'\nbrokers = 1\n[[topic]]\nname = 't'\nreplication.factor = 1\n";
+    assert_eq!(problems(valid), Vec::<String>::new());
     for (from, to) in [
         ("title = 'T'\n", ""),
         ("'1s'", "1"),
@@ -50,14 +50,14 @@ fn what_is_wrong_is_not_valid() {
         ("[[topic]]", "[[fault]]\nname = 'f'\nkind = 'crash'\nat = '0s'\nbroker = 1\nfor = '1s'\n[[topic]]"),
         ("[[topic]]", "[[fault]]\nname = 'f'\nkind = 'pauze'\nat = '0s'\n[[topic]]"),
     ] {
-        let changed = sound.replace(from, to);
-        assert_ne!(changed, sound);
+        let changed = valid.replace(from, to);
+        assert_ne!(changed, valid);
         assert!(!problems(&changed).is_empty(), "{from} -> {to}");
     }
 }
 
 #[test]
-fn every_reference_leads_somewhere_and_every_key_is_described() {
+fn every_reference_resolves_and_every_key_is_described() {
     let schema = schema();
     let mut references = Vec::new();
     collect(&schema, &mut references);
@@ -125,4 +125,14 @@ fn setting_a_documented_default_changes_nothing() {
         }
     }
     assert!(compared > 50, "{compared}");
+}
+
+#[test]
+fn former_names_of_kinds_are_still_accepted() {
+    let entry = library().iter().find(|entry| entry.name == "share-lag-failed-writes").unwrap();
+    let step = "[[share-group]]\nname = 'x'\nstep = [{ at = '1s', kind = 'write-response-lost' }]";
+    let text = format!("{}\n{step}", entry.text);
+    let former = text.replace("write-response-lost", "write-answer-lost");
+    assert_eq!(problems(&former), Vec::<String>::new());
+    assert_eq!(Scenario::parse(&former, "s.toml").unwrap().file(), Scenario::parse(&text, "s.toml").unwrap().file());
 }

@@ -1,4 +1,4 @@
-//! What a sweep varies, and which expectations speak of which cell.
+//! The axes of a sweep, and the cells that expectations apply to.
 
 use isrlab_scenarios::{Axis, Scenario};
 
@@ -43,10 +43,10 @@ fn axes(scenario: &Scenario) -> Vec<Axis> {
     scenario.sweep().unwrap().axes.clone()
 }
 
-fn judged(scenario: &Scenario) -> Vec<&str> {
+fn applying(scenario: &Scenario) -> Vec<&str> {
     let profile = scenario.variants()[0];
-    let applying = scenario.expectations().iter().filter(|expectation| expectation.applies_to(&profile));
-    applying.map(|expectation| expectation.that()).collect()
+    let expectations = scenario.expectations().iter().filter(|expectation| expectation.applies_to(&profile));
+    expectations.map(|expectation| expectation.that()).collect()
 }
 
 #[test]
@@ -60,21 +60,21 @@ fn the_table_gives_axes_and_seeds() {
 }
 
 #[test]
-fn expectations_speak_of_their_cells() {
+fn expectations_apply_to_their_cells() {
     let scenario = Scenario::parse(TEXT, "t.toml").unwrap();
     let axes = axes(&scenario);
-    assert_eq!(judged(&scenario), ["as written", "everywhere"], "a replay");
+    assert_eq!(applying(&scenario), ["as written", "everywhere"], "a replay");
     let at = |latency, lag| scenario.at(&[(&axes[0], latency), (&axes[1], lag)]).unwrap();
-    assert_eq!(judged(&at(0, 0)), ["everywhere"]);
-    assert_eq!(judged(&at(0, 1)), ["everywhere", "where it is near"]);
-    assert_eq!(judged(&at(1, 1)), ["as written", "everywhere", "where it is near"], "10 s is the default");
-    assert_eq!(judged(&at(2, 1)), ["everywhere"]);
+    assert_eq!(applying(&at(0, 0)), ["everywhere"]);
+    assert_eq!(applying(&at(0, 1)), ["everywhere", "where it is near"]);
+    assert_eq!(applying(&at(1, 1)), ["as written", "everywhere", "where it is near"], "10 s is the default");
+    assert_eq!(applying(&at(2, 1)), ["everywhere"]);
     let rule = at(0, 1).expectations()[2].share().unwrap();
     assert_eq!((rule.share, rule.confidence), (0.9, 0.99));
 }
 
 #[test]
-fn a_cell_does_not_trip_over_expectations_about_another() {
+fn expectations_about_other_cells_are_not_checked() {
     // Broker 3 has no replica in the second cell, and an expectation about it would be wrong there.
     let text = TEXT.replace("brokers = 2", "brokers = 3").replace("[1, 2]", "[1, 2, 3]").replace(
         "\"as-written\"\nmetric = \"isr_shrinks\"\nequals = 0",
@@ -82,12 +82,12 @@ fn a_cell_does_not_trip_over_expectations_about_another() {
     );
     let scenario = Scenario::parse(&text, "t.toml").unwrap();
     let axis: Axis = "topic.t.replicas=[1,2,3],[1,2]".parse().unwrap();
-    assert_eq!(judged(&scenario.at(&[(&axis, 0)]).unwrap()), ["as written", "everywhere"]);
-    assert_eq!(judged(&scenario.at(&[(&axis, 1)]).unwrap()), ["everywhere"]);
+    assert_eq!(applying(&scenario.at(&[(&axis, 0)]).unwrap()), ["as written", "everywhere"]);
+    assert_eq!(applying(&scenario.at(&[(&axis, 1)]).unwrap()), ["everywhere"]);
 }
 
 #[test]
-fn what_is_wrong_with_a_sweep_is_said() {
+fn errors_in_a_sweep_give_the_reason() {
     for (from, to, wanted) in [
         ("1ms,5ms,9ms", "1ms,,9ms", "t.toml:15:9: sweep.vary: link.follower.latency has an empty value"),
         ("link.follower.latency=1ms", "link.follower.latency 1ms", "has no `=`"),
@@ -127,11 +127,11 @@ fn only_a_change_of_the_cluster_leaves_the_scope_as_written() {
     for (key, value) in
         [("seed", "9"), ("duration", "9s"), ("sample.every", "5ms"), ("link.follower.latency", "5ms")]
     {
-        assert_eq!(judged(&set(key, value)), ["as written", "everywhere"], "{key}");
+        assert_eq!(applying(&set(key, value)), ["as written", "everywhere"], "{key}");
     }
-    assert!(judged(&set("link.follower.latency", "6ms")).is_empty());
-    assert!(judged(&set("compare", "kafka-2.5")).is_empty());
-    assert_eq!(judged(&set("expectations.scope", "every-run")).len(), 2);
+    assert!(applying(&set("link.follower.latency", "6ms")).is_empty());
+    assert!(applying(&set("compare", "kafka-2.5")).is_empty());
+    assert_eq!(applying(&set("expectations.scope", "every-run")).len(), 2);
 }
 
 #[test]

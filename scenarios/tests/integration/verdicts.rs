@@ -1,4 +1,4 @@
-//! How expectations are judged.
+//! How expectations are evaluated.
 
 use isrlab_scenarios::{ExpectationObserver, Scenario, Verdict};
 use isrlab_sim::cluster::{
@@ -39,7 +39,7 @@ fn change(kind: IsrChangeKind, millis: u64, partition: usize, brokers: &[i32]) -
     }
 }
 
-fn judge(expect: &str, changes: &[IsrChange], summary: &RunSummary) -> Verdict {
+fn evaluate(expect: &str, changes: &[IsrChange], summary: &RunSummary) -> Verdict {
     let scenario = scenario(expect);
     let profile = scenario.variants()[0];
     let mut observer = ExpectationObserver::new(&scenario, &profile);
@@ -66,25 +66,25 @@ fn times_are_of_one_replica_of_one_partition() {
         change(Expand, 20_030, 2, &[2]),
         change(Shrink, 40_001, 2, &[2]),
     ];
-    let judged = |times: &str| judge(&format!("topic = \"b\"\nbroker = 2\n{times}"), &changes, &checked());
-    let exact = judged("shrinks = [\"20s\", \"40.001s\"]\nexpands = [\"20.03s\"]");
+    let verdict_of = |times: &str| evaluate(&format!("topic = \"b\"\nbroker = 2\n{times}"), &changes, &checked());
+    let exact = verdict_of("shrinks = [\"20s\", \"40.001s\"]\nexpands = [\"20.03s\"]");
     assert!(exact.held && exact.premise_held);
     assert_eq!(exact.got, "broker 2 of b-0: left at 20.000, 40.001 s, joined at 20.030 s");
     assert_eq!(exact.wanted, exact.got);
-    assert!(!judged("shrinks = [\"20s\", \"40s\"]").held);
-    assert!(judged("shrinks = [\"20s\", \"40s\"]\nwithin = \"1ms\"").held);
-    assert!(!judged("shrinks = [\"20s\"]").held, "one too many");
-    assert!(!judged("shrinks = []").held);
-    let both = judge("topic = \"a\"\npartition = 0\nshrinks = [\"20s\", \"20s\"]", &changes, &checked());
+    assert!(!verdict_of("shrinks = [\"20s\", \"40s\"]").held);
+    assert!(verdict_of("shrinks = [\"20s\", \"40s\"]\nwithin = \"1ms\"").held);
+    assert!(!verdict_of("shrinks = [\"20s\"]").held, "one too many");
+    assert!(!verdict_of("shrinks = []").held);
+    let both = evaluate("topic = \"a\"\npartition = 0\nshrinks = [\"20s\", \"20s\"]", &changes, &checked());
     assert!(both.held, "{both:?}");
-    let other = judge("topic = \"a\"\npartition = 1\nshrinks = []", &changes, &checked());
+    let other = evaluate("topic = \"a\"\npartition = 1\nshrinks = []", &changes, &checked());
     assert!(other.held && other.got == "replicas of a-1: never left");
 }
 
 #[test]
 fn many_times_are_counted_and_not_all_kept() {
     let changes: Vec<IsrChange> = (0..1_000).map(|at| change(Shrink, at, 2, &[2])).collect();
-    let verdict = judge("topic = \"b\"\nshrinks = []", &changes, &checked());
+    let verdict = evaluate("topic = \"b\"\nshrinks = []", &changes, &checked());
     assert!(!verdict.held && verdict.got.ends_with("0.007 s and 992 more times"), "{}", verdict.got);
 }
 
@@ -93,7 +93,7 @@ fn metrics_are_compared_in_their_unit() {
     let mut summary = checked();
     summary.isr_shrinks = 3;
     summary.under_replicated_ns = 40_000_000_000;
-    let judged = |expect: &str| judge(expect, &[], &summary);
+    let verdict_of = |expect: &str| evaluate(expect, &[], &summary);
     for (expect, held) in [
         ("metric = \"isr_shrinks\"\nequals = 3", true),
         ("metric = \"isr_shrinks\"\nat.least = 4", false),
@@ -105,15 +105,15 @@ fn metrics_are_compared_in_their_unit() {
         ("metric = \"under_replicated_ms\"\nat.most = 39999.5", false),
         ("metric = \"isr_shrink_first_ms\"\nat.least = 0", false),
     ] {
-        assert_eq!(judged(expect).held, held, "{expect}");
+        assert_eq!(verdict_of(expect).held, held, "{expect}");
     }
-    let verdict = judged("metric = \"under_replicated_ms\"\nbetween = [1, \"2s\"]");
+    let verdict = verdict_of("metric = \"under_replicated_ms\"\nbetween = [1, \"2s\"]");
     assert_eq!(
         (verdict.got.as_str(), verdict.wanted.as_str()),
         ("under_replicated_ms = 40000 ms", "under_replicated_ms = 1 to 2000 ms")
     );
     assert_eq!(
-        judged("metric = \"isr_shrink_first_ms\"\nat.least = 0").got,
+        verdict_of("metric = \"isr_shrink_first_ms\"\nat.least = 0").got,
         "isr_shrink_first_ms = no value"
     );
 }
@@ -121,39 +121,38 @@ fn metrics_are_compared_in_their_unit() {
 #[test]
 fn a_premise_that_did_not_hold_is_named() {
     let idle = RunSummary::default();
-    let verdict = judge("metric = \"isr_shrinks\"\nequals = 0", &[], &idle);
+    let verdict = evaluate("metric = \"isr_shrinks\"\nequals = 0", &[], &idle);
     assert!(verdict.held && !verdict.premise_held);
     assert_eq!(verdict.premise, "at least one ISR check had a follower to check");
 
     let fault = "metric = \"isr_shrinks\"\nequals = 0\ngiven.fault = \"gc\"";
-    let verdict = judge(fault, &[], &checked());
+    let verdict = evaluate(fault, &[], &checked());
     assert_eq!((verdict.premise_held, verdict.premise.as_str()), (false, "the fault gc happened"));
     let mut summary = checked();
     summary.exercised.faults = vec![("gc".to_owned(), 1)];
-    assert!(judge(fault, &[], &summary).premise_held);
+    assert!(evaluate(fault, &[], &summary).premise_held);
 
-    // Who is said never to come back must have tried; who never left need not.
+    // "Never rejoins" needs an attempt to rejoin, unless the replica never left.
     let mut summary = checked();
     summary.exercised.join_attempts = 0;
-    assert!(!judge("topic = \"b\"\nexpands = []", &[], &summary).premise_held);
-    assert!(judge("topic = \"b\"\nshrinks = []\nexpands = []", &[], &summary).premise_held);
+    assert!(!evaluate("topic = \"b\"\nexpands = []", &[], &summary).premise_held);
+    assert!(evaluate("topic = \"b\"\nshrinks = []\nexpands = []", &[], &summary).premise_held);
 }
 
 #[test]
-fn expectations_apply_where_they_say() {
+fn expectations_apply_only_under_their_profiles() {
     let scenario = scenario("metric = \"isr_shrinks\"\nequals = 0\nunder = \"post-4485\"");
     let [pre, post] = [scenario.variants()[0], scenario.variants()[1]];
-    let judged = |profile| {
+    let verdict_of = |profile| {
         let observer = ExpectationObserver::new(&scenario, &profile);
         scenario.evaluate(&profile, &observer, &checked()).len()
     };
-    assert_eq!((judged(pre), judged(post)), (0, 1));
-    let verdict = &scenario.evaluate(&post, &ExpectationObserver::default(), &checked())[0];
-    assert_eq!((verdict.file.as_str(), verdict.position.map(|at| at.line)), ("s.toml", Some(18)));
+    assert_eq!((verdict_of(pre), verdict_of(post)), (0, 1));
+    assert_eq!(scenario.location_of(&scenario.expectations()[0]), "s.toml:18");
 }
 
 /// The verdict of a run of another length than the 60 s of the file.
-fn judge_for(duration: &str, expect: &str, changes: &[IsrChange], summary: &RunSummary) -> Verdict {
+fn evaluate_with_duration(duration: &str, expect: &str, changes: &[IsrChange], summary: &RunSummary) -> Verdict {
     let overrides = [("duration".to_owned(), duration.to_owned())];
     let scenario = scenario(expect).with_overrides(&overrides).unwrap_or_else(|error| panic!("{error}"));
     let profile = scenario.variants()[0];
@@ -163,56 +162,56 @@ fn judge_for(duration: &str, expect: &str, changes: &[IsrChange], summary: &RunS
 }
 
 #[test]
-fn a_run_that_is_cut_short_is_held_only_to_the_times_it_reached() {
+fn a_shorter_run_is_checked_only_up_to_its_end() {
     let changes = [change(Shrink, 20_000, 2, &[2])];
-    let judged = |duration: &str, times: &str| {
+    let verdict_of = |duration: &str, times: &str| {
         let expect = format!("topic = \"b\"\nbroker = 2\n{times}");
-        judge_for(duration, &expect, &changes, &checked())
+        evaluate_with_duration(duration, &expect, &changes, &checked())
     };
-    let verdict = judged("30s", "shrinks = [\"20s\", \"40s\"]");
+    let verdict = verdict_of("30s", "shrinks = [\"20s\", \"40s\"]");
     assert!(verdict.held && !verdict.premise_held, "{verdict:?}");
     assert_eq!(verdict.premise, "the run reached 40.000 s; it ended at 30.000 s");
     // A wrong time within the run, or one that is missing, stays wrong.
-    assert!(!judged("30s", "shrinks = [\"21s\", \"40s\"]").held);
-    assert!(!judged("30s", "shrinks = [\"20s\", \"30s\", \"40s\"]").held);
-    assert!(!judged("30s", "shrinks = []\nexpands = [\"40s\"]").held);
-    // One that could still have come within its tolerance cannot be missed.
-    let near = judged("30s", "shrinks = [\"20s\", \"29.999s\"]\nwithin = \"5ms\"");
+    assert!(!verdict_of("30s", "shrinks = [\"21s\", \"40s\"]").held);
+    assert!(!verdict_of("30s", "shrinks = [\"20s\", \"30s\", \"40s\"]").held);
+    assert!(!verdict_of("30s", "shrinks = []\nexpands = [\"40s\"]").held);
+    // An event whose tolerance extends beyond the end of the run does not count as missing.
+    let near = verdict_of("30s", "shrinks = [\"20s\", \"29.999s\"]\nwithin = \"5ms\"");
     assert!(near.held && !near.premise_held);
-    let reached = judged("30s", "shrinks = [\"20s\"]");
+    let reached = verdict_of("30s", "shrinks = [\"20s\"]");
     assert!(reached.held && reached.premise_held);
 }
 
 #[test]
-fn a_run_that_is_drawn_out_is_not_held_to_times_that_nobody_named() {
+fn a_longer_run_may_have_more_events_after_the_written_end() {
     let changes = [change(Shrink, 20_000, 2, &[2]), change(Shrink, 70_000, 2, &[2])];
-    let judged = |times: &str, changes: &[IsrChange]| {
-        judge_for("90s", &format!("topic = \"b\"\nbroker = 2\n{times}"), changes, &checked())
+    let verdict_of = |times: &str, changes: &[IsrChange]| {
+        evaluate_with_duration("90s", &format!("topic = \"b\"\nbroker = 2\n{times}"), changes, &checked())
     };
-    let verdict = judged("shrinks = [\"20s\"]", &changes);
+    let verdict = verdict_of("shrinks = [\"20s\"]", &changes);
     assert!(verdict.held && !verdict.premise_held, "{verdict:?}");
     let wanted = "the run ended at 60.000 s; it ended at 90.000 s";
     assert_eq!(verdict.premise, wanted);
     let early = [change(Shrink, 20_000, 2, &[2]), change(Shrink, 50_000, 2, &[2])];
-    assert!(!judged("shrinks = [\"20s\"]", &early).held);
-    assert!(!judged("shrinks = []", &changes[1..]).held, "never is never");
+    assert!(!verdict_of("shrinks = [\"20s\"]", &early).held);
+    assert!(!verdict_of("shrinks = []", &changes[1..]).held, "a longer run does not excuse it");
 }
 
 #[test]
-fn a_bound_on_a_number_is_for_a_run_of_the_written_length() {
+fn a_bound_on_a_metric_assumes_the_written_duration() {
     let mut summary = checked();
     summary.isr_shrinks = 3;
-    let judged = |duration: &str, bound: &str| {
-        let verdict = judge_for(duration, &format!("metric = {bound}"), &[], &summary);
+    let verdict_of = |duration: &str, bound: &str| {
+        let verdict = evaluate_with_duration(duration, &format!("metric = {bound}"), &[], &summary);
         (verdict.held, verdict.premise_held)
     };
-    assert_eq!(judged("30s", "\"isr_shrinks\"\nequals = 5"), (true, false), "more could have come");
-    assert_eq!(judged("30s", "\"isr_shrinks\"\nat.most = 2"), (false, true), "none can go");
-    assert_eq!(judged("90s", "\"isr_shrinks\"\nequals = 2"), (true, false));
-    assert_eq!(judged("90s", "\"isr_shrinks\"\nat.least = 4"), (false, true));
-    assert_eq!(judged("90s", "\"isr_shrinks\"\nequals = 0"), (false, true), "never is never");
-    assert_eq!(judged("30s", "\"isr_shrink_first_ms\"\nequals = \"20s\""), (true, false));
-    assert_eq!(judged("60s", "\"isr_shrink_first_ms\"\nequals = \"20s\""), (false, true));
-    let verdict = judge_for("30s", "metric = \"isr_shrinks\"\nequals = 5", &[], &summary);
+    assert_eq!(verdict_of("30s", "\"isr_shrinks\"\nequals = 5"), (true, false), "more could have come");
+    assert_eq!(verdict_of("30s", "\"isr_shrinks\"\nat.most = 2"), (false, true), "a count cannot fall");
+    assert_eq!(verdict_of("90s", "\"isr_shrinks\"\nequals = 2"), (true, false));
+    assert_eq!(verdict_of("90s", "\"isr_shrinks\"\nat.least = 4"), (false, true));
+    assert_eq!(verdict_of("90s", "\"isr_shrinks\"\nequals = 0"), (false, true), "a longer run does not excuse it");
+    assert_eq!(verdict_of("30s", "\"isr_shrink_first_ms\"\nequals = \"20s\""), (true, false));
+    assert_eq!(verdict_of("60s", "\"isr_shrink_first_ms\"\nequals = \"20s\""), (false, true));
+    let verdict = evaluate_with_duration("30s", "metric = \"isr_shrinks\"\nequals = 5", &[], &summary);
     assert_eq!(verdict.premise, "the run lasted 60s; it lasted 30s");
 }
