@@ -65,14 +65,14 @@ def new_round(seeds, *options, size=None):
     """Creates a round without jobs. With `size`, every shard has that many runs."""
     timed(sweep(seeds, "--on=slurm", "--sbatch=--hold", "--detach", *options))
     clusters.cancel_jobs()
-    (file,) = Path("out").glob("*/*/order.json")
-    order = json.loads(file.read_text())
+    (file,) = Path("out").glob("*/*/round.json")
+    spec = json.loads(file.read_text())
     if size:
-        order["shards"] = [
+        spec["shards"] = [
             {"start": start, "end": start + size} for start in range(0, CELLS * seeds, size)
         ]
-        file.write_text(json.dumps(order))
-    return file.parent, order["shards"]
+        file.write_text(json.dumps(spec))
+    return file.parent, spec["shards"]
 
 
 def cost_of_cells(seeds=4):

@@ -184,8 +184,8 @@ class Slurm(EngineTests, unittest.TestCase):
 
     def test_versions_must_agree(self):
         sweep, _, release = self.hold(*SWEEP)
-        (order,) = self.out.glob("*/*/order.json")
-        order.write_text(order.read_text().replace('"version":"', '"version":"9'))
+        (spec,) = self.out.glob("*/*/round.json")
+        spec.write_text(spec.read_text().replace('"version":"', '"version":"9'))
         release()
         self.assertIn("install the same version", self.wait_for_exit(sweep, 2))
 
@@ -244,7 +244,7 @@ class Dask(EngineTests, unittest.TestCase):
 
     def test_versions_must_agree(self):
         self.install(
-            f"""sed -i 's/"version": "/&9/' "$3/order.json"; exec '{PROGRAM}' "$@" """, workers=4
+            f"""sed -i 's/"version": "/&9/' "$3/round.json"; exec '{PROGRAM}' "$@" """, workers=4
         )
         self.assertIn("install the same version", self.wait_for_exit(self.submit(*SWEEP), 2))
 

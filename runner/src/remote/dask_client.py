@@ -24,7 +24,7 @@ ATTEMPTS = 5
 PAUSE_AFTER_FAILURE_S = 0.3
 
 
-def run_shard(shard, order, program):
+def run_shard(shard, spec, program):
     """Runs on a worker. Returns the exit code, the worker's address, and the files or an error message."""
     from distributed import get_worker
 
@@ -45,7 +45,7 @@ def run_shard(shard, order, program):
         )
     task = worker.state.tasks[worker.get_current_task()]
     with tempfile.TemporaryDirectory(dir=worker.local_directory) as folder:
-        Path(folder, "order.json").write_text(json.dumps({**order, "shards": [shard]}))
+        Path(folder, "round.json").write_text(json.dumps({**spec, "shards": [shard]}))
         code, error = run_until_cancelled([program, "worker", "--until-eof", folder], task)
         if code != 0:
             time.sleep(PAUSE_AFTER_FAILURE_S)
@@ -93,10 +93,10 @@ def save(folder, files):
 def run_round(client, folder, program):
     from distributed import as_completed
 
-    order = json.loads((folder / "order.json").read_bytes())
-    shards = order.pop("shards")
-    # As a task, the order is sent once, and Dask can restore it after a worker has died.
-    order = client.submit(json.loads, json.dumps(order))
+    spec = json.loads((folder / "round.json").read_bytes())
+    shards = spec.pop("shards")
+    # As a task, the spec is sent once, and Dask can restore it after a worker has died.
+    spec = client.submit(json.loads, json.dumps(spec))
     # A worker is a suspect if its latest shard failed.
     running, attempts, suspects = as_completed(), {}, set()
 
@@ -105,7 +105,7 @@ def run_round(client, folder, program):
         future = client.submit(
             run_shard,
             shards[index],
-            order,
+            spec,
             program,
             pure=False,
             priority=-index,
