@@ -110,7 +110,6 @@ mod tests {
         let progress = Progress {
             states: 9_000_000,
             resumed: 8_000_000,
-            transitions: 0,
             depth: 20,
             pending: Some(700),
             left: Some(301_234_567),

@@ -1,4 +1,4 @@
-//! `isrlab check`: its answers in each format, its exit codes, and its errors.
+//! `isrlab check`: its results in each format, its exit codes, and its errors.
 
 use crate::common::Lab;
 use isrlab_reports::ExitCode;
@@ -79,7 +79,7 @@ fn a_violated_probe_does_not_fail() {
 }
 
 #[test]
-fn no_answer_depends_on_threads_or_the_clock() {
+fn no_result_depends_on_threads_or_the_clock() {
     let timestamps = "timestamps --max-records 1";
     let isr = "isr --followers 1 --lag 2 --gap 1 --start established";
     for check in [
@@ -212,7 +212,7 @@ fn every_check_prints_the_same_json() {
 }
 
 #[test]
-fn json_has_the_answers_and_the_reports() {
+fn json_has_the_results_and_the_reports() {
     let (_, out, _) = run(&format!("{SMALL} kip-101 --format json"));
     let value: serde_json::Value = serde_json::from_str(&out).expect("JSON");
     assert_eq!(value["matrix"][0]["variant"], "kip-101");
@@ -227,7 +227,7 @@ fn json_has_the_answers_and_the_reports() {
 }
 
 #[test]
-fn junit_has_a_case_for_each_answer_and_fails_where_the_check_does() {
+fn junit_has_a_case_for_each_result_and_fails_where_the_check_does() {
     let folder = tempfile::tempdir().expect("a folder");
     let junit = folder.path().join("junit.xml");
     let write = |line: &str| {
@@ -373,7 +373,7 @@ fn a_counterexample_reads_as_a_story() {
 }
 
 #[test]
-fn only_the_chosen_claim_is_shown_and_saved() {
+fn only_the_chosen_property_is_shown_and_saved() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("saved.toml");
     let check = |claim: &str| {

@@ -1,4 +1,4 @@
-//! What is special about `check isr`.
+//! Tests of `isrlab check isr`.
 
 use crate::check::run;
 use crate::counterexample::results;
@@ -86,7 +86,7 @@ fn all_exact_bounds_are_as_documented() {
 }
 
 #[test]
-fn an_answer_without_a_bound_comes_with_a_run_that_goes_round_its_cycle() {
+fn a_result_without_a_bound_comes_with_a_run_that_goes_round_its_cycle() {
     let results = results(&format!("{SMALL} --rule proposed-4485 --behaviour returning --question g2"));
     let outside = results.matrix.iter().find(|cell| cell.property == "g2-outside").expect("asked");
     assert_eq!(outside.value.as_deref(), Some("unbounded"));

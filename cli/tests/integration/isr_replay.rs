@@ -8,7 +8,7 @@ use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::cluster::{Observer, Sample, Step, StepKind};
 use isrlab_sim::engine::SimTime;
 
-/// Holds the simulator's steps against a schedule.
+/// Compares the simulator's steps with a schedule.
 struct Follower<'a> {
     schedule: &'a Schedule,
     next: usize,
@@ -40,8 +40,8 @@ impl Observer for Follower<'_> {
     }
 }
 
-/// What the simulator's leader knows, in the model's words. What the followers hold is seen by
-/// the scenario's own expectations, after the answer.
+/// Returns the simulator's state as a snapshot. The scenario's own expectations check the
+/// followers' logs, after the response.
 fn snapshot(setting: &Setting, step: &Step<'_>, wanted: &Snapshot) -> Snapshot {
     let followers = || (1..=usize::from(setting.followers)).map(|slot| step.leader.follower(slot));
     let cap = i64::from(setting.caught_up_cap());
@@ -86,7 +86,7 @@ fn replay_refutation(refutation: &Refutation) -> Vec<String> {
     differences
 }
 
-/// The refutation behind an answer, if any claim about it can be refuted.
+/// Returns the refutation of the next tighter bound, if there is one.
 fn refutation(setting: &Setting, measure: Measure) -> Option<Refutation> {
     let graph = Graph::explore(setting, &Limits::default()).expect("no limit");
     let extent = &exact_bound(&graph, measure).extent;

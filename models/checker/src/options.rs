@@ -57,7 +57,6 @@ pub struct Progress {
     pub states: u64,
     /// The part of `states` that earlier runs have visited.
     pub resumed: u64,
-    pub transitions: u64,
     /// Depth reached, in states from the initial one (which counts as 1).
     pub depth: u32,
     /// States in the queue. Only the fast engine reports them.

@@ -38,7 +38,6 @@ pub(super) fn check<M: Describe>(model: &M, options: &Options, progress: OnProgr
         }
         progress(&Progress {
             states: counters.states.load(Relaxed),
-            transitions: counters.taken.iter().map(|taken| taken.load(Relaxed)).sum(),
             depth: u32::try_from(checker.max_depth()).unwrap_or(u32::MAX),
             memory: resident_memory(),
             elapsed: started.elapsed(),

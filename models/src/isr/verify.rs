@@ -77,7 +77,7 @@ impl fmt::Display for Evidence {
         write!(f, "confirmed by a second search of {} states", self.states)?;
         match &self.counterexample {
             Some(found) => {
-                write!(f, ", and a run of {} refutes the next tighter bound", found.trace.steps.len())
+                write!(f, ", and a run of {} states refutes the next tighter bound", found.trace.steps.len())
             }
             None => Ok(()),
         }

@@ -1,7 +1,7 @@
 //! The pages in `docs` show the results of checks. Above each such block a comment says which:
 //!
 //! - `<!-- check mirror-lag --condition plain: table 1 -->`
-//! - `<!-- check replication --variant kip-101: strong-isr -->`, the counterexample to a claim
+//! - `<!-- check replication --variant kip-101: strong-isr -->`, the counterexample to a property
 //! - `<!-- check kip-966 --variant kafka-3.5: diagram leader-complete -->`, the same as a sequence diagram
 
 use crate::command::results;
@@ -11,7 +11,7 @@ use itertools::Itertools;
 use snapbox::{Data, assert_data_eq};
 
 /// Compares each block whose command line is `wanted` with the output of that command.
-fn hold_up_to_date(page: &str, wanted: impl Fn(&str) -> bool) {
+fn assert_up_to_date(page: &str, wanted: impl Fn(&str) -> bool) {
     let path = format!("{}/../docs/findings/{page}", env!("CARGO_MANIFEST_DIR"));
     let text = std::fs::read_to_string(&path).expect("the page is there");
     let mut parts = text.split("<!-- check ");
@@ -20,25 +20,25 @@ fn hold_up_to_date(page: &str, wanted: impl Fn(&str) -> bool) {
         let (directive, rest) = part.split_once(" -->\n```").expect("a block follows");
         let (language, rest) = rest.split_once('\n').expect("a block has lines");
         let (block, rest) = rest.split_once("\n```").expect("the block ends");
-        let (line, what) = directive.rsplit_once(": ").expect("a command and what of it");
-        let printed = if wanted(line) { printed(line, what) } else { block.to_owned() };
+        let (line, block_kind) = directive.rsplit_once(": ").expect("a command and what of it");
+        let printed = if wanted(line) { printed(line, block_kind) } else { block.to_owned() };
         updated += &format!("<!-- check {directive} -->\n```{language}\n{printed}\n```{rest}");
     }
     assert_data_eq!(updated, Data::read_from(path.as_ref(), None).raw());
 }
 
-fn printed(line: &str, what: &str) -> String {
+fn printed(line: &str, block_kind: &str) -> String {
     let results = results(line);
-    if let Some(number) = what.strip_prefix("table ") {
+    if let Some(number) = block_kind.strip_prefix("table ") {
         return table(&results, number.parse().expect("the number of a table"));
     }
-    let claim = what.trim_start_matches("diagram ");
-    let cell = results.matrix.iter().find(|cell| cell.property == claim).expect("a claim");
+    let property = block_kind.trim_start_matches("diagram ");
+    let cell = results.matrix.iter().find(|cell| cell.property == property).expect("a property");
     let trace = results.trace(cell).expect("violated");
-    if claim != what {
+    if property != block_kind {
         return diagram(trace);
     }
-    let title = format!("{}: {what}", cell.model);
+    let title = format!("{}: {block_kind}", cell.model);
     let steps = trace.steps.iter().skip(1).map(|step| format!("{:>2}. {}", step.number, step.action));
     let end = trace.conclusion.iter().map(|sentence| format!("    {sentence}"));
     [title].into_iter().chain(steps).chain(end).collect::<Vec<_>>().join("\n")
@@ -96,28 +96,28 @@ fn diagram(trace: &Trace) -> String {
 
 #[test]
 fn replication_with_two_replicas() {
-    hold_up_to_date("replication.md", |line| line.contains("--replicas 2"));
+    assert_up_to_date("replication.md", |line| line.contains("--replicas 2"));
 }
 
 #[test]
 #[ignore = "a large search: .ci/full searches"]
 fn replication() {
-    hold_up_to_date("replication.md", |_| true);
+    assert_up_to_date("replication.md", |_| true);
 }
 
 #[test]
 fn lag() {
-    hold_up_to_date("lag.md", |_| true);
+    assert_up_to_date("lag.md", |_| true);
 }
 
 #[test]
 #[ignore = "a large search: .ci/full searches"]
 fn timestamps() {
-    hold_up_to_date("timestamps.md", |_| true);
+    assert_up_to_date("timestamps.md", |_| true);
 }
 
 #[test]
 #[ignore = "a large search: .ci/full searches"]
 fn kip_966() {
-    hold_up_to_date("kip-966.md", |_| true);
+    assert_up_to_date("kip-966.md", |_| true);
 }

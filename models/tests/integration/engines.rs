@@ -1,10 +1,10 @@
-//! Both engines on every model: the same counts, depths, verdicts and counterexample lengths; and
-//! the fast engine's answer, whole, on any number of threads.
+//! Both engines give the same counts, depths, verdicts and counterexample lengths on every model.
+//! The fast engine's report does not depend on the number of threads.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use crate::common::Grid;
+use crate::grid::Grid;
 use isrlab_models::async_isr::{AsyncIsr, AsyncIsrConstants, AsyncIsrVariant};
 use isrlab_checker::{Checker, SavedSearches};
 use isrlab_checker::{Compact, Engine, Limits, Options, Report, StopReason, Verdict, check};
@@ -18,11 +18,12 @@ fn run<M: Compact>(model: &M, engine: Engine, threads: usize, symmetry: bool) ->
     check(model, &options, &mut |_| ())
 }
 
-/// What both engines must agree on; lengths of counterexamples, not the paths.
+/// Returns the parts of a report that both engines must agree on. Counterexamples only need the
+/// same length.
 fn comparable(report: &Report) -> impl PartialEq + std::fmt::Debug + use<> {
-    let claims = report.properties.iter().map(|claim| {
-        let states = claim.counterexample_states();
-        (claim.name, claim.verdict, claim.premise_states, claim.violating_states, states)
+    let properties = report.properties.iter().map(|property| {
+        let states = property.counterexample_states();
+        (property.name, property.verdict, property.premise_states, property.violating_states, states)
     });
     (
         report.model.clone(),
@@ -30,7 +31,7 @@ fn comparable(report: &Report) -> impl PartialEq + std::fmt::Debug + use<> {
         report.transitions,
         report.depth,
         report.actions.clone(),
-        claims.collect::<Vec<_>>(),
+        properties.collect::<Vec<_>>(),
     )
 }
 
@@ -51,7 +52,7 @@ fn assert_engines_agree<M: Compact>(model: &M) {
 }
 
 /// With symmetry: fewer states, the same verdicts, depth and lengths.
-fn assert_symmetry_changes_no_answer<M: Compact>(model: &M) {
+fn assert_symmetry_changes_no_result<M: Compact>(model: &M) {
     let plain = run(model, Engine::Fast, 1, false);
     let symmetric = run(model, Engine::Fast, 1, true);
     assert!(symmetric.distinct_states < plain.distinct_states);
@@ -80,7 +81,7 @@ fn assert_engines_agree_on_every_generation(bounds: &[Constants]) {
             for history in [false, true] {
                 let model = Replication::<u64>::new(variant, constants, history).expect("fits");
                 assert_engines_agree(&model);
-                assert_symmetry_changes_no_answer(&model);
+                assert_symmetry_changes_no_result(&model);
             }
         }
     }
@@ -93,7 +94,7 @@ fn engines_agree_on_isr_changes_in_flight() {
             let model = AsyncIsr::new(variant, constants).expect("valid");
             assert_engines_agree(&model);
         }
-        assert_symmetry_changes_no_answer(
+        assert_symmetry_changes_no_result(
             &AsyncIsr::new(variant, AsyncIsrConstants::new(3, 1, 2)).expect("valid"),
         );
     }
@@ -120,7 +121,7 @@ fn engines_agree_on_kip_966() {
         // Two followers and two records may swap names.
         let alike = model(Faults { brokers: 3, replicas: 3, isr: 3, min_isr: 2, records: 2, ..none });
         assert_engines_agree(&alike);
-        assert_symmetry_changes_no_answer(&alike);
+        assert_symmetry_changes_no_result(&alike);
     }
 }
 
@@ -240,7 +241,7 @@ fn a_panic_of_the_model_comes_through_on_any_number_of_threads() {
 }
 
 #[test]
-fn progress_is_told_and_ends_at_the_whole_count() {
+fn progress_ends_at_the_total_count() {
     let mut last = None;
     let report = check(&Grid::new(500), &Options::default(), &mut |progress| last = Some(*progress));
     let last = last.expect("told at least once");

@@ -1,4 +1,5 @@
-//! The tables in `models/expected` against the models; and that a changed answer is noticed.
+//! Compares the models with the tables in `models/expected`, and tests that a changed result is
+//! detected.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +8,7 @@ use isrlab_models::check::{Comparison, Expectation, compare, table};
 use isrlab_checker::{Options, Verdict, check};
 use isrlab_models::replication::{Constants, Replication, Variant};
 
-/// Checks that answer in seconds, and the number of rows that the tables have for them.
+/// Checks that take seconds, and the number of rows that the tables have for them.
 const SMALL: [(&str, usize); 10] = [
     (
         "kip-966 --min-isr 1 --wipes 0 --shrinks 1 --variant elr --variant no-partition-epoch --variant as-released",
@@ -65,18 +66,18 @@ fn assert_as_expected(checks: &[(&str, usize)]) {
 }
 
 #[test]
-fn small_models_answer_as_expected() {
+fn small_models_give_the_expected_results() {
     assert_as_expected(&SMALL);
 }
 
 #[test]
 #[ignore = "a large search: .ci/full searches"]
-fn large_models_answer_as_expected() {
+fn large_models_give_the_expected_results() {
     assert_as_expected(&LARGE);
     let model = Replication::<u128>::new(Variant::Kip320, Constants::new(3, 3, 3, 2), false).expect("fits");
     let report = check(&model, &Options::default(), &mut |_| ());
     let table = table();
-    assert!(report.properties.iter().all(|claim| compare(&table, &report, claim) == Comparison::AsExpected));
+    assert!(report.properties.iter().all(|property| compare(&table, &report, property) == Comparison::AsExpected));
 }
 
 #[test]
@@ -107,12 +108,12 @@ fn each_later_generation_is_refuted_by_no_more_than_the_one_before() {
 }
 
 #[test]
-fn any_changed_answer_is_a_change() {
+fn any_changed_result_is_a_change() {
     let results = results("replication --replicas 2 --max-leader-epoch 1 --variant truncate-to-hw");
-    let (report, claim) = (&results.reports[0], &results.reports[0].properties[0]);
+    let (report, property) = (&results.reports[0], &results.reports[0].properties[0]);
     let row = table()
         .into_iter()
-        .find(|row| row.model == report.model && row.property == claim.name)
+        .find(|row| row.model == report.model && row.property == property.name)
         .expect("in the table");
     let changes: [fn(&mut Expectation); 4] = [
         |row| row.verdict = Verdict::Holds,
@@ -120,14 +121,14 @@ fn any_changed_answer_is_a_change() {
         |row| row.depth -= 1,
         |row| row.counterexample_states = Some(10),
     ];
-    assert_eq!(compare(std::slice::from_ref(&row), report, claim), Comparison::AsExpected);
+    assert_eq!(compare(std::slice::from_ref(&row), report, property), Comparison::AsExpected);
     for change in changes {
         let mut row = row.clone();
         change(&mut row);
-        assert!(matches!(compare(&[row], report, claim), Comparison::Changed(_)));
+        assert!(matches!(compare(&[row], report, property), Comparison::Changed(_)));
     }
     let other = Expectation { model: "another".to_owned(), ..row };
-    assert_eq!(compare(&[other], report, claim), Comparison::NotInTable);
+    assert_eq!(compare(&[other], report, property), Comparison::NotInTable);
 }
 
 #[test]

@@ -1,5 +1,5 @@
-//! The compact state against the unbounded protocol: on random runs each step does the same to
-//! both, so the saturation of ages and the order of offsets lose nothing that a rule sees.
+//! Compares the model with the unbounded protocol on random runs. Each step has the same effect on
+//! both, so saturated ages and ranked offsets lose nothing that a rule can observe.
 
 use isrlab_checker::Compact;
 use isrlab_models::isr::{Action, Behaviour, Effect, Expanded, LimitedReads, Measure, Setting, Start, State, IsrModel, MonitoredState, compress, expand, for_each_step, initial_states};

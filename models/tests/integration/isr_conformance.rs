@@ -1,4 +1,4 @@
-//! Trace conformance: what the simulator does, the model allows, and it comes to the same state.
+//! Trace conformance: the model allows each step of the simulator, and reaches the same state.
 
 use isrlab_models::isr::{Action, Behaviour, Expanded, Leader, Invariant, Setting, Start, State, compress, initial_states, is_enabled, profile_of, step};
 use isrlab_sim::Simulation;

@@ -1,5 +1,5 @@
-//! `docs/findings/isr.md` against the program: each row of its tables of formulas is held to the table of
-//! expectations over the whole grid.
+//! Compares each formula in `docs/findings/isr.md` with the table of expected results, over the
+//! whole grid.
 
 use isrlab_checker::Limits;
 use isrlab_models::isr::{Behaviour, Graph, Measure, Predicted, Setting, Start, TABLE, default_settings, expected, grid_settings};
@@ -12,7 +12,7 @@ const PAGE: &str = include_str!("../../../docs/findings/isr.md");
 
 const MERGED: &[IsrCriterion] = &[Post4485, EpochStart, EqualLeo];
 
-/// A cell of the page: what it says of whom.
+/// A table cell of the page, with the settings that it is about.
 struct Cell {
     /// The row as the page has it.
     row: &'static str,
@@ -20,7 +20,7 @@ struct Cell {
     criteria: &'static [IsrCriterion],
     start: Start,
     behaviour: Behaviour,
-    /// What else the row is about.
+    /// A further condition on the setting.
     only_if: fn(&Setting) -> bool,
     says: fn(Numbers) -> Predicted,
 }

@@ -1,10 +1,11 @@
-//! Tests of the models and the checker.
+//! Tests of the models.
 
 mod command;
-mod common;
 mod documentation;
 mod engines;
 mod expected_results;
+#[path = "../../checker/tests/integration/grid.rs"]
+mod grid;
 mod isr_bisimulation;
 mod isr_bounds;
 mod isr_conformance;
@@ -14,6 +15,5 @@ mod kip_966_conformance;
 mod lag_results;
 mod replication_counts;
 mod rules_of_kip_320;
-mod stateright_facts;
 mod timestamps;
 mod traces;

@@ -1,7 +1,6 @@
-//! Counterexamples: that they are paths of the model, that they end in words, and how they are
-//! written.
+//! Tests that counterexamples are paths of the model, have a conclusion, and serialize correctly.
 
-use crate::common::Grid;
+use crate::grid::Grid;
 use isrlab_models::async_isr::{AsyncIsr, AsyncIsrConstants, AsyncIsrVariant};
 use isrlab_checker::{Compact, Engine, Options, check};
 use isrlab_models::replication::{Constants, Replication, STRONG_ISR, Variant};
@@ -9,7 +8,7 @@ use isrlab_checker::trace::{Change, Trace, itf};
 
 fn counterexamples<M: Compact>(model: &M, options: &Options) -> Vec<Trace> {
     let report = check(model, options, &mut |_| ());
-    report.properties.into_iter().filter_map(|claim| claim.counterexample).collect()
+    report.properties.into_iter().filter_map(|property| property.counterexample).collect()
 }
 
 /// Follows a trace from the initial state by its labels and variables alone.
@@ -27,11 +26,11 @@ fn assert_is_a_path<M: Compact>(model: &M, trace: &Trace) {
         assert!(!step.changed.is_empty(), "a shortest path has no idle steps");
     }
     let results = model.evaluate(&state);
-    let claim =
-        model.property_info().iter().position(|claim| claim.name == trace.violated.name).expect("a claim");
-    assert_eq!(results.violated >> claim & 1, 1, "the last state violates the claim");
-    let violated_at = |step: usize| trace.steps[step].properties[claim].holds;
-    assert!((0..trace.steps.len() - 1).all(violated_at), "only the last state violates the claim");
+    let property =
+        model.property_info().iter().position(|property| property.name == trace.violated.name).expect("a property");
+    assert_eq!(results.violated >> property & 1, 1, "the last state violates the property");
+    let violated_at = |step: usize| trace.steps[step].properties[property].holds;
+    assert!((0..trace.steps.len() - 1).all(violated_at), "only the last state violates the property");
     assert!(trace.conclusion.len() >= 2, "{:?}", trace.conclusion);
     assert!(trace.conclusion.iter().all(|sentence| sentence.ends_with('.')), "{:?}", trace.conclusion);
 }
@@ -65,7 +64,7 @@ fn counterexamples_of_three_replicas_are_paths_of_the_model() {
 }
 
 #[test]
-fn a_shrink_at_once_loses_a_record_of_an_electable_follower() {
+fn a_shrink_without_waiting_loses_a_record_of_an_electable_follower() {
     let model = AsyncIsr::new(AsyncIsrVariant::ShrinkImmediately, AsyncIsrConstants::new(2, 2, 2)).expect("valid");
     let traces = counterexamples(&model, &Options::default());
     assert_is_a_path(&model, &traces[0]);
@@ -102,7 +101,7 @@ fn json_holds_every_step_with_the_whole_state() {
     assert_eq!(value["steps"][2]["action"], "walks Right");
     assert_eq!(value["steps"][2]["changed"][0]["after"], 2);
     assert_eq!(value["steps"][2]["state"][1]["name"], "point: y");
-    assert_eq!(value["steps"][2]["claims"][0]["holds"], false);
+    assert_eq!(value["steps"][2]["properties"][0]["holds"], false);
     assert_eq!(value["conclusion"][0], "2 steps away; too far.");
 }
 
@@ -110,7 +109,7 @@ fn json_holds_every_step_with_the_whole_state() {
 fn itf_names_its_variables_and_marks_its_types() {
     let model = Replication::<u64>::new(Variant::Kip101, Constants::new(2, 2, 2, 2), false).expect("fits");
     let report = check(&model, &Options::default(), &mut |_| ());
-    let trace = report.property(STRONG_ISR).and_then(|claim| claim.counterexample.clone()).expect("violated");
+    let trace = report.property(STRONG_ISR).and_then(|property| property.counterexample.clone()).expect("violated");
     let value: serde_json::Value = serde_json::from_str(&itf::render(&trace)).expect("JSON");
     assert_eq!(value["#meta"]["format"], "ITF");
     let states = value["states"].as_array().expect("states");

@@ -108,10 +108,6 @@ impl Tally {
             *first = first.or(later);
         }
     }
-
-    fn transitions(&self) -> u64 {
-        self.taken.iter().sum()
-    }
 }
 
 /// The part of a level that the next round expands.
@@ -506,7 +502,6 @@ impl<'a, M: Compact> Search<'a, M> {
         Progress {
             states: outcome.tally.states,
             resumed: outcome.resumed,
-            transitions: outcome.tally.transitions(),
             depth: outcome.depth(),
             pending: Some(known as u64 - outcome.tally.states),
             left: states_left(&outcome.levels)

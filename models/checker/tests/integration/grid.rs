@@ -1,4 +1,4 @@
-//! A model small enough to know everything about: walks on a square grid.
+//! A toy model whose counts are easy to derive: walks on a square grid.
 
 use isrlab_checker::{Compact, Describe, Fields, PropertyInfo};
 use isrlab_checker::trace::{PathStep, Variable};
@@ -9,7 +9,7 @@ use strum::VariantNames;
 #[derive(Clone, Debug)]
 pub struct Grid {
     pub side: u32,
-    /// Points with at least this sum of coordinates violate the claim `near`.
+    /// Points with at least this sum of coordinates violate the property `near`.
     pub near: u32,
     /// A point where stepping panics.
     pub trap: Option<(u32, u32)>,

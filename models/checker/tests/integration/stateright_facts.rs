@@ -1,11 +1,11 @@
-//! What stateright 0.31 does that a verdict must not rest on, and that ours does not.
+//! Pitfalls of stateright 0.31 that the checker avoids.
 //!
-//! Each test shows the fact on stateright itself, so that an upgrade that mends or worsens it is
-//! noticed, and then the checker being right in spite of it.
+//! Each test first shows the pitfall in stateright itself, so that we notice when an upgrade
+//! changes it. Then it shows that the checker gives the right result.
 
 use std::time::Duration;
 
-use crate::common::Grid;
+use crate::grid::Grid;
 use isrlab_checker::{Engine, Limits, Options, StopReason, Verdict, check};
 use stateright::{Checker, Model, Property};
 
@@ -28,17 +28,17 @@ impl Walks {
 
 impl Model for Walks {
     type State = (u32, u32);
-    type Action = crate::common::Walk;
+    type Action = crate::grid::Walk;
 
     fn init_states(&self) -> Vec<(u32, u32)> {
         self.grid.init_states()
     }
 
-    fn actions(&self, state: &(u32, u32), actions: &mut Vec<crate::common::Walk>) {
+    fn actions(&self, state: &(u32, u32), actions: &mut Vec<crate::grid::Walk>) {
         self.grid.actions(state, actions);
     }
 
-    fn next_state(&self, state: &(u32, u32), action: crate::common::Walk) -> Option<(u32, u32)> {
+    fn next_state(&self, state: &(u32, u32), action: crate::grid::Walk) -> Option<(u32, u32)> {
         let next = self.grid.next_state(state, action);
         // For liveness: the end of the way leads back to its start.
         if self.eventually && next.is_none() { Some((0, 0)) } else { next }
@@ -78,7 +78,7 @@ fn a_search_that_was_cut_short_passes_in_stateright_and_is_inconclusive_here() {
         let report = check(&grid, &Options { limits, ..options(engine) }, &mut |_| ());
         assert_eq!(report.distinct_states, 210);
         assert_eq!(report.stopped, Some(StopReason::MaxStates));
-        assert_eq!(report.property("near").map(|claim| claim.verdict), Some(Verdict::Inconclusive));
+        assert_eq!(report.property("near").map(|property| property.verdict), Some(Verdict::Inconclusive));
     }
 }
 
@@ -95,7 +95,7 @@ fn with_two_properties_a_path_is_not_the_shortest_in_stateright_and_is_here() {
     let grid = Grid { near: 2, ..Grid::new(20) };
     for engine in [Engine::Stateright, Engine::Fast] {
         let report = check(&grid, &options(engine), &mut |_| ());
-        let near = report.property("near").expect("a claim");
+        let near = report.property("near").expect("a property");
         assert_eq!(near.counterexample_states(), Some(3), "{engine:?}");
         assert_eq!(near.violating_states, 400 - 3);
     }
@@ -116,7 +116,7 @@ fn the_time_limit_is_ignored_on_one_thread_in_stateright_and_holds_here() {
             let report = check(&grid, &options, &mut |_| ());
             assert_eq!(report.stopped, Some(StopReason::Timeout), "{engine:?} on {threads}");
             assert!(report.distinct_states < 9_000_000);
-            assert_eq!(report.property("near").map(|claim| claim.verdict), Some(Verdict::Inconclusive));
+            assert_eq!(report.property("near").map(|property| property.verdict), Some(Verdict::Inconclusive));
         }
     }
 }
@@ -160,7 +160,7 @@ fn without_properties_one_state_is_visited_in_stateright_and_all_are_here() {
     for engine in [Engine::Stateright, Engine::Fast] {
         let report = check(&Grid::new(30), &options(engine), &mut |_| ());
         assert_eq!((report.distinct_states, report.depth), (900, Some(59)), "{engine:?}");
-        let verdicts: Vec<_> = report.properties.iter().map(|claim| claim.verdict).collect();
+        let verdicts: Vec<_> = report.properties.iter().map(|property| property.verdict).collect();
         assert_eq!(verdicts, [Verdict::Holds, Verdict::Holds, Verdict::NotTested]);
     }
 }
@@ -173,7 +173,7 @@ fn actions_and_premises_are_counted_and_what_was_not_exercised_is_named() {
             let taken: Vec<_> =
                 report.actions.iter().map(|action| (action.kind.as_str(), action.taken)).collect();
             assert_eq!(taken, [("right", 90), ("up", 90), ("jump", 0)]);
-            let premises: Vec<_> = report.properties.iter().map(|claim| claim.premise_states).collect();
+            let premises: Vec<_> = report.properties.iter().map(|property| property.premise_states).collect();
             assert_eq!(premises, [99, 99, 0]);
             assert_eq!(report.transitions, 180);
             assert_eq!(
