@@ -10,6 +10,8 @@ use isrlab_models::CHECKS;
 use isrlab_models::check::{Check, Request};
 use isrlab_models::parameter::{Argument, Parameter, ParameterKind, Values};
 
+use crate::args::Format;
+
 const EXIT_CODES: &str = "\
 Exit codes:
   0  no guarantee is violated. Without a variant, rule or bound: all results are as documented
@@ -25,14 +27,6 @@ enum Engine {
     Stateright,
     /// isrlab's compact search: the same results, several times faster
     Fast,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Format {
-    /// Human-readable text
-    Text,
-    /// One JSON document
-    Json,
 }
 
 /// How much of each counterexample the text shows.

@@ -6,7 +6,7 @@ mod progress;
 
 pub use args::{CheckArgs, ExploreArgs};
 
-use crate::args::{Format, OutputOptions};
+use crate::args::OutputOptions;
 use crate::{interrupt, output};
 use args::{Common, Show};
 use isrlab_checker::trace::{Trace, itf};
@@ -53,8 +53,7 @@ fn try_check(args: &CheckArgs) -> Result<ExitCode, ReportError> {
     let mut document = report.document(&view(common));
     let stored = format!("{data}\n");
     document.data = data;
-    let format = if common.format == args::Format::Json { Format::Json } else { Format::Text };
-    let wanted = OutputOptions { junit: common.junit.clone(), format, quiet: false };
+    let wanted = OutputOptions { junit: common.junit.clone(), format: common.format, quiet: false };
     let code = wanted.report(&document, Ok(report.cases()), check_code);
 
     if let Some(folder) = folder {
