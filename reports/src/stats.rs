@@ -71,6 +71,11 @@ const NORMAL_QUANTILE_975: f64 = 1.959_963_984_540_054;
 /// The 97.5 % quantile of Student's t; `degrees` is at least 1. It is rounded to six decimals, so that
 /// every platform gets the same value.
 fn t_quantile_975(degrees: u64) -> f64 {
+    // Above this, statrs is less exact than the first term of the Cornish–Fisher series.
+    if degrees > 1_000 {
+        let z = NORMAL_QUANTILE_975;
+        return z + (z * z * z + z) / (4.0 * degrees as f64);
+    }
     let distribution = StudentsT::new(0.0, 1.0, degrees as f64).expect("the degrees of freedom are above 0");
     (distribution.inverse_cdf(0.975) * 1e6).round() / 1e6
 }
@@ -207,10 +212,11 @@ mod tests {
     }
 
     #[test]
-    fn t_goes_over_into_the_normal() {
+    fn t_converges_to_the_normal_distribution() {
         close(t_quantile_975(1), 12.7062, 1e-4);
         close(t_quantile_975(31), 2.039_513, 1e-4);
-        close(t_quantile_975(99), 1.984_217, 1e-4);
+        close(t_quantile_975(99), 1.984_217, 1e-6);
+        close(t_quantile_975(1_000), 1.962_339, 1e-5);
         close(t_quantile_975(1_000_000), 1.959_966, 1e-5);
     }
 

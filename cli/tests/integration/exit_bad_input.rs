@@ -46,7 +46,7 @@ fn durations() {
         ("10", "help: a duration needs a unit: \"10ms\" or \"10s\""),
         ("-5s", "\"-5s\", which does not start with a plain decimal number"),
         ("NaN", "\"NaN\", which does not start with a plain decimal number"),
-        ("", "\"\", which does not start with a plain decimal number"),
+        ("", "duration: is an empty string"),
         ("100y", "\"100y\", which has an unknown unit"),
         ("1e9s", "\"1e9s\", which has an unknown unit"),
         ("99999999999999999999s", "which is longer than the longest duration"),

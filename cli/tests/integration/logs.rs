@@ -125,7 +125,7 @@ fn logs_are_read_with_the_settings_of_the_brokers() {
     let json = got.out_has("began at 2018-07-10 04:38:06.000").out_has("only the fetches").json();
     assert_eq!(json["partitions"][0]["under_min_isr_ms"], 10_000);
     assert_eq!(means(&json, "isr_shrinks"), [1.0, 0.0]);
-    assert!(lab.read("a.toml").contains("\"client.broker\" = 2\nfor = \"15000ms\""));
+    assert!(lab.read("a.toml").contains("\"client.broker\" = 2\nfor = \"15s\""));
     lab.run(&words("show a.toml --as-properties"))
         .out_has("enable=false\nbroker.session.timeout.ms=6000\nmin.insync.replicas=2\n");
 

@@ -53,7 +53,7 @@ fn the_reason_says_whether_waiting_helps() {
 fn the_scenario_has_the_leader_the_load_and_the_missing_broker() {
     let (lab, cluster) = (Lab::new(), cluster(&[5, 1, 2], &[2, 1], Some(2)));
     let text = cluster.scenario(&[]).unwrap();
-    assert!(text.contains("[2, 5, 1], # replicas [5, 1, 2], ISR [2, 1]"), "{text}");
+    assert!(text.contains("  # replicas [5, 1, 2], ISR [2, 1]\n  [2, 5, 1],\n]"), "{text}");
     assert!(text.contains("rate = \"83.33/s\"\nrecords = 3"), "{text}");
     let (before, example) = text.split_once("# [[fault]]").unwrap();
     lab.write("live.toml", format!("{before}[[fault]]{}", example.replace("# ", "")));

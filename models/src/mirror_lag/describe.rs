@@ -5,7 +5,7 @@ use isrlab_checker::{Describe, PropertyInfo};
 
 use super::constants::MirrorConstants;
 use super::model::{MirrorAction, MirrorLag};
-use super::properties::PROPERTIES;
+use super::model::properties::PROPERTIES;
 use super::state::{MirrorState, Response};
 use crate::bit_set::members;
 use crate::macros::action_kinds_from_variants;

@@ -6,7 +6,7 @@ use isrlab_sim::protocol::share::RecordState;
 
 use super::constants::ShareConstants;
 use super::model::{ShareAction, ShareLag};
-use super::properties::PROPERTIES;
+use super::model::properties::PROPERTIES;
 use super::state::{InFlightWrite, ShareLagState};
 use crate::bit_set::{below, members};
 use crate::macros::action_kinds_from_variants;

@@ -14,7 +14,6 @@ use crate::parameter::Parameter;
 mod constants;
 mod describe;
 mod model;
-mod properties;
 mod scenario;
 mod state;
 mod steps;

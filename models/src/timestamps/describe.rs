@@ -5,7 +5,7 @@ use isrlab_checker::{Describe, PropertyInfo};
 use stateright::Model;
 
 use super::model::{TimestampAction, TimestampConstants, Timestamps};
-use super::properties;
+use super::model::properties;
 use super::state::{Entry, TimestampState, WRAPPING};
 use crate::macros::action_kinds_from_variants;
 

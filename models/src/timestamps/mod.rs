@@ -13,7 +13,6 @@ use crate::parameter::Parameter;
 
 mod describe;
 mod model;
-mod properties;
 mod state;
 mod variant;
 

@@ -345,7 +345,7 @@ fn what_cannot_be_resumed_says_why_and_stays_untouched() {
         ),
         ("\"kind\": \"sweep\"".into(), "\"kind\": \"replay\"".into(), "is that of a replay"),
         ("\"runs\": 12".into(), "\"runs\": 13".into(), "contradicts itself"),
-        ("duration = ".into(), "durration = ".into(), "its scenario is wrong"),
+        ("duration = ".into(), "durration = ".into(), "its scenario is invalid"),
         ("\"isr_flaps\"".into(), "\"../../x\"".into(), "contradicts itself"),
         ("\"first\": 5".into(), format!("\"first\": {}", u64::MAX), "the last seed would be above"),
         ("{".into(), "[".to_owned(), "cannot be read"),

@@ -77,7 +77,10 @@ fn add_comment(parent: &mut Item, path: &str, lines: &[String]) -> Option<()> {
     } else if let Some(table) = parent.as_table_mut() {
         table.key_mut(first)?.leaf_decor_mut().set_prefix(lines.concat());
     } else {
-        let element = parent.as_array_mut()?.get_mut(first.parse().ok()?)?;
+        let array = parent.as_array_mut()?;
+        array.set_trailing_comma(true);
+        array.set_trailing("\n");
+        let element = array.get_mut(first.parse().ok()?)?;
         element.decor_mut().set_prefix(format!("\n  {}  ", lines.join("  ")));
     }
     Some(())

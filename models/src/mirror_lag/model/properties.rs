@@ -2,13 +2,13 @@
 
 use isrlab_checker::{PropertyDef, PropertyInfo};
 
-use super::model::MirrorLag;
-use super::state::MirrorState;
+use super::MirrorLag;
+use crate::mirror_lag::state::MirrorState;
 
 const KNOWN: &str = "the rule reports a number";
 const KNOWN_OF_TOPIC: &str = "the rule reports a number, from an end offset of the topic that is there";
 
-pub(super) const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
+pub const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
     PropertyDef {
         info: PropertyInfo::guarantee("never-negative", "the reported lag is never negative", KNOWN),
         premise: |_, state| state.reported().is_some(),

@@ -1,5 +1,7 @@
 //! The steps of the model.
 
+pub(super) mod properties;
+
 use isrlab_checker::{Compact, Fields, properties_of};
 use isrlab_sim::protocol::Offset;
 use isrlab_sim::protocol::share::{AcknowledgeBatch, OffsetRange, RecordState, StateSummary, lag_of};
@@ -7,7 +9,7 @@ use stateright::{Model, Property};
 use strum::{EnumDiscriminants, VariantNames};
 
 use super::constants::{ShareConstants, ShareVariant};
-use super::properties::PROPERTIES;
+use properties::PROPERTIES;
 use super::state::{PersistedState, Reading, ShareLagState};
 use super::steps::{MEMBER, WriteOutcome};
 use crate::bit_set::below;

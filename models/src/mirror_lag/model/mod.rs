@@ -1,5 +1,7 @@
 //! The steps of the model.
 
+pub(super) mod properties;
+
 use isrlab_checker::{Compact, Fields, properties_of};
 use isrlab_sim::protocol::Offset;
 use isrlab_sim::protocol::mirror::{SourceTask};
@@ -7,7 +9,7 @@ use stateright::{Model, Property};
 use strum::{EnumDiscriminants, VariantNames};
 
 use super::constants::{AGE_MAX, MirrorConstants, MirrorRule, POLL_PERIOD, RESPONSE_TIME, SAMPLE_PERIOD};
-use super::properties::PROPERTIES;
+use properties::PROPERTIES;
 use super::state::{MirrorState, Response};
 use crate::bit_set::{below, members};
 use crate::parameter::ParameterError;

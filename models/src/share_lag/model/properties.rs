@@ -3,12 +3,12 @@
 use isrlab_checker::{PropertyDef, PropertyInfo};
 use isrlab_sim::protocol::share::RecordState;
 
-use super::constants::ShareVariant;
-use super::model::ShareLag;
-use super::state::{RecordSlot, ShareLagState};
+use crate::share_lag::constants::ShareVariant;
+use super::ShareLag;
+use crate::share_lag::state::{RecordSlot, ShareLagState};
 use crate::bit_set::below;
 
-pub(super) const PROPERTIES: [PropertyDef<ShareLag>; 8] = [
+pub const PROPERTIES: [PropertyDef<ShareLag>; 8] = [
     PropertyDef {
         info: PropertyInfo::guarantee(
             "exact-when-current",

@@ -1,11 +1,12 @@
 //! The steps of the model.
 
+pub(super) mod properties;
+
 use isrlab_checker::{Compact, Fields, properties_of};
 use isrlab_sim::protocol::timestamp::{Compression, NO_TIMESTAMP, SentBatch, SentRecord, validate};
 use stateright::{Model, Property};
 use strum::{EnumDiscriminants, VariantNames};
 
-use super::properties;
 use super::state::{Entry, RECORDS_MAX, TimestampState, WRAPPING};
 use super::variant::TimestampVariant;
 use crate::parameter::{ParameterError, in_range};

@@ -4,9 +4,9 @@ use isrlab_checker::{PropertyDef, PropertyInfo};
 use isrlab_sim::properties::timestamps::{create_time_within_limits, log_append_time_is_monotonic};
 use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, TimeIndex, TimestampRules};
 
-use super::model::Timestamps;
-use super::state::{Entry, TimestampState};
-use super::variant::TimestampVariant;
+use super::Timestamps;
+use crate::timestamps::state::{Entry, TimestampState};
+use crate::timestamps::variant::TimestampVariant;
 
 const OUT_OF_ORDER: &str = "a stored time is below the one before it";
 
@@ -104,7 +104,7 @@ const LOOKUPS: [PropertyDef<Timestamps>; 2] = [
 ];
 
 /// Returns the properties that apply to a variant.
-pub(super) fn of(variant: &TimestampVariant) -> Vec<PropertyDef<Timestamps>> {
+pub fn of(variant: &TimestampVariant) -> Vec<PropertyDef<Timestamps>> {
     let of_type = if variant.is_create_time() { CREATE_TIME } else { LOG_APPEND_TIME };
     let wrapper = (!variant.keeps_good_records).then_some(WRAPPER);
     of_type.into_iter().chain([WHOLE_BATCH]).chain(wrapper).chain(LOOKUPS).collect()
