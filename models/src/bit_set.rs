@@ -26,7 +26,7 @@ pub(crate) fn permute(set: u32, order: &[u8]) -> u32 {
     indexes(set).fold(0, |permuted, old| permuted | 1 << order[old])
 }
 
-/// Returns all permutations of `0..count`. The first is the descending one.
+/// Returns all permutations of `0..count`. The last is the identity.
 pub(crate) fn permutations(count: usize) -> Vec<Vec<u8>> {
     let Some(last) = count.checked_sub(1) else { return vec![Vec::new()] };
     let insert = |order: Vec<u8>| (0..count).map(move |at| [&order[..at], &[last as u8], &order[at..]].concat());

@@ -19,9 +19,11 @@ pub(super) struct Renaming {
 }
 
 /// Returns the renamings that [`representative`] tries. `by_order` is for elections that follow the order of the
-/// replicas: it keeps one permutation of each group of brokers.
+/// replicas: it renames only records.
 pub(super) fn renamings(limits: &Limits, by_order: bool) -> Vec<Renaming> {
     let Limits { brokers, replicas, records, isr, .. } = *limits;
+    // The identity must come first: `by_order` keeps only it, and the last line skips it.
+    let permutations = |count| permutations(count).into_iter().rev().collect::<Vec<_>>();
     let mut names: Vec<Vec<Id>> = vec![vec![0, 1]];
     for (first, end) in [(1, isr), (isr, replicas), (replicas, brokers)] {
         let mut swapped = permutations((end - first) as usize);
@@ -162,4 +164,17 @@ pub(super) fn representative<const PROCESSED: usize>(state: &State<PROCESSED>, r
         }
     }
     least
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_renamings_are_all_but_the_identity() {
+        let limits = Limits { brokers: 3, replicas: 3, isr: 3, records: 1, ..Limits::default() };
+        let brokers = |by_order| renamings(&limits, by_order).into_iter().map(|renaming| renaming.brokers).collect::<Vec<_>>();
+        assert_eq!(brokers(false), [[0, 1, 3, 2]]);
+        assert!(brokers(true).is_empty());
+    }
 }
