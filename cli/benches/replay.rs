@@ -4,6 +4,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+
 use wait4::Wait4;
 
 const WORKLOADS: [&str; 3] = ["production", "many-partitions", "small-faulty"];
@@ -12,27 +13,46 @@ const WORKLOADS: [&str; 3] = ["production", "many-partitions", "small-faulty"];
 fn replay(program: &Path, workload: &str) -> [f64; 3] {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let out = folder.path().join("run");
-    let file = format!("{}/benches/workloads/{workload}.toml", env!("CARGO_MANIFEST_DIR"));
+    let file = format!(
+        "{}/benches/workloads/{workload}.toml",
+        env!("CARGO_MANIFEST_DIR")
+    );
     let mut command = Command::new(program);
-    command.args(["replay", &file, "--quiet", "--out"]).arg(&out).stdout(Stdio::null()).stderr(Stdio::null());
+    command
+        .args(["replay", &file, "--quiet", "--out"])
+        .arg(&out)
+        .stdout(Stdio::null())
+        .stderr(Stdio::null());
     let ended = command.spawn().and_then(|child| child.wait4());
     let ended = ended.unwrap_or_else(|error| panic!("{}: {error}", program.display()));
     assert!(ended.status.success(), "{command:?}: {}", ended.status);
-    let files = out.read_dir().unwrap().map(|file| file.unwrap().metadata().unwrap().len());
+    let files = out
+        .read_dir()
+        .unwrap()
+        .map(|file| file.unwrap().metadata().unwrap().len());
     let cpu = ended.rusage.utime + ended.rusage.stime;
-    [cpu.as_secs_f64(), ended.rusage.maxrss as f64 / 1e6, files.sum::<u64>() as f64 / 1e6]
+    [
+        cpu.as_secs_f64(),
+        ended.rusage.maxrss as f64 / 1e6,
+        files.sum::<u64>() as f64 / 1e6,
+    ]
 }
 
 fn main() {
-    let others = std::env::args().skip(1).filter(|argument| argument != "--bench").map(PathBuf::from);
-    let programs: Vec<_> = std::iter::once(env!("CARGO_BIN_EXE_isrlab").into()).chain(others).collect();
+    let others = std::env::args()
+        .skip(1)
+        .filter(|argument| argument != "--bench")
+        .map(PathBuf::from);
+    let programs: Vec<_> = std::iter::once(env!("CARGO_BIN_EXE_isrlab").into())
+        .chain(others)
+        .collect();
     println!(
         "{:16} {:>7} {:>10} {:>9} {:>9}  build",
         "workload", "CPU s", "memory MB", "files MB", "CPU ratio"
     );
     for workload in WORKLOADS {
-        let rounds =
-            [(); 3].map(|()| Vec::from_iter(programs.iter().map(|program| replay(program, workload))));
+        let rounds = [(); 3]
+            .map(|()| Vec::from_iter(programs.iter().map(|program| replay(program, workload))));
         let median = |program: usize, column: usize| {
             let mut values = rounds.each_ref().map(|round| round[program][column]);
             values.sort_by(f64::total_cmp);
@@ -41,7 +61,10 @@ fn main() {
         for (index, program) in programs.iter().enumerate() {
             let [cpu, memory, files] = [0, 1, 2].map(|column| median(index, column));
             let ratio = cpu / median(0, 0);
-            println!("{workload:16} {cpu:7.2} {memory:10.0} {files:9.1} {ratio:9.2}  {}", program.display());
+            println!(
+                "{workload:16} {cpu:7.2} {memory:10.0} {files:9.1} {ratio:9.2}  {}",
+                program.display()
+            );
         }
     }
 }

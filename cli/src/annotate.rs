@@ -1,16 +1,17 @@
 //! Reports the result of a replay or sweep: to the terminal, as JUnit XML and to GitHub.
 
-use crate::args::{Format, OutputOptions};
-use crate::output;
 use isrlab_reports::ci::{Case, annotations, write_junit};
 use isrlab_reports::document::Document;
-use isrlab_reports::{ExitCode, ReportError};
+use isrlab_runner::{ExitCode, RunError};
+
+use crate::args::{Format, OutputOptions};
+use crate::output;
 
 impl OutputOptions {
     pub fn report(
         &self,
         document: &Document,
-        cases: Result<Vec<Case>, ReportError>,
+        cases: Result<Vec<Case>, RunError>,
         code: ExitCode,
     ) -> ExitCode {
         let text = match self.format {
@@ -24,7 +25,7 @@ impl OutputOptions {
         }
     }
 
-    fn annotate(&self, name: &str, cases: &[Case]) -> Result<(), ReportError> {
+    fn annotate(&self, name: &str, cases: &[Case]) -> Result<(), RunError> {
         if let Some(path) = &self.junit {
             write_junit(path, name, cases)?;
         }

@@ -1,15 +1,16 @@
 //! Options that several commands share.
 
-use clap::builder::NonEmptyStringValueParser;
-use clap::{Args, ValueEnum};
-use isrlab_reports::document::Document;
-use isrlab_sim::protocol::Profile;
-use isrlab_runner::Plan;
-use isrlab_runner::folder::{Replace, Seeds};
-use isrlab_scenarios::Scenario;
 use std::collections::HashSet;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
+
+use clap::builder::NonEmptyStringValueParser;
+use clap::{Args, ValueEnum};
+use isrlab_reports::document::Document;
+use isrlab_runner::Plan;
+use isrlab_runner::folder::{Replace, Seeds};
+use isrlab_scenarios::Scenario;
+use isrlab_sim::protocol::Profile;
 
 /// The format of a result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -49,7 +50,8 @@ pub struct RunOptions {
 
 impl RunOptions {
     pub fn threads(&self) -> usize {
-        self.threads.map_or_else(isrlab_runner::cores, NonZeroUsize::get)
+        self.threads
+            .map_or_else(isrlab_runner::cores, NonZeroUsize::get)
     }
 
     /// The plan of a replay with `seeds` seeds and without files.
@@ -57,11 +59,23 @@ impl RunOptions {
         let mut plan = Plan::replay(scenario, reference);
         if !self.profile.is_empty() {
             let mut seen = HashSet::new();
-            plan.profiles = self.profile.iter().copied().filter(|profile| seen.insert(profile.name)).collect();
+            plan.profiles = self
+                .profile
+                .iter()
+                .copied()
+                .filter(|profile| seen.insert(profile.name))
+                .collect();
         }
-        plan.seeds = Seeds { first: self.seed.unwrap_or(plan.seeds.first), count: seeds };
+        plan.seeds = Seeds {
+            first: self.seed.unwrap_or(plan.seeds.first),
+            count: seeds,
+        };
         plan.threads = self.threads();
-        plan.replace = if self.force { Replace::Any } else { Replace::Same };
+        plan.replace = if self.force {
+            Replace::Any
+        } else {
+            Replace::Same
+        };
         plan
     }
 }
@@ -113,7 +127,9 @@ pub struct KeyValueError;
 
 pub(crate) fn key_value(text: &str) -> Result<(String, String), KeyValueError> {
     match text.split_once('=') {
-        Some((key, value)) if !key.trim().is_empty() => Ok((key.trim().to_owned(), value.trim().to_owned())),
+        Some((key, value)) if !key.trim().is_empty() => {
+            Ok((key.trim().to_owned(), value.trim().to_owned()))
+        }
         _ => Err(KeyValueError),
     }
 }

@@ -1,5 +1,9 @@
 //! The commands, and the text of `--help`.
 
+use std::path::PathBuf;
+
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+
 use crate::args::{McpArgs, PlayArgs};
 use crate::check::{CheckArgs, ExploreArgs};
 use crate::library::{ListArgs, ShowArgs, ValidateArgs};
@@ -9,8 +13,6 @@ use crate::report::ReportArgs;
 use crate::snapshot::SnapshotArgs;
 use crate::sweep::{MergeArgs, SweepArgs};
 use crate::trace_args::TraceArgs;
-use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
-use std::path::PathBuf;
 
 /// Shown below the help of every command.
 const EXIT_CODES: &str = "\
@@ -54,9 +56,15 @@ pub struct Cli {
 
 /// The headings of `--help`, with their commands.
 const GROUPS: [(&str, &[&str]); 5] = [
-    ("Replay and plot", &["replay", "sweep", "trace", "play", "report", "merge"]),
+    (
+        "Replay and plot",
+        &["replay", "sweep", "trace", "play", "report", "merge"],
+    ),
     ("Check with stateright", &["check", "explore"]),
-    ("Write scenarios, for example for CI", &["list", "show", "validate", "schema"]),
+    (
+        "Write scenarios, for example for CI",
+        &["list", "show", "validate", "schema"],
+    ),
     ("Your own cluster", &["logs", "snapshot"]),
     ("Other", &["mcp", "completions"]),
 ];
@@ -69,7 +77,10 @@ impl Cli {
         let header = *command.get_styles().get_header();
         for (heading, names) in GROUPS {
             template += &format!("\n{header}{heading}:{header:#}\n");
-            for subcommand in names.iter().filter_map(|name| command.find_subcommand(name)) {
+            for subcommand in names
+                .iter()
+                .filter_map(|name| command.find_subcommand(name))
+            {
                 template += &format!(
                     "  {:<13}{}\n",
                     subcommand.get_name(),
@@ -146,8 +157,9 @@ pub enum Command {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use clap::CommandFactory;
+
+    use super::*;
 
     #[test]
     fn the_command_line_is_consistent() {
@@ -157,7 +169,9 @@ mod tests {
     #[test]
     fn every_visible_command_is_in_one_group() {
         let command = Cli::command();
-        let visible = command.get_subcommands().filter(|command| !command.is_hide_set());
+        let visible = command
+            .get_subcommands()
+            .filter(|command| !command.is_hide_set());
         let mut visible: Vec<&str> = visible.map(|command| command.get_name()).collect();
         let mut grouped = GROUPS.map(|(_, names)| names).concat();
         visible.sort_unstable();

@@ -2,21 +2,21 @@
 //!
 //! It limits the number of connections, and the size and the duration of each request.
 
+use std::io;
+use std::net::TcpListener;
+use std::sync::Arc;
+use std::time::Duration;
+
 use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
+pub use hyper::StatusCode;
 use hyper::body::{Bytes, Incoming};
 use hyper::header::{CONTENT_TYPE, HOST};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use std::io;
-use std::net::TcpListener;
-use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::task::{JoinError, spawn_blocking};
 use tokio::time::{sleep, timeout};
-
-pub use hyper::StatusCode;
 
 const CONNECTIONS_MAX: usize = 64;
 const HEADER_BYTES_MAX: usize = 16 * 1024;
@@ -36,8 +36,12 @@ pub type Response = hyper::Response<Full<Bytes>>;
 
 /// Builds a response. Panics if `content_type` is not a valid header value.
 pub fn response(status: StatusCode, content_type: &str, body: impl Into<Bytes>) -> Response {
-    let builder = hyper::Response::builder().status(status).header(CONTENT_TYPE, content_type);
-    builder.body(Full::new(body.into())).expect("a valid content type")
+    let builder = hyper::Response::builder()
+        .status(status)
+        .header(CONTENT_TYPE, content_type);
+    builder
+        .body(Full::new(body.into()))
+        .expect("a valid content type")
 }
 
 /// Serves one request per connection until the process ends. `handler` may block.
@@ -55,29 +59,38 @@ pub fn serve(
     let handler = Arc::new(handler);
     let connections = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     let mut server = http1::Builder::new();
-    server.timer(TokioTimer::new()).header_read_timeout(READ_TIMEOUT);
+    server
+        .timer(TokioTimer::new())
+        .header_read_timeout(READ_TIMEOUT);
     server.max_buf_size(HEADER_BYTES_MAX).keep_alive(false);
     listener.set_nonblocking(true)?;
     let mut runtime = tokio::runtime::Builder::new_current_thread();
-    runtime.enable_all().max_blocking_threads(CONNECTIONS_MAX).build()?.block_on(async {
-        let listener = tokio::net::TcpListener::from_std(listener)?;
-        loop {
-            let Ok((stream, _)) = listener.accept().await else {
-                // The process may be out of file descriptors.
-                sleep(Duration::from_millis(10)).await;
-                continue;
-            };
-            let Ok(permit) = connections.clone().try_acquire_owned() else { continue };
-            let handler = handler.clone();
-            let service = service_fn(move |request| respond(request, body_bytes_max, handler.clone()));
-            let connection = server.serve_connection(TokioIo::new(stream), service);
-            tokio::spawn(async move {
-                // An error only affects this client.
-                let _ = connection.await;
-                drop(permit);
-            });
-        }
-    })
+    runtime
+        .enable_all()
+        .max_blocking_threads(CONNECTIONS_MAX)
+        .build()?
+        .block_on(async {
+            let listener = tokio::net::TcpListener::from_std(listener)?;
+            loop {
+                let Ok((stream, _)) = listener.accept().await else {
+                    // The process may be out of file descriptors.
+                    sleep(Duration::from_millis(10)).await;
+                    continue;
+                };
+                let Ok(permit) = connections.clone().try_acquire_owned() else {
+                    continue;
+                };
+                let handler = handler.clone();
+                let service =
+                    service_fn(move |request| respond(request, body_bytes_max, handler.clone()));
+                let connection = server.serve_connection(TokioIo::new(stream), service);
+                tokio::spawn(async move {
+                    // An error only affects this client.
+                    let _ = connection.await;
+                    drop(permit);
+                });
+            }
+        })
 }
 
 async fn respond(

@@ -9,7 +9,7 @@ pub fn catch() -> Arc<AtomicBool> {
     let set = Arc::clone(&stop);
     let caught = ctrlc::set_handler(move || {
         if set.swap(true, Ordering::Relaxed) {
-            std::process::exit(isrlab_reports::ExitCode::Inconclusive as i32);
+            std::process::exit(isrlab_runner::ExitCode::Inconclusive as i32);
         }
         crate::output::note("stopping; press Ctrl-C again to exit immediately");
     });

@@ -1,16 +1,20 @@
 //! The commands that read scenarios without running them.
 
-use crate::args::Format;
-use crate::output::{self, Error};
-use crate::scenario::{Changes, load};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
-use std::path::PathBuf;
-use isrlab_reports::ExitCode;
+use isrlab_runner::ExitCode;
 use isrlab_scenarios::{Diagnostic, Scenario, library, schema};
 use isrlab_sim::protocol::profile::{Defect, Profile};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+
+use crate::args::Format;
+use crate::output::{
+    Error, {self},
+};
+use crate::scenario::{Changes, load};
 
 #[derive(Debug, Args)]
 pub struct ListArgs {
@@ -52,10 +56,16 @@ pub fn list(args: &ListArgs) -> Result<ExitCode, Error> {
     if args.profiles {
         return Ok(output::result(&profiles(args.format), ExitCode::Held));
     }
-    let scenarios = library().iter().map(|entry| Scenario::from_library(entry.name));
+    let scenarios = library()
+        .iter()
+        .map(|entry| Scenario::from_library(entry.name));
     let scenarios = scenarios.collect::<Result<Vec<Scenario>, _>>()?;
     let compared = |scenario: &Scenario| -> Vec<&str> {
-        scenario.variants().iter().map(|profile| profile.name).collect()
+        scenario
+            .variants()
+            .iter()
+            .map(|profile| profile.name)
+            .collect()
     };
     let text = match args.format {
         Format::Json => {
@@ -71,7 +81,11 @@ pub fn list(args: &ListArgs) -> Result<ExitCode, Error> {
             document(&Value::Array(scenarios.iter().map(describe).collect()))
         }
         Format::Text => {
-            let width = scenarios.iter().map(|scenario| scenario.name().len()).max().unwrap_or(0);
+            let width = scenarios
+                .iter()
+                .map(|scenario| scenario.name().len())
+                .max()
+                .unwrap_or(0);
             let line = |scenario: &Scenario| {
                 format!(
                     "{:width$}  {}\n{:width$}  {}\n",
@@ -90,7 +104,10 @@ pub fn list(args: &ListArgs) -> Result<ExitCode, Error> {
 /// Lists the Kafka versions with their changes, then the ISR rules.
 fn profiles(format: Format) -> String {
     let about = |profile: &Profile| match profile.changes {
-        "" => format!("Only the ISR rule; Kafka versions: {}.", profile.criterion.versions()),
+        "" => format!(
+            "Only the ISR rule; Kafka versions: {}.",
+            profile.criterion.versions()
+        ),
         changes => changes.to_owned(),
     };
     match format {
@@ -107,27 +124,32 @@ fn profiles(format: Format) -> String {
             document(&Value::Array(Profile::all().map(describe).collect()))
         }
         Format::Text => {
-            let width = Profile::all().map(|profile| profile.name.len()).max().unwrap_or(0);
-            Profile::all().map(|profile| format!("{:width$}  {}\n", profile.name, about(&profile))).collect()
+            let width = Profile::all()
+                .map(|profile| profile.name.len())
+                .max()
+                .unwrap_or(0);
+            Profile::all()
+                .map(|profile| format!("{:width$}  {}\n", profile.name, about(&profile)))
+                .collect()
         }
     }
 }
 
 pub fn show(args: &ShowArgs) -> Result<ExitCode, Error> {
     let scenario = load(&args.scenario, &Changes::default())?;
-            let text = match args.format {
-                _ if args.as_properties => match scenario.server_properties() {
-                    none if none.is_empty() => "# The scenario uses Kafka's defaults.\n".to_owned(),
-                    settings => settings,
-                },
-                Format::Text => scenario.source_text().to_owned(),
-                Format::Json => document(&json!({
-                    "name": scenario.name(),
-                    "title": scenario.title(),
-                    "about": scenario.about(),
-                    "text": scenario.source_text(),
-                })),
-            };
+    let text = match args.format {
+        _ if args.as_properties => match scenario.server_properties() {
+            none if none.is_empty() => "# The scenario uses Kafka's defaults.\n".to_owned(),
+            settings => settings,
+        },
+        Format::Text => scenario.source_text().to_owned(),
+        Format::Json => document(&json!({
+            "name": scenario.name(),
+            "title": scenario.title(),
+            "about": scenario.about(),
+            "text": scenario.source_text(),
+        })),
+    };
     Ok(output::result(&text, ExitCode::Held))
 }
 
@@ -137,9 +159,12 @@ pub fn validate(args: &ValidateArgs) -> ExitCode {
     let mut findings = Vec::new();
     for file in &args.files {
         let name = file.display().to_string();
-        let changes = Changes { allow_outside_files: args.allow_outside_files, ..Changes::default() };
-        let read = load(&name, &changes)
-            .and_then(|scenario| scenario.check_sweep().map(|()| scenario));
+        let changes = Changes {
+            allow_outside_files: args.allow_outside_files,
+            ..Changes::default()
+        };
+        let read =
+            load(&name, &changes).and_then(|scenario| scenario.check_sweep().map(|()| scenario));
         match read {
             Ok(scenario) => {
                 let axes = scenario.sweep().map_or(&[][..], |sweep| &sweep.axes);

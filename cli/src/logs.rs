@@ -1,22 +1,28 @@
 //! `isrlab logs`.
 
-use crate::args::{Format, key_value};
-use crate::output::{self, Error};
-use crate::progress::with_progress;
-use crate::{interrupt, scenario};
-use clap::Args;
-use isrlab_kafka::logs::{Change, Logs, Settings, format_time};
-use isrlab_reports::document::{self, Trial};
-use isrlab_runner::folder::{AtomicFile, Folder, FolderKind, Replace, Seeds, write_results};
-use isrlab_runner::{ClusterSimulator, Control, ExitCode, Plan, ReportError, quoted};
-use isrlab_scenarios::Scenario;
-use isrlab_sim::protocol::Profile;
 use std::collections::HashSet;
 use std::fmt::Display;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
+
+use clap::Args;
+use isrlab_kafka::logs::{Change, Logs, Settings, format_time};
+use isrlab_reports::document::{
+    Trial, {self},
+};
+use isrlab_runner::folder::{AtomicFile, Folder, FolderKind, Replace, Seeds, write_results};
+use isrlab_runner::{ClusterSimulator, Control, ExitCode, Plan, RunError, quoted};
+use isrlab_scenarios::Scenario;
+use isrlab_sim::protocol::Profile;
+
+use crate::args::{Format, key_value};
+use crate::output::{
+    Error, {self},
+};
+use crate::progress::with_progress;
+use crate::{interrupt, scenario};
 
 /// The logs do not show the phase of heartbeats and ISR checks, so `--what-if` draws it this many times.
 const WHAT_IF_SEEDS: u64 = 50;
@@ -71,11 +77,15 @@ pub fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
     }
     if args.follow && args.files.contains(&PathBuf::from("-")) {
         let problem = "--follow: standard input cannot be followed; name the log files";
-        return Err(ReportError::refused(problem).into());
+        return Err(RunError::refused(problem).into());
     }
     let mut logs = Logs::read(&args.files, settings)?;
     let min_isr = args.min_insync_replicas.map(|minimum| minimum as usize);
-    let trials = if args.what_if.is_empty() { Ok(Vec::new()) } else { with_progress(true, |control| what_if(&logs, args, min_isr, control)) };
+    let trials = if args.what_if.is_empty() {
+        Ok(Vec::new())
+    } else {
+        with_progress(true, |control| what_if(&logs, args, min_isr, control))
+    };
     let (report, code) = document::logs(&logs, min_isr, trials.as_deref().unwrap_or_default());
     let code = output::result(&args.format.render(&report), code);
     // The findings are printed even if the simulation failed.
@@ -85,10 +95,17 @@ pub fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
         follow(&mut logs)?;
     }
     if let Some(folder) = &args.out {
-        let replace = if args.force { Replace::Any } else { Replace::Same };
+        let replace = if args.force {
+            Replace::Any
+        } else {
+            Replace::Same
+        };
         let folder = Folder::claim(folder, FolderKind::Logs, "", replace)?;
         let name = |file: &PathBuf| quoted(&file.to_string_lossy());
-        let properties = args.properties.iter().map(|file| format!("--properties {}", name(file)));
+        let properties = args
+            .properties
+            .iter()
+            .map(|file| format!("--properties {}", name(file)));
         let files: Vec<String> = args.files.iter().map(name).chain(properties).collect();
         let command = format!("isrlab logs {}", files.join(" "));
         write_results(
@@ -99,55 +116,88 @@ pub fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
             code as u8,
             document::logs_files(&logs, &report),
         )?;
-        output::note(&format!("Wrote {0}; {0}/report.html shows the timeline", folder.path().display()));
+        output::note(&format!(
+            "Wrote {0}; {0}/report.html shows the timeline",
+            folder.path().display()
+        ));
     }
     if let Some(path) = &args.to_scenario {
         let scenario = logs.scenario(&args.profile, min_isr);
         let scenario =
-            scenario.map_err(|problem| ReportError::refused(format!("--to-scenario: {problem}")))?;
+            scenario.map_err(|problem| RunError::refused(format!("--to-scenario: {problem}")))?;
         AtomicFile::write(path, scenario.as_bytes())?;
         if args.what_if.is_empty() {
-            logs.assumptions(&args.profile).into_iter().for_each(output::note);
+            logs.assumptions(&args.profile)
+                .into_iter()
+                .for_each(output::note);
         }
-        output::note(&format!("Wrote {0}; isrlab replay {0} simulates it", path.display()));
+        output::note(&format!(
+            "Wrote {0}; isrlab replay {0} simulates it",
+            path.display()
+        ));
     }
     Ok(code)
 }
 
 /// Simulates the failures in the logs as they were, and then with each change of `--what-if`.
-fn what_if(logs: &Logs, args: &LogsArgs, min_isr: Option<usize>, control: Control<'_>) -> Result<Vec<Trial>, ReportError> {
-    fn invalid(problem: impl Display) -> ReportError {
-        ReportError::refused(format!("--what-if: {problem}"))
+fn what_if(
+    logs: &Logs,
+    args: &LogsArgs,
+    min_isr: Option<usize>,
+    control: Control<'_>,
+) -> Result<Vec<Trial>, RunError> {
+    fn invalid(problem: impl Display) -> RunError {
+        RunError::refused(format!("--what-if: {problem}"))
     }
     let text = logs.scenario(&args.profile, min_isr).map_err(invalid)?;
     let scenario = Scenario::parse(&text, "logs.toml").map_err(invalid)?;
     let trial = |change: Option<&(String, String)>| {
         let mut plan = Plan::replay(scenario.clone(), "logs.toml");
-        plan.seeds = Seeds { first: 1, count: WHAT_IF_SEEDS };
+        plan.seeds = Seeds {
+            first: 1,
+            count: WHAT_IF_SEEDS,
+        };
         match change {
             Some((key, version)) if key == "kafka" => {
                 let name = format!("kafka-{}", version.trim_start_matches("kafka-"));
                 plan.profiles = vec![name.parse().map_err(invalid)?];
             }
             Some((key, value)) => {
-                plan.scenario = scenario.with_overrides(&[(format!("settings.{key}"), value.clone())]).map_err(invalid)?;
+                plan.scenario = scenario
+                    .with_overrides(&[(format!("settings.{key}"), value.clone())])
+                    .map_err(invalid)?;
             }
             None => {}
         }
-        let cell = isrlab_reports::output::replay(&plan, &ClusterSimulator, control)?.cells.pop();
+        let cell = isrlab_reports::output::replay(&plan, &ClusterSimulator, control)?
+            .cells
+            .pop();
         Ok(Trial {
             change: change.map_or(String::new(), |(key, value)| format!("{key}={value}")),
             assumptions: logs.assumptions(&args.profile),
-            result: cell.filter(|cell| cell.runs_finished == WHAT_IF_SEEDS).ok_or(ReportError::Interrupted)?,
+            result: cell
+                .filter(|cell| cell.runs_finished == WHAT_IF_SEEDS)
+                .ok_or(RunError::Interrupted)?,
         })
     };
-    [None].into_iter().chain(args.what_if.iter().map(Some)).map(trial).collect()
+    [None]
+        .into_iter()
+        .chain(args.what_if.iter().map(Some))
+        .map(trial)
+        .collect()
 }
 
 /// Prints each new ISR change until Ctrl-C, or until standard output is closed.
 fn follow(logs: &mut Logs) -> Result<(), Error> {
     let lines = |logs: &Logs| -> Vec<String> {
-        let line = |Change { at, partition, replica, joined, new_isr, .. }: &Change| {
+        let line = |Change {
+                        at,
+                        partition,
+                        replica,
+                        joined,
+                        new_isr,
+                        ..
+                    }: &Change| {
             let (at, partition) = (format_time(*at), &logs.history.partitions[*partition]);
             let verb = if *joined { "joined" } else { "left" };
             format!("{at}  {partition}: broker {replica} {verb} the ISR, now {new_isr:?}")
@@ -159,7 +209,9 @@ fn follow(logs: &mut Logs) -> Result<(), Error> {
     while !stop.load(Ordering::Relaxed) {
         std::thread::sleep(FOLLOW_INTERVAL);
         if logs.read_appended()? {
-            let mut new = lines(logs).into_iter().filter(|line| printed.insert(line.clone()));
+            let mut new = lines(logs)
+                .into_iter()
+                .filter(|line| printed.insert(line.clone()));
             if new.any(|line| writeln!(std::io::stdout(), "{line}").is_err()) {
                 break;
             }
@@ -169,7 +221,7 @@ fn follow(logs: &mut Logs) -> Result<(), Error> {
 }
 
 /// A scenario must not replace a log, nor one that somebody has edited.
-fn check_new(path: &Path, args: &LogsArgs) -> Result<(), ReportError> {
+fn check_new(path: &Path, args: &LogsArgs) -> Result<(), RunError> {
     let same = |file: &PathBuf| matches!((file.canonicalize(), path.canonicalize()), (Ok(one), Ok(other)) if one == other);
     let problem = if args.files.iter().any(same) {
         "is one of the logs; choose another file"
@@ -180,5 +232,8 @@ fn check_new(path: &Path, args: &LogsArgs) -> Result<(), ReportError> {
     } else {
         return Ok(());
     };
-    Err(ReportError::refused(format!("--to-scenario: {} {problem}", path.display())))
+    Err(RunError::refused(format!(
+        "--to-scenario: {} {problem}",
+        path.display()
+    )))
 }

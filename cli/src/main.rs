@@ -22,9 +22,9 @@ mod sweep;
 mod trace;
 mod trace_args;
 
-use command::{Cli, Command};
 use clap::CommandFactory;
-use isrlab_reports::ExitCode;
+use command::{Cli, Command};
+use isrlab_runner::ExitCode;
 
 fn main() -> std::process::ExitCode {
     let code = run(Cli::from_args().command).unwrap_or_else(output::failure);

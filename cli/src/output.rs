@@ -1,14 +1,15 @@
 //! Results go to standard output, everything else to standard error.
 
-use isrlab_reports::{ExitCode, ReportError};
-use isrlab_kafka::{logs, snapshot};
 use std::io::{ErrorKind, Write};
+
+use isrlab_kafka::{logs, snapshot};
+use isrlab_runner::{ExitCode, RunError};
 
 /// The reason why a command failed.
 #[derive(Debug, thiserror::Error)]
 #[error(transparent)]
 pub enum Error {
-    Runner(#[from] ReportError),
+    Runner(#[from] RunError),
     Scenario(#[from] isrlab_scenarios::LoadError),
     Logs(#[from] logs::Error),
     Snapshot(#[from] snapshot::Error),
@@ -35,12 +36,13 @@ pub fn error(message: &str) {
 pub fn failure(error: impl Into<Error>) -> ExitCode {
     let error = error.into();
     match error {
-        Error::Runner(ReportError::Detached { .. }) => note(&error.to_string()),
+        Error::Runner(RunError::Detached { .. }) => note(&error.to_string()),
         _ => self::error(&error.to_string()),
     }
     match error {
         Error::Runner(error) => error.exit_code(),
-        Error::Logs(logs::Error::Read { .. }) | Error::Snapshot(snapshot::Error::ToolFailed { .. }) => ExitCode::Inconclusive,
+        Error::Logs(logs::Error::Read { .. })
+        | Error::Snapshot(snapshot::Error::ToolFailed { .. }) => ExitCode::Inconclusive,
         _ => ExitCode::BadInput,
     }
 }

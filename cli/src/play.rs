@@ -1,18 +1,21 @@
 //! `isrlab play`: serves the playground, or exports it as a static site.
 
-use crate::args::PlayArgs;
-use crate::scenario::Changes;
-use crate::http::{self, Request, StatusCode};
-use crate::{output, scenario};
-use isrlab_playground::{Backend, WORKER, page, percent_done, respond};
-use isrlab_reports::folder::AtomicFile;
-use isrlab_reports::{ExitCode, ReportError};
-use isrlab_runner::{Control, Progress};
 use std::hash::{BuildHasher, RandomState};
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
+
+use isrlab_playground::{Backend, WORKER, page, percent_done, respond};
+use isrlab_runner::folder::AtomicFile;
+use isrlab_runner::{Control, ExitCode, Progress, RunError};
+
+use crate::args::PlayArgs;
+use crate::http::{
+    Request, StatusCode, {self},
+};
+use crate::scenario::Changes;
+use crate::{output, scenario};
 
 const REQUEST_BYTES_MAX: usize = 8 * 1024 * 1024;
 const MODULE: &str = "isrlab_playground.wasm";
@@ -21,7 +24,10 @@ pub fn play(args: &PlayArgs) -> ExitCode {
     let (name, text) = match &args.scenario {
         None => (String::new(), String::new()),
         Some(reference) => match scenario::load(reference, &Changes::default()) {
-            Ok(scenario) => (scenario.name().to_owned(), scenario.source_text().to_owned()),
+            Ok(scenario) => (
+                scenario.name().to_owned(),
+                scenario.source_text().to_owned(),
+            ),
             Err(error) => {
                 output::error(&error.to_string());
                 return ExitCode::BadInput;
@@ -29,7 +35,11 @@ pub fn play(args: &PlayArgs) -> ExitCode {
         },
     };
     let result = match &args.export {
-        Some(folder) => export(folder, args.module.as_deref(), &page(Backend::Wasm, &name, &text)),
+        Some(folder) => export(
+            folder,
+            args.module.as_deref(),
+            &page(Backend::Wasm, &name, &text),
+        ),
         None => serve(args.port, page(Backend::Server, &name, &text)),
     };
     result.unwrap_or_else(output::failure)
@@ -39,27 +49,49 @@ pub fn play(args: &PlayArgs) -> ExitCode {
 ///
 /// Other web sites in the same browser must not reach the server. So the URL has a random path, and the `Host`
 /// header is checked against DNS rebinding.
-fn serve(port: u16, page: String) -> Result<ExitCode, ReportError> {
-    let cannot_listen =
-        |error| ReportError::refused(format!("cannot listen on port {port}: {error}; choose another one with --port"));
+fn serve(port: u16, page: String) -> Result<ExitCode, RunError> {
+    let cannot_listen = |error| {
+        RunError::refused(format!(
+            "cannot listen on port {port}: {error}; choose another one with --port"
+        ))
+    };
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(cannot_listen)?;
     let address = listener.local_addr().map_err(cannot_listen)?;
     let random = || RandomState::new().hash_one(0);
     let root = format!("/{:016x}{:016x}/", random(), random());
     let hosts = [address.to_string(), format!("localhost:{}", address.port())];
-    output::result(&format!("The playground is at http://{address}{root}\n"), ExitCode::Held);
+    output::result(
+        &format!("The playground is at http://{address}{root}\n"),
+        ExitCode::Held,
+    );
     output::note("Press Ctrl-C to stop.");
     let runs = Runs::default();
-    let handler = move |Request { method, path, host, body }| {
-        let json = match (method.as_str(), path.strip_prefix(&root).filter(|_| hosts.contains(&host))) {
-            ("GET", Some("")) => return http::response(StatusCode::OK, "text/html; charset=utf-8", page.clone()),
+    let handler = move |Request {
+                            method,
+                            path,
+                            host,
+                            body,
+                        }| {
+        let json = match (
+            method.as_str(),
+            path.strip_prefix(&root).filter(|_| hosts.contains(&host)),
+        ) {
+            ("GET", Some("")) => {
+                return http::response(StatusCode::OK, "text/html; charset=utf-8", page.clone());
+            }
             ("POST", Some("request")) => runs.respond(&String::from_utf8_lossy(&body)),
             ("POST", Some("progress")) => runs.percent_done.load(Ordering::Relaxed).to_string(),
             ("POST", Some("stop")) => {
                 runs.stop_current();
                 "{}".to_owned()
             }
-            _ => return http::response(StatusCode::NOT_FOUND, "text/plain", "Use the URL that isrlab play printed.\n"),
+            _ => {
+                return http::response(
+                    StatusCode::NOT_FOUND,
+                    "text/plain",
+                    "Use the URL that isrlab play printed.\n",
+                );
+            }
         };
         http::response(StatusCode::OK, "application/json", json)
     };
@@ -77,33 +109,57 @@ struct Runs {
 impl Runs {
     /// Returns the stop flag for the next run.
     fn stop_current(&self) -> Arc<AtomicBool> {
-        let mut flag = self.stop_flag.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut flag = self
+            .stop_flag
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         std::mem::take(&mut *flag).store(true, Ordering::Relaxed);
         self.percent_done.store(0, Ordering::Relaxed);
         flag.clone()
     }
 
     fn respond(&self, request: &str) -> String {
-        let progress = &|progress: &Progress| self.percent_done.store(percent_done(progress), Ordering::Relaxed);
-        respond(request, isrlab_runner::cores(), Control { stop: &self.stop_current(), progress })
+        let progress = &|progress: &Progress| {
+            self.percent_done
+                .store(percent_done(progress), Ordering::Relaxed)
+        };
+        respond(
+            request,
+            isrlab_runner::cores(),
+            Control {
+                stop: &self.stop_current(),
+                progress,
+            },
+        )
     }
 }
 
 /// Writes a static site that runs the simulator in the browser.
-fn export(folder: &Path, module: Option<&Path>, page: &str) -> Result<ExitCode, ReportError> {
-    let next_to_program = || std::env::current_exe().ok().and_then(|program| Some(program.parent()?.join(MODULE)));
-    let path = module.map(Path::to_owned).or_else(next_to_program).unwrap_or_else(|| PathBuf::from(MODULE));
+fn export(folder: &Path, module: Option<&Path>, page: &str) -> Result<ExitCode, RunError> {
+    let next_to_program = || {
+        std::env::current_exe()
+            .ok()
+            .and_then(|program| Some(program.parent()?.join(MODULE)))
+    };
+    let path = module
+        .map(Path::to_owned)
+        .or_else(next_to_program)
+        .unwrap_or_else(|| PathBuf::from(MODULE));
     let module = std::fs::read(&path).map_err(|error| {
-        ReportError::refused(format!(
+        RunError::refused(format!(
             "cannot read the WebAssembly module {}: {error}\nBuild it with\n  rustup target add \
              wasm32-unknown-unknown\n  cargo build -p isrlab-playground --target wasm32-unknown-unknown --profile web\nand pass \
              it with --module target/wasm32-unknown-unknown/web/{MODULE}",
             path.display()
         ))
     })?;
-    std::fs::create_dir_all(folder).map_err(|source| ReportError::io("create folder", folder, source))?;
-    let files: [(&str, &[u8]); 3] =
-        [("isrlab.wasm", &module), ("worker.js", WORKER.as_bytes()), ("index.html", page.as_bytes())];
+    std::fs::create_dir_all(folder)
+        .map_err(|source| RunError::io("create folder", folder, source))?;
+    let files: [(&str, &[u8]); 3] = [
+        ("isrlab.wasm", &module),
+        ("worker.js", WORKER.as_bytes()),
+        ("index.html", page.as_bytes()),
+    ];
     for (name, content) in files {
         AtomicFile::write(&folder.join(name), content)?;
     }

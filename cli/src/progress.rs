@@ -1,15 +1,19 @@
 //! Progress: a bar on a terminal, lines elsewhere, and nothing for short runs.
 
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use isrlab_runner::{Control, Progress};
 use std::io::IsTerminal;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use isrlab_runner::{Control, Progress};
+
 /// Calls `run` with a progress display, and with Ctrl-C as its request to stop.
 pub fn with_progress<T>(is_shown: bool, run: impl FnOnce(Control<'_>) -> T) -> T {
     let bar = Bar::new(is_shown);
-    let result = run(Control { stop: &crate::interrupt::catch(), progress: &|progress| bar.update(progress) });
+    let result = run(Control {
+        stop: &crate::interrupt::catch(),
+        progress: &|progress| bar.update(progress),
+    });
     bar.finish();
     result
 }
@@ -43,23 +47,41 @@ impl Bar {
         let template = "{bar:30} {percent:>3} %  {msg}  {eta} left";
         bar.set_style(ProgressStyle::with_template(template).expect("the template is valid"));
         // The Python package draws its own bar from the lines.
-        let line_interval =
-            if std::env::var_os("ISRLAB_FREQUENT_PROGRESS").is_some() { BAR_DELAY } else { LINE_INTERVAL };
-        Bar { bar, is_shown, line_interval, state: Mutex::new(State { started: Instant::now(), drawn: None }) }
+        let line_interval = if std::env::var_os("ISRLAB_FREQUENT_PROGRESS").is_some() {
+            BAR_DELAY
+        } else {
+            LINE_INTERVAL
+        };
+        Bar {
+            bar,
+            is_shown,
+            line_interval,
+            state: Mutex::new(State {
+                started: Instant::now(),
+                drawn: None,
+            }),
+        }
     }
 
     /// Cheap to call often: most calls do nothing.
     pub fn update(&self, progress: &Progress) {
-        let Ok(mut state) = self.state.try_lock() else { return };
+        let Ok(mut state) = self.state.try_lock() else {
+            return;
+        };
         let now = Instant::now();
         let elapsed = now - state.started;
-        let (delay, every) =
-            if self.bar.is_hidden() { (self.line_interval, self.line_interval) } else { (BAR_DELAY, REDRAW_INTERVAL) };
-        if !self.is_shown || elapsed < delay || state.drawn.is_some_and(|drawn| now - drawn < every) {
+        let (delay, every) = if self.bar.is_hidden() {
+            (self.line_interval, self.line_interval)
+        } else {
+            (BAR_DELAY, REDRAW_INTERVAL)
+        };
+        if !self.is_shown || elapsed < delay || state.drawn.is_some_and(|drawn| now - drawn < every)
+        {
             return;
         }
         state.drawn = Some(now);
-        let share = (progress.virtual_ns_done as f64 / (progress.virtual_ns as f64).max(1.0)).min(1.0);
+        let share =
+            (progress.virtual_ns_done as f64 / (progress.virtual_ns as f64).max(1.0)).min(1.0);
         let virtual_s = progress.virtual_ns_done as f64 / 1e9;
         let message = format!(
             "{} of {} runs, {virtual_s:.0} s of virtual time, {:.0}× real time",
@@ -69,7 +91,11 @@ impl Bar {
         );
         if self.bar.is_hidden() {
             let left = elapsed.as_secs_f64() * (1.0 - share) / share.max(1e-9);
-            let left = if share > 0.0 { format!("; about {left:.0} s left") } else { String::new() };
+            let left = if share > 0.0 {
+                format!("; about {left:.0} s left")
+            } else {
+                String::new()
+            };
             crate::output::note(&format!("{:.0} %: {message}{left}", share * 100.0));
         } else {
             self.bar.set_position((share * 1e6) as u64);

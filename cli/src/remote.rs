@@ -1,13 +1,17 @@
 //! `isrlab sweep --on`, and the hidden commands that its jobs run.
 
-use crate::output;
-use clap::{Args, ValueEnum};
-use isrlab_reports::output::{SweepFiles, check_dataset};
-use isrlab_runner::remote::{self, Coordinator, Sweep, dask, slurm};
-use isrlab_runner::shards::Worker;
-use isrlab_runner::{ClusterSimulator, Control, ExitCode, ReportError, SweepResult, SweepRunner};
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
+
+use clap::{Args, ValueEnum};
+use isrlab_reports::output::{SweepFiles, check_dataset};
+use isrlab_runner::remote::{
+    Coordinator, Sweep, dask, slurm, {self},
+};
+use isrlab_runner::shards::Worker;
+use isrlab_runner::{ClusterSimulator, Control, ExitCode, RunError, SweepResult, SweepRunner};
+
+use crate::output;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Engine {
@@ -32,7 +36,12 @@ pub struct Remote {
     #[arg(long, value_name = "LIMIT", requires = "on")]
     time: Option<String>,
     /// Slurm: another option for sbatch, such as --sbatch=--account=lab; repeatable
-    #[arg(long, value_name = "OPTION", requires = "on", allow_hyphen_values = true)]
+    #[arg(
+        long,
+        value_name = "OPTION",
+        requires = "on",
+        allow_hyphen_values = true
+    )]
     sbatch: Vec<String>,
     /// Slurm: submit the jobs and exit with 3; `--resume DIR --on slurm` waits for them
     #[arg(long, requires = "on")]
@@ -47,51 +56,96 @@ pub struct Remote {
 }
 
 impl Remote {
-    fn check(&self) -> Result<(), ReportError> {
-        let is_for_slurm =
-            self.partition.is_some() || self.time.is_some() || !self.sbatch.is_empty() || self.detach;
+    fn check(&self) -> Result<(), RunError> {
+        let is_for_slurm = self.partition.is_some()
+            || self.time.is_some()
+            || !self.sbatch.is_empty()
+            || self.detach;
         if is_for_slurm && self.on != Some(Engine::Slurm) {
-            return Err(ReportError::refused("--partition, --time, --sbatch and --detach need --on slurm"));
+            return Err(RunError::refused(
+                "--partition, --time, --sbatch and --detach need --on slurm",
+            ));
         }
         if self.scheduler.is_some() && self.on != Some(Engine::Dask) {
-            return Err(ReportError::refused("--scheduler needs --on dask"));
+            return Err(RunError::refused("--scheduler needs --on dask"));
         }
         if let Some(word) = self.sbatch.iter().find(|word| !word.starts_with('-')) {
-            return Err(ReportError::refused(format!(
+            return Err(RunError::refused(format!(
                 "--sbatch {word}: expected an option with its value, such as --sbatch=--account=lab"
             )));
         }
-        if self.dataset { check_dataset() } else { Ok(()) }
+        if self.dataset {
+            check_dataset()
+        } else {
+            Ok(())
+        }
     }
 
     /// Runs a sweep on the chosen engine, or on this machine.
-    pub fn run(&self, sweep: Sweep<'_>, control: Control<'_>) -> Result<SweepResult, ReportError> {
+    pub fn run(&self, sweep: Sweep<'_>, control: Control<'_>) -> Result<SweepResult, RunError> {
         self.check()?;
         let coordinator = coordinator(control);
-        let Remote { tasks, detach, dataset, .. } = *self;
+        let Remote {
+            tasks,
+            detach,
+            dataset,
+            ..
+        } = *self;
         match (self.on, sweep) {
             (None, Sweep::New(plan)) => coordinator.runner.start(plan),
-            (None, Sweep::Resumed { folder, threads }) => coordinator.runner.resume(folder, threads),
+            (None, Sweep::Resumed { folder, threads }) => {
+                coordinator.runner.resume(folder, threads)
+            }
             (Some(Engine::Slurm), _) => {
                 let mut sbatch = self.sbatch.clone();
-                sbatch.extend(self.partition.iter().flat_map(|name| ["--partition".to_owned(), name.clone()]));
-                sbatch.extend(self.time.iter().flat_map(|limit| ["--time".to_owned(), limit.clone()]));
-                slurm::sweep(coordinator, &slurm::Options { tasks, sbatch, detach, dataset }, sweep)
+                sbatch.extend(
+                    self.partition
+                        .iter()
+                        .flat_map(|name| ["--partition".to_owned(), name.clone()]),
+                );
+                sbatch.extend(
+                    self.time
+                        .iter()
+                        .flat_map(|limit| ["--time".to_owned(), limit.clone()]),
+                );
+                slurm::sweep(
+                    coordinator,
+                    &slurm::Options {
+                        tasks,
+                        sbatch,
+                        detach,
+                        dataset,
+                    },
+                    sweep,
+                )
             }
-            (Some(Engine::Dask), _) => {
-                dask::sweep(coordinator, &dask::Options { tasks, scheduler: self.scheduler.clone(), dataset }, sweep)
-            }
+            (Some(Engine::Dask), _) => dask::sweep(
+                coordinator,
+                &dask::Options {
+                    tasks,
+                    scheduler: self.scheduler.clone(),
+                    dataset,
+                },
+                sweep,
+            ),
         }
     }
 }
 
 fn coordinator(control: Control<'_>) -> Coordinator<'_> {
-    let runner = SweepRunner { simulator: &ClusterSimulator, reporter: &SweepFiles, control };
-    Coordinator { runner, log: &output::note }
+    let runner = SweepRunner {
+        simulator: &ClusterSimulator,
+        reporter: &SweepFiles,
+        control,
+    };
+    Coordinator {
+        runner,
+        log: &output::note,
+    }
 }
 
 /// `isrlab worker`. It catches no signal: every finished run is already in a journal.
-pub fn worker(round: &Path, until_eof: bool) -> Result<ExitCode, ReportError> {
+pub fn worker(round: &Path, until_eof: bool) -> Result<ExitCode, RunError> {
     if until_eof {
         std::thread::spawn(|| {
             let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
@@ -99,12 +153,26 @@ pub fn worker(round: &Path, until_eof: bool) -> Result<ExitCode, ReportError> {
         });
     }
     let stop = &AtomicBool::new(false);
-    remote::work(Worker { simulator: &ClusterSimulator, reporter: &SweepFiles, stop, after_run: &|| {} }, round)?;
+    remote::work(
+        Worker {
+            simulator: &ClusterSimulator,
+            reporter: &SweepFiles,
+            stop,
+            after_run: &|| {},
+        },
+        round,
+    )?;
     Ok(ExitCode::Held)
 }
 
 /// `isrlab slurm-merge`.
-pub fn merge_job(round: &Path) -> Result<ExitCode, ReportError> {
-    slurm::merge_job(coordinator(Control { stop: &AtomicBool::new(false), progress: &|_| {} }), round)?;
+pub fn merge_job(round: &Path) -> Result<ExitCode, RunError> {
+    slurm::merge_job(
+        coordinator(Control {
+            stop: &AtomicBool::new(false),
+            progress: &|_| {},
+        }),
+        round,
+    )?;
     Ok(ExitCode::Held)
 }

@@ -1,14 +1,16 @@
 //! `isrlab replay`.
 
-use crate::args::{Format, RunOptions, OutputOptions};
-use crate::progress::with_progress;
-use crate::scenario::{Changes, default_folder, load, print_notes};
-use crate::output::Error;
+use std::path::PathBuf;
+
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use isrlab_reports::document;
 use isrlab_runner::{ClusterSimulator, ExitCode};
-use std::path::PathBuf;
+
+use crate::args::{Format, OutputOptions, RunOptions};
+use crate::output::Error;
+use crate::progress::with_progress;
+use crate::scenario::{Changes, default_folder, load, print_notes};
 
 #[derive(Debug, Args)]
 pub struct ReplayArgs {
@@ -36,16 +38,28 @@ pub struct ReplayArgs {
 }
 
 pub fn replay(args: &ReplayArgs) -> Result<ExitCode, Error> {
-    let mut plan = args.run.plan(load(&args.scenario, &args.changes)?, &args.scenario, args.seeds);
+    let mut plan = args.run.plan(
+        load(&args.scenario, &args.changes)?,
+        &args.scenario,
+        args.seeds,
+    );
     plan.strict = args.strict;
     if !args.no_files {
-        plan.out = Some(args.out.clone().unwrap_or_else(|| default_folder(&plan.scenario)));
+        plan.out = Some(
+            args.out
+                .clone()
+                .unwrap_or_else(|| default_folder(&plan.scenario)),
+        );
     }
     print_notes(&plan);
-    let report = with_progress(!args.output.quiet, |control| isrlab_reports::output::replay(&plan, &ClusterSimulator, control))?;
-            let document = match args.output.format {
-                Format::Text => document::replay_with_summary(&report, plan.scenario.summary()),
-                Format::Json => document::replay(&report),
-            };
-            Ok(args.output.report(&document, Ok(report.cases()), report.exit_code()))
+    let report = with_progress(!args.output.quiet, |control| {
+        isrlab_reports::output::replay(&plan, &ClusterSimulator, control)
+    })?;
+    let document = match args.output.format {
+        Format::Text => document::replay_with_summary(&report, plan.scenario.summary()),
+        Format::Json => document::replay(&report),
+    };
+    Ok(args
+        .output
+        .report(&document, Ok(report.cases()), report.exit_code()))
 }

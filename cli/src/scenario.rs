@@ -1,10 +1,12 @@
 //! Loads the scenario that the command line names.
 
-use crate::args::key_value;
-use crate::output;
+use std::path::{Path, PathBuf};
+
 use isrlab_runner::Plan;
 use isrlab_scenarios::{LoadError, Properties, Scenario, library};
-use std::path::{Path, PathBuf};
+
+use crate::args::key_value;
+use crate::output;
 
 // A doc comment would become the description of each command.
 #[derive(Debug, Default, clap::Args)]
@@ -38,11 +40,23 @@ pub fn load(reference: &str, changes: &Changes) -> Result<Scenario, LoadError> {
     } else {
         Scenario::from_library(reference)?
     };
-    let scenario =
-        if changes.properties.is_empty() { scenario } else { with_properties(&scenario, changes)? };
+    let scenario = if changes.properties.is_empty() {
+        scenario
+    } else {
+        with_properties(&scenario, changes)?
+    };
     let mut overrides = changes.set.clone();
-    overrides.extend(changes.duration.clone().map(|duration| ("duration".to_owned(), duration)));
-    if overrides.is_empty() { Ok(scenario) } else { scenario.with_overrides(&overrides) }
+    overrides.extend(
+        changes
+            .duration
+            .clone()
+            .map(|duration| ("duration".to_owned(), duration)),
+    );
+    if overrides.is_empty() {
+        Ok(scenario)
+    } else {
+        scenario.with_overrides(&overrides)
+    }
 }
 
 fn with_properties(scenario: &Scenario, changes: &Changes) -> Result<Scenario, LoadError> {
@@ -55,23 +69,37 @@ fn with_properties(scenario: &Scenario, changes: &Changes) -> Result<Scenario, L
 pub fn print_unused(properties: Properties) {
     const NAMES_MAX: usize = 8;
     let all = properties.used.len() + properties.not_simulated.len();
-    for (names, what) in
-        [(properties.not_simulated, "not simulated"), (properties.unknown, "not settings of Kafka")]
-    {
+    for (names, what) in [
+        (properties.not_simulated, "not simulated"),
+        (properties.unknown, "not settings of Kafka"),
+    ] {
         if !names.is_empty() {
             let more = names.len().saturating_sub(NAMES_MAX);
-            let more = if more == 0 { String::new() } else { format!(" and {more} more") };
+            let more = if more == 0 {
+                String::new()
+            } else {
+                format!(" and {more} more")
+            };
             let shown = names[..names.len().min(NAMES_MAX)].join(", ");
             output::note(&format!("note: --properties: {what}: {shown}{more}"));
         }
     }
-    output::note(&format!("note: --properties: {} of {all} settings are used", properties.used.len()));
+    output::note(&format!(
+        "note: --properties: {} of {all} settings are used",
+        properties.used.len()
+    ));
 }
 
 /// `isrlab-out/NAME`. Characters that a file system may reject, or that lead out of the folder, are
 /// replaced.
 pub fn default_folder(scenario: &Scenario) -> PathBuf {
-    let plain = |c: char| if c.is_alphanumeric() || "-_.".contains(c) { c } else { '_' };
+    let plain = |c: char| {
+        if c.is_alphanumeric() || "-_.".contains(c) {
+            c
+        } else {
+            '_'
+        }
+    };
     let name: String = scenario.name().chars().map(plain).collect();
     let visible = name.trim_start_matches('.');
     let dots = "_".repeat(name.len() - visible.len());

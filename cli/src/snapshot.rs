@@ -1,14 +1,19 @@
 //! `isrlab snapshot`.
 
-use crate::args::Format;
-use crate::output::{self, Error};
-use isrlab_kafka::snapshot::{Snapshot, Tools};
-use isrlab_reports::folder::AtomicFile;
-use isrlab_reports::{ExitCode, ReportError, document};
-use isrlab_sim::protocol::Profile;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+
+use isrlab_kafka::snapshot::{Snapshot, Tools};
+use isrlab_reports::document;
+use isrlab_runner::folder::AtomicFile;
+use isrlab_runner::{ExitCode, RunError};
+use isrlab_sim::protocol::Profile;
+
+use crate::args::Format;
+use crate::output::{
+    Error, {self},
+};
 
 pub const AFTER_HELP: &str = "\
 The files can hold the output of these commands, each with --bootstrap-server. Only the first is required:
@@ -67,9 +72,15 @@ pub struct SnapshotArgs {
 }
 
 pub fn snapshot(args: &SnapshotArgs) -> Result<ExitCode, Error> {
-    if let Some(path) = args.to_scenario.as_ref().filter(|path| path.exists() && !args.force) {
+    if let Some(path) = args
+        .to_scenario
+        .as_ref()
+        .filter(|path| path.exists() && !args.force)
+    {
         let problem = "exists; choose another file, or replace it with --force";
-        return Err(ReportError::refused(format!("--to-scenario: {} {problem}", path.display())).into());
+        return Err(
+            RunError::refused(format!("--to-scenario: {} {problem}", path.display())).into(),
+        );
     }
     let writes = !args.no_files && args.can_restart.is_empty();
     let tools = args.bootstrap_server.clone().map(|bootstrap_server| Tools {
@@ -78,33 +89,45 @@ pub fn snapshot(args: &SnapshotArgs) -> Result<ExitCode, Error> {
         folder: args.kafka_bin.clone(),
         timeout: Duration::from_secs(args.timeout),
     });
-    let snapshot = tools.map_or_else(|| Snapshot::from_files(&args.files), |tools| tools.snapshot(writes));
+    let snapshot = tools.map_or_else(
+        || Snapshot::from_files(&args.files),
+        |tools| tools.snapshot(writes),
+    );
     let mut snapshot = snapshot?;
     snapshot.profile = args.profile.or(snapshot.profile);
     let together = Vec::from_iter(BTreeSet::from_iter(args.can_restart.iter().copied()));
-    if let Some(id) = together.iter().find(|id| !snapshot.brokers.contains_key(id)) {
+    if let Some(id) = together
+        .iter()
+        .find(|id| !snapshot.brokers.contains_key(id))
+    {
         let known = snapshot.brokers.keys();
-        return Err(ReportError::refused(format!(
+        return Err(RunError::refused(format!(
             "--can-restart: the cluster has no broker {id}; its brokers are {known:?}"
-        )).into());
+        ))
+        .into());
     }
     let (report, code) = document::snapshot(&snapshot, &together);
     let code = output::result(&args.format.render(&report), code);
     if writes && !snapshot.partitions.is_empty() {
         let scenario = snapshot.scenario(&args.topic);
         let scenario = scenario
-            .map_err(|problem| ReportError::refused(format!("no scenario was written: {problem}")))?;
+            .map_err(|problem| RunError::refused(format!("no scenario was written: {problem}")))?;
         let path = args.to_scenario.clone().map_or_else(free_path, Ok)?;
         AtomicFile::write(&path, scenario.as_bytes())?;
-        output::note(&format!("Wrote {0}; isrlab replay {0} simulates it", path.display()));
+        output::note(&format!(
+            "Wrote {0}; isrlab replay {0} simulates it",
+            path.display()
+        ));
     }
     Ok(code)
 }
 
 /// An earlier snapshot cannot be taken again, so it is never replaced.
-fn free_path() -> Result<PathBuf, ReportError> {
+fn free_path() -> Result<PathBuf, RunError> {
     let folder = Path::new("isrlab-out");
-    std::fs::create_dir_all(folder).map_err(|error| ReportError::io("create", folder, error))?;
+    std::fs::create_dir_all(folder).map_err(|error| RunError::io("create", folder, error))?;
     let mut paths = (1..).map(|number| folder.join(format!("snapshot-{number}.toml")));
-    Ok(paths.find(|path| !path.exists()).expect("some number is free"))
+    Ok(paths
+        .find(|path| !path.exists())
+        .expect("some number is free"))
 }

@@ -1,19 +1,21 @@
 //! `isrlab sweep` and `isrlab merge`.
 
-use crate::args::{RunOptions, OutputOptions};
-use crate::output::Error;
-use crate::progress::with_progress;
-use crate::scenario::{Changes, default_folder, load, print_notes};
+use std::path::PathBuf;
+
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
-use isrlab_reports::{SweepReport, document};
 use isrlab_reports::output::SweepFiles;
+use isrlab_reports::{SweepReport, document};
 use isrlab_runner::folder::{DATASET, FolderKind, Replace, Shard};
 use isrlab_runner::remote::Sweep;
 use isrlab_runner::shards::add_dataset;
-use isrlab_runner::{ExitCode, Plan, ReportError, SweepResult, default_plots, plottable};
+use isrlab_runner::{ExitCode, Plan, RunError, SweepResult, default_plots, plottable};
 use isrlab_scenarios::{Axis, VaryError};
-use std::path::PathBuf;
+
+use crate::args::{OutputOptions, RunOptions};
+use crate::output::Error;
+use crate::progress::with_progress;
+use crate::scenario::{Changes, default_folder, load, print_notes};
 
 #[derive(Debug, Args)]
 pub struct SweepArgs {
@@ -72,44 +74,67 @@ pub struct MergeArgs {
 
 pub fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
     let sweep = match &args.resume {
-        Some(folder) => Sweep::Resumed { folder, threads: args.run.threads() },
+        Some(folder) => Sweep::Resumed {
+            folder,
+            threads: args.run.threads(),
+        },
         None => Sweep::New(&plan(args)?),
     };
-    let mut result = with_progress(!args.output.quiet, |control| args.remote.run(sweep, control))?;
+    let mut result = with_progress(!args.output.quiet, |control| {
+        args.remote.run(sweep, control)
+    })?;
     if args.remote.dataset && result.manifest.is_finished() {
         add_dataset(&result.folder, &SweepFiles)?;
-        result.notes.push(format!("The data set is {}", result.folder.join(DATASET).display()));
+        result.notes.push(format!(
+            "The data set is {}",
+            result.folder.join(DATASET).display()
+        ));
     }
     print(result, &args.output)
 }
 
 pub fn merge(args: &MergeArgs) -> Result<ExitCode, Error> {
-    print(isrlab_runner::merge(&args.folders, &args.out, &SweepFiles)?, &args.output)
+    print(
+        isrlab_runner::merge(&args.folders, &args.out, &SweepFiles)?,
+        &args.output,
+    )
 }
 
 fn print(result: SweepResult, options: &OutputOptions) -> Result<ExitCode, Error> {
     let report = SweepReport::try_from(result)?;
-    Ok(options.report(&document::sweep(&report), report.cases(), report.exit_code()))
+    Ok(options.report(
+        &document::sweep(&report),
+        report.cases(),
+        report.exit_code(),
+    ))
 }
 
 fn plan(args: &SweepArgs) -> Result<Plan, Error> {
     let reference = args.scenario.as_deref().unwrap_or_default();
     let scenario = load(reference, &args.changes)?;
     let axes = args.vary.iter().map(|text| {
-        let invalid = |error| ReportError::refused(format!("--vary {text}: {error}\n  accepted: {}", VaryError::ACCEPTED));
+        let invalid = |error| {
+            RunError::refused(format!(
+                "--vary {text}: {error}\n  accepted: {}",
+                VaryError::ACCEPTED
+            ))
+        };
         text.parse::<Axis>().map_err(invalid)
     });
     let mut axes = axes.collect::<Result<Vec<Axis>, _>>()?;
     if let Some(sweep) = scenario.sweep().filter(|_| axes.is_empty()) {
         axes.clone_from(&sweep.axes);
     }
-    let seeds = args.seeds.or(scenario.sweep().map(|sweep| sweep.seeds)).unwrap_or(1);
+    let seeds = args
+        .seeds
+        .or(scenario.sweep().map(|sweep| sweep.seeds))
+        .unwrap_or(1);
     if axes.is_empty() && seeds == 1 {
         let message = format!(
             "there is nothing to sweep: the scenario has no [sweep] table; use --vary {}, or --seeds N",
             VaryError::ACCEPTED
         );
-        return Err(ReportError::refused(message).into());
+        return Err(RunError::refused(message).into());
     }
     let mut default_folder = default_folder(&scenario).into_os_string();
     default_folder.push("-sweep");
@@ -119,8 +144,16 @@ fn plan(args: &SweepArgs) -> Result<Plan, Error> {
         axes,
         shard: args.shard,
         out: Some(args.out.clone().unwrap_or_else(|| default_folder.into())),
-        plots: if args.plot.is_empty() { default_plots() } else { args.plot.clone() },
-        replace: if args.restart { Replace::Unfinished } else { replay.replace },
+        plots: if args.plot.is_empty() {
+            default_plots()
+        } else {
+            args.plot.clone()
+        },
+        replace: if args.restart {
+            Replace::Unfinished
+        } else {
+            replay.replace
+        },
         strict: args.strict,
         ..replay
     };

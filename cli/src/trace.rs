@@ -1,16 +1,22 @@
 //! `isrlab trace`: prints the events in a time window of one run.
 
+use std::io::{
+    BufWriter, {self},
+};
+use std::path::Path;
+use std::sync::atomic::AtomicBool;
+
+use isrlab_reports::trace::{
+    AnchorQuery, Filter, TraceError, TraceRequest, TraceSummary, Window, {self},
+};
+use isrlab_runner::folder::AtomicFile;
+use isrlab_runner::{ExitCode, RunError};
+use isrlab_scenarios::Scenario;
+use isrlab_sim::cluster::ClusterSpec;
+
 use crate::scenario::load;
 use crate::trace_args::TraceArgs;
 use crate::{interrupt, output};
-use isrlab_reports::folder::AtomicFile;
-use isrlab_reports::trace::{self, AnchorQuery, Filter, TraceError, TraceRequest, TraceSummary, Window};
-use isrlab_reports::{ExitCode, ReportError};
-use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::ClusterSpec;
-use std::io::{self, BufWriter};
-use std::path::Path;
-use std::sync::atomic::AtomicBool;
 
 pub fn trace(args: &TraceArgs) -> ExitCode {
     let scenario = match load(&args.scenario, &args.changes) {
@@ -31,7 +37,10 @@ pub fn trace(args: &TraceArgs) -> ExitCode {
         }
     };
     if args.profile.is_none() && scenario.variants().len() > 1 {
-        let others: Vec<&str> = scenario.variants()[1..].iter().map(|profile| profile.name).collect();
+        let others: Vec<&str> = scenario.variants()[1..]
+            .iter()
+            .map(|profile| profile.name)
+            .collect();
         output::note(&format!(
             "note: this is the run under {}; use --profile for another: {}",
             profile.name,
@@ -67,7 +76,11 @@ fn request(
         spec,
     };
     if let Some(kind) = args.around {
-        let at = AnchorQuery { kind, nth: args.nth }.find(&request, stop)?;
+        let at = AnchorQuery {
+            kind,
+            nth: args.nth,
+        }
+        .find(&request, stop)?;
         output::note(&format!("note: {} {} is at {at}", kind.name(), args.nth));
         request.window = Window::around(at, args.window, request.spec.duration);
     }
@@ -75,16 +88,20 @@ fn request(
 }
 
 /// Writes the trace to its file, or to standard output.
-fn write(args: &TraceArgs, request: &TraceRequest, stop: &AtomicBool) -> Result<TraceSummary, ReportError> {
+fn write(
+    args: &TraceArgs,
+    request: &TraceRequest,
+    stop: &AtomicBool,
+) -> Result<TraceSummary, RunError> {
     match args.out.as_deref().filter(|path| *path != Path::new("-")) {
         None => {
             let mut out = BufWriter::new(io::stdout().lock());
-            let failed = |source| ReportError::io("write", Path::new("standard output"), source);
+            let failed = |source| RunError::io("write", Path::new("standard output"), source);
             trace::trace(request, &mut out, stop).map_err(failed)
         }
         Some(path) => {
             let mut file = AtomicFile::create(path)?;
-            let failed = |source| ReportError::io("write", path, source);
+            let failed = |source| RunError::io("write", path, source);
             let summary = trace::trace(request, &mut file, stop).map_err(failed)?;
             if summary.lines > 0 {
                 file.commit()?;

@@ -1,13 +1,17 @@
 //! Options of `isrlab trace`.
 
-use crate::scenario::Changes;
+use std::num::NonZeroU64;
+use std::path::PathBuf;
+
 use clap::Args;
-use clap::builder::{NonEmptyStringValueParser, PossibleValue, PossibleValuesParser, TypedValueParser};
+use clap::builder::{
+    NonEmptyStringValueParser, PossibleValue, PossibleValuesParser, TypedValueParser,
+};
 use isrlab_reports::trace::{AnchorKind, TraceFormat};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
-use std::num::NonZeroU64;
-use std::path::PathBuf;
+
+use crate::scenario::Changes;
 
 #[derive(Debug, Args)]
 pub struct TraceArgs {
@@ -27,7 +31,13 @@ pub struct TraceArgs {
     #[arg(long, value_name = "N", default_value = "1", requires = "around", value_parser = clap::value_parser!(u64).range(1..))]
     pub nth: u64,
     /// With --around: time to show before and after the event
-    #[arg(long, value_name = "D", default_value = "50ms", requires = "around", allow_hyphen_values = true)]
+    #[arg(
+        long,
+        value_name = "D",
+        default_value = "50ms",
+        requires = "around",
+        allow_hyphen_values = true
+    )]
     pub window: SimDuration,
     /// Show only events of this partition, such as orders-0; repeatable
     #[arg(long, value_name = "NAME")]
@@ -60,13 +70,18 @@ pub struct TraceArgs {
 }
 
 fn anchor_parser() -> impl TypedValueParser<Value = AnchorKind> {
-    PossibleValuesParser::new(AnchorKind::ALL.map(AnchorKind::name))
-        .map(|name| AnchorKind::ALL.into_iter().find(|kind| kind.name() == name).expect("a possible value"))
+    PossibleValuesParser::new(AnchorKind::ALL.map(AnchorKind::name)).map(|name| {
+        AnchorKind::ALL
+            .into_iter()
+            .find(|kind| kind.name() == name)
+            .expect("a possible value")
+    })
 }
 
 /// Other commands accept `json`, so that value gets an explanation.
 fn format_parser() -> impl TypedValueParser<Value = TraceFormat> {
-    let names = ["text", "jsonl", "chrome", "json"].map(|name| PossibleValue::new(name).hide(name == "json"));
+    let names = ["text", "jsonl", "chrome", "json"]
+        .map(|name| PossibleValue::new(name).hide(name == "json"));
     PossibleValuesParser::new(names).try_map(|name| match name.as_str() {
         "text" => Ok(TraceFormat::Text),
         "jsonl" => Ok(TraceFormat::JsonLines),
@@ -80,7 +95,9 @@ fn limit(text: &str) -> Result<u64, &'static str> {
     if text == "none" {
         return Ok(u64::MAX);
     }
-    text.parse().map(NonZeroU64::get).map_err(|_| "expected a number from 1, or none")
+    text.parse()
+        .map(NonZeroU64::get)
+        .map_err(|_| "expected a number from 1, or none")
 }
 
 #[cfg(test)]

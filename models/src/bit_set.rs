@@ -28,8 +28,12 @@ pub(crate) fn permute(set: u32, order: &[u8]) -> u32 {
 
 /// Returns all permutations of `0..count`. The last is the identity.
 pub(crate) fn permutations(count: usize) -> Vec<Vec<u8>> {
-    let Some(last) = count.checked_sub(1) else { return vec![Vec::new()] };
-    let insert = |order: Vec<u8>| (0..count).map(move |at| [&order[..at], &[last as u8], &order[at..]].concat());
+    let Some(last) = count.checked_sub(1) else {
+        return vec![Vec::new()];
+    };
+    let insert = |order: Vec<u8>| {
+        (0..count).map(move |at| [&order[..at], &[last as u8], &order[at..]].concat())
+    };
     permutations(last).into_iter().flat_map(insert).collect()
 }
 

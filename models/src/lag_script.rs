@@ -5,8 +5,8 @@
 
 use isrlab_checker::trace::Trace;
 use isrlab_scenarios::file::{
-    ArrivalKind, Arrivals, Broker, Duration, Expect, ExpectationScope, Link, MaybeKnown, MetricName, Millis, Named,
-    NonZeroDuration, Producer, Quantity, ScenarioFile, Topic,
+    ArrivalKind, Arrivals, Broker, Duration, Expect, ExpectationScope, Link, MaybeKnown,
+    MetricName, Millis, Named, NonZeroDuration, Producer, Quantity, ScenarioFile, Topic,
 };
 use isrlab_sim::engine::SimDuration;
 
@@ -39,32 +39,55 @@ impl LagScript {
     pub fn step(&mut self) -> Result<NonZeroDuration, ReplayError> {
         self.now_us += STEP_INTERVAL_US;
         if self.now_us.is_multiple_of(TICK_US) {
-            return Err(ReplayError::TickTooFull { max: TICK_US / STEP_INTERVAL_US - 1 });
+            return Err(ReplayError::TickTooFull {
+                max: TICK_US / STEP_INTERVAL_US - 1,
+            });
         }
         Ok(SimDuration::from_micros(self.now_us).into())
     }
 
     /// Appends a record to the first topic in the current step.
     pub fn append(&mut self) {
-        self.appends.push(SimDuration::from_micros(self.now_us).into());
+        self.appends
+            .push(SimDuration::from_micros(self.now_us).into());
     }
 
     /// Expects these values after the current step, which `label` describes.
     pub fn expect(&mut self, label: &str, values: Expect) {
         let that = format!("step {}: {label}", self.expectations.len() + 1);
         let when = Some(SimDuration::from_micros(self.now_us + SAMPLE_INTERVAL_US).into());
-        self.expectations.push(Expect { that, when, ..values });
+        self.expectations.push(Expect {
+            that,
+            when,
+            ..values
+        });
     }
 
     /// Returns the scenario's text. `file` has the mirror or the share group, with its steps.
-    pub fn finish(mut self, trace: &Trace, profile: &str, topics: &[&str], file: ScenarioFile) -> String {
-        let Trace { model, violated, conclusion, .. } = trace;
-        let conclusion: String = conclusion.iter().map(|sentence| format!("{sentence}.\n")).collect();
+    pub fn finish(
+        mut self,
+        trace: &Trace,
+        profile: &str,
+        topics: &[&str],
+        file: ScenarioFile,
+    ) -> String {
+        let Trace {
+            model,
+            violated,
+            conclusion,
+            ..
+        } = trace;
+        let conclusion: String = conclusion
+            .iter()
+            .map(|sentence| format!("{sentence}.\n"))
+            .collect();
         if let Some(last) = self.expectations.last_mut() {
             last.that += &format!("; {} is violated", violated.name);
         }
         let mirror_steps = file.mirrors.iter().map(|mirror| mirror.steps.len());
-        let steps = mirror_steps.chain(file.share_groups.iter().map(|group| group.steps.len())).sum();
+        let steps = mirror_steps
+            .chain(file.share_groups.iter().map(|group| group.steps.len()))
+            .sum();
         let count = |that: &str, metric, count: usize| Expect {
             that: that.into(),
             metric: Some(Named(MetricName(metric))),
@@ -75,15 +98,26 @@ impl LagScript {
             count("every step is taken", "lag_script_steps", steps),
             count("no step is skipped", "lag_script_steps_skipped", 0),
         ];
-        let topic = |&name: &&str| Topic { name: name.into(), replicas: vec![vec![1]], ..Topic::default() };
+        let topic = |&name: &&str| Topic {
+            name: name.into(),
+            replicas: vec![vec![1]],
+            ..Topic::default()
+        };
         let producer = (!self.appends.is_empty()).then(|| Producer {
             name: "producer".into(),
             topic: Some(topics[0].into()),
             linger_ms: Some(Millis(0)),
-            arrivals: Some(Arrivals { kind: Some(ArrivalKind::Recorded), times: Some(self.appends), ..Arrivals::default() }),
+            arrivals: Some(Arrivals {
+                kind: Some(ArrivalKind::Recorded),
+                times: Some(self.appends),
+                ..Arrivals::default()
+            }),
             ..Producer::default()
         });
-        let link = Link { latency: Some(SimDuration::ZERO.into()), ..Link::default() };
+        let link = Link {
+            latency: Some(SimDuration::ZERO.into()),
+            ..Link::default()
+        };
         ScenarioFile {
             title: format!("{model}: {} is violated", violated.name),
             about: Some(format!(

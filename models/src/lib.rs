@@ -24,5 +24,11 @@ pub mod timestamps;
 pub use script::{Replay, ReplayError};
 
 /// All checks. To add one, add its entry here.
-pub static CHECKS: [&check::Check; 6] =
-    [&isr::CHECK, &kip_966::CHECK, &replication::CHECK, &timestamps::CHECK, &mirror_lag::CHECK, &share_lag::CHECK];
+pub static CHECKS: [&check::Check; 6] = [
+    &isr::CHECK,
+    &kip_966::CHECK,
+    &replication::CHECK,
+    &timestamps::CHECK,
+    &mirror_lag::CHECK,
+    &share_lag::CHECK,
+];

@@ -35,4 +35,5 @@ macro_rules! action_kinds_from_variants {
     };
 }
 
-pub(crate) use {action_kinds_from_variants, actions_from_steps};
+pub(crate) use action_kinds_from_variants;
+pub(crate) use actions_from_steps;

@@ -28,7 +28,9 @@ pub struct Alias {
 
 #[derive(Debug)]
 pub enum ParameterKind {
-    Number { default: Option<u32> },
+    Number {
+        default: Option<u32>,
+    },
     /// Any number of these names. No name means all.
     Names(fn() -> Vec<&'static str>),
     Flag,
@@ -36,18 +38,35 @@ pub enum ParameterKind {
 
 impl Parameter {
     const fn new(name: &'static str, kind: ParameterKind, about: &'static str) -> Self {
-        Self { name, kind, about, explore_only: false, selects: true, alias: None }
+        Self {
+            name,
+            kind,
+            about,
+            explore_only: false,
+            selects: true,
+            alias: None,
+        }
     }
 
     pub(crate) const fn number(name: &'static str, default: u32, about: &'static str) -> Self {
-        Self::new(name, ParameterKind::Number { default: Some(default) }, about)
+        Self::new(
+            name,
+            ParameterKind::Number {
+                default: Some(default),
+            },
+            about,
+        )
     }
 
     pub(crate) const fn optional(name: &'static str, about: &'static str) -> Self {
         Self::new(name, ParameterKind::Number { default: None }, about)
     }
 
-    pub(crate) const fn names(name: &'static str, names: fn() -> Vec<&'static str>, about: &'static str) -> Self {
+    pub(crate) const fn names(
+        name: &'static str,
+        names: fn() -> Vec<&'static str>,
+        about: &'static str,
+    ) -> Self {
         Self::new(name, ParameterKind::Names(names), about)
     }
 
@@ -56,16 +75,25 @@ impl Parameter {
     }
 
     pub(crate) const fn explore_only(self) -> Self {
-        Self { explore_only: true, ..self }
+        Self {
+            explore_only: true,
+            ..self
+        }
     }
 
     pub(crate) const fn alias(self, former: &'static str, current: &'static str) -> Self {
-        Self { alias: Some(Alias { former, current }), ..self }
+        Self {
+            alias: Some(Alias { former, current }),
+            ..self
+        }
     }
 
     /// Clears [`Parameter::selects`].
     pub(crate) const fn keeps_survey(self) -> Self {
-        Self { selects: false, ..self }
+        Self {
+            selects: false,
+            ..self
+        }
     }
 }
 
@@ -89,13 +117,18 @@ pub struct Values {
 impl Values {
     /// Returns the defaults.
     pub fn new(parameters: &'static [Parameter]) -> Self {
-        Self { parameters, ..Self::default() }
+        Self {
+            parameters,
+            ..Self::default()
+        }
     }
 
     /// Adds an argument, which must match the kind of the parameter.
     pub fn push(&mut self, parameter: &Parameter, argument: Argument) {
         let argument = match (argument, parameter.alias) {
-            (Argument::Name(name), Some(alias)) if name == alias.former => Argument::Name(alias.current.to_owned()),
+            (Argument::Name(name), Some(alias)) if name == alias.former => {
+                Argument::Name(alias.current.to_owned())
+            }
             (argument, _) => argument,
         };
         self.arguments.push((parameter.name, argument));
@@ -103,7 +136,10 @@ impl Values {
 
     /// Returns the arguments of one parameter.
     pub fn arguments(&self, name: &str) -> impl Iterator<Item = &Argument> {
-        self.arguments.iter().filter(move |(given, _)| *given == name).map(|(_, argument)| argument)
+        self.arguments
+            .iter()
+            .filter(move |(given, _)| *given == name)
+            .map(|(_, argument)| argument)
     }
 
     pub(crate) fn note(&self, note: String) {
@@ -118,7 +154,10 @@ impl Values {
     /// Returns a `u8` or `u32`. A number that does not fit becomes 255, which is out of every range.
     /// [`Values::restore_argument`] puts the original into the error.
     pub(crate) fn optional<T: TryFrom<u32> + From<u8>>(&self, name: &str) -> Option<T> {
-        let parameter = self.parameters.iter().find(|parameter| parameter.name == name)?;
+        let parameter = self
+            .parameters
+            .iter()
+            .find(|parameter| parameter.name == name)?;
         let number = match (self.arguments(name).last(), &parameter.kind) {
             (Some(Argument::Number(number)), _) => *number,
             (_, ParameterKind::Number { default }) => (*default)?,
@@ -142,17 +181,27 @@ impl Values {
     }
 
     pub(crate) fn names(&self, parameter: &str) -> Vec<&str> {
-        let names = self.arguments(parameter).filter_map(|argument| match argument {
-            Argument::Name(name) => Some(name.as_str()),
-            _ => None,
-        });
+        let names = self
+            .arguments(parameter)
+            .filter_map(|argument| match argument {
+                Argument::Name(name) => Some(name.as_str()),
+                _ => None,
+            });
         names.collect()
     }
 
     /// Returns the named items, or all if the parameter has no argument.
-    pub(crate) fn chosen<T: Copy>(&self, parameter: &str, all: &[T], name_of: impl Fn(T) -> &'static str) -> Vec<T> {
+    pub(crate) fn chosen<T: Copy>(
+        &self,
+        parameter: &str,
+        all: &[T],
+        name_of: impl Fn(T) -> &'static str,
+    ) -> Vec<T> {
         let names = self.names(parameter);
-        all.iter().copied().filter(|&item| names.is_empty() || names.contains(&name_of(item))).collect()
+        all.iter()
+            .copied()
+            .filter(|&item| names.is_empty() || names.contains(&name_of(item)))
+            .collect()
     }
 }
 
@@ -160,9 +209,19 @@ impl Values {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ParameterError {
     #[error("--{name} {value} is out of range; accepted are {min} to {max}")]
-    OutOfRange { name: &'static str, value: u32, min: u32, max: u32 },
+    OutOfRange {
+        name: &'static str,
+        value: u32,
+        min: u32,
+        max: u32,
+    },
     #[error("--{name} {value} is out of range; accepted are 1 to {max}, the value of --{other}")]
-    AboveOther { name: &'static str, value: u32, other: &'static str, max: u32 },
+    AboveOther {
+        name: &'static str,
+        value: u32,
+        other: &'static str,
+        max: u32,
+    },
     #[error(
         "these limits allow {changes} changes of the partition, and the model has room for {max}; \
          lower --stops, --wipes, --fencings, --shrinks or --reassignments"
@@ -178,13 +237,28 @@ pub enum ParameterError {
 }
 
 /// Checks the value of the parameter `name`.
-pub(crate) fn in_range(name: &'static str, value: impl Into<u32>, range: RangeInclusive<u32>) -> Result<(), ParameterError> {
+pub(crate) fn in_range(
+    name: &'static str,
+    value: impl Into<u32>,
+    range: RangeInclusive<u32>,
+) -> Result<(), ParameterError> {
     let (value, min, max) = (value.into(), *range.start(), *range.end());
-    if range.contains(&value) { Ok(()) } else { Err(ParameterError::OutOfRange { name, value, min, max }) }
+    if range.contains(&value) {
+        Ok(())
+    } else {
+        Err(ParameterError::OutOfRange {
+            name,
+            value,
+            min,
+            max,
+        })
+    }
 }
 
 /// Lists the counts that are not 0 with their nouns, as in `2 records, 1 fail-over`.
 pub(crate) fn counted(counts: &[(u32, &str)]) -> String {
     let counts = counts.iter().filter(|(count, _)| *count > 0);
-    counts.map(|(count, noun)| format!("{count} {noun}{}", if *count == 1 { "" } else { "s" })).join(", ")
+    counts
+        .map(|(count, noun)| format!("{count} {noun}{}", if *count == 1 { "" } else { "s" }))
+        .join(", ")
 }

@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 use isrlab_checker::trace::{PathStep, Trace};
 use isrlab_checker::{Compact, StopReason};
 use isrlab_scenarios::file::{
-    ArrivalKind, Arrivals, Broker, BrokerRef, Bytes, Duration, Expect, ExpectationScope, Fault, FaultKind, Millis,
-    Named, Node, Producer, ScenarioFile, Settings, Topic, TopicStart,
+    ArrivalKind, Arrivals, Broker, BrokerRef, Bytes, Duration, Expect, ExpectationScope, Fault,
+    FaultKind, Millis, Named, Node, Producer, ScenarioFile, Settings, Topic, TopicStart,
 };
 use isrlab_scenarios::{ExpectationObserver, Scenario};
 use isrlab_sim::Simulation;
@@ -24,7 +24,9 @@ pub trait Replay {
     /// # Errors
     /// If the simulator cannot replay it.
     fn scenario(&self, _counterexample: &Trace) -> Result<String, ReplayError> {
-        Err(ReplayError::Unsupported("the simulator cannot replay this model"))
+        Err(ReplayError::Unsupported(
+            "the simulator cannot replay this model",
+        ))
     }
 }
 
@@ -46,13 +48,19 @@ pub enum ReplayError {
         "Kafka cannot take step {step}: replica {follower} asks replica {leader} where to truncate, but only a \
          leader responds, and replica {leader} does not lead at that time"
     )]
-    NotLeader { step: usize, follower: u8, leader: u8 },
+    NotLeader {
+        step: usize,
+        follower: u8,
+        leader: u8,
+    },
     #[error("more than {max} steps in one tick do not fit into 1 ms")]
     TickTooFull { max: u64 },
     /// The search for the counterexample reached a limit.
     #[error("stopped by {0}")]
     Stopped(StopReason),
-    #[error("a simulated cluster does not follow this counterexample: expected {expected}; got {got}")]
+    #[error(
+        "a simulated cluster does not follow this counterexample: expected {expected}; got {got}"
+    )]
     Diverged { expected: String, got: String },
     /// The scenario is invalid, or its run failed.
     #[error("a simulated cluster does not follow this counterexample: {0}")]
@@ -119,19 +127,31 @@ pub(crate) struct Script {
 
 /// Returns a fault of one broker.
 pub(crate) fn broker_fault(kind: FaultKind, broker: u8) -> Fault {
-    Fault { kind, broker: Some(BrokerRef::Id(broker.into())), ..Fault::default() }
+    Fault {
+        kind,
+        broker: Some(BrokerRef::Id(broker.into())),
+        ..Fault::default()
+    }
 }
 
 /// Returns a network partition in one direction.
 pub(crate) fn one_way_partition(from: Node, to: Node) -> Fault {
-    Fault { kind: FaultKind::Partition, from: vec![from], to: vec![to], both_ways: Some(false), ..Fault::default() }
+    Fault {
+        kind: FaultKind::Partition,
+        from: vec![from],
+        to: vec![to],
+        both_ways: Some(false),
+        ..Fault::default()
+    }
 }
 
 impl Script {
     pub fn begin_step(&mut self, number: usize) {
         let previous = std::mem::replace(&mut self.step, number);
         if number < previous {
-            self.note(&format!("it comes after step {previous}. The model reaches the same state that way."));
+            self.note(&format!(
+                "it comes after step {previous}. The model reaches the same state that way."
+            ));
         }
     }
 
@@ -148,7 +168,13 @@ impl Script {
 
     fn push(&mut self, fault: Fault, lasts: bool) {
         self.now += TICK;
-        self.faults.push(ScriptedFault { step: self.step, fault, at: self.now, lasts, end: None });
+        self.faults.push(ScriptedFault {
+            step: self.step,
+            fault,
+            at: self.now,
+            lasts,
+            end: None,
+        });
     }
 
     pub fn end(&mut self, fault: usize) {
@@ -158,19 +184,30 @@ impl Script {
 
     /// Holds back the broker's messages to the controller, like [`Self::begin`].
     pub fn cut_off(&mut self, broker: u8) -> usize {
-        self.begin(one_way_partition(Node::Broker(broker.into()), Node::Controller))
+        self.begin(one_way_partition(
+            Node::Broker(broker.into()),
+            Node::Controller,
+        ))
     }
 
     /// Withholds the controller's next decision from a broker until [`Self::learn`].
     pub fn hold(&mut self, broker: u8, decision: usize) {
         let fault = self.begin(broker_fault(FaultKind::MetadataDelay, broker));
-        self.held.push(HeldUpdate { broker, decision, fault });
+        self.held.push(HeldUpdate {
+            broker,
+            decision,
+            fault,
+        });
     }
 
     /// Delivers a decision. The broker skips earlier ones.
     pub fn learn(&mut self, broker: u8, decision: usize) {
         self.now += TICK;
-        for held in self.held.iter().filter(|held| held.broker == broker && held.decision <= decision) {
+        for held in self
+            .held
+            .iter()
+            .filter(|held| held.broker == broker && held.decision <= decision)
+        {
             self.faults[held.fault].end.get_or_insert(self.now);
         }
     }
@@ -187,12 +224,18 @@ impl Script {
 
     /// Adds a fetch whose response is lost. It only gives the leader the follower's offset.
     pub fn report_offset(&mut self, follower: u8) {
-        self.fault(Fault { response_lost: Some(true), ..broker_fault(FaultKind::Fetch, follower) });
+        self.fault(Fault {
+            response_lost: Some(true),
+            ..broker_fault(FaultKind::Fetch, follower)
+        });
     }
 
     /// Makes a follower exceed `replica.lag.time.max.ms` on the leader.
     pub fn time_out(&mut self, leader: u8, follower: u8) {
-        self.fault(Fault { follower: Some(follower.into()), ..broker_fault(FaultKind::LagTimeout, leader) });
+        self.fault(Fault {
+            follower: Some(follower.into()),
+            ..broker_fault(FaultKind::LagTimeout, leader)
+        });
     }
 
     /// Explains how the scenario differs from the current step.
@@ -204,7 +247,12 @@ impl Script {
     ///
     /// # Errors
     /// If its replay does not end with the violation and with these log end offsets.
-    pub fn confirmed(&self, setup: &ClusterSetup, trace: &Trace, log_ends: &[u32]) -> Result<String, ReplayError> {
+    pub fn confirmed(
+        &self,
+        setup: &ClusterSetup,
+        trace: &Trace,
+        log_ends: &[u32],
+    ) -> Result<String, ReplayError> {
         let (property, end) = (trace.violated.name, self.now + TICK);
         let expect = |that: &str, profile: &str, violates: &str| Expect {
             that: format!("{property} {that}"),
@@ -215,14 +263,23 @@ impl Script {
         };
         let violated = Expect {
             log_ends: Some(log_ends.iter().map(|&offset| offset.into()).collect()),
-            ..expect(&format!("is violated after step {}", trace.steps.len() - 1), setup.profile, property)
+            ..expect(
+                &format!("is violated after step {}", trace.steps.len() - 1),
+                setup.profile,
+                property,
+            )
         };
-        let holds = setup.fixed_in.map(|profile| expect("holds", profile, "nothing"));
+        let holds = setup
+            .fixed_in
+            .map(|profile| expect("holds", profile, "nothing"));
         let mut file = ScenarioFile {
             title: format!("{}: {property} is violated", trace.model),
             about: Some(self.about(trace)),
             duration: Duration::from_millis(end),
-            producers: (1..).zip(&self.writes).map(|(number, &at)| producer(number, at)).collect(),
+            producers: (1..)
+                .zip(&self.writes)
+                .map(|(number, &at)| producer(number, at))
+                .collect(),
             faults: self.timed_faults(end),
             expectations: [violated].into_iter().chain(holds).collect(),
             ..setup.scenario()
@@ -235,8 +292,17 @@ impl Script {
     }
 
     fn about(&self, trace: &Trace) -> String {
-        let steps = trace.steps[1..].iter().map(|step| format!("{:>2}. {}\n", step.number, step.action));
-        let text: String = steps.chain(trace.conclusion.iter().map(|sentence| format!("{sentence}\n"))).collect();
+        let steps = trace.steps[1..]
+            .iter()
+            .map(|step| format!("{:>2}. {}\n", step.number, step.action));
+        let text: String = steps
+            .chain(
+                trace
+                    .conclusion
+                    .iter()
+                    .map(|sentence| format!("{sentence}\n")),
+            )
+            .collect();
         format!(
             "Property: {}.\n\nThe counterexample:\n{text}\n\
              Here a simulated cluster takes these steps. Each fault is named after its step.{}\n",
@@ -246,12 +312,31 @@ impl Script {
 
     /// Returns the faults with their names and times.
     fn timed_faults(&self, run_end: u64) -> Vec<Fault> {
-        let timed = |(index, ScriptedFault { step, fault, at, lasts, end }): (usize, &ScriptedFault)| {
-            let part = self.faults[..=index].iter().filter(|other| other.step == *step).count();
-            let fault = Fault { name: format!("step-{step}-{part}"), at: Duration::from_millis(*at), ..fault.clone() };
+        let timed = |(
+            index,
+            ScriptedFault {
+                step,
+                fault,
+                at,
+                lasts,
+                end,
+            },
+        ): (usize, &ScriptedFault)| {
+            let part = self.faults[..=index]
+                .iter()
+                .filter(|other| other.step == *step)
+                .count();
+            let fault = Fault {
+                name: format!("step-{step}-{part}"),
+                at: Duration::from_millis(*at),
+                ..fault.clone()
+            };
             let length = lasts.then(|| Duration::from_millis(end.unwrap_or(run_end + TICK) - at));
             match fault.kind {
-                FaultKind::Crash | FaultKind::Shutdown | FaultKind::DiskLoss => Fault { restart_after: length, ..fault },
+                FaultKind::Crash | FaultKind::Shutdown | FaultKind::DiskLoss => Fault {
+                    restart_after: length,
+                    ..fault
+                },
                 _ => Fault { length, ..fault },
             }
         };
@@ -271,9 +356,15 @@ impl ClusterSetup {
         };
         ScenarioFile {
             sample_every: Some(Duration::from_millis(TICK)),
-            compare: profiles.map(|name| Named(name.parse().expect("a built-in profile"))).collect(),
+            compare: profiles
+                .map(|name| Named(name.parse().expect("a built-in profile")))
+                .collect(),
             expectations_scope: Some(ExpectationScope::AsWritten),
-            defects: self.defect.iter().map(|name| Named(name.parse().expect("a built-in defect"))).collect(),
+            defects: self
+                .defect
+                .iter()
+                .map(|name| Named(name.parse().expect("a built-in defect")))
+                .collect(),
             settings: Some(Settings {
                 replica_lag_time_max_ms: Some(Millis(3_600_000)),
                 replica_fetch_max_bytes: Some(Bytes(RECORD_BYTES)),
@@ -308,7 +399,11 @@ fn producer(number: usize, at: u64) -> Producer {
         retries: Some(0),
         request_timeout_ms: Some(Millis(600_000)),
         delivery_timeout_ms: Some(Millis(1_200_000)),
-        arrivals: Some(Arrivals { kind: Some(ArrivalKind::Recorded), times, ..Arrivals::default() }),
+        arrivals: Some(Arrivals {
+            kind: Some(ArrivalKind::Recorded),
+            times,
+            ..Arrivals::default()
+        }),
         ..Producer::default()
     }
 }
@@ -328,14 +423,18 @@ pub(crate) fn in_some_order<M: Compact>(
     model: &M,
     path: &[PathStep<M::State, M::Action>],
     save: impl Fn(&[Transition<M::State, M::Action>]) -> Result<String, ReplayError>,
-) -> Result<String, ReplayError>
-{
+) -> Result<String, ReplayError> {
     let take = |order: Vec<usize>| {
         let (mut state, mut steps) = (path[0].state, Vec::new());
         for number in order {
             let (action, before) = (path[number].action?, state);
             state = model.next_state(&before, action)?;
-            steps.push(Transition { number, action, before, after: state });
+            steps.push(Transition {
+                number,
+                action,
+                before,
+                after: state,
+            });
         }
         (state == path[path.len() - 1].state).then_some(steps)
     };
@@ -357,20 +456,35 @@ pub(crate) fn in_some_order<M: Compact>(
 fn replay(text: &str) -> Result<Vec<Expect>, ReplayError> {
     let mut expected = Vec::new();
     let scenario = Scenario::parse(text, "counterexample").map_err(ReplayError::simulation)?;
-    let options = RunOptions { sample_every: Some(scenario.sample_every()) };
+    let options = RunOptions {
+        sample_every: Some(scenario.sample_every()),
+    };
     for profile in scenario.variants() {
-        let spec = scenario.cluster_spec(profile).map_err(ReplayError::simulation)?;
-        let mut cluster = Simulation::new(&spec, scenario.seed()).map_err(ReplayError::simulation)?;
+        let spec = scenario
+            .cluster_spec(profile)
+            .map_err(ReplayError::simulation)?;
+        let mut cluster =
+            Simulation::new(&spec, scenario.seed()).map_err(ReplayError::simulation)?;
         let mut observer = ExpectationObserver::new(&scenario, profile);
-        let (_, summary) =
-            cluster.run(&options, &mut observer, &mut |_| true).map_err(ReplayError::simulation)?;
-        if let Some(failed) =
-            scenario.evaluate(profile, &observer, &summary).iter().find(|verdict| !verdict.held)
+        let (_, summary) = cluster
+            .run(&options, &mut observer, &mut |_| true)
+            .map_err(ReplayError::simulation)?;
+        if let Some(failed) = scenario
+            .evaluate(profile, &observer, &summary)
+            .iter()
+            .find(|verdict| !verdict.held)
         {
-            return Err(ReplayError::Diverged { expected: failed.wanted.clone(), got: failed.got.clone() });
+            return Err(ReplayError::Diverged {
+                expected: failed.wanted.clone(),
+                got: failed.got.clone(),
+            });
         }
-        let names: BTreeSet<_> =
-            summary.history.violations.iter().map(|found| found.property.name()).collect();
+        let names: BTreeSet<_> = summary
+            .history
+            .violations
+            .iter()
+            .map(|found| found.property.name())
+            .collect();
         expected.extend(names.into_iter().map(|name| Expect {
             that: format!("the run violates {name}"),
             under: vec![Named(*profile)],

@@ -5,7 +5,9 @@ use isrlab_checker::trace::Value;
 /// Converts the first letter to upper case.
 pub(crate) fn capitalize(text: &str) -> String {
     let mut letters = text.chars();
-    letters.next().map_or(String::new(), |first| first.to_uppercase().chain(letters).collect())
+    letters.next().map_or(String::new(), |first| {
+        first.to_uppercase().chain(letters).collect()
+    })
 }
 
 /// Converts a number to a trace value, and `None` to the text `unknown`.

@@ -2,13 +2,15 @@
 //!
 //! A comment directly above a key or a table is removed together with it.
 
-use crate::{Error, ms};
+use std::collections::BTreeMap;
+
 use isrlab_scenarios::file::Fault;
 use isrlab_sim::engine::SimDuration;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use toml_edit::ser::ValueSerializer;
 use toml_edit::{ArrayOfTables, DocumentMut, Item, Key, Table, TableLike, Value};
+
+use crate::{Error, ms};
 
 /// Headers of the tables whose keys the page offers as settings.
 pub const SETTING_TABLES: [&str; 4] = ["[settings]", "[[producer]]", "[[consumer]]", "[[topic]]"];
@@ -18,11 +20,23 @@ pub const SETTING_TABLES: [&str; 4] = ["[settings]", "[[producer]]", "[[consumer
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum Edit {
     /// Appends a number to the fault's name if the name is taken.
-    AddFault { fault: Box<Fault> },
-    RemoveFault { index: usize },
-    SetFaultKey { index: usize, key: String, value: String },
+    AddFault {
+        fault: Box<Fault>,
+    },
+    RemoveFault {
+        index: usize,
+    },
+    SetFaultKey {
+        index: usize,
+        key: String,
+        value: String,
+    },
     /// Changes every table with the header `table`, or adds one.
-    SetSetting { table: String, key: String, value: String },
+    SetSetting {
+        table: String,
+        key: String,
+        value: String,
+    },
 }
 
 /// The parts of a scenario that the page shows in its controls.
@@ -46,10 +60,19 @@ struct FaultTiming {
 impl Outline {
     pub fn of(text: &str) -> Result<Self, Error> {
         let document = &mut text.parse()?;
-        let faults = tables(document, "fault").into_iter().map(|table| FaultTiming::of(table)).collect();
+        let faults = tables(document, "fault")
+            .into_iter()
+            .map(|table| FaultTiming::of(table))
+            .collect();
         let mut settings = BTreeMap::from(SETTING_TABLES.map(|header| {
             let tables = tables(document, table_name(header));
-            (header, tables.into_iter().flat_map(|table| values(table)).collect::<BTreeMap<_, _>>())
+            (
+                header,
+                tables
+                    .into_iter()
+                    .flat_map(|table| values(table))
+                    .collect::<BTreeMap<_, _>>(),
+            )
         }));
         // A topic's value overrides the broker setting.
         let overrides = settings["[[topic]]"].clone();
@@ -62,13 +85,23 @@ impl FaultTiming {
     fn of(table: &dyn TableLike) -> Self {
         let values = values(table);
         let text = |key| values.get(key).map_or("", String::as_str);
-        let millis = |key| text(key).parse::<SimDuration>().ok().map(|duration| ms(duration.as_nanos()));
+        let millis = |key| {
+            text(key)
+                .parse::<SimDuration>()
+                .ok()
+                .map(|duration| ms(duration.as_nanos()))
+        };
         let (length_key, default_length) = match text("kind") {
             "crash" | "shutdown" | "power-loss" | "disk-loss" => ("restart.after", None),
             _ => ("for", Some(0.0)),
         };
         let length = millis(length_key).or(default_length);
-        FaultTiming { name: text("name").to_owned(), at: millis("at").unwrap_or(0.0), length, length_key }
+        FaultTiming {
+            name: text("name").to_owned(),
+            at: millis("at").unwrap_or(0.0),
+            length,
+            length_key,
+        }
     }
 }
 
@@ -79,7 +112,11 @@ impl Edit {
         document.remove("expect");
         match self {
             Edit::AddFault { mut fault } => {
-                let names = Vec::from_iter(tables(document, "fault").into_iter().map(|table| FaultTiming::of(table).name));
+                let names = Vec::from_iter(
+                    tables(document, "fault")
+                        .into_iter()
+                        .map(|table| FaultTiming::of(table).name),
+                );
                 let stem = fault.name.clone();
                 for number in 2.. {
                     if !names.contains(&fault.name) {
@@ -87,28 +124,54 @@ impl Edit {
                     }
                     fault.name = format!("{stem}-{number}");
                 }
-                push_table(document, "fault", fault.serialize(ValueSerializer::new()).expect("a fault is a table"));
+                push_table(
+                    document,
+                    "fault",
+                    fault
+                        .serialize(ValueSerializer::new())
+                        .expect("a fault is a table"),
+                );
             }
             Edit::RemoveFault { index } => match document.get_mut("fault") {
-                Some(Item::ArrayOfTables(faults)) if index < faults.len() => drop(faults.remove(index)),
-                Some(Item::Value(Value::Array(faults))) if index < faults.len() => drop(faults.remove(index)),
+                Some(Item::ArrayOfTables(faults)) if index < faults.len() => {
+                    drop(faults.remove(index))
+                }
+                Some(Item::Value(Value::Array(faults))) if index < faults.len() => {
+                    drop(faults.remove(index))
+                }
                 _ => return Err(Error::NoSuchFault),
             },
             Edit::SetFaultKey { index, key, value } => {
-                set(tables(document, "fault").into_iter().nth(index).ok_or(Error::NoSuchFault)?, &key, &value);
+                set(
+                    tables(document, "fault")
+                        .into_iter()
+                        .nth(index)
+                        .ok_or(Error::NoSuchFault)?,
+                    &key,
+                    &value,
+                );
             }
-            Edit::SetSetting { table: header, key, value } => {
+            Edit::SetSetting {
+                table: header,
+                key,
+                value,
+            } => {
                 let name = table_name(&header);
                 if name == "settings" {
                     document.entry(name).or_insert(Table::new().into());
                     // A topic's value would override the new one.
-                    for topic in tables(document, "topic").into_iter().filter(|topic| values(*topic).contains_key(&key)) {
+                    for topic in tables(document, "topic")
+                        .into_iter()
+                        .filter(|topic| values(*topic).contains_key(&key))
+                    {
                         set(topic, &key, &value);
                     }
                 } else if tables(document, name).is_empty() {
                     push_table(document, name, Value::InlineTable(Default::default()));
                 }
-                tables(document, name).into_iter().for_each(|table| set(table, &key, &value));
+                tables(document, name)
+                    .into_iter()
+                    .for_each(|table| set(table, &key, &value));
             }
         }
         Ok(document.to_string())
@@ -123,16 +186,21 @@ fn table_name(header: &str) -> &str {
 fn tables<'a>(document: &'a mut DocumentMut, name: &str) -> Vec<&'a mut dyn TableLike> {
     match document.get_mut(name) {
         Some(Item::ArrayOfTables(tables)) => tables.iter_mut().map(|table| table as _).collect(),
-        Some(Item::Value(Value::Array(array))) => {
-            array.iter_mut().filter_map(Value::as_inline_table_mut).map(|table| table as _).collect()
-        }
+        Some(Item::Value(Value::Array(array))) => array
+            .iter_mut()
+            .filter_map(Value::as_inline_table_mut)
+            .map(|table| table as _)
+            .collect(),
         item => Vec::from_iter(item.and_then(Item::as_table_like_mut)),
     }
 }
 
 /// Appends an inline table to the array of tables under a top-level key, in the array's notation.
 fn push_table(document: &mut DocumentMut, name: &str, table: Value) {
-    match (document.entry(name).or_insert(ArrayOfTables::new().into()), table) {
+    match (
+        document.entry(name).or_insert(ArrayOfTables::new().into()),
+        table,
+    ) {
         (Item::ArrayOfTables(tables), Value::InlineTable(table)) => tables.push(table.into_table()),
         (Item::Value(Value::Array(array)), table) => array.push(table),
         // Running the scenario reports the wrong type.
@@ -147,16 +215,33 @@ fn dotted(path: &[&Key]) -> String {
 
 /// Returns the values of a table as TOML, but strings without quotes.
 fn values(table: &dyn TableLike) -> BTreeMap<String, String> {
-    let text = |value: &Value| value.as_str().map_or_else(|| value.clone().decorated("", "").to_string(), str::to_owned);
-    table.get_values().into_iter().map(|(path, value)| (dotted(&path), text(value))).collect()
+    let text = |value: &Value| {
+        value.as_str().map_or_else(
+            || value.clone().decorated("", "").to_string(),
+            str::to_owned,
+        )
+    };
+    table
+        .get_values()
+        .into_iter()
+        .map(|(path, value)| (dotted(&path), text(value)))
+        .collect()
 }
 
 fn set(mut table: &mut dyn TableLike, key: &str, text: &str) {
-    let existing = table.get_values().into_iter().find(|(path, _)| dotted(path) == key);
-    let mut path: Vec<Key> = existing.map_or(vec![key.into()], |(path, _)| path.into_iter().cloned().collect());
+    let existing = table
+        .get_values()
+        .into_iter()
+        .find(|(path, _)| dotted(path) == key);
+    let mut path: Vec<Key> = existing.map_or(vec![key.into()], |(path, _)| {
+        path.into_iter().cloned().collect()
+    });
     let leaf = path.pop().expect("a path is never empty");
     for parent in path {
-        table = table.get_mut(&parent).and_then(Item::as_table_like_mut).expect("the path exists");
+        table = table
+            .get_mut(&parent)
+            .and_then(Item::as_table_like_mut)
+            .expect("the path exists");
     }
     let mut value: Value = text.parse().unwrap_or_else(|_| text.into());
     if text.is_empty() {
@@ -171,8 +256,9 @@ fn set(mut table: &mut dyn TableLike, key: &str, text: &str) {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use serde_json::json;
+
+    use super::*;
 
     const TEXT: &str = r#"# My scenario.
 title = "T"
@@ -197,7 +283,10 @@ restart.after = "1m"
 "#;
 
     fn edited(text: &str, edit: serde_json::Value) -> String {
-        serde_json::from_value::<Edit>(edit).unwrap().apply(text).unwrap()
+        serde_json::from_value::<Edit>(edit)
+            .unwrap()
+            .apply(text)
+            .unwrap()
     }
 
     fn outline(text: &str) -> serde_json::Value {
@@ -211,36 +300,59 @@ restart.after = "1m"
             { "name": "crash", "at": 0.5, "length": 60000.0, "length_key": "restart.after" },
         ]);
         assert_eq!(outline(TEXT)["faults"], faults);
-        assert_eq!(outline(TEXT)["settings"]["[settings]"]["min.insync.replicas"], "2");
+        assert_eq!(
+            outline(TEXT)["settings"]["[settings]"]["min.insync.replicas"],
+            "2"
+        );
     }
 
     #[test]
     fn changing_a_value_keeps_everything_else() {
         let set = |index: usize, key: &str, value: &str| {
-            edited(TEXT, json!({ "type": "set_fault_key", "index": index, "key": key, "value": value }))
+            edited(
+                TEXT,
+                json!({ "type": "set_fault_key", "index": index, "key": key, "value": value }),
+            )
         };
         assert_eq!(set(0, "for", "20s"), TEXT.replace("'60s'", "\"20s\""));
         assert_eq!(set(0, "at", "2s"), TEXT.replace("'1.5s'", "\"2s\""));
         assert_eq!(set(1, "restart.after", "5s"), TEXT.replace("1m", "5s"));
-        assert_eq!(set(1, "restart.after", ""), TEXT.replace("restart.after = \"1m\"\n", ""));
+        assert_eq!(
+            set(1, "restart.after", ""),
+            TEXT.replace("restart.after = \"1m\"\n", "")
+        );
     }
 
     #[test]
     fn a_new_fault_gets_a_free_name_and_drops_the_expectations() {
-        let fault = json!({ "name": "gc", "kind": "pause", "at": "3000ms", "broker": 1, "for": "20s" });
-        let text = edited(&format!("{TEXT}\n[[expect]]\nthat = 'x'\n"), json!({ "type": "add_fault", "fault": fault }));
+        let fault =
+            json!({ "name": "gc", "kind": "pause", "at": "3000ms", "broker": 1, "for": "20s" });
+        let text = edited(
+            &format!("{TEXT}\n[[expect]]\nthat = 'x'\n"),
+            json!({ "type": "add_fault", "fault": fault }),
+        );
         let table = "[[fault]]\nname = \"gc-2\"\nkind = \"pause\"\nat = \"3s\"\nbroker = 1\nfor = \"20s\"\n";
         assert_eq!(text, format!("{TEXT}\n{table}"));
-        assert_eq!(edited(&text, json!({ "type": "remove_fault", "index": 2 })), TEXT);
-        assert!(matches!(Edit::RemoveFault { index: 2 }.apply(TEXT), Err(Error::NoSuchFault)));
+        assert_eq!(
+            edited(&text, json!({ "type": "remove_fault", "index": 2 })),
+            TEXT
+        );
+        assert!(matches!(
+            Edit::RemoveFault { index: 2 }.apply(TEXT),
+            Err(Error::NoSuchFault)
+        ));
     }
 
     #[test]
     fn inline_arrays_of_faults_are_edited() {
         let fault = json!({ "name": "b", "kind": "crash", "at": "2s", "broker": 1 });
-        let text = edited("fault = [{ name = 'a', at = '1s' }]", json!({ "type": "add_fault", "fault": fault }));
+        let text = edited(
+            "fault = [{ name = 'a', at = '1s' }]",
+            json!({ "type": "add_fault", "fault": fault }),
+        );
         let text = edited(&text, json!({ "type": "remove_fault", "index": 0 }));
-        let faults = json!([{ "name": "b", "at": 2000.0, "length": null, "length_key": "restart.after" }]);
+        let faults =
+            json!([{ "name": "b", "at": 2000.0, "length": null, "length_key": "restart.after" }]);
         assert_eq!(outline(&text)["faults"], faults);
     }
 
@@ -248,6 +360,9 @@ restart.after = "1m"
     fn a_broker_setting_also_changes_the_topics_that_override_it() {
         let edit = json!({ "type": "set_setting", "table": "[settings]", "key": "min.insync.replicas", "value": "1" });
         let topic_changed = TEXT.replace("= 2 #", "= 1 #");
-        assert_eq!(edited(TEXT, edit), format!("{topic_changed}\n[settings]\n\"min.insync.replicas\" = 1\n"));
+        assert_eq!(
+            edited(TEXT, edit),
+            format!("{topic_changed}\n[settings]\n\"min.insync.replicas\" = 1\n")
+        );
     }
 }

@@ -10,15 +10,18 @@ mod playback;
 #[cfg(target_family = "wasm")]
 mod wasm;
 
-pub use page::{Backend, WORKER, page};
-
 use edit::{Edit, Outline, SETTING_TABLES};
-use isrlab_reports::document::{self, Section};
-use isrlab_reports::figure::{self, Figure};
-use isrlab_reports::{ReportError, output};
-use isrlab_runner::{ClusterSimulator, Control, Plan, Progress};
+use isrlab_reports::document::{
+    Section, {self},
+};
+use isrlab_reports::figure::{
+    Figure, {self},
+};
+use isrlab_reports::output;
+use isrlab_runner::{ClusterSimulator, Control, Plan, Progress, RunError};
 use isrlab_scenarios::{Scenario, keys_of, library};
 use isrlab_sim::protocol::Profile;
+pub use page::{Backend, WORKER, page};
 use playback::Playback;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -36,8 +39,13 @@ enum Request {
     /// Lists the scenarios, Kafka versions and settings for the page's menus.
     Options,
     /// Loads a scenario of the library, or the default scenario if `name` is empty.
-    Open { name: String },
-    Edit { text: String, edit: Edit },
+    Open {
+        name: String,
+    },
+    Edit {
+        text: String,
+        edit: Edit,
+    },
     Run {
         text: String,
         name: String,
@@ -81,7 +89,7 @@ enum Error {
     #[error(transparent)]
     Scenario(#[from] isrlab_scenarios::LoadError),
     #[error(transparent)]
-    Run(ReportError),
+    Run(RunError),
 }
 
 /// Handles one JSON request of the page, and returns the JSON response.
@@ -89,7 +97,8 @@ enum Error {
 /// The response to a failed request is `{"problem": MESSAGE}`. `threads` is passed on to the runner,
 /// and must be 1 in a browser. `control` stops a run and receives its progress.
 pub fn respond(request: &str, threads: usize, control: Control<'_>) -> String {
-    try_respond(request, threads, control).unwrap_or_else(|error| json!({ "problem": error.to_string() }).to_string())
+    try_respond(request, threads, control)
+        .unwrap_or_else(|error| json!({ "problem": error.to_string() }).to_string())
 }
 
 /// Returns how much of a run is done, from 0 to 100.
@@ -100,7 +109,8 @@ pub fn percent_done(progress: &Progress) -> u32 {
 fn try_respond(request: &str, threads: usize, control: Control<'_>) -> Result<String, Error> {
     let response = match serde_json::from_str(request)? {
         Request::Options => {
-            let title = |name| Scenario::from_library(name).map(|scenario| scenario.title().to_owned());
+            let title =
+                |name| Scenario::from_library(name).map(|scenario| scenario.title().to_owned());
             json!({
                 "scenarios": Vec::from_iter(library().iter().map(|entry| (entry.name, title(entry.name).ok()))),
                 "profiles": Vec::from_iter(Profile::all().map(|profile| profile.name)),
@@ -109,26 +119,45 @@ fn try_respond(request: &str, threads: usize, control: Control<'_>) -> Result<St
         }
         Request::Open { name } if name.is_empty() => json!({ "text": DEFAULT_SCENARIO }),
         Request::Open { name } => {
-            let entry = library().iter().find(|entry| entry.name == name).ok_or(Error::NoSuchScenario(name))?;
+            let entry = library()
+                .iter()
+                .find(|entry| entry.name == name)
+                .ok_or(Error::NoSuchScenario(name))?;
             json!({ "text": entry.text })
         }
         Request::Edit { text, edit } => json!({ "text": edit.apply(&text)? }),
         // This response can be large, so it is not built as a tree first.
-        Request::Run { text, name, profiles } => {
-            return Ok(serde_json::to_string(&run_scenario(&text, &name, &profiles, threads, control)?)?);
+        Request::Run {
+            text,
+            name,
+            profiles,
+        } => {
+            return Ok(serde_json::to_string(&run_scenario(
+                &text, &name, &profiles, threads, control,
+            )?)?);
         }
     };
     Ok(response.to_string())
 }
 
-fn run_scenario(text: &str, name: &str, profiles: &[String], threads: usize, control: Control<'_>) -> Result<RunResponse, Error> {
+fn run_scenario(
+    text: &str,
+    name: &str,
+    profiles: &[String],
+    threads: usize,
+    control: Control<'_>,
+) -> Result<RunResponse, Error> {
     // The text may come from a shared link. An origin without a folder keeps it from reading files.
     let origin = format!("{}.toml", name.replace(['/', '\\', ':'], "-"));
     let scenario = Scenario::parse(text, &origin)?;
     let mut plan = Plan::replay(limit_samples(scenario)?, &origin);
     if profiles.is_empty() {
         // Prefer Kafka versions to profiles that are only an ISR rule.
-        let versions = plan.profiles.iter().filter(|profile| !profile.changes.is_empty()).copied();
+        let versions = plan
+            .profiles
+            .iter()
+            .filter(|profile| !profile.changes.is_empty())
+            .copied();
         let versions: Vec<Profile> = versions.collect();
         if !versions.is_empty() {
             plan.profiles = versions;
@@ -137,34 +166,53 @@ fn run_scenario(text: &str, name: &str, profiles: &[String], threads: usize, con
         plan.profiles.drain(1.min(last)..last);
     } else {
         let parse = |name: &String| name.parse().map_err(|_| Error::NoSuchProfile(name.clone()));
-        plan.profiles = profiles.iter().take(PROFILES_MAX).map(parse).collect::<Result<_, _>>()?;
+        plan.profiles = profiles
+            .iter()
+            .take(PROFILES_MAX)
+            .map(parse)
+            .collect::<Result<_, _>>()?;
     }
     plan.threads = threads;
     let (report, recording) =
         output::record(&plan, &ClusterSimulator, control).map_err(|error| match error {
-            ReportError::Interrupted => Error::Stopped,
+            RunError::Interrupted => Error::Stopped,
             error => Error::Run(error),
         })?;
     if report.missing_total > 0 {
         return Err(Error::Stopped);
     }
     let document = document::replay(&report);
-    let is_shown = |section: &&Section| ["violations", "incidents", "lag", "results"].contains(&section.id);
-    let playbacks = plan.profiles.iter().zip(&recording.runs).map(|(profile, run)| {
-        let spec = plan.scenario.cluster_spec(profile)?;
-        Ok(Playback::of(&spec, &recording, run))
-    });
+    let is_shown =
+        |section: &&Section| ["violations", "incidents", "lag", "results"].contains(&section.id);
+    let playbacks = plan
+        .profiles
+        .iter()
+        .zip(&recording.runs)
+        .map(|(profile, run)| {
+            let spec = plan.scenario.cluster_spec(profile)?;
+            Ok(Playback::of(&spec, &recording, run))
+        });
     let faults = report.cells.iter().flat_map(|cell| &cell.exercised.faults);
     Ok(RunResponse {
         outline: Outline::of(text)?,
-        ineffective_faults: faults.filter(|(_, count)| *count == 0).map(|(name, _)| name.clone()).collect(),
+        ineffective_faults: faults
+            .filter(|(_, count)| *count == 0)
+            .map(|(name, _)| name.clone())
+            .collect(),
         title: report.title.clone(),
         about: report.about.clone(),
         duration_ms: ms(recording.duration_ns),
         verdict: document.verdict.markup().into_string(),
-        results: document.sections.iter().filter(is_shown).map(Section::html).collect(),
+        results: document
+            .sections
+            .iter()
+            .filter(is_shown)
+            .map(Section::html)
+            .collect(),
         playbacks: playbacks.collect::<Result<_, Error>>()?,
-        timeline: figure::figures(&report, &recording).into_iter().find(|figure| figure.name == "timeline"),
+        timeline: figure::figures(&report, &recording)
+            .into_iter()
+            .find(|figure| figure.name == "timeline"),
     })
 }
 
@@ -188,21 +236,29 @@ fn ms(ns: u64) -> f64 {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use serde_json::Value;
     use std::sync::atomic::AtomicBool;
+
+    use serde_json::Value;
+
+    use super::*;
 
     fn send(request: Value) -> Value {
         serde_json::from_str(&respond(
             &request.to_string(),
             2,
-            Control { stop: &AtomicBool::new(false), progress: &|_| () },
+            Control {
+                stop: &AtomicBool::new(false),
+                progress: &|_| (),
+            },
         ))
         .unwrap()
     }
 
     fn text_of(name: &str) -> String {
-        send(json!({ "type": "open", "name": name }))["text"].as_str().unwrap().to_owned()
+        send(json!({ "type": "open", "name": name }))["text"]
+            .as_str()
+            .unwrap()
+            .to_owned()
     }
 
     fn run(name: &str, profiles: &[&str]) -> Value {
@@ -212,7 +268,13 @@ mod tests {
     #[test]
     fn the_default_cluster_is_healthy_in_every_version() {
         let response = run("", &["kafka-0.10.1", "kafka-4.4"]);
-        assert!(response["verdict"].as_str().unwrap().contains("Every replica stayed in the ISR"), "{response}");
+        assert!(
+            response["verdict"]
+                .as_str()
+                .unwrap()
+                .contains("Every replica stayed in the ISR"),
+            "{response}"
+        );
         assert_eq!(response["playbacks"].as_array().unwrap().len(), 2);
         assert_eq!(response["playbacks"][1]["events"], json!([]));
     }
@@ -221,8 +283,17 @@ mod tests {
     fn a_killed_broker_is_fenced_and_the_causes_lead_back_to_the_fault() {
         let response = run("broker-killed", &["kafka-4.4"]);
         let events = response["playbacks"][0]["events"].as_array().unwrap();
-        let leader = events.iter().find(|event| event["summary"].as_str().unwrap().contains("leads orders-0"));
-        let causes = leader.unwrap()["causes"].as_array().unwrap().iter().map(|line| line.as_str().unwrap());
+        let leader = events.iter().find(|event| {
+            event["summary"]
+                .as_str()
+                .unwrap()
+                .contains("leads orders-0")
+        });
+        let causes = leader.unwrap()["causes"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|line| line.as_str().unwrap());
         let causes: Vec<&str> = causes.collect();
         assert!(causes[0].contains("fenced broker 1"), "{causes:?}");
         assert!(causes.last().unwrap().contains("\"killed\""), "{causes:?}");
@@ -231,33 +302,73 @@ mod tests {
     /// Returns the causes of the first event whose summary contains `words`.
     fn causes(name: &str, profile: &str, words: &str) -> String {
         let events = run(name, &[profile])["playbacks"][0]["events"].take();
-        let found = events.as_array().unwrap().iter().find(|event| event["summary"].to_string().contains(words));
+        let found = events
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|event| event["summary"].to_string().contains(words));
         found.unwrap_or_else(|| panic!("no {words:?} in {events}"))["causes"].to_string()
     }
 
     #[test]
     fn refusals_and_losses_lead_back_to_a_fault() {
         for (name, profile, summary, reason) in [
-            ("under-min-isr", "kafka-4.4", "NOT_ENOUGH_REPLICAS", "smaller than min.insync.replicas"),
-            ("zombie-leader", "kafka-4.4", "REQUEST_TIMED_OUT", "fenced broker 1"),
+            (
+                "under-min-isr",
+                "kafka-4.4",
+                "NOT_ENOUGH_REPLICAS",
+                "smaller than min.insync.replicas",
+            ),
+            (
+                "zombie-leader",
+                "kafka-4.4",
+                "REQUEST_TIMED_OUT",
+                "fenced broker 1",
+            ),
             ("zombie-leader", "kafka-4.4", "still acts", "no heartbeat"),
             ("zombie-leader", "kafka-4.4", "truncates", "fenced broker 1"),
-            ("zombie-leader", "kafka-2.6", "is refused", "fenced broker 1"),
-            ("unclean-election", "kafka-4.4", " lost", "No member of the ISR was available"),
-            ("rolling-restart", "kafka-4.4", "fenced", "controlled shutdown"),
-            ("acks-one-loses", "kafka-4.4", " lost", "waited only for the leader"),
+            (
+                "zombie-leader",
+                "kafka-2.6",
+                "is refused",
+                "fenced broker 1",
+            ),
+            (
+                "unclean-election",
+                "kafka-4.4",
+                " lost",
+                "No member of the ISR was available",
+            ),
+            (
+                "rolling-restart",
+                "kafka-4.4",
+                "fenced",
+                "controlled shutdown",
+            ),
+            (
+                "acks-one-loses",
+                "kafka-4.4",
+                " lost",
+                "waited only for the leader",
+            ),
         ] {
             let causes = causes(name, profile, summary);
-            assert!(causes.contains(reason) && causes.contains("The scenario has a fault"), "{summary}: {causes}");
+            assert!(
+                causes.contains(reason) && causes.contains("The scenario has a fault"),
+                "{summary}: {causes}"
+            );
         }
     }
 
     #[test]
     fn only_a_leader_that_misses_its_replacement_is_stale() {
-        let stale =
-            |name| run(name, &["kafka-4.4"])["playbacks"][0]["partitions"][0]["history"]["stale_leaders"].take();
+        let stale = |name| {
+            run(name, &["kafka-4.4"])["playbacks"][0]["partitions"][0]["history"]["stale_leaders"]
+                .take()
+        };
         assert_eq!(stale("broker-killed"), json!([]));
-        let [[from, until, broker]]: [[f64; 3]; 1] = serde_json::from_value(stale("zombie-leader")).unwrap();
+        let [[from, until, broker]]: [[f64; 3]; 1] =
+            serde_json::from_value(stale("zombie-leader")).unwrap();
         assert!(
             (37e3..41e3).contains(&from) && (90e3..91e3).contains(&until) && broker == 1.0,
             "{from} {until}"
@@ -267,7 +378,8 @@ mod tests {
     #[test]
     fn errors_name_a_line_and_no_file_is_read() {
         let problem = |text: &str| {
-            send(json!({ "type": "run", "text": text, "name": "mine", "profiles": [] }))["problem"].to_string()
+            send(json!({ "type": "run", "text": text, "name": "mine", "profiles": [] }))["problem"]
+                .to_string()
         };
         assert!(problem("titel = 3").contains("mine.toml:1"));
         let reads = text_of("").replace("rate = \"300/s\"", "arrivals = \"/etc/passwd\"");

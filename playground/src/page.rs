@@ -1,6 +1,6 @@
 //! Assembles the HTML page from the files in `web/`.
 
-use isrlab_reports::document::html::{FIGURE_SCRIPT, PageTemplate, PAGE_SCRIPT};
+use isrlab_reports::document::html::{FIGURE_SCRIPT, PAGE_SCRIPT, PageTemplate};
 use maud::{PreEscaped, html};
 
 /// The content of `worker.js`, which [`Backend::Wasm`] needs.
@@ -21,7 +21,10 @@ pub enum Backend {
 pub fn page(backend: Backend, name: &str, text: &str) -> String {
     let (backend, extra_policy) = match backend {
         Backend::Server => ("server", "; connect-src 'self'"),
-        Backend::Wasm => ("wasm", " 'wasm-unsafe-eval'; connect-src 'self'; worker-src 'self'"),
+        Backend::Wasm => (
+            "wasm",
+            " 'wasm-unsafe-eval'; connect-src 'self'; worker-src 'self'",
+        ),
     };
     let frame = PageTemplate {
         kind: "play",

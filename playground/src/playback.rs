@@ -1,12 +1,13 @@
 //! The data from which the page draws the cluster at any time of a run (`web/cluster.js`).
 
-use crate::events::{Event, broker_events, describe_outage, events};
-use crate::ms;
-use isrlab_reports::layout::Layout;
 use isrlab_reports::recording::{PartitionRecording, Recording, RunRecording};
+use isrlab_runner::layout::Layout;
 use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::cluster::spec::{FaultKind, LinkEnd, LinkSelector, Node};
 use serde::Serialize;
+
+use crate::events::{Event, broker_events, describe_outage, events};
+use crate::ms;
 
 /// Limits the samples that the page gets, summed over all partitions.
 const SAMPLES_MAX: usize = 20_000;
@@ -88,28 +89,58 @@ impl Playback {
         let changes: Vec<_> = broker_events(run).collect();
         let broker = |id: i32| {
             let changes = changes.iter().filter(|(_, broker, _)| *broker == id);
-            Broker { id, changes: changes.map(|(at, _, change)| (ms(*at), *change)).collect() }
+            Broker {
+                id,
+                changes: changes.map(|(at, _, change)| (ms(*at), *change)).collect(),
+            }
         };
         let layout = Layout::of(spec);
         let recorded = recording.all_partitions(run);
-        let samples: usize = recorded.iter().map(|partition| partition.samples.at.len()).sum();
-        let partitions = layout.partitions.iter().zip(&recorded).map(|(name, partition)| Partition {
-            name: name.to_string(),
-            brokers: name.brokers.clone(),
-            history: History::of(partition, samples / SAMPLES_MAX + 1),
-        });
-        let faults = spec.faults.iter().zip(&run.faults).map(|(fault, recorded)| {
-            (&fault.kind, recorded.windows.iter().map(|&(from, until)| (ms(from), ms(until))).collect())
-        });
-        let failovers =
-            faults.clone().filter(|(kind, _)| matches!(kind, FaultKind::ControllerFailover { .. }));
+        let samples: usize = recorded
+            .iter()
+            .map(|partition| partition.samples.at.len())
+            .sum();
+        let partitions = layout
+            .partitions
+            .iter()
+            .zip(&recorded)
+            .map(|(name, partition)| Partition {
+                name: name.to_string(),
+                brokers: name.brokers.clone(),
+                history: History::of(partition, samples / SAMPLES_MAX + 1),
+            });
+        let faults = spec
+            .faults
+            .iter()
+            .zip(&run.faults)
+            .map(|(fault, recorded)| {
+                (
+                    &fault.kind,
+                    recorded
+                        .windows
+                        .iter()
+                        .map(|&(from, until)| (ms(from), ms(until)))
+                        .collect(),
+                )
+            });
+        let failovers = faults
+            .clone()
+            .filter(|(kind, _)| matches!(kind, FaultKind::ControllerFailover { .. }));
         Playback {
             profile: spec.profile.name,
             has_zookeeper: spec.profile.controller.has_zookeeper(),
             brokers: spec.brokers.iter().map(|spec| broker(spec.id)).collect(),
             partitions: partitions.collect(),
-            producers: spec.producers.iter().map(|producer| producer.name.clone()).collect(),
-            consumers: spec.consumers.iter().map(|consumer| consumer.name.clone()).collect(),
+            producers: spec
+                .producers
+                .iter()
+                .map(|producer| producer.name.clone())
+                .collect(),
+            consumers: spec
+                .consumers
+                .iter()
+                .map(|consumer| consumer.name.clone())
+                .collect(),
             interval: ms(run.overview.interval.as_nanos()),
             traffic: run
                 .overview
@@ -121,7 +152,9 @@ impl Playback {
                     consumed: totals.read,
                 })
                 .collect(),
-            link_faults: faults.filter_map(|(kind, windows)| LinkFault::of(kind, windows)).collect(),
+            link_faults: faults
+                .filter_map(|(kind, windows)| LinkFault::of(kind, windows))
+                .collect(),
             controller_outages: failovers.flat_map(|(_, windows)| windows).collect(),
             events: events(spec, run, &layout, &recorded),
         }
@@ -131,15 +164,30 @@ impl Playback {
 impl History {
     /// Keeps one sample in `stride`.
     fn of(partition: &PartitionRecording, stride: usize) -> Option<History> {
-        let PartitionRecording { samples, timeline, stale_leaders, .. } = partition;
+        let PartitionRecording {
+            samples,
+            timeline,
+            stale_leaders,
+            ..
+        } = partition;
         let replicas = samples.replicas.iter().map(|replica| Replica {
-            isr: replica.isr.iter().map(|&(at, is_in)| (ms(at), is_in)).collect(),
+            isr: replica
+                .isr
+                .iter()
+                .map(|&(at, is_in)| (ms(at), is_in))
+                .collect(),
             offsets: replica.log.iter().copied().step_by(stride).collect(),
         });
-        let outages =
-            timeline.unwritable.iter().map(|&(from, to, reason)| (ms(from), ms(to), describe_outage(reason)));
+        let outages = timeline
+            .unwritable
+            .iter()
+            .map(|&(from, to, reason)| (ms(from), ms(to), describe_outage(reason)));
         (!samples.replicas.is_empty()).then(|| History {
-            leaders: timeline.leaders.iter().map(|&(at, leader)| (ms(at), leader)).collect(),
+            leaders: timeline
+                .leaders
+                .iter()
+                .map(|&(at, leader)| (ms(at), leader))
+                .collect(),
             stale_leaders: stale_leaders
                 .iter()
                 .map(|&(from, to, broker)| (ms(from), ms(to), broker))
@@ -163,7 +211,10 @@ impl LinkFault {
                 LinkEnd::Broker(id) => id.to_string(),
                 LinkEnd::Client(_) => "clients".to_owned(),
             });
-            [client.collect(), link.broker.iter().map(i32::to_string).collect()]
+            [
+                client.collect(),
+                link.broker.iter().map(i32::to_string).collect(),
+            ]
         };
         let (ends, state) = match kind {
             FaultKind::Partition { from, to, .. } => {
@@ -174,6 +225,10 @@ impl LinkFault {
             FaultKind::LinkLoss { link, .. } => (ends(link), "lossy"),
             _ => return None,
         };
-        Some(LinkFault { ends, state, windows })
+        Some(LinkFault {
+            ends,
+            state,
+            windows,
+        })
     }
 }

@@ -2,9 +2,10 @@
 // The lint counts `no_mangle` and `extern` blocks as unsafe code.
 #![allow(unsafe_code)]
 
-use isrlab_runner::Control;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Mutex, PoisonError};
+
+use isrlab_runner::Control;
 
 #[link(wasm_import_module = "page")]
 unsafe extern "C" {
@@ -27,12 +28,18 @@ pub extern "C" fn alloc(bytes: usize) -> *const u8 {
 pub extern "C" fn respond() -> usize {
     let mut buffer = BUFFER.lock().unwrap_or_else(PoisonError::into_inner);
     let request = String::from_utf8_lossy(&buffer).into_owned();
-    let control = Control { stop: &AtomicBool::new(false), progress: &|done| progress(crate::percent_done(done)) };
+    let control = Control {
+        stop: &AtomicBool::new(false),
+        progress: &|done| progress(crate::percent_done(done)),
+    };
     *buffer = crate::respond(&request, 1, control).into_bytes();
     buffer.len()
 }
 
 #[unsafe(no_mangle)]
 pub extern "C" fn response_ptr() -> *const u8 {
-    BUFFER.lock().unwrap_or_else(PoisonError::into_inner).as_ptr()
+    BUFFER
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .as_ptr()
 }

@@ -4,13 +4,13 @@
 //! one thread ÷ (threads × the time with that many threads): 1.0 is linear. It is wall time, so the
 //! machine must be idle. All files of a sweep are written.
 
-use cpu_time::ProcessTime;
-use isrlab_reports::folder::{FolderKind, Seeds};
-use isrlab_runner::{Control, default_plots};
-use isrlab_runner::{ClusterSimulator, Plan};
-use isrlab_scenarios::Scenario;
 use std::sync::atomic::AtomicBool;
 use std::time::Instant;
+
+use cpu_time::ProcessTime;
+use isrlab_runner::folder::{FolderKind, Seeds};
+use isrlab_runner::{ClusterSimulator, Control, Plan, default_plots};
+use isrlab_scenarios::Scenario;
 
 const ROUNDS: usize = 5;
 
@@ -18,20 +18,40 @@ const ROUNDS: usize = 5;
 fn measure(threads: usize, seeds: u64) -> (f64, f64, usize) {
     let folder = tempfile::tempdir().expect("a folder for the benchmark");
     let scenario = Scenario::from_library("flapping-map").expect("a scenario of the library");
-    let axes = scenario.sweep().expect("it has a [sweep] table").axes.clone();
+    let axes = scenario
+        .sweep()
+        .expect("it has a [sweep] table")
+        .axes
+        .clone();
     let plan = Plan {
         kind: FolderKind::Sweep,
         axes,
-        seeds: Seeds { first: 1, count: seeds },
+        seeds: Seeds {
+            first: 1,
+            count: seeds,
+        },
         threads,
         out: Some(folder.path().join("sweep")),
         plots: default_plots(),
         ..Plan::replay(scenario, "flapping-map")
     };
-    let control = Control { stop: &AtomicBool::new(false), progress: &|_| {} };
+    let control = Control {
+        stop: &AtomicBool::new(false),
+        progress: &|_| {},
+    };
     let (wall, cpu) = (Instant::now(), ProcessTime::now());
-    let report = isrlab_runner::SweepRunner { simulator: &ClusterSimulator, reporter: &isrlab_reports::output::SweepFiles, control }.start(&plan).expect("the sweep runs");
-    (wall.elapsed().as_secs_f64(), cpu.elapsed().as_secs_f64(), report.manifest.runs_finished)
+    let report = isrlab_runner::SweepRunner {
+        simulator: &ClusterSimulator,
+        reporter: &isrlab_reports::output::SweepFiles,
+        control,
+    }
+    .start(&plan)
+    .expect("the sweep runs");
+    (
+        wall.elapsed().as_secs_f64(),
+        cpu.elapsed().as_secs_f64(),
+        report.manifest.runs_finished,
+    )
 }
 
 fn median(mut values: Vec<f64>) -> f64 {
@@ -54,14 +74,23 @@ fn main() {
             runs = done;
         }
     }
-    let medians: Vec<(f64, f64)> = times.into_iter().map(|(wall, cpu)| (median(wall), median(cpu))).collect();
+    let medians: Vec<(f64, f64)> = times
+        .into_iter()
+        .map(|(wall, cpu)| (median(wall), median(cpu)))
+        .collect();
     println!(
         "flapping-map, {runs} runs of 120 s of virtual time, medians of {rounds}; efficiency 1.0 is linear"
     );
-    println!("{:>7}  {:>8}  {:>8}  {:>9}  {:>10}", "threads", "wall s", "CPU s", "runs/s", "efficiency");
+    println!(
+        "{:>7}  {:>8}  {:>8}  {:>9}  {:>10}",
+        "threads", "wall s", "CPU s", "runs/s", "efficiency"
+    );
     for (index, (wall, cpu)) in medians.iter().enumerate() {
         let threads = index + 1;
         let efficiency = medians[0].0 / (threads as f64 * wall);
-        println!("{threads:>7}  {wall:>8.2}  {cpu:>8.2}  {:>9.0}  {efficiency:>10.2}", runs as f64 / wall);
+        println!(
+            "{threads:>7}  {wall:>8.2}  {cpu:>8.2}  {:>9.0}  {efficiency:>10.2}",
+            runs as f64 / wall
+        );
     }
 }

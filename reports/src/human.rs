@@ -1,8 +1,9 @@
 //! Formats numbers and lists for people.
 
+use std::fmt::Display;
+
 use itertools::Itertools;
 use num_traits::AsPrimitive;
-use std::fmt::Display;
 
 /// One of the formatting functions of this module.
 pub type Format = fn(f64) -> String;
@@ -22,7 +23,10 @@ pub fn duration(ms: f64) -> String {
     } else if rounded < 1_000.0 {
         format!("{rounded} ms")
     } else if rounded < 600_000.0 {
-        format!("{} s", trimmed(ms / 1_000.0, if rounded < 100_000.0 { 3 } else { 1 }))
+        format!(
+            "{} s",
+            trimmed(ms / 1_000.0, if rounded < 100_000.0 { 3 } else { 1 })
+        )
     } else {
         let minutes = (ms / 60_000.0).round() as u64;
         match (minutes / 60, minutes % 60) {
@@ -69,8 +73,16 @@ pub fn share(share: f64) -> String {
 /// Formats a number with at most `decimals` decimals and no trailing zeros.
 pub fn trimmed(value: f64, decimals: usize) -> String {
     let text = format!("{value:.decimals$}");
-    let text = if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.') } else { &text };
-    if text == "-0" { "0".to_owned() } else { text.to_owned() }
+    let text = if text.contains('.') {
+        text.trim_end_matches('0').trim_end_matches('.')
+    } else {
+        &text
+    };
+    if text == "-0" {
+        "0".to_owned()
+    } else {
+        text.to_owned()
+    }
 }
 
 /// Joins names: `a`, `a and b`, `a, b and c`.
@@ -84,12 +96,21 @@ pub fn listed(names: impl IntoIterator<Item: Display>) -> String {
 /// Converts the first letter to upper case.
 pub fn capitalized(text: &str) -> String {
     let mut letters = text.chars();
-    letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
+    letters
+        .next()
+        .into_iter()
+        .flat_map(char::to_uppercase)
+        .chain(letters)
+        .collect()
 }
 
 /// Formats a count with the matching form of a phrase: `1 property is`, `2 properties are`.
 pub fn plural(value: impl AsPrimitive<f64>, one: &str, many: &str) -> String {
-    format!("{} {}", count(value), if value.as_() == 1.0 { one } else { many })
+    format!(
+        "{} {}",
+        count(value),
+        if value.as_() == 1.0 { one } else { many }
+    )
 }
 
 /// Formats a count with a noun whose plural ends in `s`: `1 replica`, `2 replicas`.
@@ -99,7 +120,11 @@ pub fn counted(value: impl AsPrimitive<f64>, noun: &str) -> String {
 
 /// Formats consecutive seeds: `seed 1`, `seeds 1 to 20`.
 pub fn seeds(first: u64, count: u64) -> String {
-    if count < 2 { format!("seed {first}") } else { format!("seeds {first} to {}", first + (count - 1)) }
+    if count < 2 {
+        format!("seed {first}")
+    } else {
+        format!("seeds {first} to {}", first + (count - 1))
+    }
 }
 
 #[cfg(test)]
@@ -127,12 +152,19 @@ mod tests {
 
     #[test]
     fn counts_are_grouped() {
-        for (value, expected) in
-            [(0.0, "0"), (6.25, "6.25"), (999.0, "999"), (12_000.0, "12,000"), (-1_234_567.5, "-1,234,567.5")]
-        {
+        for (value, expected) in [
+            (0.0, "0"),
+            (6.25, "6.25"),
+            (999.0, "999"),
+            (12_000.0, "12,000"),
+            (-1_234_567.5, "-1,234,567.5"),
+        ] {
             assert_eq!(count(value), expected);
         }
-        assert_eq!([counted(1, "replica"), counted(2, "replica")], ["1 replica", "2 replicas"]);
+        assert_eq!(
+            [counted(1, "replica"), counted(2, "replica")],
+            ["1 replica", "2 replicas"]
+        );
     }
 
     #[test]

@@ -32,6 +32,5 @@ pub mod sweep_report;
 pub mod table;
 pub mod trace;
 
-pub use isrlab_runner::{ExitCode, ReportError, VERSION, VerdictKind, evaluate, folder, layout};
 pub use results::Report;
 pub use sweep_report::SweepReport;

@@ -1,16 +1,17 @@
 //! The results of a replay, and the statistics of one cell.
 
-use crate::human;
-use crate::folder::Manifest;
-use crate::evaluate::{ExitCode, RunViolation, VerdictKind};
-use crate::recording::{BrokerEvent, Incident};
-use crate::stats::{Moments, Quantiles, share_bounds};
-use isrlab_runner::{Cell, Plan, RunDetails, RunOutcome, RunRecord, SHARES};
+use isrlab_runner::evaluate::{RunViolation, VerdictKind};
+use isrlab_runner::folder::Manifest;
+use isrlab_runner::{Cell, ExitCode, Plan, RunDetails, RunOutcome, RunRecord, SHARES};
 use isrlab_scenarios::ShareRule;
 use isrlab_sim::cluster::{Exercised, METRICS};
 use isrlab_sim::history::Cause;
 use isrlab_sim::properties::Property;
 use serde::Serialize;
+
+use crate::human;
+use crate::recording::{BrokerEvent, Incident};
+use crate::stats::{Moments, Quantiles, share_bounds};
 
 /// One metric over the runs of a cell.
 #[derive(Clone, Debug, Default)]
@@ -88,7 +89,11 @@ impl ExpectationResult {
     pub fn kind(&self) -> VerdictKind {
         match (self.share, self.worst()) {
             (Some(rule), VerdictKind::Held | VerdictKind::Violated) => {
-                let bounds = share_bounds(self.held + self.premise_never_met, self.runs(), rule.confidence);
+                let bounds = share_bounds(
+                    self.held + self.premise_never_met,
+                    self.runs(),
+                    rule.confidence,
+                );
                 if bounds.low >= rule.share {
                     VerdictKind::Held
                 } else if bounds.high < rule.share {
@@ -150,20 +155,42 @@ impl CellResult {
     }
 
     pub(crate) fn add(&mut self, plan: &Plan, record: &RunRecord) {
-        let RunOutcome::Finished { verdicts, violations, details, .. } = &record.outcome else { return };
+        let RunOutcome::Finished {
+            verdicts,
+            violations,
+            details,
+            ..
+        } = &record.outcome
+        else {
+            return;
+        };
         let (cell, seed) = plan.run(record.run);
-        let RunDetails { exercised, untested, unhealthy_at_end } = details;
+        let RunDetails {
+            exercised,
+            untested,
+            unhealthy_at_end,
+        } = details;
         if self.runs_finished == 0 {
             self.untested.clone_from(untested);
         }
-        self.untested.retain(|(property, _)| untested.iter().any(|(own, _)| own == property));
+        self.untested
+            .retain(|(property, _)| untested.iter().any(|(own, _)| own == property));
         self.unhealthy_at_end = self.unhealthy_at_end.max(*unhealthy_at_end);
         for found in violations {
-            match self.violations.iter_mut().find(|known| known.first.is_like(found)) {
+            match self
+                .violations
+                .iter_mut()
+                .find(|known| known.first.is_like(found))
+            {
                 Some(known) => known.runs += 1,
                 None => {
                     let command = plan.repeat_command(cell, seed);
-                    self.violations.push(CellViolation { first: found.clone(), seed, runs: 1, command });
+                    self.violations.push(CellViolation {
+                        first: found.clone(),
+                        seed,
+                        runs: 1,
+                        command,
+                    });
                 }
             }
         }
@@ -179,7 +206,10 @@ impl CellResult {
             }
         }
         for verdict in verdicts {
-            let at = self.expectations.iter().position(|known| known.index == verdict.index);
+            let at = self
+                .expectations
+                .iter()
+                .position(|known| known.index == verdict.index);
             let at = at.unwrap_or_else(|| {
                 self.expectations.push(empty_result(plan, verdict.index));
                 self.expectations.len() - 1
@@ -206,7 +236,11 @@ impl CellResult {
 
 /// The result of an expectation before the first run.
 fn empty_result(plan: &Plan, index: usize) -> ExpectationResult {
-    let known = plan.scenario.expectations().iter().find(|known| known.index() == index);
+    let known = plan
+        .scenario
+        .expectations()
+        .iter()
+        .find(|known| known.index() == index);
     let [got, wanted, premise, command] = Default::default();
     ExpectationResult {
         index,
@@ -217,7 +251,13 @@ fn empty_result(plan: &Plan, index: usize) -> ExpectationResult {
         premise_never_met: 0,
         violated: 0,
         inconclusive: 0,
-        first: FirstCase { seed: 0, got, wanted, premise, command },
+        first: FirstCase {
+            seed: 0,
+            got,
+            wanted,
+            premise,
+            command,
+        },
     }
 }
 
@@ -305,13 +345,22 @@ impl Report {
     pub fn not_exercised(&self) -> Vec<NotExercised> {
         let ran = self.cells.iter().filter(|cell| cell.runs_finished > 0);
         ran.flat_map(|cell| {
-            let faults = cell.exercised.faults.iter().filter(|(_, count)| *count == 0);
+            let faults = cell
+                .exercised
+                .faults
+                .iter()
+                .filter(|(_, count)| *count == 0);
             let faults = faults.map(|(name, _)| format!("fault '{name}' never happened"));
-            let premises =
-                cell.expectations.iter().filter(|known| known.kind() == VerdictKind::PremiseNeverMet);
-            let premises =
-                premises.map(|known| format!("expectation '{}' was never tested", known.expectation));
-            faults.chain(premises).map(|what| NotExercised { criterion: cell.name.clone(), what })
+            let premises = cell
+                .expectations
+                .iter()
+                .filter(|known| known.kind() == VerdictKind::PremiseNeverMet);
+            let premises = premises
+                .map(|known| format!("expectation '{}' was never tested", known.expectation));
+            faults.chain(premises).map(|what| NotExercised {
+                criterion: cell.name.clone(),
+                what,
+            })
         })
         .collect()
     }
@@ -331,11 +380,23 @@ pub fn violation_facts(violation: &RunViolation) -> String {
     };
     let others = match violation.partitions - 1 {
         0 => String::new(),
-        others => format!(" and {}", human::plural(others as f64, "other partition", "other partitions")),
+        others => format!(
+            " and {}",
+            human::plural(others as f64, "other partition", "other partitions")
+        ),
     };
     let at = human::time(violation.at_ns as f64 / 1e6);
-    let cause = if violation.cause == Cause::Unknown.name() { "cause" } else { "cause:" };
-    let allowed =
-        violation.allowed_by.as_ref().map_or_else(String::new, |setting| format!("; allowed by {setting}"));
-    format!("{records}in {}{others}, first at {at}; {cause} {}{allowed}", violation.partition, violation.cause)
+    let cause = if violation.cause == Cause::Unknown.name() {
+        "cause"
+    } else {
+        "cause:"
+    };
+    let allowed = violation
+        .allowed_by
+        .as_ref()
+        .map_or_else(String::new, |setting| format!("; allowed by {setting}"));
+    format!(
+        "{records}in {}{others}, first at {at}; {cause} {}{allowed}",
+        violation.partition, violation.cause
+    )
 }

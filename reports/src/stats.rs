@@ -1,8 +1,9 @@
 //! Statistics over seeds: mean with a t interval, share with a Wilson interval, quantiles.
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 use statrs::distribution::{Beta, ContinuousCDF, StudentsT};
-use std::collections::BTreeMap;
 
 /// An interval that covers the true value with 95 % confidence.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
@@ -61,7 +62,10 @@ impl Moments {
     pub fn mean_interval(&self) -> Option<Interval> {
         let deviation = self.standard_deviation()?;
         let half = t_quantile_975(self.count - 1) * deviation / (self.count as f64).sqrt();
-        Some(Interval { low: self.mean - half, high: self.mean + half })
+        Some(Interval {
+            low: self.mean - half,
+            high: self.mean + half,
+        })
     }
 }
 
@@ -76,7 +80,8 @@ fn t_quantile_975(degrees: u64) -> f64 {
         let z = NORMAL_QUANTILE_975;
         return z + (z * z * z + z) / (4.0 * degrees as f64);
     }
-    let distribution = StudentsT::new(0.0, 1.0, degrees as f64).expect("the degrees of freedom are above 0");
+    let distribution =
+        StudentsT::new(0.0, 1.0, degrees as f64).expect("the degrees of freedom are above 0");
     (distribution.inverse_cdf(0.975) * 1e6).round() / 1e6
 }
 
@@ -91,8 +96,16 @@ pub fn wilson_interval(hits: u64, total: u64) -> Option<Interval> {
     let middle = (share + z * z / (2.0 * n)) / scale;
     let half = z / scale * (share * (1.0 - share) / n + z * z / (4.0 * n * n)).sqrt();
     // The ends are exactly 0 and 1 there; rounding must not take them below or above.
-    let low = if hits == 0 { 0.0 } else { (middle - half).max(0.0) };
-    let high = if hits == total { 1.0 } else { (middle + half).min(1.0) };
+    let low = if hits == 0 {
+        0.0
+    } else {
+        (middle - half).max(0.0)
+    };
+    let high = if hits == total {
+        1.0
+    } else {
+        (middle + half).min(1.0)
+    };
     Some(Interval { low, high })
 }
 
@@ -105,8 +118,16 @@ pub fn share_bounds(hits: u64, total: u64, confidence: f64) -> Interval {
         let beta = Beta::new(a as f64, b as f64).expect("both shapes are above 0");
         (beta.inverse_cdf(p) * 1e9).round() / 1e9
     };
-    let low = if hits == 0 { 0.0 } else { quantile(hits, total - hits + 1, 1.0 - confidence) };
-    let high = if hits == total { 1.0 } else { quantile(hits + 1, total - hits, confidence) };
+    let low = if hits == 0 {
+        0.0
+    } else {
+        quantile(hits, total - hits + 1, 1.0 - confidence)
+    };
+    let high = if hits == total {
+        1.0
+    } else {
+        quantile(hits + 1, total - hits, confidence)
+    };
     Interval { low, high }
 }
 
@@ -150,7 +171,10 @@ impl Quantiles {
         let last = self.total.checked_sub(1)?;
         let rank = share.clamp(0.0, 1.0) * last as f64;
         let below = rank.floor();
-        let (low, high) = (self.observation(below as u64)?, self.observation((below as u64 + 1).min(last))?);
+        let (low, high) = (
+            self.observation(below as u64)?,
+            self.observation((below as u64 + 1).min(last))?,
+        );
         Some(low + (high - low) * (rank - below))
     }
 
@@ -167,8 +191,16 @@ impl Quantiles {
     fn key(&self, value: f64) -> u64 {
         // Both zeros are one value.
         let bits = (value + 0.0).to_bits();
-        let ordered = if bits >> 63 == 1 { !bits } else { bits | 1 << 63 };
-        if self.is_binned { ordered >> BINNED_BITS } else { ordered }
+        let ordered = if bits >> 63 == 1 {
+            !bits
+        } else {
+            bits | 1 << 63
+        };
+        if self.is_binned {
+            ordered >> BINNED_BITS
+        } else {
+            ordered
+        }
     }
 
     fn value(&self, key: u64) -> f64 {
@@ -176,8 +208,16 @@ impl Quantiles {
         if self.is_binned && key == 1 << (63 - BINNED_BITS) {
             return 0.0;
         }
-        let ordered = if self.is_binned { (key << BINNED_BITS) | 1 << (BINNED_BITS - 1) } else { key };
-        f64::from_bits(if ordered >> 63 == 1 { ordered & !(1 << 63) } else { !ordered })
+        let ordered = if self.is_binned {
+            (key << BINNED_BITS) | 1 << (BINNED_BITS - 1)
+        } else {
+            key
+        };
+        f64::from_bits(if ordered >> 63 == 1 {
+            ordered & !(1 << 63)
+        } else {
+            !ordered
+        })
     }
 }
 
@@ -186,17 +226,26 @@ mod tests {
     use super::*;
 
     fn close(found: f64, expected: f64, within: f64) {
-        assert!((found - expected).abs() <= within, "{found} is not {expected} within {within}");
+        assert!(
+            (found - expected).abs() <= within,
+            "{found} is not {expected} within {within}"
+        );
     }
 
     #[test]
     fn moments_of_a_small_sample() {
         let mut seen = Moments::default();
-        assert_eq!((seen.mean(), seen.min(), seen.mean_interval()), (None, None, None));
+        assert_eq!(
+            (seen.mean(), seen.min(), seen.mean_interval()),
+            (None, None, None)
+        );
         for value in [2.0, 4.0, 4.0, 4.0, 5.0, 5.0, 7.0, 9.0] {
             seen.add(value);
         }
-        assert_eq!((seen.mean(), seen.min(), seen.max()), (Some(5.0), Some(2.0), Some(9.0)));
+        assert_eq!(
+            (seen.mean(), seen.min(), seen.max()),
+            (Some(5.0), Some(2.0), Some(9.0))
+        );
         close(seen.standard_deviation().unwrap(), 2.138_089_935, 1e-9);
         // scipy.stats.t.interval(0.95, 7, loc=5, scale=2.13809/sqrt(8))
         let interval = seen.mean_interval().unwrap();
@@ -259,9 +308,15 @@ mod tests {
             seen.add(value);
         }
         // numpy.quantile([7, -1, 3, 2], [0, 0.05, 0.25, 0.5, 0.75, 0.95, 1])
-        for (share, wanted) in
-            [(0.0, -1.0), (0.05, -0.55), (0.25, 1.25), (0.5, 2.5), (0.75, 4.0), (0.95, 6.4), (1.0, 7.0)]
-        {
+        for (share, wanted) in [
+            (0.0, -1.0),
+            (0.05, -0.55),
+            (0.25, 1.25),
+            (0.5, 2.5),
+            (0.75, 4.0),
+            (0.95, 6.4),
+            (1.0, 7.0),
+        ] {
             close(seen.at(share).unwrap(), wanted, 1e-12);
         }
         let mut zeros = Quantiles::default();
@@ -276,14 +331,21 @@ mod tests {
         for index in 0..200_000u64 {
             seen.add((index * 7_919 % 200_000) as f64 - 100_000.0);
         }
-        assert!(!seen.is_exact() && seen.counts.len() < 40_000, "{}", seen.counts.len());
+        assert!(
+            !seen.is_exact() && seen.counts.len() < 40_000,
+            "{}",
+            seen.counts.len()
+        );
         let mut zeros = seen.clone();
         (0..300_000).for_each(|_| zeros.add(0.0));
         assert_eq!(zeros.at(0.5), Some(0.0));
         for share in [0.05, 0.25, 0.6, 0.95] {
             let exact = share * 199_999.0 - 100_000.0;
             let found = seen.at(share).unwrap();
-            assert!((found - exact).abs() <= exact.abs() * 0.001, "{found} is not near {exact}");
+            assert!(
+                (found - exact).abs() <= exact.abs() * 0.001,
+                "{found} is not near {exact}"
+            );
         }
     }
 }

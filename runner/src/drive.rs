@@ -3,22 +3,26 @@
 //! A run that finishes early waits in a reorder buffer. A run starts only within a window after the
 //! oldest unfinished run, so the buffer stays small.
 
-use crate::ReportError;
-use crate::folder::FolderKind;
-use crate::journal::Journal;
-use crate::evaluate::{verdicts, violations};
-use crate::output::{Output, RunContext, RunObserver, RunOutput};
-use crate::plan::{self, Plan};
-use crate::record::{RunOutcome, RunRecord};
-use crate::simulate::{RunStop, Simulator};
-use isrlab_scenarios::ExpectationObserver;
-use isrlab_sim::engine::SimTime;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+
+use isrlab_scenarios::ExpectationObserver;
+use isrlab_sim::engine::SimTime;
+
+use crate::RunError;
+use crate::evaluate::{verdicts, violations};
+use crate::folder::FolderKind;
+use crate::journal::Journal;
+use crate::output::{Output, RunContext, RunObserver, RunOutput};
+use crate::plan::{
+    Plan, {self},
+};
+use crate::record::{RunOutcome, RunRecord};
+use crate::simulate::{RunStop, Simulator};
 
 /// Limits the memory that a mistyped `--threads` takes.
 const THREADS_MAX: usize = 1_024;
@@ -59,17 +63,25 @@ pub fn run_all<O: Output>(
     control: Control<'_>,
     output: O,
     observe: &Observe<'_, O>,
-) -> Result<O, ReportError> {
-    let driver = Driver { plan, simulator, control, journal: None, observe: Some(observe) };
-    driver.run(RunQueue::new(output, 0..plan.runs()))?.deliver_rest()
+) -> Result<O, RunError> {
+    let driver = Driver {
+        plan,
+        simulator,
+        control,
+        journal: None,
+        observe: Some(observe),
+    };
+    driver
+        .run(RunQueue::new(output, 0..plan.runs()))?
+        .deliver_rest()
 }
 
-pub fn thread_pool(plan: &Plan) -> Result<rayon::ThreadPool, ReportError> {
+pub fn thread_pool(plan: &Plan) -> Result<rayon::ThreadPool, RunError> {
     let threads = plan.threads.clamp(1, plan.runs().clamp(1, THREADS_MAX));
     rayon::ThreadPoolBuilder::new()
         .num_threads(threads)
         .build()
-        .map_err(|error| ReportError::refused(format!("{threads} threads: {error}")))
+        .map_err(|error| RunError::refused(format!("{threads} threads: {error}")))
 }
 
 /// The runs that have yet to start, and the reorder buffer.
@@ -79,7 +91,7 @@ pub struct RunQueue<O: Output> {
     /// The number of the run that `output` gets next.
     next_delivery: usize,
     buffer: BTreeMap<usize, (RunRecord, O::Data)>,
-    error: Option<ReportError>,
+    error: Option<RunError>,
     has_panicked: bool,
 }
 
@@ -119,12 +131,14 @@ impl<O: Output> RunQueue<O> {
     }
 
     /// Delivers the buffered runs despite the gaps between them.
-    pub fn deliver_rest(mut self) -> Result<O, ReportError> {
-        self.buffer.into_values().try_for_each(|(record, data)| self.output.add(record, data))?;
+    pub fn deliver_rest(mut self) -> Result<O, RunError> {
+        self.buffer
+            .into_values()
+            .try_for_each(|(record, data)| self.output.add(record, data))?;
         Ok(self.output)
     }
 
-    pub fn into_result(mut self) -> Result<Self, ReportError> {
+    pub fn into_result(mut self) -> Result<Self, RunError> {
         self.error.take().map_or(Ok(self), Err)
     }
 }
@@ -141,7 +155,7 @@ pub struct Driver<'a, O: Output> {
 
 impl<O: Output> Driver<'_, O> {
     /// Does the runs that `queue` lacks.
-    pub fn run(&self, queue: RunQueue<O>) -> Result<RunQueue<O>, ReportError> {
+    pub fn run(&self, queue: RunQueue<O>) -> Result<RunQueue<O>, RunError> {
         let shared = Shared {
             driver: self,
             runs_done_before: queue.runs_finished(),
@@ -156,7 +170,11 @@ impl<O: Output> Driver<'_, O> {
         } else {
             thread_pool(self.plan)?.broadcast(|_| shared.work());
         }
-        shared.queue.into_inner().unwrap_or_else(PoisonError::into_inner).into_result()
+        shared
+            .queue
+            .into_inner()
+            .unwrap_or_else(PoisonError::into_inner)
+            .into_result()
     }
 }
 
@@ -192,7 +210,8 @@ impl<O: Output> Shared<'_, O> {
             let (number, seed) = plan.run(run);
             let cell = cached.take().filter(|cell| cell.number == number);
             let cell = cell.map_or_else(|| plan.prepare(number), Ok);
-            if let Err(error) = cell.and_then(|cell| self.simulate(run, seed, cached.insert(cell))) {
+            if let Err(error) = cell.and_then(|cell| self.simulate(run, seed, cached.insert(cell)))
+            {
                 self.lock().error.get_or_insert(error);
             }
             self.queue_changed.notify_all();
@@ -218,21 +237,39 @@ impl<O: Output> Shared<'_, O> {
             if queue.unstarted.is_empty() || queue.unstarted.start < queue.next_delivery + window {
                 return queue.unstarted.next();
             }
-            let woken = self.queue_changed.wait_timeout(queue, CANCEL_CHECK_INTERVAL);
+            let woken = self
+                .queue_changed
+                .wait_timeout(queue, CANCEL_CHECK_INTERVAL);
             queue = woken.unwrap_or_else(PoisonError::into_inner).0;
         }
         None
     }
 
     /// Does one run and adds it to the queue. An interrupted run of a sweep is dropped: a resume repeats it.
-    fn simulate(&self, run: usize, seed: u64, cell: &plan::Cell) -> Result<(), ReportError> {
-        let Driver { plan, simulator, journal, observe, .. } = *self.driver;
+    fn simulate(&self, run: usize, seed: u64, cell: &plan::Cell) -> Result<(), RunError> {
+        let Driver {
+            plan,
+            simulator,
+            journal,
+            observe,
+            ..
+        } = *self.driver;
         let is_replay = plan.kind == FolderKind::Replay;
         let profile = &cell.spec.profile;
-        let active = ActiveRun { shared: self, run, wants_flush: Cell::new(false), has_failed: Cell::new(false) };
+        let active = ActiveRun {
+            shared: self,
+            run,
+            wants_flush: Cell::new(false),
+            has_failed: Cell::new(false),
+        };
         let expectations = ExpectationObserver::new(&cell.scenario, profile);
         let mut observer = match observe {
-            Some(observe) => observe(RunContext { cell, seed, expectations, output: &active }),
+            Some(observe) => observe(RunContext {
+                cell,
+                seed,
+                expectations,
+                output: &active,
+            }),
             None => Box::new(expectations),
         };
         let mut reported_ns = 0;
@@ -248,17 +285,30 @@ impl<O: Output> Shared<'_, O> {
         };
         let mut expectations = cell.scenario.expectations().iter();
         let is_sampled = is_replay
-            || expectations.any(|expectation| expectation.applies_to(profile) && expectation.needs_samples());
+            || expectations
+                .any(|expectation| expectation.applies_to(profile) && expectation.needs_samples());
         let sample_every = is_sampled.then(|| cell.scenario.sample_every());
-        let stop = simulator.run(&cell.spec, seed, sample_every, observer.as_mut(), &mut keep_going);
+        let stop = simulator.run(
+            &cell.spec,
+            seed,
+            sample_every,
+            observer.as_mut(),
+            &mut keep_going,
+        );
         let (outcome, summary) = match stop {
             RunStop::Finished(summary) => {
                 let verdicts = verdicts(cell, observer.expectations(), &summary);
-                (RunOutcome::finished(&summary, verdicts, violations(cell, &summary.history)), summary)
+                (
+                    RunOutcome::finished(&summary, verdicts, violations(cell, &summary.history)),
+                    summary,
+                )
             }
-            RunStop::Interrupted(summary) if is_replay => {
-                (RunOutcome::Interrupted { reached_ns: summary.duration_ns }, summary)
-            }
+            RunStop::Interrupted(summary) if is_replay => (
+                RunOutcome::Interrupted {
+                    reached_ns: summary.duration_ns,
+                },
+                summary,
+            ),
             RunStop::Interrupted(_) => return Ok(()),
             RunStop::Refused(reason) => return Err(plan.cannot_run(cell.number, &reason)),
         };
@@ -273,7 +323,8 @@ impl<O: Output> Shared<'_, O> {
 
     /// `reported_ns` is the virtual time of this run at its previous report.
     fn report_progress(&self, now_ns: u64, reported_ns: &mut u64) {
-        self.virtual_ns_done.fetch_add(now_ns.saturating_sub(*reported_ns), Ordering::Relaxed);
+        self.virtual_ns_done
+            .fetch_add(now_ns.saturating_sub(*reported_ns), Ordering::Relaxed);
         *reported_ns = now_ns.max(*reported_ns);
         let Driver { plan, control, .. } = self.driver;
         (control.progress)(&Progress {
@@ -293,7 +344,7 @@ struct ActiveRun<'a, O: Output> {
 }
 
 impl<O: Output> RunOutput<O> for ActiveRun<'_, O> {
-    fn write_if_next(&self, write: &mut dyn FnMut(&mut O) -> Result<(), ReportError>) {
+    fn write_if_next(&self, write: &mut dyn FnMut(&mut O) -> Result<(), RunError>) {
         let mut queue = self.shared.lock();
         if !queue.has_failed() && self.run == queue.next_delivery {
             queue.error = write(&mut queue.output).err();
@@ -301,7 +352,7 @@ impl<O: Output> RunOutput<O> for ActiveRun<'_, O> {
         self.has_failed.set(queue.has_failed());
     }
 
-    fn fail(&self, error: ReportError) {
+    fn fail(&self, error: RunError) {
         self.shared.lock().error.get_or_insert(error);
         self.has_failed.set(true);
     }

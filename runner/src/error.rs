@@ -1,18 +1,28 @@
 //! The error of runs and of their files.
 
-use crate::exit::ExitCode;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use crate::exit::ExitCode;
+
 /// Each variant maps to an [exit code](Self::exit_code). The message follows `error: `.
 #[derive(Debug, thiserror::Error)]
-pub enum ReportError {
+pub enum RunError {
     /// `action` is a verb. `advice` is empty or starts with `; `.
     #[error("failed to {action} {}: {source}{advice}", path.display())]
-    Io { action: &'static str, path: PathBuf, source: io::Error, advice: &'static str },
+    Io {
+        action: &'static str,
+        path: PathBuf,
+        source: io::Error,
+        advice: &'static str,
+    },
     /// A file has invalid content.
     #[error("{}{}: {problem}", path.display(), line.map(|line| format!(", line {line}")).unwrap_or_default())]
-    Input { path: PathBuf, line: Option<u64>, problem: String },
+    Input {
+        path: PathBuf,
+        line: Option<u64>,
+        problem: String,
+    },
     /// The request is invalid, so a retry would fail again.
     #[error("{0}")]
     Refused(String),
@@ -22,13 +32,20 @@ pub enum ReportError {
     #[error("interrupted before there was a result")]
     Interrupted,
     /// Slurm jobs were submitted, and the user chose not to wait for them.
-    #[error("Wait for the result with isrlab sweep --resume {folder} --on slurm\nCancel the jobs with scancel --name {job_name}")]
+    #[error(
+        "Wait for the result with isrlab sweep --resume {folder} --on slurm\nCancel the jobs with scancel --name {job_name}"
+    )]
     Detached { folder: String, job_name: String },
 }
 
-impl ReportError {
+impl RunError {
     pub fn io(action: &'static str, path: &Path, source: io::Error) -> Self {
-        ReportError::Io { action, path: path.to_owned(), source, advice: "" }
+        RunError::Io {
+            action,
+            path: path.to_owned(),
+            source,
+            advice: "",
+        }
     }
 
     /// An error while results were written to their folder.
@@ -43,22 +60,30 @@ impl ReportError {
             }
             _ => "",
         };
-        ReportError::Io { action, path: path.to_owned(), source, advice }
+        RunError::Io {
+            action,
+            path: path.to_owned(),
+            source,
+            advice,
+        }
     }
 
     pub fn input(path: &Path, line: Option<u64>, problem: impl Into<String>) -> Self {
-        ReportError::Input { path: path.to_owned(), line, problem: problem.into() }
+        RunError::Input {
+            path: path.to_owned(),
+            line,
+            problem: problem.into(),
+        }
     }
 
     pub fn refused(message: impl Into<String>) -> Self {
-        ReportError::Refused(message.into())
+        RunError::Refused(message.into())
     }
 
     pub fn exit_code(&self) -> ExitCode {
         match self {
-            ReportError::Input { .. } | ReportError::Refused(_) => ExitCode::BadInput,
+            RunError::Input { .. } | RunError::Refused(_) => ExitCode::BadInput,
             _ => ExitCode::Inconclusive,
         }
     }
 }
-

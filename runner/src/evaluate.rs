@@ -1,12 +1,13 @@
 //! Evaluates one run: its violations, its expectations, and the exit code that follows from them.
 
-pub use crate::exit::ExitCode;
-use crate::plan::Cell;
 use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::cluster::RunSummary;
 use isrlab_sim::history::{Cause, Findings};
 use isrlab_sim::properties::Property;
 use serde::{Deserialize, Serialize};
+
+use crate::exit::ExitCode;
+use crate::plan::Cell;
 
 /// The verdict on an expectation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,8 +69,14 @@ pub struct RunVerdict {
 }
 
 /// Evaluates the expectations of a run that reached its end.
-pub fn verdicts(cell: &Cell, observer: &ExpectationObserver, summary: &RunSummary) -> Vec<RunVerdict> {
-    let verdicts = cell.scenario.evaluate(&cell.spec.profile, observer, summary);
+pub fn verdicts(
+    cell: &Cell,
+    observer: &ExpectationObserver,
+    summary: &RunSummary,
+) -> Vec<RunVerdict> {
+    let verdicts = cell
+        .scenario
+        .evaluate(&cell.spec.profile, observer, summary);
     let verdicts = verdicts.into_iter().map(|verdict| RunVerdict {
         index: verdict.index,
         kind: match (verdict.held, verdict.premise_held) {
@@ -141,7 +148,12 @@ impl RunViolation {
     /// Returns whether both can be merged: they agree in property, cause, allowing setting and expectation.
     pub fn is_like(&self, other: &RunViolation) -> bool {
         (&self.property, &self.cause, &self.allowed_by, self.expected)
-            == (&other.property, &other.cause, &other.allowed_by, other.expected)
+            == (
+                &other.property,
+                &other.cause,
+                &other.allowed_by,
+                other.expected,
+            )
     }
 
     /// Returns the statement of the property.
@@ -154,7 +166,9 @@ impl RunViolation {
 
     /// Returns the explanation of the cause, in complete sentences.
     pub fn explanation(&self) -> &'static str {
-        Cause::all().find(|cause| cause.name() == self.cause).map_or("", |found| found.describe().1)
+        Cause::all()
+            .find(|cause| cause.name() == self.cause)
+            .map_or("", |found| found.describe().1)
     }
 }
 
@@ -171,7 +185,9 @@ pub fn violations(cell: &Cell, findings: &Findings) -> Vec<RunViolation> {
             property: violation.property.name().to_owned(),
             cause: violation.cause.name().to_owned(),
             allowed_by: violation.allowed_by.map(|setting| setting.to_string()),
-            expected: cell.scenario.expects(&cell.spec.profile, violation, findings),
+            expected: cell
+                .scenario
+                .expects(&cell.spec.profile, violation, findings),
             at_ns: violation.at.as_nanos(),
             partition: cell.layout.partitions[violation.partition].to_string(),
             partitions: 1,
@@ -179,7 +195,8 @@ pub fn violations(cell: &Cell, findings: &Findings) -> Vec<RunViolation> {
         };
         match merged.iter_mut().find(|known| known.is_like(&found)) {
             Some(known) => {
-                (known.partitions, known.records) = (known.partitions + 1, known.records + found.records)
+                (known.partitions, known.records) =
+                    (known.partitions + 1, known.records + found.records)
             }
             None => merged.push(found),
         }

@@ -21,9 +21,10 @@ impl ExitCode {
     pub fn worst(codes: impl IntoIterator<Item = ExitCode>) -> ExitCode {
         use ExitCode::*;
         let rank = |code: &ExitCode| {
-            [Held, Inconclusive, NothingRan, BadInput, Violated, Bug].iter().position(|own| own == code)
+            [Held, Inconclusive, NothingRan, BadInput, Violated, Bug]
+                .iter()
+                .position(|own| own == code)
         };
         codes.into_iter().max_by_key(rank).unwrap_or(Held)
     }
 }
-

@@ -3,13 +3,14 @@
 //! Each run is one line of JSON, written by one call as soon as the run has ended. A killed sweep
 //! resumes from the journal: an incomplete last line is removed, and its run is repeated.
 
-use super::record::RunRecord;
-use crate::ReportError;
-use crate::folder::{Folder, open_member};
 use std::fs::File;
 use std::io::{BufRead, BufReader, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
+
+use super::record::RunRecord;
+use crate::RunError;
+use crate::folder::{Folder, open_member};
 
 pub const JOURNAL: &str = "journal.jsonl";
 
@@ -23,19 +24,25 @@ pub struct Journal {
 
 impl Journal {
     /// Begins a journal; its first line identifies the sweep.
-    pub fn create(folder: &Folder, header: &str) -> Result<Self, ReportError> {
-        let journal = Journal { path: folder.file(JOURNAL), file: Mutex::new((folder.create(JOURNAL)?, 0)) };
+    pub fn create(folder: &Folder, header: &str) -> Result<Self, RunError> {
+        let journal = Journal {
+            path: folder.file(JOURNAL),
+            file: Mutex::new((folder.create(JOURNAL)?, 0)),
+        };
         journal.write_line(header.to_owned().into_bytes())?;
         Ok(journal)
     }
 
     /// Begins the journal of a shard; `None` if another worker has begun it.
-    pub fn claim(path: &Path, header: &str) -> Result<Option<Self>, ReportError> {
+    pub fn claim(path: &Path, header: &str) -> Result<Option<Self>, RunError> {
         let file = match File::create_new(path) {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => return Ok(None),
-            file => file.map_err(|source| ReportError::results("create", path, source))?,
+            file => file.map_err(|source| RunError::results("create", path, source))?,
         };
-        let journal = Journal { path: path.to_owned(), file: Mutex::new((file, 0)) };
+        let journal = Journal {
+            path: path.to_owned(),
+            file: Mutex::new((file, 0)),
+        };
         journal.write_line(header.into())?;
         Ok(Some(journal))
     }
@@ -44,9 +51,11 @@ impl Journal {
     pub fn read(
         path: &Path,
         header: &str,
-        mut visit: impl FnMut(RunRecord) -> Result<(), ReportError>,
-    ) -> Result<u64, ReportError> {
-        let Some(mut file) = open_member(path)? else { return Ok(0) };
+        mut visit: impl FnMut(RunRecord) -> Result<(), RunError>,
+    ) -> Result<u64, RunError> {
+        let Some(mut file) = open_member(path)? else {
+            return Ok(0);
+        };
         let (mut length, mut number) = (0, 0);
         each_line(path, &mut file, |line| {
             number += 1;
@@ -61,13 +70,16 @@ impl Journal {
     }
 
     /// The run in the last complete line. Only the end of the file is read.
-    pub fn last_run(path: &Path) -> Result<Option<usize>, ReportError> {
-        let Some(mut file) = open_member(path)? else { return Ok(None) };
-        let failed = |source| ReportError::io("read", path, source);
+    pub fn last_run(path: &Path) -> Result<Option<usize>, RunError> {
+        let Some(mut file) = open_member(path)? else {
+            return Ok(None);
+        };
+        let failed = |source| RunError::io("read", path, source);
         let (length, mut window) = (file.metadata().map_err(failed)?.len(), 4_096);
         loop {
             let mut end = Vec::new();
-            file.seek(SeekFrom::Start(length.saturating_sub(window))).map_err(failed)?;
+            file.seek(SeekFrom::Start(length.saturating_sub(window)))
+                .map_err(failed)?;
             file.read_to_end(&mut end).map_err(failed)?;
             if let [_unfinished, line, _earlier] =
                 end.rsplitn(3, |byte| *byte == b'\n').collect::<Vec<_>>()[..]
@@ -90,7 +102,7 @@ impl Journal {
         folder: &Folder,
         header: &str,
         mut accept: impl FnMut(RunRecord) -> bool,
-    ) -> Result<Self, ReportError> {
+    ) -> Result<Self, RunError> {
         let path = folder.file(JOURNAL);
         if open_member(&path)?.is_none() {
             return Journal::create(folder, header);
@@ -99,15 +111,24 @@ impl Journal {
             .read(true)
             .write(true)
             .open(&path)
-            .map_err(|source| ReportError::io("open", &path, source))?;
+            .map_err(|source| RunError::io("open", &path, source))?;
         let mut line = 1;
         let length = Journal::read(&path, header, |record| {
             line += 1;
-            if accept(record) { Ok(()) } else { Err(damaged(&path, line)) }
+            if accept(record) {
+                Ok(())
+            } else {
+                Err(damaged(&path, line))
+            }
         })?;
-        let truncated = file.set_len(length).and_then(|()| file.seek(SeekFrom::Start(length)));
-        truncated.map_err(|source| ReportError::io("truncate", &path, source))?;
-        let journal = Journal { path, file: Mutex::new((file, length)) };
+        let truncated = file
+            .set_len(length)
+            .and_then(|()| file.seek(SeekFrom::Start(length)));
+        truncated.map_err(|source| RunError::io("truncate", &path, source))?;
+        let journal = Journal {
+            path,
+            file: Mutex::new((file, length)),
+        };
         if length == 0 {
             journal.write_line(header.to_owned().into_bytes())?;
         }
@@ -115,16 +136,16 @@ impl Journal {
     }
 
     /// The number of runs in the journal of a folder.
-    pub fn count(folder: &Path) -> Result<usize, ReportError> {
+    pub fn count(folder: &Path) -> Result<usize, RunError> {
         Ok(count_lines(&folder.join(JOURNAL))?.saturating_sub(1))
     }
 
     /// Appends a run. After an error the file has no partial line.
-    pub fn append(&self, record: &RunRecord) -> Result<(), ReportError> {
+    pub fn append(&self, record: &RunRecord) -> Result<(), RunError> {
         self.write_line(serde_json::to_vec(record).expect("a record is plain data"))
     }
 
-    fn write_line(&self, mut line: Vec<u8>) -> Result<(), ReportError> {
+    fn write_line(&self, mut line: Vec<u8>) -> Result<(), RunError> {
         line.push(b'\n');
         let mut guard = self.file.lock().unwrap_or_else(PoisonError::into_inner);
         let (file, length) = &mut *guard;
@@ -132,21 +153,23 @@ impl Journal {
             // If this fails, too, the first error is still the one to report.
             let _ = file.set_len(*length);
             let _ = file.seek(SeekFrom::Start(*length));
-            return Err(ReportError::results("write", &self.path, source));
+            return Err(RunError::results("write", &self.path, source));
         }
         *length += line.len() as u64;
         Ok(())
     }
 }
 
-pub fn damaged(path: &Path, line: u64) -> ReportError {
+pub fn damaged(path: &Path, line: u64) -> RunError {
     let problem = "is not as isrlab wrote it for this sweep; nothing was changed. Delete the file from this line on to \
                    keep the runs above it, or start again with --restart";
-    ReportError::input(path, Some(line), problem)
+    RunError::input(path, Some(line), problem)
 }
 
-fn count_lines(path: &Path) -> Result<usize, ReportError> {
-    let Some(mut file) = open_member(path)? else { return Ok(0) };
+fn count_lines(path: &Path) -> Result<usize, RunError> {
+    let Some(mut file) = open_member(path)? else {
+        return Ok(0);
+    };
     let mut lines = 0;
     each_line(path, &mut file, |_| {
         lines += 1;
@@ -159,12 +182,14 @@ fn count_lines(path: &Path) -> Result<usize, ReportError> {
 fn each_line(
     path: &Path,
     file: &mut File,
-    mut visit: impl FnMut(&[u8]) -> Result<(), ReportError>,
-) -> Result<(), ReportError> {
+    mut visit: impl FnMut(&[u8]) -> Result<(), RunError>,
+) -> Result<(), RunError> {
     let (mut reader, mut line) = (BufReader::new(file), Vec::new());
     loop {
         line.clear();
-        reader.read_until(b'\n', &mut line).map_err(|source| ReportError::io("read", path, source))?;
+        reader
+            .read_until(b'\n', &mut line)
+            .map_err(|source| RunError::io("read", path, source))?;
         match line.strip_suffix(b"\n") {
             Some(line) => visit(line)?,
             None => return Ok(()),
@@ -178,10 +203,15 @@ mod tests {
     use super::*;
 
     fn record(run: usize) -> RunRecord {
-        RunRecord { run, outcome: RunOutcome::Interrupted { reached_ns: 10u64.pow(run as u32) } }
+        RunRecord {
+            run,
+            outcome: RunOutcome::Interrupted {
+                reached_ns: 10u64.pow(run as u32),
+            },
+        }
     }
 
-    fn resumed(folder: &Folder) -> Result<(Journal, Vec<RunRecord>), ReportError> {
+    fn resumed(folder: &Folder) -> Result<(Journal, Vec<RunRecord>), RunError> {
         let mut known = Vec::new();
         let journal = Journal::resume(folder, "{}", |record| {
             known.push(record);
@@ -196,7 +226,9 @@ mod tests {
         let folder = Folder::open(lab.path()).unwrap();
         let journal = Journal::create(&folder, "{}").unwrap();
         let records: Vec<RunRecord> = [2, 0, 1].map(record).to_vec();
-        records.iter().for_each(|record| journal.append(record).unwrap());
+        records
+            .iter()
+            .for_each(|record| journal.append(record).unwrap());
         let path = folder.file(JOURNAL);
         let bytes = std::fs::read(&path).unwrap();
         for cut in 0..=bytes.len() {
@@ -209,7 +241,11 @@ mod tests {
             assert_eq!(known, records[..whole], "cut at {cut}");
             journal.append(&record(9)).unwrap();
             let (_, known) = resumed(&folder).unwrap();
-            assert_eq!((known.len(), known.last()), (whole + 1, Some(&record(9))), "cut at {cut}");
+            assert_eq!(
+                (known.len(), known.last()),
+                (whole + 1, Some(&record(9))),
+                "cut at {cut}"
+            );
             assert_eq!(Journal::count(lab.path()).unwrap(), whole + 1);
         }
     }
@@ -218,10 +254,16 @@ mod tests {
     fn a_damaged_line_is_reported_and_nothing_is_lost() {
         let lab = tempfile::tempdir().unwrap();
         let folder = Folder::open(lab.path()).unwrap();
-        for (text, wanted) in [("{}\n{\"run\":\nnot whole\n", "line 2"), ("another sweep\n", "line 1")] {
+        for (text, wanted) in [
+            ("{}\n{\"run\":\nnot whole\n", "line 2"),
+            ("another sweep\n", "line 1"),
+        ] {
             std::fs::write(folder.file(JOURNAL), text).unwrap();
             let message = resumed(&folder).unwrap_err().to_string();
-            assert!(message.contains("journal.jsonl") && message.contains(wanted), "{message}");
+            assert!(
+                message.contains("journal.jsonl") && message.contains(wanted),
+                "{message}"
+            );
             assert_eq!(std::fs::read_to_string(folder.file(JOURNAL)).unwrap(), text);
         }
     }

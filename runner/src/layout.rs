@@ -1,8 +1,9 @@
 //! Maps the partition and replica indexes of a run to topic names and broker ids.
 
+use std::fmt::Write;
+
 use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::protocol::ReplicaSet;
-use std::fmt::Write;
 
 /// One partition: its topic, its number, its replicas.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,6 +55,8 @@ impl Layout {
                 brokers: spec.replicas_ever((index, number)),
             })
         });
-        Layout { partitions: partitions.collect() }
+        Layout {
+            partitions: partitions.collect(),
+        }
     }
 }

@@ -11,10 +11,10 @@
 
 mod drive;
 mod error;
+pub mod evaluate;
 mod exit;
 pub mod folder;
 mod journal;
-pub mod evaluate;
 pub mod layout;
 mod output;
 mod plan;
@@ -25,10 +25,12 @@ mod simulate;
 mod sweep;
 
 pub use drive::{Control, Progress, run_all};
-pub use error::ReportError;
-pub use exit::ExitCode;
+pub use error::RunError;
 pub use evaluate::VerdictKind;
-pub use output::{Output, RunContext, RunObserver, RunOutput, SweepReporter, SweepWriter, VisitRecord};
+pub use exit::ExitCode;
+pub use output::{
+    Output, RunContext, RunObserver, RunOutput, SweepReporter, SweepWriter, VisitRecord,
+};
 pub use plan::{Cell, Plan, default_plots, plottable, point_of, quoted};
 pub use record::{RunDetails, RunOutcome, RunRecord};
 pub use share::{SHARES, Share};

@@ -1,13 +1,15 @@
 //! The traits through which results leave the runner.
 
-use crate::ReportError;
+use std::ops::Range;
+use std::path::Path;
+
+use isrlab_scenarios::ExpectationObserver;
+use isrlab_sim::cluster::{Observer, RunSummary};
+
+use crate::RunError;
 use crate::folder::{FileEntry, Folder, Manifest};
 use crate::plan::{Cell, Plan};
 use crate::record::{RunOutcome, RunRecord};
-use isrlab_scenarios::ExpectationObserver;
-use isrlab_sim::cluster::{Observer, RunSummary};
-use std::ops::Range;
-use std::path::Path;
 
 /// Receives the runs of a plan in order, one at a time.
 ///
@@ -16,7 +18,7 @@ pub trait Output: Send {
     /// The data that a [`RunObserver`] collects in one run; `()` if the record is enough.
     type Data: Default + Send;
 
-    fn add(&mut self, record: RunRecord, data: Self::Data) -> Result<(), ReportError>;
+    fn add(&mut self, record: RunRecord, data: Self::Data) -> Result<(), RunError>;
 }
 
 /// Observes one run on its thread, and collects data of type `D`.
@@ -25,7 +27,7 @@ pub trait RunObserver<D>: Observer {
     fn expectations(&self) -> &ExpectationObserver;
 
     /// Called once, when the run has finished or was interrupted.
-    fn finish(self: Box<Self>, summary: RunSummary, outcome: &RunOutcome) -> Result<D, ReportError>;
+    fn finish(self: Box<Self>, summary: RunSummary, outcome: &RunOutcome) -> Result<D, RunError>;
 }
 
 impl<D: Default> RunObserver<D> for ExpectationObserver {
@@ -33,7 +35,7 @@ impl<D: Default> RunObserver<D> for ExpectationObserver {
         self
     }
 
-    fn finish(self: Box<Self>, _: RunSummary, _: &RunOutcome) -> Result<D, ReportError> {
+    fn finish(self: Box<Self>, _: RunSummary, _: &RunOutcome) -> Result<D, RunError> {
         Ok(D::default())
     }
 }
@@ -49,10 +51,10 @@ pub struct RunContext<'a, O> {
 /// Lets a long run write to the [`Output`] before it has finished.
 pub trait RunOutput<O> {
     /// Calls `write` if all earlier runs were delivered, and does nothing otherwise.
-    fn write_if_next(&self, write: &mut dyn FnMut(&mut O) -> Result<(), ReportError>);
+    fn write_if_next(&self, write: &mut dyn FnMut(&mut O) -> Result<(), RunError>);
 
     /// Stops the plan with this error.
-    fn fail(&self, error: ReportError);
+    fn fail(&self, error: RunError);
 
     /// Returns `true` about once a second, so that users can watch a file grow.
     fn take_flush_request(&self) -> bool;
@@ -64,42 +66,52 @@ pub trait SweepReporter: Sync {
     fn file_names(&self, plan: &Plan) -> Vec<String>;
 
     /// Creates the files that hold the runs.
-    fn writer<'a>(&self, plan: &'a Plan, folder: &Folder) -> Result<Box<dyn SweepWriter + 'a>, ReportError>;
+    fn writer<'a>(
+        &self,
+        plan: &'a Plan,
+        folder: &Folder,
+    ) -> Result<Box<dyn SweepWriter + 'a>, RunError>;
 
     /// Writes the files of [`writer`](Self::writer) from those of all shards, given in order.
-    fn merge(&self, plan: &Plan, shards: &[&Path], out: &Folder) -> Result<Vec<FileEntry>, ReportError>;
+    fn merge(
+        &self,
+        plan: &Plan,
+        shards: &[&Path],
+        out: &Folder,
+    ) -> Result<Vec<FileEntry>, RunError>;
 
     /// Writes the remaining files of a complete sweep, lists them in `manifest`, and sets its state.
-    fn finish(&self, plan: &Plan, folder: &Folder, manifest: &mut Manifest) -> Result<(), ReportError>;
+    fn finish(&self, plan: &Plan, folder: &Folder, manifest: &mut Manifest)
+    -> Result<(), RunError>;
 
     /// Writes `runs` into `target` as a partitioned data set. `records` passes them to its argument.
     fn write_dataset(
         &self,
         plan: &Plan,
         runs: Range<usize>,
-        records: &dyn Fn(&mut VisitRecord<'_>) -> Result<(), ReportError>,
+        records: &dyn Fn(&mut VisitRecord<'_>) -> Result<(), RunError>,
         target: &Path,
-    ) -> Result<(), ReportError>;
+    ) -> Result<(), RunError>;
 
     /// Writes the data set of a finished sweep into `target`.
-    fn export_dataset(&self, plan: &Plan, sweep: &Folder, target: &Path) -> Result<(), ReportError>;
+    fn export_dataset(&self, plan: &Plan, sweep: &Folder, target: &Path) -> Result<(), RunError>;
 }
 
 /// A callback for each record of a journal.
-pub type VisitRecord<'a> = dyn FnMut(RunRecord) -> Result<(), ReportError> + 'a;
+pub type VisitRecord<'a> = dyn FnMut(RunRecord) -> Result<(), RunError> + 'a;
 
 /// Writes the runs of a sweep, which arrive in order.
 pub trait SweepWriter: Send {
-    fn write(&mut self, record: &RunRecord) -> Result<(), ReportError>;
+    fn write(&mut self, record: &RunRecord) -> Result<(), RunError>;
 
     /// Flushes the files and returns their manifest entries.
-    fn close(self: Box<Self>) -> Result<Vec<FileEntry>, ReportError>;
+    fn close(self: Box<Self>) -> Result<Vec<FileEntry>, RunError>;
 }
 
 impl Output for Box<dyn SweepWriter + '_> {
     type Data = ();
 
-    fn add(&mut self, record: RunRecord, (): ()) -> Result<(), ReportError> {
+    fn add(&mut self, record: RunRecord, (): ()) -> Result<(), RunError> {
         self.write(&record)
     }
 }

@@ -1,13 +1,18 @@
 //! The runs to do: a scenario under profiles, values and seeds.
 
-use crate::folder::{FileEntry, FolderKind, Input, MADE_BY, Manifest, Replace, RunState, Seeds, Shard, Skipped, VariedKey, digest};
-use crate::layout::Layout;
-use crate::{ReportError, SHARES, VERSION};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
 use isrlab_scenarios::{Axis, Expectation, InputFile, Scenario, library, similar_metrics};
 use isrlab_sim::cluster::{ClusterSpec, METRICS};
 use isrlab_sim::protocol::Profile;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+
+use crate::folder::{
+    FileEntry, FolderKind, Input, MADE_BY, Manifest, Replace, RunState, Seeds, Shard, Skipped,
+    VariedKey, digest,
+};
+use crate::layout::Layout;
+use crate::{RunError, SHARES, VERSION};
 
 const RUNS_MAX: usize = 1_000_000_000;
 
@@ -55,7 +60,10 @@ impl Plan {
             reference: reference.to_owned(),
             profiles: scenario.variants().to_vec(),
             axes: Vec::new(),
-            seeds: Seeds { first: scenario.seed(), count: 1 },
+            seeds: Seeds {
+                first: scenario.seed(),
+                count: 1,
+            },
             shard: Shard::default(),
             threads: 1,
             out: None,
@@ -68,7 +76,10 @@ impl Plan {
 
     /// Combinations of values.
     pub fn points(&self) -> usize {
-        self.axes.iter().map(|axis| axis.values().len()).fold(1, usize::saturating_mul)
+        self.axes
+            .iter()
+            .map(|axis| axis.values().len())
+            .fold(1, usize::saturating_mul)
     }
 
     /// Cells of the whole sweep: points × profiles.
@@ -78,7 +89,9 @@ impl Plan {
 
     /// Cells of this shard.
     pub fn cells(&self) -> usize {
-        self.cells_in_all().saturating_sub(self.shard.index - 1).div_ceil(self.shard.count)
+        self.cells_in_all()
+            .saturating_sub(self.shard.index - 1)
+            .div_ceil(self.shard.count)
     }
 
     /// Runs of this shard.
@@ -89,7 +102,8 @@ impl Plan {
     /// The cell (its number in the whole sweep) and the seed of a run of this shard.
     pub fn run(&self, run: usize) -> (usize, u64) {
         let seeds = self.seeds.count as usize;
-        let cell = (self.shard.index - 1).saturating_add((run / seeds).saturating_mul(self.shard.count));
+        let cell =
+            (self.shard.index - 1).saturating_add((run / seeds).saturating_mul(self.shard.count));
         (cell, self.seeds.first + (run % seeds) as u64)
     }
 
@@ -101,29 +115,45 @@ impl Plan {
     /// The varied keys of a cell, each with the number of its value.
     pub fn point(&self, cell: usize) -> Vec<(&Axis, usize)> {
         let lengths: Vec<usize> = self.axes.iter().map(|axis| axis.values().len()).collect();
-        self.axes.iter().zip(point_of(cell, self.profiles.len(), &lengths)).collect()
+        self.axes
+            .iter()
+            .zip(point_of(cell, self.profiles.len(), &lengths))
+            .collect()
     }
 
     /// The values of a cell, `KEY=VALUE`.
     fn settings(&self, cell: usize) -> Vec<String> {
         let point = self.point(cell);
-        point.iter().map(|(axis, value)| format!("{}={}", axis.key(), axis.values()[*value].text())).collect()
+        point
+            .iter()
+            .map(|(axis, value)| format!("{}={}", axis.key(), axis.values()[*value].text()))
+            .collect()
     }
 
     /// The overrides of the whole scenario, `KEY=VALUE`.
     fn overrides(&self) -> Vec<String> {
-        self.scenario.overrides().iter().map(|(key, value)| format!("{key}={value}")).collect()
+        self.scenario
+            .overrides()
+            .iter()
+            .map(|(key, value)| format!("{key}={value}"))
+            .collect()
     }
 
     /// The virtual time of `runs` runs, in nanoseconds.
     pub(crate) fn virtual_ns(&self, runs: usize) -> u64 {
-        self.scenario.duration().as_nanos().saturating_mul(runs as u64)
+        self.scenario
+            .duration()
+            .as_nanos()
+            .saturating_mul(runs as u64)
     }
 
     /// The command that repeats one run.
     pub fn repeat_command(&self, cell: usize, seed: u64) -> String {
-        let mut words =
-            self.command_words("replay", std::slice::from_ref(self.profile(cell)), &self.settings(cell));
+        let mut words = self.command_words(
+            "replay",
+            std::slice::from_ref(self.profile(cell)),
+            &self.settings(cell),
+        );
         words.extend(["--seed".to_owned(), seed.to_string()]);
         words.join(" ")
     }
@@ -132,19 +162,27 @@ impl Plan {
     fn command(&self) -> String {
         let mut words = self.command_words(self.kind.name(), &self.profiles, &[]);
         let mut option = |name: &str, value: &str| words.extend([name.to_owned(), quoted(value)]);
-        self.axes.iter().for_each(|axis| option("--vary", axis.source_text()));
+        self.axes
+            .iter()
+            .for_each(|axis| option("--vary", axis.source_text()));
         option("--seed", &self.seeds.first.to_string());
         if self.kind == FolderKind::Sweep || self.seeds.count > 1 {
             option("--seeds", &self.seeds.count.to_string());
         }
         if self.kind == FolderKind::Sweep && self.plots != default_plots() {
-            self.plots.iter().for_each(|metric| option("--plot", metric));
+            self.plots
+                .iter()
+                .for_each(|metric| option("--plot", metric));
         }
         words.join(" ")
     }
 
     fn command_words(&self, verb: &str, profiles: &[Profile], settings: &[String]) -> Vec<String> {
-        let mut words = vec!["isrlab".to_owned(), verb.to_owned(), quoted(&self.reference)];
+        let mut words = vec![
+            "isrlab".to_owned(),
+            verb.to_owned(),
+            quoted(&self.reference),
+        ];
         for profile in profiles {
             words.extend(["--profile".to_owned(), quoted(profile.name)]);
         }
@@ -156,7 +194,11 @@ impl Plan {
 
     /// Identifies the sweep that a journal belongs to.
     pub(super) fn journal_header(&self) -> String {
-        let inputs = self.scenario.inputs().iter().map(|input| digest(input.text.as_bytes()));
+        let inputs = self
+            .scenario
+            .inputs()
+            .iter()
+            .map(|input| digest(input.text.as_bytes()));
         let header = serde_json::json!({
             "isrlab": VERSION,
             "sweep": self.command(),
@@ -172,15 +214,21 @@ impl Plan {
         let is_sweep = self.kind == FolderKind::Sweep;
         let mut skipped: Vec<&Expectation> = self.scenario.expectations().iter().collect();
         skipped.retain(|known| is_sweep || !known.is_only_for_sweeps());
-        let is_run = |known: &&Expectation| self.profiles.iter().any(|profile| known.is_under(profile));
+        let is_run =
+            |known: &&Expectation| self.profiles.iter().any(|profile| known.is_under(profile));
         for point in 0..self.points() {
             if !skipped.iter().any(is_run) {
                 break;
             }
-            let Ok(cell) = self.prepare(point * self.profiles.len()) else { continue };
+            let Ok(cell) = self.prepare(point * self.profiles.len()) else {
+                continue;
+            };
             let in_cell = cell.scenario.expectations();
             skipped.retain(|known| {
-                !self.profiles.iter().any(|profile| in_cell[known.index()].applies_to(profile))
+                !self
+                    .profiles
+                    .iter()
+                    .any(|profile| in_cell[known.index()].applies_to(profile))
             });
         }
         let skipped = skipped.into_iter().map(|known| Skipped {
@@ -193,14 +241,17 @@ impl Plan {
 
     /// The cluster under each profile, without the varied values.
     pub fn specs(&self) -> Vec<ClusterSpec> {
-        self.profiles.iter().filter_map(|profile| self.scenario.cluster_spec(profile).ok()).collect()
+        self.profiles
+            .iter()
+            .filter_map(|profile| self.scenario.cluster_spec(profile).ok())
+            .collect()
     }
 
     /// Builds a cell.
     ///
     /// # Errors
     /// If the scenario is invalid with the values of this cell.
-    pub fn prepare(&self, number: usize) -> Result<Cell, ReportError> {
+    pub fn prepare(&self, number: usize) -> Result<Cell, RunError> {
         let profile = self.profile(number);
         let prepare = || {
             let scenario = match self.kind {
@@ -213,30 +264,46 @@ impl Plan {
         let (scenario, spec) =
             prepare().map_err(|diagnostics: isrlab_scenarios::LoadError| match self.kind {
                 FolderKind::Sweep => self.cannot_run(number, &format!("\n{diagnostics}")),
-                _ => ReportError::refused(diagnostics.to_string()),
+                _ => RunError::refused(diagnostics.to_string()),
             })?;
-        Ok(Cell { number, layout: Arc::new(Layout::of(&spec)), scenario, spec })
+        Ok(Cell {
+            number,
+            layout: Arc::new(Layout::of(&spec)),
+            scenario,
+            spec,
+        })
     }
 
-    pub(super) fn cannot_run(&self, cell: usize, reason: &str) -> ReportError {
+    pub(super) fn cannot_run(&self, cell: usize, reason: &str) -> RunError {
         let settings = self.settings(cell).join(", ");
-        let what = if settings.is_empty() { "the scenario" } else { &settings };
-        ReportError::refused(format!("{what} under {} cannot be run: {reason}", self.profile(cell).name))
+        let what = if settings.is_empty() {
+            "the scenario"
+        } else {
+            &settings
+        };
+        RunError::refused(format!(
+            "{what} under {} cannot be run: {reason}",
+            self.profile(cell).name
+        ))
     }
 
     /// Checks the options against each other.
     ///
     /// # Errors
     /// If a key cannot be varied, the seeds overflow, or there are too many runs or shards.
-    pub fn check(&self) -> Result<(), ReportError> {
-        let refuse = |message: String| Err(ReportError::refused(message));
+    pub fn check(&self) -> Result<(), RunError> {
+        let refuse = |message: String| Err(RunError::refused(message));
         for (index, axis) in self.axes.iter().enumerate() {
             let key = axis.key();
             if self.axes[..index].iter().any(|known| known.key() == key) {
-                return refuse(format!("{key} is varied twice; use --vary once for each key"));
+                return refuse(format!(
+                    "{key} is varied twice; use --vary once for each key"
+                ));
             }
             if self.scenario.overrides().iter().any(|(set, _)| set == key) {
-                return refuse(format!("{key} is varied and set; remove --vary, or --set (or --duration)"));
+                return refuse(format!(
+                    "{key} is varied and set; remove --vary, or --set (or --duration)"
+                ));
             }
             if key == "seed" {
                 return refuse("seed cannot be varied by --vary; use --seeds".to_owned());
@@ -245,7 +312,9 @@ impl Plan {
                 return refuse("compare cannot be varied by --vary; use --profile".to_owned());
             }
         }
-        let runs = self.cells_in_all().saturating_mul(self.seeds.count as usize);
+        let runs = self
+            .cells_in_all()
+            .saturating_mul(self.seeds.count as usize);
         if runs > RUNS_MAX {
             return refuse(format!(
                 "{} points × {} ISR rules or versions × {} seeds are {runs} runs; the maximum is {RUNS_MAX}",
@@ -254,7 +323,12 @@ impl Plan {
                 self.seeds.count
             ));
         }
-        if self.seeds.first.checked_add(self.seeds.count.saturating_sub(1)).is_none() {
+        if self
+            .seeds
+            .first
+            .checked_add(self.seeds.count.saturating_sub(1))
+            .is_none()
+        {
             return refuse(format!(
                 "--seed {} with --seeds {}: the last seed would be above {}; use a smaller first seed",
                 self.seeds.first,
@@ -280,7 +354,11 @@ impl Plan {
             given: axis.source_text().to_owned(),
             column: axis.column().to_owned(),
             unit: axis.unit().map(str::to_owned),
-            values: axis.values().iter().map(|value| value.text().to_owned()).collect(),
+            values: axis
+                .values()
+                .iter()
+                .map(|value| value.text().to_owned())
+                .collect(),
         });
         let inputs = scenario.inputs().iter().map(|input| Input {
             file: input.name.clone(),
@@ -299,7 +377,11 @@ impl Plan {
             inputs: inputs.collect(),
             overrides: self.overrides(),
             vary: vary.collect(),
-            profiles: self.profiles.iter().map(|profile| profile.name.to_owned()).collect(),
+            profiles: self
+                .profiles
+                .iter()
+                .map(|profile| profile.name.to_owned())
+                .collect(),
             seeds: self.seeds,
             shard: self.shard,
             plots: self.plots.clone(),
@@ -319,32 +401,54 @@ impl Plan {
     ///
     /// # Errors
     /// If the manifest contradicts itself, or this version cannot load its scenario.
-    pub fn from_manifest(manifest: &Manifest, folder: &Path, threads: usize) -> Result<Self, ReportError> {
+    pub fn from_manifest(
+        manifest: &Manifest,
+        folder: &Path,
+        threads: usize,
+    ) -> Result<Self, RunError> {
         let refuse = |reason: String| {
             let (folder, kind) = (folder.display(), manifest.kind.name());
-            ReportError::refused(format!("the {kind} in {folder} cannot be repeated: {reason}"))
+            RunError::refused(format!(
+                "the {kind} in {folder} cannot be repeated: {reason}"
+            ))
         };
         let reference = &manifest.scenario_reference;
         let in_library = library().iter().find(|entry| entry.name == *reference);
         let scenario = match in_library {
-            Some(entry) if entry.text == manifest.scenario_text => Scenario::from_library(entry.name),
+            Some(entry) if entry.text == manifest.scenario_text => {
+                Scenario::from_library(entry.name)
+            }
             _ => {
                 let inputs = manifest.inputs.iter().map(InputFile::from).collect();
                 Scenario::parse_with(&manifest.scenario_text, reference, inputs)
             }
         };
-        let split =
-            |change: &String| change.split_once('=').map(|(key, value)| (key.to_owned(), value.to_owned()));
-        let overrides: Vec<(String, String)> = manifest.overrides.iter().filter_map(split).collect();
+        let split = |change: &String| {
+            change
+                .split_once('=')
+                .map(|(key, value)| (key.to_owned(), value.to_owned()))
+        };
+        let overrides: Vec<(String, String)> =
+            manifest.overrides.iter().filter_map(split).collect();
         let scenario = scenario
-            .and_then(|known| if overrides.is_empty() { Ok(known) } else { known.with_overrides(&overrides) })
+            .and_then(|known| {
+                if overrides.is_empty() {
+                    Ok(known)
+                } else {
+                    known.with_overrides(&overrides)
+                }
+            })
             .map_err(|diagnostics| refuse(format!("its scenario is invalid:\n{diagnostics}")))?;
         let axes = manifest.vary.iter().map(|key| key.given.parse::<Axis>());
         let profiles = manifest.profiles.iter().map(|name| name.parse::<Profile>());
         let plan = Plan {
             kind: manifest.kind,
-            profiles: profiles.collect::<Result<_, _>>().map_err(|error| refuse(error.to_string()))?,
-            axes: axes.collect::<Result<_, _>>().map_err(|error| refuse(error.to_string()))?,
+            profiles: profiles
+                .collect::<Result<_, _>>()
+                .map_err(|error| refuse(error.to_string()))?,
+            axes: axes
+                .collect::<Result<_, _>>()
+                .map_err(|error| refuse(error.to_string()))?,
             seeds: manifest.seeds,
             shard: manifest.shard,
             threads,
@@ -366,11 +470,11 @@ impl Plan {
     }
 
     /// Refuses the manifest of another version: runs of two versions may differ.
-    pub(super) fn check_version(manifest: &Manifest, folder: &Path) -> Result<(), ReportError> {
+    pub(super) fn check_version(manifest: &Manifest, folder: &Path) -> Result<(), RunError> {
         if manifest.version == VERSION {
             return Ok(());
         }
-        Err(ReportError::refused(format!(
+        Err(RunError::refused(format!(
             "isrlab {} wrote {}, and this is {VERSION}, which may give other results; start again with --restart",
             manifest.version,
             folder.display()
@@ -379,13 +483,14 @@ impl Plan {
 
     /// Refuses recorded files that were changed since the manifest was written. Files that are gone
     /// do not matter: the manifest has their content.
-    pub(super) fn check_inputs(&self, inputs: &[Input]) -> Result<(), ReportError> {
+    pub(super) fn check_inputs(&self, inputs: &[Input]) -> Result<(), RunError> {
         let folder = Path::new(&self.reference).parent().unwrap_or(Path::new(""));
         for input in inputs {
             let path = folder.join(&input.file);
             if std::fs::read(&path).is_ok_and(|now| digest(&now) != input.sha256) {
-                let problem = "was changed since the sweep began: restore it, or start again with --restart";
-                return Err(ReportError::input(&path, None, problem));
+                let problem =
+                    "was changed since the sweep began: restore it, or start again with --restart";
+                return Err(RunError::input(&path, None, problem));
             }
         }
         Ok(())
@@ -398,9 +503,18 @@ pub fn default_plots() -> Vec<String> {
 }
 
 /// Parses the value of `--plot`: the name of a metric or of one of [`SHARES`].
-pub fn plottable(name: &str) -> Result<String, ReportError> {
-    let names = || SHARES.iter().map(|share| share.name).chain(METRICS.iter().map(|metric| metric.name));
-    if names().any(|known| known == name) { Ok(name.to_owned()) } else { Err(ReportError::Refused(similar_metrics(name, names()))) }
+pub fn plottable(name: &str) -> Result<String, RunError> {
+    let names = || {
+        SHARES
+            .iter()
+            .map(|share| share.name)
+            .chain(METRICS.iter().map(|metric| metric.name))
+    };
+    if names().any(|known| known == name) {
+        Ok(name.to_owned())
+    } else {
+        Err(RunError::Refused(similar_metrics(name, names())))
+    }
 }
 
 /// The number of the value of each key in a cell. `lengths` are the numbers of values.
@@ -448,10 +562,19 @@ mod tests {
         let plan = plan("1/1");
         assert_eq!((plan.points(), plan.cells(), plan.runs()), (24, 48, 144));
         assert_eq!((plan.run(0), plan.run(5)), ((0, 7), (1, 9)));
-        assert_eq!(plan.settings(0), ["replica.lag.time.max.ms=5s", "link.far.latency=1ms"]);
+        assert_eq!(
+            plan.settings(0),
+            ["replica.lag.time.max.ms=5s", "link.far.latency=1ms"]
+        );
         assert_eq!(plan.settings(1), plan.settings(0));
-        assert_eq!(plan.settings(2), ["replica.lag.time.max.ms=5s", "link.far.latency=8ms"]);
-        assert_eq!(plan.settings(47), ["replica.lag.time.max.ms=30s", "link.far.latency=50ms"]);
+        assert_eq!(
+            plan.settings(2),
+            ["replica.lag.time.max.ms=5s", "link.far.latency=8ms"]
+        );
+        assert_eq!(
+            plan.settings(47),
+            ["replica.lag.time.max.ms=30s", "link.far.latency=50ms"]
+        );
         assert_eq!(
             plan.repeat_command(2, 8),
             "isrlab replay kafka-4485-stall --profile pre-4485 --set replica.lag.time.max.ms=5s --set \
@@ -464,7 +587,9 @@ mod tests {
         for count in [1, 2, 5, 48, 60] {
             let cells = |index| {
                 let plan = plan(&format!("{index}/{count}"));
-                (0..plan.cells()).map(|ordinal| plan.run(3 * ordinal).0).collect::<Vec<usize>>()
+                (0..plan.cells())
+                    .map(|ordinal| plan.run(3 * ordinal).0)
+                    .collect::<Vec<usize>>()
             };
             let mut all: Vec<usize> = (1..=count).flat_map(cells).collect();
             all.sort_unstable();
@@ -477,7 +602,10 @@ mod tests {
 
     #[test]
     fn words_are_quoted_for_a_shell() {
-        assert_eq!(quoted("replica.lag.time.max.ms=10s"), "replica.lag.time.max.ms=10s");
+        assert_eq!(
+            quoted("replica.lag.time.max.ms=10s"),
+            "replica.lag.time.max.ms=10s"
+        );
         assert_eq!(quoted("my file.toml"), "'my file.toml'");
         assert_eq!(quoted("it's"), r"'it'\''s'");
         assert_eq!(quoted(""), "''");

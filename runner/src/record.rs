@@ -1,10 +1,11 @@
 //! The result of one run, as a journal stores it.
 
-use crate::evaluate::{RunVerdict, RunViolation};
 use isrlab_sim::cluster::{Exercised, METRICS, MetricValue, RunSummary};
 use isrlab_sim::history::{Findings, RecordCounts, Recovery};
 use isrlab_sim::properties::Property;
 use serde::{Deserialize, Serialize};
+
+use crate::evaluate::{RunVerdict, RunViolation};
 
 /// One line of a sweep's journal.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -88,14 +89,27 @@ impl From<ExactValue> for MetricValue {
 }
 
 impl RunOutcome {
-    pub(crate) fn finished(summary: &RunSummary, verdicts: Vec<RunVerdict>, violations: Vec<RunViolation>) -> Self {
-        let metrics = METRICS.iter().map(|metric| (metric.value)(summary).map(ExactValue::from)).collect();
+    pub(crate) fn finished(
+        summary: &RunSummary,
+        verdicts: Vec<RunVerdict>,
+        violations: Vec<RunViolation>,
+    ) -> Self {
+        let metrics = METRICS
+            .iter()
+            .map(|metric| (metric.value)(summary).map(ExactValue::from))
+            .collect();
         let details = RunDetails {
             exercised: summary.exercised.clone(),
             untested: untested(&summary.history),
             unhealthy_at_end: summary.history.health.unhealthy_at_end,
         };
-        RunOutcome::Finished { duration_ns: summary.duration_ns, metrics, verdicts, violations, details }
+        RunOutcome::Finished {
+            duration_ns: summary.duration_ns,
+            metrics,
+            verdicts,
+            violations,
+            details,
+        }
     }
 
     pub fn violations(&self) -> &[RunViolation] {
@@ -135,21 +149,36 @@ fn untested(findings: &Findings) -> Vec<(Property, String)> {
     let recovery = match findings.health.recovery {
         Recovery::NoFault => Some("no fault".to_owned()),
         Recovery::FaultActive => Some("a fault lasts to the end".to_owned()),
-        Recovery::TooShort(needed) => {
-            Some(format!("the run ends less than {needed} after the last fault"))
-        }
+        Recovery::TooShort(needed) => Some(format!(
+            "the run ends less than {needed} after the last fault"
+        )),
         Recovery::CatchingUp => Some("a follower is still catching up".to_owned()),
         Recovery::Held | Recovery::Violated => None,
     };
     let unless = |is_tested: bool, reason: &str| (!is_tested).then(|| reason.to_owned());
     let reasons = [
-        (Property::AcknowledgedIsKept, unless(kept + lost > 0, "nothing was acknowledged")),
-        (Property::ReadIsKept, unless(findings.reads.read > 0, "nothing was read")),
-        (Property::NoDuplicates, unless(findings.has_idempotence, "no idempotent writes")),
-        (Property::NoReordering, unless(findings.has_idempotence, "no idempotent writes")),
+        (
+            Property::AcknowledgedIsKept,
+            unless(kept + lost > 0, "nothing was acknowledged"),
+        ),
+        (
+            Property::ReadIsKept,
+            unless(findings.reads.read > 0, "nothing was read"),
+        ),
+        (
+            Property::NoDuplicates,
+            unless(findings.has_idempotence, "no idempotent writes"),
+        ),
+        (
+            Property::NoReordering,
+            unless(findings.has_idempotence, "no idempotent writes"),
+        ),
         (Property::Recovers, recovery),
     ];
-    reasons.into_iter().filter_map(|(property, reason)| Some((property, reason?))).collect()
+    reasons
+        .into_iter()
+        .filter_map(|(property, reason)| Some((property, reason?)))
+        .collect()
 }
 
 #[cfg(test)]
@@ -160,9 +189,15 @@ mod tests {
     #[test]
     fn a_record_survives_json() {
         let rates = [0.1 + 0.2, 1.0 / 3.0, 7e15 + 0.5, 5e-324];
-        let mut metrics: Vec<Option<ExactValue>> =
-            rates.iter().map(|rate| Some(MetricValue::PerSecond(*rate).into())).collect();
-        metrics.extend([None, Some(ExactValue::Nanos(u64::MAX)), Some(ExactValue::Count(i64::MIN))]);
+        let mut metrics: Vec<Option<ExactValue>> = rates
+            .iter()
+            .map(|rate| Some(MetricValue::PerSecond(*rate).into()))
+            .collect();
+        metrics.extend([
+            None,
+            Some(ExactValue::Nanos(u64::MAX)),
+            Some(ExactValue::Count(i64::MIN)),
+        ]);
         let verdict = RunVerdict {
             index: 3,
             kind: VerdictKind::Violated,

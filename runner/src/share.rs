@@ -10,8 +10,16 @@ pub struct Share {
 
 /// The shares that a sweep reports for each cell.
 pub static SHARES: [Share; 5] = [
-    Share { name: "flapped", doc: "a removed replica returned to the ISR.", metric: "isr_flaps" },
-    Share { name: "shrunk", doc: "a replica was removed from the ISR.", metric: "isr_shrinks" },
+    Share {
+        name: "flapped",
+        doc: "a removed replica returned to the ISR.",
+        metric: "isr_flaps",
+    },
+    Share {
+        name: "shrunk",
+        doc: "a replica was removed from the ISR.",
+        metric: "isr_shrinks",
+    },
     Share {
         name: "under_min_isr",
         doc: "a partition had fewer in-sync replicas than `min.insync.replicas`.",
@@ -22,6 +30,9 @@ pub static SHARES: [Share; 5] = [
         doc: "a high watermark stood still below the log end for more than a second.",
         metric: "hw_stalls",
     },
-    Share { name: "requests_lost", doc: "a producer gave up a request.", metric: "requests_failed" },
+    Share {
+        name: "requests_lost",
+        doc: "a producer gave up a request.",
+        metric: "requests_failed",
+    },
 ];
-

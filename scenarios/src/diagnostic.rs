@@ -30,7 +30,12 @@ impl LoadError {
     /// Returns an error that concerns a whole file.
     pub(crate) fn in_file(file: &str, message: impl Into<String>, help: Option<String>) -> Self {
         let (file, message) = (file.to_owned(), message.into());
-        LoadError(Box::new(Diagnostic { file, message, help, ..Diagnostic::default() }))
+        LoadError(Box::new(Diagnostic {
+            file,
+            message,
+            help,
+            ..Diagnostic::default()
+        }))
     }
 }
 
@@ -55,11 +60,22 @@ impl fmt::Display for Diagnostic {
         }
         write!(f, " {}", self.message)?;
         if let Some(snippet) = &self.snippet {
-            let number = self.position.map_or(String::new(), |position| position.line.to_string());
+            let number = self
+                .position
+                .map_or(String::new(), |position| position.line.to_string());
             let margin = " ".repeat(number.len());
-            let Snippet { text, before, width } = snippet;
+            let Snippet {
+                text,
+                before,
+                width,
+            } = snippet;
             write!(f, "\n  {number} | {}", text.trim_end())?;
-            write!(f, "\n  {margin} | {}{}", " ".repeat(*before), "^".repeat(*width))?;
+            write!(
+                f,
+                "\n  {margin} | {}{}",
+                " ".repeat(*before),
+                "^".repeat(*width)
+            )?;
         }
         if let Some(help) = &self.help {
             write!(f, "\n  help: {help}")?;
@@ -80,8 +96,15 @@ pub(crate) struct Problem {
 
 impl Problem {
     pub fn new(span: Span, key: impl Into<String>, message: impl Into<String>) -> Self {
-        let diagnostic = Diagnostic { key: key.into(), message: message.into(), ..Diagnostic::default() };
-        Problem { span, diagnostic: Box::new(diagnostic) }
+        let diagnostic = Diagnostic {
+            key: key.into(),
+            message: message.into(),
+            ..Diagnostic::default()
+        };
+        Problem {
+            span,
+            diagnostic: Box::new(diagnostic),
+        }
     }
 
     pub fn accepted(mut self, accepted: impl Into<String>) -> Self {
@@ -95,7 +118,10 @@ impl Problem {
     }
 
     pub fn resolve(self, sources: &Sources) -> LoadError {
-        let Problem { span, mut diagnostic } = self;
+        let Problem {
+            span,
+            mut diagnostic,
+        } = self;
         diagnostic.file = sources.name(span).to_owned();
         diagnostic.position = sources.position(span);
         diagnostic.snippet = Some(sources.snippet(span));
@@ -111,7 +137,11 @@ mod tests {
     fn a_diagnostic_shows_its_line_and_a_caret() {
         let sources = Sources::new("f.toml", "title = \"t\"\nduration = 5\n");
         let problem = Problem::new((23..24).into(), "duration", "is an integer");
-        let text = problem.accepted("a duration").help("add s".to_owned()).resolve(&sources).to_string();
+        let text = problem
+            .accepted("a duration")
+            .help("add s".to_owned())
+            .resolve(&sources)
+            .to_string();
         let expected = "f.toml:2:12: duration: is an integer\n  2 | duration = 5\n    |            ^\n  \
                         help: add s\n  accepted: a duration";
         assert_eq!(text, expected);

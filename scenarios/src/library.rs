@@ -98,7 +98,10 @@ mod tests {
             .map(|entry| entry.unwrap().file_name().into_string().unwrap())
             .collect();
         files.sort();
-        let mut listed: Vec<String> = library().iter().map(|entry| format!("{}.toml", entry.name)).collect();
+        let mut listed: Vec<String> = library()
+            .iter()
+            .map(|entry| format!("{}.toml", entry.name))
+            .collect();
         listed.sort();
         assert_eq!(files, listed);
     }

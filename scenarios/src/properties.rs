@@ -20,7 +20,9 @@ pub struct Properties {
 }
 
 #[derive(Debug, thiserror::Error)]
-#[error("{name} is {value}, and {earlier} in another file; brokers with different settings are not simulated")]
+#[error(
+    "{name} is {value}, and {earlier} in another file; brokers with different settings are not simulated"
+)]
 pub(crate) struct ConflictingSetting {
     name: String,
     value: String,
@@ -30,7 +32,10 @@ pub(crate) struct ConflictingSetting {
 impl Properties {
     /// Whether `[settings]` has a key of this name.
     pub fn is_used(name: &str) -> bool {
-        SchemaNode::root().key("settings").and_then(|settings| settings.key(name)).is_some()
+        SchemaNode::root()
+            .key("settings")
+            .and_then(|settings| settings.key(name))
+            .is_some()
     }
 
     /// Adds the settings of one more file.
@@ -38,7 +43,11 @@ impl Properties {
         // Within a file the last value counts, as in Kafka.
         for (name, value) in BTreeMap::from_iter(property_entries(text)) {
             if !Properties::is_used(&name) {
-                let names = if is_not_simulated(&name) { &mut self.not_simulated } else { &mut self.unknown };
+                let names = if is_not_simulated(&name) {
+                    &mut self.not_simulated
+                } else {
+                    &mut self.unknown
+                };
                 if !names.contains(&name) {
                     names.push(name);
                 }
@@ -47,7 +56,13 @@ impl Properties {
             match self.used.iter().find(|(known, _)| *known == name) {
                 None => self.used.push((name, value)),
                 Some((_, earlier)) if *earlier == value => {}
-                Some((_, earlier)) => return Err(ConflictingSetting { earlier: earlier.clone(), name, value }),
+                Some((_, earlier)) => {
+                    return Err(ConflictingSetting {
+                        earlier: earlier.clone(),
+                        name,
+                        value,
+                    });
+                }
             }
         }
         Ok(())
@@ -63,11 +78,18 @@ pub(crate) struct KafkaSettings {
 }
 
 pub(crate) fn to_kafka_settings(table: Option<impl Serialize>) -> KafkaSettings {
-    let table = table.and_then(|table| toml::Table::try_from(table).ok()).unwrap_or_default();
-    let mut settings = KafkaSettings { lines: String::new(), other_keys: vec![] };
+    let table = table
+        .and_then(|table| toml::Table::try_from(table).ok())
+        .unwrap_or_default();
+    let mut settings = KafkaSettings {
+        lines: String::new(),
+        other_keys: vec![],
+    };
     for (name, value) in BTreeMap::from_iter(table) {
         let text = match value {
-            toml::Value::String(text) => text.parse().map_or(text, |time: SimDuration| time.as_millis().to_string()),
+            toml::Value::String(text) => text
+                .parse()
+                .map_or(text, |time: SimDuration| time.as_millis().to_string()),
             toml::Value::Integer(number) => number.to_string(),
             other => (other.as_bool() == Some(true)).to_string(),
         };
@@ -136,14 +158,20 @@ mod tests {
         let pair = |name: &str, value: &str| (name.to_owned(), value.to_owned());
         assert_eq!(
             properties.used,
-            [pair("min.insync.replicas", "2"), pair("replica.lag.time.max.ms", "10000")]
+            [
+                pair("min.insync.replicas", "2"),
+                pair("replica.lag.time.max.ms", "10000")
+            ]
         );
         assert_eq!(
             (properties.not_simulated, properties.unknown),
             (vec!["log.dirs".into()], vec!["my.own".into()])
         );
         assert_eq!(property_entries("a=\\\nb"), [pair("a", "b")]);
-        assert_eq!(property_entries("a==\\:\\u00e9\\n\\\\\nb"), [pair("a", "=:é\n\\"), pair("b", "")]);
+        assert_eq!(
+            property_entries("a==\\:\\u00e9\\n\\\\\nb"),
+            [pair("a", "=:é\n\\"), pair("b", "")]
+        );
     }
 
     #[test]
@@ -151,7 +179,13 @@ mod tests {
         let mut properties = Properties::default();
         properties.add("min.insync.replicas=2").unwrap();
         properties.add("min.insync.replicas=2").unwrap();
-        let error = properties.add("min.insync.replicas=1").unwrap_err().to_string();
-        assert!(error.starts_with("min.insync.replicas is 1, and 2 in another file"), "{error}");
+        let error = properties
+            .add("min.insync.replicas=1")
+            .unwrap_err()
+            .to_string();
+        assert!(
+            error.starts_with("min.insync.replicas is 1, and 2 in another file"),
+            "{error}"
+        );
     }
 }

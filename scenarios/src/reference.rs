@@ -35,26 +35,56 @@ pub fn reference() -> String {
 
 fn table(page: &mut String, table: SchemaNode) {
     let title = table.text("title");
-    let heading = if title.starts_with('[') { code(title) } else { title[..1].to_uppercase() + &title[1..] };
+    let heading = if title.starts_with('[') {
+        code(title)
+    } else {
+        title[..1].to_uppercase() + &title[1..]
+    };
     *page += &format!("\n## {heading}\n\n{}\n\n", table.text("description"));
     *page += "| key | value | default | meaning |\n| --- | --- | --- | --- |\n";
     for (name, key) in table.keys() {
         let (meaning, default) = key.meaning_and_default();
-        row(page, &[&code(name), &key.accepts(), default.unwrap_or("required"), meaning]);
+        row(
+            page,
+            &[
+                &code(name),
+                &key.accepts(),
+                default.unwrap_or("required"),
+                meaning,
+            ],
+        );
     }
     if table.kinds().next().is_some() {
-        *page += "\n| `kind` | required keys | optional keys | meaning |\n| --- | --- | --- | --- |\n";
+        *page +=
+            "\n| `kind` | required keys | optional keys | meaning |\n| --- | --- | --- | --- |\n";
     }
     for kind in table.kinds() {
-        let keys = |keyword| kind.strings(keyword).into_iter().map(code).collect::<Vec<_>>().join(", ");
-        row(page, &[&code(kind.text("const")), &keys("x-requires"), &keys("x-allows"), kind.text("description")]);
+        let keys = |keyword| {
+            kind.strings(keyword)
+                .into_iter()
+                .map(code)
+                .collect::<Vec<_>>()
+                .join(", ")
+        };
+        row(
+            page,
+            &[
+                &code(kind.text("const")),
+                &keys("x-requires"),
+                &keys("x-allows"),
+                kind.text("description"),
+            ],
+        );
     }
 }
 
 /// Returns the keys of a table such as `[settings]`, each with its meaning and default.
 pub fn keys_of(title: &str) -> Vec<(&'static str, String)> {
-    let keys = SchemaNode::tables().filter(|table| table.text("title") == title).flat_map(SchemaNode::keys);
-    keys.map(|(name, key)| (name, key.text("description").to_owned())).collect()
+    let keys = SchemaNode::tables()
+        .filter(|table| table.text("title") == title)
+        .flat_map(SchemaNode::keys);
+    keys.map(|(name, key)| (name, key.text("description").to_owned()))
+        .collect()
 }
 
 fn metrics(page: &mut String) {
@@ -64,7 +94,15 @@ fn metrics(page: &mut String) {
          | metric | unit | meaning | premise |\n| --- | --- | --- | --- |\n",
     );
     for metric in METRICS {
-        row(page, &[&code(metric.name), metric.unit.name(), metric.doc, metric.premise.sentence]);
+        row(
+            page,
+            &[
+                &code(metric.name),
+                metric.unit.name(),
+                metric.doc,
+                metric.premise.sentence,
+            ],
+        );
     }
 }
 

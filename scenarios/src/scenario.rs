@@ -1,7 +1,9 @@
 //! Loading a scenario, and applying overrides to it.
 
 use std::collections::HashSet;
-use std::io::{self, Read};
+use std::io::{
+    Read, {self},
+};
 use std::path::{Path, PathBuf};
 
 use isrlab_sim::cluster::RunSummary;
@@ -10,10 +12,14 @@ use isrlab_sim::engine::SimDuration;
 use isrlab_sim::history::{Cause, Findings, Violation};
 use isrlab_sim::protocol::Profile;
 
-use crate::build::{self, Blueprint, InputFile, Recordings, Scope};
+use crate::build::{
+    Blueprint, InputFile, Recordings, Scope, {self},
+};
 use crate::diagnostic::LoadError;
 use crate::document::Document;
-use crate::expect::{self, Expectation, ExpectationObserver, RunLength, Verdict};
+use crate::expect::{
+    Expectation, ExpectationObserver, RunLength, Verdict, {self},
+};
 use crate::file::{ExpectationScope, ScenarioFile};
 use crate::library::library;
 use crate::properties::{Properties, to_kafka_settings};
@@ -25,7 +31,13 @@ use crate::sweep::{Axis, Cells, SweepSpec};
 pub const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
 /// Keys that can be set without changing the cluster that the expectations were written for.
-const RUN_KEYS: [&str; 5] = ["seed", "sample.every", "duration", "compare", "expectations.scope"];
+const RUN_KEYS: [&str; 5] = [
+    "seed",
+    "sample.every",
+    "duration",
+    "compare",
+    "expectations.scope",
+];
 
 /// A checked scenario. Its cluster can be simulated under each of its [variants](Scenario::variants).
 #[derive(Clone, Debug)]
@@ -57,9 +69,18 @@ impl Scenario {
     /// If the library has no scenario of that name; the message suggests a similar one.
     pub fn from_library(name: &str) -> Result<Scenario, LoadError> {
         let Some(entry) = library().iter().find(|entry| entry.name == name) else {
-            return Err(LoadError::in_file(name, "no scenario has this name", suggest_library_name(name)));
+            return Err(LoadError::in_file(
+                name,
+                "no scenario has this name",
+                suggest_library_name(name),
+            ));
         };
-        Input::new(format!("library/{name}.toml"), entry.text, Recordings::default()).load(&[], Scope::FILE)
+        Input::new(
+            format!("library/{name}.toml"),
+            entry.text,
+            Recordings::default(),
+        )
+        .load(&[], Scope::FILE)
     }
 
     /// Reads a scenario file. Recorded files must be in its folder.
@@ -79,7 +100,11 @@ impl Scenario {
     }
 
     fn from_file(path: &Path, allow_outside: bool) -> Result<Scenario, LoadError> {
-        let recordings = Recordings { folder: path.parent().map(Path::to_owned), allow_outside, files: vec![] };
+        let recordings = Recordings {
+            folder: path.parent().map(Path::to_owned),
+            allow_outside,
+            files: vec![],
+        };
         Input::new(path.display().to_string(), &read_file(path)?, recordings).load(&[], Scope::FILE)
     }
 
@@ -96,9 +121,19 @@ impl Scenario {
     ///
     /// # Errors
     /// If the text has a mistake.
-    pub fn parse_with(text: &str, origin: &str, inputs: Vec<InputFile>) -> Result<Scenario, LoadError> {
-        let folder = Path::new(origin).parent().filter(|folder| !folder.as_os_str().is_empty());
-        let recordings = Recordings { folder: folder.map(Path::to_owned), allow_outside: false, files: inputs };
+    pub fn parse_with(
+        text: &str,
+        origin: &str,
+        inputs: Vec<InputFile>,
+    ) -> Result<Scenario, LoadError> {
+        let folder = Path::new(origin)
+            .parent()
+            .filter(|folder| !folder.as_os_str().is_empty());
+        let recordings = Recordings {
+            folder: folder.map(Path::to_owned),
+            allow_outside: false,
+            files: inputs,
+        };
         Input::new(origin.to_owned(), text, recordings).load(&[], Scope::FILE)
     }
 
@@ -110,12 +145,21 @@ impl Scenario {
     pub fn with_properties(&self, files: &[PathBuf]) -> Result<(Scenario, Properties), LoadError> {
         let mut properties = Properties::default();
         for file in files {
-            let error = |message: String| LoadError::in_file(&file.display().to_string(), message, None);
-            let text = std::fs::read_to_string(file).map_err(|cause| error(format!("cannot be read: {cause}")))?;
-            properties.add(&text).map_err(|conflict| error(conflict.to_string()))?;
+            let error =
+                |message: String| LoadError::in_file(&file.display().to_string(), message, None);
+            let text = std::fs::read_to_string(file)
+                .map_err(|cause| error(format!("cannot be read: {cause}")))?;
+            properties
+                .add(&text)
+                .map_err(|conflict| error(conflict.to_string()))?;
         }
         let mut all = self.overrides.clone();
-        all.extend(properties.used.iter().map(|(name, value)| (format!("settings.{name}"), value.clone())));
+        all.extend(
+            properties
+                .used
+                .iter()
+                .map(|(name, value)| (format!("settings.{name}"), value.clone())),
+        );
         let scenario = self.reload(&all, None).map_err(|mut error| {
             if error.file == OVERRIDE_NAME {
                 error.0.file = "--properties".to_owned();
@@ -135,10 +179,13 @@ impl Scenario {
         for left_out in self.overrides.len()..all.len() {
             let mut others = all.clone();
             let (key, value) = others.remove(left_out);
-            if self.reload(&others, None).is_ok_and(|without| without.runs_like(&scenario)) {
-                scenario
-                    .notes
-                    .push(format!("{key}={value} changes nothing: the scenario already has this value"));
+            if self
+                .reload(&others, None)
+                .is_ok_and(|without| without.runs_like(&scenario))
+            {
+                scenario.notes.push(format!(
+                    "{key}={value} changes nothing: the scenario already has this value"
+                ));
             }
         }
         Ok(scenario)
@@ -146,10 +193,16 @@ impl Scenario {
 
     /// Whether both scenarios make the same runs and apply their expectations to the same ones.
     fn runs_like(&self, other: &Scenario) -> bool {
-        let as_written = |scenario: &Scenario| scenario.file().expectations_scope == Some(ExpectationScope::AsWritten);
-        (self.seed(), self.sample_every(), self.variants()) == (other.seed(), other.sample_every(), other.variants())
+        let as_written = |scenario: &Scenario| {
+            scenario.file().expectations_scope == Some(ExpectationScope::AsWritten)
+        };
+        (self.seed(), self.sample_every(), self.variants())
+            == (other.seed(), other.sample_every(), other.variants())
             && as_written(self) == as_written(other)
-            && self.variants().iter().all(|profile| self.cluster_spec(profile) == other.cluster_spec(profile))
+            && self
+                .variants()
+                .iter()
+                .all(|profile| self.cluster_spec(profile) == other.cluster_spec(profile))
     }
 
     /// Returns the scenario for one cell of a sweep. `point` has each axis with the index of its
@@ -161,9 +214,12 @@ impl Scenario {
     /// # Panics
     /// If an axis has no value with that index.
     pub fn at(&self, point: &[(&Axis, usize)]) -> Result<Scenario, LoadError> {
-        let values = point
-            .iter()
-            .map(|(axis, value)| (axis.key().to_owned(), axis.values()[*value].text().to_owned()));
+        let values = point.iter().map(|(axis, value)| {
+            (
+                axis.key().to_owned(),
+                axis.values()[*value].text().to_owned(),
+            )
+        });
         let all: Vec<(String, String)> = self.overrides.iter().cloned().chain(values).collect();
         self.reload(&all, Some(point))
     }
@@ -194,10 +250,18 @@ impl Scenario {
         point: Option<&[(&Axis, usize)]>,
     ) -> Result<Scenario, LoadError> {
         let read = |overrides: &[(String, String)], as_written| {
-            let scope = Scope { point, as_written, compare: Some(&self.written_compare) };
+            let scope = Scope {
+                point,
+                as_written,
+                compare: Some(&self.written_compare),
+            };
             let scenario = self.input.clone().load(overrides, scope)?;
             let written_compare = self.written_compare.clone();
-            Ok(Scenario { written_duration: self.written_duration, written_compare, ..scenario })
+            Ok(Scenario {
+                written_duration: self.written_duration,
+                written_compare,
+                ..scenario
+            })
         };
         let mut run_only = overrides.to_vec();
         run_only.retain(|(key, _)| RUN_KEYS.contains(&key.trim()));
@@ -206,7 +270,10 @@ impl Scenario {
         }
         let changed = read(overrides, false)?;
         // Overrides that repeat the values of the file leave the cluster as written.
-        let matters = changed.expectations().iter().any(|known| known.cells == Cells::AsWritten);
+        let matters = changed
+            .expectations()
+            .iter()
+            .any(|known| known.cells == Cells::AsWritten);
         if matters && read(&run_only, false).is_ok_and(|written| written.runs_like(&changed)) {
             return read(overrides, true);
         }
@@ -246,10 +313,18 @@ impl Scenario {
         let mut notes = self.notes.clone();
         let varied = axes.iter().filter_map(|axis| self.at(&[(axis, 0)]).ok());
         notes.extend(varied.flat_map(|scenario| scenario.notes));
-        let keys = self.overrides.iter().map(|(key, _)| key.as_str()).chain(axes.iter().map(Axis::key));
+        let keys = self
+            .overrides
+            .iter()
+            .map(|(key, _)| key.as_str())
+            .chain(axes.iter().map(Axis::key));
         for key in keys {
             let is_ignored = |profile: &&Profile| !build::has_effect(key, profile);
-            let ignoring: Vec<&str> = profiles.iter().filter(is_ignored).map(|profile| profile.name).collect();
+            let ignoring: Vec<&str> = profiles
+                .iter()
+                .filter(is_ignored)
+                .map(|profile| profile.name)
+                .collect();
             if !ignoring.is_empty() {
                 notes.push(format!("{key} has no effect under {}", ignoring.join(", ")));
             }
@@ -299,7 +374,10 @@ impl Scenario {
     /// Returns `[settings]` as a `server.properties` file. Keys that Kafka lacks become comments.
     pub fn server_properties(&self) -> String {
         let settings = to_kafka_settings(self.file().settings.as_ref());
-        let comments = settings.other_keys.iter().map(|name| format!("# {name} is not a broker setting of Kafka\n"));
+        let comments = settings
+            .other_keys
+            .iter()
+            .map(|name| format!("# {name} is not a broker setting of Kafka\n"));
         comments.chain([settings.lines]).collect()
     }
 
@@ -308,8 +386,12 @@ impl Scenario {
     pub fn properties_of(&self, section: &str, name: &str) -> String {
         let file = self.file();
         match section {
-            "producer" => to_kafka_settings(file.producers.iter().find(|table| table.name == name)).lines,
-            "consumer" => to_kafka_settings(file.consumers.iter().find(|table| table.name == name)).lines,
+            "producer" => {
+                to_kafka_settings(file.producers.iter().find(|table| table.name == name)).lines
+            }
+            "consumer" => {
+                to_kafka_settings(file.consumers.iter().find(|table| table.name == name)).lines
+            }
             "topic" => to_kafka_settings(file.topics.iter().find(|table| table.name == name)).lines,
             _ => String::new(),
         }
@@ -321,7 +403,10 @@ impl Scenario {
 
     /// Returns `file:line` of one of its expectations.
     pub fn location_of(&self, expectation: &Expectation) -> String {
-        let line = self.sources.position(expectation.span).map_or(0, |position| position.line);
+        let line = self
+            .sources
+            .position(expectation.span)
+            .map_or(0, |position| position.line);
         format!("{}:{line}", self.origin())
     }
 
@@ -331,7 +416,9 @@ impl Scenario {
     /// If the scenario's settings contradict the defaults of the profile. Never for one of
     /// [`Scenario::variants`].
     pub fn cluster_spec(&self, profile: &Profile) -> Result<ClusterSpec, LoadError> {
-        self.blueprint.cluster(profile).map_err(|problem| problem.resolve(&self.sources))
+        self.blueprint
+            .cluster(profile)
+            .map_err(|problem| problem.resolve(&self.sources))
     }
 
     /// Whether an expectation that applies to `profile` expects a violation among `findings`.
@@ -340,14 +427,20 @@ impl Scenario {
     /// with the same known cause is expected, unless the settings allow only the other one.
     pub fn expects(&self, profile: &Profile, violation: &Violation, findings: &Findings) -> bool {
         let is_named = |violation: &Violation| {
-            self.expectations().iter().any(|own| own.applies_to(profile) && own.expects(violation))
+            self.expectations()
+                .iter()
+                .any(|own| own.applies_to(profile) && own.expects(violation))
         };
         let implies = |other: &Violation| {
-            other.cause == violation.cause && (other.allowed_by.is_none() || violation.allowed_by.is_some())
+            other.cause == violation.cause
+                && (other.allowed_by.is_none() || violation.allowed_by.is_some())
         };
         is_named(violation)
             || violation.cause != Cause::Unknown
-                && findings.violations.iter().any(|other| implies(other) && is_named(other))
+                && findings
+                    .violations
+                    .iter()
+                    .any(|other| implies(other) && is_named(other))
     }
 
     /// Checks the expectations that apply to `profile` after a run that `observer` watched.
@@ -360,9 +453,17 @@ impl Scenario {
         observer: &ExpectationObserver,
         summary: &RunSummary,
     ) -> Vec<Verdict> {
-        let length = RunLength { written: self.written_duration, actual: self.duration() };
-        let applying = self.expectations().iter().filter(|expectation| expectation.applies_to(profile));
-        applying.map(|expectation| expect::evaluate(expectation, length, observer, summary)).collect()
+        let length = RunLength {
+            written: self.written_duration,
+            actual: self.duration(),
+        };
+        let applying = self
+            .expectations()
+            .iter()
+            .filter(|expectation| expectation.applies_to(profile));
+        applying
+            .map(|expectation| expect::evaluate(expectation, length, observer, summary))
+            .collect()
     }
 }
 
@@ -375,17 +476,28 @@ impl ExpectationObserver {
 
 impl Input {
     fn new(origin: String, text: &str, recordings: Recordings) -> Self {
-        let name = Path::new(&origin).file_stem().map_or(origin.clone(), |stem| stem.display().to_string());
-        Input { name, origin, text: text.to_owned(), recordings }
+        let name = Path::new(&origin)
+            .file_stem()
+            .map_or(origin.clone(), |stem| stem.display().to_string());
+        Input {
+            name,
+            origin,
+            text: text.to_owned(),
+            recordings,
+        }
     }
 
-    fn load(mut self, overrides: &[(String, String)], scope: Scope<'_>) -> Result<Scenario, LoadError> {
+    fn load(
+        mut self,
+        overrides: &[(String, String)],
+        scope: Scope<'_>,
+    ) -> Result<Scenario, LoadError> {
         let text = self.text.strip_prefix('\u{FEFF}').unwrap_or(&self.text);
         let mut sources = Sources::new(&self.origin, text);
-        let Document { file, root, notes } =
-            Document::read(text, overrides, &mut sources).map_err(|problem| problem.resolve(&sources))?;
-        let blueprint =
-            Blueprint::new(file, root, &mut self.recordings, scope).map_err(|problem| problem.resolve(&sources))?;
+        let Document { file, root, notes } = Document::read(text, overrides, &mut sources)
+            .map_err(|problem| problem.resolve(&sources))?;
+        let blueprint = Blueprint::new(file, root, &mut self.recordings, scope)
+            .map_err(|problem| problem.resolve(&sources))?;
         Ok(Scenario {
             input: self,
             overrides: overrides.to_vec(),
@@ -399,31 +511,47 @@ impl Input {
 }
 
 fn suggest_library_name(name: &str) -> Option<String> {
-    did_you_mean(name, library().iter().map(|entry| entry.name)).or(Some("`isrlab list` shows all scenarios".into()))
+    did_you_mean(name, library().iter().map(|entry| entry.name))
+        .or(Some("`isrlab list` shows all scenarios".into()))
 }
 
 fn read_file(path: &Path) -> Result<String, LoadError> {
-    let error = |message: &str, help| LoadError::in_file(&path.display().to_string(), message, help);
+    let error =
+        |message: &str, help| LoadError::in_file(&path.display().to_string(), message, help);
     let unreadable = |cause: io::Error| match cause.kind() {
-        io::ErrorKind::NotFound => {
-            error("does not exist", suggest_library_name(&path.file_stem().unwrap_or_default().to_string_lossy()))
-        }
+        io::ErrorKind::NotFound => error(
+            "does not exist",
+            suggest_library_name(&path.file_stem().unwrap_or_default().to_string_lossy()),
+        ),
         _ => error(&format!("cannot be read: {cause}"), None),
     };
     let metadata = path.metadata().map_err(unreadable)?;
     if !metadata.is_file() {
-        let kind = if metadata.is_dir() { "a folder" } else { "a special file" };
+        let kind = if metadata.is_dir() {
+            "a folder"
+        } else {
+            "a special file"
+        };
         return Err(error(&format!("is {kind}, not a scenario file"), None));
     }
     let mut bytes = Vec::new();
-    std::fs::File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)).map_err(unreadable)?;
+    std::fs::File::open(path)
+        .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes))
+        .map_err(unreadable)?;
     if bytes.len() as u64 > FILE_BYTES_MAX {
-        let help = "put recorded times into a CSV file of their own (arrivals of kind \"recorded\")";
-        return Err(error(&format!("is larger than {FILE_BYTES_MAX} bytes"), Some(help.to_owned())));
+        let help =
+            "put recorded times into a CSV file of their own (arrivals of kind \"recorded\")";
+        return Err(error(
+            &format!("is larger than {FILE_BYTES_MAX} bytes"),
+            Some(help.to_owned()),
+        ));
     }
     String::from_utf8(bytes).map_err(|invalid| {
         let mut error = error("is not UTF-8 here", None);
-        error.0.position = Some(position(invalid.as_bytes(), invalid.utf8_error().valid_up_to()));
+        error.0.position = Some(position(
+            invalid.as_bytes(),
+            invalid.utf8_error().valid_up_to(),
+        ));
         error
     })
 }

@@ -42,9 +42,14 @@ static DERIVED: LazyLock<Schema> = LazyLock::new(|| {
 
 /// Removes `null`, which TOML lacks, gives integers their default range, and unwraps descriptions.
 fn adapt_to_toml(schema: &mut Schema) {
-    let Some(schema) = schema.as_object_mut() else { return };
-    if schema.get("anyOf").is_some_and(|choices| choices[1]["type"] == "null")
-        && let Some(Value::Object(inner)) = schema.remove("anyOf").map(|mut choices| choices[0].take())
+    let Some(schema) = schema.as_object_mut() else {
+        return;
+    };
+    if schema
+        .get("anyOf")
+        .is_some_and(|choices| choices[1]["type"] == "null")
+        && let Some(Value::Object(inner)) =
+            schema.remove("anyOf").map(|mut choices| choices[0].take())
     {
         schema.extend(inner);
     }
@@ -59,7 +64,9 @@ fn adapt_to_toml(schema: &mut Schema) {
     }
     if let Some(format) = schema.remove("format").filter(|format| format != "double") {
         schema.entry("minimum").or_insert(0.into());
-        schema.entry("maximum").or_insert(if format == "int64" { 1 << 53 } else { INT_MAX }.into());
+        schema
+            .entry("maximum")
+            .or_insert(if format == "int64" { 1 << 53 } else { INT_MAX }.into());
     }
     if let Some(Value::String(description)) = schema.get_mut("description") {
         *description = description.replace('\n', " ");
@@ -86,9 +93,20 @@ impl SchemaNode {
 
     /// Returns the value of a keyword, or null. Follows `$ref`, and the table form of a delay.
     pub fn get(self, keyword: &str) -> &'static Value {
-        let referenced = self.0["$ref"].as_str().map(|path| Self::definition(path.trim_start_matches("#/$defs/")));
-        let inherited = || Some(referenced.or(self.0["anyOf"].get(1).map(Self))?.get(keyword));
-        self.0.get(keyword).or_else(inherited).unwrap_or(&Value::Null)
+        let referenced = self.0["$ref"]
+            .as_str()
+            .map(|path| Self::definition(path.trim_start_matches("#/$defs/")));
+        let inherited = || {
+            Some(
+                referenced
+                    .or(self.0["anyOf"].get(1).map(Self))?
+                    .get(keyword),
+            )
+        };
+        self.0
+            .get(keyword)
+            .or_else(inherited)
+            .unwrap_or(&Value::Null)
     }
 
     /// Returns the value of a keyword that holds a string; empty if it is absent.
@@ -99,13 +117,17 @@ impl SchemaNode {
     /// Returns the value of a keyword that holds one string or an array of them.
     pub fn strings(self, keyword: &str) -> Vec<&'static str> {
         let value = self.get(keyword);
-        let values = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+        let values = value
+            .as_array()
+            .map_or(std::slice::from_ref(value), Vec::as_slice);
         values.iter().filter_map(Value::as_str).collect()
     }
 
     /// Returns the schema under a keyword such as `items`.
     pub fn subschema(self, keyword: &str) -> Option<Self> {
-        Some(self.get(keyword)).filter(|schema| schema.is_object()).map(Self)
+        Some(self.get(keyword))
+            .filter(|schema| schema.is_object())
+            .map(Self)
     }
 
     pub fn key(self, name: &str) -> Option<Self> {
@@ -115,13 +137,24 @@ impl SchemaNode {
     /// Returns the keys of a table: the required ones, then the others in alphabetical order.
     pub fn key_names(self) -> Vec<&'static str> {
         let required = self.strings("required");
-        let all = self.get("properties").as_object().into_iter().flat_map(Map::keys).map(String::as_str);
-        required.iter().copied().chain(all.filter(|name| !required.contains(name))).collect()
+        let all = self
+            .get("properties")
+            .as_object()
+            .into_iter()
+            .flat_map(Map::keys)
+            .map(String::as_str);
+        required
+            .iter()
+            .copied()
+            .chain(all.filter(|name| !required.contains(name)))
+            .collect()
     }
 
     /// Returns the keys with their schemas, in the order of [`SchemaNode::key_names`].
     pub fn keys(self) -> impl Iterator<Item = (&'static str, Self)> {
-        self.key_names().into_iter().filter_map(move |name| Some((name, self.key(name)?)))
+        self.key_names()
+            .into_iter()
+            .filter_map(move |name| Some((name, self.key(name)?)))
     }
 
     /// Whether the value is a table or an array of tables.
@@ -131,7 +164,10 @@ impl SchemaNode {
 
     /// Returns the accepted names of an enumeration; empty for other values.
     pub fn choices(self) -> Vec<&'static str> {
-        self.variants().map(|variant| variant.text("const")).chain(self.strings("enum")).collect()
+        self.variants()
+            .map(|variant| variant.text("const"))
+            .chain(self.strings("enum"))
+            .collect()
     }
 
     pub fn variants(self) -> impl Iterator<Item = Self> {
@@ -151,26 +187,41 @@ impl SchemaNode {
     /// Returns the keys that a table may have if it is of this kind.
     pub fn keys_for(self, kind: Self) -> Vec<&'static str> {
         let specific: Vec<&str> = self.kinds().flat_map(Self::kind_keys).collect();
-        self.key_names().into_iter().filter(|name| !specific.contains(name)).chain(kind.kind_keys()).collect()
+        self.key_names()
+            .into_iter()
+            .filter(|name| !specific.contains(name))
+            .chain(kind.kind_keys())
+            .collect()
     }
 
     /// Splits the description of a key into its meaning and its default, if it has one.
     pub fn meaning_and_default(self) -> (&'static str, Option<&'static str>) {
         let description = self.text("description");
         let parts = description.rsplit_once(" Default: ");
-        parts.map_or((description, None), |(meaning, default)| (meaning, default.strip_suffix('.')))
+        parts.map_or((description, None), |(meaning, default)| {
+            (meaning, default.strip_suffix('.'))
+        })
     }
 
     /// Describes the accepted values as a phrase.
     pub fn accepts(self) -> String {
         let range = match (self.get("minimum").as_f64(), self.get("maximum").as_f64()) {
-            (Some(min), Some(max)) if self.get("maximum").as_i64().is_none_or(|max| max != MILLIS_MAX && max != i64::MAX) => {
+            (Some(min), Some(max))
+                if self
+                    .get("maximum")
+                    .as_i64()
+                    .is_none_or(|max| max != MILLIS_MAX && max != i64::MAX) =>
+            {
                 format!(" from {min} to {max}")
             }
             (Some(min), _) => format!(" of {min} or more"),
             _ => String::new(),
         };
-        let title = self.subschema("items").or(self.subschema("additionalProperties")).unwrap_or(self).text("title");
+        let title = self
+            .subschema("items")
+            .or(self.subschema("additionalProperties"))
+            .unwrap_or(self)
+            .text("title");
         match self.text("type") {
             _ if !self.text("x-accepts").is_empty() => format!("{}{range}", self.text("x-accepts")),
             _ if !self.choices().is_empty() => quoted_list(&self.choices()),
@@ -188,8 +239,14 @@ impl SchemaNode {
     }
 
     fn accepts_array(self) -> String {
-        let element = self.subschema("items").map(Self::accepts).unwrap_or_default();
-        let array = match (self.get("minItems").as_u64().unwrap_or(0), self.get("maxItems").as_u64()) {
+        let element = self
+            .subschema("items")
+            .map(Self::accepts)
+            .unwrap_or_default();
+        let array = match (
+            self.get("minItems").as_u64().unwrap_or(0),
+            self.get("maxItems").as_u64(),
+        ) {
             _ if self.is_one_or_many() => return format!("{element}; or an array of these"),
             (0, None) => "an array".into(),
             (_, None) => "a non-empty array".into(),
@@ -215,7 +272,11 @@ pub fn schema() -> Value {
     let mut schema = schema.to_value();
     for name in TABLES {
         let table = SchemaNode::definition(name);
-        let rules: Vec<Value> = table.kinds().enumerate().map(|(index, kind)| kind_rule(table, kind, index == 0)).collect();
+        let rules: Vec<Value> = table
+            .kinds()
+            .enumerate()
+            .map(|(index, kind)| kind_rule(table, kind, index == 0))
+            .collect();
         if !rules.is_empty() {
             schema["$defs"][name]["allOf"] = rules.into();
         }
@@ -227,7 +288,12 @@ pub fn schema() -> Value {
 /// Expresses `x-requires` and `x-allows` in standard keywords.
 fn kind_rule(table: SchemaNode, kind: SchemaNode, is_first: bool) -> Value {
     let mut names = table.keys_for(kind);
-    names.extend(names.clone().iter().filter_map(|name| Some(name.split_once('.')?.0)));
+    names.extend(
+        names
+            .clone()
+            .iter()
+            .filter_map(|name| Some(name.split_once('.')?.0)),
+    );
     names.sort_unstable();
     names.dedup();
     let required: &[&str] = if is_first { &[] } else { &[KIND] };
@@ -239,11 +305,16 @@ fn kind_rule(table: SchemaNode, kind: SchemaNode, is_first: bool) -> Value {
 
 /// Adds the other spellings that the loader accepts, and the literal default of a key.
 fn add_short_forms(schema: &mut Schema) {
-    let Some(schema) = schema.as_object_mut() else { return };
+    let Some(schema) = schema.as_object_mut() else {
+        return;
+    };
     if schema.contains_key("x-one-or-many") {
         let items = schema.remove("items");
         schema.remove("type");
-        schema.insert("anyOf".into(), json!([items, { "type": "array", "items": items, "minItems": 1 }]));
+        schema.insert(
+            "anyOf".into(),
+            json!([items, { "type": "array", "items": items, "minItems": 1 }]),
+        );
     }
     if let Some(alias) = schema.remove("x-alias") {
         let name = schema.remove("const");
@@ -253,11 +324,15 @@ fn add_short_forms(schema: &mut Schema) {
         schema.insert("enum".into(), json!(["true", "false"]));
     }
     if let Some(Value::Array(names)) = schema.get_mut("enum") {
-        let bare = names.iter().filter_map(|name| name.as_str()?.parse::<Value>().ok());
+        let bare = names
+            .iter()
+            .filter_map(|name| name.as_str()?.parse::<Value>().ok());
         names.extend(bare.filter(|value| !value.is_f64()).collect::<Vec<_>>());
         schema.remove("type");
     }
-    let default = schema.get("description").and_then(|text| text.as_str()?.rsplit_once(" Default: `"));
+    let default = schema
+        .get("description")
+        .and_then(|text| text.as_str()?.rsplit_once(" Default: `"));
     if let Some(value) = default.and_then(|(_, literal)| literal.strip_suffix("`.")?.parse().ok()) {
         schema.insert("default".into(), value);
     }
@@ -266,10 +341,15 @@ fn add_short_forms(schema: &mut Schema) {
 
 /// TOML reads an unquoted `a.b` as the key `b` of a table `a`. Adds these tables.
 fn add_unquoted_keys(schema: &mut Schema) {
-    let Some(Value::Object(properties)) = schema.get_mut("properties") else { return };
+    let Some(Value::Object(properties)) = schema.get_mut("properties") else {
+        return;
+    };
     let declared = properties.clone();
     for (name, key) in &declared {
-        let Some((first, rest)) = name.split_once('.').filter(|(first, _)| !declared.contains_key(*first)) else {
+        let Some((first, rest)) = name
+            .split_once('.')
+            .filter(|(first, _)| !declared.contains_key(*first))
+        else {
             continue;
         };
         let table = properties.entry(first).or_insert(json!({

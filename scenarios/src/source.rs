@@ -62,7 +62,11 @@ pub(crate) struct Sources {
 
 impl Sources {
     pub fn new(file_name: &str, text: &str) -> Self {
-        Sources { file_name: file_name.to_owned(), file: text.to_owned(), overrides: String::new() }
+        Sources {
+            file_name: file_name.to_owned(),
+            file: text.to_owned(),
+            overrides: String::new(),
+        }
     }
 
     /// Adds one `KEY=VALUE`, and returns the offset at which its spans start.
@@ -74,13 +78,25 @@ impl Sources {
 
     /// Returns the name of the file, or [`OVERRIDE_NAME`].
     pub fn name(&self, span: Span) -> &str {
-        if span.is_override() { OVERRIDE_NAME } else { &self.file_name }
+        if span.is_override() {
+            OVERRIDE_NAME
+        } else {
+            &self.file_name
+        }
     }
 
     /// Returns the text that contains a span, and the span's range in it.
     fn locate(&self, span: Span) -> (&str, Range<usize>) {
-        let (text, base) = if span.is_override() { (&self.overrides, OVERRIDES_START) } else { (&self.file, 0) };
-        (text, text.floor_char_boundary(span.start - base)..text.floor_char_boundary(span.end.max(span.start) - base))
+        let (text, base) = if span.is_override() {
+            (&self.overrides, OVERRIDES_START)
+        } else {
+            (&self.file, 0)
+        };
+        (
+            text,
+            text.floor_char_boundary(span.start - base)
+                ..text.floor_char_boundary(span.end.max(span.start) - base),
+        )
     }
 
     pub fn text_of(&self, span: Span) -> &str {
@@ -103,11 +119,21 @@ impl Sources {
         let marked = text[start..end.min(line_end)].trim_end().chars().count();
 
         let is_long = line.chars().count() > SNIPPET_CHARS_MAX;
-        let skipped = if is_long { column.saturating_sub(SNIPPET_CHARS_BEFORE) } else { 0 };
+        let skipped = if is_long {
+            column.saturating_sub(SNIPPET_CHARS_BEFORE)
+        } else {
+            0
+        };
         let visible: String = line.chars().skip(skipped).take(SNIPPET_CHARS_MAX).collect();
-        let text = visible.replace('\t', " ").replace(char::is_control, "\u{FFFD}");
+        let text = visible
+            .replace('\t', " ")
+            .replace(char::is_control, "\u{FFFD}");
         let before = column - skipped;
-        Snippet { text, before, width: marked.min(SNIPPET_CHARS_MAX.saturating_sub(before)).max(1) }
+        Snippet {
+            text,
+            before,
+            width: marked.min(SNIPPET_CHARS_MAX.saturating_sub(before)).max(1),
+        }
     }
 }
 
@@ -115,7 +141,10 @@ impl Sources {
 pub(crate) fn position(text: &[u8], offset: usize) -> Position {
     let before = String::from_utf8_lossy(&text[..offset.min(text.len())]);
     let last_line = before.rsplit('\n').next().unwrap_or_default();
-    Position { line: 1 + before.matches('\n').count(), column: 1 + last_line.chars().count() }
+    Position {
+        line: 1 + before.matches('\n').count(),
+        column: 1 + last_line.chars().count(),
+    }
 }
 
 #[cfg(test)]
@@ -129,16 +158,33 @@ mod tests {
         assert_eq!(at("a"), Position { line: 1, column: 1 });
         assert_eq!(at("ä"), Position { line: 2, column: 1 });
         assert_eq!(at("\"ö"), Position { line: 2, column: 5 });
-        assert_eq!(position(text.as_bytes(), 999), Position { line: 3, column: 1 });
+        assert_eq!(
+            position(text.as_bytes(), 999),
+            Position { line: 3, column: 1 }
+        );
     }
 
     #[test]
     fn snippets_mark_the_place_and_stay_in_their_line() {
         let sources = Sources::new("f", "a = 1\r\n\tkey = [\n1]\n");
         let snippet = sources.snippet(Span::from(14..18));
-        assert_eq!(snippet, Snippet { text: " key = [".into(), before: 7, width: 1 });
+        assert_eq!(
+            snippet,
+            Snippet {
+                text: " key = [".into(),
+                before: 7,
+                width: 1
+            }
+        );
         let end = sources.snippet(Span::from(99..120));
-        assert_eq!(end, Snippet { text: String::new(), before: 0, width: 1 });
+        assert_eq!(
+            end,
+            Snippet {
+                text: String::new(),
+                before: 0,
+                width: 1
+            }
+        );
     }
 
     #[test]

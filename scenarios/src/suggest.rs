@@ -24,7 +24,10 @@ fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a s
 /// Whether `long` has all words of `short`, of which there are at least two, in their order.
 fn has_words_of(long: &str, short: &str) -> bool {
     let mut words = long.split('.');
-    short.split('.').count() > 1 && short.split('.').all(|word| words.any(|other| other == word))
+    short.split('.').count() > 1
+        && short
+            .split('.')
+            .all(|word| words.any(|other| other == word))
 }
 
 /// Returns `did you mean "x"?` if there is a similar name.
@@ -34,19 +37,31 @@ pub(crate) fn did_you_mean<'a>(name: &str, known: impl Iterator<Item = &'a str>)
 
 /// Suggests up to three known metrics for an unknown name, and says where all are listed.
 pub fn similar_metrics<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> String {
-    let similarity = |known: &str| if known.contains(name) { 1.0 } else { strsim::jaro_winkler(name, known) };
+    let similarity = |known: &str| {
+        if known.contains(name) {
+            1.0
+        } else {
+            strsim::jaro_winkler(name, known)
+        }
+    };
     let mut near: Vec<(f64, &str)> = known.map(|known| (similarity(known), known)).collect();
     near.retain(|(similarity, _)| (4..300).contains(&name.len()) && *similarity > 0.85);
     near.sort_by(|a, b| b.0.total_cmp(&a.0));
     let near: Vec<&str> = near.iter().take(3).map(|(_, known)| *known).collect();
-    let hint = if near.is_empty() { String::new() } else { format!("did you mean {}? ", near.join(" or ")) };
+    let hint = if near.is_empty() {
+        String::new()
+    } else {
+        format!("did you mean {}? ", near.join(" or "))
+    };
     format!("{hint}docs/reference/csv.md describes all metrics, under summary.csv")
 }
 
 /// Returns `"a", "b" or "c"`.
 pub(crate) fn quoted_list(words: &[&str]) -> String {
     match words {
-        [first @ .., last] if !first.is_empty() => format!("\"{}\" or \"{last}\"", first.join("\", \"")),
+        [first @ .., last] if !first.is_empty() => {
+            format!("\"{}\" or \"{last}\"", first.join("\", \""))
+        }
         _ => format!("\"{}\"", words.concat()),
     }
 }
@@ -54,7 +69,13 @@ pub(crate) fn quoted_list(words: &[&str]) -> String {
 /// Shortens user input for one line of a message, and replaces control characters.
 pub(crate) fn excerpt(text: &str) -> String {
     const CHARS_MAX: usize = 60;
-    let printable = |c: char| if c.is_control() { char::REPLACEMENT_CHARACTER } else { c };
+    let printable = |c: char| {
+        if c.is_control() {
+            char::REPLACEMENT_CHARACTER
+        } else {
+            c
+        }
+    };
     let mut short: String = text.chars().take(CHARS_MAX).map(printable).collect();
     if text.chars().nth(CHARS_MAX).is_some() {
         short.push('…');
@@ -68,16 +89,31 @@ mod tests {
 
     #[test]
     fn only_similar_names_are_suggested() {
-        let known =
-            ["replica.lag.time.max.ms", "replica.lag.max.messages", "replica.fetch.max.bytes", "duration"];
+        let known = [
+            "replica.lag.time.max.ms",
+            "replica.lag.max.messages",
+            "replica.fetch.max.bytes",
+            "duration",
+        ];
         let near = |name: &str| nearest(name, known.into_iter());
-        assert_eq!(near("replica.lag.tme.max.ms"), Some("replica.lag.time.max.ms"));
-        assert_eq!(near("replica_lag_max_messages"), Some("replica.lag.max.messages"));
+        assert_eq!(
+            near("replica.lag.tme.max.ms"),
+            Some("replica.lag.time.max.ms")
+        );
+        assert_eq!(
+            near("replica_lag_max_messages"),
+            Some("replica.lag.max.messages")
+        );
         assert_eq!(near("replica.lag.ms"), Some("replica.lag.time.max.ms"));
         assert_eq!(near("Duration"), Some("duration"));
-        for stranger in
-            ["replica.socket.timeout.ms", "message.max.bytes", "log.retention.ms", "colour", "x", ""]
-        {
+        for stranger in [
+            "replica.socket.timeout.ms",
+            "message.max.bytes",
+            "log.retention.ms",
+            "colour",
+            "x",
+            "",
+        ] {
             assert_eq!(near(stranger), None, "{stranger}");
         }
         assert_eq!(near(&"x".repeat(1_000_000)), None);
@@ -91,7 +127,12 @@ mod tests {
 
     #[test]
     fn a_few_similar_metrics_are_suggested() {
-        let known = ["isr_shrinks", "isr_expands", "isr_flaps", "produce_latency_p99_ms"];
+        let known = [
+            "isr_shrinks",
+            "isr_expands",
+            "isr_flaps",
+            "produce_latency_p99_ms",
+        ];
         let hint = |name: &str| similar_metrics(name, known.into_iter());
         assert!(hint("isr_shrink").starts_with("did you mean isr_shrinks? docs/reference/csv.md"));
         assert!(hint("latency").starts_with("did you mean produce_latency_p99_ms? "));

@@ -29,7 +29,14 @@ release of its version. Versions up to 3.2 run with ZooKeeper, later ones with K
 pub fn versions() -> String {
     let mut page = INTRODUCTION.to_owned();
     for profile in Profile::VERSIONS {
-        row(&mut page, &[&code(profile.name), &code(profile.criterion.name()), profile.changes]);
+        row(
+            &mut page,
+            &[
+                &code(profile.name),
+                &code(profile.criterion.name()),
+                profile.changes,
+            ],
+        );
     }
     defaults(&mut page);
     defects(&mut page);
@@ -57,7 +64,11 @@ fn defaults(page: &mut String) {
 }
 
 fn format_default(value: &str) -> String {
-    if value == u64::MAX.to_string() { "no limit".into() } else { code(value) }
+    if value == u64::MAX.to_string() {
+        "no limit".into()
+    } else {
+        code(value)
+    }
 }
 
 fn defects(page: &mut String) {

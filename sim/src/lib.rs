@@ -16,5 +16,7 @@ pub mod engine;
 pub mod history;
 mod simulation;
 
-pub use isrlab_protocol::{self as protocol, properties};
+pub use isrlab_protocol::{
+    properties, {self as protocol},
+};
 pub use simulation::{SelfCheckFailure, Simulation};

@@ -1,6 +1,8 @@
 //! A cluster together with the checker of its history.
 
-use crate::cluster::{Cluster, ClusterSpec, Observer, RunEnd, RunOptions, RunSummary, SpecError, Tee};
+use crate::cluster::{
+    Cluster, ClusterSpec, Observer, RunEnd, RunOptions, RunSummary, SpecError, Tee,
+};
 use crate::engine::SimTime;
 use crate::history::{HistoryChecker, Violation};
 
@@ -46,9 +48,15 @@ impl Simulation {
         observer: &mut dyn Observer,
         keep_going: &mut dyn FnMut(SimTime) -> bool,
     ) -> Result<(RunEnd, RunSummary), Box<SelfCheckFailure>> {
-        let mut both = Tee { checker: &mut self.checker, observer };
+        let mut both = Tee {
+            checker: &mut self.checker,
+            observer,
+        };
         let (end, mut summary) = self.cluster.run(options, &mut both, keep_going);
-        summary.history = self.checker.clone().finish(SimTime::from_nanos(summary.duration_ns));
+        summary.history = self
+            .checker
+            .clone()
+            .finish(SimTime::from_nanos(summary.duration_ns));
         match summary.history.self_check_failure() {
             Some(&violation) => Err(Box::new(SelfCheckFailure { violation, summary })),
             None => Ok((end, summary)),

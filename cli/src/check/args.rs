@@ -71,7 +71,12 @@ pub struct Common {
     #[arg(long)]
     pub strict: bool,
     /// Show a counterexample to this property, and write or save only those; repeatable
-    #[arg(long = "property", alias = "claim", value_name = "NAME", help_heading = "Output")]
+    #[arg(
+        long = "property",
+        alias = "claim",
+        value_name = "NAME",
+        help_heading = "Output"
+    )]
     pub properties: Vec<String>,
     /// Show all counterexamples, in this detail
     #[arg(long, value_enum, help_heading = "Output")]
@@ -122,7 +127,15 @@ pub struct ModelArgs<T> {
 
 impl CheckArgs {
     pub fn request(&self) -> Request {
-        let Common { engine, threads, symmetry, max_states, timeout, max_memory, .. } = self.options;
+        let Common {
+            engine,
+            threads,
+            symmetry,
+            max_states,
+            timeout,
+            max_memory,
+            ..
+        } = self.options;
         Request {
             values: self.values.clone(),
             engine: engine.map(|engine| match engine {
@@ -131,7 +144,12 @@ impl CheckArgs {
             }),
             threads: threads.map(usize::from),
             symmetry,
-            limits: Limits { max_states, timeout, max_memory, interrupt: None },
+            limits: Limits {
+                max_states,
+                timeout,
+                max_memory,
+                interrupt: None,
+            },
             resume: self.options.resume.clone(),
             properties: self.options.properties.clone(),
         }
@@ -146,8 +164,13 @@ pub trait SharedOptions: Args {
 
 impl SharedOptions for Common {
     fn subcommands(check: &Check) -> Vec<Command> {
-        let parameters = check.parameters.iter().filter(|parameter| !parameter.explore_only);
-        let command = Command::new(check.name).about(check.about).args(parameters.map(option));
+        let parameters = check
+            .parameters
+            .iter()
+            .filter(|parameter| !parameter.explore_only);
+        let command = Command::new(check.name)
+            .about(check.about)
+            .args(parameters.map(option));
         vec![Self::augment_args(command).after_help(EXIT_CODES)]
     }
 }
@@ -156,33 +179,63 @@ impl SharedOptions for Listen {
     /// The name of each variant is a hidden subcommand, too.
     fn subcommands(check: &Check) -> Vec<Command> {
         let command = |name| {
-            let command = Command::new(name).about(check.about).args(check.parameters.iter().map(option));
+            let command = Command::new(name)
+                .about(check.about)
+                .args(check.parameters.iter().map(option));
             Self::augment_args(command).hide(name != check.name)
         };
-        variants(check).into_iter().chain([check.name]).map(command).collect()
+        variants(check)
+            .into_iter()
+            .chain([check.name])
+            .map(command)
+            .collect()
     }
 }
 
 fn variants(check: &Check) -> Vec<&'static str> {
-    if let ParameterKind::Names(names) = check.parameters[0].kind { names() } else { Vec::new() }
+    if let ParameterKind::Names(names) = check.parameters[0].kind {
+        names()
+    } else {
+        Vec::new()
+    }
 }
 
 /// Returns the check with this name, or with a variant of this name.
 fn find_check(name: &str) -> Option<&'static Check> {
-    CHECKS.into_iter().find(|check| check.name == name || variants(check).contains(&name))
+    CHECKS
+        .into_iter()
+        .find(|check| check.name == name || variants(check).contains(&name))
 }
 
-fn option(Parameter { name, kind, about, alias, .. }: &Parameter) -> Arg {
+fn option(
+    Parameter {
+        name,
+        kind,
+        about,
+        alias,
+        ..
+    }: &Parameter,
+) -> Arg {
     let arg = Arg::new(name).long(name).help(about);
     match kind {
         ParameterKind::Number { default } => {
             let default = default.map_or(String::new(), |default| format!(" [default: {default}]"));
-            arg.value_name("N").value_parser(clap::value_parser!(u32)).help(format!("{about}{default}"))
+            arg.value_name("N")
+                .value_parser(clap::value_parser!(u32))
+                .help(format!("{about}{default}"))
         }
         ParameterKind::Names(names) => {
-            let former = |name| alias.filter(|alias| alias.current == name).map(|alias| alias.former);
-            let values = names().into_iter().map(|name| PossibleValue::new(name).aliases(former(name)));
-            arg.value_name("NAME").value_parser(PossibleValuesParser::new(values)).action(ArgAction::Append)
+            let former = |name| {
+                alias
+                    .filter(|alias| alias.current == name)
+                    .map(|alias| alias.former)
+            };
+            let values = names()
+                .into_iter()
+                .map(|name| PossibleValue::new(name).aliases(former(name)));
+            arg.value_name("NAME")
+                .value_parser(PossibleValuesParser::new(values))
+                .action(ArgAction::Append)
         }
         ParameterKind::Flag => arg.action(ArgAction::SetTrue),
     }
@@ -197,20 +250,39 @@ impl<T: SharedOptions> FromArgMatches for ModelArgs<T> {
         if name != check.name {
             values.push(&check.parameters[0], Argument::Name(name.to_owned()));
         }
-        for parameter in check.parameters.iter().filter(|parameter| matches.ids().any(|id| id == parameter.name)) {
+        for parameter in check
+            .parameters
+            .iter()
+            .filter(|parameter| matches.ids().any(|id| id == parameter.name))
+        {
             let mut push = |argument| values.push(parameter, argument);
             match parameter.kind {
                 ParameterKind::Number { .. } => {
-                    matches.get_one(parameter.name).into_iter().copied().map(Argument::Number).for_each(push);
+                    matches
+                        .get_one(parameter.name)
+                        .into_iter()
+                        .copied()
+                        .map(Argument::Number)
+                        .for_each(push);
                 }
                 ParameterKind::Names(_) => {
-                    matches.get_many(parameter.name).into_iter().flatten().cloned().map(Argument::Name).for_each(push);
+                    matches
+                        .get_many(parameter.name)
+                        .into_iter()
+                        .flatten()
+                        .cloned()
+                        .map(Argument::Name)
+                        .for_each(push);
                 }
                 ParameterKind::Flag if matches.get_flag(parameter.name) => push(Argument::Flag),
                 ParameterKind::Flag => {}
             }
         }
-        Ok(Self { check, values, options: T::from_arg_matches(matches)? })
+        Ok(Self {
+            check,
+            values,
+            options: T::from_arg_matches(matches)?,
+        })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -221,7 +293,10 @@ impl<T: SharedOptions> FromArgMatches for ModelArgs<T> {
 
 impl<T: SharedOptions> Subcommand for ModelArgs<T> {
     fn augment_subcommands(command: Command) -> Command {
-        command.subcommand_required(true).arg_required_else_help(true).subcommands(CHECKS.into_iter().flat_map(T::subcommands))
+        command
+            .subcommand_required(true)
+            .arg_required_else_help(true)
+            .subcommands(CHECKS.into_iter().flat_map(T::subcommands))
     }
 
     fn augment_subcommands_for_update(command: Command) -> Command {
@@ -239,18 +314,33 @@ impl<T: SharedOptions> Subcommand for ModelArgs<T> {
 struct InvalidQuantity(&'static str);
 
 /// Parses a number with a unit, and multiplies it by the unit's factor in `units`.
-fn parse_with_unit(text: &str, units: &[(&str, u64)], accepted: &'static str) -> Result<u64, InvalidQuantity> {
-    let end = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
+fn parse_with_unit(
+    text: &str,
+    units: &[(&str, u64)],
+    accepted: &'static str,
+) -> Result<u64, InvalidQuantity> {
+    let end = text
+        .find(|c: char| !c.is_ascii_digit() && c != '.')
+        .unwrap_or(text.len());
     let (number, unit) = text.split_at(end);
     let refused = || InvalidQuantity(accepted);
-    let scale = units.iter().find(|(name, _)| *name == unit.trim()).ok_or_else(refused)?.1;
+    let scale = units
+        .iter()
+        .find(|(name, _)| *name == unit.trim())
+        .ok_or_else(refused)?
+        .1;
     let value = number.parse::<f64>().map_err(|_| refused())? * scale as f64;
-    if value.is_finite() && value < u64::MAX as f64 { Ok(value as u64) } else { Err(refused()) }
+    if value.is_finite() && value < u64::MAX as f64 {
+        Ok(value as u64)
+    } else {
+        Err(refused())
+    }
 }
 
 fn parse_duration(text: &str) -> Result<Duration, InvalidQuantity> {
     let units = [("ms", 1), ("s", 1000), ("m", 60_000), ("h", 3_600_000)];
-    parse_with_unit(text, &units, "a number and ms, s, m or h, such as 90s").map(Duration::from_millis)
+    parse_with_unit(text, &units, "a number and ms, s, m or h, such as 90s")
+        .map(Duration::from_millis)
 }
 
 fn parse_size(text: &str) -> Result<u64, InvalidQuantity> {
@@ -263,7 +353,11 @@ fn parse_size(text: &str) -> Result<u64, InvalidQuantity> {
         ("MiB", 1 << 20),
         ("GiB", 1 << 30),
     ];
-    parse_with_unit(text, &units, "bytes, or a number and kB, MB, GB, KiB, MiB or GiB, such as 1.5GiB")
+    parse_with_unit(
+        text,
+        &units,
+        "bytes, or a number and kB, MB, GB, KiB, MiB or GiB, such as 1.5GiB",
+    )
 }
 
 #[cfg(test)]
@@ -277,7 +371,12 @@ mod tests {
         assert_eq!(parse_duration("500ms"), Ok(Duration::from_millis(500)));
         assert_eq!(parse_duration("2m"), Ok(Duration::from_secs(120)));
         for text in ["", "5", "5 weeks", "-1s", "1.2.3s"] {
-            assert!(parse_duration(text).expect_err(text).to_string().contains("such as 90s"));
+            assert!(
+                parse_duration(text)
+                    .expect_err(text)
+                    .to_string()
+                    .contains("such as 90s")
+            );
         }
         assert!(parse_size("lots").is_err());
     }

@@ -4,24 +4,24 @@ mod args;
 mod explore;
 mod progress;
 
-pub use args::{CheckArgs, ExploreArgs};
+use std::collections::BTreeSet;
+use std::io::IsTerminal;
 
-use crate::args::OutputOptions;
-use crate::{interrupt, output};
+pub use args::{CheckArgs, ExploreArgs};
 use args::{Common, Show};
 use isrlab_checker::trace::{Trace, itf};
 use isrlab_checker::{PropertyKind, Verdict};
 use isrlab_models::check::{Cell, Results};
 use isrlab_models::parameter::Argument;
 use isrlab_reports::document::{CheckResults, CheckView, Counterexample, Detail};
-use isrlab_reports::folder::{Folder, FolderKind, Replace, AtomicFile, write_results};
-use isrlab_runner::quoted;
-use isrlab_reports::{ExitCode, ReportError};
+use isrlab_runner::folder::{AtomicFile, Folder, FolderKind, Replace, write_results};
+use isrlab_runner::{ExitCode, RunError, quoted};
 use progress::ProgressPrinter;
 use serde::Deserialize;
 use serde_json::json;
-use std::collections::BTreeSet;
-use std::io::IsTerminal;
+
+use crate::args::OutputOptions;
+use crate::{interrupt, output};
 
 pub fn check(args: &CheckArgs) -> ExitCode {
     try_check(args).unwrap_or_else(output::failure)
@@ -31,7 +31,7 @@ pub fn explore(args: &ExploreArgs) -> ExitCode {
     explore::serve(args).map_or_else(output::failure, |()| ExitCode::Held)
 }
 
-fn try_check(args: &CheckArgs) -> Result<ExitCode, ReportError> {
+fn try_check(args: &CheckArgs) -> Result<ExitCode, RunError> {
     let (name, common) = (args.check.name, &args.options);
     // Lock the output folder first, so that a long search does not end in an error.
     let claim = |folder| Folder::claim(folder, FolderKind::Check, name, Replace::Same);
@@ -39,8 +39,10 @@ fn try_check(args: &CheckArgs) -> Result<ExitCode, ReportError> {
     let mut request = args.request();
     request.limits.interrupt = Some(interrupt::catch());
     let mut printer = ProgressPrinter::new(common.quiet, std::io::stderr().is_terminal());
-    let results = args.check.run(&request, &mut |event| printer.print(&mut std::io::stderr(), event));
-    let mut results = results.map_err(|error| ReportError::refused(error.to_string()))?;
+    let results = args.check.run(&request, &mut |event| {
+        printer.print(&mut std::io::stderr(), event)
+    });
+    let mut results = results.map_err(|error| RunError::refused(error.to_string()))?;
     let written = write_counterexamples(common, &results);
     results.drop_similar_counterexamples();
 
@@ -53,23 +55,47 @@ fn try_check(args: &CheckArgs) -> Result<ExitCode, ReportError> {
     let mut document = report.document(&view(common));
     let stored = format!("{data}\n");
     document.data = data;
-    let wanted = OutputOptions { junit: common.junit.clone(), format: common.format, quiet: false };
+    let wanted = OutputOptions {
+        junit: common.junit.clone(),
+        format: common.format,
+        quiet: false,
+    };
     let code = wanted.report(&document, Ok(report.cases()), check_code);
 
     if let Some(folder) = folder {
-        let tables = [(CheckResults::FILE, stored.into_bytes()), ("results.csv", report.csv())];
-        let files = tables.map(|(name, bytes)| (name.to_owned(), bytes)).into_iter();
-        let files = files.chain(counterexample_files(&results, &[], false)).collect();
-        write_results(&folder, FolderKind::Check, name, &command_line(), check_code as u8, files)?;
+        let tables = [
+            (CheckResults::FILE, stored.into_bytes()),
+            ("results.csv", report.csv()),
+        ];
+        let files = tables
+            .map(|(name, bytes)| (name.to_owned(), bytes))
+            .into_iter();
+        let files = files
+            .chain(counterexample_files(&results, &[], false))
+            .collect();
+        write_results(
+            &folder,
+            FolderKind::Check,
+            name,
+            &command_line(),
+            check_code as u8,
+            files,
+        )?;
         let path = folder.path().display();
-        output::note(&format!("Wrote {path}; `isrlab report {path}` makes a page of it"));
+        output::note(&format!(
+            "Wrote {path}; `isrlab report {path}` makes a page of it"
+        ));
     }
     Ok(match written {
         Ok(()) => code,
         Err(error) => {
             output::error(&error.to_string());
             // A violation was still found.
-            if code == ExitCode::Violated { code } else { ExitCode::Inconclusive }
+            if code == ExitCode::Violated {
+                code
+            } else {
+                ExitCode::Inconclusive
+            }
         }
     })
 }
@@ -91,16 +117,30 @@ fn exit_code(results: &Results, strict: bool) -> ExitCode {
 /// Returns the command that shows the most important counterexample.
 fn counterexample_command(args: &CheckArgs, results: &Results) -> Option<String> {
     let violations = results.sentences.iter().filter_map(|sentence| {
-        Some((sentence.kind, sentence.property, *sentence.variants_with(Verdict::Violated).first()?))
+        Some((
+            sentence.kind,
+            sentence.property,
+            *sentence.variants_with(Verdict::Violated).first()?,
+        ))
     });
-    let (_, property, variant) = violations.min_by_key(|(kind, ..)| *kind == PropertyKind::Probe)?;
+    let (_, property, variant) =
+        violations.min_by_key(|(kind, ..)| *kind == PropertyKind::Probe)?;
     let cell = results.matrix.iter().find(|cell| {
-        (cell.property, cell.variant.as_str(), cell.verdict) == (property, variant, Verdict::Violated)
+        (cell.property, cell.variant.as_str(), cell.verdict)
+            == (property, variant, Verdict::Violated)
     });
-    let mut command = format!("isrlab check {} --{} {variant}", results.check, args.check.parameters[0].name);
-    for name in args.check.parameters[1..].iter().map(|parameter| parameter.name) {
+    let mut command = format!(
+        "isrlab check {} --{} {variant}",
+        results.check, args.check.parameters[0].name
+    );
+    for name in args.check.parameters[1..]
+        .iter()
+        .map(|parameter| parameter.name)
+    {
         match cell.and_then(|cell| cell.condition.as_deref()) {
-            Some(condition) if name == "condition" => command += &format!(" --condition {condition}"),
+            Some(condition) if name == "condition" => {
+                command += &format!(" --condition {condition}")
+            }
             _ => command.extend(args.values.arguments(name).map(|argument| match argument {
                 Argument::Number(value) => format!(" --{name} {value}"),
                 Argument::Name(value) => format!(" --{name} {value}"),
@@ -118,32 +158,46 @@ fn view(common: &Common) -> CheckView {
         Show::Steps => Some(Detail::Changes),
         Show::Full => Some(Detail::States),
     });
-    let properties = if common.show == Some(Show::None) { Vec::new() } else { common.properties.clone() };
-    CheckView { full: common.full, properties, counterexamples }
+    let properties = if common.show == Some(Show::None) {
+        Vec::new()
+    } else {
+        common.properties.clone()
+    };
+    CheckView {
+        full: common.full,
+        properties,
+        counterexamples,
+    }
 }
 
 /// Returns the cells for these properties, or all cells if there are none. Violations come first.
 fn selected_cells<'a>(results: &'a Results, properties: &[String]) -> Vec<&'a Cell> {
-    let is_selected = |cell: &&Cell| properties.is_empty() || properties.iter().any(|name| name == cell.property);
+    let is_selected =
+        |cell: &&Cell| properties.is_empty() || properties.iter().any(|name| name == cell.property);
     let mut cells: Vec<&Cell> = results.matrix.iter().filter(is_selected).collect();
     cells.sort_by_key(|cell| (!cell.fails, cell.verdict != Verdict::Violated));
     cells
 }
 
 /// Writes the files of `--traces` and `--save`.
-fn write_counterexamples(common: &Common, results: &Results) -> Result<(), ReportError> {
+fn write_counterexamples(common: &Common, results: &Results) -> Result<(), RunError> {
     if let Some(folder) = &common.traces {
-        std::fs::create_dir_all(folder).map_err(|source| ReportError::io("create folder", folder, source))?;
+        std::fs::create_dir_all(folder)
+            .map_err(|source| RunError::io("create folder", folder, source))?;
         for (name, content) in counterexample_files(results, &common.properties, true) {
             AtomicFile::write(&folder.join(name), &content)?;
         }
     }
     if let Some(file) = &common.save {
         let cells = selected_cells(results, &common.properties);
-        let scenario = cells.into_iter().find_map(|cell| results.scenario(cell).transpose());
+        let scenario = cells
+            .into_iter()
+            .find_map(|cell| results.scenario(cell).transpose());
         let scenario = scenario
-            .ok_or_else(|| ReportError::refused("--save: there is no counterexample to the selected properties"))?
-            .map_err(|error| ReportError::refused(format!("--save: {error}")))?;
+            .ok_or_else(|| {
+                RunError::refused("--save: there is no counterexample to the selected properties")
+            })?
+            .map_err(|error| RunError::refused(format!("--save: {error}")))?;
         AtomicFile::write(file, scenario.as_bytes())?;
     }
     Ok(())
@@ -156,23 +210,46 @@ fn counterexample_files(
     properties: &[String],
     machine_readable: bool,
 ) -> Vec<(String, Vec<u8>)> {
-    let text =
-        |trace: &Trace| Counterexample::deserialize(json!(trace)).expect("a trace").text(Detail::States);
+    let text = |trace: &Trace| {
+        Counterexample::deserialize(json!(trace))
+            .expect("a trace")
+            .text(Detail::States)
+    };
     let (mut files, mut names) = (Vec::new(), BTreeSet::new());
     for cell in selected_cells(results, properties) {
-        let Some(trace) = results.trace(cell) else { continue };
-        let labels = [Some(cell.variant.as_str()), cell.condition.as_deref(), Some(cell.property)];
-        let stem = labels.into_iter().flatten().collect::<Vec<_>>().join("-").replace([' ', '='], "-");
-        let mut candidates = [stem.clone()].into_iter().chain((2..).map(|number| format!("{stem}-{number}")));
-        let name = candidates.find(|name| names.insert(name.clone())).expect("some number is free");
+        let Some(trace) = results.trace(cell) else {
+            continue;
+        };
+        let labels = [
+            Some(cell.variant.as_str()),
+            cell.condition.as_deref(),
+            Some(cell.property),
+        ];
+        let stem = labels
+            .into_iter()
+            .flatten()
+            .collect::<Vec<_>>()
+            .join("-")
+            .replace([' ', '='], "-");
+        let mut candidates = [stem.clone()]
+            .into_iter()
+            .chain((2..).map(|number| format!("{stem}-{number}")));
+        let name = candidates
+            .find(|name| names.insert(name.clone()))
+            .expect("some number is free");
         let formats = [
             ("txt", Some(text(trace))),
-            ("json", machine_readable.then(|| format!("{:#}\n", json!(trace)))),
+            (
+                "json",
+                machine_readable.then(|| format!("{:#}\n", json!(trace))),
+            ),
             ("itf.json", machine_readable.then(|| itf::render(trace))),
             ("toml", results.scenario(cell).ok().flatten()),
         ];
         for (extension, content) in formats {
-            files.extend(content.map(|content| (format!("{name}.{extension}"), content.into_bytes())));
+            files.extend(
+                content.map(|content| (format!("{name}.{extension}"), content.into_bytes())),
+            );
         }
     }
     files
@@ -180,22 +257,32 @@ fn counterexample_files(
 
 /// Returns the command line without the options that do not affect results.
 fn command_line() -> String {
-    let args = std::env::args_os().skip(1).map(|arg| arg.to_string_lossy().into_owned());
+    let args = std::env::args_os()
+        .skip(1)
+        .map(|arg| arg.to_string_lossy().into_owned());
     command_of(args)
 }
 
 fn command_of(args: impl IntoIterator<Item = String>) -> String {
-    const WITH_VALUE: [&str; 7] =
-        ["--out", "--resume", "--threads", "--junit", "--traces", "--save", "--format"];
+    const WITH_VALUE: [&str; 7] = [
+        "--out",
+        "--resume",
+        "--threads",
+        "--junit",
+        "--traces",
+        "--save",
+        "--format",
+    ];
     let mut words = vec!["isrlab".to_owned()];
     let mut args = args.into_iter();
     while let Some(arg) = args.next() {
         if WITH_VALUE.contains(&arg.as_str()) {
             args.next();
         } else if !matches!(arg.as_str(), "--quiet" | "-q")
-            && !WITH_VALUE
-                .iter()
-                .any(|option| arg.strip_prefix(option).is_some_and(|rest| rest.starts_with('=')))
+            && !WITH_VALUE.iter().any(|option| {
+                arg.strip_prefix(option)
+                    .is_some_and(|rest| rest.starts_with('='))
+            })
         {
             words.push(quoted(&arg));
         }

@@ -22,25 +22,42 @@ pub struct ProgressPrinter {
 
 impl ProgressPrinter {
     pub fn new(quiet: bool, terminal: bool) -> Self {
-        Self { quiet, terminal, ..Self::default() }
+        Self {
+            quiet,
+            terminal,
+            ..Self::default()
+        }
     }
 
     pub fn print(&mut self, out: &mut dyn Write, event: Event<'_>) {
         let note = match event {
             Event::Progress { search, progress } => return self.update(out, search, progress),
-            Event::Finished { search, states, stopped } => {
-                let outcome = stopped.map_or("done".to_owned(), |reason| format!("stopped by {reason}"));
+            Event::Finished {
+                search,
+                states,
+                stopped,
+            } => {
+                let outcome =
+                    stopped.map_or("done".to_owned(), |reason| format!("stopped by {reason}"));
                 self.write(out, &format!("{search}: {outcome}, {states} states"), true);
                 (self.last, self.written) = (None, Duration::ZERO);
                 return;
             }
             Event::Note(note) => format!("note: {note}"),
-            Event::Save(SaveEvent::Resumed(states)) => format!("note: {states} states came from the saved search"),
+            Event::Save(SaveEvent::Resumed(states)) => {
+                format!("note: {states} states came from the saved search")
+            }
             Event::Save(SaveEvent::Saved(path)) => {
-                format!("note: saved to {}; the same --resume continues from there", path.display())
+                format!(
+                    "note: saved to {}; the same --resume continues from there",
+                    path.display()
+                )
             }
             Event::Save(SaveEvent::Failed { path, error }) => {
-                format!("warning: failed to save the search to {}: {error}", path.display())
+                format!(
+                    "warning: failed to save the search to {}: {error}",
+                    path.display()
+                )
             }
         };
         let _ = writeln!(out, "{note}");
@@ -50,12 +67,18 @@ impl ProgressPrinter {
         self.last = Some(*progress);
         if progress.elapsed.saturating_sub(self.written) >= PERIOD {
             self.written = progress.elapsed;
-            let pending = progress.pending.map_or(String::new(), |n| format!(", {n} in the queue"));
+            let pending = progress
+                .pending
+                .map_or(String::new(), |n| format!(", {n} in the queue"));
             let left = progress.left.map_or(String::new(), |states| {
                 let seconds = states as f64 / progress.states_per_second().max(1.0);
                 format!(", about {} left ({})", rounded(states), rough_time(seconds))
             });
-            self.write(out, &format!("{name}: {} states{pending}{left}", progress.states), false);
+            self.write(
+                out,
+                &format!("{name}: {} states{pending}{left}", progress.states),
+                false,
+            );
         }
     }
 
@@ -64,9 +87,14 @@ impl ProgressPrinter {
             return;
         }
         let details = self.last.map_or(String::new(), |progress| {
-            let memory = progress.memory.map_or(String::new(), |bytes| format!(", {} MB", bytes / 1_000_000));
-            let depth =
-                if progress.depth > 0 { format!(", depth {}", progress.depth) } else { String::new() };
+            let memory = progress
+                .memory
+                .map_or(String::new(), |bytes| format!(", {} MB", bytes / 1_000_000));
+            let depth = if progress.depth > 0 {
+                format!(", depth {}", progress.depth)
+            } else {
+                String::new()
+            };
             format!(
                 "{depth}, {:.2} s, {:.2} M states/s{memory}",
                 progress.elapsed.as_secs_f64(),
@@ -76,7 +104,11 @@ impl ProgressPrinter {
         let _ = if self.terminal {
             // Return to the start of the line, write, and erase the rest of it.
             // A line that wraps cannot be overwritten, so only the last one may wrap.
-            let (start, end) = if last { ("", "\n") } else { ("\u{1b}[?7l", "\u{1b}[?7h") };
+            let (start, end) = if last {
+                ("", "\n")
+            } else {
+                ("\u{1b}[?7l", "\u{1b}[?7h")
+            };
             write!(out, "\r{start}{line}{details}\u{1b}[K{end}").and_then(|()| out.flush())
         } else {
             writeln!(out, "{line}{details}")
@@ -116,10 +148,29 @@ mod tests {
             memory: Some(250_000_000),
             elapsed: Duration::from_secs(2),
         };
-        printer.print(&mut out, Event::Progress { search: "elr", progress: &progress });
-        printer.print(&mut out, Event::Progress { search: "too soon", progress: &progress });
+        printer.print(
+            &mut out,
+            Event::Progress {
+                search: "elr",
+                progress: &progress,
+            },
+        );
+        printer.print(
+            &mut out,
+            Event::Progress {
+                search: "too soon",
+                progress: &progress,
+            },
+        );
         let stopped = Some(isrlab_checker::StopReason::Interrupt);
-        printer.print(&mut out, Event::Finished { search: "elr", states: progress.states, stopped });
+        printer.print(
+            &mut out,
+            Event::Finished {
+                search: "elr",
+                states: progress.states,
+                stopped,
+            },
+        );
         let details = "depth 20, 2.00 s, 0.50 M states/s, 250 MB";
         let expected = format!(
             "elr: 9000000 states, 700 in the queue, about 300000000 left (10 min), {details}\n\
@@ -131,7 +182,14 @@ mod tests {
     #[test]
     fn a_terminal_line_overwrites_the_previous_one() {
         let mut out = Vec::new();
-        ProgressPrinter::new(false, true).print(&mut out, Event::Finished { search: "elr", states: 1, stopped: None });
+        ProgressPrinter::new(false, true).print(
+            &mut out,
+            Event::Finished {
+                search: "elr",
+                states: 1,
+                stopped: None,
+            },
+        );
         assert_eq!(out, b"\relr: done, 1 states\x1b[K\n");
     }
 }

@@ -4,19 +4,20 @@ mod request;
 mod response;
 mod workspace;
 
-use crate::args::McpArgs;
-use crate::output;
-use response::{Summary, Library, Validation};
-use isrlab_reports::ExitCode;
+use std::path::PathBuf;
+
+use isrlab_runner::{ExitCode, RunError};
 use request::{Check, Logs, Replay, Scenario, Sweep};
+use response::{Library, Summary, Validation};
 use rmcp::handler::server::common::schema_for_output;
 use rmcp::handler::server::wrapper::Parameters;
 use rmcp::model::{CallToolResult, ContentBlock, IntoContents};
-use isrlab_runner::ReportError;
-use std::path::PathBuf;
 use rmcp::service::RequestContext;
 use rmcp::{Json, RoleServer, ServerHandler, ServiceExt, tool, tool_handler, tool_router};
 use workspace::Workspace;
+
+use crate::args::McpArgs;
+use crate::output;
 
 const SCENARIO_BYTES_MAX: usize = 1_000_000;
 const LIMIT_ADVICE: &str = "ask for fewer seeds, a shorter duration or a smaller model";
@@ -35,11 +36,15 @@ enum Error {
     #[error("there is no model {name:?}; accepted: {}", accepted.join(", "))]
     UnknownModel { name: String, accepted: Vec<String> },
     #[error("{model} has no option {name:?}; accepted: {}", accepted.join(", "))]
-    UnknownOption { model: String, name: String, accepted: Vec<String> },
+    UnknownOption {
+        model: String,
+        name: String,
+        accepted: Vec<String>,
+    },
     #[error("{} is a link; results need a real folder", .0.display())]
     Symlink(PathBuf),
     #[error(transparent)]
-    File(#[from] ReportError),
+    File(#[from] RunError),
     #[error("failed to start isrlab: {0}")]
     Spawn(std::io::Error),
     #[error("the call was stopped at {0} MB of files (--max-megabytes); {LIMIT_ADVICE}")]
@@ -62,7 +67,10 @@ impl IntoContents for Error {
 
 fn shortened(text: &str, bytes_max: usize) -> String {
     match text.len() > bytes_max {
-        true => format!("{}… (shortened)", &text[..text.floor_char_boundary(bytes_max)]),
+        true => format!(
+            "{}… (shortened)",
+            &text[..text.floor_char_boundary(bytes_max)]
+        ),
         false => text.to_owned(),
     }
 }
@@ -71,10 +79,18 @@ pub fn serve(args: McpArgs) -> ExitCode {
     let serve = || -> Result<(), Box<dyn std::error::Error>> {
         let server = Server(Workspace::new(args)?);
         let stop = crate::interrupt::catch();
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()?;
         let served = runtime.block_on(async {
-            let serving =
-                async { Ok(server.serve(rmcp::transport::stdio()).await?.waiting().await.map(drop)?) };
+            let serving = async {
+                Ok(server
+                    .serve(rmcp::transport::stdio())
+                    .await?
+                    .waiting()
+                    .await
+                    .map(drop)?)
+            };
             let stopped = async {
                 while !stop.load(std::sync::atomic::Ordering::Relaxed) {
                     tokio::time::sleep(workspace::POLL_INTERVAL).await;
@@ -86,7 +102,9 @@ pub fn serve(args: McpArgs) -> ExitCode {
         runtime.shutdown_background();
         served
     };
-    let Err(error) = serve() else { return ExitCode::Held };
+    let Err(error) = serve() else {
+        return ExitCode::Held;
+    };
     output::error(&format!("the MCP server stopped: {error}"));
     ExitCode::Inconclusive
 }
@@ -110,7 +128,10 @@ impl Server {
     ) -> Result<String, Error> {
         let arguments = ["show".to_owned(), self.0.scenario(&request.scenario)?];
         let shown = self.0.run(&arguments, None, &context).await?.json;
-        Ok(response::shortened(shown["text"].as_str().unwrap_or_default(), 16_000))
+        Ok(response::shortened(
+            shown["text"].as_str().unwrap_or_default(),
+            16_000,
+        ))
     }
 
     /// Check a scenario without running it. An error has its line, its key and what is accepted.
@@ -121,7 +142,9 @@ impl Server {
         context: Context,
     ) -> Result<Json<Validation>, Error> {
         let arguments = ["validate".to_owned(), self.0.scenario(&request.scenario)?];
-        Ok(Json(Validation::of(&self.0.run(&arguments, None, &context).await?.json[0])))
+        Ok(Json(Validation::of(
+            &self.0.run(&arguments, None, &context).await?.json[0],
+        )))
     }
 
     /// Simulate a scenario under one or more Kafka versions or ISR rules.
@@ -131,7 +154,8 @@ impl Server {
         Parameters(request): Parameters<Replay>,
         context: Context,
     ) -> Result<CallToolResult, Error> {
-        self.run(request.arguments("replay", &self.0)?, &context).await
+        self.run(request.arguments("replay", &self.0)?, &context)
+            .await
     }
 
     /// Simulate a scenario with every combination of several settings. cells.csv has the statistics.
@@ -164,7 +188,11 @@ impl Server {
         self.run(request.arguments(&self.0)?, &context).await
     }
 
-    async fn run(&self, arguments: Vec<String>, context: &Context) -> Result<CallToolResult, Error> {
+    async fn run(
+        &self,
+        arguments: Vec<String>,
+        context: &Context,
+    ) -> Result<CallToolResult, Error> {
         let folder = self.0.new_folder(&arguments[0])?;
         let output = self.0.run(&arguments, Some(&folder), context).await;
         // Only an empty folder is removed: that of a refused call.

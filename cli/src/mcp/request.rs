@@ -1,13 +1,17 @@
 //! The parameters of the tools. Each value becomes one argument `--option=value`, so it cannot add another option.
 
+use std::collections::BTreeMap;
+
+use clap::CommandFactory;
+use rmcp::schemars::{
+    JsonSchema, {self},
+};
+use serde::Deserialize;
+use serde_json::Value;
+
 use super::Error;
 use super::workspace::Workspace;
 use crate::command::Cli;
-use clap::CommandFactory;
-use rmcp::schemars::{self, JsonSchema};
-use serde::Deserialize;
-use serde_json::Value;
-use std::collections::BTreeMap;
 
 type Settings = BTreeMap<String, Value>;
 
@@ -80,16 +84,38 @@ pub struct Logs {
 
 impl Replay {
     pub fn arguments(&self, command: &str, workspace: &Workspace) -> Result<Vec<String>, Error> {
-        let start = vec![command.to_owned(), workspace.scenario(&self.scenario)?, "--quiet".to_owned()];
-        Ok([start, each("profile", &self.profiles), pairs("set", &self.set), each("seeds", self.seeds)]
-            .concat())
+        let start = vec![
+            command.to_owned(),
+            workspace.scenario(&self.scenario)?,
+            "--quiet".to_owned(),
+        ];
+        Ok([
+            start,
+            each("profile", &self.profiles),
+            pairs("set", &self.set),
+            each("seeds", self.seeds),
+        ]
+        .concat())
     }
 }
 
 impl Sweep {
     pub fn arguments(self, workspace: &Workspace) -> Result<Vec<String>, Error> {
-        let Sweep { scenario, vary, profiles, set, seeds, plot } = self;
-        let start = Replay { scenario, profiles, set, seeds }.arguments("sweep", workspace)?;
+        let Sweep {
+            scenario,
+            vary,
+            profiles,
+            set,
+            seeds,
+            plot,
+        } = self;
+        let start = Replay {
+            scenario,
+            profiles,
+            set,
+            seeds,
+        }
+        .arguments("sweep", workspace)?;
         Ok([start, pairs("vary", &vary), each("plot", plot)].concat())
     }
 }
@@ -98,14 +124,26 @@ impl Check {
     pub fn arguments(&self) -> Result<Vec<String>, Error> {
         let models = models();
         let Some(model) = models.iter().find(|model| model.get_name() == self.model) else {
-            let accepted = models.iter().map(|model| model.get_name().to_owned()).collect();
-            return Err(Error::UnknownModel { name: self.model.clone(), accepted });
+            let accepted = models
+                .iter()
+                .map(|model| model.get_name().to_owned())
+                .collect();
+            return Err(Error::UnknownModel {
+                name: self.model.clone(),
+                accepted,
+            });
         };
-        let mut arguments = ["check", &self.model, "--quiet", "--max-memory=2GB"].map(str::to_owned).to_vec();
+        let mut arguments = ["check", &self.model, "--quiet", "--max-memory=2GB"]
+            .map(str::to_owned)
+            .to_vec();
         let accepted = options_of(model);
         for (name, value) in &self.options {
             if !accepted.contains(name) {
-                return Err(Error::UnknownOption { model: self.model.clone(), name: name.clone(), accepted });
+                return Err(Error::UnknownOption {
+                    model: self.model.clone(),
+                    name: name.clone(),
+                    accepted,
+                });
             }
             match value {
                 Value::Bool(is_set) => arguments.extend(is_set.then(|| format!("--{name}"))),
@@ -118,7 +156,11 @@ impl Check {
 
 impl Logs {
     pub fn arguments(&self, workspace: &Workspace) -> Result<Vec<String>, Error> {
-        let files = self.files.iter().map(|file| workspace.file(file)).collect::<Result<_, _>>()?;
+        let files = self
+            .files
+            .iter()
+            .map(|file| workspace.file(file))
+            .collect::<Result<_, _>>()?;
         let min_isr = each("min-insync-replicas", self.min_insync_replicas);
         Ok([
             vec!["logs".to_owned()],
@@ -134,8 +176,14 @@ impl Logs {
 pub fn models() -> Vec<clap::Command> {
     let mut cli = Cli::command();
     cli.build();
-    let models = cli.find_subcommand("check").into_iter().flat_map(clap::Command::get_subcommands);
-    models.filter(|model| model.get_name() != "help").cloned().collect()
+    let models = cli
+        .find_subcommand("check")
+        .into_iter()
+        .flat_map(clap::Command::get_subcommands);
+    models
+        .filter(|model| model.get_name() != "help")
+        .cloned()
+        .collect()
 }
 
 /// The options that describe a model. None of them names a file or lifts a limit.
@@ -143,12 +191,20 @@ pub fn options_of(model: &clap::Command) -> Vec<String> {
     let own = model.get_arguments().filter(|option| {
         option.get_help_heading().is_none() && option.get_value_hint() != clap::ValueHint::AnyPath
     });
-    let names = own.filter_map(clap::Arg::get_long).filter(|name| *name != "help");
-    names.chain(["claim", "max-states", "symmetry"]).map(str::to_owned).collect()
+    let names = own
+        .filter_map(clap::Arg::get_long)
+        .filter(|name| *name != "help");
+    names
+        .chain(["claim", "max-states", "symmetry"])
+        .map(str::to_owned)
+        .collect()
 }
 
 fn each(option: &str, values: impl IntoIterator<Item = impl std::fmt::Display>) -> Vec<String> {
-    values.into_iter().map(|value| format!("--{option}={value}")).collect()
+    values
+        .into_iter()
+        .map(|value| format!("--{option}={value}"))
+        .collect()
 }
 
 fn pairs(option: &str, settings: &Settings) -> Vec<String> {

@@ -1,17 +1,21 @@
 //! The responses of the tools: a few sentences, and links to the files.
 
-use super::request::{models, options_of};
-use super::workspace::CommandOutput;
-use super::{Error, shortened};
-use isrlab_reports::folder::AtomicFile;
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use isrlab_runner::folder::AtomicFile;
 use isrlab_scenarios::{Scenario, library};
 use isrlab_sim::protocol::Profile;
 use rmcp::model::{CallToolResult, ContentBlock, Resource};
-use rmcp::schemars::{self, JsonSchema};
+use rmcp::schemars::{
+    JsonSchema, {self},
+};
 use serde::Serialize;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
-use std::path::Path;
+
+use super::request::{models, options_of};
+use super::workspace::CommandOutput;
+use super::{Error, shortened};
 
 const ITEMS_MAX: usize = 20;
 const SENTENCE_BYTES_MAX: usize = 600;
@@ -35,15 +39,24 @@ struct Model {
 
 impl Library {
     pub fn new() -> Self {
-        let scenarios = library().iter().flat_map(|entry| Scenario::from_library(entry.name));
+        let scenarios = library()
+            .iter()
+            .flat_map(|entry| Scenario::from_library(entry.name));
         let model = |model: &clap::Command| Model {
             name: model.get_name().to_owned(),
-            about: model.get_about().map(ToString::to_string).unwrap_or_default(),
+            about: model
+                .get_about()
+                .map(ToString::to_string)
+                .unwrap_or_default(),
             options: options_of(model),
         };
         Library {
-            scenarios: scenarios.map(|known| (known.name().to_owned(), known.title().to_owned())).collect(),
-            profiles: Profile::all().map(|profile| profile.name.to_owned()).collect(),
+            scenarios: scenarios
+                .map(|known| (known.name().to_owned(), known.title().to_owned()))
+                .collect(),
+            profiles: Profile::all()
+                .map(|profile| profile.name.to_owned())
+                .collect(),
             models: models().iter().map(model).collect(),
         }
     }
@@ -67,12 +80,24 @@ struct Diagnostic {
 
 impl Validation {
     pub fn of(file: &Value) -> Self {
-        let mistakes = items(&file["diagnostics"]).iter().take(ITEMS_MAX).map(|one| {
-            let [key, message, accepted, help] =
-                ["key", "message", "accepted", "help"].map(|name| text(&one[name]));
-            Diagnostic { line: one["line"].as_u64(), key, message, accepted, help }
-        });
-        Validation { valid: file["sound"] == true, mistakes: mistakes.collect() }
+        let mistakes = items(&file["diagnostics"])
+            .iter()
+            .take(ITEMS_MAX)
+            .map(|one| {
+                let [key, message, accepted, help] =
+                    ["key", "message", "accepted", "help"].map(|name| text(&one[name]));
+                Diagnostic {
+                    line: one["line"].as_u64(),
+                    key,
+                    message,
+                    accepted,
+                    help,
+                }
+            });
+        Validation {
+            valid: file["sound"] == true,
+            mistakes: mistakes.collect(),
+        }
     }
 }
 
@@ -110,7 +135,11 @@ pub fn write(output: &CommandOutput, folder: &Path) -> Result<CallToolResult, Er
     let json = &output.json;
     AtomicFile::write(&folder.join(RESULT), format!("{json:#}\n").as_bytes())?;
     let findings = findings(json);
-    let notes = output.stderr.lines().filter(|line| line.starts_with("note: ")).map(str::to_owned);
+    let notes = output
+        .stderr
+        .lines()
+        .filter(|line| line.starts_with("note: "))
+        .map(str::to_owned);
     let summary = Summary {
         status: match output.code {
             Some(0) => Status::AsExpected,
@@ -122,12 +151,16 @@ pub fn write(output: &CommandOutput, folder: &Path) -> Result<CallToolResult, Er
         verdict: text(&json["verdict"]).unwrap_or_default(),
         findings_omitted: findings.len().saturating_sub(ITEMS_MAX),
         findings: findings.into_iter().take(ITEMS_MAX).collect(),
-        notes: notes.chain(items(&json["notes"]).iter().filter_map(text)).take(ITEMS_MAX).collect(),
+        notes: notes
+            .chain(items(&json["notes"]).iter().filter_map(text))
+            .take(ITEMS_MAX)
+            .collect(),
         folder: folder.display().to_string(),
         files: files(folder),
     };
     let mut result = CallToolResult::structured(json!(summary));
-    let link = |name: &String| ContentBlock::resource_link(Resource::new(uri(&folder.join(name)), name));
+    let link =
+        |name: &String| ContentBlock::resource_link(Resource::new(uri(&folder.join(name)), name));
     result.content.extend(summary.files.iter().map(link));
     Ok(result)
 }
@@ -137,26 +170,37 @@ fn findings(json: &Value) -> Vec<String> {
     let mut claims = items(&json["matrix"]).to_vec();
     claims.sort_by_key(|claim| (claim["as_expected"] != false, claim["verdict"] == "holds"));
     let sentences = items(&json["findings"]).iter().filter_map(text);
-    let rows =
-        ["violations", "failures", "what_if", "causes"].into_iter().flat_map(|name| items(&json[name]));
-    let expectations = items(&json["variants"]).iter().flat_map(|variant| items(&variant["expectations"]));
+    let rows = ["violations", "failures", "what_if", "causes"]
+        .into_iter()
+        .flat_map(|name| items(&json[name]));
+    let expectations = items(&json["variants"])
+        .iter()
+        .flat_map(|variant| items(&variant["expectations"]));
     let failed = expectations.filter(|expectation| expectation["verdict"] == "violated");
-    sentences.chain(failed.chain(rows).chain(&claims).map(row)).collect()
+    sentences
+        .chain(failed.chain(rows).chain(&claims).map(row))
+        .collect()
 }
 
 /// The scalar fields of an object as one line.
 fn row(row: &Value) -> String {
-    let fields = row.as_object().into_iter().flatten().filter_map(|(name, value)| match value {
-        Value::String(text) => Some(format!("{name}: {text}")),
-        Value::Number(_) | Value::Bool(_) => Some(format!("{name}: {value}")),
-        _ => None,
-    });
+    let fields = row
+        .as_object()
+        .into_iter()
+        .flatten()
+        .filter_map(|(name, value)| match value {
+            Value::String(text) => Some(format!("{name}: {text}")),
+            Value::Number(_) | Value::Bool(_) => Some(format!("{name}: {value}")),
+            _ => None,
+        });
     shortened(&fields.collect::<Vec<_>>().join("; "), SENTENCE_BYTES_MAX)
 }
 
 fn files(folder: &Path) -> Vec<String> {
     let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
-    let mut names: Vec<String> = entries.flat_map(|entry| entry.file_name().into_string()).collect();
+    let mut names: Vec<String> = entries
+        .flat_map(|entry| entry.file_name().into_string())
+        .collect();
     names.sort_by_key(|name| (name != RESULT, name.clone()));
     names.truncate(ITEMS_MAX);
     names
@@ -164,12 +208,19 @@ fn files(folder: &Path) -> Vec<String> {
 
 fn uri(path: &Path) -> String {
     let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-    let escaped = path.as_os_str().as_encoded_bytes().iter().map(|&byte| match char::from(byte) {
-        std::path::MAIN_SEPARATOR => "/".to_owned(),
-        plain if plain.is_ascii_alphanumeric() || "-._~:".contains(plain) => plain.to_string(),
-        _ => format!("%{byte:02X}"),
-    });
-    format!("file:///{}", escaped.collect::<String>().trim_start_matches('/'))
+    let escaped = path
+        .as_os_str()
+        .as_encoded_bytes()
+        .iter()
+        .map(|&byte| match char::from(byte) {
+            std::path::MAIN_SEPARATOR => "/".to_owned(),
+            plain if plain.is_ascii_alphanumeric() || "-._~:".contains(plain) => plain.to_string(),
+            _ => format!("%{byte:02X}"),
+        });
+    format!(
+        "file:///{}",
+        escaped.collect::<String>().trim_start_matches('/')
+    )
 }
 
 fn items(list: &Value) -> &[Value] {
@@ -177,6 +228,7 @@ fn items(list: &Value) -> &[Value] {
 }
 
 fn text(value: &Value) -> Option<String> {
-    value.as_str().map(|text| shortened(text, SENTENCE_BYTES_MAX))
+    value
+        .as_str()
+        .map(|text| shortened(text, SENTENCE_BYTES_MAX))
 }
-

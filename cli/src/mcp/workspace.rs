@@ -1,11 +1,13 @@
 //! Keeps the tools inside the folder in which the server started, and within their limits.
 
-use super::{Context, Error, SCENARIO_BYTES_MAX, shortened};
-use isrlab_runner::ReportError;
-use crate::args::McpArgs;
 use std::path::{Component, Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
+
+use isrlab_runner::RunError;
+
+use super::{Context, Error, SCENARIO_BYTES_MAX, shortened};
+use crate::args::McpArgs;
 
 const OUT: [&str; 2] = ["isrlab-out", "mcp"];
 pub const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -26,7 +28,11 @@ pub struct CommandOutput {
 
 impl Workspace {
     pub fn new(limits: McpArgs) -> std::io::Result<Self> {
-        Ok(Workspace { root: Path::new(".").canonicalize()?, limits, lock: Default::default() })
+        Ok(Workspace {
+            root: Path::new(".").canonicalize()?,
+            limits,
+            lock: Default::default(),
+        })
     }
 
     /// Resolves links, and returns a path that starts with a dot. All refusals look the same, so
@@ -34,27 +40,45 @@ impl Workspace {
     pub fn file(&self, given: &str) -> Result<String, Error> {
         let path = self.root.join(given);
         let is_direct = !path.components().any(|part| part == Component::ParentDir);
-        let real = path.canonicalize().ok().filter(|real| is_direct && real.is_file());
-        let inside = real.as_deref().and_then(|real| real.strip_prefix(&self.root).ok());
-        inside.and_then(|inside| Path::new(".").join(inside).into_os_string().into_string().ok()).ok_or_else(
-            || Error::OutsideRoot { given: shortened(given, 200), root: self.root.clone() },
-        )
+        let real = path
+            .canonicalize()
+            .ok()
+            .filter(|real| is_direct && real.is_file());
+        let inside = real
+            .as_deref()
+            .and_then(|real| real.strip_prefix(&self.root).ok());
+        inside
+            .and_then(|inside| {
+                Path::new(".")
+                    .join(inside)
+                    .into_os_string()
+                    .into_string()
+                    .ok()
+            })
+            .ok_or_else(|| Error::OutsideRoot {
+                given: shortened(given, 200),
+                root: self.root.clone(),
+            })
     }
 
     /// The command-line argument for a scenario. Text is saved, so that the run can be repeated.
     pub fn scenario(&self, given: &str) -> Result<String, Error> {
-        if isrlab_scenarios::library().iter().any(|entry| entry.name == given) {
+        if isrlab_scenarios::library()
+            .iter()
+            .any(|entry| entry.name == given)
+        {
             return Ok(given.to_owned());
         }
         if !given.contains('\n') {
-            return self.file(given).map_err(|error| Error::UnknownScenario(error.into()));
+            return self
+                .file(given)
+                .map_err(|error| Error::UnknownScenario(error.into()));
         }
         if given.len() > SCENARIO_BYTES_MAX {
             return Err(Error::ScenarioTooLarge(given.len()));
         }
         let file = self.new_folder("scenario")?.join("scenario.toml");
-        std::fs::write(&file, given)
-            .map_err(|error| ReportError::io("write", &file, error))?;
+        std::fs::write(&file, given).map_err(|error| RunError::io("write", &file, error))?;
         Ok(file.display().to_string())
     }
 
@@ -67,7 +91,7 @@ impl Workspace {
                 return Err(Error::Symlink(out));
             }
         }
-        let failed = |error| Error::File(ReportError::io("create a folder in", &out, error));
+        let failed = |error| Error::File(RunError::io("create a folder in", &out, error));
         std::fs::create_dir_all(&out).map_err(failed)?;
         let mut number = 0u64;
         loop {
@@ -89,8 +113,14 @@ impl Workspace {
     ) -> Result<CommandOutput, Error> {
         let mut command =
             tokio::process::Command::new(std::env::current_exe().map_err(Error::Spawn)?);
-        command.args(arguments).arg("--format=json").args(out.map(|out| format!("--out={}", out.display())));
-        command.stdin(Stdio::null()).env_remove("GITHUB_ACTIONS").kill_on_drop(true);
+        command
+            .args(arguments)
+            .arg("--format=json")
+            .args(out.map(|out| format!("--out={}", out.display())));
+        command
+            .stdin(Stdio::null())
+            .env_remove("GITHUB_ACTIONS")
+            .kill_on_drop(true);
         let _guard = self.lock.lock().await;
         let output = tokio::select! {
             output = command.output() => output.map_err(Error::Spawn)?,
@@ -100,7 +130,11 @@ impl Workspace {
         let stderr = shortened(String::from_utf8_lossy(&output.stderr).trim(), 4_000);
         match serde_json::from_slice(&output.stdout) {
             Ok(json) if !stderr.lines().any(|line| line.starts_with("error: ")) => {
-                Ok(CommandOutput { code: output.status.code(), json, stderr })
+                Ok(CommandOutput {
+                    code: output.status.code(),
+                    json,
+                    stderr,
+                })
             }
             _ if stderr.is_empty() => Err(Error::NoResult(output.status)),
             _ => Err(Error::Failed { stderr }),
@@ -108,11 +142,24 @@ impl Workspace {
     }
 
     async fn limit_reached(&self, out: Option<&Path>) -> Error {
-        let (McpArgs { max_seconds, max_megabytes }, started) = (&self.limits, Instant::now());
+        let (
+            McpArgs {
+                max_seconds,
+                max_megabytes,
+            },
+            started,
+        ) = (&self.limits, Instant::now());
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;
-            let files = out.into_iter().flat_map(std::fs::read_dir).flatten().flatten();
-            let bytes: u64 = files.flat_map(|file| file.metadata()).map(|file| file.len()).sum();
+            let files = out
+                .into_iter()
+                .flat_map(std::fs::read_dir)
+                .flatten()
+                .flatten();
+            let bytes: u64 = files
+                .flat_map(|file| file.metadata())
+                .map(|file| file.len())
+                .sum();
             if bytes / 1_000_000 >= *max_megabytes {
                 return Error::SizeLimit(*max_megabytes);
             }

@@ -1,8 +1,9 @@
 //! `isrlab check`: its results in each format, its exit codes, and its errors.
 
-use crate::common::Lab;
-use isrlab_reports::ExitCode;
+use isrlab_runner::ExitCode;
 use snapbox::{assert_data_eq, file};
+
+use crate::common::Lab;
 
 /// Returns the exit code, stdout and stderr of `isrlab check` with these arguments.
 pub fn run(line: &str) -> (u8, String, String) {
@@ -42,9 +43,21 @@ fn the_engine_is_named_and_obeyed() {
         ("share-lag --records 1 --condition plain", "stateright"),
         ("replication --replicas 2 --variant kip-320", "fast"),
     ] {
-        let other = if default == "fast" { "stateright" } else { "fast" };
-        assert!(run(line).1.contains(&format!("engine: {default}\n")), "{line}");
-        assert!(run(&format!("{line} --engine {other}")).1.contains(&format!("engine: {other}\n")), "{line}");
+        let other = if default == "fast" {
+            "stateright"
+        } else {
+            "fast"
+        };
+        assert!(
+            run(line).1.contains(&format!("engine: {default}\n")),
+            "{line}"
+        );
+        assert!(
+            run(&format!("{line} --engine {other}"))
+                .1
+                .contains(&format!("engine: {other}\n")),
+            "{line}"
+        );
     }
 }
 
@@ -52,12 +65,28 @@ fn the_engine_is_named_and_obeyed() {
 fn a_violated_guarantee_of_kafka_fails_everywhere() {
     let lab = Lab::new();
     let line = "isrlab check kip-966 --variant as-released --min-isr 1 --wipes 0 --shrinks 1 --junit junit.xml --out out";
-    lab.run_line(line).code(1).out_has("✗ Kafka 4.4 (as-released) can lose acknowledged records.");
-    assert!(lab.read("junit.xml").contains(r#"failures="5""#), "{}", lab.read("junit.xml"));
+    lab.run_line(line)
+        .code(1)
+        .out_has("✗ Kafka 4.4 (as-released) can lose acknowledged records.");
+    assert!(
+        lab.read("junit.xml").contains(r#"failures="5""#),
+        "{}",
+        lab.read("junit.xml")
+    );
     let csv = lab.read("out/results.csv");
     crate::common::is_whole_csv("results.csv", csv.as_bytes());
-    assert_eq!((csv.lines().count(), csv.matches(",guarantee,violated,true,").count()), (9, 5), "{csv}");
-    assert!(csv.contains(",recovery-quorum,guarantee,not-tested,false,"), "{csv}");
+    assert_eq!(
+        (
+            csv.lines().count(),
+            csv.matches(",guarantee,violated,true,").count()
+        ),
+        (9, 5),
+        "{csv}"
+    );
+    assert!(
+        csv.contains(",recovery-quorum,guarantee,not-tested,false,"),
+        "{csv}"
+    );
     lab.run(&["report", "out"]).code(0);
     assert!(lab.read("out/report.html").contains("verdict bad"));
 }
@@ -66,16 +95,27 @@ fn a_violated_guarantee_of_kafka_fails_everywhere() {
 fn a_broken_variant_fails_at_its_default_bound() {
     let (code, out, _) = run("kip-966 --variant no-partition-epoch");
     assert_eq!(code, ExitCode::Violated as u8, "{out}");
-    let command = out.split_once("Show a counterexample: isrlab check ").expect("a command").1;
+    let command = out
+        .split_once("Show a counterexample: isrlab check ")
+        .expect("a command")
+        .1;
     let command = command.lines().next().unwrap();
-    assert!(run(command).1.contains("candidates-complete violated after"), "{command}");
+    assert!(
+        run(command)
+            .1
+            .contains("candidates-complete violated after"),
+        "{command}"
+    );
 }
 
 #[test]
 fn a_violated_probe_does_not_fail() {
     let (code, out, _) = run("timestamps --variant append-2024 --max-records 2");
     assert_eq!(code, ExitCode::Held as u8, "{out}");
-    assert!(out.contains("[append-time-rises]\n    ✗ append-2024"), "{out}");
+    assert!(
+        out.contains("[append-time-rises]\n    ✗ append-2024"),
+        "{out}"
+    );
 }
 
 #[test]
@@ -100,24 +140,36 @@ fn a_counterexample_shows_actions_and_changes_or_whole_states() {
     let (code, out, progress) = run(&format!("{SMALL} kip-101 --property weak-isr"));
     assert_eq!(code, ExitCode::Violated as u8);
     assert_data_eq!(out, file!["../golden/check-counterexample.txt"].raw());
-    assert!(progress.contains("kip-101 (1 of 2): done, 9045 states"), "{progress}");
+    assert!(
+        progress.contains("kip-101 (1 of 2): done, 9045 states"),
+        "{progress}"
+    );
     let full = run(&format!("{SMALL} kip-101 --show full")).1;
     assert!(
-        full.contains("quorum: leader epoch = 0   (was -1)\n") && full.contains("strong-isr violated after"),
+        full.contains("quorum: leader epoch = 0   (was -1)\n")
+            && full.contains("strong-isr violated after"),
         "{full}"
     );
 }
 
 #[test]
 fn a_violation_at_any_selected_bound_fails() {
-    assert_eq!(run(&format!("{SMALL} truncate-to-hw --log-size 3")).0, ExitCode::Violated as u8);
-    assert_eq!(run(&format!("{SMALL} kip-320 --log-size 3")).0, ExitCode::Held as u8);
+    assert_eq!(
+        run(&format!("{SMALL} truncate-to-hw --log-size 3")).0,
+        ExitCode::Violated as u8
+    );
+    assert_eq!(
+        run(&format!("{SMALL} kip-320 --log-size 3")).0,
+        ExitCode::Held as u8
+    );
 }
 
 #[test]
 fn a_limit_makes_it_inconclusive_with_the_count_reached() {
     for engine in ["fast", "stateright"] {
-        let (code, out, _) = run(&format!("{SMALL} kip-320 --max-states 1000 --engine {engine}"));
+        let (code, out, _) = run(&format!(
+            "{SMALL} kip-320 --max-states 1000 --engine {engine}"
+        ));
         assert_eq!(code, ExitCode::Inconclusive as u8);
         for part in [
             "? Incomplete: a search was stopped (max-states)",
@@ -127,64 +179,125 @@ fn a_limit_makes_it_inconclusive_with_the_count_reached() {
             assert!(out.contains(part), "{part}\n{out}");
         }
     }
-    assert_eq!(run(&format!("{SMALL} kip-320 --timeout 0s")).0, ExitCode::Inconclusive as u8);
+    assert_eq!(
+        run(&format!("{SMALL} kip-320 --timeout 0s")).0,
+        ExitCode::Inconclusive as u8
+    );
     for check in ["timestamps", "mirror-lag", "share-lag", "isr"] {
         let (code, out, progress) = run(&format!("{check} --max-states 10 --quiet"));
-        assert_eq!((code, progress.as_str()), (ExitCode::Inconclusive as u8, ""), "{check}: {out}");
-        assert!(out.contains("stopped (max-states)") && !out.contains('✓'), "{check}: {out}");
+        assert_eq!(
+            (code, progress.as_str()),
+            (ExitCode::Inconclusive as u8, ""),
+            "{check}: {out}"
+        );
+        assert!(
+            out.contains("stopped (max-states)") && !out.contains('✓'),
+            "{check}: {out}"
+        );
     }
 }
 
 #[test]
 fn strict_is_inconclusive_about_what_was_not_exercised() {
     // With one replica nothing is ever fetched.
-    let alone =
-        "replication --variant kip-320 --replicas 1 --log-size 1 --max-records 1 --max-leader-epoch 0";
+    let alone = "replication --variant kip-320 --replicas 1 --log-size 1 --max-records 1 --max-leader-epoch 0";
     let (code, out, _) = run(alone);
     assert_eq!(code, ExitCode::Held as u8);
     assert!(
-        out.contains("? kip-320: not tested") && out.contains("action \"fetch\"") && !out.contains('✓'),
+        out.contains("? kip-320: not tested")
+            && out.contains("action \"fetch\"")
+            && !out.contains('✓'),
         "{out}"
     );
-    assert_eq!(run(&format!("{alone} --strict")).0, ExitCode::Inconclusive as u8);
-    assert_eq!(run(&format!("{SMALL} kip-320 --strict")).0, ExitCode::Held as u8);
+    assert_eq!(
+        run(&format!("{alone} --strict")).0,
+        ExitCode::Inconclusive as u8
+    );
+    assert_eq!(
+        run(&format!("{SMALL} kip-320 --strict")).0,
+        ExitCode::Held as u8
+    );
     let idle = "timestamps --variant append-2024 --max-records 1 --max-epoch 0 --max-clock 1";
     assert_eq!(run(idle).0, ExitCode::Held as u8);
-    assert_eq!(run(&format!("{idle} --strict")).0, ExitCode::Inconclusive as u8);
+    assert_eq!(
+        run(&format!("{idle} --strict")).0,
+        ExitCode::Inconclusive as u8
+    );
 }
 
 #[test]
 fn numbers_out_of_range_are_named_with_what_is_accepted() {
     for (line, error) in [
-        ("replication --replicas 9", "error: --replicas 9 is out of range; accepted are 1 to 8"),
-        ("replication --variant kip-497 --replicas 5", "--replicas 5 is out of range; accepted are 1 to 4"),
-        ("timestamps --max-clock 0", "--max-clock 0 is out of range; accepted are 1 to 4"),
-        ("timestamps --max-clock 1000", "--max-clock 1000 is out of range"),
-        ("mirror-lag --offsets 9", "--offsets 9 is out of range; accepted are 1 to 4"),
-        ("share-lag --records 0", "--records 0 is out of range; accepted are 1 to 3"),
-        ("kip-966 --brokers 5", "--brokers 5 is out of range; accepted are 1 to 4"),
+        (
+            "replication --replicas 9",
+            "error: --replicas 9 is out of range; accepted are 1 to 8",
+        ),
+        (
+            "replication --variant kip-497 --replicas 5",
+            "--replicas 5 is out of range; accepted are 1 to 4",
+        ),
+        (
+            "timestamps --max-clock 0",
+            "--max-clock 0 is out of range; accepted are 1 to 4",
+        ),
+        (
+            "timestamps --max-clock 1000",
+            "--max-clock 1000 is out of range",
+        ),
+        (
+            "mirror-lag --offsets 9",
+            "--offsets 9 is out of range; accepted are 1 to 4",
+        ),
+        (
+            "share-lag --records 0",
+            "--records 0 is out of range; accepted are 1 to 3",
+        ),
+        (
+            "kip-966 --brokers 5",
+            "--brokers 5 is out of range; accepted are 1 to 4",
+        ),
         (
             "kip-966 --replicas 3 --min-isr 4",
             "--min-isr 4 is out of range; accepted are 1 to 3, the value of --isr",
         ),
-        ("kip-966 --fencings 9 --wipes 9", "lower --stops, --wipes, --fencings"),
-        ("isr --lag 0", "--lag 0 is out of range; accepted are 1 to 50"),
-        ("isr --lag 99999", "--lag 99999 is out of range; accepted are 1 to 50"),
+        (
+            "kip-966 --fencings 9 --wipes 9",
+            "lower --stops, --wipes, --fencings",
+        ),
+        (
+            "isr --lag 0",
+            "--lag 0 is out of range; accepted are 1 to 50",
+        ),
+        (
+            "isr --lag 99999",
+            "--lag 99999 is out of range; accepted are 1 to 50",
+        ),
         ("isr --grid --lag 3", "leave out --lag"),
         ("mirror-lag --claim never", "accepted are never-negative"),
     ] {
         let (code, out, progress) = run(line);
-        assert_eq!((code, out.as_str()), (ExitCode::BadInput as u8, ""), "{line}");
+        assert_eq!(
+            (code, out.as_str()),
+            (ExitCode::BadInput as u8, ""),
+            "{line}"
+        );
         assert!(progress.contains(error), "{line}: {progress}");
     }
 }
 
 #[test]
 fn models_that_do_not_go_as_far_are_left_out_only_if_they_were_not_asked_for() {
-    let (code, out, note) = run("replication --replicas 5 --log-size 1 --max-records 0 --max-leader-epoch 0");
+    let (code, out, note) =
+        run("replication --replicas 5 --log-size 1 --max-records 0 --max-leader-epoch 0");
     assert_eq!(code, ExitCode::Held as u8, "{note}");
-    assert!(note.contains("note: kip-497 is left out: --replicas 5 is out of range"), "{note}");
-    assert!(out.contains("in 10 models") && !out.contains("kip-497"), "{out}");
+    assert!(
+        note.contains("note: kip-497 is left out: --replicas 5 is out of range"),
+        "{note}"
+    );
+    assert!(
+        out.contains("in 10 models") && !out.contains("kip-497"),
+        "{out}"
+    );
 }
 
 #[test]
@@ -203,7 +316,12 @@ fn every_check_prints_the_same_json() {
         assert_eq!(value["exit_code"], code);
         assert_eq!(value["check"], check.split(' ').next().expect("a name"));
         let of = |value: &serde_json::Value| -> Vec<String> {
-            value.as_object().expect("an object").keys().cloned().collect()
+            value
+                .as_object()
+                .expect("an object")
+                .keys()
+                .cloned()
+                .collect()
         };
         let (matrix, report) = (&value["matrix"][0], &value["reports"][0]);
         keys.push([&value, matrix, report, &report["claims"][0]].map(of));
@@ -222,8 +340,15 @@ fn json_has_the_results_and_the_reports() {
     assert_eq!(value["matrix"][3]["claim"], "committed-is-forever");
     assert_eq!(value["reports"][0]["distinct_states"], 9045);
     assert_eq!(value["reports"][0]["stopped"], serde_json::Value::Null);
-    assert_eq!(value["reports"][0]["claims"][0]["counterexample"]["steps"][11]["number"], 11);
-    assert!(value["reports"][0]["actions"][5]["taken"].as_u64().is_some_and(|taken| taken > 0));
+    assert_eq!(
+        value["reports"][0]["claims"][0]["counterexample"]["steps"][11]["number"],
+        11
+    );
+    assert!(
+        value["reports"][0]["actions"][5]["taken"]
+            .as_u64()
+            .is_some_and(|taken| taken > 0)
+    );
 }
 
 #[test]
@@ -243,14 +368,23 @@ fn junit_has_a_case_for_each_result_and_fails_where_the_check_does() {
     assert_eq!(xml.matches("<testcase ").count(), 4);
     let (code, xml) = write(&format!("{SMALL} truncate-to-hw --log-size 3"));
     assert_eq!(code, ExitCode::Violated as u8);
-    assert!(xml.contains(r#"<failure message="violated: every member of"#), "{xml}");
+    assert!(
+        xml.contains(r#"<failure message="violated: every member of"#),
+        "{xml}"
+    );
     let (code, xml) = write(&format!("{SMALL} kip-320 --max-states 10"));
     assert_eq!(code, ExitCode::Inconclusive as u8);
     assert_eq!(xml.matches("<skipped ").count(), 4);
-    for check in ["timestamps --max-records 1", "mirror-lag --offsets 1 --rule jira", "isr --rule post-4485"]
-    {
+    for check in [
+        "timestamps --max-records 1",
+        "mirror-lag --offsets 1 --rule jira",
+        "isr --rule post-4485",
+    ] {
         let (_, xml) = write(check);
-        assert!(xml.contains("<testcase ") && xml.contains("isrlab check"), "{xml}");
+        assert!(
+            xml.contains("<testcase ") && xml.contains("isrlab check"),
+            "{xml}"
+        );
     }
 }
 
@@ -261,16 +395,25 @@ fn every_counterexample_is_written_in_each_format() {
         let traces = folder.path().join("new/traces");
         run(&format!("{line} --traces {}", traces.display()));
         let files = std::fs::read_dir(&traces).expect("created");
-        let mut names: Vec<_> =
-            files.map(|entry| entry.expect("readable").file_name().into_string().expect("UTF-8")).collect();
+        let mut names: Vec<_> = files
+            .map(|entry| {
+                entry
+                    .expect("readable")
+                    .file_name()
+                    .into_string()
+                    .expect("UTF-8")
+            })
+            .collect();
         names.sort();
         std::fs::remove_dir_all(traces).expect("removed");
         names
     };
-    let expected = ["strong-isr", "weak-isr"]
-        .map(|claim| ["itf.json", "json", "toml", "txt"].map(|ending| format!("kip-101-{claim}.{ending}")));
+    let expected = ["strong-isr", "weak-isr"].map(|claim| {
+        ["itf.json", "json", "toml", "txt"].map(|ending| format!("kip-101-{claim}.{ending}"))
+    });
     assert_eq!(files(&format!("{SMALL} kip-101")), expected.concat());
-    let one = "mirror-lag --offsets 2 --rule jira --condition source-recreated --claim never-negative";
+    let one =
+        "mirror-lag --offsets 2 --rule jira --condition source-recreated --claim never-negative";
     let expected = ["itf.json", "json", "toml", "txt"]
         .map(|ending| format!("jira-source-recreated-never-negative.{ending}"));
     assert_eq!(files(one), expected);
@@ -289,9 +432,13 @@ fn a_file_that_cannot_be_written_is_inconclusive_and_named() {
 
 #[test]
 fn progress_goes_to_files_as_lines_and_not_to_the_quiet() {
-    let line = "mirror-lag --offsets 2 --condition plain --rule jira --rule last-polled --engine fast";
+    let line =
+        "mirror-lag --offsets 2 --condition plain --rule jira --rule last-polled --engine fast";
     let (_, _, progress) = run(line);
-    assert!(progress.contains("jira, plain (1 of 2): done, 672 states"), "{progress}");
+    assert!(
+        progress.contains("jira, plain (1 of 2): done, 672 states"),
+        "{progress}"
+    );
     assert_eq!(progress.lines().count(), 2, "{progress}");
     assert_eq!(run(&format!("{line} --quiet")).2, "");
 }
@@ -309,7 +456,10 @@ fn the_command_line_refuses_unknown_names_and_values() {
         ("nothing", "unrecognized subcommand"),
     ] {
         let (code, _, error) = run(wrong);
-        assert!(code == ExitCode::BadInput as u8 && error.contains(accepted), "{error}");
+        assert!(
+            code == ExitCode::BadInput as u8 && error.contains(accepted),
+            "{error}"
+        );
     }
 }
 
@@ -318,13 +468,21 @@ fn the_command_line_refuses_unknown_names_and_values() {
 fn a_resumed_check_gives_the_same_bytes() {
     // Whole states, and fingerprints. The memory limits end both in the middle of a round.
     let checks = [
-        ("replication --variant kip-101 --max-leader-epoch 1", ["400kB", "800kB"]),
+        (
+            "replication --variant kip-101 --max-leader-epoch 1",
+            ["400kB", "800kB"],
+        ),
         ("kip-966 --variant kafka-3.5", ["3MB", "4500kB"]),
     ];
     for (check, [small, larger]) in checks {
         let folder = tempfile::tempdir().unwrap();
         let check = format!("{check} --format json");
-        let resume = |options: &str| run(&format!("{check} --resume {} {options}", folder.path().display()));
+        let resume = |options: &str| {
+            run(&format!(
+                "{check} --resume {} {options}",
+                folder.path().display()
+            ))
+        };
         let stops = [
             "--max-memory 1",
             "--max-states 7",
@@ -335,14 +493,20 @@ fn a_resumed_check_gives_the_same_bytes() {
         ];
         for stop in stops {
             let (_, _, progress) = resume(stop);
-            assert!(progress.contains("stopped by"), "{check} {stop}: {progress}");
+            assert!(
+                progress.contains("stopped by"),
+                "{check} {stop}: {progress}"
+            );
         }
         let whole = run(&check);
         assert!(whole.1.contains("violated"));
         // The second run finds a finished search.
         for _ in 0..2 {
             let (code, out, progress) = resume("--threads 2");
-            assert!(progress.contains("states came from the saved search"), "{progress}");
+            assert!(
+                progress.contains("states came from the saved search"),
+                "{progress}"
+            );
             assert_eq!((code, &out), (whole.0, &whole.1), "{check}");
         }
     }
@@ -357,7 +521,10 @@ fn resume_is_refused_where_it_cannot_work() {
         ("kip-966", "accepted is a folder"),
     ] {
         let (code, _, progress) = run(&format!("{check} --resume {}", file.path().display()));
-        assert!(code == ExitCode::BadInput as u8 && progress.contains(message), "{progress}");
+        assert!(
+            code == ExitCode::BadInput as u8 && progress.contains(message),
+            "{progress}"
+        );
     }
 }
 
@@ -367,7 +534,8 @@ fn a_counterexample_reads_as_a_story() {
         run("share-lag --variant start-offset-moves-back --condition log-start-moves --show steps");
     assert_eq!(code, 1, "{text}");
     assert!(text.contains("the log start moves to 2"), "{text}");
-    let (code, text, _) = run("mirror-lag --offsets 2 --rule jira --condition source-recreated --show ends");
+    let (code, text, _) =
+        run("mirror-lag --offsets 2 --rule jira --condition source-recreated --show ends");
     assert_eq!(code, 1, "{text}");
     assert!(text.contains("jira reports -"), "{text}");
 }
@@ -382,12 +550,21 @@ fn only_the_chosen_property_is_shown_and_saved() {
     };
     let (code, text, _) = check("quiet-ends-true");
     assert_eq!(code, 1, "{text}");
-    assert!(text.contains("quiet-ends-true violated after 9 steps"), "{text}");
-    assert!(!text.contains("staleness-below-bound violated after 10 steps"), "{text}");
+    assert!(
+        text.contains("quiet-ends-true violated after 9 steps"),
+        "{text}"
+    );
+    assert!(
+        !text.contains("staleness-below-bound violated after 10 steps"),
+        "{text}"
+    );
     let saved = std::fs::read_to_string(&file).unwrap();
     assert!(saved.contains("quiet-ends-true is violated"), "{saved}");
     std::fs::remove_file(&file).unwrap();
     let (code, _, error) = check("never-negative");
     assert_eq!(code, 1, "{error}");
-    assert!(error.contains("--save: there is no counterexample") && !file.exists(), "{error}");
+    assert!(
+        error.contains("--save: there is no counterexample") && !file.exists(),
+        "{error}"
+    );
 }

@@ -9,30 +9,49 @@ const SMALL: &str = "isr --followers 1 --lag 2 --gap 1 --start established";
 fn the_default_fits_on_a_screen() {
     let (code, out, _) = run("isr");
     assert!(
-        code == 0 && out.lines().count() <= 40 && out.lines().all(|line| line.chars().count() <= 100),
+        code == 0
+            && out.lines().count() <= 40
+            && out.lines().all(|line| line.chars().count() <= 100),
         "{out}"
     );
-    let command = out.split_once("Show a counterexample: isrlab check ").expect("a command").1;
+    let command = out
+        .split_once("Show a counterexample: isrlab check ")
+        .expect("a command")
+        .1;
     let command = command.lines().next().unwrap();
-    assert!(run(command).1.contains("diligent-removed violated after"), "{command}");
+    assert!(
+        run(command).1.contains("diligent-removed violated after"),
+        "{command}"
+    );
 }
 
 #[test]
 fn only_a_selected_rule_that_violates_a_guarantee_fails() {
-    for (rule, code) in
-        [("pre-4485", 1), ("max-messages", 1), ("proposed-4485", 0), ("post-4485", 0), ("equal-leo", 0)]
-    {
+    for (rule, code) in [
+        ("pre-4485", 1),
+        ("max-messages", 1),
+        ("proposed-4485", 0),
+        ("post-4485", 0),
+        ("equal-leo", 0),
+    ] {
         assert_eq!(run(&format!("isr --rule {rule}")).0, code, "{rule}");
     }
     for options in ["--gap 3", "--reads 1"] {
-        assert_eq!(run(&format!("isr --rule pre-4485 {options}")).0, 1, "{options}");
+        assert_eq!(
+            run(&format!("isr --rule pre-4485 {options}")).0,
+            1,
+            "{options}"
+        );
     }
     // A shorter gap does not hide the violation either, and an idle partition has none.
     assert_eq!(run("isr --rule max-messages --gap 1").0, 1);
     assert_eq!(run("isr --rule post-4485 --writes 0").0, 0);
     // With longer fetch gaps the removal is a probe.
     let (code, out, _) = run("isr --rule post-4485 --gap 3");
-    assert!(code == 0 && out.contains("is never removed.\n    ✗ post-4485"), "{out}");
+    assert!(
+        code == 0 && out.contains("is never removed.\n    ✗ post-4485"),
+        "{out}"
+    );
 }
 
 #[test]
@@ -47,7 +66,10 @@ fn a_guarantee_that_no_setting_tests_is_not_green() {
 fn a_property_that_holds_has_no_counterexample() {
     for property in ["diligent-removed", "g2-outside"] {
         let out = run(&format!("isr --rule post-4485 --property {property}")).1;
-        assert!(out.contains("no counterexample") && !out.contains("violated after"), "{out}");
+        assert!(
+            out.contains("no counterexample") && !out.contains("violated after"),
+            "{out}"
+        );
     }
 }
 
@@ -56,20 +78,27 @@ fn the_junit_report_of_a_survey_names_the_documented_violations() {
     let lab = crate::common::Lab::new();
     lab.run_line("isrlab check isr --junit out.xml").code(0);
     let xml = lab.read("out.xml");
-    assert!(xml.contains("diligent-removed is violated as documented") && !xml.contains("<failure"), "{xml}");
+    assert!(
+        xml.contains("diligent-removed is violated as documented") && !xml.contains("<failure"),
+        "{xml}"
+    );
 }
 
 #[test]
 fn a_question_shows_exact_bounds_and_their_confirmation() {
-    let (code, out, _) = run(&format!("{SMALL} --rule pre-4485 --question removal --full"));
+    let (code, out, _) = run(&format!(
+        "{SMALL} --rule pre-4485 --question removal --full"
+    ));
     assert_eq!(code, 1, "{out}");
-    assert!(out.contains("diligent-removed: 1; formula") && out.contains("tighter bound"), "{out}");
+    assert!(
+        out.contains("diligent-removed: 1; formula") && out.contains("tighter bound"),
+        "{out}"
+    );
 }
 
 #[test]
 fn a_named_engine_also_confirms_large_state_spaces() {
-    let line =
-        "isr --rule post-4485 --question removal --followers 2 --behaviour diligent --start established";
+    let line = "isr --rule post-4485 --question removal --followers 2 --behaviour diligent --start established";
     let evidence = |line: &str| results(line).matrix[0].evidence.clone().unwrap();
     assert_eq!(evidence(line), "not confirmed");
     assert!(evidence(&format!("{line} --engine stateright")).starts_with("confirmed"));
@@ -81,20 +110,37 @@ fn all_exact_bounds_are_as_documented() {
     let results = results("isr --all");
     assert_eq!((results.fails(), results.matrix.len()), (false, 2_036));
     assert!(
-        results.matrix.iter().all(|cell| cell.comparison == isrlab_models::check::Comparison::AsExpected)
+        results
+            .matrix
+            .iter()
+            .all(|cell| cell.comparison == isrlab_models::check::Comparison::AsExpected)
     );
 }
 
 #[test]
 fn a_result_without_a_bound_comes_with_a_run_that_goes_round_its_cycle() {
-    let results = results(&format!("{SMALL} --rule proposed-4485 --behaviour returning --question g2"));
-    let outside = results.matrix.iter().find(|cell| cell.property == "g2-outside").expect("asked");
+    let results = results(&format!(
+        "{SMALL} --rule proposed-4485 --behaviour returning --question g2"
+    ));
+    let outside = results
+        .matrix
+        .iter()
+        .find(|cell| cell.property == "g2-outside")
+        .expect("asked");
     assert_eq!(outside.value.as_deref(), Some("unbounded"));
     let trace = results.trace(outside).expect("a counterexample");
     assert!(trace.steps.len() > 6 && trace.steps[trace.steps.len() - 1].properties[0].premise);
-    let scenario = results.scenario(outside).expect("expressible").expect("refuted");
+    let scenario = results
+        .scenario(outside)
+        .expect("expressible")
+        .expect("refuted");
     assert!(scenario.contains("There is none"), "{scenario}");
-    assert!(results.sentences.iter().any(|sentence| sentence.results[0].detail == "may stay out for good"));
+    assert!(
+        results
+            .sentences
+            .iter()
+            .any(|sentence| sentence.results[0].detail == "may stay out for good")
+    );
 }
 
 #[test]
@@ -103,7 +149,10 @@ fn a_premise_that_is_never_true_makes_a_strict_run_inconclusive() {
     assert_eq!(run(&never).0, 0);
     let (code, out, _) = run(&format!("{never} --strict"));
     assert_eq!(code, 3);
-    assert!(out.contains("Never tested: property \"g2-at-removal\""), "{out}");
+    assert!(
+        out.contains("Never tested: property \"g2-at-removal\""),
+        "{out}"
+    );
 }
 
 #[test]

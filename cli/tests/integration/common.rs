@@ -1,8 +1,9 @@
 //! Each test has a folder and a command of its own.
 
-use serde_json::Value;
 use std::path::PathBuf;
 use std::process::{Command, Output};
+
+use serde_json::Value;
 use tempfile::TempDir;
 
 /// A folder of its own, in which commands run.
@@ -20,7 +21,9 @@ pub struct Got {
 
 impl Lab {
     pub fn new() -> Self {
-        Lab { folder: tempfile::tempdir().expect("a folder for the test") }
+        Lab {
+            folder: tempfile::tempdir().expect("a folder for the test"),
+        }
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
@@ -56,10 +59,11 @@ impl Lab {
 
     /// The names in a folder, in order.
     pub fn names(&self, folder: &str) -> Vec<String> {
-        let entries =
-            std::fs::read_dir(self.path(folder)).unwrap_or_else(|error| panic!("{folder}: {error}"));
-        let mut names: Vec<String> =
-            entries.map(|entry| entry.unwrap().file_name().to_string_lossy().into_owned()).collect();
+        let entries = std::fs::read_dir(self.path(folder))
+            .unwrap_or_else(|error| panic!("{folder}: {error}"));
+        let mut names: Vec<String> = entries
+            .map(|entry| entry.unwrap().file_name().to_string_lossy().into_owned())
+            .collect();
         names.sort();
         names
     }
@@ -92,62 +96,100 @@ impl Got {
     pub fn of(command: String, output: Output) -> Self {
         let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("the output is UTF-8");
         let code = output.status.code().unwrap_or(-1);
-        let got = Got { command, code, out: text(output.stdout), err: text(output.stderr) };
+        let got = Got {
+            command,
+            code,
+            out: text(output.stdout),
+            err: text(output.stderr),
+        };
         assert!(!got.err.contains("panicked"), "{}", got.shown());
         got
     }
 
     /// All of it, between fences.
     pub fn shown(&self) -> String {
-        let Got { command, code, out, err } = self;
-        format!("isrlab {command}\nexit code {code}, stdout\n~~~\n{out}\n~~~\nstderr\n~~~\n{err}\n~~~\n")
+        let Got {
+            command,
+            code,
+            out,
+            err,
+        } = self;
+        format!(
+            "isrlab {command}\nexit code {code}, stdout\n~~~\n{out}\n~~~\nstderr\n~~~\n{err}\n~~~\n"
+        )
     }
 
     #[track_caller]
     pub fn code(self, wanted: i32) -> Self {
-        assert!(self.code == wanted, "wanted exit code {wanted}, got\n{}", self.shown());
+        assert!(
+            self.code == wanted,
+            "wanted exit code {wanted}, got\n{}",
+            self.shown()
+        );
         self
     }
 
     #[track_caller]
     pub fn out_has(self, wanted: &str) -> Self {
-        assert!(self.out.contains(wanted), "wanted in stdout\n~~~\n{wanted}\n~~~\ngot\n{}", self.shown());
+        assert!(
+            self.out.contains(wanted),
+            "wanted in stdout\n~~~\n{wanted}\n~~~\ngot\n{}",
+            self.shown()
+        );
         self
     }
 
     #[track_caller]
     pub fn err_has(self, wanted: &str) -> Self {
-        assert!(self.err.contains(wanted), "wanted in stderr\n~~~\n{wanted}\n~~~\ngot\n{}", self.shown());
+        assert!(
+            self.err.contains(wanted),
+            "wanted in stderr\n~~~\n{wanted}\n~~~\ngot\n{}",
+            self.shown()
+        );
         self
     }
 
     #[track_caller]
     pub fn out_is(self, wanted: &str) -> Self {
-        assert!(self.out == wanted, "wanted as stdout\n~~~\n{wanted}\n~~~\ngot\n{}", self.shown());
+        assert!(
+            self.out == wanted,
+            "wanted as stdout\n~~~\n{wanted}\n~~~\ngot\n{}",
+            self.shown()
+        );
         self
     }
 
     #[track_caller]
     pub fn err_is(self, wanted: &str) -> Self {
-        assert!(self.err == wanted, "wanted as stderr\n~~~\n{wanted}\n~~~\ngot\n{}", self.shown());
+        assert!(
+            self.err == wanted,
+            "wanted as stderr\n~~~\n{wanted}\n~~~\ngot\n{}",
+            self.shown()
+        );
         self
     }
 
     #[track_caller]
     pub fn json(&self) -> Value {
-        serde_json::from_str(&self.out).unwrap_or_else(|error| panic!("not JSON: {error}\n{}", self.shown()))
+        serde_json::from_str(&self.out)
+            .unwrap_or_else(|error| panic!("not JSON: {error}\n{}", self.shown()))
     }
 }
 
 /// Checks that an object has exactly these fields.
 #[track_caller]
 pub fn has_fields(value: &Value, wanted: &[&str]) {
-    let object = value.as_object().unwrap_or_else(|| panic!("wanted an object, got\n~~~\n{value:#}\n~~~"));
+    let object = value
+        .as_object()
+        .unwrap_or_else(|| panic!("wanted an object, got\n~~~\n{value:#}\n~~~"));
     let mut got: Vec<&str> = object.keys().map(String::as_str).collect();
     let mut wanted = wanted.to_vec();
     got.sort_unstable();
     wanted.sort_unstable();
-    assert!(got == wanted, "wanted fields\n~~~\n{wanted:#?}\n~~~\ngot\n~~~\n{got:#?}\n~~~");
+    assert!(
+        got == wanted,
+        "wanted fields\n~~~\n{wanted:#?}\n~~~\ngot\n~~~\n{got:#?}\n~~~"
+    );
 }
 
 /// A small scenario that is over in no time: one partition, two replicas, 3 s.
@@ -240,7 +282,11 @@ pub fn is_whole_csv(name: &str, bytes: &[u8]) {
     );
     let fields = |row: &str| row.split(',').count();
     let header = text.lines().next().unwrap_or_default();
-    for (number, row) in text.lines().enumerate().filter(|(_, row)| !row.contains('"')) {
+    for (number, row) in text
+        .lines()
+        .enumerate()
+        .filter(|(_, row)| !row.contains('"'))
+    {
         assert!(
             fields(row) == fields(header),
             "{name}, line {}: as many fields wanted as in\n~~~\n{header}\n~~~\ngot\n~~~\n{row}\n~~~",

@@ -1,10 +1,11 @@
 //! Replays scenarios that a model check saved.
 
-pub use crate::command::results;
 use isrlab_scenarios::{ExpectationObserver, Scenario};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{Observer, RunOptions, RunSummary};
 use isrlab_sim::protocol::Profile;
+
+pub use crate::command::results;
 
 pub fn parse(text: &str) -> Scenario {
     Scenario::parse(text, "saved").unwrap_or_else(|problems| panic!("{problems}\n{text}"))
@@ -13,8 +14,13 @@ pub fn parse(text: &str) -> Scenario {
 pub fn run<O: Observer>(scenario: &Scenario, profile: &Profile, observer: &mut O) -> RunSummary {
     let spec = scenario.cluster_spec(profile).expect("it is compared");
     let mut cluster = Simulation::new(&spec, scenario.seed()).expect("a sound specification");
-    let options = RunOptions { sample_every: Some(scenario.sample_every()) };
-    cluster.run(&options, observer, &mut |_| true).expect("no invariant is broken").1
+    let options = RunOptions {
+        sample_every: Some(scenario.sample_every()),
+    };
+    cluster
+        .run(&options, observer, &mut |_| true)
+        .expect("no invariant is broken")
+        .1
 }
 
 /// Returns the expectations that a run did not meet.
@@ -25,9 +31,16 @@ pub fn unmet(
     summary: &RunSummary,
 ) -> Vec<String> {
     let verdicts = scenario.evaluate(profile, expectations, summary);
-    let wrong = verdicts.iter().filter(|verdict| !verdict.held || !verdict.premise_held);
+    let wrong = verdicts
+        .iter()
+        .filter(|verdict| !verdict.held || !verdict.premise_held);
     wrong
-        .map(|verdict| format!("{}: {} instead of {}", verdict.expectation, verdict.got, verdict.wanted))
+        .map(|verdict| {
+            format!(
+                "{}: {} instead of {}",
+                verdict.expectation, verdict.got, verdict.wanted
+            )
+        })
         .collect()
 }
 
@@ -55,10 +68,16 @@ pub fn replay_all(line: &str) -> (usize, Vec<String>) {
                     assert_eq!(replay(&scenario, profile), Vec::<String>::new(), "{text}");
                 }
                 if text.contains("\ndefects = ") {
-                    let text = text.replace("\ndefects = ", "\nfixed = ").replace("kafka-2.0.1", "kafka-2.1");
+                    let text = text
+                        .replace("\ndefects = ", "\nfixed = ")
+                        .replace("kafka-2.0.1", "kafka-2.1");
                     let fixed = parse(&text.replace("\n\"log.ends", "\n# "));
                     let violations = text.matches("\nviolates = ").count();
-                    assert_eq!(replay(&fixed, &fixed.variants()[0]).len(), violations, "{text}");
+                    assert_eq!(
+                        replay(&fixed, &fixed.variants()[0]).len(),
+                        violations,
+                        "{text}"
+                    );
                 }
                 replayed += 1;
             }

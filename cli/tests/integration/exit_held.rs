@@ -32,32 +32,58 @@ fn a_library_scenario_holds_and_writes_its_folder() {
 #[test]
 fn quiet_says_nothing_when_all_held() {
     let lab = Lab::new();
-    lab.run(&["replay", "kafka-4485-stall", "--quiet", "--no-files"]).code(0).out_is("").err_is("");
-    assert!(lab.names(".").is_empty(), "--no-files wrote {:?}", lab.names("."));
+    lab.run(&["replay", "kafka-4485-stall", "--quiet", "--no-files"])
+        .code(0)
+        .out_is("")
+        .err_is("");
+    assert!(
+        lab.names(".").is_empty(),
+        "--no-files wrote {:?}",
+        lab.names(".")
+    );
 }
 
 #[test]
 fn another_profile_skips_the_expectations_of_the_library() {
     let lab = Lab::new();
-    let args = ["replay", "kafka-4485-stall", "--profile", "kafka-2.0", "--no-files"];
-    lab.run(&args).code(0).err_is("").out_has("expectations were skipped.");
+    let args = [
+        "replay",
+        "kafka-4485-stall",
+        "--profile",
+        "kafka-2.0",
+        "--no-files",
+    ];
+    lab.run(&args)
+        .code(0)
+        .err_is("")
+        .out_has("expectations were skipped.");
 }
 
 #[test]
 fn a_scenario_file_is_found_with_and_without_a_folder() {
     let lab = Lab::new();
     lab.write("small.toml", SMALL);
-    lab.run(&["replay", "small.toml", "--no-files"]).code(0).out_has("small: 3 s of virtual time");
+    lab.run(&["replay", "small.toml", "--no-files"])
+        .code(0)
+        .out_has("small: 3 s of virtual time");
     lab.run(&["replay", "./small.toml", "--no-files"]).code(0);
     lab.write("plain", SMALL);
-    lab.run(&["replay", "plain", "--no-files"]).code(0).out_has("plain: 3 s");
+    lab.run(&["replay", "plain", "--no-files"])
+        .code(0)
+        .out_has("plain: 3 s");
 }
 
 #[test]
 fn help_and_version_are_results() {
     let lab = Lab::new();
-    lab.run(&["--help"]).code(0).err_is("").out_has("Exit codes:");
-    lab.run(&["replay", "--help"]).code(0).err_is("").out_has("--profile");
+    lab.run(&["--help"])
+        .code(0)
+        .err_is("")
+        .out_has("Exit codes:");
+    lab.run(&["replay", "--help"])
+        .code(0)
+        .err_is("")
+        .out_has("--profile");
     let version = format!("isrlab {}\n", env!("CARGO_PKG_VERSION"));
     lab.run(&["--version"]).code(0).out_is(&version);
 }
@@ -67,8 +93,21 @@ fn completions_know_every_verb() {
     let lab = Lab::new();
     for shell in ["bash", "zsh", "fish"] {
         let got = lab.run(&["completions", shell]).code(0).err_is("");
-        for word in ["isrlab", "replay", "list", "show", "validate", "schema", "completions", "seeds"] {
-            assert!(got.out.contains(word), "no {word} for {shell}:\n{}", got.shown());
+        for word in [
+            "isrlab",
+            "replay",
+            "list",
+            "show",
+            "validate",
+            "schema",
+            "completions",
+            "seeds",
+        ] {
+            assert!(
+                got.out.contains(word),
+                "no {word} for {shell}:\n{}",
+                got.shown()
+            );
         }
     }
 }
@@ -76,18 +115,38 @@ fn completions_know_every_verb() {
 #[test]
 fn what_show_prints_is_a_scenario_file() {
     let lab = Lab::new();
-    let text = lab.run(&["show", "kafka-4485-stall"]).code(0).err_is("").out;
+    let text = lab
+        .run(&["show", "kafka-4485-stall"])
+        .code(0)
+        .err_is("")
+        .out;
     lab.write("mine.toml", text);
-    lab.run(&["validate", "mine.toml"]).code(0).out_has("mine.toml: valid scenario: KAFKA-4485");
-    lab.run(&["replay", "mine.toml", "--quiet", "--no-files"]).code(0).out_is("");
+    lab.run(&["validate", "mine.toml"])
+        .code(0)
+        .out_has("mine.toml: valid scenario: KAFKA-4485");
+    lab.run(&["replay", "mine.toml", "--quiet", "--no-files"])
+        .code(0)
+        .out_is("");
 }
 
 #[test]
 fn list_names_what_replay_takes() {
     let lab = Lab::new();
     let got = lab.run(&["list"]).code(0).err_is("");
-    for name in ["kafka-4485-stall", "follower-pause", "kip-16-batch", "idle-partition", "healthy"] {
-        assert!(got.out.lines().any(|line| line.starts_with(&format!("{name}  "))), "{}", got.shown());
+    for name in [
+        "kafka-4485-stall",
+        "follower-pause",
+        "kip-16-batch",
+        "idle-partition",
+        "healthy",
+    ] {
+        assert!(
+            got.out
+                .lines()
+                .any(|line| line.starts_with(&format!("{name}  "))),
+            "{}",
+            got.shown()
+        );
         lab.run(&["show", name]).code(0);
     }
 }
@@ -96,10 +155,25 @@ fn list_names_what_replay_takes() {
 fn profiles_are_listed_with_their_changes() {
     let lab = Lab::new();
     let text = lab.run(&["list", "--profiles"]).code(0).err_is("").out;
-    let line = text.lines().find(|line| line.starts_with("kafka-2.5 ")).unwrap();
+    let line = text
+        .lines()
+        .find(|line| line.starts_with("kafka-2.5 "))
+        .unwrap();
     assert!(line.contains("from 10 s to 30 s"), "{line}");
-    let json = lab.run(&["list", "--profiles", "--format", "json"]).code(0).json();
-    let of = |name: &str| json.as_array().unwrap().iter().find(|profile| profile["name"] == name).unwrap();
-    assert_eq!(of("kafka-2.5")["defaults"]["replica.lag.time.max.ms"], "30000");
+    let json = lab
+        .run(&["list", "--profiles", "--format", "json"])
+        .code(0)
+        .json();
+    let of = |name: &str| {
+        json.as_array()
+            .unwrap()
+            .iter()
+            .find(|profile| profile["name"] == name)
+            .unwrap()
+    };
+    assert_eq!(
+        of("kafka-2.5")["defaults"]["replica.lag.time.max.ms"],
+        "30000"
+    );
     assert_eq!(of("post-4485")["criterion"], "post-4485");
 }

@@ -13,7 +13,14 @@ equals = 7
 fn an_expectation_that_fails_says_what_came_and_how_to_repeat_it() {
     let lab = Lab::new();
     lab.write("small.toml", format!("{SMALL}{FAILS}"));
-    let got = lab.run(&["replay", "small.toml", "--seed", "5", "--duration", "3001ms"]);
+    let got = lab.run(&[
+        "replay",
+        "small.toml",
+        "--seed",
+        "5",
+        "--duration",
+        "3001ms",
+    ]);
     // In a run that is longer than the file says, a number that is too small stays so.
     let got = got.code(1).err_is("").out_has("✗ the follower is removed");
     let got = got.out_has("expected isr_shrinks = 7, got isr_shrinks = 0");
@@ -21,7 +28,12 @@ fn an_expectation_that_fails_says_what_came_and_how_to_repeat_it() {
     let command = "isrlab replay small.toml --profile post-4485 --set duration=3001ms --seed 5";
     let got = got.out_has(&format!("repeat it: {command}\n"));
     let again = lab.run_line(command).code(1);
-    assert!(again.out.contains("got isr_shrinks = 0"), "{}\n{}", got.shown(), again.shown());
+    assert!(
+        again.out.contains("got isr_shrinks = 0"),
+        "{}\n{}",
+        got.shown(),
+        again.shown()
+    );
 }
 
 #[test]
@@ -38,7 +50,11 @@ fn quiet_does_not_hide_what_is_wrong() {
 fn the_json_tells_of_an_expectation_that_fails() {
     let lab = Lab::new();
     lab.write("small.toml", format!("{SMALL}{FAILS}"));
-    let json = lab.run(&["replay", "small.toml", "--format", "json", "--no-files"]).code(1).err_is("").json();
+    let json = lab
+        .run(&["replay", "small.toml", "--format", "json", "--no-files"])
+        .code(1)
+        .err_is("")
+        .json();
     assert_eq!(json["exit_code"], 1);
     let expectation = &json["variants"][0]["expectations"][0];
     assert_eq!(expectation["verdict"], "violated");
@@ -50,14 +66,27 @@ fn the_json_tells_of_an_expectation_that_fails() {
 fn a_violation_shows_its_time_its_cause_and_the_command_that_repeats_it() {
     let lab = Lab::new();
     lab.write("kafka-13141.toml", KAFKA_13141);
-    let got = lab.run(&["replay", "kafka-13141.toml", "--seed", "3"]).code(1);
+    let got = lab
+        .run(&["replay", "kafka-13141.toml", "--seed", "3"])
+        .code(1);
     let got = got.out_has("kafka-3.9-zk: in orders-0, first at 4.211 s; cause: KAFKA-13141");
-    let line = got.out.lines().find_map(|line| line.trim().strip_prefix("repeat it: "));
-    let line = line.unwrap_or_else(|| panic!("no command that repeats it:\n{}", got.shown())).to_owned();
-    assert_eq!(line, "isrlab replay kafka-13141.toml --profile kafka-3.9-zk --seed 3");
-    lab.run_line(&line).code(1).out_has("kafka-3.9-zk: in orders-0, first at 4.211 s; cause: KAFKA-13141");
+    let line = got
+        .out
+        .lines()
+        .find_map(|line| line.trim().strip_prefix("repeat it: "));
+    let line = line
+        .unwrap_or_else(|| panic!("no command that repeats it:\n{}", got.shown()))
+        .to_owned();
+    assert_eq!(
+        line,
+        "isrlab replay kafka-13141.toml --profile kafka-3.9-zk --seed 3"
+    );
+    lab.run_line(&line)
+        .code(1)
+        .out_has("kafka-3.9-zk: in orders-0, first at 4.211 s; cause: KAFKA-13141");
     assert!(
-        got.out.contains("The property no-divergence is violated under all versions;"),
+        got.out
+            .contains("The property no-divergence is violated under all versions;"),
         "{}",
         got.shown()
     );
@@ -67,20 +96,47 @@ fn a_violation_shows_its_time_its_cause_and_the_command_that_repeats_it() {
 fn the_files_of_a_broken_run_are_whole_and_say_so() {
     let lab = Lab::new();
     lab.write("kafka-13141.toml", KAFKA_13141);
-    lab.run(&["replay", "kafka-13141.toml", "--profile", "kafka-3.9-zk", "--out", "out"]).code(1);
-    for name in lab.names("out").iter().filter(|name| name.ends_with(".csv")) {
+    lab.run(&[
+        "replay",
+        "kafka-13141.toml",
+        "--profile",
+        "kafka-3.9-zk",
+        "--out",
+        "out",
+    ])
+    .code(1);
+    for name in lab
+        .names("out")
+        .iter()
+        .filter(|name| name.ends_with(".csv"))
+    {
         is_whole_csv(name, &lab.bytes(&format!("out/{name}")));
     }
     let manifest: serde_json::Value = serde_json::from_str(&lab.read("out/manifest.json")).unwrap();
-    assert_eq!((&manifest["state"], &manifest["runs_finished"]), (&"violated".into(), &1.into()));
+    assert_eq!(
+        (&manifest["state"], &manifest["runs_finished"]),
+        (&"violated".into(), &1.into())
+    );
 }
 
 #[test]
 fn the_json_has_the_violation() {
     let lab = Lab::new();
     lab.write("kafka-13141.toml", KAFKA_13141);
-    let json = lab.run(&["replay", "kafka-13141.toml", "--format", "json", "--no-files"]).code(1).json();
-    assert_eq!((&json["exit_code"], &json["violations_total"]), (&1.into(), &2.into()));
+    let json = lab
+        .run(&[
+            "replay",
+            "kafka-13141.toml",
+            "--format",
+            "json",
+            "--no-files",
+        ])
+        .code(1)
+        .json();
+    assert_eq!(
+        (&json["exit_code"], &json["violations_total"]),
+        (&1.into(), &2.into())
+    );
     let violation = &json["violations"][0];
     assert_eq!(
         (&violation["property"], &violation["cause"]),

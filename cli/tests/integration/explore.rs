@@ -5,12 +5,13 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::process::{Child, Stdio};
 use std::time::Duration;
 
-use crate::common::Lab;
 use isrlab_checker::{Compact, Options};
-use isrlab_models::isr::{Measure, Setting, IsrModel};
+use isrlab_models::isr::{IsrModel, Measure, Setting};
 use isrlab_models::replication::{Constants, Replication, Variant};
 use isrlab_sim::protocol::IsrCriterion;
 use serde_json::Value;
+
+use crate::common::Lab;
 
 /// A running `isrlab explore`, which ends when this is dropped.
 struct Server {
@@ -27,14 +28,33 @@ impl Drop for Server {
 }
 
 fn serve(line: &str) -> Server {
-    let args: Vec<&str> = ["explore"].into_iter().chain(line.split(' ')).chain(["--port", "0"]).collect();
+    let args: Vec<&str> = ["explore"]
+        .into_iter()
+        .chain(line.split(' '))
+        .chain(["--port", "0"])
+        .collect();
     let lab = Lab::new();
-    let mut process = lab.command(&args).stderr(Stdio::piped()).spawn().expect("it starts");
+    let mut process = lab
+        .command(&args)
+        .stderr(Stdio::piped())
+        .spawn()
+        .expect("it starts");
     let mut note = String::new();
-    BufReader::new(process.stderr.as_mut().expect("piped")).read_line(&mut note).expect("a line");
+    BufReader::new(process.stderr.as_mut().expect("piped"))
+        .read_line(&mut note)
+        .expect("a line");
     let (title, rest) = note.split_once("http://").expect("an address");
-    let address = rest.split('/').next().expect("a host").parse().expect("an address");
-    Server { process, address, title: title.to_owned() }
+    let address = rest
+        .split('/')
+        .next()
+        .expect("a host")
+        .parse()
+        .expect("an address");
+    Server {
+        process,
+        address,
+        title: title.to_owned(),
+    }
 }
 
 #[test]
@@ -48,19 +68,30 @@ fn the_name_of_a_variant_selects_it() {
 /// Follows the counterexample to the model's first property, page by page.
 fn follow<M: Compact>(model: &M, address: SocketAddr) {
     let report = isrlab_checker::check(model, &Options::default(), &mut |_| ());
-    let trace = report.properties[0].counterexample.as_ref().expect("violated");
+    let trace = report.properties[0]
+        .counterexample
+        .as_ref()
+        .expect("violated");
     let starts = model.init_states();
-    let start = starts.iter().position(|state| model.variables(state) == trace.steps[0].state);
+    let start = starts
+        .iter()
+        .position(|state| model.variables(state) == trace.steps[0].state);
     let mut path = format!("/.states/{}", start.expect("an initial state"));
     for step in &trace.steps[1..] {
         let (_, views) = get(address, &path);
         let views: Value = serde_json::from_str(&views).expect("JSON");
-        let taken =
-            views.as_array().expect("views").iter().find(|view| view["action"] == step.action.as_str());
+        let taken = views
+            .as_array()
+            .expect("views")
+            .iter()
+            .find(|view| view["action"] == step.action.as_str());
         let taken = taken.unwrap_or_else(|| panic!("no \"{}\" at {path}", step.action));
         let shown = taken["state"].as_str().expect("a state");
         for variable in &step.state {
-            assert!(shown.contains(&format!("{} = {}", variable.name, variable.value)), "{shown}");
+            assert!(
+                shown.contains(&format!("{} = {}", variable.name, variable.value)),
+                "{shown}"
+            );
         }
         path = format!("{path}/{}", taken["actionIndex"]);
     }
@@ -81,7 +112,10 @@ fn get(address: SocketAddr, path: &str) -> (String, String) {
     let mut response = String::new();
     stream.read_to_string(&mut response).expect("text");
     let (head, body) = response.split_once("\r\n\r\n").expect("a head and a body");
-    (head.lines().next().expect("a status line").to_owned(), body.to_owned())
+    (
+        head.lines().next().expect("a status line").to_owned(),
+        body.to_owned(),
+    )
 }
 
 #[test]
@@ -95,13 +129,23 @@ fn a_counterexample_can_be_followed_page_by_page() {
     let status: Value = serde_json::from_str(&status).expect("JSON");
     let properties = status["properties"].as_array().expect("properties");
     let named = |kind: &str| -> Vec<_> {
-        properties.iter().filter(|property| property[0] == kind).map(|property| &property[1]).collect()
+        properties
+            .iter()
+            .filter(|property| property[0] == kind)
+            .map(|property| &property[1])
+            .collect()
     };
     assert_eq!(named("Always"), ["weak-isr", "strong-isr", "no-divergence"]);
-    assert_eq!(named("Sometimes")[2], "two replicas have high watermarks above 0");
+    assert_eq!(
+        named("Sometimes")[2],
+        "two replicas have high watermarks above 0"
+    );
 
     let constants = Constants::new(2, 2, 2, 2);
-    follow(&Replication::<u64>::new(Variant::Kip101, constants, false).expect("fits"), address);
+    follow(
+        &Replication::<u64>::new(Variant::Kip101, constants, false).expect("fits"),
+        address,
+    );
     let (status, _) = get(address, "/.states/77");
     assert!(status.contains("404"), "{status}");
 }
@@ -110,8 +154,19 @@ fn a_counterexample_can_be_followed_page_by_page() {
 fn the_isr_model_takes_its_numbers() {
     let server = serve("isr --lag 3 --gap 2");
     let address = server.address;
-    let setting = Setting { lag: 3, period: 3, ..Setting::of(IsrCriterion::Pre4485) };
-    follow(&IsrModel { setting, measure: Measure::DiligentRemoved, bound: 0 }, address);
+    let setting = Setting {
+        lag: 3,
+        period: 3,
+        ..Setting::of(IsrCriterion::Pre4485)
+    };
+    follow(
+        &IsrModel {
+            setting,
+            measure: Measure::DiligentRemoved,
+            bound: 0,
+        },
+        address,
+    );
 }
 
 /// Requests that stateright's own server aborts on, waits for, or takes into memory.
@@ -122,26 +177,39 @@ fn no_request_ends_it() {
     get(address, "/.status");
     let send = |request: &[u8]| {
         let mut stream = TcpStream::connect(address).expect("it listens");
-        stream.set_read_timeout(Some(Duration::from_secs(20))).expect("a time");
+        stream
+            .set_read_timeout(Some(Duration::from_secs(20)))
+            .expect("a time");
         // It may close the connection before it has read all of this.
         let _ = stream.write_all(request);
         let mut response = Vec::new();
         let _ = stream.read_to_end(&mut response);
-        String::from_utf8_lossy(&response).lines().next().unwrap_or_default().to_owned()
+        String::from_utf8_lossy(&response)
+            .lines()
+            .next()
+            .unwrap_or_default()
+            .to_owned()
     };
     assert!(send(b"GET / HTTP/1.1\r\nContent-Length: 99999999999999\r\n\r\nx").contains("413"));
-    assert!(send(b"POST /.none HTTP/1.1\r\nContent-Length: 99999999999999\r\n\r\nx").contains("413"));
+    assert!(
+        send(b"POST /.none HTTP/1.1\r\nContent-Length: 99999999999999\r\n\r\nx").contains("413")
+    );
     assert!(send(b"POST /.none HTTP/1.1\r\n\r\n").contains("404"));
     let started = std::time::Instant::now();
     send(b"GET / HTTP/1.1\r\nHost: loc");
-    assert!(started.elapsed() < Duration::from_secs(15), "an unfinished request is not timed out");
+    assert!(
+        started.elapsed() < Duration::from_secs(15),
+        "an unfinished request is not timed out"
+    );
     assert!(send(b"\x16\x03\x01\r\n\r\n").contains("400"));
     send(&[b"GET / HTTP/1.1\r\nX: ", &vec![b'x'; 10_000_000][..]].concat());
     let (status, _) = get(address, "/.states/99999999999999999999/1/2/3");
     assert!(status.contains("404"), "{status}");
     let (status, _) = get(address, "/.states/0/999999/0");
     assert!(status.contains("404"), "{status}");
-    let idle: Vec<_> = (0..1000).map_while(|_| TcpStream::connect(address).ok()).collect();
+    let idle: Vec<_> = (0..1000)
+        .map_while(|_| TcpStream::connect(address).ok())
+        .collect();
     drop(idle);
     let results = (0..200).any(|_| {
         std::thread::sleep(Duration::from_millis(50));
@@ -151,7 +219,10 @@ fn no_request_ends_it() {
 }
 
 fn refused(line: &str) -> String {
-    Lab::new().run_line(&format!("isrlab explore {line}")).code(2).err
+    Lab::new()
+        .run_line(&format!("isrlab explore {line}"))
+        .code(2)
+        .err
 }
 
 #[test]
@@ -159,9 +230,16 @@ fn errors_say_what_would_be_accepted() {
     let taken = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let port = taken.local_addr().expect("bound").port();
     let text = refused(&format!("kip-497 --replicas 2 --port {port}"));
-    assert!(text.contains("cannot listen on 127.0.0.1:") && text.contains("--port"), "{text}");
+    assert!(
+        text.contains("cannot listen on 127.0.0.1:") && text.contains("--port"),
+        "{text}"
+    );
     assert!(refused("isr --lag 0").contains("accepted are 1 to 50"));
     assert!(refused("isr --measure g3").contains("g2-outside"));
     assert!(refused("kip-1").contains("unrecognized subcommand"));
-    assert!(serve("timestamps --variant append-2024").title.contains("append-2024"));
+    assert!(
+        serve("timestamps --variant append-2024")
+            .title
+            .contains("append-2024")
+    );
 }

@@ -6,12 +6,16 @@ use crate::common::*;
 fn results_of_another_scenario_are_replaced_by_force() {
     let lab = Lab::new();
     lab.write("small.toml", SMALL);
-    lab.run(&["replay", "kafka-4485-stall", "--out", "out"]).code(0);
+    lab.run(&["replay", "kafka-4485-stall", "--out", "out"])
+        .code(0);
     lab.write("out/notes.txt", "mine");
     let refused = lab.run(&["replay", "small.toml", "--out", "out"]).code(2);
-    refused.err_has("out holds a replay of kafka-4485-stall; nothing was changed").err_has("--force");
+    refused
+        .err_has("out holds a replay of kafka-4485-stall; nothing was changed")
+        .err_has("--force");
     assert!(lab.read("out/summary.csv").contains("kafka-4485-stall"));
-    lab.run(&["replay", "small.toml", "--out", "out", "--force"]).code(0);
+    lab.run(&["replay", "small.toml", "--out", "out", "--force"])
+        .code(0);
     assert_eq!(lab.read("out/notes.txt"), "mine");
     assert!(
         lab.read("out/summary.csv").contains("small")
@@ -23,7 +27,8 @@ fn results_of_another_scenario_are_replaced_by_force() {
 fn a_folder_in_folders_that_are_not_there_is_made() {
     let lab = Lab::new();
     lab.write("small.toml", SMALL);
-    lab.run(&["replay", "small.toml", "--out", "a/b/../c d/é"]).code(0);
+    lab.run(&["replay", "small.toml", "--out", "a/b/../c d/é"])
+        .code(0);
     assert!(lab.path("a/c d/é/manifest.json").exists());
 }
 
@@ -46,7 +51,10 @@ fn the_default_folder_is_named_like_the_scenario_and_stays_below() {
 fn an_empty_name_is_no_folder() {
     let lab = Lab::new();
     lab.write("small.toml", SMALL);
-    lab.run(&["replay", "small.toml", "--out", ""]).code(2).out_is("").err_has("--out");
+    lab.run(&["replay", "small.toml", "--out", ""])
+        .code(2)
+        .out_is("")
+        .err_has("--out");
     assert_eq!(lab.names("."), ["small.toml"]);
 }
 
@@ -56,7 +64,9 @@ fn a_bad_manifest_does_not_lead_elsewhere() {
     lab.write("small.toml", SMALL);
     lab.run(&["replay", "small.toml", "--out", "out"]).code(0);
     lab.write("precious", "x");
-    let manifest = lab.read("out/manifest.json").replace("\"summary.csv\"", "\"../precious\"");
+    let manifest = lab
+        .read("out/manifest.json")
+        .replace("\"summary.csv\"", "\"../precious\"");
     lab.write("out/manifest.json", manifest);
     lab.run(&["replay", "small.toml", "--out", "out"]).code(0);
     assert_eq!(lab.read("precious"), "x");
@@ -95,7 +105,11 @@ fn thousands_of_faults_are_drawn_in_no_time() {
     let faults: String = (0..5_000).map(fault).collect();
     lab.write("small.toml", format!("{SMALL}{faults}"));
     lab.run(&["replay", "small.toml", "--out", "out"]).code(0);
-    assert!(lab.bytes("out/timeline.svg").len() < 500_000, "{}", lab.bytes("out/timeline.svg").len());
+    assert!(
+        lab.bytes("out/timeline.svg").len() < 500_000,
+        "{}",
+        lab.bytes("out/timeline.svg").len()
+    );
 }
 
 #[test]
@@ -104,8 +118,24 @@ fn what_is_refused_leaves_an_earlier_folder_alone() {
     lab.write("small.toml", SMALL);
     lab.run(&["replay", "small.toml", "--out", "out"]).code(0);
     let before = lab.bytes("out/summary.csv");
-    lab.run(&["replay", "small.toml", "--out", "out", "--set", "duration=0s"]).code(2);
-    lab.run(&["replay", "small.toml", "--out", "out", "--profile", "kafka-9"]).code(2);
+    lab.run(&[
+        "replay",
+        "small.toml",
+        "--out",
+        "out",
+        "--set",
+        "duration=0s",
+    ])
+    .code(2);
+    lab.run(&[
+        "replay",
+        "small.toml",
+        "--out",
+        "out",
+        "--profile",
+        "kafka-9",
+    ])
+    .code(2);
     assert_eq!(lab.bytes("out/summary.csv"), before);
 }
 
@@ -115,12 +145,20 @@ fn a_pipe_in_a_folder_does_not_hang() {
     let lab = Lab::new();
     std::fs::create_dir(lab.path("out")).unwrap();
     assert!(
-        std::process::Command::new("mkfifo").arg(lab.path("out/manifest.json")).status().unwrap().success()
+        std::process::Command::new("mkfifo")
+            .arg(lab.path("out/manifest.json"))
+            .status()
+            .unwrap()
+            .success()
     );
-    for args in
-        [&["replay", "healthy", "--out", "out"][..], &["report", "out"], &["sweep", "--resume", "out"]]
-    {
-        lab.run(args).code(2).err_has("out/manifest.json: is not a regular file");
+    for args in [
+        &["replay", "healthy", "--out", "out"][..],
+        &["report", "out"],
+        &["sweep", "--resume", "out"],
+    ] {
+        lab.run(args)
+            .code(2)
+            .err_has("out/manifest.json: is not a regular file");
     }
 }
 
@@ -128,7 +166,21 @@ fn a_pipe_in_a_folder_does_not_hang() {
 fn a_junit_report_that_cannot_be_written_says_so_and_nothing_of_tables() {
     let lab = Lab::new();
     lab.write("small.toml", SMALL);
-    let got = lab.run(&["replay", "small.toml", "--no-files", "--junit", "no/such/folder.xml"]).code(3);
-    let got = got.err_has("failed to write no/such/folder.xml: ").out_has("small");
-    assert!(!got.err.contains("CSV") && !got.err.contains("--out"), "{}", got.shown());
+    let got = lab
+        .run(&[
+            "replay",
+            "small.toml",
+            "--no-files",
+            "--junit",
+            "no/such/folder.xml",
+        ])
+        .code(3);
+    let got = got
+        .err_has("failed to write no/such/folder.xml: ")
+        .out_has("small");
+    assert!(
+        !got.err.contains("CSV") && !got.err.contains("--out"),
+        "{}",
+        got.shown()
+    );
 }

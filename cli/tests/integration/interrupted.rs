@@ -4,9 +4,10 @@ use crate::common::*;
 
 #[cfg(unix)]
 mod unix {
-    use super::*;
     use std::process::{Child, Stdio};
     use std::time::{Duration, Instant};
+
+    use super::*;
 
     fn wait(mut child: Child, command: &str) -> Got {
         let deadline = Instant::now() + Duration::from_secs(60);
@@ -21,14 +22,20 @@ mod unix {
     }
 
     fn signal(child: &Child, name: &str) {
-        let sent = std::process::Command::new("kill").args([name, &child.id().to_string()]).status();
+        let sent = std::process::Command::new("kill")
+            .args([name, &child.id().to_string()])
+            .status();
         assert!(sent.unwrap().success());
     }
 
     /// Starts a command, and interrupts it once `begun` says that it is at work.
     fn interrupted(lab: &Lab, args: &[&str], signal_name: &str, begun: impl Fn() -> bool) -> Got {
         let mut command = lab.command(args);
-        let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        let child = command
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
         let deadline = Instant::now() + Duration::from_secs(30);
         while !begun() && Instant::now() < deadline {
             std::thread::sleep(Duration::from_millis(5));
@@ -41,30 +48,61 @@ mod unix {
     fn ctrl_c_leaves_whole_rows_and_says_so() {
         let lab = Lab::new();
         lab.write("small.toml", SMALL);
-        let args =
-            ["replay", "small.toml", "--out", "out", "--duration", "270h", "--set", "sample.every=100ms"];
+        let args = [
+            "replay",
+            "small.toml",
+            "--out",
+            "out",
+            "--duration",
+            "270h",
+            "--set",
+            "sample.every=100ms",
+        ];
         let timeline = lab.path("out/timeline.csv");
         let begun = || std::fs::metadata(&timeline).is_ok_and(|file| file.len() > 100_000);
         let got = interrupted(&lab, &args, "-INT", begun).code(3);
         let got = got.err_has("stopping; press Ctrl-C again to exit immediately");
-        got.out_has("Interrupted: 0 of 1 ").out_has("post-4485, seed 1: stopped at ");
-        for name in lab.names("out").iter().filter(|name| name.ends_with(".csv")) {
+        got.out_has("Interrupted: 0 of 1 ")
+            .out_has("post-4485, seed 1: stopped at ");
+        for name in lab
+            .names("out")
+            .iter()
+            .filter(|name| name.ends_with(".csv"))
+        {
             is_whole_csv(name, &lab.bytes(&format!("out/{name}")));
         }
-        let manifest: serde_json::Value = serde_json::from_str(&lab.read("out/manifest.json")).unwrap();
+        let manifest: serde_json::Value =
+            serde_json::from_str(&lab.read("out/manifest.json")).unwrap();
         assert_eq!(manifest["state"], "interrupted");
         let rows = lab.read("out/timeline.csv").lines().count() as u64 - 1;
-        let listed = manifest["files"].as_array().unwrap().iter().find(|file| file["file"] == "timeline.csv");
+        let listed = manifest["files"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|file| file["file"] == "timeline.csv");
         assert_eq!(listed.unwrap()["rows"], rows, "{manifest:#}");
-        assert!(lab.names("out").iter().all(|name| !name.starts_with('.')), "{:?}", lab.names("out"));
+        assert!(
+            lab.names("out").iter().all(|name| !name.starts_with('.')),
+            "{:?}",
+            lab.names("out")
+        );
     }
 
     #[test]
     fn runs_that_did_not_start_are_counted() {
         let lab = Lab::new();
         lab.write("small.toml", SMALL);
-        let args =
-            ["replay", "small.toml", "--no-files", "--duration", "10000h", "--seeds", "40", "--threads", "2"];
+        let args = [
+            "replay",
+            "small.toml",
+            "--no-files",
+            "--duration",
+            "10000h",
+            "--seeds",
+            "40",
+            "--threads",
+            "2",
+        ];
         let started = Instant::now();
         let begun = || started.elapsed() > Duration::from_millis(300);
         let got = interrupted(&lab, &args, "-INT", begun).code(3);
@@ -79,7 +117,12 @@ mod unix {
             &["show", "kafka-4485-stall"],
             &["replay", "kafka-4485-stall", "--no-files", "--seeds", "20"],
         ] {
-            let child = lab.command(args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+            let child = lab
+                .command(args)
+                .stdout(Stdio::piped())
+                .stderr(Stdio::piped())
+                .spawn()
+                .unwrap();
             let mut child = child;
             drop(child.stdout.take());
             wait(child, &args.join(" ")).code(0).err_is("");
@@ -94,13 +137,24 @@ mod unix {
         let script = "trap '' XFSZ; ulimit -f 100; exec \"$0\" replay small.toml --out out --duration 10h --set sample.every=100ms";
         let mut command = std::process::Command::new("sh");
         let program = lab.command(&[]).get_program().to_owned();
-        let output = command.arg("-c").arg(script).arg(program).current_dir(lab.path(".")).output().unwrap();
+        let output = command
+            .arg("-c")
+            .arg(script)
+            .arg(program)
+            .current_dir(lab.path("."))
+            .output()
+            .unwrap();
         let got = Got::of(script.to_owned(), output).code(3).out_is("");
         got.err_has("error: failed to write out/timeline.csv: ");
-        for name in lab.names("out").iter().filter(|name| name.ends_with(".csv")) {
+        for name in lab
+            .names("out")
+            .iter()
+            .filter(|name| name.ends_with(".csv"))
+        {
             is_whole_csv(name, &lab.bytes(&format!("out/{name}")));
         }
-        let manifest: serde_json::Value = serde_json::from_str(&lab.read("out/manifest.json")).unwrap();
+        let manifest: serde_json::Value =
+            serde_json::from_str(&lab.read("out/manifest.json")).unwrap();
         assert_eq!(manifest["state"], "unfinished");
         lab.run(&["replay", "small.toml", "--out", "out"]).code(0);
     }
@@ -111,8 +165,12 @@ mod unix {
         let lab = Lab::new();
         lab.write("small.toml", SMALL);
         // Not even the superuser can create a folder in /sys.
-        let got = lab.run(&["replay", "small.toml", "--out", "/sys/out"]).code(3).out_is("");
-        got.err_has("failed to create folder /sys/out").err_has("choose another folder with --out");
+        let got = lab
+            .run(&["replay", "small.toml", "--out", "/sys/out"])
+            .code(3)
+            .out_is("");
+        got.err_has("failed to create folder /sys/out")
+            .err_has("choose another folder with --out");
     }
 }
 
@@ -120,9 +178,14 @@ mod unix {
 #[cfg(target_os = "linux")]
 fn a_result_that_cannot_be_printed_is_told_of() {
     let lab = Lab::new();
-    let full = std::fs::OpenOptions::new().write(true).open("/dev/full").unwrap();
+    let full = std::fs::OpenOptions::new()
+        .write(true)
+        .open("/dev/full")
+        .unwrap();
     let output = lab.command(&["schema"]).stdout(full).output().unwrap();
-    Got::of("schema > /dev/full".to_owned(), output).code(3).err_has("error: failed to print the result: ");
+    Got::of("schema > /dev/full".to_owned(), output)
+        .code(3)
+        .err_has("error: failed to print the result: ");
 }
 
 #[test]
@@ -150,22 +213,45 @@ for = "1s"
 "#;
     lab.write("small.toml", format!("{SMALL}{faults}"));
     let args = ["replay", "small.toml", "--no-files"];
-    lab.run(&args).code(0).out_has("fault 'stall' never happened");
+    lab.run(&args)
+        .code(0)
+        .out_has("fault 'stall' never happened");
     let got = lab.run(&[&args[..], &["--strict"]].concat()).code(3);
     let got = got.out_has("fault 'stall' never happened");
-    let json = lab.run(&[&args[..], &["--strict", "--format", "json"]].concat()).code(3).json();
-    assert_eq!(json["not_exercised"][0]["what"], "fault 'stall' never happened", "{}", got.shown());
+    let json = lab
+        .run(&[&args[..], &["--strict", "--format", "json"]].concat())
+        .code(3)
+        .json();
+    assert_eq!(
+        json["not_exercised"][0]["what"],
+        "fault 'stall' never happened",
+        "{}",
+        got.shown()
+    );
 }
 
 /// Exit code 4: nothing ran.
 #[test]
 fn a_run_in_which_nothing_happens_is_no_success() {
     let lab = Lab::new();
-    let args = ["replay", "kafka-4485-stall", "--duration", "1ns", "--no-files"];
+    let args = [
+        "replay",
+        "kafka-4485-stall",
+        "--duration",
+        "1ns",
+        "--no-files",
+    ];
     let got = lab.run(&args).code(4).err_is("");
     let got = got.out_has("Nothing ran");
     assert!(!got.out.contains("VIOLATED"), "{}", got.shown());
-    lab.run(&[&args[..], &["--quiet"]].concat()).code(4).out_has("Nothing ran");
+    lab.run(&[&args[..], &["--quiet"]].concat())
+        .code(4)
+        .out_has("Nothing ran");
     lab.run(&[&args[..], &["--strict"]].concat()).code(4);
-    assert_eq!(lab.run(&[&args[..], &["--format", "json"]].concat()).code(4).json()["exit_code"], 4);
+    assert_eq!(
+        lab.run(&[&args[..], &["--format", "json"]].concat())
+            .code(4)
+            .json()["exit_code"],
+        4
+    );
 }

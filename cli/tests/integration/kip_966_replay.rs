@@ -11,17 +11,28 @@ fn one_lost_log_loses_records_before_kip_966_and_not_since() {
 #[test]
 #[ignore = "a large search: .ci/full searches"]
 fn as_many_lost_logs_as_min_isr_lose_records() {
-    for options in ["--fencings 0 --wipes 2", "--min-isr 1 --fencings 0 --stops 1"] {
-        assert_eq!(replay_all(&format!("kip-966 --variant elr {options}")), (1, vec![]), "{options}");
+    for options in [
+        "--fencings 0 --wipes 2",
+        "--min-isr 1 --fencings 0 --stops 1",
+    ] {
+        assert_eq!(
+            replay_all(&format!("kip-966 --variant elr {options}")),
+            (1, vec![]),
+            "{options}"
+        );
     }
 }
 
 #[test]
 #[ignore = "a large search: .ci/full searches"]
 fn the_simulator_needs_each_check() {
-    for check in
-        ["min-isr-guard", "unclean-check", "broker-epoch", "high-watermark-check", "epoch-start-check"]
-    {
+    for check in [
+        "min-isr-guard",
+        "unclean-check",
+        "broker-epoch",
+        "high-watermark-check",
+        "epoch-start-check",
+    ] {
         let count = if check == "min-isr-guard" { 3 } else { 4 };
         assert_eq!(
             replay_all(&format!("kip-966 --variant no-{check} --max-states 230000")),
@@ -33,7 +44,10 @@ fn the_simulator_needs_each_check() {
 
 #[test]
 fn the_simulator_shows_that_kafka_forgets_a_proposed_isr() {
-    assert_eq!(replay_all("kip-966 --variant as-released --min-isr 1 --wipes 0 --shrinks 1"), (5, vec![]));
+    assert_eq!(
+        replay_all("kip-966 --variant as-released --min-isr 1 --wipes 0 --shrinks 1"),
+        (5, vec![])
+    );
 }
 
 #[test]
@@ -41,15 +55,22 @@ fn the_simulator_shows_that_kafka_forgets_a_proposed_isr() {
 fn the_simulator_shows_what_a_stop_and_a_lost_log_do_to_kafka() {
     let (replayed, refused) = replay_all("kip-966 --variant as-released --fencings 0 --stops 1");
     assert_eq!((replayed, refused.len()), (4, 1));
-    assert!(refused[0].contains("does not show recovery-quorum"), "{refused:?}");
+    assert!(
+        refused[0].contains("does not show recovery-quorum"),
+        "{refused:?}"
+    );
 }
 
 #[test]
 fn what_a_cluster_does_not_show_is_not_saved() {
-    let line =
-        "check kip-966 --variant elr --replicas 3 --min-isr 3 --wipes 0 --fencings 2 --max-states 100000";
-    let args: Vec<&str> = line.split(' ').chain(["--quiet", "--save", "saved.toml"]).collect();
+    let line = "check kip-966 --variant elr --replicas 3 --min-isr 3 --wipes 0 --fencings 2 --max-states 100000";
+    let args: Vec<&str> = line
+        .split(' ')
+        .chain(["--quiet", "--save", "saved.toml"])
+        .collect();
     let lab = Lab::new();
-    lab.run(&args).code(1).err_has("does not show isr-elr-valid: the property is not about records");
+    lab.run(&args)
+        .code(1)
+        .err_has("does not show isr-elr-valid: the property is not about records");
     assert!(!lab.path("saved.toml").exists());
 }

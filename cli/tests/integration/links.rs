@@ -25,19 +25,37 @@ fn markdown_files(folder: &Path) -> Vec<PathBuf> {
 
 /// Returns the text of a page without its fenced code blocks.
 fn prose(page: &Path) -> String {
-    fs::read_to_string(page).unwrap().split("\n```").step_by(2).collect()
+    fs::read_to_string(page)
+        .unwrap()
+        .split("\n```")
+        .step_by(2)
+        .collect()
 }
 
 /// Returns the anchor that GitHub gives to a heading.
 fn anchor(heading: &str) -> String {
-    let text = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
-    text.chars().filter(|&c| c.is_alphanumeric() || c == '-' || c == '_').collect()
+    let text = heading
+        .trim_start_matches('#')
+        .trim()
+        .to_lowercase()
+        .replace(' ', "-");
+    text.chars()
+        .filter(|&c| c.is_alphanumeric() || c == '-' || c == '_')
+        .collect()
 }
 
 fn resolves(page: &Path, link: &str) -> bool {
     let (file, fragment) = link.split_once('#').unwrap_or((link, ""));
-    let target = if file.is_empty() { page.to_owned() } else { page.parent().unwrap().join(file) };
-    let has_anchor = || prose(&target).lines().any(|line| line.starts_with('#') && anchor(line) == fragment);
+    let target = if file.is_empty() {
+        page.to_owned()
+    } else {
+        page.parent().unwrap().join(file)
+    };
+    let has_anchor = || {
+        prose(&target)
+            .lines()
+            .any(|line| line.starts_with('#') && anchor(line) == fragment)
+    };
     target.exists() && (fragment.is_empty() || has_anchor())
 }
 

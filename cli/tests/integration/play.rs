@@ -1,9 +1,10 @@
 //! The playground's server and export. The tests of its page are in `cli/tests/browser`.
 
-use crate::common::*;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::process::{Child, Stdio};
+
+use crate::common::*;
 
 /// A running `isrlab play`.
 struct Server {
@@ -17,12 +18,22 @@ struct Server {
 impl Server {
     fn start(lab: &Lab) -> Self {
         let mut command = lab.command(&["play", "--port", "0"]);
-        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("it starts");
+        let mut child = command
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null())
+            .spawn()
+            .expect("it starts");
         let mut line = String::new();
-        BufReader::new(child.stdout.take().unwrap()).read_line(&mut line).unwrap();
+        BufReader::new(child.stdout.take().unwrap())
+            .read_line(&mut line)
+            .unwrap();
         let (_, url) = line.trim().split_once("http://").expect("an address");
         let (host, path) = url.split_at(url.find('/').unwrap());
-        Server { child, host: host.to_owned(), path: path.to_owned() }
+        Server {
+            child,
+            host: host.to_owned(),
+            path: path.to_owned(),
+        }
     }
 
     /// Sends raw text and returns the status code, or `None` if the server closes without a response.
@@ -61,7 +72,9 @@ fn the_server_survives_oversized_and_unfinished_requests() {
     let lab = Lab::new();
     let server = Server::start(&lab);
     let post = |length: usize, body: &str| {
-        server.status(&format!("POST / HTTP/1.1\r\nContent-Length: {length}\r\n\r\n{body}"))
+        server.status(&format!(
+            "POST / HTTP/1.1\r\nContent-Length: {length}\r\n\r\n{body}"
+        ))
     };
     let too_long = "x".repeat(8 * 1024 * 1024 + 1);
     assert_eq!(post(too_long.len(), &too_long), Some(413));
@@ -74,7 +87,14 @@ fn the_server_survives_oversized_and_unfinished_requests() {
 #[test]
 fn a_missing_module_is_explained() {
     let lab = Lab::new();
-    let got = lab.run(&["play", "--export", "site", "--module", "none.wasm"]).code(2);
-    assert!(got.err.contains("cargo build -p isrlab-playground --target wasm32-unknown-unknown"), "{}", got.err);
+    let got = lab
+        .run(&["play", "--export", "site", "--module", "none.wasm"])
+        .code(2);
+    assert!(
+        got.err
+            .contains("cargo build -p isrlab-playground --target wasm32-unknown-unknown"),
+        "{}",
+        got.err
+    );
     assert!(!lab.path("site").exists());
 }

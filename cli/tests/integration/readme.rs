@@ -1,11 +1,15 @@
 //! The README and the pages in `docs` show the program's real output.
 
-use crate::common::Lab;
-use isrlab_reports::SweepReport;
-use isrlab_reports::figure::{self, Interpolation, Shape, Style};
-use isrlab_reports::folder::Source;
-use snapbox::{Data, assert_data_eq, file};
 use std::path::Path;
+
+use isrlab_reports::SweepReport;
+use isrlab_reports::figure::{
+    Interpolation, Shape, Style, {self},
+};
+use isrlab_runner::folder::Source;
+use snapbox::{Data, assert_data_eq, file};
+
+use crate::common::Lab;
 
 /// Compares the first text blocks of a page with `outputs`.
 #[track_caller]
@@ -21,7 +25,10 @@ fn assert_shows(page: &str, outputs: &[&str]) {
 }
 
 #[test]
-#[cfg_attr(feature = "full", ignore = "the snapshot lists the files of the default build")]
+#[cfg_attr(
+    feature = "full",
+    ignore = "the snapshot lists the files of the default build"
+)]
 fn the_readme_shows_what_the_main_command_prints() {
     let lab = Lab::new();
     let output = lab.run(&["replay", "kafka-4485"]).code(0).out;
@@ -31,9 +38,15 @@ fn the_readme_shows_what_the_main_command_prints() {
     );
     assert!(!output.contains("(0"), "an empty file is listed: {output}");
     let survey = lab.run_line("isrlab check isr").code(0).out;
-    let failure = lab.run_line("isrlab check isr --rule pre-4485 --junit isr.xml").code(1).out;
+    let failure = lab
+        .run_line("isrlab check isr --rule pre-4485 --junit isr.xml")
+        .code(1)
+        .out;
     let guarantees = survey.split("\nProbes").next().unwrap();
-    assert_shows("README.md", &[&output, guarantees, failure.lines().nth(2).unwrap()]);
+    assert_shows(
+        "README.md",
+        &[&output, guarantees, failure.lines().nth(2).unwrap()],
+    );
     assert_shows("docs/findings/isr.md", &[&survey]);
     assert_data_eq!(
         lab.read("isrlab-out/kafka-4485/timeline.svg"),
@@ -43,9 +56,19 @@ fn the_readme_shows_what_the_main_command_prints() {
 
 #[test]
 fn a_changed_setting_gives_the_full_report() {
-    let output =
-        Lab::new().run(&["replay", "kafka-4485", "--no-files", "--set", "replica.lag.time.max.ms=9s"]).out;
-    assert!(output.contains("Skipped expectations") && !output.contains("Three healthy brokers"), "{output}");
+    let output = Lab::new()
+        .run(&[
+            "replay",
+            "kafka-4485",
+            "--no-files",
+            "--set",
+            "replica.lag.time.max.ms=9s",
+        ])
+        .out;
+    assert!(
+        output.contains("Skipped expectations") && !output.contains("Three healthy brokers"),
+        "{output}"
+    );
 }
 
 #[test]
@@ -66,36 +89,72 @@ fn first_removal_rate(round_trip_ms: f64) -> f64 {
 }
 
 #[test]
-#[cfg_attr(feature = "full", ignore = "the snapshot lists the files of the default build")]
+#[cfg_attr(
+    feature = "full",
+    ignore = "the snapshot lists the files of the default build"
+)]
 fn the_flapping_map_follows_the_formula_and_is_in_the_page_on_sweeps() {
     let lab = Lab::new();
-    assert_shows("docs/guides/sweep.md", &[lab.run(&["sweep", "flapping-map"]).code(0).out.trim_end()]);
+    assert_shows(
+        "docs/guides/sweep.md",
+        &[lab.run(&["sweep", "flapping-map"]).code(0).out.trim_end()],
+    );
     let folder = lab.path("isrlab-out/flapping-map-sweep");
     let manifest = Source::open(&folder).unwrap().manifest().unwrap();
     let report = SweepReport::read(&folder, &manifest, Vec::new()).unwrap();
     let mut map = figure::regions(&report).unwrap();
-    assert_eq!(figure::svg::draw(&map), lab.read("isrlab-out/flapping-map-sweep/heat-map-regions.svg"));
+    assert_eq!(
+        figure::svg::draw(&map),
+        lab.read("isrlab-out/flapping-map-sweep/heat-map-regions.svg")
+    );
 
     // The scenario lists the rates from the top row down, and the round trips from the left.
     let [rates, round_trips] = [0, 1].map(|key| report.keys[key].numbers.clone().unwrap());
     let marks = &mut map.panels[0].subplots[0].marks;
-    let figure::Data::Cells { values, .. } = &marks[0].data else { panic!("a map has cells") };
+    let figure::Data::Cells { values, .. } = &marks[0].data else {
+        panic!("a map has cells")
+    };
     let (mut x, mut y) = (Vec::new(), Vec::new());
     for (column, &round_trip) in round_trips.iter().enumerate() {
-        let regions: Vec<u8> = values.iter().map(|row| row[column].unwrap() as u8).collect();
-        assert!(regions.iter().rev().is_sorted(), "{round_trip} ms: {regions:?}");
-        assert!((0..3).all(|region| regions.contains(&region)), "{round_trip} ms: {regions:?}");
+        let regions: Vec<u8> = values
+            .iter()
+            .map(|row| row[column].unwrap() as u8)
+            .collect();
+        assert!(
+            regions.iter().rev().is_sorted(),
+            "{round_trip} ms: {regions:?}"
+        );
+        assert!(
+            (0..3).all(|region| regions.contains(&region)),
+            "{round_trip} ms: {regions:?}"
+        );
         let predicted = first_removal_rate(round_trip);
         let observed = rates[regions.iter().rposition(|region| *region > 0).unwrap()];
         println!("{round_trip} ms: removals from {observed} requests/s, formula {predicted:.1}");
         // The formula is about one ISR check. A run has twelve, so its first removal comes at a lower rate.
-        assert!((0.5..=1.0).contains(&(observed / predicted)), "{round_trip} ms: {observed}, {predicted}");
+        assert!(
+            (0.5..=1.0).contains(&(observed / predicted)),
+            "{round_trip} ms: {observed}, {predicted}"
+        );
         let row = rates.iter().rposition(|rate| *rate > predicted).unwrap();
         x.push(column as f64);
-        y.push(Some(row as f64 + (rates[row] / predicted).ln() / (rates[row] / rates[row + 1]).ln()));
+        y.push(Some(
+            row as f64 + (rates[row] / predicted).ln() / (rates[row] / rates[row + 1]).ln(),
+        ));
     }
     let style = Style::new("c1", Shape::Wide);
-    marks.push(style.mark("", figure::Data::Line { x, y, interpolation: Interpolation::Linear }));
-    map.legend.push(style.labelled("formula for the first removals: ln(T / r) / r"));
-    assert_data_eq!(figure::svg::draw(&map), file!["../../../docs/guides/flapping-map.svg"].raw());
+    marks.push(style.mark(
+        "",
+        figure::Data::Line {
+            x,
+            y,
+            interpolation: Interpolation::Linear,
+        },
+    ));
+    map.legend
+        .push(style.labelled("formula for the first removals: ln(T / r) / r"));
+    assert_data_eq!(
+        figure::svg::draw(&map),
+        file!["../../../docs/guides/flapping-map.svg"].raw()
+    );
 }

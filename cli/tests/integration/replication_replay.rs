@@ -17,7 +17,11 @@ fn the_simulator_shows_the_violations_of_other_bounds() {
         ("--replicas 2 --crashes 1 --variant truncate-to-hw", 4),
         ("--max-leader-epoch 1 --max-version 1", 5),
     ] {
-        assert_eq!(replay_all(&format!("replication {options}")), (count, vec![]), "{options}");
+        assert_eq!(
+            replay_all(&format!("replication {options}")),
+            (count, vec![]),
+            "{options}"
+        );
     }
 }
 
@@ -25,19 +29,42 @@ fn the_simulator_shows_the_violations_of_other_bounds() {
 #[ignore = "a large search: .ci/full searches"]
 fn a_saved_counterexample_shows_nothing_under_a_fixed_version() {
     let lab = Lab::new();
-    let asked = ["check", "replication", "--variant", "kip-279", "--claim", "committed-is-forever"];
-    lab.run(&[&asked[..], &["--quiet", "--save", "lost.toml"]].concat()).code(1).err_is("");
-    lab.run(&["replay", "lost.toml", "--no-files"]).code(0).out_has("KAFKA-7128");
+    let asked = [
+        "check",
+        "replication",
+        "--variant",
+        "kip-279",
+        "--claim",
+        "committed-is-forever",
+    ];
+    lab.run(&[&asked[..], &["--quiet", "--save", "lost.toml"]].concat())
+        .code(1)
+        .err_is("");
+    lab.run(&["replay", "lost.toml", "--no-files"])
+        .code(0)
+        .out_has("KAFKA-7128");
     // A follower no longer joins the ISR before it has reached the start of the leader's epoch.
-    lab.write("lost.toml", lab.read("lost.toml").replace("\"kafka-2.0\"", "\"kafka-2.0.1\""));
-    lab.run(&["replay", "lost.toml", "--no-files"]).code(1).out_has("violates nothing");
+    lab.write(
+        "lost.toml",
+        lab.read("lost.toml")
+            .replace("\"kafka-2.0\"", "\"kafka-2.0.1\""),
+    );
+    lab.run(&["replay", "lost.toml", "--no-files"])
+        .code(1)
+        .out_has("violates nothing");
 }
 
 #[test]
 fn a_step_that_kafka_cannot_take_is_named() {
-    let line = "check replication --variant kip-101 --replicas 2 --crashes 1 --claim committed-is-forever";
-    let args: Vec<&str> = line.split(' ').chain(["--quiet", "--save", "lost.toml"]).collect();
+    let line =
+        "check replication --variant kip-101 --replicas 2 --crashes 1 --claim committed-is-forever";
+    let args: Vec<&str> = line
+        .split(' ')
+        .chain(["--quiet", "--save", "lost.toml"])
+        .collect();
     let lab = Lab::new();
-    lab.run(&args).code(1).err_has("Kafka cannot take step 12: replica 2 asks replica 1 where to truncate");
+    lab.run(&args)
+        .code(1)
+        .err_has("Kafka cannot take step 12: replica 2 asks replica 1 where to truncate");
     assert!(!lab.path("lost.toml").exists());
 }

@@ -5,7 +5,10 @@ use crate::common::*;
 fn same(lab: &Lab, a: &str, b: &str) {
     assert_eq!(lab.names(a), lab.names(b));
     for name in lab.names(a) {
-        let (a, b) = (lab.bytes(&format!("{a}/{name}")), lab.bytes(&format!("{b}/{name}")));
+        let (a, b) = (
+            lab.bytes(&format!("{a}/{name}")),
+            lab.bytes(&format!("{b}/{name}")),
+        );
         assert!(a == b, "{name} differs ({} and {} bytes)", a.len(), b.len());
     }
 }
@@ -13,7 +16,10 @@ fn same(lab: &Lab, a: &str, b: &str) {
 #[test]
 fn one_thread_two_threads_and_once_more() {
     let lab = Lab::new();
-    let text = SMALL.replace("[\"post-4485\"]", "[\"pre-4485\", \"post-4485\", \"kafka-2.5\"]");
+    let text = SMALL.replace(
+        "[\"post-4485\"]",
+        "[\"pre-4485\", \"post-4485\", \"kafka-2.5\"]",
+    );
     lab.write("small.toml", text);
     let args = ["replay", "small.toml", "--seeds", "4"];
     let run = |more: &[&str]| lab.run(&[&args[..], more].concat()).code(0).out;
@@ -25,6 +31,14 @@ fn one_thread_two_threads_and_once_more() {
     same(&lab, "one", "two");
     same(&lab, "one", "many");
     let again = run(&["--threads", "1", "--out", "one"]);
-    assert!(again.lines().zip(one.lines()).filter(|(again, one)| again != one).count() <= 1, "{again}");
+    assert!(
+        again
+            .lines()
+            .zip(one.lines())
+            .filter(|(again, one)| again != one)
+            .count()
+            <= 1,
+        "{again}"
+    );
     same(&lab, "one", "two");
 }

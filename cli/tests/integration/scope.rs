@@ -29,22 +29,35 @@ fn an_expectation_applies_to_every_run_by_default() {
 fn an_expectation_as_written_is_skipped_in_a_what_if() {
     let lab = lab("expectations.scope = 'as-written'", "");
     for command in WHAT_IFS {
-        let got = lab.run_line(&format!("isrlab {command} --junit s.xml")).code(0);
+        let got = lab
+            .run_line(&format!("isrlab {command} --junit s.xml"))
+            .code(0);
         got.out_has("1 expectation was skipped.")
             .out_has("1 skipped, because no run")
             .out_has("nothing is appended");
         assert!(lab.read("s.xml").contains("<skipped"), "{command}");
-        let json = lab.run_line(&format!("isrlab {command} --strict --format json")).code(3).json();
-        assert_eq!(json["skipped"][0]["expectation"], "nothing is appended", "{command}");
+        let json = lab
+            .run_line(&format!("isrlab {command} --strict --format json"))
+            .code(3)
+            .json();
+        assert_eq!(
+            json["skipped"][0]["expectation"], "nothing is appended",
+            "{command}"
+        );
     }
-    lab.run_line("isrlab replay s.toml --no-files --duration 2s --set seed=4").code(1);
-    lab.run_line("isrlab sweep s.toml --vary replica.lag.time.max.ms=7s,10s").code(1);
+    lab.run_line("isrlab replay s.toml --no-files --duration 2s --set seed=4")
+        .code(1);
+    lab.run_line("isrlab sweep s.toml --vary replica.lag.time.max.ms=7s,10s")
+        .code(1);
 }
 
 #[test]
 fn another_compare_does_not_drop_an_expectation_silently() {
     let command = "isrlab replay s.toml --no-files --strict --set compare=kafka-3.9";
-    lab("", "under = 'post-4485'").run_line(command).code(3).out_has("no run uses post-4485");
+    lab("", "under = 'post-4485'")
+        .run_line(command)
+        .code(3)
+        .out_has("no run uses post-4485");
 }
 
 #[test]
@@ -57,6 +70,12 @@ fn an_expectation_with_conditions_is_not_skipped_in_a_replay() {
 #[test]
 fn the_library_has_an_explicit_scope() {
     for entry in isrlab_scenarios::library() {
-        assert!(entry.text.contains("\nexpectations.scope = \"as-written\"\n"), "{}", entry.name);
+        assert!(
+            entry
+                .text
+                .contains("\nexpectations.scope = \"as-written\"\n"),
+            "{}",
+            entry.name
+        );
     }
 }

@@ -1,20 +1,34 @@
 //! Runs that were once simulated wrongly.
 
-use crate::common::Lab;
 use std::path::Path;
+
+use crate::common::Lab;
 
 /// Each file exits with 0, so its expectations hold and no property is violated.
 #[test]
 fn every_case_replays_and_can_be_traced() {
     let lab = Lab::new();
-    for file in Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/simulator").read_dir().unwrap() {
+    for file in Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("tests/simulator")
+        .read_dir()
+        .unwrap()
+    {
         let path = file.unwrap().path();
         let path = path.to_str().unwrap();
         lab.run(&["replay", path, "--no-files"]).code(0);
-        let profile = std::fs::read_to_string(path).unwrap().contains("compare = [").then_some("kafka-3.9");
-        let options = profile.into_iter().flat_map(|profile| ["--profile", profile]);
-        let trace =
-            lab.run(&["trace", path, "--limit", "5000"].into_iter().chain(options).collect::<Vec<_>>());
+        let profile = std::fs::read_to_string(path)
+            .unwrap()
+            .contains("compare = [")
+            .then_some("kafka-3.9");
+        let options = profile
+            .into_iter()
+            .flat_map(|profile| ["--profile", profile]);
+        let trace = lab.run(
+            &["trace", path, "--limit", "5000"]
+                .into_iter()
+                .chain(options)
+                .collect::<Vec<_>>(),
+        );
         // It exits with 3 if it has more lines than the limit.
         assert!([0, 3].contains(&trace.code), "{}", trace.err);
     }
@@ -22,10 +36,17 @@ fn every_case_replays_and_can_be_traced() {
 
 #[test]
 fn a_longer_request_timeout_lets_a_slow_fetch_finish() {
-    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/simulator/fetch-times-out.toml");
+    let file = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/tests/simulator/fetch-times-out.toml"
+    );
     let run = |timeout| Lab::new().run(&["replay", file, "--no-files", "--set", timeout]);
-    run("request.timeout.ms=39s").code(0).out_has("The expectation held");
-    run("request.timeout.ms=41s").code(1).out_has("1 of 1 expectation failed");
+    run("request.timeout.ms=39s")
+        .code(0)
+        .out_has("The expectation held");
+    run("request.timeout.ms=41s")
+        .code(1)
+        .out_has("1 of 1 expectation failed");
 }
 
 /// The leader is cut off, so many requests are on the way at the same time.
@@ -33,9 +54,15 @@ fn a_longer_request_timeout_lets_a_slow_fetch_finish() {
 fn requests_without_responses_are_counted_and_told_apart() {
     let lab = Lab::new();
     let cut = "[[fault]]\nname = 'cut'\nkind = 'partition'\nfrom = 1\nat = '10s'\nfor = '1h'";
-    let cluster = "title = 't'\nduration = '20s'\nbrokers = 2\n[[topic]]\nname = 't'\nreplicas = [1, 2]";
-    lab.write("s.toml", format!("{cluster}\n[[producer]]\nname = 'p'\nacks = 0\nrate = '10/s'\n{cut}"));
-    lab.run_line("isrlab replay s.toml --no-files --profile kafka-3.9").out_has("101 of 201 records");
-    let trace = lab.run_line("isrlab trace s.toml --profile kafka-3.9 --from 15s --kind request-sent");
+    let cluster =
+        "title = 't'\nduration = '20s'\nbrokers = 2\n[[topic]]\nname = 't'\nreplicas = [1, 2]";
+    lab.write(
+        "s.toml",
+        format!("{cluster}\n[[producer]]\nname = 'p'\nacks = 0\nrate = '10/s'\n{cut}"),
+    );
+    lab.run_line("isrlab replay s.toml --no-files --profile kafka-3.9")
+        .out_has("101 of 201 records");
+    let trace =
+        lab.run_line("isrlab trace s.toml --profile kafka-3.9 --from 15s --kind request-sent");
     trace.out_has("request 151 ").out_has("request 152 ");
 }

@@ -1,12 +1,28 @@
 //! `isrlab snapshot`.
 
-use crate::common::*;
 use isrlab_kafka::snapshot::{Answer, Broker, Partition, Snapshot, State};
+
+use crate::common::*;
 
 /// Brokers 1 to 3 are up, 4 is unreachable, and 5 is down. Brokers 1 and 2 share a rack.
 fn cluster(replicas: &[i32], isr: &[i32], min_insync_replicas: Option<usize>) -> Snapshot {
-    let states = [State::Up, State::Up, State::Up, State::Unreachable, State::Down];
-    let broker = |(id, state)| (id, Broker { address: None, rack: (id < 3).then(|| "a\nb".into()), state });
+    let states = [
+        State::Up,
+        State::Up,
+        State::Up,
+        State::Unreachable,
+        State::Down,
+    ];
+    let broker = |(id, state)| {
+        (
+            id,
+            Broker {
+                address: None,
+                rack: (id < 3).then(|| "a\nb".into()),
+                state,
+            },
+        )
+    };
     let partition = Partition {
         topic: "a.b-1".into(),
         number: 0,
@@ -27,8 +43,9 @@ fn cluster(replicas: &[i32], isr: &[i32], min_insync_replicas: Option<usize>) ->
 
 #[test]
 fn a_restart_is_only_safe_if_enough_replicas_are_known_to_stay() {
-    let answer =
-        |isr: &[i32], least, stop: &[i32]| cluster(&[1, 2, 3, 4, 5], isr, least).restart(stop).answer;
+    let answer = |isr: &[i32], least, stop: &[i32]| {
+        cluster(&[1, 2, 3, 4, 5], isr, least).restart(stop).answer
+    };
     assert_eq!(answer(&[1, 2, 3], Some(2), &[1]), Answer::Yes);
     assert_eq!(answer(&[1, 2, 3], Some(2), &[1, 2]), Answer::No);
     assert_eq!(answer(&[1, 2], Some(2), &[3]), Answer::Yes);
@@ -43,8 +60,11 @@ fn a_restart_is_only_safe_if_enough_replicas_are_known_to_stay() {
 
 #[test]
 fn the_reason_says_whether_waiting_helps() {
-    let text =
-        |replicas| isrlab_reports::document::snapshot(&cluster(replicas, &[1, 2], Some(2)), &[1]).0.text();
+    let text = |replicas| {
+        isrlab_reports::document::snapshot(&cluster(replicas, &[1, 2], Some(2)), &[1])
+            .0
+            .text()
+    };
     assert!(text(&[1, 2, 3]).contains("Wait for broker 3."));
     assert!(text(&[1, 2]).contains("Too few replicas are on other brokers."));
 }
@@ -53,23 +73,44 @@ fn the_reason_says_whether_waiting_helps() {
 fn the_scenario_has_the_leader_the_load_and_the_missing_broker() {
     let (lab, cluster) = (Lab::new(), cluster(&[5, 1, 2], &[2, 1], Some(2)));
     let text = cluster.scenario(&[]).unwrap();
-    assert!(text.contains("  # replicas [5, 1, 2], ISR [2, 1]\n  [2, 5, 1],\n]"), "{text}");
+    assert!(
+        text.contains("  # replicas [5, 1, 2], ISR [2, 1]\n  [2, 5, 1],\n]"),
+        "{text}"
+    );
     assert!(text.contains("rate = \"83.33/s\"\nrecords = 3"), "{text}");
     let (before, example) = text.split_once("# [[fault]]").unwrap();
-    lab.write("live.toml", format!("{before}[[fault]]{}", example.replace("# ", "")));
+    lab.write(
+        "live.toml",
+        format!("{before}[[fault]]{}", example.replace("# ", "")),
+    );
     lab.run(&["replay", "live.toml", "--out", "out"]).code(0);
     let changes = lab.read("out/isr_changes.csv");
-    assert!(changes.contains(",shrink,5,") && changes.contains(",shrink,1,"), "{changes}");
-    assert!(cluster.scenario(&["other".into()]).unwrap_err().to_string().contains("no topic \"other\""));
+    assert!(
+        changes.contains(",shrink,5,") && changes.contains(",shrink,1,"),
+        "{changes}"
+    );
+    assert!(
+        cluster
+            .scenario(&["other".into()])
+            .unwrap_err()
+            .to_string()
+            .contains("no topic \"other\"")
+    );
 }
 
 #[test]
 fn a_file_is_not_replaced() {
     let lab = Lab::new();
     lab.write("mine.toml", "");
-    lab.run(&["snapshot", "--bootstrap-server", "127.0.0.1:1", "--to-scenario", "mine.toml"])
-        .code(2)
-        .err_has("--force");
+    lab.run(&[
+        "snapshot",
+        "--bootstrap-server",
+        "127.0.0.1:1",
+        "--to-scenario",
+        "mine.toml",
+    ])
+    .code(2)
+    .err_has("--force");
 }
 
 const TOPICS: &str =
@@ -79,7 +120,9 @@ const TOPICS: &str =
 
 /// The output of `kafka-broker-api-versions` for the brokers from 1 on.
 fn api_versions(results: &[&str]) -> String {
-    let line = |(id, result)| format!("kafka-{id}:9092 (id: {id} rack: null isFenced: false) -> {result}\n");
+    let line = |(id, result)| {
+        format!("kafka-{id}:9092 (id: {id} rack: null isFenced: false) -> {result}\n")
+    };
     (1..).zip(results).map(line).collect()
 }
 
@@ -92,10 +135,17 @@ fn a_restart_needs_evidence_that_the_other_brokers_respond() {
         lab.run_line("isrlab snapshot topics brokers --can-restart 1")
     };
     ask(&["(", "(", "("]).code(0);
-    ask(&["(", "(", "ERROR: DisconnectException"]).code(3).out_has("Check broker 3.");
+    ask(&["(", "(", "ERROR: DisconnectException"])
+        .code(3)
+        .out_has("Check broker 3.");
     ask(&["(", "("]).code(3).out_has("Check broker 3.");
-    ask(&[]).code(3).out_has("Add the output of kafka-broker-api-versions");
-    lab.write("topics", TOPICS.replace("Isr: 1,2,3", "Isr: 1,2").replace('\t', "  "));
+    ask(&[])
+        .code(3)
+        .out_has("Add the output of kafka-broker-api-versions");
+    lab.write(
+        "topics",
+        TOPICS.replace("Isr: 1,2,3", "Isr: 1,2").replace('\t', "  "),
+    );
     ask(&["(", "(", "("]).code(1).out_has("Wait for broker 3.");
 }
 
@@ -103,9 +153,13 @@ fn a_restart_needs_evidence_that_the_other_brokers_respond() {
 fn an_incomplete_description_is_refused() {
     let lab = Lab::new();
     lab.write("topics", &TOPICS[..TOPICS.rfind("Leader").unwrap()]);
-    lab.run_line("isrlab snapshot topics").code(2).err_has("has 2 partitions, but only 1 are described");
+    lab.run_line("isrlab snapshot topics")
+        .code(2)
+        .err_has("has 2 partitions, but only 1 are described");
     lab.write("topics", [0xff, 0, b':', b':']);
-    lab.run_line("isrlab snapshot topics").code(2).err_has("kafka-topics --describe");
+    lab.run_line("isrlab snapshot topics")
+        .code(2)
+        .err_has("kafka-topics --describe");
 }
 
 #[test]
@@ -116,7 +170,10 @@ fn settings_version_and_load_come_from_a_folder() {
             "All configs for {entity} are:\n  min.insync.replicas={value} sensitive=false synonyms={{}}\n"
         )
     };
-    lab.write("configs", setting("topic orders", 1) + &setting("broker 1", 1) + &setting("broker 3", 2));
+    lab.write(
+        "configs",
+        setting("topic orders", 1) + &setting("broker 1", 1) + &setting("broker 3", 2),
+    );
     lab.write(
         "features",
         "Feature: metadata.version\tSupportedMaxVersion: 3.9-IV0\tFinalizedVersionLevel: 3.7-IV4\n",
@@ -124,30 +181,56 @@ fn settings_version_and_load_come_from_a_folder() {
     lab.write("topics", TOPICS.to_owned() + &api_versions(&["("; 3]));
     for (name, offset, second) in [("b", 100, 0), ("a", 600, 10)] {
         lab.write(name, format!("orders:0:{offset}\n"));
-        let file = std::fs::File::options().write(true).open(lab.path(name)).unwrap();
-        file.set_modified(std::time::UNIX_EPOCH + std::time::Duration::from_secs(second)).unwrap();
+        let file = std::fs::File::options()
+            .write(true)
+            .open(lab.path(name))
+            .unwrap();
+        file.set_modified(std::time::UNIX_EPOCH + std::time::Duration::from_secs(second))
+            .unwrap();
     }
-    let found = lab.run_line("isrlab snapshot . --format json").code(0).json();
+    let found = lab
+        .run_line("isrlab snapshot . --format json")
+        .code(0)
+        .json();
     assert_eq!(found["profile"], "kafka-3.9");
-    assert_eq!([0, 1].map(|number| &found["partitions"][number]["min_insync_replicas"]), [1, 2]);
+    assert_eq!(
+        [0, 1].map(|number| &found["partitions"][number]["min_insync_replicas"]),
+        [1, 2]
+    );
     assert_eq!(found["partitions"][0]["records_per_second"], 50.0);
-    lab.run_line("isrlab replay isrlab-out/snapshot-1.toml --no-files").code(0);
+    lab.run_line("isrlab replay isrlab-out/snapshot-1.toml --no-files")
+        .code(0);
 }
 
 #[test]
 #[cfg(unix)]
 fn tools_that_are_missing_hang_or_fail_are_named() {
     let lab = Lab::new();
-    let run =
-        || lab.run_line("isrlab snapshot --bootstrap-server k:1 --kafka-bin . --timeout 2 --can-restart 1");
+    let run = || {
+        lab.run_line(
+            "isrlab snapshot --bootstrap-server k:1 --kafka-bin . --timeout 2 --can-restart 1",
+        )
+    };
     run().code(2).err_has("kafka.apache.org/downloads");
     lab.write("topics", TOPICS);
     lab.write("brokers", api_versions(&["("; 2]));
-    for (tool, script) in [("topics", "cat topics"), ("configs", "exit 1"), ("features", "exit 1")] {
+    for (tool, script) in [
+        ("topics", "cat topics"),
+        ("configs", "exit 1"),
+        ("features", "exit 1"),
+    ] {
         lab.write_script(&format!("kafka-{tool}"), script);
     }
     lab.write_script("kafka-broker-api-versions.sh", "cat brokers; exec sleep 60");
-    run().code(3).out_has("Check broker 3.").out_has("did not finish within 2 s");
-    lab.write_script("kafka-broker-api-versions.sh", "echo 'a.b.TimeoutException: no broker' >&2; exit 1");
-    run().code(3).err_has("`kafka-broker-api-versions` failed: a.b.TimeoutException: no broker");
+    run()
+        .code(3)
+        .out_has("Check broker 3.")
+        .out_has("did not finish within 2 s");
+    lab.write_script(
+        "kafka-broker-api-versions.sh",
+        "echo 'a.b.TimeoutException: no broker' >&2; exit 1",
+    );
+    run()
+        .code(3)
+        .err_has("`kafka-broker-api-versions` failed: a.b.TimeoutException: no broker");
 }

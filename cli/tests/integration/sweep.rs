@@ -1,8 +1,9 @@
 //! `isrlab sweep` and `isrlab merge` as commands.
 
-use crate::common::*;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
+
+use crate::common::*;
 
 const SWEEP: [&str; 8] = [
     "sweep",
@@ -16,7 +17,10 @@ const SWEEP: [&str; 8] = [
 ];
 
 fn files(lab: &Lab, folder: &str) -> Vec<(String, Vec<u8>)> {
-    lab.names(folder).into_iter().map(|name| (name.clone(), lab.bytes(&format!("{folder}/{name}")))).collect()
+    lab.names(folder)
+        .into_iter()
+        .map(|name| (name.clone(), lab.bytes(&format!("{folder}/{name}"))))
+        .collect()
 }
 
 #[test]
@@ -37,7 +41,10 @@ fn killed_again_and_again_it_ends_with_the_same_bytes() {
         // Killed when some more runs are in the journal: in the middle of the work, wherever that is.
         let (before, started) = (length(), Instant::now());
         while length() < before + 40_000 && child.try_wait().unwrap().is_none() {
-            assert!(started.elapsed() < Duration::from_secs(120), "the sweep makes no progress");
+            assert!(
+                started.elapsed() < Duration::from_secs(120),
+                "the sweep makes no progress"
+            );
             std::thread::sleep(Duration::from_millis(2));
         }
         if child.try_wait().unwrap().is_some() {
@@ -53,27 +60,63 @@ fn killed_again_and_again_it_ends_with_the_same_bytes() {
             .spawn()
             .unwrap();
     }
-    assert!(kills >= 2, "it was over after {kills} kills: make it longer");
+    assert!(
+        kills >= 2,
+        "it was over after {kills} kills: make it longer"
+    );
     lab.run(&["sweep", "--resume", "killed"]).code(0);
-    assert!(files(&lab, "killed") == wanted, "after {kills} kills the bytes are others");
+    assert!(
+        files(&lab, "killed") == wanted,
+        "after {kills} kills the bytes are others"
+    );
 }
 
 #[test]
 fn an_unfinished_sweep_is_not_thrown_away() {
     let lab = Lab::new();
     let manifest = |lab: &Lab| lab.read("s/manifest.json");
-    lab.run(&["sweep", "healthy", "--duration", "1s", "--seeds", "2", "--out", "s"]).code(0);
+    lab.run(&[
+        "sweep",
+        "healthy",
+        "--duration",
+        "1s",
+        "--seeds",
+        "2",
+        "--out",
+        "s",
+    ])
+    .code(0);
     let unfinished = manifest(&lab).replace("\"complete\"", "\"unfinished\"");
     lab.write("s/manifest.json", &unfinished);
     for args in [
-        &["sweep", "healthy", "--duration", "1s", "--seeds", "2", "--out", "s"][..],
+        &[
+            "sweep",
+            "healthy",
+            "--duration",
+            "1s",
+            "--seeds",
+            "2",
+            "--out",
+            "s",
+        ][..],
         &["replay", "healthy", "--duration", "1s", "--out", "s"],
     ] {
         let got = lab.run(args).code(2);
         assert!(got.err.contains("isrlab sweep --resume s"), "{}", got.err);
         assert_eq!(manifest(&lab), unfinished);
     }
-    lab.run(&["sweep", "healthy", "--duration", "1s", "--seeds", "2", "--out", "s", "--restart"]).code(0);
+    lab.run(&[
+        "sweep",
+        "healthy",
+        "--duration",
+        "1s",
+        "--seeds",
+        "2",
+        "--out",
+        "s",
+        "--restart",
+    ])
+    .code(0);
     assert!(manifest(&lab).contains("\"complete\""));
 }
 
@@ -83,10 +126,13 @@ fn two_machines_and_a_merge_give_what_one_gives() {
     lab.run(&[&SWEEP[..], &["--out", "whole"]].concat()).code(0);
     for shard in ["1/2", "2/2"] {
         let out = format!("part{}", &shard[..1]);
-        let got = lab.run(&[&SWEEP[..], &["--out", &out, "--shard", shard]].concat()).code(0);
+        let got = lab
+            .run(&[&SWEEP[..], &["--out", &out, "--shard", shard]].concat())
+            .code(0);
         assert!(got.out.contains(&format!("shard {shard}")), "{}", got.out);
     }
-    lab.run(&["merge", "part2", "part1", "--out", "merged"]).code(0);
+    lab.run(&["merge", "part2", "part1", "--out", "merged"])
+        .code(0);
     assert!(files(&lab, "merged") == files(&lab, "whole"));
     let got = lab.run(&["merge", "part2", "--out", "again"]).code(2);
     assert!(got.err.contains("shard 1/2 is missing"), "{}", got.err);
@@ -99,23 +145,87 @@ fn the_command_line_is_checked() {
         (&["sweep"][..], "SCENARIO"),
         (&["sweep", "healthy"], "there is nothing to sweep"),
         (&["sweep", "healthy", "--vary", "duration"], "has no `=`"),
-        (&["sweep", "healthy", "--vary", "replica.lag.time.max.ms=5s..1s/3"], "does not rise"),
+        (
+            &[
+                "sweep",
+                "healthy",
+                "--vary",
+                "replica.lag.time.max.ms=5s..1s/3",
+            ],
+            "does not rise",
+        ),
         (
             &["sweep", "healthy", "--vary", "replica.lag.time.mx.ms=5s"],
             "did you mean \"replica.lag.time.max.ms\"?",
         ),
-        (&["sweep", "healthy", "--vary", "replica.lag.time.max.ms=0"], "replica.lag.time.max.ms: is 0"),
-        (&["sweep", "healthy", "--seeds", "0"], "0 is not in 1..=1000000"),
-        (&["sweep", "healthy", "--seeds", "2", "--shard", "3/2"], "1 ≤ K ≤ N"),
-        (&["sweep", "healthy", "--seeds", "2", "--plot", "flaps"], "isr_flaps"),
-        (&["sweep", "healthy", "--seeds", "2", "--resume", "x"], "cannot be used with"),
-        (&["sweep", "--resume", "nowhere"], "holds no sweep to continue: it has no manifest.json"),
-        (&["sweep", "healthy", "--seeds", "2", "--on", "ray"], "slurm, dask"),
-        (&["sweep", "healthy", "--seeds", "2", "--tasks", "2"], "--on"),
-        (&["sweep", "healthy", "--seeds", "2", "--on", "dask", "--partition", "p"], "need --on slurm"),
-        (&["sweep", "healthy", "--seeds", "2", "--on", "slurm", "--scheduler", "s"], "needs --on dask"),
-        (&["sweep", "healthy", "--seeds", "2", "--on", "slurm", "--sbatch", "job.sh"], "expected an option"),
-        (&["merge", "nowhere", "--out", "m"], "holds no sweep to continue"),
+        (
+            &["sweep", "healthy", "--vary", "replica.lag.time.max.ms=0"],
+            "replica.lag.time.max.ms: is 0",
+        ),
+        (
+            &["sweep", "healthy", "--seeds", "0"],
+            "0 is not in 1..=1000000",
+        ),
+        (
+            &["sweep", "healthy", "--seeds", "2", "--shard", "3/2"],
+            "1 ≤ K ≤ N",
+        ),
+        (
+            &["sweep", "healthy", "--seeds", "2", "--plot", "flaps"],
+            "isr_flaps",
+        ),
+        (
+            &["sweep", "healthy", "--seeds", "2", "--resume", "x"],
+            "cannot be used with",
+        ),
+        (
+            &["sweep", "--resume", "nowhere"],
+            "holds no sweep to continue: it has no manifest.json",
+        ),
+        (
+            &["sweep", "healthy", "--seeds", "2", "--on", "ray"],
+            "slurm, dask",
+        ),
+        (
+            &["sweep", "healthy", "--seeds", "2", "--tasks", "2"],
+            "--on",
+        ),
+        (
+            &[
+                "sweep",
+                "healthy",
+                "--seeds",
+                "2",
+                "--on",
+                "dask",
+                "--partition",
+                "p",
+            ],
+            "need --on slurm",
+        ),
+        (
+            &[
+                "sweep",
+                "healthy",
+                "--seeds",
+                "2",
+                "--on",
+                "slurm",
+                "--scheduler",
+                "s",
+            ],
+            "needs --on dask",
+        ),
+        (
+            &[
+                "sweep", "healthy", "--seeds", "2", "--on", "slurm", "--sbatch", "job.sh",
+            ],
+            "expected an option",
+        ),
+        (
+            &["merge", "nowhere", "--out", "m"],
+            "holds no sweep to continue",
+        ),
         (&["merge", "nowhere"], "--out"),
     ] {
         let got = lab.run(args).code(2);
@@ -127,16 +237,25 @@ fn the_command_line_is_checked() {
 #[test]
 fn the_result_is_one_json_document() {
     let lab = Lab::new();
-    let got = lab.run(&[&SWEEP[..], &["--format", "json", "--out", "s"]].concat()).code(0).json();
+    let got = lab
+        .run(&[&SWEEP[..], &["--format", "json", "--out", "s"]].concat())
+        .code(0)
+        .json();
     assert_eq!(
         (&got["runs"], &got["runs_finished"], &got["exit_code"]),
         (&240.into(), &240.into(), &0.into())
     );
     let cells = got["cells"].as_array().unwrap();
     assert_eq!(cells.len(), 8);
-    assert_eq!(cells[6]["settings"]["link.follower.latency.median"], "400ms");
+    assert_eq!(
+        cells[6]["settings"]["link.follower.latency.median"],
+        "400ms"
+    );
     assert_eq!(cells[6]["criterion"], "pre-4485");
     assert!(cells[6]["shrunk"] == 30 && cells[7]["shrunk"] == 0, "{got}");
     let expectation = &got["expectations"][1];
-    assert_eq!((&expectation["verdict"], &expectation["cells"]), (&"held".into(), &4.into()));
+    assert_eq!(
+        (&expectation["verdict"], &expectation["cells"]),
+        (&"held".into(), &4.into())
+    );
 }

@@ -6,21 +6,36 @@ use crate::common::{Lab, SMALL};
 fn a_loss_comes_first_even_if_it_is_equal_in_all_cells() {
     let lab = Lab::new();
     let command = "isrlab sweep acks-one-loses --vary sample.every=100ms,200ms --plot fetches";
-    let got = lab.run_line(command).code(0).out_has("\n✗ Acknowledged records were lost in ");
+    let got = lab
+        .run_line(command)
+        .code(0)
+        .out_has("\n✗ Acknowledged records were lost in ");
     got.out_has("(records_lost;").out_has("(fetches;");
-    let json = lab.run_line(&format!("{command} --format json")).code(0).json();
-    assert!(json["cells"][0]["records_lost_mean"].as_f64().unwrap() > 0.0, "{json}");
+    let json = lab
+        .run_line(&format!("{command} --format json"))
+        .code(0)
+        .json();
+    assert!(
+        json["cells"][0]["records_lost_mean"].as_f64().unwrap() > 0.0,
+        "{json}"
+    );
     assert!(json["cells"][0]["fetches_mean"].is_number(), "{json}");
-    lab.run_line("isrlab sweep acks-one-loses --seeds 2").out_has("records_lost");
+    lab.run_line("isrlab sweep acks-one-loses --seeds 2")
+        .out_has("records_lost");
 }
 
 #[test]
 fn without_plot_the_metrics_that_differ_are_shown() {
     let lab = Lab::new();
     lab.write("s.toml", SMALL);
-    let got = lab.run_line("isrlab sweep s.toml --vary link.producer.latency=1ms,5ms").code(0);
+    let got = lab
+        .run_line("isrlab sweep s.toml --vary link.producer.latency=1ms,5ms")
+        .code(0);
     let out = got.out_has("\n✓ ").out_has("(produce_latency_p99_ms;").out;
-    assert!(!out.contains("records_lost") && !out.contains("(0 rows)"), "{out}");
+    assert!(
+        !out.contains("records_lost") && !out.contains("(0 rows)"),
+        "{out}"
+    );
 }
 
 #[test]
@@ -30,6 +45,10 @@ fn with_a_fault_the_map_of_regions_must_be_asked_for() {
     for (more, is_drawn) in [("", false), ("--plot flapped", true)] {
         let lab = Lab::new();
         lab.run_line(&format!("{command} {more}")).code(0);
-        assert_eq!(lab.path("out/heat-map-regions.svg").exists(), is_drawn, "{more}");
+        assert_eq!(
+            lab.path("out/heat-map-regions.svg").exists(),
+            is_drawn,
+            "{more}"
+        );
     }
 }

@@ -1,11 +1,13 @@
 //! Runs that were once counted or reported wrongly, and the agreement of all outputs.
 
-use crate::common::Lab;
+use std::path::{Path, PathBuf};
+
 use isrlab_reports::human;
-use isrlab_runner::{Control};
+use isrlab_runner::Control;
 use proptest::prelude::*;
 use serde_json::{Value, json};
-use std::path::{Path, PathBuf};
+
+use crate::common::Lab;
 
 fn case(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/cases/{name}.toml"))
@@ -21,61 +23,151 @@ const CASES: [(&str, i32, &[&str]); 20] = [
     (
         "forgotten-proposal",
         1,
-        &["✗ committed-is-kept", "3 of 460 acknowledged records lost (cause: forgotten-proposal)"],
+        &[
+            "✗ committed-is-kept",
+            "3 of 460 acknowledged records lost (cause: forgotten-proposal)",
+        ],
     ),
     (
         "removed-replica-is-elected",
         1,
-        &["✗ committed-is-kept", "150 of 1,200 acknowledged records lost (cause: removed-replica-elected)"],
+        &[
+            "✗ committed-is-kept",
+            "150 of 1,200 acknowledged records lost (cause: removed-replica-elected)",
+        ],
     ),
     (
         "removed-replica-called-unclean",
         1,
-        &["✗ committed-is-kept", "867 of 2,300 acknowledged records lost (cause: removed-replica-elected)"],
+        &[
+            "✗ committed-is-kept",
+            "867 of 2,300 acknowledged records lost (cause: removed-replica-elected)",
+        ],
     ),
-    ("false-divergence", 0, &["records_diverged = 0", "No property was violated"]),
-    ("false-read-then-lost", 0, &["! Records waited", "No property was violated"]),
+    (
+        "false-divergence",
+        0,
+        &["records_diverged = 0", "No property was violated"],
+    ),
+    (
+        "false-read-then-lost",
+        0,
+        &["! Records waited", "No property was violated"],
+    ),
     (
         "grey-green-tick",
         0,
-        &["! Records waited for up to 118.2 s", "t-0, t-3 1 118.2 s", "kafka-3.7 110.1 s 118.2 s"],
+        &[
+            "! Records waited for up to 118.2 s",
+            "t-0, t-3 1 118.2 s",
+            "kafka-3.7 110.1 s 118.2 s",
+        ],
     ),
-    ("halt-not-explained", 1, &["broker 3 halted at 45.134 s and stayed down (KAFKA-3410)", "✗ recovers"]),
-    ("hidden-buffer-stall", 0, &["42.3–63.4 s t-1, t-4 2 17.722 s – "]),
+    (
+        "halt-not-explained",
+        1,
+        &[
+            "broker 3 halted at 45.134 s and stayed down (KAFKA-3410)",
+            "✗ recovers",
+        ],
+    ),
+    (
+        "hidden-buffer-stall",
+        0,
+        &["42.3–63.4 s t-1, t-4 2 17.722 s – "],
+    ),
     (
         "kafka-19522",
         1,
-        &["fenced-not-in-isr is violated under kafka-4.0;", "cause: KAFKA-19522", "The expectation held"],
+        &[
+            "fenced-not-in-isr is violated under kafka-4.0;",
+            "cause: KAFKA-19522",
+            "The expectation held",
+        ],
     ),
-    ("late-ack-not-counted", 0, &["5 of 1,200 acknowledged records lost (cause: acks=1)"]),
-    ("late-ack-then-election", 0, &["555 of 1,200 acknowledged records lost (cause: unclean-election)"]),
-    ("leader-disk-hangs", 0, &["! Records waited for up to 25.404 s", "(leader slow)"]),
-    ("loss-before-healing", 0, &["88 of 100 acknowledged records lost"]),
-    ("loss-missing-in-table", 0, &["5 of 1,200 acknowledged records lost (cause: acks=1)", "a-0 1 → 2 5 "]),
+    (
+        "late-ack-not-counted",
+        0,
+        &["5 of 1,200 acknowledged records lost (cause: acks=1)"],
+    ),
+    (
+        "late-ack-then-election",
+        0,
+        &["555 of 1,200 acknowledged records lost (cause: unclean-election)"],
+    ),
+    (
+        "leader-disk-hangs",
+        0,
+        &["! Records waited for up to 25.404 s", "(leader slow)"],
+    ),
+    (
+        "loss-before-healing",
+        0,
+        &["88 of 100 acknowledged records lost"],
+    ),
+    (
+        "loss-missing-in-table",
+        0,
+        &[
+            "5 of 1,200 acknowledged records lost (cause: acks=1)",
+            "a-0 1 → 2 5 ",
+        ],
+    ),
     (
         "lost-undercounted",
         0,
-        &["12,000 of 54,000 acknowledged records lost", "t-0 1 → 2 6,000", "t-3 1 → 3 6,000"],
+        &[
+            "12,000 of 54,000 acknowledged records lost",
+            "t-0 1 → 2 6,000",
+            "t-3 1 → 3 6,000",
+        ],
     ),
-    ("replication-factor-raised", 0, &["✓ Every replica stayed in the ISR", "The expectation held"]),
-    ("slow-disk-is-green", 0, &["! Records waited for up to 65.412 s"]),
-    ("two-outage-lengths", 0, &["not writable for up to 98.624 s", "98.93 s 98.624 s"]),
-    ("unclean-leader-is-dead", 0, &["550 of 1,200 acknowledged records lost (cause: unclean-election)"]),
+    (
+        "replication-factor-raised",
+        0,
+        &["✓ Every replica stayed in the ISR", "The expectation held"],
+    ),
+    (
+        "slow-disk-is-green",
+        0,
+        &["! Records waited for up to 65.412 s"],
+    ),
+    (
+        "two-outage-lengths",
+        0,
+        &["not writable for up to 98.624 s", "98.93 s 98.624 s"],
+    ),
+    (
+        "unclean-leader-is-dead",
+        0,
+        &["550 of 1,200 acknowledged records lost (cause: unclean-election)"],
+    ),
     (
         "wrong-cause",
         0,
-        &["kafka-0.9.0 and kafka-0.11.0: 2,228 of 5,419 acknowledged records lost (cause: power-loss)"],
+        &[
+            "kafka-0.9.0 and kafka-0.11.0: 2,228 of 5,419 acknowledged records lost (cause: power-loss)",
+        ],
     ),
 ];
 
 #[test]
 fn every_case_has_its_verdict() {
-    assert_eq!(case("").parent().unwrap().read_dir().unwrap().count(), CASES.len());
+    assert_eq!(
+        case("").parent().unwrap().read_dir().unwrap().count(),
+        CASES.len()
+    );
     let lab = Lab::new();
     for (name, code, parts) in CASES {
-        let got = lab.run(&["replay", case(name).to_str().unwrap(), "--no-files"]).code(code);
+        let got = lab
+            .run(&["replay", case(name).to_str().unwrap(), "--no-files"])
+            .code(code);
         for part in parts {
-            assert!(unwrapped(&got.out).contains(part), "no {part:?} in {}", got.shown());
+            assert!(
+                unwrapped(&got.out).contains(part),
+                "no {part:?} in {}",
+                got.shown()
+            );
         }
         let mut lines = got.out.lines().filter(|line| !line.contains("repeat it:"));
         assert_eq!(lines.find(|line| line.chars().count() > 100), None);
@@ -87,16 +179,33 @@ fn a_violation_must_be_expected_by_name_and_must_then_happen() {
     let lab = Lab::new();
     let text = std::fs::read_to_string(case("removed-replica-is-elected")).unwrap();
     let run = |expectation: &str, options: &str| {
-        lab.write("s.toml", format!("{text}\n[[expect]]\nthat = \"x\"\n{expectation}"));
+        lab.write(
+            "s.toml",
+            format!("{text}\n[[expect]]\nthat = \"x\"\n{expectation}"),
+        );
         lab.run_line(&format!("isrlab replay s.toml --no-files{options}"))
     };
-    run("violates = \"committed-is-kept\"", " --strict").code(0).out_has("Kafka; expected)");
-    run("violates = \"committed-is-kept\"\ncause = \"removed-replica-elected\"", "").code(0);
-    run("violates = \"committed-is-kept\"\ncause = \"KAFKA-1211\"", "").code(1);
-    run("violates = \"committed-is-kept\"", " --profile kafka-4.2").code(1).out_has("no violation of it");
+    run("violates = \"committed-is-kept\"", " --strict")
+        .code(0)
+        .out_has("Kafka; expected)");
+    run(
+        "violates = \"committed-is-kept\"\ncause = \"removed-replica-elected\"",
+        "",
+    )
+    .code(0);
+    run(
+        "violates = \"committed-is-kept\"\ncause = \"KAFKA-1211\"",
+        "",
+    )
+    .code(1);
+    run("violates = \"committed-is-kept\"", " --profile kafka-4.2")
+        .code(1)
+        .out_has("no violation of it");
     run("violates = \"recovers\"", "").code(1);
     run("metric = \"records_lost\"\nat.least = 1", "").code(1);
-    run("violates = \"commited-is-kept\"", "").code(2).err_has("did you mean");
+    run("violates = \"commited-is-kept\"", "")
+        .code(2)
+        .err_has("did you mean");
     run("violates = \"history-adds-up\"", "").code(2);
 }
 
@@ -111,7 +220,8 @@ fn a_sweep_has_the_exit_codes_of_a_replay() {
         for (strict, code) in [&[][..], &["--strict"]].into_iter().zip(codes) {
             for verb in ["replay", "sweep"] {
                 let (path, options) = (case(name), ["--seeds", "2", "--out", verb, "--force"]);
-                let got = lab.run(&[&[verb, path.to_str().unwrap()], &options[..], strict].concat());
+                let got =
+                    lab.run(&[&[verb, path.to_str().unwrap()], &options[..], strict].concat());
                 got.code(code).out_has("✗ Acknowledged records were lost");
             }
         }
@@ -120,12 +230,14 @@ fn a_sweep_has_the_exit_codes_of_a_replay() {
 
 #[test]
 fn the_stall_of_a_replaced_leader_ends_when_it_resigns() {
-    let line =
-        "isrlab replay zombie-leader --profile kafka-3.7 --set producer.app.acks=1 --no-files --format json";
+    let line = "isrlab replay zombie-leader --profile kafka-3.7 --set producer.app.acks=1 --no-files --format json";
     let metrics = &Lab::new().run_line(line).code(0).json()["variants"][0]["metrics"];
     assert_eq!(metrics["records_lost"]["max"], 5139.0);
     // Its followers leave it at 38.6 s, and it learns of that at 90 s.
-    assert!((51e3..52e3).contains(&metrics["hw_stalled_ms_max"]["max"].as_f64().unwrap()), "{metrics}");
+    assert!(
+        (51e3..52e3).contains(&metrics["hw_stalled_ms_max"]["max"].as_f64().unwrap()),
+        "{metrics}"
+    );
 }
 
 #[test]
@@ -133,7 +245,9 @@ fn later_events_do_not_change_the_verdict_on_a_loss() {
     let lab = Lab::new();
     let run = |more: &str| {
         lab.write("s.toml", format!("{LAST_REPLICA_LOSES_ITS_DISK}{more}"));
-        lab.run_line("isrlab replay s.toml --no-files").code(1).out_has("(a guarantee of Kafka)")
+        lab.run_line("isrlab replay s.toml --no-files")
+            .code(1)
+            .out_has("(a guarantee of Kafka)")
     };
     run("");
     run("[[fault]]\nname = \"late\"\nkind = \"reassignment\"\nreplicas = [1]\nat = \"90s\"\n");
@@ -164,10 +278,11 @@ restart.after = "10s"
 fn a_delay_that_outlasts_its_fault_does_not_violate_recovery() {
     let lab = Lab::new();
     let (cluster, _) = LAST_REPLICA_LOSES_ITS_DISK.split_once("[[fault]]").unwrap();
-    let fault =
-        "name = \"f\"\nkind = \"link-delay\"\nclient.broker = 2\nat = \"5s\"\nfor = \"1s\"\nextra = \"400s\"";
+    let fault = "name = \"f\"\nkind = \"link-delay\"\nclient.broker = 2\nat = \"5s\"\nfor = \"1s\"\nextra = \"400s\"";
     lab.write("s.toml", format!("{cluster}[[fault]]\n{fault}"));
-    lab.run_line("isrlab replay s.toml --no-files").code(0).out_has("recovers (the run ends");
+    lab.run_line("isrlab replay s.toml --no-files")
+        .code(0)
+        .out_has("recovers (the run ends");
 }
 
 #[test]
@@ -182,7 +297,11 @@ fn copying_gigabytes_in_a_second_gets_a_warning() {
     lab.run_line("isrlab replay s.toml --no-files --set link.follower.latency=100us")
         .code(0)
         .out_has(warning);
-    assert!(!lab.run_line("isrlab replay s.toml --no-files --duration 50s").out.contains(warning));
+    assert!(
+        !lab.run_line("isrlab replay s.toml --no-files --duration 50s")
+            .out
+            .contains(warning)
+    );
 }
 
 fn scenarios() -> impl Strategy<Value = String> {
@@ -211,8 +330,16 @@ fn scenarios() -> impl Strategy<Value = String> {
 /// The values of one column of a CSV file.
 fn column(lab: &Lab, file: &str, name: &str) -> Vec<f64> {
     let mut reader = csv::Reader::from_path(lab.path(file)).unwrap();
-    let index = reader.headers().unwrap().iter().position(|head| head == name).unwrap();
-    reader.records().map(|row| row.unwrap()[index].parse().unwrap_or(0.0)).collect()
+    let index = reader
+        .headers()
+        .unwrap()
+        .iter()
+        .position(|head| head == name)
+        .unwrap();
+    reader
+        .records()
+        .map(|row| row.unwrap()[index].parse().unwrap_or(0.0))
+        .collect()
 }
 
 proptest! {

@@ -1,9 +1,10 @@
 //! Finds the cause of each removal from an ISR, with the log lines that show it.
 
+use std::collections::BTreeSet;
+
 use super::history::{Author, BrokerChange, Change, History};
 use super::input::Entries;
 use super::line::{BrokerEvent, Event};
-use std::collections::BTreeSet;
 
 /// Leaders check their ISRs at different times. Removals of one broker within this time share a cause.
 const SAME_CAUSE_MS: i64 = 20_000;
@@ -76,7 +77,15 @@ impl Cause {
 
     /// Whether a log line states the cause. Other causes are inferred from a pattern.
     pub fn is_logged(self) -> bool {
-        matches!(self, Cause::LostRecords | Cause::TooLarge | Cause::StaleLeader | Cause::Refused | Cause::Fenced | Cause::ShutDown)
+        matches!(
+            self,
+            Cause::LostRecords
+                | Cause::TooLarge
+                | Cause::StaleLeader
+                | Cause::Refused
+                | Cause::Fenced
+                | Cause::ShutDown
+        )
     }
 }
 
@@ -115,7 +124,10 @@ impl Finding {
     /// Whether this finding explains the fencing with a pause of the controller.
     pub(super) fn blames_controller(&self, fenced: &BrokerChange, entries: &Entries) -> bool {
         (self.cause, self.broker) == (Cause::ControllerPaused, Some(fenced.broker))
-            && self.times.iter().any(|(at, _)| (at - fenced.at).abs() <= SAME_CAUSE_MS)
+            && self
+                .times
+                .iter()
+                .any(|(at, _)| (at - fenced.at).abs() <= SAME_CAUSE_MS)
             && fencing_cause(fenced, entries) == Cause::ControllerPaused
     }
 }
@@ -141,7 +153,12 @@ struct Analysis<'a> {
 pub fn findings(history: &History, entries: &Entries) -> Vec<Finding> {
     let is_old = |text: &str| text.contains("Expanding ISR for partition [");
     let has_old_rule = entries.all.iter().any(|entry| is_old(&entry.text));
-    let mut analysis = Analysis { history, entries, has_old_rule, episodes: Vec::new() };
+    let mut analysis = Analysis {
+        history,
+        entries,
+        has_old_rule,
+        episodes: Vec::new(),
+    };
     let removals = history.changes.iter().filter(|change| !change.joined);
     let (unknown, removals): (Vec<&Change>, Vec<&Change>) =
         removals.partition(|change| change.by == Author::Unknown);
@@ -153,20 +170,37 @@ pub fn findings(history: &History, entries: &Entries) -> Vec<Finding> {
         analysis.followers(broker, &removals);
     }
     let episodes = std::mem::take(&mut analysis.episodes);
-    let episodes = grouped(episodes.into_iter().map(|episode| ((episode.cause, episode.broker), episode)));
-    let mut findings: Vec<Finding> = episodes.iter().map(|(_, episodes)| analysis.episode_finding(episodes)).collect();
+    let episodes = grouped(
+        episodes
+            .into_iter()
+            .map(|episode| ((episode.cause, episode.broker), episode)),
+    );
+    let mut findings: Vec<Finding> = episodes
+        .iter()
+        .map(|(_, episodes)| analysis.episode_finding(episodes))
+        .collect();
     findings.extend(analysis.broker_findings(&findings));
     findings.extend(analysis.line_findings());
-    findings.sort_by_key(|finding| (finding.cause == Cause::ShutDown, finding.times[0].0, finding.cause));
+    findings.sort_by_key(|finding| {
+        (
+            finding.cause == Cause::ShutDown,
+            finding.times[0].0,
+            finding.cause,
+        )
+    });
     findings
 }
 
 /// The median milliseconds until a removed replica rejoined; `None` if most did not.
 fn median_rejoin_ms<'a>(removals: impl Iterator<Item = &'a Change>) -> Option<i64> {
-    let mut times: Vec<i64> =
-        removals.map(|change| change.rejoined_at.map_or(i64::MAX, |back| back - change.at)).collect();
+    let mut times: Vec<i64> = removals
+        .map(|change| change.rejoined_at.map_or(i64::MAX, |back| back - change.at))
+        .collect();
     times.sort_unstable();
-    times.get(times.len() / 2).copied().filter(|&time| time < i64::MAX)
+    times
+        .get(times.len() / 2)
+        .copied()
+        .filter(|&time| time < i64::MAX)
 }
 
 /// Splits sorted changes at each gap of more than `gap` ms, and where a replica leaves the same ISR again.
@@ -176,7 +210,9 @@ fn split<'a>(changes: &[&'a Change], gap: i64) -> Vec<Vec<&'a Change>> {
     for change in changes {
         let is_again = !seen.insert((change.partition, change.replica));
         match parts.last_mut() {
-            Some(part) if !is_again && change.at - part[part.len() - 1].at <= gap => part.push(change),
+            Some(part) if !is_again && change.at - part[part.len() - 1].at <= gap => {
+                part.push(change)
+            }
             _ => {
                 seen = BTreeSet::from([(change.partition, change.replica)]);
                 parts.push(vec![change]);
@@ -198,7 +234,12 @@ fn first_lines(all: impl IntoIterator<Item = usize>) -> Vec<usize> {
 
 impl<'a> Analysis<'a> {
     fn add(&mut self, cause: Cause, broker: i32, removals: Vec<&'a Change>) {
-        self.episodes.push(Episode { cause, broker, removals, line: None });
+        self.episodes.push(Episode {
+            cause,
+            broker,
+            removals,
+            line: None,
+        });
     }
 
     /// A leader that was paused checks its followers before it reads their fetches: it removes all of them
@@ -215,7 +256,8 @@ impl<'a> Analysis<'a> {
                 let followers: BTreeSet<i32> = check.iter().map(|change| change.replica).collect();
                 let is_alone = check.iter().all(|change| change.new_isr == [leader]);
                 // Near the end of the logs, the replicas had no time to rejoin.
-                let back_after = median_rejoin_ms(check.iter().copied()).unwrap_or(end - check[0].at);
+                let back_after =
+                    median_rejoin_ms(check.iter().copied()).unwrap_or(end - check[0].at);
                 let is_new = check.iter().all(|change| self.is_unknown_to_leader(change));
                 if followers.len() > 1 && is_alone && back_after <= 5 * QUICK_REJOIN_MS && !is_new {
                     self.add(Cause::LeaderPaused, leader, check);
@@ -230,7 +272,10 @@ impl<'a> Analysis<'a> {
 
     /// Whether a new leader removed a replica that had not fetched from it yet.
     fn is_unknown_to_leader(&self, change: &Change) -> bool {
-        let late = self.entries.all[change.entry].observation.event.out_of_sync(change.replica);
+        let late = self.entries.all[change.entry]
+            .observation
+            .event
+            .out_of_sync(change.replica);
         late.is_some_and(|late| late.end_offset.is_none() || late.caught_up_at == Some(0))
             && self.history.elections.iter().any(|election| {
                 election.partition == change.partition
@@ -249,22 +294,39 @@ impl<'a> Analysis<'a> {
                 let matches = |change: &&BrokerChange| {
                     (change.broker, change.event) == (broker, event) && near.contains(&change.at)
                 };
-                history.brokers.iter().find(matches).map(|change| (cause, change))
+                history
+                    .brokers
+                    .iter()
+                    .find(matches)
+                    .map(|change| (cause, change))
             };
             let named = named(BrokerEvent::ShutsDown, 3 * SAME_CAUSE_MS, Cause::ShutDown)
                 .or_else(|| named(BrokerEvent::Fenced, SAME_CAUSE_MS, Cause::Fenced));
             if let Some((cause, change)) = named {
                 // A leader's removal shows that the broker itself was late.
-                let was_late = removals.iter().any(|change| change.by != Author::Controller);
+                let was_late = removals
+                    .iter()
+                    .any(|change| change.by != Author::Controller);
                 let cause = if cause == Cause::Fenced && !was_late {
                     fencing_cause(change, self.entries)
                 } else {
                     cause
                 };
-                self.episodes.push(Episode { cause, broker, removals, line: Some(change.entry) });
-            } else if removals.iter().all(|change| self.is_unknown_to_leader(change)) {
+                self.episodes.push(Episode {
+                    cause,
+                    broker,
+                    removals,
+                    line: Some(change.entry),
+                });
+            } else if removals
+                .iter()
+                .all(|change| self.is_unknown_to_leader(change))
+            {
                 self.add(Cause::NewLeader, broker, removals);
-            } else if removals.iter().all(|change| change.by == Author::Controller) {
+            } else if removals
+                .iter()
+                .all(|change| change.by == Author::Controller)
+            {
                 self.add(Cause::Unknown, broker, removals);
             } else {
                 unexplained.push(removals);
@@ -273,22 +335,41 @@ impl<'a> Analysis<'a> {
         let all = || unexplained.iter().flatten().copied();
         let is_brief = median_rejoin_ms(all()).is_some_and(|time| time <= QUICK_REJOIN_MS);
         let is_below = |change: &Change| {
-            history.partitions[change.partition].under_min.iter().any(|(_, is_under)| *is_under)
+            history.partitions[change.partition]
+                .under_min
+                .iter()
+                .any(|(_, is_under)| *is_under)
         };
-        let cause = match (unexplained.len() >= PATTERN_MIN && is_brief, self.has_old_rule) {
+        let cause = match (
+            unexplained.len() >= PATTERN_MIN && is_brief,
+            self.has_old_rule,
+        ) {
             (false, false) => Cause::Follower,
             (false, true) => Cause::FollowerOrSmallRequests,
             (true, true) => Cause::SmallRequests,
             (true, false) if all().all(is_below) => Cause::BelowMinimum,
             (true, false) => Cause::TooSlow,
         };
-        unexplained.into_iter().for_each(|removals| self.add(cause, broker, removals));
+        unexplained
+            .into_iter()
+            .for_each(|removals| self.add(cause, broker, removals));
     }
 
     fn episode_finding(&self, episodes: &[Episode<'_>]) -> Finding {
         let Episode { cause, broker, .. } = episodes[0];
-        let all = || episodes.iter().flat_map(|episode| &episode.removals).copied();
-        let leader = |change: &Change| if let Author::Leader(id) = change.by { Some(id) } else { None };
+        let all = || {
+            episodes
+                .iter()
+                .flat_map(|episode| &episode.removals)
+                .copied()
+        };
+        let leader = |change: &Change| {
+            if let Author::Leader(id) = change.by {
+                Some(id)
+            } else {
+                None
+            }
+        };
         let removals = Removals {
             count: all().count(),
             rejoined: all().filter(|change| change.rejoined_at.is_some()).count(),
@@ -300,21 +381,34 @@ impl<'a> Analysis<'a> {
         };
         let lines = episodes.iter().filter_map(|episode| episode.line);
         let times = episodes.iter().map(|episode| {
-            let back = episode.removals.iter().map(|change| change.rejoined_at).max().flatten();
+            let back = episode
+                .removals
+                .iter()
+                .map(|change| change.rejoined_at)
+                .max()
+                .flatten();
             (episode.removals[0].at, back)
         });
         let lines = lines.chain(all().map(|change| change.entry));
         let (times, lines) = (times.collect(), first_lines(lines));
-        Finding { cause, broker: Some(broker), times, lines, removals: Some(removals) }
+        Finding {
+            cause,
+            broker: Some(broker),
+            times,
+            lines,
+            removals: Some(removals),
+        }
     }
 
     fn was_restarted(&self, episodes: &[Episode<'_>]) -> bool {
-        let starts =
-            self.history.brokers.iter().filter(|change| {
-                (change.broker, change.event) == (episodes[0].broker, BrokerEvent::Restarted)
-            });
-        let follows =
-            |at: i64| episodes.iter().any(|one| (0..=RESTART_MS).contains(&(at - one.removals[0].at)));
+        let starts = self.history.brokers.iter().filter(|change| {
+            (change.broker, change.event) == (episodes[0].broker, BrokerEvent::Restarted)
+        });
+        let follows = |at: i64| {
+            episodes
+                .iter()
+                .any(|one| (0..=RESTART_MS).contains(&(at - one.removals[0].at)))
+        };
         starts.into_iter().any(|change| follows(change.at))
     }
 
@@ -330,7 +424,9 @@ impl<'a> Analysis<'a> {
         let failures = all.iter().filter_map(|change| {
             let cause = match change.event {
                 BrokerEvent::ShutsDown => Cause::ShutDown,
-                BrokerEvent::Fenced if !ends_shutdown(change) => fencing_cause(change, self.entries),
+                BrokerEvent::Fenced if !ends_shutdown(change) => {
+                    fencing_cause(change, self.entries)
+                }
                 _ => return None,
             };
             let is_known = |finding: &Finding| {
@@ -342,7 +438,13 @@ impl<'a> Analysis<'a> {
         let finding = |((cause, broker), changes): ((Cause, i32), Vec<&BrokerChange>)| {
             let times = changes.iter().map(|change| (change.at, None)).collect();
             let lines = first_lines(changes.iter().map(|change| change.entry));
-            Finding { cause, broker: Some(broker), times, lines, removals: None }
+            Finding {
+                cause,
+                broker: Some(broker),
+                times,
+                lines,
+                removals: None,
+            }
         };
         grouped(failures).into_iter().map(finding).collect()
     }
@@ -350,21 +452,40 @@ impl<'a> Analysis<'a> {
     /// The findings that single lines state, without a removal.
     fn line_findings(&self) -> Vec<Finding> {
         let entries = &self.entries.all;
-        let of_event = entries.iter().enumerate().filter_map(|(line, entry)| match entry.observation.event {
-            Event::Truncated => Some((Cause::LostRecords, line)),
-            Event::TooLarge => Some((Cause::TooLarge, line)),
-            _ => None,
-        });
-        let refusals = self.history.refusals.iter().map(|&line| match &entries[line].observation.event {
-            Event::Refused { reason } if reason.is_empty() => (Cause::StaleLeader, line),
-            _ => (Cause::Refused, line),
-        });
-        let all = of_event.chain(refusals).map(|(cause, line)| ((cause, entries[line].observation.broker), line));
+        let of_event =
+            entries
+                .iter()
+                .enumerate()
+                .filter_map(|(line, entry)| match entry.observation.event {
+                    Event::Truncated => Some((Cause::LostRecords, line)),
+                    Event::TooLarge => Some((Cause::TooLarge, line)),
+                    _ => None,
+                });
+        let refusals =
+            self.history
+                .refusals
+                .iter()
+                .map(|&line| match &entries[line].observation.event {
+                    Event::Refused { reason } if reason.is_empty() => (Cause::StaleLeader, line),
+                    _ => (Cause::Refused, line),
+                });
+        let all = of_event
+            .chain(refusals)
+            .map(|(cause, line)| ((cause, entries[line].observation.broker), line));
         let finding = |((cause, broker), lines): ((Cause, Option<i32>), Vec<usize>)| {
-            let cause =
-                if cause == Cause::StaleLeader && lines.len() < PATTERN_MIN { Cause::Refused } else { cause };
+            let cause = if cause == Cause::StaleLeader && lines.len() < PATTERN_MIN {
+                Cause::Refused
+            } else {
+                cause
+            };
             let times = lines.iter().map(|&line| (entries[line].at, None)).collect();
-            Finding { cause, broker, times, lines: first_lines(lines), removals: None }
+            Finding {
+                cause,
+                broker,
+                times,
+                lines: first_lines(lines),
+                removals: None,
+            }
         };
         grouped(all).into_iter().map(finding).collect()
     }
@@ -372,10 +493,17 @@ impl<'a> Analysis<'a> {
 
 /// A KRaft controller that was paused fences brokers whose heartbeats wait for it, and then unfences them.
 fn fencing_cause(fenced: &BrokerChange, entries: &Entries) -> Cause {
-    let mut soon = entries.all[fenced.entry..].iter().take_while(|entry| entry.at - fenced.at <= WAKE_UP_MS);
-    let is_back =
-        soon.any(|entry| entry.observation.broker == Some(fenced.broker) && entry.text.contains("to unfence"));
-    if is_back { Cause::ControllerPaused } else { Cause::Fenced }
+    let mut soon = entries.all[fenced.entry..]
+        .iter()
+        .take_while(|entry| entry.at - fenced.at <= WAKE_UP_MS);
+    let is_back = soon.any(|entry| {
+        entry.observation.broker == Some(fenced.broker) && entry.text.contains("to unfence")
+    });
+    if is_back {
+        Cause::ControllerPaused
+    } else {
+        Cause::Fenced
+    }
 }
 
 /// Groups values by key, in the order in which the keys first appear.

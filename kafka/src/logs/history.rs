@@ -1,9 +1,10 @@
 //! The ISR and the leader of each partition, from the logs.
 
+use std::collections::BTreeMap;
+
 use super::input::{Entries, Entry};
 use super::line::{BrokerEvent, Event, Observation};
 use super::scan::Ids;
-use std::collections::BTreeMap;
 
 /// All lines about one event are logged within this time.
 const LOGGED_MS: i64 = 60_000;
@@ -100,8 +101,10 @@ pub struct History {
 
 impl History {
     pub(super) fn of(entries: &Entries) -> Self {
-        let is_commit =
-            |entry: &Entry| matches!(entry.observation.event, Event::Isr { .. }) && entry.observation.broker.is_some();
+        let is_commit = |entry: &Entry| {
+            matches!(entry.observation.event, Event::Isr { .. })
+                && entry.observation.broker.is_some()
+        };
         let mut history = History {
             start: entries.span.unwrap_or_default().0,
             has_commits: entries.all.iter().any(is_commit),
@@ -112,7 +115,9 @@ impl History {
         }
         history.changes.retain(|change| !change.is_refused);
         // Inferred changes were appended out of order.
-        history.changes.sort_by_key(|change| (change.at, change.by != Author::Unknown));
+        history
+            .changes
+            .sort_by_key(|change| (change.at, change.by != Author::Unknown));
         history.record_returns();
         history
     }
@@ -120,7 +125,13 @@ impl History {
     fn record_returns(&mut self) {
         let mut out = BTreeMap::new();
         for index in 0..self.changes.len() {
-            let Change { at, partition, replica, joined, .. } = self.changes[index];
+            let Change {
+                at,
+                partition,
+                replica,
+                joined,
+                ..
+            } = self.changes[index];
             if !joined {
                 out.insert((partition, replica), index);
             } else if let Some(left) = out.remove(&(partition, replica)) {
@@ -129,10 +140,24 @@ impl History {
         }
     }
 
-    fn apply(&mut self, entry: usize, Entry { at, observation, .. }: &Entry) {
-        let (at, Observation { event, partition, broker }) = (*at, observation);
+    fn apply(
+        &mut self,
+        entry: usize,
+        Entry {
+            at, observation, ..
+        }: &Entry,
+    ) {
+        let (
+            at,
+            Observation {
+                event,
+                partition,
+                broker,
+            },
+        ) = (*at, observation);
         let index = partition.as_ref().map(|name| self.partition_index(name));
-        if let (Event::Change { .. } | Event::Isr { .. }, Some(index), Some(leader)) = (event, index, broker)
+        if let (Event::Change { .. } | Event::Isr { .. }, Some(index), Some(leader)) =
+            (event, index, broker)
         {
             self.partitions[index].record_leader(*leader);
         }
@@ -165,12 +190,24 @@ impl History {
                 if broker.is_none() {
                     state.unconfirmed = Some(self.changes.len());
                 }
-                if state.under_min.last().map_or(*under_min, |(_, last)| last != under_min) {
+                if state
+                    .under_min
+                    .last()
+                    .map_or(*under_min, |(_, last)| last != under_min)
+                {
                     state.under_min.push((at, *under_min));
                 }
             }
             (Event::Refused { .. }, Some(index)) => self.refuse(index, at, entry),
-            (Event::Leader { leader, epoch, isr, before }, Some(index)) => {
+            (
+                Event::Leader {
+                    leader,
+                    epoch,
+                    isr,
+                    before,
+                },
+                Some(index),
+            ) => {
                 // A former leader learns that its last change did not happen.
                 if self.has_commits
                     && broker.is_some()
@@ -197,7 +234,12 @@ impl History {
             }
             (Event::Broker(event), _) => {
                 if let Some(broker) = *broker {
-                    self.record_broker(BrokerChange { at, broker, event: *event, entry });
+                    self.record_broker(BrokerChange {
+                        at,
+                        broker,
+                        event: *event,
+                        entry,
+                    });
                 }
             }
             _ => {}
@@ -209,8 +251,14 @@ impl History {
             return index;
         }
         let (topic, number) = name.clone();
-        self.index_by_name.insert(name.clone(), self.partitions.len());
-        self.partitions.push(Partition { topic, number, epoch: -1, ..Partition::default() });
+        self.index_by_name
+            .insert(name.clone(), self.partitions.len());
+        self.partitions.push(Partition {
+            topic,
+            number,
+            epoch: -1,
+            ..Partition::default()
+        });
         self.partitions.len() - 1
     }
 
@@ -228,8 +276,14 @@ impl History {
             partition.first_isr = Some(isr.clone());
             return;
         };
-        let left = old.iter().filter(|id| !isr.contains(id)).map(|&id| (id, false));
-        let joined = isr.iter().filter(|id| !old.contains(id)).map(|&id| (id, true));
+        let left = old
+            .iter()
+            .filter(|id| !isr.contains(id))
+            .map(|&id| (id, false));
+        let joined = isr
+            .iter()
+            .filter(|id| !old.contains(id))
+            .map(|&id| (id, true));
         for (replica, joined) in left.chain(joined) {
             self.changes.push(Change {
                 at,
@@ -243,13 +297,18 @@ impl History {
                 ..Change::default()
             });
         }
-        new.into_iter().for_each(|replica| self.infer_removal(index, replica, &old, entry));
+        new.into_iter()
+            .for_each(|replica| self.infer_removal(index, replica, &old, entry));
     }
 
     /// A replica joined that was never seen in the ISR: the controller removed it when it failed, or it
     /// was out when the logs began.
     fn infer_removal(&mut self, index: usize, replica: i32, isr: &Ids, joined: usize) {
-        let failed = self.brokers.iter().rev().find(|change| change.is_failure_of(replica));
+        let failed = self
+            .brokers
+            .iter()
+            .rev()
+            .find(|change| change.is_failure_of(replica));
         let (at, entry, by) = match failed {
             Some(change) => (change.at, change.entry, Author::Controller),
             None => (self.start, joined, Author::Unknown),
@@ -260,8 +319,16 @@ impl History {
             partition.first_isr = Some(before.clone());
         }
         let (old_isr, new_isr) = (before, isr.clone());
-        let removal =
-            Change { at, partition: index, replica, old_isr, new_isr, by, entry, ..Change::default() };
+        let removal = Change {
+            at,
+            partition: index,
+            replica,
+            old_isr,
+            new_isr,
+            by,
+            entry,
+            ..Change::default()
+        };
         self.changes.push(removal);
     }
 
@@ -273,22 +340,36 @@ impl History {
     }
 
     fn is_unconfirmed_by(&self, index: usize, leader: Option<i32>) -> bool {
-        let own = self.partitions[index].unconfirmed.and_then(|first| self.changes.get(first));
-        own.is_some_and(|change| change.partition == index && leader.map(Author::Leader) == Some(change.by))
+        let own = self.partitions[index]
+            .unconfirmed
+            .and_then(|first| self.changes.get(first));
+        own.is_some_and(|change| {
+            change.partition == index && leader.map(Author::Leader) == Some(change.by)
+        })
     }
 
     /// Undoes the leader's last proposal, which was rejected.
     fn refuse(&mut self, index: usize, at: i64, entry: usize) {
         self.refusals.push(entry);
         self.partitions[index].refusals += 1;
-        let Some(first) = self.partitions[index].unconfirmed.take() else { return };
+        let Some(first) = self.partitions[index].unconfirmed.take() else {
+            return;
+        };
         // A replaced leader has a stale ISR, so the changes inferred from its line are undone, too.
-        let line = self.changes.get(first).map(|change| (change.at, change.entry));
+        let line = self
+            .changes
+            .get(first)
+            .map(|change| (change.at, change.entry));
         let is_of_line = |change: &Change| Some((change.at, change.entry)) == line;
-        let inferred = self.changes[..first].iter().rev().take_while(|change| is_of_line(change)).count();
+        let inferred = self.changes[..first]
+            .iter()
+            .rev()
+            .take_while(|change| is_of_line(change))
+            .count();
         let own = self.changes.iter_mut().skip(first - inferred);
         let mut before = None;
-        for change in own.filter(|change| change.partition == index && at - change.at <= LOGGED_MS) {
+        for change in own.filter(|change| change.partition == index && at - change.at <= LOGGED_MS)
+        {
             let is_own = matches!(change.by, Author::Leader(_)) || is_of_line(change);
             if is_own && !change.is_refused {
                 change.is_refused = true;
@@ -300,7 +381,14 @@ impl History {
         }
     }
 
-    fn elect(&mut self, index: usize, before: Option<i32>, leader: Option<i32>, epoch: i32, at: i64) {
+    fn elect(
+        &mut self,
+        index: usize,
+        before: Option<i32>,
+        leader: Option<i32>,
+        epoch: i32,
+        at: i64,
+    ) {
         let partition = &mut self.partitions[index];
         // Each broker logs the same election.
         if epoch < partition.epoch || (epoch == partition.epoch && partition.leader == leader) {
@@ -310,14 +398,22 @@ impl History {
         partition.epoch = epoch;
         let from = std::mem::replace(&mut partition.leader, leader).or(before);
         if is_known && from != leader {
-            self.elections.push(Election { at, partition: index, from, to: leader, epoch });
+            self.elections.push(Election {
+                at,
+                partition: index,
+                from,
+                to: leader,
+                epoch,
+            });
         }
     }
 
     /// The controller takes a broker out of every ISR. At INFO it does not log the partitions.
     fn fence(&mut self, broker: i32, at: i64, entry: usize) {
         for index in 0..self.partitions.len() {
-            let Some(isr) = &self.partitions[index].isr else { continue };
+            let Some(isr) = &self.partitions[index].isr else {
+                continue;
+            };
             let left: Ids = isr.iter().copied().filter(|&id| id != broker).collect();
             // The last member stays.
             if left.len() < isr.len() && !left.is_empty() {
@@ -328,7 +424,12 @@ impl History {
     }
 
     fn record_broker(&mut self, change: BrokerChange) {
-        let BrokerChange { at, broker, event, entry } = change;
+        let BrokerChange {
+            at,
+            broker,
+            event,
+            entry,
+        } = change;
         let is_known = |known: &BrokerChange| {
             (known.broker, known.event) == (broker, event) && at - known.at <= LOGGED_MS
         };
@@ -347,7 +448,10 @@ impl History {
         let mut below = vec![0; self.partitions.len()];
         let mut last: Vec<Option<(i64, usize)>> = vec![None; self.partitions.len()];
         let ends = (0..self.partitions.len()).map(|index| (index, end, usize::MAX));
-        let changes = self.changes.iter().map(|change| (change.partition, change.at, change.new_isr.len()));
+        let changes = self
+            .changes
+            .iter()
+            .map(|change| (change.partition, change.at, change.new_isr.len()));
         for (index, at, members) in changes.chain(ends) {
             if let Some((since, members)) = last[index].replace((at, members))
                 && members < minimum(&self.partitions[index])

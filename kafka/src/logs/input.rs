@@ -1,15 +1,19 @@
 //! Reads log files line by line, and keeps the relevant lines.
 
-use super::Error;
-use super::line::{Observation, KINDS};
-use super::scan::parse_time;
-use flate2::read::MultiGzDecoder;
-use memchr::memmem::Finder;
 use std::collections::HashSet;
 use std::fs::File;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
+use std::io::{
+    BufRead, BufReader, Read, Seek, SeekFrom, {self},
+};
 use std::path::{Path, PathBuf};
+
+use flate2::read::MultiGzDecoder;
+use memchr::memmem::Finder;
+
+use super::Error;
+use super::line::{KINDS, Observation};
+use super::scan::parse_time;
 
 /// Longer lines are truncated. No relevant line has this many bytes.
 const LINE_MAX: usize = 64 * 1024;
@@ -52,7 +56,9 @@ pub struct Entries {
 
 impl Entries {
     pub(super) fn read(files: &[PathBuf]) -> Result<Self, Error> {
-        let sizes = files.iter().map(|path| std::fs::metadata(path).map_or(0, |metadata| metadata.len()));
+        let sizes = files
+            .iter()
+            .map(|path| std::fs::metadata(path).map_or(0, |metadata| metadata.len()));
         let mut entries = Entries {
             bytes_read: sizes.collect(),
             lines_read: vec![0; files.len()],
@@ -71,11 +77,20 @@ impl Entries {
         let known = self.all.len();
         for index in 0..self.files.len() {
             let path = self.files[index].clone();
-            let failed = |source| Error::Read { path: path.clone(), source };
+            let failed = |source| Error::Read {
+                path: path.clone(),
+                source,
+            };
             // It may be missing for a moment while it is rotated.
-            let Ok(mut file) = File::open(&path) else { continue };
+            let Ok(mut file) = File::open(&path) else {
+                continue;
+            };
             let end = file.metadata().map_err(failed)?.len();
-            let from = if end < self.bytes_read[index] { 0 } else { self.bytes_read[index] };
+            let from = if end < self.bytes_read[index] {
+                0
+            } else {
+                self.bytes_read[index]
+            };
             if end > from {
                 file.seek(SeekFrom::Start(from)).map_err(failed)?;
                 self.read_lines(index, &mut BufReader::new(file.take(end - from)))?;
@@ -90,21 +105,41 @@ impl Entries {
     }
 
     fn read_lines(&mut self, file: usize, lines: &mut dyn BufRead) -> Result<(), Error> {
-        let finders: Vec<Finder<'static>> = KINDS.iter().map(|(marker, _)| Finder::new(*marker)).collect();
+        let finders: Vec<Finder<'static>> = KINDS
+            .iter()
+            .map(|(marker, _)| Finder::new(*marker))
+            .collect();
         let line = self.lines_read[file];
-        let mut reader = Reader { entries: self, finders: &finders, file, line, last: None, partial: None };
+        let mut reader = Reader {
+            entries: self,
+            finders: &finders,
+            file,
+            line,
+            last: None,
+            partial: None,
+        };
         let result = reader.read(lines);
-        result.map_err(|source| Error::Read { path: self.files[file].clone(), source })
+        result.map_err(|source| Error::Read {
+            path: self.files[file].clone(),
+            source,
+        })
     }
 
     /// Sorts by time. A line that is in two files, such as a rotated one and its copy, counts once.
     fn sort(&mut self) {
         let mut seen = HashSet::new();
-        self.all.retain(|Entry { at, text, observation, .. }| {
-            let mut hasher = DefaultHasher::new();
-            (at, text, observation.broker, &observation.partition).hash(&mut hasher);
-            text.is_empty() || seen.insert(hasher.finish())
-        });
+        self.all.retain(
+            |Entry {
+                 at,
+                 text,
+                 observation,
+                 ..
+             }| {
+                let mut hasher = DefaultHasher::new();
+                (at, text, observation.broker, &observation.partition).hash(&mut hasher);
+                text.is_empty() || seen.insert(hasher.finish())
+            },
+        );
         self.all.sort_by_key(|entry| entry.at);
     }
 
@@ -121,7 +156,10 @@ impl Entries {
 
 /// Opens a file, or standard input for `-`; compressed files are recognised by their magic bytes.
 fn open(path: &Path) -> Result<Box<dyn BufRead>, Error> {
-    let failed = |source| Error::Read { path: path.to_owned(), source };
+    let failed = |source| Error::Read {
+        path: path.to_owned(),
+        source,
+    };
     let file: Box<dyn Read> = if path == Path::new("-") {
         Box::new(io::stdin().lock())
     } else {
@@ -133,7 +171,10 @@ fn open(path: &Path) -> Result<Box<dyn BufRead>, Error> {
     };
     let mut file = BufReader::with_capacity(256 * 1024, file);
     match file.fill_buf().map_err(failed)? {
-        [0x1f, 0x8b, ..] => Ok(Box::new(BufReader::with_capacity(256 * 1024, MultiGzDecoder::new(file)))),
+        [0x1f, 0x8b, ..] => Ok(Box::new(BufReader::with_capacity(
+            256 * 1024,
+            MultiGzDecoder::new(file),
+        ))),
         [0x28, 0xb5, 0x2f, 0xfd, ..] => decode_zstd(path, file),
         [0xfd, b'7', b'z', b'X', b'Z', ..] | [b'B', b'Z', b'h', ..] | [b'P', b'K', 3, 4, ..] => {
             Err(Error::UnknownCompression(path.to_owned()))
@@ -144,8 +185,10 @@ fn open(path: &Path) -> Result<Box<dyn BufRead>, Error> {
 
 #[cfg(feature = "zstd")]
 fn decode_zstd(path: &Path, file: impl BufRead + 'static) -> Result<Box<dyn BufRead>, Error> {
-    let decoder = ruzstd::decoding::StreamingDecoder::new(file)
-        .map_err(|error| Error::Read { path: path.to_owned(), source: io::Error::other(error) })?;
+    let decoder = ruzstd::decoding::StreamingDecoder::new(file).map_err(|error| Error::Read {
+        path: path.to_owned(),
+        source: io::Error::other(error),
+    })?;
     Ok(Box::new(BufReader::with_capacity(256 * 1024, decoder)))
 }
 
@@ -172,7 +215,11 @@ impl Reader<'_> {
         loop {
             std::mem::swap(&mut line, &mut previous);
             line.clear();
-            if (&mut file).take(LINE_MAX as u64).read_until(b'\n', &mut line)? == 0 {
+            if (&mut file)
+                .take(LINE_MAX as u64)
+                .read_until(b'\n', &mut line)?
+                == 0
+            {
                 break;
             }
             if line.len() == LINE_MAX && line.last() != Some(&b'\n') {
@@ -192,9 +239,16 @@ impl Reader<'_> {
     }
 
     fn parse_line(&mut self, line: &[u8]) {
-        let kind = self.finders.iter().position(|finder| finder.find(line).is_some());
+        let kind = self
+            .finders
+            .iter()
+            .position(|finder| finder.find(line).is_some());
         if let Some((kind, previous)) = self.partial.take() {
-            let joined = format!("{} {}", previous.trim_end(), String::from_utf8_lossy(line).trim());
+            let joined = format!(
+                "{} {}",
+                previous.trim_end(),
+                String::from_utf8_lossy(line).trim()
+            );
             // A line with a time is a new one.
             let is_new = parse_time(&String::from_utf8_lossy(line), 0).is_some();
             if !is_new && let Some(observations) = KINDS[kind].1(&joined) {
@@ -232,15 +286,26 @@ impl Reader<'_> {
         self.entries.without_time += u64::from(line_time.is_none());
         let at = line_time.or(self.last).unwrap_or(0);
         for observation in observations {
-            let kept = if self.entries.all.len() < TEXTS_MAX { text } else { "" };
+            let kept = if self.entries.all.len() < TEXTS_MAX {
+                text
+            } else {
+                ""
+            };
             let end = kept.floor_char_boundary(TEXT_MAX);
-            self.entries.all.push(Entry { at, file: self.file, line, text: kept[..end].into(), observation });
+            self.entries.all.push(Entry {
+                at,
+                file: self.file,
+                line,
+                text: kept[..end].into(),
+                observation,
+            });
         }
     }
 
     fn record_unreadable(&mut self, line: u64) {
         self.entries.unreadable += 1;
-        self.entries.first_unreadable.get_or_insert((self.file, line));
+        self.entries
+            .first_unreadable
+            .get_or_insert((self.file, line));
     }
 }
-

@@ -56,7 +56,10 @@ impl Event {
     /// The leader's view of a follower that it removed.
     pub fn out_of_sync(&self, broker: i32) -> Option<OutOfSync> {
         match self {
-            Event::Change { out_of_sync, .. } => out_of_sync.iter().copied().find(|replica| replica.broker == broker),
+            Event::Change { out_of_sync, .. } => out_of_sync
+                .iter()
+                .copied()
+                .find(|replica| replica.broker == broker),
             _ => None,
         }
     }
@@ -64,7 +67,11 @@ impl Event {
     /// The leader's high watermark and log end offset at a change.
     pub fn offsets(&self) -> (Option<i64>, Option<i64>) {
         match self {
-            Event::Change { high_watermark, end_offset, .. } => (*high_watermark, *end_offset),
+            Event::Change {
+                high_watermark,
+                end_offset,
+                ..
+            } => (*high_watermark, *end_offset),
             _ => (None, None),
         }
     }
@@ -117,7 +124,10 @@ pub const KINDS: [(&str, Parser); 26] = [
     ("ewly added brokers: ", brokers),
     ("Truncating ", truncated),
     ("log truncation is not allowed", truncated),
-    ("a message that is greater than replica.fetch.max.bytes", too_large),
+    (
+        "a message that is greater than replica.fetch.max.bytes",
+        too_large,
+    ),
     ("\"type\":\"PARTITION_", record),
     // The time of the records that follow, in a dump of the metadata log.
     ("CreateTime: ", |_| Some(Vec::new())),
@@ -133,8 +143,16 @@ fn partition_and_leader(line: &str) -> Option<((String, u32), i32)> {
     Some((partition(name)?, number(rest)? as i32))
 }
 
-fn one(event: Event, partition: Option<(String, u32)>, broker: Option<i32>) -> Option<Vec<Observation>> {
-    Some(vec![Observation { event, partition, broker }])
+fn one(
+    event: Event,
+    partition: Option<(String, u32)>,
+    broker: Option<i32>,
+) -> Option<Vec<Observation>> {
+    Some(vec![Observation {
+        event,
+        partition,
+        broker,
+    }])
 }
 
 fn change(line: &str) -> Option<Vec<Observation>> {
@@ -142,7 +160,11 @@ fn change(line: &str) -> Option<Vec<Observation>> {
     let rest = after(line, "ing ISR ")?;
     let (from, rest) = ids(after(rest, "from ")?)?;
     let (to, rest) = ids(rest.strip_prefix(" to ")?)?;
-    let offset = |name: &str, text: &str| after(text, name).and_then(number).filter(|&offset| offset >= 0);
+    let offset = |name: &str, text: &str| {
+        after(text, name)
+            .and_then(number)
+            .filter(|&offset| offset >= 0)
+    };
     let out_of_sync = rest.split("(brokerId: ").skip(1).filter_map(|replica| {
         Some(OutOfSync {
             broker: number(replica)? as i32,
@@ -164,30 +186,62 @@ fn isr_updated(line: &str) -> Option<Vec<Observation>> {
     let (name, leader) = partition_and_leader(line)?;
     let (isr, rest) = ids(after(after(line, "ISR updated")?, "to ")?)?;
     after(rest, "ersion updated to ")?;
-    one(Event::Isr { isr, under_min: rest.contains("under-min-isr") }, Some(name), Some(leader))
+    one(
+        Event::Isr {
+            isr,
+            under_min: rest.contains("under-min-isr"),
+        },
+        Some(name),
+        Some(leader),
+    )
 }
 
 fn stale(line: &str) -> Option<Vec<Observation>> {
     let (name, leader) = partition_and_leader(line)?;
-    one(Event::Refused { reason: String::new() }, Some(name), Some(leader))
+    one(
+        Event::Refused {
+            reason: String::new(),
+        },
+        Some(name),
+        Some(leader),
+    )
 }
 
 fn refused(line: &str) -> Option<Vec<Observation>> {
     let (name, leader) = partition_and_leader(line)?;
     let rest = after(line, "Failed to ")?;
     // Kafka's names for errors are the only words in capitals with an underscore.
-    let is_error =
-        |word: &&str| word.contains('_') && word.chars().all(|c| c.is_ascii_uppercase() || c == '_');
-    let reason = rest.split(|c: char| !c.is_ascii_alphabetic() && c != '_').find(is_error);
-    one(Event::Refused { reason: reason.unwrap_or("an error").to_owned() }, Some(name), Some(leader))
+    let is_error = |word: &&str| {
+        word.contains('_') && word.chars().all(|c| c.is_ascii_uppercase() || c == '_')
+    };
+    let reason = rest
+        .split(|c: char| !c.is_ascii_alphabetic() && c != '_')
+        .find(is_error);
+    one(
+        Event::Refused {
+            reason: reason.unwrap_or("an error").to_owned(),
+        },
+        Some(name),
+        Some(leader),
+    )
 }
 
 fn rejected(line: &str) -> Option<Vec<Observation>> {
     let rest = after(line, "from node ")?;
     let leader = number(rest)? as i32;
     let name = partition(after(rest, " for ")?.split(' ').next()?)?;
-    let reason = if rest.contains("ineligible replicas") { "INELIGIBLE_REPLICA" } else { "an error" };
-    one(Event::Refused { reason: reason.to_owned() }, Some(name), Some(leader))
+    let reason = if rest.contains("ineligible replicas") {
+        "INELIGIBLE_REPLICA"
+    } else {
+        "an error"
+    };
+    one(
+        Event::Refused {
+            reason: reason.to_owned(),
+        },
+        Some(name),
+        Some(leader),
+    )
 }
 
 /// A broker becomes leader or follower.
@@ -198,12 +252,29 @@ fn role_change(line: &str) -> Option<Vec<Observation>> {
     if let Some(name) = name("] Follower ") {
         let leader = id_after(line, "Current leader is ");
         let leader = leader.filter(|&id| id >= 0);
-        return one(Event::Leader { leader, epoch, isr: None, before: None }, Some(name), broker);
+        return one(
+            Event::Leader {
+                leader,
+                epoch,
+                isr: None,
+                before: None,
+            },
+            Some(name),
+            broker,
+        );
     }
     let isr = Some(ids(after(line, " ISR ")?)?.0);
-    let before =
-        id_after(line, "Previous leader Some(").filter(|&id| id >= 0);
-    one(Event::Leader { leader: broker, epoch, isr, before }, Some(name("Leader ")?), broker)
+    let before = id_after(line, "Previous leader Some(").filter(|&id| id >= 0);
+    one(
+        Event::Leader {
+            leader: broker,
+            epoch,
+            isr,
+            before,
+        },
+        Some(name("Leader ")?),
+        broker,
+    )
 }
 
 /// A controller with ZooKeeper has chosen a leader and an ISR.
@@ -238,8 +309,11 @@ fn leader_and_isr_request(line: &str) -> Option<Vec<Observation>> {
         before: None,
     };
     let name = after(rest, "for partition ")?;
-    let name =
-        name.strip_prefix('[').map_or(name.split(' ').next()?, |name| name.split(']').next().unwrap_or(""));
+    let name = name
+        .strip_prefix('[')
+        .map_or(name.split(' ').next()?, |name| {
+            name.split(']').next().unwrap_or("")
+        });
     one(event, Some(partition(name)?), None)
 }
 
@@ -250,7 +324,14 @@ fn isr_altered(line: &str) -> Option<Vec<Observation>> {
     let isr = isr.strip_prefix("to ").or_else(|| after(isr, "-> "))?;
     let leader = number(after(line, "Node ")?)? as i32;
     let name = partition(name.trim_end_matches('.'))?;
-    one(Event::Isr { isr: ids(isr)?.0, under_min: false }, Some(name), Some(leader))
+    one(
+        Event::Isr {
+            isr: ids(isr)?.0,
+            under_min: false,
+        },
+        Some(name),
+        Some(leader),
+    )
 }
 
 /// A KRaft controller at DEBUG: `isr: [1, 2] -> [1], leader: 2 -> 1, leaderEpoch: 0 -> 1, …`.
@@ -268,11 +349,23 @@ fn partition_change(line: &str) -> Option<Vec<Observation>> {
     let id = |field: &str| new(field).and_then(number).map(|value| value as i32);
     match (id(" leader: "), id(" leaderEpoch: ")) {
         (leader, epoch @ Some(_)) if line.contains(" leader: ") => {
-            let event = Event::Leader { leader: leader.filter(|&id| id >= 0), epoch, isr, before: None };
+            let event = Event::Leader {
+                leader: leader.filter(|&id| id >= 0),
+                epoch,
+                isr,
+                before: None,
+            };
             one(event, Some(name), None)
         }
         _ => match isr {
-            Some(isr) => one(Event::Isr { isr, under_min: false }, Some(name), None),
+            Some(isr) => one(
+                Event::Isr {
+                    isr,
+                    under_min: false,
+                },
+                Some(name),
+                None,
+            ),
             None => Some(Vec::new()),
         },
     }
@@ -280,7 +373,7 @@ fn partition_change(line: &str) -> Option<Vec<Observation>> {
 
 /// A record of the metadata log, as Kafka's tools print it. It has the topic's id, not its name.
 fn record(line: &str) -> Option<Vec<Observation>> {
-    let id = |name: &str| id_after(line, name);  
+    let id = |name: &str| id_after(line, name);
     let number = u32::try_from(id("\"partitionId\":")?).ok()?;
     let topic = between(line, "\"topicId\":\"", "\"")?.to_owned();
     let isr = match after(line, "\"isr\":") {
@@ -290,9 +383,17 @@ fn record(line: &str) -> Option<Vec<Observation>> {
     let event = match (id("\"leader\":").filter(|&leader| leader >= -1), isr) {
         (Some(leader), isr) => {
             let leader = Some(leader).filter(|&id| id >= 0);
-            Event::Leader { leader, epoch: id("\"leaderEpoch\":"), isr, before: None }
+            Event::Leader {
+                leader,
+                epoch: id("\"leaderEpoch\":"),
+                isr,
+                before: None,
+            }
         }
-        (None, Some(isr)) => Event::Isr { isr, under_min: false },
+        (None, Some(isr)) => Event::Isr {
+            isr,
+            under_min: false,
+        },
         (None, None) => return Some(Vec::new()),
     };
     one(event, Some((topic, number)), None)
@@ -311,31 +412,54 @@ fn returned(line: &str) -> Option<Vec<Observation>> {
 }
 
 fn shuts_down(line: &str) -> Option<Vec<Observation>> {
-    let marks = ["request from broker ", "Shutting down broker ", "nfenced broker "];
-    broker(BrokerEvent::ShutsDown, marks.iter().find_map(|mark| after(line, mark))?)
+    let marks = [
+        "request from broker ",
+        "Shutting down broker ",
+        "nfenced broker ",
+    ];
+    broker(
+        BrokerEvent::ShutsDown,
+        marks.iter().find_map(|mark| after(line, mark))?,
+    )
 }
 
 /// The broker's own log: `[Kafka Server 2], Starting …`, `[KafkaServer id=2] Starting …`,
 /// `[BrokerLifecycleManager id=2] …`.
 fn begins_to_shut_down(line: &str) -> Option<Vec<Observation>> {
     let id = after(line, " id=").or_else(|| after(line, "[Kafka Server "));
-    Some(id.and_then(|id| broker(BrokerEvent::ShutsDown, id)).unwrap_or_default())
+    Some(
+        id.and_then(|id| broker(BrokerEvent::ShutsDown, id))
+            .unwrap_or_default(),
+    )
 }
 
 fn restarted(line: &str) -> Option<Vec<Observation>> {
-    broker(BrokerEvent::Restarted, after(line, "new incarnation of broker ")?)
+    broker(
+        BrokerEvent::Restarted,
+        after(line, "new incarnation of broker ")?,
+    )
 }
 
 /// The controller with ZooKeeper sees sessions end and begin.
 fn brokers(line: &str) -> Option<Vec<Observation>> {
-    let list = |from: &str, to: &str| ids(between(line, from, to)?.trim_end_matches(' ')).map(|(ids, _)| ids);
+    let list = |from: &str, to: &str| {
+        ids(between(line, from, to)?.trim_end_matches(' ')).map(|(ids, _)| ids)
+    };
     let found = |ids: Option<Ids>, event: BrokerEvent| {
-        let found = move |id| Observation { event: Event::Broker(event), partition: None, broker: Some(id) };
+        let found = move |id| Observation {
+            event: Event::Broker(event),
+            partition: None,
+            broker: Some(id),
+        };
         ids.into_iter().flatten().map(found)
     };
     let deleted = list("deleted brokers: ", ", ");
     let added = list("added brokers: ", ", ");
-    Some(found(deleted, BrokerEvent::Fenced).chain(found(added, BrokerEvent::Returned)).collect())
+    Some(
+        found(deleted, BrokerEvent::Fenced)
+            .chain(found(added, BrokerEvent::Returned))
+            .collect(),
+    )
 }
 
 fn truncated(line: &str) -> Option<Vec<Observation>> {
@@ -344,12 +468,17 @@ fn truncated(line: &str) -> Option<Vec<Observation>> {
         return Some(Vec::new());
     }
     let name = after(line, "for partition ").or_else(|| after(line, "Truncating "))?;
-    let name = name.trim_start_matches('[').split([' ', ']']).next()?.trim_end_matches(',');
+    let name = name
+        .trim_start_matches('[')
+        .split([' ', ']'])
+        .next()?
+        .trim_end_matches(',');
     one(Event::Truncated, Some(partition(name)?), broker)
 }
 
 fn too_large(line: &str) -> Option<Vec<Observation>> {
     let name = after(line, "for partition ").map(|name| name.trim_start_matches('['));
-    let name = name.and_then(|name| partition(name.split([' ', ']']).next()?.trim_end_matches('.')));
+    let name =
+        name.and_then(|name| partition(name.split([' ', ']']).next()?.trim_end_matches('.')));
     one(Event::TooLarge, name, id_after(line, "replicaId="))
 }

@@ -13,6 +13,8 @@ mod scan;
 mod scenario;
 mod settings;
 
+use std::path::PathBuf;
+
 pub use finding::{Cause, Finding, Removals};
 pub use history::{Author, BrokerChange, Change, Election, History, Partition};
 pub use input::{Entries, Entry};
@@ -20,13 +22,14 @@ pub use line::BrokerEvent;
 pub use scan::{Ids, format_time, parse_time};
 pub use settings::Settings;
 
-use std::path::PathBuf;
-
 /// A log file cannot be read, or the logs cannot be written as a scenario.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("failed to read {}: {source}", path.display())]
-    Read { path: PathBuf, source: std::io::Error },
+    Read {
+        path: PathBuf,
+        source: std::io::Error,
+    },
     #[error("{}: is a folder; name the log files in it", .0.display())]
     Folder(PathBuf),
     #[error("{}: is compressed in a way that cannot be read (accepted: gzip, zstd); decompress it first", .0.display())]
@@ -60,7 +63,12 @@ impl Logs {
         let entries = Entries::read(files)?;
         let history = History::of(&entries);
         let findings = finding::findings(&history, &entries);
-        Ok(Logs { entries, history, findings, settings })
+        Ok(Logs {
+            entries,
+            history,
+            findings,
+            settings,
+        })
     }
 
     /// Reads the lines that were appended since the last call, and updates [`history`](Self::history).

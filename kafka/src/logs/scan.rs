@@ -53,11 +53,18 @@ pub fn ids(text: &str) -> Option<(Ids, &str)> {
         }
     };
     let (list, rest) = inner[1..].split_once(closing)?;
-    if list.trim().is_empty() { Some((Ids::new(), rest)) } else { Some((sorted(list)?, rest)) }
+    if list.trim().is_empty() {
+        Some((Ids::new(), rest))
+    } else {
+        Some((sorted(list)?, rest))
+    }
 }
 
 fn sorted(list: &str) -> Option<Ids> {
-    let mut ids: Ids = list.split(',').map(|id| id.trim().parse().ok()).collect::<Option<_>>()?;
+    let mut ids: Ids = list
+        .split(',')
+        .map(|id| id.trim().parse().ok())
+        .collect::<Option<_>>()?;
     ids.sort_unstable();
     ids.dedup();
     Some(ids)
@@ -77,27 +84,47 @@ fn any_time(line: &str, at: usize) -> Option<i64> {
     let is_date = |start: &usize| {
         let shape = b"dddd-dd-ddTdd:dd:dd";
         bytes.len() >= start + shape.len()
-            && shape.iter().zip(&bytes[*start..]).all(|(wanted, byte)| match wanted {
-                b'd' => byte.is_ascii_digit(),
-                b'T' => matches!(byte, b'T' | b' '),
-                other => byte == other,
-            })
+            && shape
+                .iter()
+                .zip(&bytes[*start..])
+                .all(|(wanted, byte)| match wanted {
+                    b'd' => byte.is_ascii_digit(),
+                    b'T' => matches!(byte, b'T' | b' '),
+                    other => byte == other,
+                })
     };
-    let start = (0..at.min(bytes.len())).rev().find(is_date).or_else(|| (at..bytes.len()).find(is_date));
-    let Some(start) = start else { return after(line, "CreateTime: ").and_then(number) };
-    let field =
-        |from: usize, length: usize| number(&line[start + from..start + from + length]).map(|n| n as u32);
+    let start = (0..at.min(bytes.len()))
+        .rev()
+        .find(is_date)
+        .or_else(|| (at..bytes.len()).find(is_date));
+    let Some(start) = start else {
+        return after(line, "CreateTime: ").and_then(number);
+    };
+    let field = |from: usize, length: usize| {
+        number(&line[start + from..start + from + length]).map(|n| n as u32)
+    };
     let day = NaiveDate::from_ymd_opt(field(0, 4)? as i32, field(5, 2)?, field(8, 2)?)?;
     let time = day.and_hms_opt(field(11, 2)?, field(14, 2)?, field(17, 2)?.min(59))?;
     let rest = &line[start + 19..];
     let fraction = rest.strip_prefix([',', '.']).unwrap_or("");
     let digits = fraction.bytes().take_while(u8::is_ascii_digit).count();
-    let millis: i64 =
-        fraction[..digits].chars().chain("000".chars()).take(3).collect::<String>().parse().ok()?;
-    let rest = if digits > 0 { &fraction[digits..] } else { rest };
+    let millis: i64 = fraction[..digits]
+        .chars()
+        .chain("000".chars())
+        .take(3)
+        .collect::<String>()
+        .parse()
+        .ok()?;
+    let rest = if digits > 0 {
+        &fraction[digits..]
+    } else {
+        rest
+    };
     let zone = match rest.as_bytes() {
         [sign @ (b'+' | b'-'), tail @ ..] if tail.len() >= 4 && tail[0].is_ascii_digit() => {
-            let minutes = rest.get(3..).and_then(|rest| number(rest.trim_start_matches(':')));
+            let minutes = rest
+                .get(3..)
+                .and_then(|rest| number(rest.trim_start_matches(':')));
             let zone = number(rest.get(1..3)?)? * 60 + minutes.unwrap_or(0) % 100;
             if *sign == b'-' { -zone } else { zone }
         }

@@ -1,13 +1,17 @@
 //! Turns the failures in logs into a scenario. The scenario says which of its values are estimates.
 
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use isrlab_protocol::Profile;
+use isrlab_scenarios::file::{
+    Broker, BrokerRef, Duration, FailoverCause, FaultKind, Named, ScenarioFile, Topic, {self},
+};
+
 use super::finding::Cause;
 use super::scan::format_time;
 use super::settings::MIN_ISR;
 use super::{BrokerChange, BrokerEvent, Error, Ids, Logs};
-use isrlab_protocol::Profile;
-use isrlab_scenarios::file::{self, Broker, BrokerRef, Duration, FailoverCause, FaultKind, Named, ScenarioFile, Topic};
-use std::collections::BTreeMap;
-use std::ops::Range;
 
 /// The simulated time before the first failure; twice as much follows the last one.
 const MARGIN_MS: i64 = 20_000;
@@ -37,23 +41,58 @@ struct Fault {
 impl Fault {
     /// `scenario` is the time that the scenario covers. `number` counts from 1.
     fn to_file(&self, number: usize, scenario: Range<i64>) -> file::Fault {
-        let Fault { kind, broker, from, until, .. } = *self;
-        let length = Some(Duration::from_millis((until.unwrap_or(scenario.end) - from).max(1) as u64));
+        let Fault {
+            kind,
+            broker,
+            from,
+            until,
+            ..
+        } = *self;
+        let length = Some(Duration::from_millis(
+            (until.unwrap_or(scenario.end) - from).max(1) as u64,
+        ));
         let at = Duration::from_millis((from - scenario.start) as u64);
         let name = |kind: &str| format!("{kind}-{number}");
-        let on_broker = file::Fault { kind, at, broker: Some(BrokerRef::Id(broker)), ..file::Fault::default() };
+        let on_broker = file::Fault {
+            kind,
+            at,
+            broker: Some(BrokerRef::Id(broker)),
+            ..file::Fault::default()
+        };
         let restart_after = until.and(length);
         match kind {
             FaultKind::ControllerFailover => {
                 let how = Some(FailoverCause::Pause);
-                file::Fault { name: name("controller-failover"), broker: None, how, length, ..on_broker }
+                file::Fault {
+                    name: name("controller-failover"),
+                    broker: None,
+                    how,
+                    length,
+                    ..on_broker
+                }
             }
-            FaultKind::LinkStall => {
-                file::Fault { name: name("link-stall"), broker: None, client_broker: Some(broker), length, ..on_broker }
-            }
-            FaultKind::Pause => file::Fault { name: name("pause"), length, ..on_broker },
-            FaultKind::Crash => file::Fault { name: name("crash"), restart_after, ..on_broker },
-            _ => file::Fault { name: name("shutdown"), restart_after, ..on_broker },
+            FaultKind::LinkStall => file::Fault {
+                name: name("link-stall"),
+                broker: None,
+                client_broker: Some(broker),
+                length,
+                ..on_broker
+            },
+            FaultKind::Pause => file::Fault {
+                name: name("pause"),
+                length,
+                ..on_broker
+            },
+            FaultKind::Crash => file::Fault {
+                name: name("crash"),
+                restart_after,
+                ..on_broker
+            },
+            _ => file::Fault {
+                name: name("shutdown"),
+                restart_after,
+                ..on_broker
+            },
         }
     }
 }
@@ -75,8 +114,14 @@ fn shorten_quiet_times(faults: &mut [Fault]) {
 /// The name of the session timeout, and its default.
 fn session_timeout(profile: &Profile) -> (&'static str, i64) {
     match profile.controller.has_zookeeper() {
-        true => ("zookeeper.session.timeout.ms", profile.defaults.zookeeper_session_timeout_ms),
-        false => ("broker.session.timeout.ms", profile.defaults.broker_session_timeout_ms),
+        true => (
+            "zookeeper.session.timeout.ms",
+            profile.defaults.zookeeper_session_timeout_ms,
+        ),
+        false => (
+            "broker.session.timeout.ms",
+            profile.defaults.broker_session_timeout_ms,
+        ),
     }
 }
 
@@ -85,7 +130,10 @@ impl Logs {
     pub fn assumptions(&self, profile: &Profile) -> Vec<&'static str> {
         let faults = self.faults(profile);
         let is_made = |why: &&str| faults.iter().any(|fault| fault.why == *why);
-        [CONTROLLER_PAUSED, FETCHES_STALLED, LEADER_FENCED].into_iter().filter(is_made).collect()
+        [CONTROLLER_PAUSED, FETCHES_STALLED, LEADER_FENCED]
+            .into_iter()
+            .filter(is_made)
+            .collect()
     }
 
     /// The scenario for a Kafka version, as TOML.
@@ -100,9 +148,14 @@ impl Logs {
         let first = faults.first().ok_or(Error::NoFailure)?;
         let start = first.from - MARGIN_MS;
         // A failure without an end must last until a leader or the controller notices it.
-        let timeout = self.settings.lag_time_ms().max(self.settings.number(session_timeout(profile).0));
+        let timeout = self
+            .settings
+            .lag_time_ms()
+            .max(self.settings.number(session_timeout(profile).0));
         let detection_ms = timeout.unwrap_or(0) * 3 / 2;
-        let ends = faults.iter().map(|fault| fault.until.unwrap_or(fault.from + detection_ms));
+        let ends = faults
+            .iter()
+            .map(|fault| fault.until.unwrap_or(fault.from + detection_ms));
         let end = ends.max().unwrap_or(start) + 2 * MARGIN_MS;
         let (brokers, topics) = self.topics();
         if topics.is_empty() {
@@ -120,46 +173,88 @@ impl Logs {
             duration: Duration::from_millis((end - start) as u64),
             compare: vec![Named(*profile)],
             settings: Some(settings).filter(|settings| *settings != file::Settings::default()),
-            brokers: brokers.into_iter().map(|id| Broker { id, ..Broker::default() }).collect(),
-            producers: topics.keys().map(|topic| crate::producer(topic, 100.0)).collect(),
-            topics: (topics.into_iter())
-                .map(|(name, replicas)| Topic { name: name.to_owned(), replicas, ..Topic::default() })
+            brokers: brokers
+                .into_iter()
+                .map(|id| Broker {
+                    id,
+                    ..Broker::default()
+                })
                 .collect(),
-            faults: faults.iter().zip(1..).map(|(fault, number)| fault.to_file(number, start..end)).collect(),
+            producers: topics
+                .keys()
+                .map(|topic| crate::producer(topic, 100.0))
+                .collect(),
+            topics: (topics.into_iter())
+                .map(|(name, replicas)| Topic {
+                    name: name.to_owned(),
+                    replicas,
+                    ..Topic::default()
+                })
+                .collect(),
+            faults: faults
+                .iter()
+                .zip(1..)
+                .map(|(fault, number)| fault.to_file(number, start..end))
+                .collect(),
             ..ScenarioFile::default()
         };
         let mut document = file.to_document();
         if let Some(key) = raised_timeout {
-            let reason = "No session timed out in the logs, so the timeout was longer than the pauses.";
+            let reason =
+                "No session timed out in the logs, so the timeout was longer than the pauses.";
             document.comment(&format!("settings/{key}"), reason);
         }
         for (index, (fault, logged_at)) in faults.iter().zip(logged_starts).enumerate() {
-            document.comment(&format!("fault/{index}"), &format!("{}: {}", format_time(logged_at), fault.why));
+            document.comment(
+                &format!("fault/{index}"),
+                &format!("{}: {}", format_time(logged_at), fault.why),
+            );
         }
         Ok(document.to_string())
     }
 
     /// Also returns the key of the session timeout if it had to be raised.
-    fn scenario_settings(&self, profile: &Profile, min_isr: Option<usize>, faults: &[Fault]) -> (file::Settings, Option<&'static str>) {
+    fn scenario_settings(
+        &self,
+        profile: &Profile,
+        min_isr: Option<usize>,
+        faults: &[Fault],
+    ) -> (file::Settings, Option<&'static str>) {
         let mut settings = self.settings.0.clone();
         settings.extend(min_isr.map(|minimum| (MIN_ISR.to_owned(), minimum.to_string())));
         // A broker was paused, and its session did not end: the timeout must have been longer.
         let pauses = faults.iter().filter(|fault| fault.kind == FaultKind::Pause);
-        let longest = pauses.map(|fault| fault.until.unwrap_or(0) - fault.from).max().unwrap_or(0);
-        let is_fenced = self.history.brokers.iter().any(|change| change.event == BrokerEvent::Fenced);
+        let longest = pauses
+            .map(|fault| fault.until.unwrap_or(0) - fault.from)
+            .max()
+            .unwrap_or(0);
+        let is_fenced = self
+            .history
+            .brokers
+            .iter()
+            .any(|change| change.event == BrokerEvent::Fenced);
         let (key, default) = session_timeout(profile);
         let is_raised = !is_fenced && !settings.contains_key(key) && longest >= default;
         if is_raised {
-            settings.insert(key.to_owned(), ((longest / 1_000 + 5) * 1_000).min(i32::MAX.into()).to_string());
+            settings.insert(
+                key.to_owned(),
+                ((longest / 1_000 + 5) * 1_000)
+                    .min(i32::MAX.into())
+                    .to_string(),
+            );
         }
-        let settings = file::Settings::from_properties(settings).expect("a scenario has accepted these settings");
+        let settings = file::Settings::from_properties(settings)
+            .expect("a scenario has accepted these settings");
         (settings, is_raised.then_some(key))
     }
 
     fn faults(&self, profile: &Profile) -> Vec<Fault> {
         let (key, default) = session_timeout(profile);
         let session = self.settings.number(key);
-        let lag = self.settings.lag_time_ms().unwrap_or(profile.defaults.replica_lag_time_max_ms);
+        let lag = self
+            .settings
+            .lag_time_ms()
+            .unwrap_or(profile.defaults.replica_lag_time_max_ms);
         let mut faults = self.logged_faults(session.unwrap_or(default));
         faults.extend(self.inferred_faults(lag, session));
         faults
@@ -169,28 +264,45 @@ impl Logs {
     fn logged_faults(&self, session: i64) -> Vec<Fault> {
         let mut faults: Vec<Fault> = Vec::new();
         for change in &self.history.brokers {
-            let BrokerChange { at, broker, event, .. } = *change;
+            let BrokerChange {
+                at, broker, event, ..
+            } = *change;
             let next = |event: BrokerEvent| {
-                let is_next =
-                    |later: &&BrokerChange| (later.broker, later.event) == (broker, event) && later.at >= at;
-                self.history.brokers.iter().find(is_next).map(|later| later.at)
+                let is_next = |later: &&BrokerChange| {
+                    (later.broker, later.event) == (broker, event) && later.at >= at
+                };
+                self.history
+                    .brokers
+                    .iter()
+                    .find(is_next)
+                    .map(|later| later.at)
             };
             let until = next(BrokerEvent::Returned);
-            let was_restarted =
-                next(BrokerEvent::Restarted).is_some_and(|start| until.is_none_or(|until| start <= until));
+            let was_restarted = next(BrokerEvent::Restarted)
+                .is_some_and(|start| until.is_none_or(|until| start <= until));
             let (kind, from, why) = match event {
                 BrokerEvent::Returned | BrokerEvent::Restarted => continue,
-                BrokerEvent::ShutsDown => (FaultKind::Shutdown, at, "The logs say that it was shut down."),
-                BrokerEvent::Fenced if was_restarted => {
-                    (FaultKind::Crash, at - session, "Its session timed out, and its process was started again.")
-                }
+                BrokerEvent::ShutsDown => (
+                    FaultKind::Shutdown,
+                    at,
+                    "The logs say that it was shut down.",
+                ),
+                BrokerEvent::Fenced if was_restarted => (
+                    FaultKind::Crash,
+                    at - session,
+                    "Its session timed out, and its process was started again.",
+                ),
                 BrokerEvent::Fenced
                     if self
                         .findings
                         .iter()
                         .any(|finding| finding.blames_controller(change, &self.entries)) =>
                 {
-                    (FaultKind::ControllerFailover, at - session, CONTROLLER_PAUSED)
+                    (
+                        FaultKind::ControllerFailover,
+                        at - session,
+                        CONTROLLER_PAUSED,
+                    )
                 }
                 BrokerEvent::Fenced => (
                     FaultKind::Pause,
@@ -198,14 +310,26 @@ impl Logs {
                     "Its session timed out: it was silent for about the session timeout.",
                 ),
             };
-            let until = if kind == FaultKind::ControllerFailover { Some(at) } else { until };
+            let until = if kind == FaultKind::ControllerFailover {
+                Some(at)
+            } else {
+                until
+            };
             let is_active = |fault: &Fault| match fault.kind {
                 // One pause of the controller can fence several brokers.
-                FaultKind::ControllerFailover => kind == FaultKind::ControllerFailover && Some(from) <= fault.until,
+                FaultKind::ControllerFailover => {
+                    kind == FaultKind::ControllerFailover && Some(from) <= fault.until
+                }
                 _ => fault.broker == broker && fault.until.is_none_or(|until| at <= until),
             };
             if !faults.iter().any(is_active) {
-                faults.push(Fault { kind, broker, from, until, why });
+                faults.push(Fault {
+                    kind,
+                    broker,
+                    from,
+                    until,
+                    why,
+                });
             }
         }
         faults
@@ -224,17 +348,30 @@ impl Logs {
                 }
                 _ => continue,
             };
-            let Some(broker) = finding.broker else { continue };
+            let Some(broker) = finding.broker else {
+                continue;
+            };
             faults.extend(finding.times.iter().map(|&(at, back)| {
-                let until = if finding.cause == Cause::LeaderPaused { Some(at) } else { back };
+                let until = if finding.cause == Cause::LeaderPaused {
+                    Some(at)
+                } else {
+                    back
+                };
                 let from = at - lag - lag / 4;
-                let ends_session = session.is_some_and(|session| until.unwrap_or(at) - from >= session);
+                let ends_session =
+                    session.is_some_and(|session| until.unwrap_or(at) - from >= session);
                 let (kind, why) = match finding.cause {
                     _ if !ends_session => (FaultKind::Pause, why),
                     Cause::LeaderPaused => (FaultKind::Pause, LEADER_FENCED),
                     _ => (FaultKind::LinkStall, FETCHES_STALLED),
                 };
-                Fault { kind, broker, from, until, why }
+                Fault {
+                    kind,
+                    broker,
+                    from,
+                    until,
+                    why,
+                }
             }));
         }
         faults
@@ -244,7 +381,10 @@ impl Logs {
     fn topics(&self) -> (Ids, BTreeMap<&str, Vec<Ids>>) {
         let history = &self.history;
         let mut changes = vec![0_usize; history.partitions.len()];
-        history.changes.iter().for_each(|change| changes[change.partition] += 1);
+        history
+            .changes
+            .iter()
+            .for_each(|change| changes[change.partition] += 1);
         let mut order: Vec<usize> = (0..changes.len()).collect();
         order.sort_by_key(|&index| (std::cmp::Reverse(changes[index]), index));
         let mut topics: BTreeMap<&str, Vec<Ids>> = BTreeMap::new();
@@ -253,7 +393,10 @@ impl Logs {
         order.sort_by_key(|&index| history.partitions[index].number);
         for index in order {
             let partition = &history.partitions[index];
-            let elected = history.elections.iter().find(|election| election.partition == index);
+            let elected = history
+                .elections
+                .iter()
+                .find(|election| election.partition == index);
             let leader = elected.map_or(partition.leader, |election| election.from);
             let mut replicas = partition.replicas.clone();
             if let Some(leader) = leader

@@ -1,10 +1,11 @@
 //! The settings of the brokers that wrote the logs.
 
-use isrlab_scenarios::{LoadError, Properties, Scenario, property_entries};
-use isrlab_scenarios::file::{Duration, Named, ScenarioFile, Topic};
-use isrlab_protocol::Profile;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+
+use isrlab_protocol::Profile;
+use isrlab_scenarios::file::{Duration, Named, ScenarioFile, Topic};
+use isrlab_scenarios::{LoadError, Properties, Scenario, property_entries};
 
 pub(super) const MIN_ISR: &str = "min.insync.replicas";
 
@@ -24,12 +25,27 @@ impl Settings {
             duration: Duration::from_millis(1_000),
             compare: vec![Named(*profile)],
             broker_count: Some(1),
-            topics: vec![Topic { name: "t".to_owned(), replication_factor: Some(1), ..Topic::default() }],
+            topics: vec![Topic {
+                name: "t".to_owned(),
+                replication_factor: Some(1),
+                ..Topic::default()
+            }],
             ..ScenarioFile::default()
         };
-        let (scenario, properties) = Scenario::parse(&smallest.to_toml(), "--properties")?.with_properties(files)?;
+        let (scenario, properties) =
+            Scenario::parse(&smallest.to_toml(), "--properties")?.with_properties(files)?;
         let without_units = property_entries(&scenario.server_properties());
-        Ok((Settings(properties.used.iter().cloned().chain(without_units).collect()), properties))
+        Ok((
+            Settings(
+                properties
+                    .used
+                    .iter()
+                    .cloned()
+                    .chain(without_units)
+                    .collect(),
+            ),
+            properties,
+        ))
     }
 
     pub(super) fn number(&self, name: &str) -> Option<i64> {

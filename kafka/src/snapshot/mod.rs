@@ -5,14 +5,14 @@ mod restart;
 mod scenario;
 mod tools;
 
-pub use restart::{Answer, Restart};
-pub use tools::Tools;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use isrlab_protocol::Profile;
 use isrlab_scenarios::LoadError;
+pub use restart::{Answer, Restart};
 use serde::Serialize;
-use std::collections::BTreeMap;
-use std::path::PathBuf;
+pub use tools::Tools;
 
 /// Why a cluster cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -25,13 +25,20 @@ pub enum Error {
     #[error("`{command}` failed: {reason}")]
     ToolFailed { command: String, reason: String },
     #[error("failed to read {}: {source}", path.display())]
-    Read { path: PathBuf, source: std::io::Error },
+    Read {
+        path: PathBuf,
+        source: std::io::Error,
+    },
     #[error("no file describes a partition; accepted is the output of `kafka-topics --describe`")]
     NoTopics,
     #[error(
         "topic {topic} has {expected} partitions, but only {found} are described; accepted is the whole output of `kafka-topics --describe`"
     )]
-    PartitionsMissing { topic: String, found: usize, expected: usize },
+    PartitionsMissing {
+        topic: String,
+        found: usize,
+        expected: usize,
+    },
 }
 
 /// Why a snapshot cannot be written as a scenario.

@@ -1,11 +1,13 @@
 //! Parses the output of Kafka's tools. Each line is recognised by its content, so a file can hold several outputs.
 
-use super::{Broker, Error, Partition, Snapshot, State};
-use isrlab_protocol::Profile;
-use isrlab_scenarios::Properties;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::SystemTime;
+
+use isrlab_protocol::Profile;
+use isrlab_scenarios::Properties;
+
+use super::{Broker, Error, Partition, Snapshot, State};
 
 const MIN_ISR: &str = "min.insync.replicas";
 const ELR: &str = "eligible.leader.replicas.version";
@@ -56,7 +58,10 @@ impl Snapshot {
         let mut outputs = Outputs::default();
         let mut skipped = Vec::new();
         for path in paths {
-            let failed = |source| Error::Read { path: path.clone(), source };
+            let failed = |source| Error::Read {
+                path: path.clone(),
+                source,
+            };
             let mut files = vec![path.clone()];
             if path.is_dir() {
                 files = path
@@ -67,8 +72,12 @@ impl Snapshot {
                 files.sort();
             }
             for file in files {
-                let read = std::fs::read(&file).and_then(|bytes| Ok((bytes, file.metadata()?.modified()?)));
-                let (bytes, at) = read.map_err(|source| Error::Read { path: file.clone(), source })?;
+                let read = std::fs::read(&file)
+                    .and_then(|bytes| Ok((bytes, file.metadata()?.modified()?)));
+                let (bytes, at) = read.map_err(|source| Error::Read {
+                    path: file.clone(),
+                    source,
+                })?;
                 if !outputs.add(&String::from_utf8_lossy(&bytes), at) {
                     skipped.push(format!(
                         "{} has no output of Kafka's tools that isrlab can use.",
@@ -106,7 +115,10 @@ impl Outputs {
     }
 
     pub fn answering_brokers(&self) -> impl Iterator<Item = i32> {
-        self.brokers.iter().filter(|(_, broker)| broker.state == State::Up).map(|(&id, _)| id)
+        self.brokers
+            .iter()
+            .filter(|(_, broker)| broker.state == State::Up)
+            .map(|(&id, _)| id)
     }
 
     /// `Topic: orders  Partition: 0  Leader: 1  Replicas: 1,2  Isr: 1`, or the line above the partitions of a topic.
@@ -118,13 +130,21 @@ impl Outputs {
                 settings.find_map(|own| own.strip_prefix(MIN_ISR)?.strip_prefix('=')?.parse().ok())
             {
                 // This list also has the broker's settings, if they are not Kafka's defaults.
-                self.min_insync_replicas.entry(topic.clone()).or_insert(MinIsr { value, is_override: true });
+                self.min_insync_replicas
+                    .entry(topic.clone())
+                    .or_insert(MinIsr {
+                        value,
+                        is_override: true,
+                    });
             }
             self.partition_counts.insert(topic, count.parse().ok()?);
             return Some(());
         }
         let ids = |name| {
-            field(line, name)?.split_terminator(',').map(|id| id.parse().ok()).collect::<Option<Vec<_>>>()
+            field(line, name)?
+                .split_terminator(',')
+                .map(|id| id.parse().ok())
+                .collect::<Option<Vec<_>>>()
         };
         let partition = Partition {
             number: field(line, "Partition:")?.parse().ok()?,
@@ -134,7 +154,8 @@ impl Outputs {
             topic,
             ..Partition::default()
         };
-        self.partitions.insert((partition.topic.clone(), partition.number), partition);
+        self.partitions
+            .insert((partition.topic.clone(), partition.number), partition);
         Some(())
     }
 
@@ -143,9 +164,24 @@ impl Outputs {
         let (address, rest) = line.split_once(" (id: ")?;
         let (node, result) = rest.split_once(") -> ")?;
         let (id, rack) = node.split_once(" rack: ")?;
-        let rack = rack.split(" isFenced: ").next().filter(|&rack| rack != "null").map(str::to_owned);
-        let state = if result.starts_with('(') { State::Up } else { State::Unreachable };
-        self.brokers.insert(id.parse().ok()?, Broker { address: Some(address.to_owned()), rack, state });
+        let rack = rack
+            .split(" isFenced: ")
+            .next()
+            .filter(|&rack| rack != "null")
+            .map(str::to_owned);
+        let state = if result.starts_with('(') {
+            State::Up
+        } else {
+            State::Unreachable
+        };
+        self.brokers.insert(
+            id.parse().ok()?,
+            Broker {
+                address: Some(address.to_owned()),
+                rack,
+                state,
+            },
+        );
         Some(())
     }
 
@@ -169,22 +205,35 @@ impl Outputs {
             return None;
         };
         let reading = (at, offset.parse().ok()?);
-        self.offsets.entry((topic.to_owned(), partition.parse().ok()?)).or_default().push(reading);
+        self.offsets
+            .entry((topic.to_owned(), partition.parse().ok()?))
+            .or_default()
+            .push(reading);
         Some(())
     }
 
     /// `  min.insync.replicas=2 sensitive=false synonyms={DYNAMIC_TOPIC_CONFIG:min.insync.replicas=2}`.
     fn add_setting(&mut self, line: &str, entity: &Entity) -> Option<()> {
         let (setting, synonyms) = line.trim_start().split_once(" sensitive=false")?;
-        let (name, value) = setting.split_once('=').filter(|&(_, value)| value != "null")?;
+        let (name, value) = setting
+            .split_once('=')
+            .filter(|&(_, value)| value != "null")?;
         match entity {
-            Entity::Broker(id) => {
-                drop(self.broker_settings.entry(*id).or_default().insert(name.into(), value.into()))
-            }
+            Entity::Broker(id) => drop(
+                self.broker_settings
+                    .entry(*id)
+                    .or_default()
+                    .insert(name.into(), value.into()),
+            ),
             Entity::Topic(topic) if name == MIN_ISR => {
                 let is_override = synonyms.contains("DYNAMIC_TOPIC_CONFIG");
-                self.min_insync_replicas
-                    .insert(topic.clone(), MinIsr { value: value.parse().ok()?, is_override });
+                self.min_insync_replicas.insert(
+                    topic.clone(),
+                    MinIsr {
+                        value: value.parse().ok()?,
+                        is_override,
+                    },
+                );
             }
             Entity::Topic(_) => {}
         }
@@ -198,11 +247,22 @@ impl Outputs {
             ..partition.clone()
         };
         let partitions = self.partitions.iter().map(with_settings).collect();
-        let mut snapshot = Snapshot { profile: self.profile(), partitions, ..Snapshot::default() };
+        let mut snapshot = Snapshot {
+            profile: self.profile(),
+            partitions,
+            ..Snapshot::default()
+        };
         for (topic, &expected) in &self.partition_counts {
-            let found = self.partitions.range((topic.clone(), 0)..=(topic.clone(), i32::MAX)).count();
+            let found = self
+                .partitions
+                .range((topic.clone(), 0)..=(topic.clone(), i32::MAX))
+                .count();
             if found < expected {
-                return Err(Error::PartitionsMissing { topic: topic.clone(), found, expected });
+                return Err(Error::PartitionsMissing {
+                    topic: topic.clone(),
+                    found,
+                    expected,
+                });
             }
         }
         self.add_brokers(&mut snapshot);
@@ -213,8 +273,9 @@ impl Outputs {
     /// Brokers can have different defaults. The leader's counts.
     fn min_isr_of(&self, partition: &Partition) -> Option<usize> {
         let topic = self.min_insync_replicas.get(&partition.topic)?;
-        let leader =
-            partition.leader.and_then(|id| self.broker_settings.get(&id)?.get(MIN_ISR)?.parse().ok());
+        let leader = partition
+            .leader
+            .and_then(|id| self.broker_settings.get(&id)?.get(MIN_ISR)?.parse().ok());
         Some(leader.filter(|_| !topic.is_override).unwrap_or(topic.value))
     }
 
@@ -231,42 +292,64 @@ impl Outputs {
         }
         snapshot.brokers.extend(self.brokers.clone());
         if self.brokers.is_empty() {
-            let warning = "It is unknown which brokers respond. Add the output of kafka-broker-api-versions.";
+            let warning =
+                "It is unknown which brokers respond. Add the output of kafka-broker-api-versions.";
             snapshot.warnings.push(warning.to_owned());
         }
-        let unreachable = self.brokers.iter().filter(|(_, broker)| broker.state == State::Unreachable);
+        let unreachable = self
+            .brokers
+            .iter()
+            .filter(|(_, broker)| broker.state == State::Unreachable);
         snapshot.warnings.extend(unreachable.map(|(id, broker)| {
-            format!("Broker {id} cannot be reached at {}.", broker.address.as_deref().unwrap_or_default())
+            format!(
+                "Broker {id} cannot be reached at {}.",
+                broker.address.as_deref().unwrap_or_default()
+            )
         }));
     }
 
     fn add_settings(&self, snapshot: &mut Snapshot) {
         let mut brokers = self.broker_settings.iter();
         if let Some((first, settings)) = brokers.next() {
-            snapshot.settings =
-                settings.clone().into_iter().filter(|(name, _)| Properties::is_used(name)).collect();
+            snapshot.settings = settings
+                .clone()
+                .into_iter()
+                .filter(|(name, _)| Properties::is_used(name))
+                .collect();
             for (name, value) in &snapshot.settings {
-                let mut others = brokers.clone().filter_map(|(id, settings)| Some((id, settings.get(name)?)));
+                let mut others = brokers
+                    .clone()
+                    .filter_map(|(id, settings)| Some((id, settings.get(name)?)));
                 snapshot.warnings.extend(others.find(|(_, other)| *other != value).map(|(id, other)| {
                     format!("{name} is {value} on broker {first}, and {other} on broker {id}. A scenario gets the first value.")
                 }));
             }
         }
-        snapshot.settings.extend(self.elr_level.clone().map(|level| (ELR.to_owned(), level)));
+        snapshot
+            .settings
+            .extend(self.elr_level.clone().map(|level| (ELR.to_owned(), level)));
     }
 
     /// No tool prints the version of a broker. It follows from `metadata.version` or `inter.broker.protocol.version`.
     fn profile(&self) -> Option<Profile> {
         let settings = self.broker_settings.values().next();
-        let has_zookeeper =
-            settings.and_then(|own| own.get("zookeeper.connect")).is_some_and(|own| !own.is_empty());
+        let has_zookeeper = settings
+            .and_then(|own| own.get("zookeeper.connect"))
+            .is_some_and(|own| !own.is_empty());
         let version = if has_zookeeper {
             settings?.get("inter.broker.protocol.version")?
         } else {
             self.metadata_version.as_ref()?
         };
-        let release = version.split(['.', '-']).take(2).collect::<Vec<_>>().join(".");
-        let with_zookeeper = format!("kafka-{release}-zk").parse().ok().filter(|_| has_zookeeper);
+        let release = version
+            .split(['.', '-'])
+            .take(2)
+            .collect::<Vec<_>>()
+            .join(".");
+        let with_zookeeper = format!("kafka-{release}-zk")
+            .parse()
+            .ok()
+            .filter(|_| has_zookeeper);
         with_zookeeper.or_else(|| format!("kafka-{release}").parse().ok())
     }
 }
@@ -284,8 +367,15 @@ fn parse_entity(header: &str) -> Option<Entity> {
 fn field<'a>(line: &'a str, name: &str) -> Option<&'a str> {
     let mut words = line.split_whitespace();
     let attached = words.find_map(|word| word.strip_prefix(name))?;
-    let next = || words.next().filter(|word| !word.ends_with(':') && !["Adding", "Removing"].contains(word));
-    Some(attached).filter(|own| !own.is_empty()).or_else(next).or(Some(""))
+    let next = || {
+        words
+            .next()
+            .filter(|word| !word.ends_with(':') && !["Adding", "Removing"].contains(word))
+    };
+    Some(attached)
+        .filter(|own| !own.is_empty())
+        .or_else(next)
+        .or(Some(""))
 }
 
 /// Records per second between the first and the last reading; `None` if they are less than a second apart.

@@ -29,25 +29,44 @@ pub struct Restart<'a> {
 impl Snapshot {
     /// Judges a restart of these brokers at the same time.
     pub fn restart(&self, brokers: &[i32]) -> Restart<'_> {
-        let answers =
-            || self.partitions.iter().map(|partition| (self.can_spare(partition, brokers), partition));
+        let answers = || {
+            self.partitions
+                .iter()
+                .map(|partition| (self.can_spare(partition, brokers), partition))
+        };
         // A cluster shows no partition to a user who may not describe topics.
-        let answer = answers().map(|(answer, _)| answer).max().unwrap_or(Answer::Unknown);
+        let answer = answers()
+            .map(|(answer, _)| answer)
+            .max()
+            .unwrap_or(Answer::Unknown);
         let reasons = answers().filter(|(own, _)| *own == answer && answer != Answer::Yes);
-        Restart { answer, partitions: reasons.map(|(_, partition)| partition).collect() }
+        Restart {
+            answer,
+            partitions: reasons.map(|(_, partition)| partition).collect(),
+        }
     }
 
     pub fn state(&self, broker: i32) -> State {
-        self.brokers.get(&broker).map_or(State::Down, |broker| broker.state)
+        self.brokers
+            .get(&broker)
+            .map_or(State::Down, |broker| broker.state)
     }
 
     fn can_spare(&self, partition: &Partition, brokers: &[i32]) -> Answer {
         // The last member of an ISR can stay in it while it is down.
-        if !partition.isr.iter().any(|&id| brokers.contains(&id) && self.state(id) != State::Down) {
+        if !partition
+            .isr
+            .iter()
+            .any(|&id| brokers.contains(&id) && self.state(id) != State::Down)
+        {
             return Answer::Yes;
         }
         let left = |state| {
-            partition.isr.iter().filter(|&&id| !brokers.contains(&id) && self.state(id) == state).count()
+            partition
+                .isr
+                .iter()
+                .filter(|&&id| !brokers.contains(&id) && self.state(id) == state)
+                .count()
         };
         let least = partition.min_insync_replicas;
         if left(State::Up) + left(State::Unreachable) + left(State::Unknown) < least.unwrap_or(1) {

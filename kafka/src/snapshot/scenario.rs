@@ -1,8 +1,12 @@
 //! A snapshot as a scenario for `isrlab replay`.
 
-use super::{Partition, ScenarioError, Snapshot, State};
-use isrlab_scenarios::file::{Broker, BrokerRef, Duration, Fault, FaultKind, Named, Producer, ScenarioFile, Settings, TomlDocument, Topic};
+use isrlab_scenarios::file::{
+    Broker, BrokerRef, Duration, Fault, FaultKind, Named, Producer, ScenarioFile, Settings,
+    TomlDocument, Topic,
+};
 use isrlab_scenarios::{FILE_BYTES_MAX, Scenario};
+
+use super::{Partition, ScenarioError, Snapshot, State};
 
 /// A faster producer sends several records at a time, so that the replay stays short.
 const SENDS_PER_SECOND_MAX: f64 = 100.0;
@@ -20,12 +24,20 @@ impl Snapshot {
     /// If the simulator cannot run it.
     pub fn scenario(&self, topics: &[String]) -> Result<String, ScenarioError> {
         let profile = self.profile.ok_or(ScenarioError::UnknownVersion)?;
-        if let Some(name) = topics.iter().find(|name| self.topics().all(|topic| topic[0].topic != **name)) {
+        if let Some(name) = topics
+            .iter()
+            .find(|name| self.topics().all(|topic| topic[0].topic != **name))
+        {
             return Err(ScenarioError::UnknownTopic(name.clone()));
         }
-        let topics: Vec<&[Partition]> =
-            self.topics().filter(|topic| topics.is_empty() || topics.contains(&topic[0].topic)).collect();
-        let (down, running): (Vec<i32>, Vec<i32>) = self.brokers.keys().partition(|&&id| self.state(id) == State::Down);
+        let topics: Vec<&[Partition]> = self
+            .topics()
+            .filter(|topic| topics.is_empty() || topics.contains(&topic[0].topic))
+            .collect();
+        let (down, running): (Vec<i32>, Vec<i32>) = self
+            .brokers
+            .keys()
+            .partition(|&&id| self.state(id) == State::Down);
         let settings = Settings::from_properties(&self.settings);
         let file = ScenarioFile {
             title: "A snapshot of a live cluster".to_owned(),
@@ -33,7 +45,14 @@ impl Snapshot {
             duration: Duration::from_millis(60_000),
             compare: vec![Named(profile)],
             settings: Some(settings.map_err(|error| ScenarioError::Setting(error.into()))?),
-            brokers: self.brokers.keys().map(|&id| Broker { id, ..Broker::default() }).collect(),
+            brokers: self
+                .brokers
+                .keys()
+                .map(|&id| Broker {
+                    id,
+                    ..Broker::default()
+                })
+                .collect(),
             topics: topics.iter().copied().map(topic).collect(),
             producers: topics.iter().copied().filter_map(producer).collect(),
             faults: down.into_iter().map(shutdown).collect(),
@@ -41,30 +60,41 @@ impl Snapshot {
         };
         let mut document = file.to_document();
         self.add_comments(&mut document, &topics);
-        let text = document.to_string() + &running.first().map_or(String::new(), |&id| restart_example(id));
+        let text = document.to_string()
+            + &running
+                .first()
+                .map_or(String::new(), |&id| restart_example(id));
         if text.len() as u64 > FILE_BYTES_MAX {
             return Err(ScenarioError::TooLarge);
         }
-        let spec = Scenario::parse(&text, "snapshot").and_then(|scenario| scenario.cluster_spec(&profile));
+        let spec =
+            Scenario::parse(&text, "snapshot").and_then(|scenario| scenario.cluster_spec(&profile));
         spec.map_err(ScenarioError::Invalid)?;
         Ok(text)
     }
 
     /// The partitions of each topic.
     pub fn topics(&self) -> impl Iterator<Item = &[Partition]> {
-        self.partitions.chunk_by(|one, next| one.topic == next.topic)
+        self.partitions
+            .chunk_by(|one, next| one.topic == next.topic)
     }
 
     fn add_comments(&self, document: &mut TomlDocument, topics: &[&[Partition]]) {
-        let advice = "The brokers report this value. Change it if your controllers have another one.";
+        let advice =
+            "The brokers report this value. Change it if your controllers have another one.";
         document.comment("settings/broker.session.timeout.ms", advice);
         for (index, broker) in self.brokers.values().enumerate() {
             if let Some(rack) = &broker.rack {
-                document.comment(&format!("broker/{index}"), &format!("rack {}", rack.escape_debug()));
+                document.comment(
+                    &format!("broker/{index}"),
+                    &format!("rack {}", rack.escape_debug()),
+                );
             }
         }
         for (topic, partitions) in topics.iter().enumerate() {
-            for (index, partition @ Partition { replicas, isr, .. }) in partitions.iter().enumerate() {
+            for (index, partition @ Partition { replicas, isr, .. }) in
+                partitions.iter().enumerate()
+            {
                 if leader_first(partition) != *replicas || isr.len() < replicas.len() {
                     let path = format!("topic/{topic}/replicas/{index}");
                     document.comment(&path, &format!("replicas {replicas:?}, ISR {isr:?}"));
@@ -81,7 +111,10 @@ fn leader_first(partition: &Partition) -> Vec<i32> {
 }
 
 fn topic(partitions: &[Partition]) -> Topic {
-    let min_isr = partitions.iter().filter_map(|partition| partition.min_insync_replicas).max();
+    let min_isr = partitions
+        .iter()
+        .filter_map(|partition| partition.min_insync_replicas)
+        .max();
     Topic {
         name: partitions[0].topic.clone(),
         min_insync_replicas: min_isr.map(|minimum| minimum as u32),
@@ -92,15 +125,26 @@ fn topic(partitions: &[Partition]) -> Topic {
 
 /// `None` if no load was measured.
 fn producer(partitions: &[Partition]) -> Option<Producer> {
-    let rate: f64 = partitions.iter().filter_map(|partition| partition.records_per_second).sum();
+    let rate: f64 = partitions
+        .iter()
+        .filter_map(|partition| partition.records_per_second)
+        .sum();
     let records = (rate / SENDS_PER_SECOND_MAX).ceil();
     let sends = (rate / records * 100.0).round() / 100.0;
-    (rate > 0.0).then(|| Producer { records: Some(records as u32), ..crate::producer(&partitions[0].topic, sends) })
+    (rate > 0.0).then(|| Producer {
+        records: Some(records as u32),
+        ..crate::producer(&partitions[0].topic, sends)
+    })
 }
 
 fn shutdown(id: i32) -> Fault {
     let broker = Some(BrokerRef::Id(id));
-    Fault { name: format!("broker-{id}-is-down"), kind: FaultKind::Shutdown, broker, ..Fault::default() }
+    Fault {
+        name: format!("broker-{id}-is-down"),
+        kind: FaultKind::Shutdown,
+        broker,
+        ..Fault::default()
+    }
 }
 
 fn restart_example(id: i32) -> String {

@@ -1,11 +1,14 @@
 //! Runs Kafka's command-line tools. Every command line that isrlab can run is in [`Tools::snapshot`].
 
-use super::output::Outputs;
-use super::{Error, Snapshot};
-use std::io::{self, Read, Seek};
+use std::io::{
+    Read, Seek, {self},
+};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant, SystemTime};
+
+use super::output::Outputs;
+use super::{Error, Snapshot};
 
 /// Each tool is a Java process, so only this many run at a time.
 const PROCESSES_MAX: usize = 4;
@@ -47,8 +50,15 @@ impl Tools {
             failure => warnings.extend(failure),
         }
         let configs = "kafka-configs --describe --all --entity-type";
-        let mut lines = vec!["kafka-features describe".to_owned(), format!("{configs} topics")];
-        lines.extend(outputs.answering_brokers().map(|id| format!("{configs} brokers --entity-name {id}")));
+        let mut lines = vec![
+            "kafka-features describe".to_owned(),
+            format!("{configs} topics"),
+        ];
+        lines.extend(
+            outputs
+                .answering_brokers()
+                .map(|id| format!("{configs} brokers --entity-name {id}")),
+        );
         let mut add = |finished: Finished| {
             outputs.add(&finished.text, finished.at);
             warnings.extend(finished.failure);
@@ -59,13 +69,17 @@ impl Tools {
         }
         for lines in lines.chunks(PROCESSES_MAX) {
             let all: Vec<_> = std::thread::scope(|scope| {
-                let threads: Vec<_> = lines.iter().map(|line| scope.spawn(|| self.run(line))).collect();
+                let threads: Vec<_> = lines
+                    .iter()
+                    .map(|line| scope.spawn(|| self.run(line)))
+                    .collect();
                 threads
                     .into_iter()
                     .map(|thread| thread.join().expect("running a tool does not panic"))
                     .collect()
             });
-            all.into_iter().try_for_each(|finished| finished.map(&mut add))?;
+            all.into_iter()
+                .try_for_each(|finished| finished.map(&mut add))?;
         }
         if measures_load {
             std::thread::sleep(LOAD_TIME.saturating_sub(start.elapsed()));
@@ -76,7 +90,9 @@ impl Tools {
         topics.failure.map_or(Ok(()), Err)?;
         outputs.add(&topics.text, topics.at);
         let mut snapshot = outputs.snapshot()?;
-        snapshot.warnings.extend(warnings.iter().map(ToString::to_string));
+        snapshot
+            .warnings
+            .extend(warnings.iter().map(ToString::to_string));
         Ok(snapshot)
     }
 
@@ -86,17 +102,24 @@ impl Tools {
         let path = std::env::var_os("PATH").unwrap_or_default();
         let folders = match &self.folder {
             Some(folder) => vec![folder.clone(), folder.join("bin")],
-            None => home.into_iter().chain(std::env::split_paths(&path)).collect(),
+            None => home
+                .into_iter()
+                .chain(std::env::split_paths(&path))
+                .collect(),
         };
         let names = if cfg!(windows) {
             [format!("{tool}.bat"), format!("windows/{tool}.bat")]
         } else {
             [format!("{tool}.sh"), tool.to_owned()]
         };
-        let mut candidates = folders.iter().flat_map(|folder| names.iter().map(|name| folder.join(name)));
+        let mut candidates = folders
+            .iter()
+            .flat_map(|folder| names.iter().map(|name| folder.join(name)));
         candidates
             .find(|candidate| candidate.is_file())
-            .ok_or_else(|| Error::ToolMissing { tool: tool.to_owned() })
+            .ok_or_else(|| Error::ToolMissing {
+                tool: tool.to_owned(),
+            })
     }
 
     /// `line` is the name of a tool, and its arguments other than those for the connection.
@@ -107,17 +130,29 @@ impl Tools {
         if let Some(path) = &self.command_config {
             command.arg("--command-config").arg(path);
         }
-        let failed = |reason| Error::ToolFailed { command: line.to_owned(), reason };
-        let (text, reason) = self.execute(command.args(words)).map_err(|error| failed(error.to_string()))?;
-        Ok(Finished { text, at: SystemTime::now(), failure: reason.map(failed) })
+        let failed = |reason| Error::ToolFailed {
+            command: line.to_owned(),
+            reason,
+        };
+        let (text, reason) = self
+            .execute(command.args(words))
+            .map_err(|error| failed(error.to_string()))?;
+        Ok(Finished {
+            text,
+            at: SystemTime::now(),
+            failure: reason.map(failed),
+        })
     }
 
     /// Returns the standard output, and why the command has failed, if it has.
     fn execute(&self, command: &mut Command) -> io::Result<(String, Option<String>)> {
         // Unlike a pipe, a file never fills up, and a surviving child process cannot keep its reader waiting.
         let (mut stdout, mut stderr) = (tempfile::tempfile()?, tempfile::tempfile()?);
-        let mut child =
-            command.stdin(Stdio::null()).stdout(stdout.try_clone()?).stderr(stderr.try_clone()?).spawn()?;
+        let mut child = command
+            .stdin(Stdio::null())
+            .stdout(stdout.try_clone()?)
+            .stderr(stderr.try_clone()?)
+            .spawn()?;
         let start = Instant::now();
         while child.try_wait()?.is_none() && start.elapsed() < self.timeout {
             std::thread::sleep(Duration::from_millis(10));
@@ -134,14 +169,21 @@ impl Tools {
         };
         let (mut text, errors) = (read(&mut stdout)?, read(&mut stderr)?);
         // The last cause in a stack trace is the most specific.
-        let lines = || text.lines().chain(errors.lines()).filter(|line| !line.starts_with(['\t', ' ']));
+        let lines = || {
+            text.lines()
+                .chain(errors.lines())
+                .filter(|line| !line.starts_with(['\t', ' ']))
+        };
         let cause = lines()
             .rfind(|line| line.contains("Exception"))
             .or_else(|| lines().rfind(|line| !line.is_empty()));
         let reason = match status {
             Some(status) if status.success() => None,
             Some(status) => Some(cause.map_or(status.to_string(), str::to_owned)),
-            None => Some(format!("it did not finish within {} s (--timeout)", self.timeout.as_secs())),
+            None => Some(format!(
+                "it did not finish within {} s (--timeout)",
+                self.timeout.as_secs()
+            )),
         };
         if reason.is_some() {
             text.truncate(text.rfind('\n').unwrap_or(0));

@@ -1,6 +1,5 @@
 //! Runs Kafka's own producer and consumers, through the programs in the `java` folder.
 
-use crate::{Cluster, Error, Result, write};
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
@@ -8,6 +7,8 @@ use std::path::PathBuf;
 use std::process::{Child, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
+
+use crate::{Cluster, Error, Result, write};
 
 /// One line of the clients' output.
 pub(crate) struct ClientEvent<'a> {
@@ -39,16 +40,33 @@ impl Clients {
             let text = format!("bootstrap.servers={}\n{settings}", cluster.servers());
             write(&cluster.folder.join(format!("{name}.properties")), &text)?;
         }
-        let class = if cluster.plan.spec.lag.share_groups.is_empty() { "Clients" } else { "ShareClients" };
+        let class = if cluster.plan.spec.lag.share_groups.is_empty() {
+            "Clients"
+        } else {
+            "ShareClients"
+        };
         let stderr_path = cluster.folder.join("clients.err");
         let stderr = File::create(&stderr_path).map_err(Error::file(&stderr_path))?;
         let mut java = cluster.kafka.java(class, &cluster.client_log());
-        java.arg(&cluster.folder).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(stderr);
+        java.arg(&cluster.folder)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(stderr);
         let mut process = java.spawn().map_err(Error::spawn("java"))?;
         let output = BufReader::new(process.stdout.take().expect("stdout is piped"));
         let (sender, stdout) = channel();
-        std::thread::spawn(move || output.lines().map_while(Result::ok).try_for_each(|line| sender.send(line)));
-        let mut clients = Clients { process, stdout, stderr_path, lines: Vec::new() };
+        std::thread::spawn(move || {
+            output
+                .lines()
+                .map_while(Result::ok)
+                .try_for_each(|line| sender.send(line))
+        });
+        let mut clients = Clients {
+            process,
+            stdout,
+            stderr_path,
+            lines: Vec::new(),
+        };
         clients.wait_for("ready", Duration::from_secs(90))?;
         Ok(clients)
     }
@@ -70,7 +88,9 @@ impl Clients {
 
     /// Counts the acknowledged records that a new consumer did not find at the end.
     pub fn lost(&self) -> usize {
-        self.records("ack").difference(&self.records("kept")).count()
+        self.records("ack")
+            .difference(&self.records("kept"))
+            .count()
     }
 
     /// Returns the sequence numbers in the events of one kind.
@@ -95,7 +115,10 @@ impl Clients {
     /// Collects the output up to the line `expected`.
     fn wait_for(&mut self, expected: &str, timeout: Duration) -> Result<()> {
         let start = Instant::now();
-        while let Ok(line) = self.stdout.recv_timeout(timeout.saturating_sub(start.elapsed())) {
+        while let Ok(line) = self
+            .stdout
+            .recv_timeout(timeout.saturating_sub(start.elapsed()))
+        {
             if line == expected {
                 return Ok(());
             }
@@ -105,7 +128,9 @@ impl Clients {
     }
 
     fn failure(&self) -> Error {
-        Error::ClientsFailed { log: self.stderr_path.clone() }
+        Error::ClientsFailed {
+            log: self.stderr_path.clone(),
+        }
     }
 }
 

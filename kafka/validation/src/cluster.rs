@@ -1,13 +1,14 @@
 //! A cluster of released Kafka brokers on this machine.
 
-use crate::kafka::{Kafka, run_tool};
-use crate::proxy::{Gate, Proxy};
-use crate::{Action, Error, Plan, Result, read, write};
 use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
+
+use crate::kafka::{Kafka, run_tool};
+use crate::proxy::{Gate, Proxy};
+use crate::{Action, Error, Plan, Result, read, write};
 
 const LOG_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -32,7 +33,14 @@ impl<'a> Cluster<'a> {
             std::fs::remove_dir_all(&folder).map_err(Error::file(&folder))?;
         }
         let (ports, proxies, processes) = Default::default();
-        let mut cluster = Cluster { kafka, plan, folder, ports, proxies, processes };
+        let mut cluster = Cluster {
+            kafka,
+            plan,
+            folder,
+            ports,
+            proxies,
+            processes,
+        };
         cluster.choose_ports(gate).map_err(Error::Port)?;
         Ok(cluster)
     }
@@ -45,7 +53,8 @@ impl<'a> Cluster<'a> {
             self.ports.insert(id, socket.local_addr()?.port());
             sockets.push(socket);
             if let Some(gate) = gate.clone().filter(|_| !self.is_zookeeper(id)) {
-                self.proxies.insert(id, Proxy::start(id, self.ports[&id], gate)?);
+                self.proxies
+                    .insert(id, Proxy::start(id, self.ports[&id], gate)?);
             }
         }
         Ok(())
@@ -60,18 +69,26 @@ impl<'a> Cluster<'a> {
             write(&self.properties(id), &(self.settings(id) + &overrides(id)))?;
             if !self.plan.has_zookeeper() {
                 let mut format = self.tool("kafka.tools.StorageTool");
-                format.args(["format", "-t", "AAAAAAAAAAAAAAAAAAAAAQ", "-c"]).arg(self.properties(id));
+                format
+                    .args(["format", "-t", "AAAAAAAAAAAAAAAAAAAAAQ", "-c"])
+                    .arg(self.properties(id));
                 run_tool("kafka-storage", &mut format)?;
             }
         }
         self.plan.nodes().try_for_each(|id| self.launch(id))?;
-        self.plan.brokers().try_for_each(|id| self.wait_for(id, " started (kafka.server.Kafka"))?;
+        self.plan
+            .brokers()
+            .try_for_each(|id| self.wait_for(id, " started (kafka.server.Kafka"))?;
         self.create_topic()
     }
 
     fn create_topic(&self) -> Result<()> {
         let version = &self.kafka.version;
-        let package = if version.is_at_least(3, 7) { "org.apache.kafka.tools" } else { "kafka.admin" };
+        let package = if version.is_at_least(3, 7) {
+            "org.apache.kafka.tools"
+        } else {
+            "kafka.admin"
+        };
         let mut create = self.tool(&format!("{package}.TopicCommand"));
         if version.is_at_least(3, 0) {
             create.args(["--bootstrap-server", &self.servers()]);
@@ -85,7 +102,12 @@ impl<'a> Cluster<'a> {
             "--replica-assignment",
             &self.plan.replica_assignment(),
         ]);
-        create.args(self.plan.topic_properties.lines().flat_map(|setting| ["--config", setting]));
+        create.args(
+            self.plan
+                .topic_properties
+                .lines()
+                .flat_map(|setting| ["--config", setting]),
+        );
         run_tool("kafka-topics", &mut create)
     }
 
@@ -103,7 +125,11 @@ impl<'a> Cluster<'a> {
         while !read(&self.log(id)).is_ok_and(|log| log.contains(text)) {
             let has_exited = !matches!(self.process(id).try_wait(), Ok(None));
             if has_exited || start.elapsed() > LOG_TIMEOUT {
-                return Err(Error::MissingLogLine { node: id, text: text.to_owned(), log: self.log(id) });
+                return Err(Error::MissingLogLine {
+                    node: id,
+                    text: text.to_owned(),
+                    log: self.log(id),
+                });
             }
             std::thread::sleep(Duration::from_millis(50));
         }
@@ -117,12 +143,21 @@ impl<'a> Cluster<'a> {
 
     /// Returns a node's advertised address: that of its proxy, if it has one.
     pub fn address(&self, id: i32) -> String {
-        format!("127.0.0.1:{}", self.proxies.get(&id).map_or(self.ports[&id], |proxy| proxy.port))
+        format!(
+            "127.0.0.1:{}",
+            self.proxies
+                .get(&id)
+                .map_or(self.ports[&id], |proxy| proxy.port)
+        )
     }
 
     /// Returns the value for `bootstrap.servers`.
     pub fn servers(&self) -> String {
-        self.plan.brokers().map(|id| self.address(id)).collect::<Vec<_>>().join(",")
+        self.plan
+            .brokers()
+            .map(|id| self.address(id))
+            .collect::<Vec<_>>()
+            .join(",")
     }
 
     pub(crate) fn log(&self, id: i32) -> PathBuf {
@@ -142,7 +177,9 @@ impl<'a> Cluster<'a> {
     }
 
     fn process(&mut self, id: i32) -> &mut Child {
-        self.processes.get_mut(&id).expect("a plan names nodes that exist")
+        self.processes
+            .get_mut(&id)
+            .expect("a plan names nodes that exist")
     }
 
     fn settings(&self, id: i32) -> String {
@@ -153,8 +190,11 @@ impl<'a> Cluster<'a> {
                 "dataDir={data}\nclientPort={port}\nclientPortAddress=127.0.0.1\nadmin.enableServer=false\n"
             );
         }
-        let (role, name) =
-            if id == controller { ("controller", "CONTROLLER") } else { ("broker", "PLAINTEXT") };
+        let (role, name) = if id == controller {
+            ("controller", "CONTROLLER")
+        } else {
+            ("broker", "PLAINTEXT")
+        };
         let mut listeners = format!("{name}://127.0.0.1:{port}\n");
         // From 3.9 on, brokers fetch metadata from the address that the controller advertises.
         if id != controller || self.kafka.version.is_at_least(3, 9) {
@@ -170,7 +210,10 @@ impl<'a> Cluster<'a> {
             )
         };
         let common = include_str!("../server.properties");
-        format!("{common}{}{membership}listeners={listeners}log.dirs={data}\n", self.plan.server_properties)
+        format!(
+            "{common}{}{membership}listeners={listeners}log.dirs={data}\n",
+            self.plan.server_properties
+        )
     }
 
     fn launch(&mut self, id: i32) -> Result<()> {
@@ -180,8 +223,11 @@ impl<'a> Cluster<'a> {
             "kafka.Kafka"
         };
         let mut java = self.kafka.java(class, &self.log(id));
-        java.arg(self.properties(id)).stdout(Stdio::null()).stderr(Stdio::null());
-        self.processes.insert(id, java.spawn().map_err(Error::spawn("java"))?);
+        java.arg(self.properties(id))
+            .stdout(Stdio::null())
+            .stderr(Stdio::null());
+        self.processes
+            .insert(id, java.spawn().map_err(Error::spawn("java"))?);
         Ok(())
     }
 
@@ -201,10 +247,15 @@ impl<'a> Cluster<'a> {
                 return self.launch(id);
             }
         };
-        let sent = Command::new("kill").args([signal, &process.id().to_string()]).status();
+        let sent = Command::new("kill")
+            .args([signal, &process.id().to_string()])
+            .status();
         match sent {
             Ok(status) if status.success() => Ok(()),
-            _ => Err(Error::NodeExited { node: id, log: self.log(id) }),
+            _ => Err(Error::NodeExited {
+                node: id,
+                log: self.log(id),
+            }),
         }
     }
 }

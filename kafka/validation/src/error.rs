@@ -1,10 +1,11 @@
 //! The errors of this crate.
 
+use std::io;
+use std::path::{Path, PathBuf};
+
 use isrlab_scenarios::LoadError;
 use isrlab_sim::SelfCheckFailure;
 use isrlab_sim::cluster::SpecError;
-use std::io;
-use std::path::{Path, PathBuf};
 
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
@@ -16,7 +17,9 @@ pub enum Error {
     /// `feature` names the key or table of the scenario.
     #[error("{feature} cannot be applied to a real cluster")]
     Unsupported { feature: String },
-    #[error("failed to run `{program}` ({source}); real clusters need Maven and a Java Development Kit 17 or later")]
+    #[error(
+        "failed to run `{program}` ({source}); real clusters need Maven and a Java Development Kit 17 or later"
+    )]
     Spawn { program: String, source: io::Error },
     #[error("Java {version} is too old: install Java 17 or later")]
     JavaTooOld { version: String },
@@ -25,7 +28,11 @@ pub enum Error {
     #[error("failed to open a port: {0}")]
     Port(#[source] io::Error),
     #[error("node {node} did not log {text:?}, see {log}")]
-    MissingLogLine { node: i32, text: String, log: PathBuf },
+    MissingLogLine {
+        node: i32,
+        text: String,
+        log: PathBuf,
+    },
     #[error("node {node} exited unexpectedly, see {log}")]
     NodeExited { node: i32, log: PathBuf },
     #[error("the clients exited or timed out, see {log}")]
@@ -44,10 +51,16 @@ pub enum Error {
 
 impl Error {
     pub(crate) fn file(path: &Path) -> impl FnOnce(io::Error) -> Error {
-        move |source| Error::File { path: path.to_owned(), source }
+        move |source| Error::File {
+            path: path.to_owned(),
+            source,
+        }
     }
 
     pub(crate) fn spawn(program: &str) -> impl FnOnce(io::Error) -> Error {
-        move |source| Error::Spawn { program: program.to_owned(), source }
+        move |source| Error::Spawn {
+            program: program.to_owned(),
+            source,
+        }
     }
 }

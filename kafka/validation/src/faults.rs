@@ -5,7 +5,10 @@ use isrlab_sim::engine::SimTime;
 
 /// Returns whether the proxies apply this fault. Other faults are signals to a process.
 pub fn is_network_fault(fault: &FaultKind) -> bool {
-    matches!(fault, FaultKind::LinkDelay { .. } | FaultKind::LinkStall { .. } | FaultKind::Partition { .. })
+    matches!(
+        fault,
+        FaultKind::LinkDelay { .. } | FaultKind::LinkStall { .. } | FaultKind::Partition { .. }
+    )
 }
 
 /// Returns the start time of each repetition of a fault.

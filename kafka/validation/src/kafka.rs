@@ -1,9 +1,11 @@
 //! The released jars of a Kafka version.
 
-use crate::{Error, Result, read, write};
-use isrlab_sim::protocol::Profile;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+
+use isrlab_sim::protocol::Profile;
+
+use crate::{Error, Result, read, write};
 
 /// A release of Kafka, and the profile that simulates it.
 #[derive(Clone)]
@@ -18,13 +20,21 @@ impl std::str::FromStr for Version {
     type Err = Error;
 
     fn from_str(name: &str) -> Result<Version> {
-        let numbers: Vec<u32> = name.split('.').map(str::parse).collect::<Result<_, _>>().unwrap_or_default();
+        let numbers: Vec<u32> = name
+            .split('.')
+            .map(str::parse)
+            .collect::<Result<_, _>>()
+            .unwrap_or_default();
         let minor = name.rsplit_once('.').map_or("", |(minor, _)| minor);
-        let profile = [name, minor].into_iter().find_map(|name| format!("kafka-{name}").parse().ok());
+        let profile = [name, minor]
+            .into_iter()
+            .find_map(|name| format!("kafka-{name}").parse().ok());
         match (profile, &numbers[..]) {
-            (Some(profile), [0, 10 | 11, _, _] | [1..=u32::MAX, _, _]) => {
-                Ok(Version { name: name.to_owned(), profile, numbers })
-            }
+            (Some(profile), [0, 10 | 11, _, _] | [1..=u32::MAX, _, _]) => Ok(Version {
+                name: name.to_owned(),
+                profile,
+                numbers,
+            }),
             _ => Err(Error::UnknownVersion),
         }
     }
@@ -54,9 +64,14 @@ impl Kafka {
         check_java()?;
         let version = &release.name;
         let folder = std::path::absolute(folder.join(version)).map_err(Error::file(folder))?;
-        let scala = if release.is_at_least(2, 4) { "2.13" } else { "2.11" };
-        let pom =
-            include_str!("../pom.xml").replace("KAFKA_VERSION", version).replace("SCALA_VERSION", scala);
+        let scala = if release.is_at_least(2, 4) {
+            "2.13"
+        } else {
+            "2.11"
+        };
+        let pom = include_str!("../pom.xml")
+            .replace("KAFKA_VERSION", version)
+            .replace("SCALA_VERSION", scala);
         let (pom_file, file) = (folder.join("pom.xml"), folder.join("classpath"));
         let cached = read(&file).unwrap_or_default();
         let has_jars = !cached.is_empty() && std::env::split_paths(&cached).all(|jar| jar.exists());
@@ -64,44 +79,91 @@ impl Kafka {
             eprintln!("Downloading Kafka {version} with Maven");
             write(&pom_file, &pom)?;
             let mut maven = Command::new("mvn");
-            maven.args(["-q", "-B", "-Dstyle.color=never", "dependency:build-classpath", "-Dmdep.outputFile=classpath"]);
+            maven.args([
+                "-q",
+                "-B",
+                "-Dstyle.color=never",
+                "dependency:build-classpath",
+                "-Dmdep.outputFile=classpath",
+            ]);
             run_tool("Maven", maven.current_dir(&folder))?;
         }
         let classpath = format!("{}:{}", read(&file)?, folder.join("classes").display());
-        let kafka = Kafka { classpath, folder, version: release.clone() };
+        let kafka = Kafka {
+            classpath,
+            folder,
+            version: release.clone(),
+        };
         kafka.compile_clients()?;
         Ok(kafka)
     }
 
     fn compile_clients(&self) -> Result<()> {
         let mut javac = Command::new("javac");
-        javac.args(["-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", &self.classpath, "-d"]);
-        javac.arg(self.folder.join("classes")).current_dir(format!("{SOURCES}/java")).arg("Clients.java");
-        javac.args(self.version.is_at_least(4, 2).then_some("ShareClients.java"));
+        javac.args([
+            "-J-XX:TieredStopAtLevel=1",
+            "-proc:none",
+            "-cp",
+            &self.classpath,
+            "-d",
+        ]);
+        javac
+            .arg(self.folder.join("classes"))
+            .current_dir(format!("{SOURCES}/java"))
+            .arg("Clients.java");
+        javac.args(
+            self.version
+                .is_at_least(4, 2)
+                .then_some("ShareClients.java"),
+        );
         run_tool("javac", &mut javac)
     }
 
     pub(crate) fn java(&self, class: &str, log: &Path) -> Command {
         let mut java = Command::new("java");
-        java.args(["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Duser.timezone=UTC"])
-            .arg(format!("-Dlog4j2.configurationFile={SOURCES}/log4j2.xml"))
-            .arg(format!("-Disrlab.log={}", log.display()))
-            .args(["-cp", &self.classpath, class]);
+        java.args([
+            "-Xmx256m",
+            "-XX:+UseSerialGC",
+            "-XX:TieredStopAtLevel=1",
+            "-Duser.timezone=UTC",
+        ])
+        .arg(format!("-Dlog4j2.configurationFile={SOURCES}/log4j2.xml"))
+        .arg(format!("-Disrlab.log={}", log.display()))
+        .args(["-cp", &self.classpath, class]);
         java
     }
 }
 
 fn check_java() -> Result<()> {
-    let output = Command::new("java").arg("-version").output().map_err(Error::spawn("java"))?;
+    let output = Command::new("java")
+        .arg("-version")
+        .output()
+        .map_err(Error::spawn("java"))?;
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
     let version = text.split('"').nth(1).unwrap_or_default();
-    let major: u32 = version.split(['.', '-']).next().and_then(|major| major.parse().ok()).unwrap_or(0);
-    if major >= 17 { Ok(()) } else { Err(Error::JavaTooOld { version: version.to_owned() }) }
+    let major: u32 = version
+        .split(['.', '-'])
+        .next()
+        .and_then(|major| major.parse().ok())
+        .unwrap_or(0);
+    if major >= 17 {
+        Ok(())
+    } else {
+        Err(Error::JavaTooOld {
+            version: version.to_owned(),
+        })
+    }
 }
 
 /// Runs a command to its end. `tool` names it in the error.
 pub(crate) fn run_tool(tool: &'static str, command: &mut Command) -> Result<()> {
-    let result = command.output().map_err(Error::spawn(&command.get_program().to_string_lossy()))?;
+    let result = command
+        .output()
+        .map_err(Error::spawn(&command.get_program().to_string_lossy()))?;
     let output = String::from_utf8_lossy(&[result.stdout, result.stderr].concat()).into_owned();
-    if result.status.success() { Ok(()) } else { Err(Error::ToolFailed { tool, output }) }
+    if result.status.success() {
+        Ok(())
+    } else {
+        Err(Error::ToolFailed { tool, output })
+    }
 }

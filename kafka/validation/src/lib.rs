@@ -16,6 +16,8 @@ pub mod proxy;
 pub mod recording;
 mod run;
 
+use std::path::Path;
+
 pub use clients::Clients;
 pub use cluster::Cluster;
 pub use error::{Error, Result};
@@ -23,8 +25,6 @@ pub use kafka::{Kafka, Version};
 pub use plan::Plan;
 pub use recording::Action;
 pub use run::record;
-
-use std::path::Path;
 
 fn read(path: &Path) -> Result<String> {
     std::fs::read_to_string(path).map_err(Error::file(path))
@@ -36,5 +36,7 @@ fn read(path: &Path) -> Result<String> {
 /// [`Error::File`] if either event fails.
 pub fn write(path: &Path, text: &str) -> Result<()> {
     let folder = path.parent().unwrap_or(Path::new("."));
-    std::fs::create_dir_all(folder).and_then(|()| std::fs::write(path, text)).map_err(Error::file(path))
+    std::fs::create_dir_all(folder)
+        .and_then(|()| std::fs::write(path, text))
+        .map_err(Error::file(path))
 }

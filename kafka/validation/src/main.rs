@@ -1,11 +1,12 @@
 //! The command line of the test harness.
 
+use std::path::PathBuf;
+use std::process::ExitCode;
+
 use clap::Parser;
 use isrlab_scenarios::Scenario;
 use isrlab_validation::compare::Comparison;
 use isrlab_validation::{Error, Kafka, Plan, Result, Version, record, write};
-use std::path::PathBuf;
-use std::process::ExitCode;
 
 /// Run scenarios on real Kafka clusters on this machine, and compare them with the simulator.
 ///
@@ -23,7 +24,11 @@ struct Args {
     #[arg(long, value_name = "N", default_value = "1", value_parser = clap::value_parser!(u32).range(1..))]
     repeat: u32,
     /// Folder for the recordings; each run gets the next free number
-    #[arg(long, value_name = "DIR", default_value = "target/validation/recordings")]
+    #[arg(
+        long,
+        value_name = "DIR",
+        default_value = "target/validation/recordings"
+    )]
     out: PathBuf,
     /// Folder for jars, data and logs of the brokers
     #[arg(long, value_name = "DIR", default_value = "target/validation")]
@@ -47,21 +52,39 @@ fn run(args: &Args) -> Result<bool> {
     let mut scenarios = Vec::new();
     for path in &args.scenarios {
         let scenario = Scenario::from_path(path)?;
-        Plan::new(&scenario, &args.kafka).inspect_err(|_| eprintln!("Cannot run {}", path.display()))?;
+        Plan::new(&scenario, &args.kafka)
+            .inspect_err(|_| eprintln!("Cannot run {}", path.display()))?;
         scenarios.push(scenario);
     }
-    std::fs::create_dir_all(&args.out).map_err(|source| Error::File { path: args.out.clone(), source })?;
+    std::fs::create_dir_all(&args.out).map_err(|source| Error::File {
+        path: args.out.clone(),
+        source,
+    })?;
     let kafka = Kafka::install(&args.kafka, &args.work)?;
     let mut agree = true;
     for scenario in &scenarios {
-        let path =
-            |repetition: u32| args.out.join(format!("{}-{}-{repetition}.json", scenario.name(), args.kafka.name));
-        for repetition in (1..).filter(|&number| !path(number).exists()).take(args.repeat as usize) {
+        let path = |repetition: u32| {
+            args.out.join(format!(
+                "{}-{}-{repetition}.json",
+                scenario.name(),
+                args.kafka.name
+            ))
+        };
+        for repetition in (1..)
+            .filter(|&number| !path(number).exists())
+            .take(args.repeat as usize)
+        {
             eprintln!("Running {} on Kafka {}", scenario.name(), args.kafka.name);
-            let seed = ("seed".to_owned(), (scenario.seed() + u64::from(repetition - 1)).to_string());
+            let seed = (
+                "seed".to_owned(),
+                (scenario.seed() + u64::from(repetition - 1)).to_string(),
+            );
             let seeded = scenario.with_overrides(&[seed])?;
             let recording = record(&kafka, &Plan::new(&seeded, &args.kafka)?, repetition)?;
-            write(&path(repetition), &format!("{:#}\n", serde_json::json!(recording)))?;
+            write(
+                &path(repetition),
+                &format!("{:#}\n", serde_json::json!(recording)),
+            )?;
             let comparison = Comparison::new(recording, scenario)?;
             println!("{}\n\n{comparison}", path(repetition).display());
             agree &= comparison.differences.is_empty();

@@ -1,11 +1,13 @@
 //! Applies a scenario's link latencies and network faults as delays in the proxies.
 
-use crate::faults::{is_network_fault, start_times};
-use crate::proxy::{Gate, Message};
-use isrlab_sim::cluster::spec::{ClusterSpec, FaultKind, LinkEnd, LinkSelector, LinkSpec, Node};
-use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
+
+use isrlab_sim::cluster::spec::{ClusterSpec, FaultKind, LinkEnd, LinkSelector, LinkSpec, Node};
+use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
+
+use crate::faults::{is_network_fault, start_times};
+use crate::proxy::{Gate, Message};
 
 /// Returns the links that differ from the defaults, with their names. Default links get no extra delay.
 pub fn custom_links(spec: &ClusterSpec) -> Vec<(&str, &LinkSpec)> {
@@ -17,13 +19,25 @@ pub fn custom_links(spec: &ClusterSpec) -> Vec<(&str, &LinkSpec)> {
     let changed = defaults
         .into_iter()
         .filter(|(_, link, us)| **link != LinkSpec::constant(SimDuration::from_micros(*us)));
-    let others = spec.links.overrides.iter().map(|other| (other.name.as_str(), &other.link));
-    changed.map(|(name, link, _)| (name, link)).chain(others).collect()
+    let others = spec
+        .links
+        .overrides
+        .iter()
+        .map(|other| (other.name.as_str(), &other.link));
+    changed
+        .map(|(name, link, _)| (name, link))
+        .chain(others)
+        .collect()
 }
 
 /// Returns a gate that delays messages from `start` until the scenario ends, or `None` if no proxy is needed.
 pub fn gate(spec: ClusterSpec, controller: i32, start: Arc<OnceLock<Instant>>) -> Option<Gate> {
-    if custom_links(&spec).is_empty() && !spec.faults.iter().any(|fault| is_network_fault(&fault.kind)) {
+    if custom_links(&spec).is_empty()
+        && !spec
+            .faults
+            .iter()
+            .any(|fault| is_network_fault(&fault.kind))
+    {
         return None;
     }
     Some(Arc::new(move |message: &Message| {
@@ -34,7 +48,8 @@ pub fn gate(spec: ClusterSpec, controller: i32, start: Arc<OnceLock<Instant>>) -
             (message.follower(), Node::Broker(message.server))
         };
         let client = broker.map_or_else(|| Node::Client(message.client.clone()), Node::Broker);
-        let sent = SimTime::from_nanos(message.sent.saturating_duration_since(start).as_nanos() as u64);
+        let sent =
+            SimTime::from_nanos(message.sent.saturating_duration_since(start).as_nanos() as u64);
         let arrives = arrival(&spec, [&client, &server], message.is_response, sent);
         let arrives = Duration::from_nanos(arrives.as_nanos().min(spec.duration.as_nanos()));
         std::thread::sleep(arrives.saturating_sub(start.elapsed()));
@@ -44,23 +59,35 @@ pub fn gate(spec: ClusterSpec, controller: i32, start: Arc<OnceLock<Instant>>) -
 /// Returns the time at which a message arrives. `ends` are the client and the server of its connection.
 fn arrival(spec: &ClusterSpec, ends: [&Node; 2], is_response: bool, sent: SimTime) -> SimTime {
     let link = link_between(spec, ends);
-    let (latency, [sender, receiver]) =
-        if is_response { (link.response_latency, [ends[1], ends[0]]) } else { (link.request_latency, ends) };
+    let (latency, [sender, receiver]) = if is_response {
+        (link.response_latency, [ends[1], ends[0]])
+    } else {
+        (link.request_latency, ends)
+    };
     let Distribution::Constant(mut latency) = latency else {
         unreachable!("the plan rejects other latencies")
     };
     let mut held_until = sent;
     for fault in &spec.faults {
         let last_start = start_times(fault, spec).take_while(|at| *at <= sent).last();
-        let Some(end) = last_start.map(|at| at + fault.kind.length()).filter(|end| sent < *end) else { continue };
-        let selects = |link: &LinkSelector| selector_matches(link.client.as_ref(), link.broker, ends);
+        let Some(end) = last_start
+            .map(|at| at + fault.kind.length())
+            .filter(|end| sent < *end)
+        else {
+            continue;
+        };
+        let selects =
+            |link: &LinkSelector| selector_matches(link.client.as_ref(), link.broker, ends);
         let crosses = |from: &[Node], to: &[Node]| from.contains(sender) && to.contains(receiver);
         match &fault.kind {
             FaultKind::LinkDelay { link, extra, .. } if selects(link) => latency += *extra,
             FaultKind::LinkStall { link, .. } if selects(link) => held_until = held_until.max(end),
-            FaultKind::Partition { from, to, both_ways, .. }
-                if crosses(from, to) || (*both_ways && crosses(to, from)) =>
-            {
+            FaultKind::Partition {
+                from,
+                to,
+                both_ways,
+                ..
+            } if crosses(from, to) || (*both_ways && crosses(to, from)) => {
                 held_until = held_until.max(end);
             }
             _ => {}
@@ -70,7 +97,11 @@ fn arrival(spec: &ClusterSpec, ends: [&Node; 2], is_response: bool, sent: SimTim
 }
 
 fn link_between<'a>(spec: &'a ClusterSpec, ends: [&Node; 2]) -> &'a LinkSpec {
-    let other = spec.links.overrides.iter().find(|other| selector_matches(Some(&other.client), other.broker, ends));
+    let other = spec
+        .links
+        .overrides
+        .iter()
+        .find(|other| selector_matches(Some(&other.client), other.broker, ends));
     match (other, ends) {
         (Some(other), _) => &other.link,
         (_, [_, Node::Controller]) => &spec.controller_link,
@@ -100,10 +131,18 @@ mod tests {
         let scenario = isrlab_scenarios::Scenario::parse(text, "stall").unwrap();
         let spec = scenario.cluster_spec(&scenario.variants()[0]).unwrap();
         let arrives = |follower, is_response, ms| {
-            arrival(&spec, [&Node::Broker(follower), &Node::Broker(1)], is_response, SimTime::from_millis(ms))
-                .as_millis()
+            arrival(
+                &spec,
+                [&Node::Broker(follower), &Node::Broker(1)],
+                is_response,
+                SimTime::from_millis(ms),
+            )
+            .as_millis()
         };
-        assert_eq!([500, 1_500, 2_500, 4_000].map(|ms| arrives(3, false, ms)), [501, 2_000, 2_501, 5_000]);
+        assert_eq!(
+            [500, 1_500, 2_500, 4_000].map(|ms| arrives(3, false, ms)),
+            [501, 2_000, 2_501, 5_000]
+        );
         assert_eq!(arrives(2, true, 1_500), 1_507);
     }
 }

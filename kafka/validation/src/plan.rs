@@ -1,8 +1,5 @@
 //! Translates a scenario for a real cluster, and rejects the features that cannot be applied there.
 
-use crate::faults::{is_network_fault, start_times};
-use crate::network::custom_links;
-use crate::{Action, Error, Result, Version};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::cluster::clock::TimestampUnit;
 use isrlab_sim::cluster::spec::{
@@ -11,6 +8,10 @@ use isrlab_sim::cluster::spec::{
 };
 use isrlab_sim::engine::{Distribution, SimTime};
 use isrlab_sim::protocol::timestamp::TimestampRules;
+
+use crate::faults::{is_network_fault, start_times};
+use crate::network::custom_links;
+use crate::{Action, Error, Result, Version};
 
 pub(crate) struct ScheduledAction {
     /// Milliseconds since the start of the scenario.
@@ -42,18 +43,32 @@ impl Plan {
         check_cluster(&spec, version)?;
         check_links(&spec)?;
         let mut server_properties = scenario.server_properties();
-        if let Some(other) = server_properties.lines().find_map(|line| line.strip_prefix("# ")) {
+        if let Some(other) = server_properties
+            .lines()
+            .find_map(|line| line.strip_prefix("# "))
+        {
             return unsupported(format!("{other}, and"));
         }
         let (share_load, share_settings) = share_group(&spec, version)?;
         server_properties += &share_settings;
-        let client = |table, name: &str| format!("client.id={name}\n{}", scenario.properties_of(table, name));
-        let consumer =
-            client("consumer", spec.consumers.first().map_or("consumer", |consumer| &consumer.name));
+        let client = |table, name: &str| {
+            format!("client.id={name}\n{}", scenario.properties_of(table, name))
+        };
+        let consumer = client(
+            "consumer",
+            spec.consumers
+                .first()
+                .map_or("consumer", |consumer| &consumer.name),
+        );
         // A request has one batch per partition, and a batch of size 0 takes one record.
-        let batching = if spec.producers[0].settings.arrival_is_request { "batch.size=0\n" } else { "" };
-        let controller =
-            (1..).find(|id| spec.brokers.iter().all(|broker| broker.id != *id)).expect("a free id");
+        let batching = if spec.producers[0].settings.arrival_is_request {
+            "batch.size=0\n"
+        } else {
+            ""
+        };
+        let controller = (1..)
+            .find(|id| spec.brokers.iter().all(|broker| broker.id != *id))
+            .expect("a free id");
         Ok(Plan {
             name: scenario.name().to_owned(),
             controller,
@@ -61,8 +76,14 @@ impl Plan {
             server_properties,
             topic_properties: scenario.properties_of("topic", &spec.topics[0].name),
             client_properties: [
-                ("load", load_properties(&spec, scenario.seed())? + &share_load),
-                ("producer", client("producer", &spec.producers[0].name) + batching),
+                (
+                    "load",
+                    load_properties(&spec, scenario.seed())? + &share_load,
+                ),
+                (
+                    "producer",
+                    client("producer", &spec.producers[0].name) + batching,
+                ),
                 ("consumer", format!("enable.auto.commit=false\n{consumer}")),
             ],
             spec,
@@ -100,7 +121,9 @@ impl Plan {
 /// Fails with the first feature that is marked as used. The error names it with `prefix` in front.
 fn reject(prefix: &str, features: &[(&str, bool)]) -> Result<()> {
     let found = features.iter().find(|(_, is_used)| *is_used);
-    found.map_or(Ok(()), |(feature, _)| unsupported(format!("{prefix}{feature}")))
+    found.map_or(Ok(()), |(feature, _)| {
+        unsupported(format!("{prefix}{feature}"))
+    })
 }
 
 fn unsupported<T>(feature: String) -> Result<T> {
@@ -112,28 +135,54 @@ fn check_cluster(spec: &ClusterSpec, version: &Version) -> Result<()> {
         "",
         &[
             ("more than one [[topic]]", spec.topics.len() > 1),
-            ("more or fewer than one [[producer]]", spec.producers.len() != 1),
+            (
+                "more or fewer than one [[producer]]",
+                spec.producers.len() != 1,
+            ),
             ("more than one [[consumer]]", spec.consumers.len() > 1),
-            ("more than one [[share-group]]", spec.lag.share_groups.len() > 1),
+            (
+                "more than one [[share-group]]",
+                spec.lag.share_groups.len() > 1,
+            ),
             ("[[mirror]]", !spec.lag.mirrors.is_empty()),
-            ("a change by `defects` or `fixed`", spec.profile.defects != version.profile.defects),
+            (
+                "a change by `defects` or `fixed`",
+                spec.profile.defects != version.profile.defects,
+            ),
         ],
     )?;
-    if let Some(broker) = spec.brokers.iter().find(|broker| **broker != BrokerSpec::new(broker.id)) {
-        return unsupported(format!("broker.{}: a simulated speed, clock or timer", broker.id));
+    if let Some(broker) = spec
+        .brokers
+        .iter()
+        .find(|broker| **broker != BrokerSpec::new(broker.id))
+    {
+        return unsupported(format!(
+            "broker.{}: a simulated speed, clock or timer",
+            broker.id
+        ));
     }
     for consumer in &spec.consumers {
-        let keys = [("rate", !consumer.record_time.is_zero()), ("partition", consumer.partition.is_some())];
+        let keys = [
+            ("rate", !consumer.record_time.is_zero()),
+            ("partition", consumer.partition.is_some()),
+        ];
         reject(&format!("consumer.{}.", consumer.name), &keys)?;
     }
     let topic = &spec.topics[0];
-    let rules = if version.is_at_least(0, 11) { TimestampRules::V2024 } else { TimestampRules::V0_10 };
+    let rules = if version.is_at_least(0, 11) {
+        TimestampRules::V2024
+    } else {
+        TimestampRules::V0_10
+    };
     reject(
         &format!("topic.{}.", topic.name),
         &[
             (
                 "start",
-                topic.partitions.iter().any(|partition| partition.start != PartitionStart::Established),
+                topic
+                    .partitions
+                    .iter()
+                    .any(|partition| partition.start != PartitionStart::Established),
             ),
             (
                 "timestamp.rules of another version",
@@ -150,8 +199,14 @@ fn check_links(spec: &ClusterSpec) -> Result<()> {
             &format!("link.{name}"),
             &[
                 (".bandwidth", link.bandwidth.is_some()),
-                (": a random latency", is_random(link.request_latency) || is_random(link.response_latency)),
-                (" with ZooKeeper", name == "controller" && spec.profile.controller.has_zookeeper()),
+                (
+                    ": a random latency",
+                    is_random(link.request_latency) || is_random(link.response_latency),
+                ),
+                (
+                    " with ZooKeeper",
+                    name == "controller" && spec.profile.controller.has_zookeeper(),
+                ),
             ],
         )
     })
@@ -161,9 +216,18 @@ fn check_links(spec: &ClusterSpec) -> Result<()> {
 fn load_properties(spec: &ClusterSpec, seed: u64) -> Result<String> {
     let (topic, producer) = (&spec.topics[0], &spec.producers[0]);
     let (first, interval, until, is_poisson) = match producer.arrivals {
-        Arrivals::Constant { first, interval, until } => (first, interval, until, false),
+        Arrivals::Constant {
+            first,
+            interval,
+            until,
+        } => (first, interval, until, false),
         Arrivals::Poisson { start, mean, until } => (start, mean, until, true),
-        _ => return unsupported(format!("producer.{}.arrivals other than constant and poisson", producer.name)),
+        _ => {
+            return unsupported(format!(
+                "producer.{}.arrivals other than constant and poisson",
+                producer.name
+            ));
+        }
     };
     reject(
         &format!("producer.{}.", producer.name),
@@ -174,7 +238,10 @@ fn load_properties(spec: &ClusterSpec, seed: u64) -> Result<String> {
                 producer.settings.arrival_is_request && topic.partitions.len() > 1,
             ),
             ("records", producer.records_per_arrival != 1),
-            ("timestamp.unit", producer.timestamps.unit != TimestampUnit::Milliseconds),
+            (
+                "timestamp.unit",
+                producer.timestamps.unit != TimestampUnit::Milliseconds,
+            ),
         ],
     )?;
     Ok(format!(
@@ -193,16 +260,24 @@ fn load_properties(spec: &ClusterSpec, seed: u64) -> Result<String> {
 
 /// Returns the properties for `ShareClients.java`, and those for the brokers.
 fn share_group(spec: &ClusterSpec, version: &Version) -> Result<(String, String)> {
-    let Some(group) = spec.lag.share_groups.first() else { return Ok(Default::default()) };
+    let Some(group) = spec.lag.share_groups.first() else {
+        return Ok(Default::default());
+    };
     reject(
         &format!("share-group.{}", group.name),
         &[
             (" before Kafka 4.2", !version.is_at_least(4, 2)),
-            (" on a topic with several partitions", spec.topics[0].partitions.len() > 1),
+            (
+                " on a topic with several partitions",
+                spec.topics[0].partitions.len() > 1,
+            ),
             (".forget.every", group.forget_every.is_some()),
             (".write.latency", !group.write_latency.is_zero()),
             (".describe.gap", !group.describe_gap.is_zero()),
-            (".describe.first", group.first_reading != FirstReading::Summary),
+            (
+                ".describe.first",
+                group.first_reading != FirstReading::Summary,
+            ),
             (".fencing", !group.fencing),
             (".state.version", group.written_before_upgrade),
             (".fail.overs", !group.fail_overs.is_empty()),
@@ -253,12 +328,18 @@ fn actions(spec: &ClusterSpec, controller: i32) -> Result<Vec<ScheduledAction>> 
             ],
         )?;
         let (begin, end, after) = match fault.kind {
-            FaultKind::Pause { length, .. } | FaultKind::ControllerFailover { pauses: true, length } => {
-                (Action::Pause, Action::Resume, Some(length))
+            FaultKind::Pause { length, .. }
+            | FaultKind::ControllerFailover {
+                pauses: true,
+                length,
+            } => (Action::Pause, Action::Resume, Some(length)),
+            FaultKind::ControllerFailover { length, .. } => {
+                (Action::Kill, Action::Start, Some(length))
             }
-            FaultKind::ControllerFailover { length, .. } => (Action::Kill, Action::Start, Some(length)),
             FaultKind::Crash { restart_after, .. } => (Action::Kill, Action::Start, restart_after),
-            FaultKind::Shutdown { restart_after, .. } => (Action::Terminate, Action::Start, restart_after),
+            FaultKind::Shutdown { restart_after, .. } => {
+                (Action::Terminate, Action::Start, restart_after)
+            }
             _ if is_network_fault(&fault.kind) => continue,
             _ => {
                 return unsupported(format!(
@@ -269,11 +350,22 @@ fn actions(spec: &ClusterSpec, controller: i32) -> Result<Vec<ScheduledAction>> 
             }
         };
         let BrokerRef::Id(node) = fault.kind.broker().unwrap_or(controller.into()) else {
-            return unsupported(format!("fault.{}.broker: a role instead of an id", fault.name));
+            return unsupported(format!(
+                "fault.{}.broker: a role instead of an id",
+                fault.name
+            ));
         };
         for at in start_times(fault, spec) {
-            actions.push(ScheduledAction { at_ms: at.as_millis(), action: begin, node });
-            actions.extend(after.map(|after| ScheduledAction { at_ms: (at + after).as_millis(), action: end, node }));
+            actions.push(ScheduledAction {
+                at_ms: at.as_millis(),
+                action: begin,
+                node,
+            });
+            actions.extend(after.map(|after| ScheduledAction {
+                at_ms: (at + after).as_millis(),
+                action: end,
+                node,
+            }));
         }
     }
     actions.sort_by_key(|action| action.at_ms);

@@ -1,6 +1,8 @@
 //! A proxy in front of a broker or controller. It delays messages, and never changes or reorders them.
 
-use std::io::{self, Read, Write};
+use std::io::{
+    Read, Write, {self},
+};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
@@ -26,7 +28,12 @@ pub struct Message {
 impl Message {
     /// Returns the broker whose replica fetcher opened the connection.
     pub fn follower(&self) -> Option<i32> {
-        self.client.strip_prefix("broker-")?.split_once("-fetcher-")?.0.parse().ok()
+        self.client
+            .strip_prefix("broker-")?
+            .split_once("-fetcher-")?
+            .0
+            .parse()
+            .ok()
     }
 
     /// Returns the broker that opened this connection to the controller.
@@ -46,13 +53,29 @@ pub(crate) struct Proxy {
 impl Proxy {
     pub fn start(server: i32, server_port: u16, gate: Gate) -> io::Result<Proxy> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
-        let proxy = Proxy { port: listener.local_addr()?.port(), is_stopped: Arc::default() };
+        let proxy = Proxy {
+            port: listener.local_addr()?.port(),
+            is_stopped: Arc::default(),
+        };
         let is_stopped = proxy.is_stopped.clone();
         spawn(move || {
-            for client in listener.incoming().flatten().take_while(|_| !is_stopped.load(Ordering::Relaxed)) {
-                let Ok(node) = TcpStream::connect(("127.0.0.1", server_port)) else { continue };
+            for client in listener
+                .incoming()
+                .flatten()
+                .take_while(|_| !is_stopped.load(Ordering::Relaxed))
+            {
+                let Ok(node) = TcpStream::connect(("127.0.0.1", server_port)) else {
+                    continue;
+                };
                 let (client, node, header) = (Arc::new(client), Arc::new(node), Header::default());
-                forward(client.clone(), node.clone(), server, false, header.clone(), gate.clone());
+                forward(
+                    client.clone(),
+                    node.clone(),
+                    server,
+                    false,
+                    header.clone(),
+                    gate.clone(),
+                );
                 forward(node, client, server, true, header, gate.clone());
             }
         });
@@ -72,7 +95,14 @@ impl Drop for Proxy {
 type Header = Arc<Mutex<(i16, String)>>;
 
 /// Reads in one thread and writes in another, so that the delays of messages overlap as on a real link.
-fn forward(from: Arc<TcpStream>, to: Arc<TcpStream>, server: i32, is_response: bool, header: Header, gate: Gate) {
+fn forward(
+    from: Arc<TcpStream>,
+    to: Arc<TcpStream>,
+    server: i32,
+    is_response: bool,
+    header: Header,
+    gate: Gate,
+) {
     let (sender, in_flight) = mpsc::channel();
     spawn(move || {
         while let Ok(frame) = read_frame(&from) {
@@ -81,7 +111,16 @@ fn forward(from: Arc<TcpStream>, to: Arc<TcpStream>, server: i32, is_response: b
                 *header = parse_header(&frame).unwrap_or_default();
             }
             let (api, client) = header.clone();
-            let _ = sender.send((Message { client, api, server, is_response, sent: Instant::now() }, frame));
+            let _ = sender.send((
+                Message {
+                    client,
+                    api,
+                    server,
+                    is_response,
+                    sent: Instant::now(),
+                },
+                frame,
+            ));
         }
     });
     spawn(move || {
@@ -98,7 +137,9 @@ fn read_frame(mut stream: &TcpStream) -> io::Result<Vec<u8>> {
     let mut length = [0; 4];
     stream.read_exact(&mut length)?;
     let mut frame = length.to_vec();
-    stream.take(u32::from_be_bytes(length).into()).read_to_end(&mut frame)?;
+    stream
+        .take(u32::from_be_bytes(length).into())
+        .read_to_end(&mut frame)?;
     Ok(frame)
 }
 

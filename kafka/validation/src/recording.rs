@@ -1,7 +1,8 @@
 //! The JSON format of a recorded run. Times are milliseconds since the start of the scenario.
 
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
 
 /// One run of a scenario on a real cluster.
 #[derive(Default, Serialize, Deserialize)]
@@ -45,13 +46,19 @@ impl Recording {
 
     /// Returns the first time that `action` was applied to a broker, or to the controller if `broker` is `None`.
     pub fn action_ms(&self, action: Action, broker: Option<i32>) -> Option<i64> {
-        let found = self.actions.iter().find(|other| other.action == action && other.broker() == broker);
+        let found = self
+            .actions
+            .iter()
+            .find(|other| other.action == action && other.broker() == broker);
         found.map(|found| found.at_ms)
     }
 
     /// Returns the last time that a restarted controller became active.
     pub fn controller_active_ms(&self) -> Option<i64> {
-        self.events.iter().rfind(|event| event.kind == EventKind::ControllerLeader).map(|event| event.at_ms)
+        self.events
+            .iter()
+            .rfind(|event| event.kind == EventKind::ControllerLeader)
+            .map(|event| event.at_ms)
     }
 }
 
@@ -93,19 +100,44 @@ pub struct Event {
 }
 
 #[derive(PartialEq, Serialize, Deserialize)]
-#[serde(tag = "event", rename_all = "kebab-case", rename_all_fields = "camelCase")]
+#[serde(
+    tag = "event",
+    rename_all = "kebab-case",
+    rename_all_fields = "camelCase"
+)]
 pub enum EventKind {
-    Fenced { broker: i32 },
-    Unfenced { broker: i32 },
-    Registered { broker: i32 },
-    RegistrationRefused { broker: i32 },
-    ControlledShutdown { broker: i32 },
+    Fenced {
+        broker: i32,
+    },
+    Unfenced {
+        broker: i32,
+    },
+    Registered {
+        broker: i32,
+    },
+    RegistrationRefused {
+        broker: i32,
+    },
+    ControlledShutdown {
+        broker: i32,
+    },
     /// `by` is `controller`, or `leader` and an id.
-    Isr { partitions: BTreeSet<usize>, to: BTreeSet<i32>, by: String },
+    Isr {
+        partitions: BTreeSet<usize>,
+        to: BTreeSet<i32>,
+        by: String,
+    },
     /// `to` is -1 if the partitions have no leader.
-    Leader { partitions: BTreeSet<usize>, to: i32, leader_epoch: i32 },
+    Leader {
+        partitions: BTreeSet<usize>,
+        to: i32,
+        leader_epoch: i32,
+    },
     /// A follower deleted `records` from each of the partitions.
-    Truncated { partitions: BTreeSet<usize>, records: i64 },
+    Truncated {
+        partitions: BTreeSet<usize>,
+        records: i64,
+    },
     /// A controller became active.
     ControllerLeader,
     /// An event that is not compared.

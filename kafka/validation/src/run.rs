@@ -1,15 +1,19 @@
 //! Runs a plan on a real cluster, and records what happened.
 
-use crate::clients::ClientEvent;
-use crate::faults::is_network_fault;
-use crate::recording::{ClientStats, Event, EventKind, RecordCounts, RecordedAction, Recording, TimestampStats};
-use crate::{Clients, Cluster, Kafka, Plan, Result, network, read};
-use isrlab_kafka::logs::{Author, Change, Logs, parse_time};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 use std::thread::sleep;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+
+use isrlab_kafka::logs::{Author, Change, Logs, parse_time};
+
+use crate::clients::ClientEvent;
+use crate::faults::is_network_fault;
+use crate::recording::{
+    ClientStats, Event, EventKind, RecordCounts, RecordedAction, Recording, TimestampStats,
+};
+use crate::{Clients, Cluster, Kafka, Plan, Result, network, read};
 
 /// The time from the first acknowledgements to the start of the scenario. A JVM is slow at first.
 const WARM_UP: Duration = Duration::from_secs(8);
@@ -20,26 +24,49 @@ const WARM_UP: Duration = Duration::from_secs(8);
 /// If a process cannot be started, exits unexpectedly or times out, or its log cannot be read.
 pub fn record(kafka: &Kafka, plan: &Plan, repetition: u32) -> Result<Recording> {
     let started = Arc::new(OnceLock::new());
-    let mut cluster = Cluster::new(kafka, plan, network::gate(plan.spec.clone(), plan.controller, started.clone()))?;
+    let mut cluster = Cluster::new(
+        kafka,
+        plan,
+        network::gate(plan.spec.clone(), plan.controller, started.clone()),
+    )?;
     cluster.start(|_| String::new())?;
     let mut clients = Clients::start(&cluster)?;
     sleep(WARM_UP);
     clients.begin_scenario()?;
     let (start, started) = (unix_ms(), started.get_or_init(Instant::now));
     let sleep_until = |at_ms| sleep(Duration::from_millis(at_ms).saturating_sub(started.elapsed()));
-    let mut recording =
-        Recording { name: plan.name.clone(), kafka: Some(kafka.version.name.clone()), repetition, ..Recording::default() };
+    let mut recording = Recording {
+        name: plan.name.clone(),
+        kafka: Some(kafka.version.name.clone()),
+        repetition,
+        ..Recording::default()
+    };
     for scheduled in &plan.actions {
         sleep_until(scheduled.at_ms);
         let (action, node) = (scheduled.action, scheduled.node);
-        let target = if node == plan.controller { "controller".to_owned() } else { format!("broker {node}") };
-        recording.actions.push(RecordedAction { at_ms: unix_ms() - start, action, target });
+        let target = if node == plan.controller {
+            "controller".to_owned()
+        } else {
+            format!("broker {node}")
+        };
+        recording.actions.push(RecordedAction {
+            at_ms: unix_ms() - start,
+            action,
+            target,
+        });
         cluster.act(action, node)?;
     }
     sleep_until(plan.spec.duration.as_millis());
-    let mut recorder = Recorder { plan, window: start..unix_ms(), recording };
+    let mut recorder = Recorder {
+        plan,
+        window: start..unix_ms(),
+        recording,
+    };
     clients.finish()?;
-    let (paths, client_log) = (Vec::from_iter(plan.nodes().map(|id| cluster.log(id))), cluster.client_log());
+    let (paths, client_log) = (
+        Vec::from_iter(plan.nodes().map(|id| cluster.log(id))),
+        cluster.client_log(),
+    );
     drop(cluster);
 
     recorder.add_partition_changes(&Logs::read(&paths, Default::default())?);
@@ -53,7 +80,9 @@ pub fn record(kafka: &Kafka, plan: &Plan, repetition: u32) -> Result<Recording> 
 }
 
 fn unix_ms() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_millis() as i64)
+    SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .map_or(0, |time| time.as_millis() as i64)
 }
 
 /// Fills a recording from the logs and the clients' output.
@@ -70,18 +99,33 @@ fn broker_event(line: &str) -> Option<EventKind> {
     let patterns = [
         (", fenced=1,", EventKind::Fenced { broker }),
         (", fenced=-1,", EventKind::Unfenced { broker }),
-        (", inControlledShutdown=1,", EventKind::ControlledShutdown { broker }),
-        ("Replayed RegisterBrokerRecord ", EventKind::Registered { broker }),
-        ("returned error DUPLICATE_BROKER_REGISTRATION", EventKind::RegistrationRefused { broker }),
+        (
+            ", inControlledShutdown=1,",
+            EventKind::ControlledShutdown { broker },
+        ),
+        (
+            "Replayed RegisterBrokerRecord ",
+            EventKind::Registered { broker },
+        ),
+        (
+            "returned error DUPLICATE_BROKER_REGISTRATION",
+            EventKind::RegistrationRefused { broker },
+        ),
     ];
-    patterns.into_iter().find(|(pattern, _)| line.contains(pattern)).map(|(_, event)| event)
+    patterns
+        .into_iter()
+        .find(|(pattern, _)| line.contains(pattern))
+        .map(|(_, event)| event)
 }
 
 impl Recorder<'_> {
     /// Ignores an event outside the scenario. `at` is in milliseconds since 1970.
     fn add_event(&mut self, at: i64, kind: EventKind) {
         if self.window.contains(&at) {
-            self.recording.events.push(Event { at_ms: at - self.window.start, kind });
+            self.recording.events.push(Event {
+                at_ms: at - self.window.start,
+                kind,
+            });
         }
     }
 
@@ -91,38 +135,84 @@ impl Recorder<'_> {
         let number = |partition: usize| history.partitions[partition].number as usize;
         let is_own = |partition: usize| history.partitions[partition].topic == *topic;
         let mut isrs: BTreeMap<_, BTreeSet<usize>> = BTreeMap::new();
-        for change in history.changes.iter().filter(|change| is_own(change.partition)) {
+        for change in history
+            .changes
+            .iter()
+            .filter(|change| is_own(change.partition))
+        {
             let by = match change.by {
                 Author::Leader(leader) => format!("leader {leader}"),
                 Author::Controller | Author::Unknown => "controller".to_owned(),
             };
-            isrs.entry((decided_at(logs, change), &change.new_isr, by)).or_default().insert(number(change.partition));
+            isrs.entry((decided_at(logs, change), &change.new_isr, by))
+                .or_default()
+                .insert(number(change.partition));
         }
         for ((at, isr, by), partitions) in isrs {
-            self.add_event(at, EventKind::Isr { partitions, to: isr.iter().copied().collect(), by });
+            self.add_event(
+                at,
+                EventKind::Isr {
+                    partitions,
+                    to: isr.iter().copied().collect(),
+                    by,
+                },
+            );
         }
         let mut leaders: BTreeMap<_, BTreeSet<usize>> = BTreeMap::new();
-        for election in history.elections.iter().filter(|election| is_own(election.partition)) {
+        for election in history
+            .elections
+            .iter()
+            .filter(|election| is_own(election.partition))
+        {
             let key = (election.at, election.to.unwrap_or(-1), election.epoch);
-            leaders.entry(key).or_default().insert(number(election.partition));
+            leaders
+                .entry(key)
+                .or_default()
+                .insert(number(election.partition));
         }
         for ((at, to, leader_epoch), partitions) in leaders {
-            self.add_event(at, EventKind::Leader { partitions, to, leader_epoch });
+            self.add_event(
+                at,
+                EventKind::Leader {
+                    partitions,
+                    to,
+                    leader_epoch,
+                },
+            );
         }
-        let entries = logs.entries.all.iter().filter(|entry| entry.at < self.window.end);
+        let entries = logs
+            .entries
+            .all
+            .iter()
+            .filter(|entry| entry.at < self.window.end);
         self.recording.log = entries.map(|entry| entry.text.to_string()).collect();
     }
 
     /// Adds the broker events and timer phases in the log of one node.
     fn add_node_log(&mut self, node: i32, log: &str) {
-        let actions = self.recording.actions.iter().filter(|action| action.broker().is_none_or(|id| id == node));
-        let network_faults = self.plan.spec.faults.iter().filter(|fault| is_network_fault(&fault.kind));
-        let fault_times = actions.map(|action| action.at_ms).chain(network_faults.map(|fault| fault.at.as_millis() as i64));
-        let first_fault_ms = fault_times.min().unwrap_or(self.window.end - self.window.start);
+        let actions = self
+            .recording
+            .actions
+            .iter()
+            .filter(|action| action.broker().is_none_or(|id| id == node));
+        let network_faults = self
+            .plan
+            .spec
+            .faults
+            .iter()
+            .filter(|fault| is_network_fault(&fault.kind));
+        let fault_times = actions
+            .map(|action| action.at_ms)
+            .chain(network_faults.map(|fault| fault.at.as_millis() as i64));
+        let first_fault_ms = fault_times
+            .min()
+            .unwrap_or(self.window.end - self.window.start);
         // A restarted controller replays its whole log before it becomes active.
         let mut is_replaying = false;
         for line in log.lines() {
-            let Some(at) = parse_time(line, 0) else { continue };
+            let Some(at) = parse_time(line, 0) else {
+                continue;
+            };
             let at_ms = at - self.window.start;
             if line.contains("Creating new QuorumController") {
                 is_replaying = true;
@@ -137,7 +227,9 @@ impl Recorder<'_> {
                 && at_ms < 0
                 && let Some(period) = number_after(line, "period ")
             {
-                self.recording.isr_checks_ms.insert(node, at_ms.rem_euclid(period));
+                self.recording
+                    .isr_checks_ms
+                    .insert(node, at_ms.rem_euclid(period));
             }
             if line.contains("Sending broker heartbeat ") && at_ms < first_fault_ms {
                 self.recording.last_heartbeats_ms.insert(node, at_ms);
@@ -147,14 +239,25 @@ impl Recorder<'_> {
 
     fn add_client_events(&mut self, clients: &Clients) {
         let (window, recording) = (&self.window, &mut self.recording);
-        let first = clients.events("first").next().map_or(0, |event| event.number);
+        let first = clients
+            .events("first")
+            .next()
+            .map_or(0, |event| event.number);
         for partition in 0..self.plan.topic().partitions.len() {
-            let is_measured =
-                |event: &ClientEvent| event.partition == partition && event.number >= first && event.at < window.end;
-            let times = |kind| clients.events(kind).filter(is_measured).map(|event| event.at);
+            let is_measured = |event: &ClientEvent| {
+                event.partition == partition && event.number >= first && event.at < window.end
+            };
+            let times = |kind| {
+                clients
+                    .events(kind)
+                    .filter(is_measured)
+                    .map(|event| event.at)
+            };
             let stats = ClientStats {
                 longest_gap_ms: longest_gap(times("ack").collect()),
-                consumer_longest_gap_ms: longest_gap([window.start].into_iter().chain(times("read")).collect()),
+                consumer_longest_gap_ms: longest_gap(
+                    [window.start].into_iter().chain(times("read")).collect(),
+                ),
                 ..ClientStats::default()
             };
             recording.produce.insert(partition, stats);
@@ -167,10 +270,19 @@ impl Recorder<'_> {
             missing_at_end: clients.lost(),
             consumed_twice: clients.events("read").count() - consumed.len(),
         };
-        let in_window = |kind| clients.events(kind).filter(|event| window.contains(&event.at));
-        recording.share_lag = in_window("lag").map(|lag| (lag.at - window.start, lag.number)).collect();
+        let in_window = |kind| {
+            clients
+                .events(kind)
+                .filter(|event| window.contains(&event.at))
+        };
+        recording.share_lag = in_window("lag")
+            .map(|lag| (lag.at - window.start, lag.number))
+            .collect();
         if self.plan.topic().timestamps.is_some() {
-            let mut stats = TimestampStats { accepted: in_window("ack").count() as i64, ..TimestampStats::default() };
+            let mut stats = TimestampStats {
+                accepted: in_window("ack").count() as i64,
+                ..TimestampStats::default()
+            };
             // Kafka's error message gives the timestamp, and the allowed range by the broker's clock.
             for ClientEvent { error, .. } in in_window("failed") {
                 if let [Some(timestamp), Some(from), Some(to)] =
@@ -184,11 +296,21 @@ impl Recorder<'_> {
     }
 
     fn add_retried_errors(&mut self, client_log: &str) {
-        for line in client_log.lines().filter(|line| line.contains("Got error produce response")) {
-            let partition = line.split(" on topic-partition ").nth(1).and_then(|rest| rest.split(',').next());
+        for line in client_log
+            .lines()
+            .filter(|line| line.contains("Got error produce response"))
+        {
+            let partition = line
+                .split(" on topic-partition ")
+                .nth(1)
+                .and_then(|rest| rest.split(',').next());
             let partition = partition.and_then(|name| name.rsplit('-').next()?.parse().ok());
-            let error = line.split("Error: ").nth(1).and_then(|rest| rest.split(['.', ' ']).next());
-            if let (Some(partition), Some(error), Some(at)) = (partition, error, parse_time(line, 0))
+            let error = line
+                .split("Error: ")
+                .nth(1)
+                .and_then(|rest| rest.split(['.', ' ']).next());
+            if let (Some(partition), Some(error), Some(at)) =
+                (partition, error, parse_time(line, 0))
                 && self.window.contains(&at)
             {
                 let stats = self.recording.produce.entry(partition).or_default();
@@ -199,20 +321,32 @@ impl Recorder<'_> {
 }
 
 fn longest_gap(times: Vec<i64>) -> i64 {
-    times.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or(0)
+    times
+        .windows(2)
+        .map(|pair| pair[1] - pair[0])
+        .max()
+        .unwrap_or(0)
 }
 
 /// Returns the time at which an ISR change took effect.
 ///
 /// A leader logs a shrink when it sends the request. The controller may accept it much later.
 fn decided_at(logs: &Logs, change: &Change) -> i64 {
-    let pattern = format!(" has altered ISR for {}.", logs.history.partitions[change.partition]);
+    let pattern = format!(
+        " has altered ISR for {}.",
+        logs.history.partitions[change.partition]
+    );
     let entries = &logs.entries.all[change.entry..];
     let accepted = entries.iter().find(|entry| entry.text.contains(&pattern));
-    accepted.filter(|_| entries[0].text.contains("Shrinking ISR")).map_or(change.at, |entry| entry.at)
+    accepted
+        .filter(|_| entries[0].text.contains("Shrinking ISR"))
+        .map_or(change.at, |entry| entry.at)
 }
 
 fn number_after(line: &str, prefix: &str) -> Option<i64> {
     let rest = line.split(prefix).nth(1)?;
-    rest.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
+    rest.split(|c: char| !c.is_ascii_digit())
+        .next()?
+        .parse()
+        .ok()
 }

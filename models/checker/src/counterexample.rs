@@ -1,7 +1,7 @@
 //! Builds a [`Trace`] from the states on a violating path, and the reverse.
 
 use super::Describe;
-use crate::trace::{Change, ViolatedProperty, PropertyValue, Message, PathStep, Step, Trace};
+use crate::trace::{Change, Message, PathStep, PropertyValue, Step, Trace, ViolatedProperty};
 
 /// Returns a path of the model through `states`, with the actions between them.
 ///
@@ -21,42 +21,74 @@ pub(super) fn walk<M: Describe, S>(
         .into_iter()
         .find(|state| same(state, &states[0]))
         .expect("a path starts in an initial state");
-    let mut path = vec![PathStep { action: None, state: first }];
+    let mut path = vec![PathStep {
+        action: None,
+        state: first,
+    }];
     for wanted in &states[1..] {
         let mut steps = model.next_steps(&path[path.len() - 1].state).into_iter();
         let found = steps.find(|(_, next)| same(next, wanted));
-        let (action, state) = found.expect("each state of a path is a step away from the one before");
-        path.push(PathStep { action: Some(action), state });
+        let (action, state) =
+            found.expect("each state of a path is a step away from the one before");
+        path.push(PathStep {
+            action: Some(action),
+            state,
+        });
     }
     path
 }
 
 /// Returns the states and actions of a counterexample, or `None` if it is not from this model.
-pub fn retrace<M: Describe>(model: &M, trace: &Trace) -> Option<Vec<PathStep<M::State, M::Action>>> {
+pub fn retrace<M: Describe>(
+    model: &M,
+    trace: &Trace,
+) -> Option<Vec<PathStep<M::State, M::Action>>> {
     let (first, steps) = trace.steps.split_first()?;
-    model.init_states().into_iter().filter(|state| model.variables(state) == first.state).find_map(|state| {
-        let mut path = vec![PathStep { action: None, state }];
-        for step in steps {
-            let from = &path[path.len() - 1].state;
-            let (action, state) = model.next_steps(from).into_iter().find(|(action, next)| {
-                model.action_label(from, action) == step.action && model.variables(next) == step.state
-            })?;
-            path.push(PathStep { action: Some(action), state });
-        }
-        let property = model.property_info().iter().position(|property| property.name == trace.violated.name)?;
-        let violated = model.evaluate(&path[path.len() - 1].state).violated >> property & 1 == 1;
-        violated.then_some(path)
-    })
+    model
+        .init_states()
+        .into_iter()
+        .filter(|state| model.variables(state) == first.state)
+        .find_map(|state| {
+            let mut path = vec![PathStep {
+                action: None,
+                state,
+            }];
+            for step in steps {
+                let from = &path[path.len() - 1].state;
+                let (action, state) =
+                    model.next_steps(from).into_iter().find(|(action, next)| {
+                        model.action_label(from, action) == step.action
+                            && model.variables(next) == step.state
+                    })?;
+                path.push(PathStep {
+                    action: Some(action),
+                    state,
+                });
+            }
+            let property = model
+                .property_info()
+                .iter()
+                .position(|property| property.name == trace.violated.name)?;
+            let violated =
+                model.evaluate(&path[path.len() - 1].state).violated >> property & 1 == 1;
+            violated.then_some(path)
+        })
 }
 
 /// Describes a path whose last state violates the property with index `property`.
-pub fn trace<M: Describe>(model: &M, property: usize, path: &[PathStep<M::State, M::Action>]) -> Trace {
+pub fn trace<M: Describe>(
+    model: &M,
+    property: usize,
+    path: &[PathStep<M::State, M::Action>],
+) -> Trace {
     let properties = model.property_info();
     let (participants, kinds) = (model.participants(), model.action_kinds());
     let mut steps: Vec<Step> = Vec::with_capacity(path.len());
     for (number, step) in path.iter().enumerate() {
         let state = model.variables(&step.state);
-        let changed = steps.last().map_or(Vec::new(), |before| Change::between(&before.state, &state));
+        let changed = steps
+            .last()
+            .map_or(Vec::new(), |before| Change::between(&before.state, &state));
         let (action, kind, message) = match (&step.action, number.checked_sub(1)) {
             (Some(action), Some(before)) => {
                 let from = &path[before].state;
@@ -66,22 +98,40 @@ pub fn trace<M: Describe>(model: &M, property: usize, path: &[PathStep<M::State,
                     to: participants[to].clone(),
                     text: label.clone(),
                 });
-                (label, Some(kinds[model.action_kind(action)].clone()), message)
+                (
+                    label,
+                    Some(kinds[model.action_kind(action)].clone()),
+                    message,
+                )
             }
             _ => ("the initial state".to_owned(), None, None),
         };
         let results = model.evaluate(&step.state);
-        let values = properties.iter().enumerate().map(|(i, property)| PropertyValue {
-            name: property.name,
-            premise: results.premises >> i & 1 == 1,
-            holds: results.violated >> i & 1 == 0,
+        let values = properties
+            .iter()
+            .enumerate()
+            .map(|(i, property)| PropertyValue {
+                name: property.name,
+                premise: results.premises >> i & 1 == 1,
+                holds: results.violated >> i & 1 == 0,
+            });
+        steps.push(Step {
+            number,
+            action,
+            kind,
+            message,
+            changed,
+            properties: values.collect(),
+            state,
         });
-        steps.push(Step { number, action, kind, message, changed, properties: values.collect(), state });
     }
     let violated = &properties[property];
     Trace {
         model: model.title(),
-        violated: ViolatedProperty { name: violated.name, statement: violated.statement },
+        violated: ViolatedProperty {
+            name: violated.name,
+            statement: violated.statement,
+        },
         participants,
         steps,
         conclusion: model.conclusion(property, path),

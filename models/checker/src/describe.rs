@@ -5,21 +5,27 @@ use std::hash::Hash;
 
 use stateright::{Expectation, Model, Property};
 
-use super::property::{Condition, Indexed, PropertyDef, PropertyInfo, PropertyResults, properties_of};
+use super::property::{
+    Condition, Indexed, PropertyDef, PropertyInfo, PropertyResults, properties_of,
+};
 use crate::trace::{PathStep, Variable};
 
 /// A [`Model`] whose states and actions stateright's search accepts.
 pub trait Searchable:
-    Model<State: Clone + Eq + Hash + Debug + Send + Sync, Action: Clone + PartialEq + Debug + Send + Sync>
-    + Send
+    Model<
+        State: Clone + Eq + Hash + Debug + Send + Sync,
+        Action: Clone + PartialEq + Debug + Send + Sync,
+    > + Send
     + Sync
     + 'static
 {
 }
 
 impl<M> Searchable for M where
-    M: Model<State: Clone + Eq + Hash + Debug + Send + Sync, Action: Clone + PartialEq + Debug + Send + Sync>
-        + Send
+    M: Model<
+            State: Clone + Eq + Hash + Debug + Send + Sync,
+            Action: Clone + PartialEq + Debug + Send + Sync,
+        > + Send
         + Sync
         + 'static
 {
@@ -38,7 +44,11 @@ pub trait Describe: Searchable + Clone {
     /// Returns the properties to report. A `sometimes` property is reported as not tested if it is never true.
     fn property_info(&self) -> Vec<PropertyInfo> {
         let info = |property: Property<Self>| {
-            let premise = if property.expectation == Expectation::Sometimes { property.name } else { "" };
+            let premise = if property.expectation == Expectation::Sometimes {
+                property.name
+            } else {
+                ""
+            };
             PropertyInfo::guarantee(property.name, property.name, premise)
         };
         self.properties().into_iter().map(info).collect()
@@ -82,7 +92,11 @@ pub trait Describe: Searchable + Clone {
     }
 
     /// Explains a path whose last state violates the property at that index, in sentences.
-    fn conclusion(&self, _property: usize, _path: &[PathStep<Self::State, Self::Action>]) -> Vec<String> {
+    fn conclusion(
+        &self,
+        _property: usize,
+        _path: &[PathStep<Self::State, Self::Action>],
+    ) -> Vec<String> {
         Vec::new()
     }
 
@@ -100,11 +114,17 @@ pub fn variant_names<A: strum::VariantNames>() -> Vec<String> {
 
 /// Returns the properties of a model that evaluates all of them in one pass: see [`PropertyResults::condition`].
 pub fn indexed_properties<M: Indexed + Describe>(model: &M) -> Vec<Property<M>> {
-    properties_of(model.property_info().into_iter().enumerate().map(|(index, info)| PropertyDef {
-        info,
-        holds: M::condition_at(2 * index),
-        premise: M::condition_at(2 * index + 1),
-    }))
+    properties_of(
+        model
+            .property_info()
+            .into_iter()
+            .enumerate()
+            .map(|(index, info)| PropertyDef {
+                info,
+                holds: M::condition_at(2 * index),
+                premise: M::condition_at(2 * index + 1),
+            }),
+    )
 }
 
 /// The conditions of [`Model::properties`], in the order of [`Describe::property_info`].
@@ -118,7 +138,11 @@ impl<M: Describe> Evaluator<M> {
     pub fn new(model: &M) -> Self {
         let always_true: Condition<M> = |_, _| true;
         let pair = |info: PropertyInfo| match model.property(info.name) {
-            Property { expectation: Expectation::Sometimes, condition, .. } => [condition, always_true],
+            Property {
+                expectation: Expectation::Sometimes,
+                condition,
+                ..
+            } => [condition, always_true],
             always if info.premise.is_empty() => [always_true, always.condition],
             always => [model.property(info.premise).condition, always.condition],
         };
@@ -128,7 +152,9 @@ impl<M: Describe> Evaluator<M> {
     /// Evaluates all properties in one state.
     pub fn evaluate(&self, model: &M, state: &M::State) -> PropertyResults {
         PropertyResults::of(
-            self.0.iter().map(|[premise, holds]| (premise(model, state), !holds(model, state))),
+            self.0
+                .iter()
+                .map(|[premise, holds]| (premise(model, state), !holds(model, state))),
         )
     }
 }

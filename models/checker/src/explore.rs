@@ -31,7 +31,10 @@ struct StateTable<M: Describe> {
 impl<M: Describe> StateTable<M> {
     fn number(&self, state: M::State) -> usize {
         let number = BuildHasherDefault::<DefaultHasher>::default().hash_one(&state) as usize;
-        self.states.lock().unwrap_or_else(PoisonError::into_inner).insert(number, state);
+        self.states
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(number, state);
         number
     }
 
@@ -42,23 +45,38 @@ impl<M: Describe> StateTable<M> {
 
 impl<M: Describe> Numbered for StateTable<M> {
     fn init_states(&self) -> Vec<usize> {
-        self.model.init_states().into_iter().map(|state| self.number(state)).collect()
+        self.model
+            .init_states()
+            .into_iter()
+            .map(|state| self.number(state))
+            .collect()
     }
 
     fn steps(&self, state: usize) -> Vec<(String, usize)> {
         let state = self.state(state);
-        let steps =
-            self.model.next_steps(&state).into_iter().filter(|(_, next)| self.model.within_boundary(next));
-        steps.map(|(action, next)| (self.model.action_label(&state, &action), self.number(next))).collect()
+        let steps = self
+            .model
+            .next_steps(&state)
+            .into_iter()
+            .filter(|(_, next)| self.model.within_boundary(next));
+        steps
+            .map(|(action, next)| (self.model.action_label(&state, &action), self.number(next)))
+            .collect()
     }
 
     fn text(&self, state: usize) -> String {
         let variables = self.model.variables(&self.state(state));
-        variables.iter().map(|variable| format!("{} = {}", variable.name, variable.value)).join("\n")
+        variables
+            .iter()
+            .map(|variable| format!("{} = {}", variable.name, variable.value))
+            .join("\n")
     }
 
     fn properties(&self) -> Vec<(Expectation, &'static str)> {
-        self.properties.iter().map(|property| (property.expectation.clone(), property.name)).collect()
+        self.properties
+            .iter()
+            .map(|property| (property.expectation.clone(), property.name))
+            .collect()
     }
 
     fn condition(&self, index: usize, state: usize) -> bool {
@@ -85,11 +103,18 @@ pub struct ExplorerModel(Arc<dyn Numbered>);
 
 impl ExplorerModel {
     pub(crate) fn new<M: Describe>(model: M) -> Self {
-        Self(Arc::new(StateTable { properties: model.properties(), model, states: Mutex::default() }))
+        Self(Arc::new(StateTable {
+            properties: model.properties(),
+            model,
+            states: Mutex::default(),
+        }))
     }
 
     fn describe(&self, state: usize) -> Labeled {
-        Labeled { text: self.0.text(state), state }
+        Labeled {
+            text: self.0.text(state),
+            state,
+        }
     }
 }
 
@@ -104,7 +129,11 @@ impl Model for ExplorerModel {
     type Action = Labeled;
 
     fn init_states(&self) -> Vec<Labeled> {
-        self.0.init_states().into_iter().map(|state| self.describe(state)).collect()
+        self.0
+            .init_states()
+            .into_iter()
+            .map(|state| self.describe(state))
+            .collect()
     }
 
     fn actions(&self, state: &Labeled, actions: &mut Vec<Labeled>) {
@@ -122,6 +151,11 @@ impl Model for ExplorerModel {
             name,
             condition: Self::condition_at(index),
         };
-        self.0.properties().into_iter().enumerate().map(property).collect()
+        self.0
+            .properties()
+            .into_iter()
+            .enumerate()
+            .map(property)
+            .collect()
     }
 }

@@ -43,7 +43,11 @@ pub(super) struct Instrumented<M: Describe> {
 
 impl<M: Describe> Instrumented<M> {
     fn representative(&self, state: M::State) -> M::State {
-        if self.symmetry { self.model.canonical(&state) } else { state }
+        if self.symmetry {
+            self.model.canonical(&state)
+        } else {
+            state
+        }
     }
 
     /// Counts and evaluates a state. As a property that always holds, it also keeps the search going.
@@ -56,7 +60,9 @@ impl<M: Describe> Instrumented<M> {
         if !counters.stop.load(Relaxed) {
             increment(&counters.states);
             let results = self.evaluator.evaluate(&self.model, state);
-            for index in 0..(u32::BITS - (results.premises | results.violated).leading_zeros()) as usize {
+            for index in
+                0..(u32::BITS - (results.premises | results.violated).leading_zeros()) as usize
+            {
                 if results.premises >> index & 1 == 1 {
                     increment(&counters.premises[index]);
                 }
@@ -82,8 +88,15 @@ impl<M: Describe> Model for Instrumented<M> {
 
     fn init_states(&self) -> Vec<M::State> {
         // stateright visits an initial state once for each time that it is listed.
-        let states = self.model.init_states().into_iter().map(|state| self.representative(state));
-        states.filter(|state| self.model.within_boundary(state)).unique().collect()
+        let states = self
+            .model
+            .init_states()
+            .into_iter()
+            .map(|state| self.representative(state));
+        states
+            .filter(|state| self.model.within_boundary(state))
+            .unique()
+            .collect()
     }
 
     fn actions(&self, state: &M::State, actions: &mut Vec<M::Action>) {
@@ -94,8 +107,10 @@ impl<M: Describe> Model for Instrumented<M> {
     }
 
     fn next_state(&self, state: &M::State, action: M::Action) -> Option<M::State> {
-        let next =
-            self.model.next_state(state, action.clone()).filter(|next| self.model.within_boundary(next))?;
+        let next = self
+            .model
+            .next_state(state, action.clone())
+            .filter(|next| self.model.within_boundary(next))?;
         increment(&self.counters.taken[self.model.action_kind(&action)]);
         Some(self.representative(next))
     }
@@ -104,6 +119,9 @@ impl<M: Describe> Model for Instrumented<M> {
         let infos = self.model.property_info().into_iter().enumerate();
         let first_violations =
             infos.map(|(index, info)| Property::always(info.name, Self::condition_at(index)));
-        [Property::always("", Self::visit)].into_iter().chain(first_violations).collect()
+        [Property::always("", Self::visit)]
+            .into_iter()
+            .chain(first_violations)
+            .collect()
     }
 }

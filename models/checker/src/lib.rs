@@ -52,7 +52,9 @@ pub use explore::ExplorerModel;
 pub use fast::{Compact, Fields, SaveEvent, SavedSearches, Word};
 pub use limits::{Limits, StopReason, default_memory_limit, resident_memory};
 pub use options::{Engine, OnProgress, Options, Progress};
-pub use property::{Indexed, PropertyDef, PropertyInfo, PropertyKind, PropertyResults, properties_of};
+pub use property::{
+    Indexed, PropertyDef, PropertyInfo, PropertyKind, PropertyResults, properties_of,
+};
 pub use report::{ActionCount, PropertyReport, Report, Verdict};
 
 /// The maximum number of properties of a model, `always` and `sometimes` together.
@@ -65,7 +67,9 @@ pub const MAX_ACTION_KINDS: usize = 32;
 pub fn check<M: Compact>(model: &M, options: &Options, progress: OnProgress<'_>) -> Report {
     match options.engine {
         Engine::Stateright => stateright_search::check(model, options, progress),
-        Engine::Fast => fast::check(model, options, None, progress).expect("only a saved search can fail"),
+        Engine::Fast => {
+            fast::check(model, options, None, progress).expect("only a saved search can fail")
+        }
     }
 }
 
@@ -79,8 +83,9 @@ pub struct Checker {
     fast: Option<Box<FastSearch>>,
 }
 
-type FastSearch =
-    dyn Fn(&Options, Option<&mut SavedSearches>, OnProgress<'_>) -> Result<Report, Error> + Send + Sync;
+type FastSearch = dyn Fn(&Options, Option<&mut SavedSearches>, OnProgress<'_>) -> Result<Report, Error>
+    + Send
+    + Sync;
 
 impl Checker {
     /// Wraps a model that implements nothing but [`stateright::Model`].
@@ -93,7 +98,10 @@ impl Checker {
         if properties.len() > MAX_PROPERTIES {
             return Err(Error::TooManyProperties(properties.len()));
         }
-        match properties.iter().find(|property| property.expectation == stateright::Expectation::Eventually) {
+        match properties
+            .iter()
+            .find(|property| property.expectation == stateright::Expectation::Eventually)
+        {
             Some(property) => Err(Error::Eventually(property.name)),
             None => Ok(Self::described(plain::Plain::new(model))),
         }
@@ -101,14 +109,23 @@ impl Checker {
 
     /// Wraps a model with its own texts.
     pub fn described(model: impl Describe) -> Self {
-        Self { title: model.title(), properties: model.property_info(), model: Box::new(model), fast: None }
+        Self {
+            title: model.title(),
+            properties: model.property_info(),
+            model: Box::new(model),
+            fast: None,
+        }
     }
 
     /// Wraps a model that also supports [`Engine::Fast`].
     pub fn compact(model: impl Compact) -> Self {
         let copy = model.clone();
-        let fast: Box<FastSearch> = Box::new(move |options, saved, progress| fast::check(&copy, options, saved, progress));
-        Self { fast: Some(fast), ..Self::described(model) }
+        let fast: Box<FastSearch> =
+            Box::new(move |options, saved, progress| fast::check(&copy, options, saved, progress));
+        Self {
+            fast: Some(fast),
+            ..Self::described(model)
+        }
     }
 
     /// Searches the model with [`Options::engine`].
@@ -132,7 +149,10 @@ impl Checker {
         saved: Option<&mut SavedSearches>,
         progress: OnProgress<'_>,
     ) -> Result<Report, Error> {
-        let fast = self.fast.as_ref().ok_or_else(|| Error::NotCompact(self.title.clone()))?;
+        let fast = self
+            .fast
+            .as_ref()
+            .ok_or_else(|| Error::NotCompact(self.title.clone()))?;
         fast(options, saved, progress)
     }
 

@@ -1,7 +1,8 @@
 //! Limits on the states, time and memory of a search.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 /// Limits that stop a search before it is complete. They apply on any number of threads.
@@ -24,10 +25,17 @@ impl Limits {
     /// Returns the limit that a search has reached, other than `max_states`. `memory` returns the
     /// bytes in use.
     pub fn reached(&self, started: Instant, memory: fn() -> Option<u64>) -> Option<StopReason> {
-        if self.interrupt.as_ref().is_some_and(|flag| flag.load(Relaxed)) {
+        if self
+            .interrupt
+            .as_ref()
+            .is_some_and(|flag| flag.load(Relaxed))
+        {
             return Some(StopReason::Interrupt);
         }
-        if self.timeout.is_some_and(|timeout| started.elapsed() >= timeout) {
+        if self
+            .timeout
+            .is_some_and(|timeout| started.elapsed() >= timeout)
+        {
             return Some(StopReason::Timeout);
         }
         let limit = self.max_memory?;
@@ -53,8 +61,14 @@ pub enum StopReason {
 /// Returns 80 % of the free memory in bytes, or 2 GiB if that is unknown. It respects the limit of
 /// a Linux control group, so that a search stops before the kernel kills it.
 pub fn default_memory_limit() -> u64 {
-    let free = [size_in("/proc/meminfo", "MemAvailable:"), available_in_control_group()];
-    free.into_iter().flatten().min().map_or(2 << 30, |free| free / 5 * 4)
+    let free = [
+        size_in("/proc/meminfo", "MemAvailable:"),
+        available_in_control_group(),
+    ];
+    free.into_iter()
+        .flatten()
+        .min()
+        .map_or(2 << 30, |free| free / 5 * 4)
 }
 
 /// Reads a size in kB from a file in `/proc`, and returns it in bytes.

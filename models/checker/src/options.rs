@@ -72,6 +72,10 @@ impl Progress {
     /// Returns the distinct states per second of this run, or 0 if no time has passed.
     pub fn states_per_second(&self) -> f64 {
         let seconds = self.elapsed.as_secs_f64();
-        if seconds > 0.0 { (self.states - self.resumed) as f64 / seconds } else { 0.0 }
+        if seconds > 0.0 {
+            (self.states - self.resumed) as f64 / seconds
+        } else {
+            0.0
+        }
     }
 }

@@ -18,7 +18,11 @@ struct Inner<M: Model> {
 
 impl<M: Model> Plain<M> {
     pub fn new(model: M) -> Self {
-        Self(Arc::new(Inner { properties: model.properties(), model, kinds: Mutex::default() }))
+        Self(Arc::new(Inner {
+            properties: model.properties(),
+            model,
+            kinds: Mutex::default(),
+        }))
     }
 }
 
@@ -70,16 +74,28 @@ impl<M: Searchable> Describe for Plain<M> {
     }
 
     fn action_kinds(&self) -> Vec<String> {
-        self.0.kinds.lock().expect("no panic with this lock").iter().map(|(_, name)| name.clone()).collect()
+        self.0
+            .kinds
+            .lock()
+            .expect("no panic with this lock")
+            .iter()
+            .map(|(_, name)| name.clone())
+            .collect()
     }
 
     fn action_kind(&self, action: &M::Action) -> usize {
         let mut kinds = self.0.kinds.lock().expect("no panic with this lock");
-        let index = kinds.iter().position(|(kind, _)| *kind == discriminant(action)).unwrap_or_else(|| {
-            let name: String = format!("{action:?}").chars().take_while(|c| c.is_alphabetic()).collect();
-            kinds.push((discriminant(action), name));
-            kinds.len() - 1
-        });
+        let index = kinds
+            .iter()
+            .position(|(kind, _)| *kind == discriminant(action))
+            .unwrap_or_else(|| {
+                let name: String = format!("{action:?}")
+                    .chars()
+                    .take_while(|c| c.is_alphabetic())
+                    .collect();
+                kinds.push((discriminant(action), name));
+                kinds.len() - 1
+            });
         index.min(MAX_ACTION_KINDS - 1)
     }
 

@@ -28,12 +28,26 @@ pub struct PropertyInfo {
 }
 
 impl PropertyInfo {
-    pub const fn guarantee(name: &'static str, statement: &'static str, premise: &'static str) -> Self {
-        Self { name, statement, premise, kind: PropertyKind::Guarantee }
+    pub const fn guarantee(
+        name: &'static str,
+        statement: &'static str,
+        premise: &'static str,
+    ) -> Self {
+        Self {
+            name,
+            statement,
+            premise,
+            kind: PropertyKind::Guarantee,
+        }
     }
 
     pub const fn probe(name: &'static str, statement: &'static str, premise: &'static str) -> Self {
-        Self { name, statement, premise, kind: PropertyKind::Probe }
+        Self {
+            name,
+            statement,
+            premise,
+            kind: PropertyKind::Probe,
+        }
     }
 }
 
@@ -50,9 +64,17 @@ pub struct PropertyDef<M: Model> {
 /// Returns an `always` property for each row, and a `sometimes` property for each distinct premise.
 pub fn properties_of<M: Model>(rows: impl IntoIterator<Item = PropertyDef<M>>) -> Vec<Property<M>> {
     let mut properties: Vec<Property<M>> = Vec::new();
-    for PropertyDef { info, premise, holds } in rows {
+    for PropertyDef {
+        info,
+        premise,
+        holds,
+    } in rows
+    {
         properties.push(Property::always(info.name, holds));
-        if properties.iter().all(|property| property.name != info.premise) {
+        if properties
+            .iter()
+            .all(|property| property.name != info.premise)
+        {
             properties.push(Property::sometimes(info.premise, premise));
         }
     }
@@ -68,8 +90,7 @@ pub trait Indexed: Model {
         macro_rules! functions {
             ($($index:literal)*) => { [$(|model, state| model.condition($index, state)),*] };
         }
-        let functions: [Condition<Self>; MAX_PROPERTIES] =
-            functions!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30 31);
+        let functions: [Condition<Self>; MAX_PROPERTIES] = functions!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30 31);
         functions[index]
     }
 }
@@ -95,7 +116,11 @@ impl PropertyResults {
     /// Implements [`Indexed::condition`]. Index 2*i* is whether property *i* holds, and 2*i* + 1 is
     /// its premise.
     pub fn condition(self, index: usize) -> bool {
-        let bits = if index.is_multiple_of(2) { !self.violated } else { self.premises };
+        let bits = if index.is_multiple_of(2) {
+            !self.violated
+        } else {
+            self.premises
+        };
         bits >> (index / 2) & 1 == 1
     }
 }

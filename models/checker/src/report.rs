@@ -7,7 +7,19 @@ use crate::trace::Trace;
 use crate::{Describe, MAX_ACTION_KINDS, MAX_PROPERTIES, Options, PropertyKind, StopReason};
 
 /// The result for one property. The largest of several verdicts summarizes them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, IntoStaticStr, strum::EnumString)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    IntoStaticStr,
+    strum::EnumString,
+)]
 #[serde(rename_all = "kebab-case")]
 #[strum(serialize_all = "kebab-case")]
 pub enum Verdict {
@@ -108,21 +120,29 @@ impl Report {
         counts: &Counts,
         mut counterexample: impl FnMut(usize) -> Option<Trace>,
     ) -> Report {
-        let properties = model.property_info().into_iter().enumerate().map(|(i, property)| PropertyReport {
-            name: property.name,
-            statement: property.statement,
-            premise: property.premise,
-            kind: property.kind,
-            verdict: match (counts.violated[i], counts.stopped) {
-                (1.., _) => Verdict::Violated,
-                (0, None) if counts.premises[i] == 0 => Verdict::NotTested,
-                (0, None) => Verdict::Holds,
-                (0, Some(_)) => Verdict::Inconclusive,
-            },
-            premise_states: counts.premises[i],
-            violating_states: counts.violated[i],
-            counterexample: if options.counterexamples && counts.violated[i] > 0 { counterexample(i) } else { None },
-        });
+        let properties = model
+            .property_info()
+            .into_iter()
+            .enumerate()
+            .map(|(i, property)| PropertyReport {
+                name: property.name,
+                statement: property.statement,
+                premise: property.premise,
+                kind: property.kind,
+                verdict: match (counts.violated[i], counts.stopped) {
+                    (1.., _) => Verdict::Violated,
+                    (0, None) if counts.premises[i] == 0 => Verdict::NotTested,
+                    (0, None) => Verdict::Holds,
+                    (0, Some(_)) => Verdict::Inconclusive,
+                },
+                premise_states: counts.premises[i],
+                violating_states: counts.violated[i],
+                counterexample: if options.counterexamples && counts.violated[i] > 0 {
+                    counterexample(i)
+                } else {
+                    None
+                },
+            });
         Report {
             model: model.title(),
             bound: model.bound(),
@@ -144,19 +164,26 @@ impl Report {
     }
 
     pub fn property(&self, name: &str) -> Option<&PropertyReport> {
-        self.properties.iter().find(|property| property.name == name)
+        self.properties
+            .iter()
+            .find(|property| property.name == name)
     }
 
     /// Describes each action that was never taken and each premise that was never true.
     pub fn unexercised(&self) -> Vec<String> {
         let actions = self.actions.iter().filter(|action| action.taken == 0);
-        let properties = self.properties.iter().filter(|property| property.premise_states == 0);
+        let properties = self
+            .properties
+            .iter()
+            .filter(|property| property.premise_states == 0);
         actions
             .map(|action| format!("action \"{}\" never happened", action.kind))
-            .chain(
-                properties
-                    .map(|property| format!("property \"{}\": no state in which {}", property.name, property.premise)),
-            )
+            .chain(properties.map(|property| {
+                format!(
+                    "property \"{}\": no state in which {}",
+                    property.name, property.premise
+                )
+            }))
             .collect()
     }
 }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use stateright::{Checker, Model};
 
-use super::instrumented::{Instrumented, Counters};
+use super::instrumented::{Counters, Instrumented};
 use super::limits::{StopReason, default_memory_limit, resident_memory};
 use super::options::{Options, Progress};
 use super::report::{Counts, Report};
@@ -19,7 +19,9 @@ const TICK: Duration = Duration::from_millis(25);
 pub(super) fn check<M: Describe>(model: &M, options: &Options, progress: OnProgress<'_>) -> Report {
     let started = Instant::now();
     let mut limits = options.limits.clone();
-    limits.max_memory.get_or_insert_with(|| resident_memory().unwrap_or(0) + default_memory_limit());
+    limits
+        .max_memory
+        .get_or_insert_with(|| resident_memory().unwrap_or(0) + default_memory_limit());
     let counters = Arc::new(Counters::default());
     let instrumented = Instrumented {
         model: model.clone(),
@@ -49,8 +51,14 @@ pub(super) fn check<M: Describe>(model: &M, options: &Options, progress: OnProgr
         depth: u32::try_from(checker.max_depth()).ok(),
         stopped: stopped.or(counters.stop.load(Relaxed).then_some(StopReason::MaxStates)),
         taken: counters.taken.each_ref().map(|taken| taken.load(Relaxed)),
-        premises: counters.premises.each_ref().map(|states| states.load(Relaxed)),
-        violated: counters.violated.each_ref().map(|states| states.load(Relaxed)),
+        premises: counters
+            .premises
+            .each_ref()
+            .map(|states| states.load(Relaxed)),
+        violated: counters
+            .violated
+            .each_ref()
+            .map(|states| states.load(Relaxed)),
     };
     // stateright rebuilds a path by stepping through the model, which a stopped model refuses.
     counters.stop.store(false, Relaxed);
@@ -58,11 +66,18 @@ pub(super) fn check<M: Describe>(model: &M, options: &Options, progress: OnProgr
     let report = Report::new(model, options, &counts, |index| {
         let states = paths.remove(properties[index].name)?.into_states();
         let path = counterexample::walk(model, &states, |state, wanted| {
-            if options.symmetry { model.canonical(state) == *wanted } else { state == wanted }
+            if options.symmetry {
+                model.canonical(state) == *wanted
+            } else {
+                state == wanted
+            }
         });
         Some(counterexample::trace(model, index, &path))
     });
-    Report { collision_chance: Some((counts.states as f64).powi(2) / 2f64.powi(65)), ..report }
+    Report {
+        collision_chance: Some((counts.states as f64).powi(2) / 2f64.powi(65)),
+        ..report
+    }
 }
 
 /// Joins the threads, and passes on their panics. Calls `tick(false)` every [`TICK`], and `tick(true)` at the end.

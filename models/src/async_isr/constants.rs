@@ -18,12 +18,20 @@ impl AsyncIsrConstants {
     pub(super) const MAX_VERSION: usize = 6;
 
     pub const fn new(replicas: u32, max_offset: u32, max_version: u32) -> Self {
-        Self { replicas, max_offset, max_version }
+        Self {
+            replicas,
+            max_offset,
+            max_version,
+        }
     }
 
     pub(super) fn validate(self) -> Result<(), ParameterError> {
         in_range("replicas", self.replicas, 1..=Self::MAX_REPLICAS as u32)?;
         in_range("max-offset", self.max_offset, 0..=7)?;
-        in_range("max-version", self.max_version, 0..=Self::MAX_VERSION as u32)
+        in_range(
+            "max-version",
+            self.max_version,
+            0..=Self::MAX_VERSION as u32,
+        )
     }
 }

@@ -16,11 +16,18 @@ fn isr_value(isr: u8) -> Value {
 }
 
 fn request_text(isr: u8, version: u8) -> String {
-    format!("AlterPartition(ISR {}, for version {version})", isr_value(isr))
+    format!(
+        "AlterPartition(ISR {}, for version {version})",
+        isr_value(isr)
+    )
 }
 
 fn replica_name(replica: u8) -> String {
-    if replica == 0 { LEADER.to_owned() } else { format!("follower {}", replica + 1) }
+    if replica == 0 {
+        LEADER.to_owned()
+    } else {
+        format!("follower {}", replica + 1)
+    }
 }
 
 impl Describe for AsyncIsr {
@@ -33,7 +40,11 @@ impl Describe for AsyncIsr {
     /// Followers are interchangeable, so this is the renaming that packs to the lowest word.
     fn canonical(&self, state: &AsyncIsrState) -> AsyncIsrState {
         let orders = permutations(self.constants.replicas as usize - 1);
-        orders.iter().map(|order| state.rename_followers(order)).min_by_key(|state| self.pack(state)).unwrap_or(*state)
+        orders
+            .iter()
+            .map(|order| state.rename_followers(order))
+            .min_by_key(|state| self.pack(state))
+            .unwrap_or(*state)
     }
 
     fn title(&self) -> String {
@@ -41,7 +52,11 @@ impl Describe for AsyncIsr {
     }
 
     fn bound(&self) -> String {
-        let AsyncIsrConstants { replicas, max_offset, max_version } = self.constants;
+        let AsyncIsrConstants {
+            replicas,
+            max_offset,
+            max_version,
+        } = self.constants;
         format!("{replicas} replicas, offsets 0 to {max_offset}, ISR versions 0 to {max_version}")
     }
 
@@ -60,7 +75,10 @@ impl Describe for AsyncIsr {
     }
 
     fn participants(&self) -> Vec<String> {
-        ["controller".to_owned()].into_iter().chain((0..self.constants.replicas as u8).map(replica_name)).collect()
+        ["controller".to_owned()]
+            .into_iter()
+            .chain((0..self.constants.replicas as u8).map(replica_name))
+            .collect()
     }
 
     fn action_label(&self, from: &AsyncIsrState, action: &AsyncIsrAction) -> String {
@@ -73,7 +91,11 @@ impl Describe for AsyncIsr {
                 version + 1
             ),
             AsyncIsrAction::ControllerHandleRequest { isr } => {
-                format!("the controller grants {} as version {}", request_text(isr, version), version + 1)
+                format!(
+                    "the controller grants {} as version {}",
+                    request_text(isr, version),
+                    version + 1
+                )
             }
             AsyncIsrAction::LeaderRequestShrink { replica } => format!(
                 "{LEADER} asks to remove {}: {}",
@@ -85,7 +107,9 @@ impl Describe for AsyncIsr {
                 replica_name(replica),
                 request_text(from.leader_isr | 1 << replica, from.leader_version)
             ),
-            AsyncIsrAction::Write => format!("{LEADER} appends the record at offset {}", from.offsets[0]),
+            AsyncIsrAction::Write => {
+                format!("{LEADER} appends the record at offset {}", from.offsets[0])
+            }
             AsyncIsrAction::LeaderHandleUpdate { version } => format!(
                 "{LEADER} learns of ISR {}, version {version}",
                 isr_value(from.updates[usize::from(version)])
@@ -99,10 +123,17 @@ impl Describe for AsyncIsr {
     }
 
     fn variables(&self, state: &AsyncIsrState) -> Vec<Variable> {
-        let requests = (0..=self.constants.max_version as u8)
-            .flat_map(|version| state.requested_isrs(version).map(move |isr| request_text(isr, version)));
-        let updates = (1..=usize::from(state.controller_version))
-            .map(|version| format!("ISR {}, version {version}", isr_value(state.updates[version])));
+        let requests = (0..=self.constants.max_version as u8).flat_map(|version| {
+            state
+                .requested_isrs(version)
+                .map(move |isr| request_text(isr, version))
+        });
+        let updates = (1..=usize::from(state.controller_version)).map(|version| {
+            format!(
+                "ISR {}, version {version}",
+                isr_value(state.updates[version])
+            )
+        });
         let mut variables = vec![
             Variable::new("controller: ISR", isr_value(state.controller_isr)),
             Variable::new("controller: version", state.controller_version),
@@ -114,16 +145,32 @@ impl Describe for AsyncIsr {
             Variable::new("updates", Value::seq(updates)),
         ];
         for (replica, offset) in (0..self.constants.replicas as u8).zip(state.offsets) {
-            variables.push(Variable::new(format!("{}: log end offset", replica_name(replica)), offset));
+            variables.push(Variable::new(
+                format!("{}: log end offset", replica_name(replica)),
+                offset,
+            ));
         }
         variables
     }
 
-    fn conclusion(&self, _: usize, path: &[PathStep<AsyncIsrState, AsyncIsrAction>]) -> Vec<String> {
-        let Some(last) = path.last().map(|step| &step.state) else { return Vec::new() };
-        let Some(replica) = last.member_below_high_watermark() else { return Vec::new() };
+    fn conclusion(
+        &self,
+        _: usize,
+        path: &[PathStep<AsyncIsrState, AsyncIsrAction>],
+    ) -> Vec<String> {
+        let Some(last) = path.last().map(|step| &step.state) else {
+            return Vec::new();
+        };
+        let Some(replica) = last.member_below_high_watermark() else {
+            return Vec::new();
+        };
         let offset = last.offsets[usize::from(replica)];
-        let since = path.len() - path.iter().rev().take_while(|step| step.state.high_watermark() > offset).count();
+        let since = path.len()
+            - path
+                .iter()
+                .rev()
+                .take_while(|step| step.state.high_watermark() > offset)
+                .count();
         vec![
             format!(
                 "The record at offset {offset} is acknowledged to producers with acks=all and visible to \

@@ -1,6 +1,8 @@
 //! The steps and the property of the model.
 
-use isrlab_checker::{Compact, Evaluator, Fields, PropertyDef, PropertyInfo, PropertyResults, properties_of};
+use isrlab_checker::{
+    Compact, Evaluator, Fields, PropertyDef, PropertyInfo, PropertyResults, properties_of,
+};
 use stateright::{Model, Property};
 use strum::{EnumDiscriminants, IntoStaticStr, VariantArray, VariantNames};
 
@@ -68,7 +70,10 @@ pub struct AsyncIsr {
 impl AsyncIsr {
     /// # Errors
     /// If a constant is out of range.
-    pub fn new(variant: AsyncIsrVariant, constants: AsyncIsrConstants) -> Result<Self, ParameterError> {
+    pub fn new(
+        variant: AsyncIsrVariant,
+        constants: AsyncIsrConstants,
+    ) -> Result<Self, ParameterError> {
         constants.validate()?;
         Ok(Self { variant, constants })
     }
@@ -95,8 +100,16 @@ impl AsyncIsr {
     }
 
     /// Calls `visit` with each enabled action and its next state.
-    fn for_each_step(&self, state: &AsyncIsrState, visit: &mut dyn FnMut(AsyncIsrAction, AsyncIsrState)) {
-        let AsyncIsrConstants { replicas, max_offset, .. } = self.constants;
+    fn for_each_step(
+        &self,
+        state: &AsyncIsrState,
+        visit: &mut dyn FnMut(AsyncIsrAction, AsyncIsrState),
+    ) {
+        let AsyncIsrConstants {
+            replicas,
+            max_offset,
+            ..
+        } = self.constants;
         let followers = 1..replicas as u8;
         for replica in followers.clone() {
             let bit = 1 << replica;
@@ -151,7 +164,11 @@ impl Model for AsyncIsr {
     /// All replicas are in the ISR of version 0, and the logs are empty.
     fn init_states(&self) -> Vec<AsyncIsrState> {
         let everyone = (1 << self.constants.replicas) - 1;
-        vec![AsyncIsrState { controller_isr: everyone, leader_isr: everyone, ..Default::default() }]
+        vec![AsyncIsrState {
+            controller_isr: everyone,
+            leader_isr: everyone,
+            ..Default::default()
+        }]
     }
 
     actions_from_steps!();

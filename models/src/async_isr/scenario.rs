@@ -4,7 +4,7 @@ use isrlab_checker::retrace;
 use isrlab_checker::trace::Trace;
 
 use super::model::{AsyncIsr, AsyncIsrAction, AsyncIsrVariant};
-use crate::script::{Replay, ReplayError, Script, ClusterSetup};
+use crate::script::{ClusterSetup, Replay, ReplayError, Script};
 
 const LEADER: u8 = 1;
 
@@ -17,7 +17,9 @@ impl Replay for AsyncIsr {
             script.step += 1;
             match action {
                 AsyncIsrAction::Write => script.write(LEADER),
-                AsyncIsrAction::LeaderRequestShrink { replica } => script.time_out(LEADER, replica + 1),
+                AsyncIsrAction::LeaderRequestShrink { replica } => {
+                    script.time_out(LEADER, replica + 1)
+                }
                 AsyncIsrAction::Replicate { replica } => {
                     script.fetch(replica + 1);
                     script.report_offset(replica + 1);
@@ -29,12 +31,17 @@ impl Replay for AsyncIsr {
         let brokers = self.constants.replicas;
         let setup = ClusterSetup {
             profile: "kafka-2.7",
-            defect: (self.variant == AsyncIsrVariant::ShrinkImmediately).then_some(self.variant.into()),
+            defect: (self.variant == AsyncIsrVariant::ShrinkImmediately)
+                .then_some(self.variant.into()),
             fixed_in: None,
             brokers,
             replicas: (1..=brokers as u8).collect(),
             min_isr: 1,
         };
-        script.confirmed(&setup, trace, &path[path.len() - 1].state.offsets.map(u32::from)[..brokers as usize])
+        script.confirmed(
+            &setup,
+            trace,
+            &path[path.len() - 1].state.offsets.map(u32::from)[..brokers as usize],
+        )
     }
 }

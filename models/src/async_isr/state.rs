@@ -31,13 +31,17 @@ pub struct AsyncIsrState {
 impl AsyncIsrState {
     /// Returns the lowest offset of the replicas that are in the ISR or may be in it.
     pub(super) fn high_watermark(&self) -> u8 {
-        indexes((self.leader_isr | self.pending_isr).into()).map(|replica| self.offsets[replica]).min().unwrap_or(0)
+        indexes((self.leader_isr | self.pending_isr).into())
+            .map(|replica| self.offsets[replica])
+            .min()
+            .unwrap_or(0)
     }
 
     /// Returns a member of the controller's ISR that lacks a committed record.
     pub(super) fn member_below_high_watermark(&self) -> Option<u8> {
         let high_watermark = self.high_watermark();
-        members(self.controller_isr).find(|&replica| self.offsets[usize::from(replica)] < high_watermark)
+        members(self.controller_isr)
+            .find(|&replica| self.offsets[usize::from(replica)] < high_watermark)
     }
 
     pub(super) fn requested_isrs(&self, version: u8) -> impl Iterator<Item = u8> {
@@ -53,7 +57,9 @@ impl AsyncIsrState {
             leader_isr: isr(self.leader_isr),
             pending_isr: isr(self.pending_isr),
             updates: self.updates.map(isr),
-            requests: self.requests.map(|sets| members(sets).fold(0, |all, set| all | 1 << followers(set))),
+            requests: self
+                .requests
+                .map(|sets| members(sets).fold(0, |all, set| all | 1 << followers(set))),
             ..*self
         };
         for (old, &new) in order.iter().enumerate() {
@@ -63,15 +69,25 @@ impl AsyncIsrState {
     }
 
     pub(super) fn visit_fields(&mut self, constants: AsyncIsrConstants, fields: &mut Fields) {
-        let AsyncIsrConstants { replicas, max_version, .. } = constants;
+        let AsyncIsrConstants {
+            replicas,
+            max_version,
+            ..
+        } = constants;
         let versions = max_version as usize + 1;
         fields.number(&mut self.controller_isr, replicas);
         fields.number(&mut self.controller_version, 3);
         fields.number(&mut self.leader_isr, replicas);
         fields.number(&mut self.leader_version, 3);
         fields.number(&mut self.pending_isr, replicas);
-        self.offsets[..replicas as usize].iter_mut().for_each(|offset| fields.number(offset, 3));
-        self.requests[..versions].iter_mut().for_each(|set| fields.number(set, 1 << (replicas - 1)));
-        self.updates[..versions].iter_mut().for_each(|isr| fields.number(isr, replicas));
+        self.offsets[..replicas as usize]
+            .iter_mut()
+            .for_each(|offset| fields.number(offset, 3));
+        self.requests[..versions]
+            .iter_mut()
+            .for_each(|set| fields.number(set, 1 << (replicas - 1)));
+        self.updates[..versions]
+            .iter_mut()
+            .for_each(|isr| fields.number(isr, replicas));
     }
 }

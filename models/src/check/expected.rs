@@ -50,24 +50,43 @@ impl serde::Serialize for Comparison {
 
 /// Returns the rows of all tables.
 pub fn table() -> Vec<Expectation> {
-    TABLES.iter().flat_map(|table| table.lines().skip(1)).map(row).collect()
+    TABLES
+        .iter()
+        .flat_map(|table| table.lines().skip(1))
+        .map(row)
+        .collect()
 }
 
 fn row(line: &str) -> Expectation {
     let cells: Vec<&str> = line.split(';').map(str::trim).collect();
-    let [model, distinct_states, depth, property, verdict, counterexample] = cells[..] else {
-        panic!("a row of models/expected has {} cells, not 6: {line}", cells.len());
+    let [
+        model,
+        distinct_states,
+        depth,
+        property,
+        verdict,
+        counterexample,
+    ] = cells[..]
+    else {
+        panic!(
+            "a row of models/expected has {} cells, not 6: {line}",
+            cells.len()
+        );
     };
     let number = |cell: &str| -> u64 {
-        cell.parse().unwrap_or_else(|_| panic!("not a number: \"{cell}\" in the row {line}"))
+        cell.parse()
+            .unwrap_or_else(|_| panic!("not a number: \"{cell}\" in the row {line}"))
     };
     Expectation {
         model: model.to_owned(),
         distinct_states: number(distinct_states),
         depth: number(depth) as u32,
         property: property.to_owned(),
-        verdict: verdict.parse().unwrap_or_else(|_| panic!("not a verdict: \"{verdict}\" in the row {line}")),
-        counterexample_states: (!counterexample.is_empty()).then(|| number(counterexample) as usize),
+        verdict: verdict
+            .parse()
+            .unwrap_or_else(|_| panic!("not a verdict: \"{verdict}\" in the row {line}")),
+        counterexample_states: (!counterexample.is_empty())
+            .then(|| number(counterexample) as usize),
     }
 }
 
@@ -75,26 +94,43 @@ fn row(line: &str) -> Expectation {
 ///
 /// With symmetry fewer states are visited, so only verdicts, depth and lengths are compared.
 pub fn compare(table: &[Expectation], report: &Report, property: &PropertyReport) -> Comparison {
-    let expected = table.iter().find(|row| row.model == report.model && row.property == property.name);
-    let Some(expected) = expected else { return Comparison::NotInTable };
+    let expected = table
+        .iter()
+        .find(|row| row.model == report.model && row.property == property.name);
+    let Some(expected) = expected else {
+        return Comparison::NotInTable;
+    };
     let mut differences = Vec::new();
     let mut differ = |what: &str, expected: String, actual: String| {
         if expected != actual {
             differences.push(format!("{what}: expected {expected}, got {actual}"));
         }
     };
-    let length = |states: Option<usize>| states.map_or("none".to_owned(), |n| format!("{n} states"));
+    let length =
+        |states: Option<usize>| states.map_or("none".to_owned(), |n| format!("{n} states"));
     if report.is_complete() || property.verdict == Verdict::Violated {
-        differ("verdict", expected.verdict.name().to_owned(), property.verdict.name().to_owned());
+        differ(
+            "verdict",
+            expected.verdict.name().to_owned(),
+            property.verdict.name().to_owned(),
+        );
         if property.counterexample.is_some() || report.is_complete() {
             let actual = length(property.counterexample_states());
-            differ("shortest counterexample", length(expected.counterexample_states), actual);
+            differ(
+                "shortest counterexample",
+                length(expected.counterexample_states),
+                actual,
+            );
         }
     }
     if report.is_complete() {
         if !report.symmetry {
             let actual = report.distinct_states.to_string();
-            differ("distinct states", expected.distinct_states.to_string(), actual);
+            differ(
+                "distinct states",
+                expected.distinct_states.to_string(),
+                actual,
+            );
         }
         if let Some(depth) = report.depth {
             differ("depth", expected.depth.to_string(), depth.to_string());

@@ -11,10 +11,9 @@ pub(crate) mod summary;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+pub use expected::{Comparison, Expectation, compare, table};
 use isrlab_checker::{Checker, Compact, Engine, Limits};
 use itertools::Itertools;
-
-pub use expected::{Comparison, Expectation, compare, table};
 pub use results::{Cell, Results, Sentence, Tables, VariantResult};
 pub use search::Event;
 pub(crate) use search::Search;
@@ -66,7 +65,10 @@ pub enum CheckError {
     #[error(transparent)]
     Parameter(#[from] ParameterError),
     #[error("--property {name}: accepted are {}", .known.join(", "))]
-    UnknownProperty { name: String, known: Vec<&'static str> },
+    UnknownProperty {
+        name: String,
+        known: Vec<&'static str>,
+    },
     #[error("--resume: `check {0}` cannot be resumed; all other checks can")]
     CheckNotResumable(&'static str),
     #[error("--resume: stateright cannot save a search; accepted is --engine fast")]
@@ -88,17 +90,35 @@ impl Check {
     ///
     /// # Errors
     /// If the request is invalid, or a saved search cannot be used.
-    pub fn run(&self, request: &Request, on_event: &mut dyn FnMut(Event<'_>)) -> Result<Results, CheckError> {
+    pub fn run(
+        &self,
+        request: &Request,
+        on_event: &mut dyn FnMut(Event<'_>),
+    ) -> Result<Results, CheckError> {
         let values = &request.values;
         let search = &mut Search::new(request, self.engine, on_event);
-        let survey = !self.parameters.iter().any(|parameter| parameter.selects && values.is_given(parameter.name));
-        let mut results = Results { check: self.name, about: self.about, survey, ..Results::default() };
+        let survey = !self
+            .parameters
+            .iter()
+            .any(|parameter| parameter.selects && values.is_given(parameter.name));
+        let mut results = Results {
+            check: self.name,
+            about: self.about,
+            survey,
+            ..Results::default()
+        };
         match self.custom_search {
-            Some(_) if request.resume.is_some() => return Err(CheckError::CheckNotResumable(self.name)),
+            Some(_) if request.resume.is_some() => {
+                return Err(CheckError::CheckNotResumable(self.name));
+            }
             Some(custom_search) => custom_search(search, &mut results)?,
             None => {
                 let spaces = self.state_spaces(values)?;
-                values.notes.take().iter().for_each(|note| (search.on_event)(Event::Note(note)));
+                values
+                    .notes
+                    .take()
+                    .iter()
+                    .for_each(|note| (search.on_event)(Event::Note(note)));
                 let properties = spaces.iter().flat_map(|space| &space.checker.properties);
                 search.validate_properties(properties.map(|info| info.name).unique().collect())?;
                 results.add(&spaces, search.run(&spaces)?);
@@ -125,11 +145,21 @@ pub struct StateSpace {
 impl StateSpace {
     pub(crate) fn new(variant: &str, model: impl Compact + Replay) -> Self {
         let (checker, replay) = (Checker::compact(model.clone()), Arc::new(model));
-        Self { checker, variant: variant.to_owned(), condition: None, when: String::new(), replay }
+        Self {
+            checker,
+            variant: variant.to_owned(),
+            condition: None,
+            when: String::new(),
+            replay,
+        }
     }
 
     pub(crate) fn under(self, condition: &'static str, when: &str) -> Self {
-        Self { condition: Some(condition), when: when.to_owned(), ..self }
+        Self {
+            condition: Some(condition),
+            when: when.to_owned(),
+            ..self
+        }
     }
 }
 

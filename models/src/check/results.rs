@@ -88,7 +88,11 @@ type ToScenario = Box<dyn Fn(Option<&Trace>) -> Result<Option<String>, ReplayErr
 
 impl Cell {
     /// Returns a cell without labels.
-    pub(crate) fn new(property: &PropertyReport, comparison: Comparison, scenario: ToScenario) -> Self {
+    pub(crate) fn new(
+        property: &PropertyReport,
+        comparison: Comparison,
+        scenario: ToScenario,
+    ) -> Self {
         Self {
             variant: String::new(),
             condition: None,
@@ -163,7 +167,8 @@ impl Results {
                     continue;
                 }
                 let replay = Arc::clone(&space.replay);
-                let scenario: ToScenario = Box::new(move |trace| trace.map(|trace| replay.scenario(trace)).transpose());
+                let scenario: ToScenario =
+                    Box::new(move |trace| trace.map(|trace| replay.scenario(trace)).transpose());
                 self.matrix.push(Cell {
                     variant: space.variant.clone(),
                     condition: space.condition.map(str::to_owned),
@@ -175,15 +180,27 @@ impl Results {
             }
             self.reports.push(report);
         }
-        self.searched = self.reports.iter().map(|report| format!("{}.", report.bound)).unique().collect();
+        self.searched = self
+            .reports
+            .iter()
+            .map(|report| format!("{}.", report.bound))
+            .unique()
+            .collect();
     }
 
     /// Fills in the fields that depend on all searches.
     pub(super) fn finish(&mut self) {
-        self.matrix.iter_mut().for_each(|cell| cell.fails = cell.is_failure(self.survey));
+        self.matrix
+            .iter_mut()
+            .for_each(|cell| cell.fails = cell.is_failure(self.survey));
         self.untested = self.untested();
         for report in &self.reports {
-            self.unexercised.extend(report.unexercised().iter().map(|gap| format!("{}: {gap}", report.model)));
+            self.unexercised.extend(
+                report
+                    .unexercised()
+                    .iter()
+                    .map(|gap| format!("{}: {gap}", report.model)),
+            );
         }
     }
 
@@ -199,7 +216,9 @@ impl Results {
 
     /// Returns the details of a cell.
     pub fn property(&self, cell: &Cell) -> &PropertyReport {
-        self.report(cell).property(cell.property).expect("the cell was made from this report")
+        self.report(cell)
+            .property(cell.property)
+            .expect("the cell was made from this report")
     }
 
     /// Returns the counterexample of a cell.
@@ -221,25 +240,45 @@ impl Results {
         let mut seen = BTreeSet::new();
         for cell in self.matrix.iter().filter(|_| self.detailed) {
             let properties = &mut self.reports[cell.report].properties;
-            for property in properties.iter_mut().filter(|property| property.name == cell.property) {
-                property.counterexample.take_if(|_| !seen.insert((cell.property, &cell.variant, cell.verdict)));
+            for property in properties
+                .iter_mut()
+                .filter(|property| property.name == cell.property)
+            {
+                property
+                    .counterexample
+                    .take_if(|_| !seen.insert((cell.property, &cell.variant, cell.verdict)));
             }
         }
     }
 
     fn untested(&self) -> Vec<String> {
-        let properties = self.matrix.iter().map(|cell| cell.property).unique().filter(|name| {
-            self.matrix.iter().all(|cell| cell.property != *name || cell.verdict == Verdict::NotTested)
-        });
+        let properties = self
+            .matrix
+            .iter()
+            .map(|cell| cell.property)
+            .unique()
+            .filter(|name| {
+                self.matrix
+                    .iter()
+                    .all(|cell| cell.property != *name || cell.verdict == Verdict::NotTested)
+            });
         let guarantees = self.sentences.iter().filter(|sentence| {
             sentence.kind == PropertyKind::Guarantee
-                && sentence.results.iter().all(|result| result.verdict == Verdict::NotTested)
+                && sentence
+                    .results
+                    .iter()
+                    .all(|result| result.verdict == Verdict::NotTested)
         });
-        let properties = properties.chain(guarantees.map(|sentence| sentence.property)).unique();
+        let properties = properties
+            .chain(guarantees.map(|sentence| sentence.property))
+            .unique();
         let counts = || self.reports.iter().flat_map(|report| &report.actions);
         let actions = counts().map(|count| &count.kind).unique();
-        let actions = actions.filter(|kind| counts().all(|count| count.kind != **kind || count.taken == 0));
+        let actions =
+            actions.filter(|kind| counts().all(|count| count.kind != **kind || count.taken == 0));
         let properties = properties.map(|name| format!("property \"{name}\""));
-        properties.chain(actions.map(|kind| format!("action \"{kind}\""))).collect()
+        properties
+            .chain(actions.map(|kind| format!("action \"{kind}\"")))
+            .collect()
     }
 }

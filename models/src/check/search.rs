@@ -5,7 +5,9 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::time::{Duration, Instant};
 
-use isrlab_checker::{Engine, Options, Progress, Report, SaveEvent, SavedSearches, StopReason, default_memory_limit};
+use isrlab_checker::{
+    Engine, Options, Progress, Report, SaveEvent, SavedSearches, StopReason, default_memory_limit,
+};
 
 use super::{CheckError, Request, StateSpace};
 
@@ -13,8 +15,15 @@ use super::{CheckError, Request, StateSpace};
 #[derive(Debug)]
 pub enum Event<'a> {
     /// Sent many times a second.
-    Progress { search: &'a str, progress: &'a Progress },
-    Finished { search: &'a str, states: u64, stopped: Option<StopReason> },
+    Progress {
+        search: &'a str,
+        progress: &'a Progress,
+    },
+    Finished {
+        search: &'a str,
+        states: u64,
+        stopped: Option<StopReason>,
+    },
     /// A warning about how the parameters were applied.
     Note(&'a str),
     Save(SaveEvent),
@@ -28,17 +37,32 @@ pub(crate) struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    pub fn new(request: &'a Request, default: Engine, on_event: &'a mut dyn FnMut(Event<'_>)) -> Self {
+    pub fn new(
+        request: &'a Request,
+        default: Engine,
+        on_event: &'a mut dyn FnMut(Event<'_>),
+    ) -> Self {
         let mut limits = request.limits.clone();
         limits.max_memory.get_or_insert_with(default_memory_limit);
         let options = Options {
-            engine: request.engine.unwrap_or(if request.resume.is_some() { Engine::Fast } else { default }),
-            threads: request.threads.unwrap_or_else(|| std::thread::available_parallelism().map_or(1, usize::from)),
+            engine: request.engine.unwrap_or(if request.resume.is_some() {
+                Engine::Fast
+            } else {
+                default
+            }),
+            threads: request
+                .threads
+                .unwrap_or_else(|| std::thread::available_parallelism().map_or(1, usize::from)),
             symmetry: request.symmetry,
             counterexamples: true,
             limits,
         };
-        Search { request, on_event, options, started: Instant::now() }
+        Search {
+            request,
+            on_event,
+            options,
+            started: Instant::now(),
+        }
     }
 
     /// Returns the options of a search that starts now.
@@ -48,8 +72,16 @@ impl<'a> Search<'a> {
 
     /// Checks that each requested property is one of `known`.
     pub fn validate_properties(&self, known: Vec<&'static str>) -> Result<(), CheckError> {
-        match self.request.properties.iter().find(|name| !known.contains(&name.as_str())) {
-            Some(name) => Err(CheckError::UnknownProperty { name: name.clone(), known }),
+        match self
+            .request
+            .properties
+            .iter()
+            .find(|name| !known.contains(&name.as_str()))
+        {
+            Some(name) => Err(CheckError::UnknownProperty {
+                name: name.clone(),
+                known,
+            }),
             None => Ok(()),
         }
     }
@@ -61,21 +93,41 @@ impl<'a> Search<'a> {
                 return Err(CheckError::EngineNotResumable);
             }
             let search = |space: &StateSpace, options: &Options, states: &AtomicU64| {
-                let report = space.checker.run(options, &mut |progress| states.store(progress.states, Relaxed))?;
+                let report = space.checker.run(options, &mut |progress| {
+                    states.store(progress.states, Relaxed)
+                })?;
                 states.store(report.distinct_states, Relaxed);
                 Ok(report)
             };
             return self.in_parallel(spaces, search).into_iter().collect();
         }
-        let mut saved = self.request.resume.as_deref().map(SavedSearches::open).transpose()?;
+        let mut saved = self
+            .request
+            .resume
+            .as_deref()
+            .map(SavedSearches::open)
+            .transpose()?;
         let mut reports = Vec::new();
         for (number, space) in (1..).zip(spaces) {
-            let condition = space.condition.map_or(String::new(), |condition| format!(", {condition}"));
-            let search = &format!("{}{condition} ({number} of {})", space.variant, spaces.len());
-            let report = space.checker.run_fast(&self.options(), saved.as_mut(), &mut |progress| {
-                (self.on_event)(Event::Progress { search, progress });
-            })?;
-            (self.on_event)(Event::Finished { search, states: report.distinct_states, stopped: report.stopped });
+            let condition = space
+                .condition
+                .map_or(String::new(), |condition| format!(", {condition}"));
+            let search = &format!(
+                "{}{condition} ({number} of {})",
+                space.variant,
+                spaces.len()
+            );
+            let report =
+                space
+                    .checker
+                    .run_fast(&self.options(), saved.as_mut(), &mut |progress| {
+                        (self.on_event)(Event::Progress { search, progress });
+                    })?;
+            (self.on_event)(Event::Finished {
+                search,
+                states: report.distinct_states,
+                stopped: report.stopped,
+            });
             for event in saved.iter_mut().flat_map(|saved| saved.events.drain(..)) {
                 (self.on_event)(Event::Save(event));
             }
@@ -91,9 +143,13 @@ impl<'a> Search<'a> {
         items: &[T],
         search: impl Fn(&T, &Options, &AtomicU64) -> R + Sync,
     ) -> Vec<R> {
-        let slots: Vec<(AtomicU64, OnceLock<R>)> = items.iter().map(|_| Default::default()).collect();
+        let slots: Vec<(AtomicU64, OnceLock<R>)> =
+            items.iter().map(|_| Default::default()).collect();
         let (next, started) = (AtomicUsize::new(0), self.started);
-        let options = Options { threads: 1, ..self.options.clone() };
+        let options = Options {
+            threads: 1,
+            ..self.options.clone()
+        };
         let work = || {
             let indices = std::iter::repeat_with(|| next.fetch_add(1, Relaxed));
             for index in indices.take_while(|&index| index < items.len()) {
@@ -103,23 +159,45 @@ impl<'a> Search<'a> {
         };
         let total_states = || slots.iter().map(|(states, _)| states.load(Relaxed)).sum();
         std::thread::scope(|scope| {
-            let workers: Vec<_> = (0..self.options.threads).map(|_| scope.spawn(work)).collect();
+            let workers: Vec<_> = (0..self.options.threads)
+                .map(|_| scope.spawn(work))
+                .collect();
             while workers.iter().any(|worker| !worker.is_finished()) {
                 std::thread::sleep(Duration::from_millis(10));
-                let done = slots.iter().filter(|(_, result)| result.get().is_some()).count();
-                let progress = &Progress { states: total_states(), elapsed: started.elapsed(), ..Progress::default() };
-                (self.on_event)(Event::Progress { search: &format!("{done} of {} searches", items.len()), progress });
+                let done = slots
+                    .iter()
+                    .filter(|(_, result)| result.get().is_some())
+                    .count();
+                let progress = &Progress {
+                    states: total_states(),
+                    elapsed: started.elapsed(),
+                    ..Progress::default()
+                };
+                (self.on_event)(Event::Progress {
+                    search: &format!("{done} of {} searches", items.len()),
+                    progress,
+                });
             }
         });
         let search = &format!("{0} of {0} searches", items.len());
-        (self.on_event)(Event::Finished { search, states: total_states(), stopped: None });
-        slots.into_iter().filter_map(|(_, result)| result.into_inner()).collect()
+        (self.on_event)(Event::Finished {
+            search,
+            states: total_states(),
+            stopped: None,
+        });
+        slots
+            .into_iter()
+            .filter_map(|(_, result)| result.into_inner())
+            .collect()
     }
 }
 
 /// Reduces the timeout by the time since `started`.
 fn remaining(options: &Options, started: Instant) -> Options {
     let mut options = options.clone();
-    options.limits.timeout = options.limits.timeout.map(|total| total.saturating_sub(started.elapsed()));
+    options.limits.timeout = options
+        .limits
+        .timeout
+        .map(|total| total.saturating_sub(started.elapsed()));
     options
 }

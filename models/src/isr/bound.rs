@@ -35,23 +35,42 @@ pub struct Bound {
 /// If a bounded counter reaches 250. The setting is then too large.
 pub fn exact_bound(graph: &Graph, measure: Measure) -> Bound {
     let effects = EdgeEffects::of(graph, measure);
-    let observations = effects.observed.iter().filter(|&&observed| observed).count() as u64;
+    let observations = effects
+        .observed
+        .iter()
+        .filter(|&&observed| observed)
+        .count() as u64;
     if observations == 0 {
-        return Bound { extent: Extent::Never, observations };
+        return Bound {
+            extent: Extent::Never,
+            observations,
+        };
     }
     if measure.extreme() == Extreme::Largest
         && let Some(cycle) = growing_cycle(graph, &effects.updates, &effects.observed)
     {
-        return Bound { extent: Extent::Unbounded(cycle), observations };
+        return Bound {
+            extent: Extent::Unbounded(cycle),
+            observations,
+        };
     }
     let values = fixed_point(graph, measure, &effects);
-    let observed_values = graph.all_edges().enumerate().filter(|(index, _)| effects.observed[*index]);
+    let observed_values = graph
+        .all_edges()
+        .enumerate()
+        .filter(|(index, _)| effects.observed[*index]);
     let extreme = observed_values
         .map(|(index, (from, _))| updated(values[from], effects.updates[index], CAP)[0])
         .reduce(|one, other| more_extreme(measure.extreme(), one, other))
         .expect("some edge is observed");
-    assert!(extreme < CAP, "{measure} reaches {CAP} without a cycle: choose a smaller setting");
-    Bound { extent: Extent::Exactly(extreme), observations }
+    assert!(
+        extreme < CAP,
+        "{measure} reaches {CAP} without a cycle: choose a smaller setting"
+    );
+    Bound {
+        extent: Extent::Exactly(extreme),
+        observations,
+    }
 }
 
 fn more_extreme(extreme: Extreme, one: u8, other: u8) -> u8 {
@@ -71,7 +90,10 @@ impl EdgeEffects {
     fn of(graph: &Graph, measure: Measure) -> EdgeEffects {
         let effects = graph.all_edges().map(|(from, edge)| {
             let (before, after) = (&graph.states()[from], &graph.states()[edge.to as usize]);
-            (measure.update(before, edge.action, &edge.effect, after), measure.observes(before, &edge.effect, after))
+            (
+                measure.update(before, edge.action, &edge.effect, after),
+                measure.observes(before, &edge.effect, after),
+            )
         });
         let (updates, observed) = effects.unzip();
         EdgeEffects { updates, observed }
@@ -81,7 +103,10 @@ impl EdgeEffects {
 /// Returns for each state the extreme value of each counter over all runs that end there.
 fn fixed_point(graph: &Graph, measure: Measure, effects: &EdgeEffects) -> Vec<Counters> {
     let extreme = measure.extreme();
-    let events_only = effects.updates.iter().all(|updates| matches!(updates[0], Update::Set(_)));
+    let events_only = effects
+        .updates
+        .iter()
+        .all(|updates| matches!(updates[0], Update::Set(_)));
     if events_only {
         // No value depends on an earlier one.
         return vec![Counters::default(); graph.states().len()];
@@ -102,7 +127,10 @@ fn fixed_point(graph: &Graph, measure: Measure, effects: &EdgeEffects) -> Vec<Co
             let new = updated(counters, effects.updates[first + offset], CAP);
             let merged = match values[edge.to as usize] {
                 None => new,
-                Some(old) => [more_extreme(extreme, old[0], new[0]), more_extreme(extreme, old[1], new[1])],
+                Some(old) => [
+                    more_extreme(extreme, old[0], new[0]),
+                    more_extreme(extreme, old[1], new[1]),
+                ],
             };
             if values[edge.to as usize] != Some(merged) {
                 values[edge.to as usize] = Some(merged);
@@ -113,5 +141,8 @@ fn fixed_point(graph: &Graph, measure: Measure, effects: &EdgeEffects) -> Vec<Co
             }
         }
     }
-    values.into_iter().map(|value| value.expect("every state of the graph is reached")).collect()
+    values
+        .into_iter()
+        .map(|value| value.expect("every state of the graph is reached"))
+        .collect()
 }

@@ -4,6 +4,9 @@
 use std::sync::atomic::Ordering::Relaxed;
 
 use isrlab_checker::trace::Trace;
+use isrlab_checker::{
+    ActionCount, Describe, Engine, Options, PropertyReport, Report, StopReason, Verdict,
+};
 use isrlab_sim::protocol::IsrCriterion;
 use itertools::Itertools;
 use strum::VariantNames;
@@ -14,7 +17,9 @@ use super::graph::Graph;
 use super::grid::{default_settings, grid_settings, with_starts_and_behaviours};
 use super::measure::Measure;
 use super::model::IsrModel;
-use super::promises::{self, Row};
+use super::promises::{
+    Row, {self},
+};
 use super::question::Question;
 use super::refutation::Refutation;
 use super::scenario::scenario;
@@ -22,12 +27,11 @@ use super::setting::{Behaviour, LimitedReads, Setting, Start, reset_name};
 use super::step::Action;
 use super::verify::{CrossCheck, verify};
 use crate::check::summary::listed;
-use crate::check::{Cell, Check, CheckError, Comparison, Request, Results, Search, StateSpace, Tables};
+use crate::check::{
+    Cell, Check, CheckError, Comparison, Request, Results, Search, StateSpace, Tables,
+};
 use crate::parameter::{Parameter, ParameterError, Values};
 use crate::script::{Replay, ReplayError};
-use isrlab_checker::{
-    ActionCount, Describe, Engine, Options, PropertyReport, Report, StopReason, Verdict,
-};
 
 /// With `--all` and `--question`, larger state spaces are only confirmed if `--engine` or `--verify` asks for it.
 const VERIFY_UP_TO: u32 = 3_000;
@@ -105,12 +109,17 @@ pub static CHECK: Check = Check {
 fn custom_settings(values: &Values) -> Vec<Setting> {
     let number = |name, default: u8| values.optional(name).unwrap_or(default);
     let backlog = values.number("backlog");
-    let reads = values.optional("reads").map(|records| LimitedReads { records, backlog });
+    let reads = values
+        .optional("reads")
+        .map(|records| LimitedReads { records, backlog });
     let mut settings = Vec::new();
     for criterion in IsrCriterion::ALL {
         // A lag time of 0 is rejected later, and must not cause a division by zero here.
         let base = Setting::of(criterion).with_lag(number("lag", 4).max(1));
-        for followers in values.optional("followers").map_or(1..=2, |count| count..=count) {
+        for followers in values
+            .optional("followers")
+            .map_or(1..=2, |count| count..=count)
+        {
             let setting = Setting {
                 followers,
                 reads,
@@ -131,11 +140,15 @@ fn custom_settings(values: &Values) -> Vec<Setting> {
 
 /// Whether the individual bounds are requested, and not only the promises.
 fn is_detailed(values: &Values) -> bool {
-    ["all", "grid", "question"].iter().any(|name| values.is_given(name))
+    ["all", "grid", "question"]
+        .iter()
+        .any(|name| values.is_given(name))
 }
 
 fn settings(values: &Values) -> Result<Vec<Setting>, ParameterError> {
-    let custom = ["lag", "period", "gap", "writes", "steady", "reads"].into_iter().find(|name| values.is_given(name));
+    let custom = ["lag", "period", "gap", "writes", "steady", "reads"]
+        .into_iter()
+        .find(|name| values.is_given(name));
     let detailed = is_detailed(values);
     let mut settings = match (values.is_given("grid"), custom) {
         (true, Some(name)) => return Err(ParameterError::ConflictsWithGrid(name)),
@@ -145,20 +158,30 @@ fn settings(values: &Values) -> Result<Vec<Setting>, ParameterError> {
     };
     if !detailed {
         // The promises about a follower that keeps up need the longest gap at which it does, and unlimited reads.
-        let keeping_up =
-            settings.iter().filter(|setting| setting.behaviour == Behaviour::Diligent && setting.lag > 1);
+        let keeping_up = settings
+            .iter()
+            .filter(|setting| setting.behaviour == Behaviour::Diligent && setting.lag > 1);
         let keeping_up = keeping_up.map(|setting| Setting {
             gap: setting.lag / 2,
             reads: None,
             alike: false,
             ..*setting
         });
-        settings = settings.iter().copied().chain(keeping_up).unique().collect();
+        settings = settings
+            .iter()
+            .copied()
+            .chain(keeping_up)
+            .unique()
+            .collect();
     }
     let criteria = if detailed || values.is_given("rule") {
         values.chosen("rule", &IsrCriterion::ALL, IsrCriterion::name)
     } else {
-        vec![IsrCriterion::Pre4485, IsrCriterion::Proposed4485, IsrCriterion::Post4485]
+        vec![
+            IsrCriterion::Pre4485,
+            IsrCriterion::Proposed4485,
+            IsrCriterion::Post4485,
+        ]
     };
     let behaviours = values.chosen("behaviour", &Behaviour::ALL, Behaviour::name);
     let starts = values.chosen("start", &Start::ALL, Start::name);
@@ -177,7 +200,8 @@ fn settings(values: &Values) -> Result<Vec<Setting>, ParameterError> {
 /// Returns the one model to explore. By default it has a diligent follower, an established leader
 /// and the old rule.
 fn model_to_explore(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
-    let is = |name, value: &str, default: &str| value == *values.names(name).first().unwrap_or(&default);
+    let is =
+        |name, value: &str, default: &str| value == *values.names(name).first().unwrap_or(&default);
     let chosen = custom_settings(values).into_iter().find(|setting| {
         is("rule", setting.criterion.name(), "pre-4485")
             && is("behaviour", setting.behaviour.name(), "diligent")
@@ -186,8 +210,19 @@ fn model_to_explore(values: &Values) -> Result<Vec<StateSpace>, ParameterError> 
     let setting = chosen.expect("there is a setting for each rule, behaviour and start");
     setting.validate()?;
     let measures = values.chosen("measure", &Measure::ALL, Measure::name);
-    let measure = if measures.len() == 1 { measures[0] } else { Measure::DiligentRemoved };
-    Ok(vec![StateSpace::new("isr", IsrModel { setting, measure, bound: values.number("bound") })])
+    let measure = if measures.len() == 1 {
+        measures[0]
+    } else {
+        Measure::DiligentRemoved
+    };
+    Ok(vec![StateSpace::new(
+        "isr",
+        IsrModel {
+            setting,
+            measure,
+            bound: values.number("bound"),
+        },
+    )])
 }
 
 impl Replay for IsrModel {}
@@ -202,12 +237,19 @@ struct Finding {
 
 fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), CheckError> {
     search.validate_properties(Measure::ALL.map(Measure::name).to_vec())?;
-    let Request { values, engine, properties, .. } = search.request;
+    let Request {
+        values,
+        engine,
+        properties,
+        ..
+    } = search.request;
     let settings = settings(values).map_err(|error| values.restore_argument(error))?;
     let (questions, detailed) = (values.names("question"), is_detailed(values));
     let measures: Vec<Measure> = Question::ALL
         .into_iter()
-        .filter(|question| questions.is_empty() || questions.iter().any(|name| question.has_name(name)))
+        .filter(|question| {
+            questions.is_empty() || questions.iter().any(|name| question.has_name(name))
+        })
         .flat_map(|question| question.measures())
         .copied()
         .collect();
@@ -222,7 +264,8 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
         let is_requested = |measure: &Measure| {
             detailed
                 || promises::is_promised(setting, *measure)
-                || !promises::has_promise(*measure) && properties.iter().any(|name| name == measure.name())
+                || !promises::has_promise(*measure)
+                    && properties.iter().any(|name| name == measure.name())
         };
         let measures: Vec<Measure> = measures
             .iter()
@@ -251,7 +294,12 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
                 &options,
             ));
             let extent = finding.bound.map(|bound| bound.extent);
-            rows.push(Row { setting, measure: finding.measure, extent, verdict: property.verdict });
+            rows.push(Row {
+                setting,
+                measure: finding.measure,
+                extent,
+                verdict: property.verdict,
+            });
             report.properties.push(property);
         }
         results.reports.push(report);
@@ -289,7 +337,12 @@ fn describe(settings: &[Setting]) -> String {
     format!(
         "Runs of any length with {followers} follower{}, under {} leader. The lag time is {} time steps, and regular fetches are up to {} apart.{backlog}",
         if followers == "1" { "" } else { "s" },
-        values(|setting| if setting.start == Start::Election { "a new" } else { "an established" }.to_owned()),
+        values(|setting| if setting.start == Start::Election {
+            "a new"
+        } else {
+            "an established"
+        }
+        .to_owned()),
         values(|setting| setting.lag.to_string()),
         values(|setting| setting.gap.to_string()),
     )
@@ -302,55 +355,94 @@ fn analyse(
     verify_up_to: u64,
     options: &Options,
 ) -> (Report, Vec<Finding>) {
-    let model = IsrModel { setting: *setting, measure: Measure::InvariantViolated, bound: 0 };
-    let mut report =
-        Report { model: setting.to_string(), bound: model.bound(), engine: "graph", ..Report::default() };
+    let model = IsrModel {
+        setting: *setting,
+        measure: Measure::InvariantViolated,
+        bound: 0,
+    };
+    let mut report = Report {
+        model: setting.to_string(),
+        bound: model.bound(),
+        engine: "graph",
+        ..Report::default()
+    };
     let graph = match Graph::explore(setting, &options.limits) {
         Ok(graph) => graph,
         Err(reason) => {
-            let unknown = |&measure| Finding { measure, bound: None, cross_check: None };
-            return (Report { stopped: Some(reason), ..report }, measures.iter().map(unknown).collect());
+            let unknown = |&measure| Finding {
+                measure,
+                bound: None,
+                cross_check: None,
+            };
+            return (
+                Report {
+                    stopped: Some(reason),
+                    ..report
+                },
+                measures.iter().map(unknown).collect(),
+            );
         }
     };
     let mut taken = [0; Action::VARIANTS.len()];
-    graph.all_edges().for_each(|(_, edge)| taken[edge.action.kind()] += 1);
-    (report.distinct_states, report.transitions) = (graph.states().len() as u64, graph.edge_count() as u64);
+    graph
+        .all_edges()
+        .for_each(|(_, edge)| taken[edge.action.kind()] += 1);
+    (report.distinct_states, report.transitions) =
+        (graph.states().len() as u64, graph.edge_count() as u64);
     (report.depth, report.actions) = (Some(graph.depth()), ActionCount::of(&model, taken));
     let confirms = report.distinct_states <= verify_up_to;
     let finding = |&measure| {
         let bound = exact_bound(&graph, measure);
         let cross_check = confirms.then(|| verify(setting, measure, &bound.extent, options));
-        Finding { measure, bound: Some(bound), cross_check }
+        Finding {
+            measure,
+            bound: Some(bound),
+            cross_check,
+        }
     };
     let findings: Vec<Finding> = measures.iter().map(finding).collect();
     report.stopped = findings.iter().find_map(Finding::stopped);
-    report.engine = if confirms { options.engine.name() } else { report.engine };
+    report.engine = if confirms {
+        options.engine.name()
+    } else {
+        report.engine
+    };
     (report, findings)
 }
 
 impl Finding {
     fn stopped(&self) -> Option<StopReason> {
-        if let Some(CrossCheck::Stopped(reason)) = self.cross_check { Some(reason) } else { None }
+        if let Some(CrossCheck::Stopped(reason)) = self.cross_check {
+            Some(reason)
+        } else {
+            None
+        }
     }
 }
 
 fn property(setting: &Setting, finding: &Finding) -> PropertyReport {
     let (measure, bound) = (finding.measure, finding.bound.as_ref());
-    let verdict =
-        bound.map_or(Verdict::Inconclusive, |bound| promises::verdict(setting, measure, &bound.extent));
+    let verdict = bound.map_or(Verdict::Inconclusive, |bound| {
+        promises::verdict(setting, measure, &bound.extent)
+    });
     let info = measure.info();
     PropertyReport {
         name: info.name,
         statement: info.statement,
         premise: info.premise,
         kind: promises::kind(setting, measure),
-        verdict: if finding.stopped().is_some() { verdict.max(Verdict::Inconclusive) } else { verdict },
+        verdict: if finding.stopped().is_some() {
+            verdict.max(Verdict::Inconclusive)
+        } else {
+            verdict
+        },
         premise_states: bound.map_or(0, |bound| bound.observations),
         violating_states: 0,
         counterexample: match &finding.cross_check {
-            Some(CrossCheck::Agrees(evidence)) => {
-                evidence.counterexample.as_ref().map(|found| found.trace.clone())
-            }
+            Some(CrossCheck::Agrees(evidence)) => evidence
+                .counterexample
+                .as_ref()
+                .map(|found| found.trace.clone()),
             _ => None,
         },
     }
@@ -363,14 +455,24 @@ fn cell(
     report: usize,
     options: &Options,
 ) -> Cell {
-    let Finding { measure, ref bound, ref cross_check } = *finding;
+    let Finding {
+        measure,
+        ref bound,
+        ref cross_check,
+    } = *finding;
     let extent = bound.as_ref().map(|bound| bound.extent.clone());
     let expectation = extent.as_ref().and(expected(&setting, measure));
     let value = extent.as_ref().map(Predicted::from);
     let comparison = match (cross_check, expectation, value) {
-        (Some(CrossCheck::Differs(mismatch)), ..) => Comparison::Changed(format!("the second search disagrees: {mismatch}")),
+        (Some(CrossCheck::Differs(mismatch)), ..) => {
+            Comparison::Changed(format!("the second search disagrees: {mismatch}"))
+        }
         (_, Some(row), Some(value)) if row.predict(&setting) != value => {
-            Comparison::Changed(format!("expected {} ({}), got {value}", row.predict(&setting), row.formula))
+            Comparison::Changed(format!(
+                "expected {} ({}), got {value}",
+                row.predict(&setting),
+                row.formula
+            ))
         }
         (Some(CrossCheck::Stopped(_)), ..) | (.., None) => Comparison::Unfinished,
         (_, None, _) => Comparison::NotInTable,
@@ -379,8 +481,11 @@ fn cell(
     let options = options.clone();
     // A setting that was too large for the cross-check is searched when its counterexample is requested.
     let to_scenario = move |_: Option<&Trace>| {
-        let Some(extent) = &extent else { return Ok(None) };
-        let found = Refutation::of_extent(&setting, measure, extent, &options).map_err(ReplayError::Stopped)?;
+        let Some(extent) = &extent else {
+            return Ok(None);
+        };
+        let found = Refutation::of_extent(&setting, measure, extent, &options)
+            .map_err(ReplayError::Stopped)?;
         found.as_ref().map(scenario).transpose()
     };
     Cell {
@@ -403,7 +508,12 @@ fn cell(
 fn variant(setting: &Setting) -> String {
     match setting.start {
         Start::Established => format!("{} {}", setting.criterion, setting.start),
-        Start::Election => format!("{} {} {}", setting.criterion, setting.start, reset_name(setting.reset)),
+        Start::Election => format!(
+            "{} {} {}",
+            setting.criterion,
+            setting.start,
+            reset_name(setting.reset)
+        ),
     }
 }
 

@@ -34,7 +34,12 @@ impl Cycle {
 
     /// Returns the actions of a run with [`Cycle::ROUNDS`] rounds.
     pub(super) fn unrolled(&self) -> Vec<Action> {
-        [&self.prefix[..], &self.round.repeat(Self::ROUNDS), &self.tail].concat()
+        [
+            &self.prefix[..],
+            &self.round.repeat(Self::ROUNDS),
+            &self.tail,
+        ]
+        .concat()
     }
 }
 
@@ -52,7 +57,11 @@ type DataFlow = DiGraph<(), Link>;
 /// Returns a reachable cycle that increases the measure, if there is one.
 ///
 /// `updates` and `observed` are in the order of [`Graph::all_edges`].
-pub(super) fn growing_cycle(graph: &Graph, updates: &[[Update; 2]], observed: &[bool]) -> Option<Cycle> {
+pub(super) fn growing_cycle(
+    graph: &Graph,
+    updates: &[[Update; 2]],
+    observed: &[bool],
+) -> Option<Cycle> {
     let any = |wanted| updates.iter().flatten().any(|&update| update == wanted);
     if !any(Update::Grow) {
         return None;
@@ -62,26 +71,50 @@ pub(super) fn growing_cycle(graph: &Graph, updates: &[[Update; 2]], observed: &[
     let flow = data_flow(graph, updates, observed, counters);
     let mut component = vec![0; flow.node_count()];
     for (number, members) in kosaraju_scc(&flow).into_iter().enumerate() {
-        members.into_iter().for_each(|node| component[node.index()] = number);
+        members
+            .into_iter()
+            .for_each(|node| component[node.index()] = number);
     }
     let inside = |from: NodeIndex, to: NodeIndex| component[from.index()] == component[to.index()];
-    let growing = |node| flow.edges(node).find(|link| link.weight().grows && inside(node, link.target()));
+    let growing = |node| {
+        flow.edges(node)
+            .find(|link| link.weight().grows && inside(node, link.target()))
+    };
     let growing: Vec<_> = flow.node_indices().filter_map(growing).collect();
     if growing.is_empty() {
         return None;
     }
     // Find the nodes from which an observation is reachable.
     let mut reaches_observation = Dfs::empty(&flow);
-    reaches_observation.stack =
-        flow.edge_references().filter(|link| link.weight().observed).map(|link| link.source()).collect();
+    reaches_observation.stack = flow
+        .edge_references()
+        .filter(|link| link.weight().observed)
+        .map(|link| link.source())
+        .collect();
     while reaches_observation.next(Reversed(&flow)).is_some() {}
-    let growing = growing.into_iter().find(|link| reaches_observation.discovered.contains(link.source().index()))?;
+    let growing = growing.into_iter().find(|link| {
+        reaches_observation
+            .discovered
+            .contains(link.source().index())
+    })?;
     let node = growing.source();
     let (start, prefix) = graph.path_to(node.index() as u32 / counters);
     let mut round = vec![growing.weight().action];
-    round.extend(shortest_path(&flow, growing.target(), inside, |at, _| at == node)?);
-    let tail = shortest_path(&flow, node, |_, _| true, |_, arrived| arrived.is_some_and(|link| link.observed))?;
-    Some(Cycle { start, prefix, round, tail })
+    round.extend(shortest_path(&flow, growing.target(), inside, |at, _| {
+        at == node
+    })?);
+    let tail = shortest_path(
+        &flow,
+        node,
+        |_, _| true,
+        |_, arrived| arrived.is_some_and(|link| link.observed),
+    )?;
+    Some(Cycle {
+        start,
+        prefix,
+        round,
+        tail,
+    })
 }
 
 fn data_flow(graph: &Graph, updates: &[[Update; 2]], observed: &[bool], counters: u32) -> DataFlow {
@@ -94,11 +127,20 @@ fn data_flow(graph: &Graph, updates: &[[Update; 2]], observed: &[bool], counters
         for (offset, edge) in graph.edges(state).iter().enumerate().rev() {
             let step = graph.first_edge(state) + offset;
             for counter in (0..counters).rev() {
-                let [own, other] = [counter, 1 - counter].map(|counter| updates[step][counter as usize]);
+                let [own, other] =
+                    [counter, 1 - counter].map(|counter| updates[step][counter as usize]);
                 let mut link = |to_counter: u32, grows: bool| {
                     let observed = to_counter == 0 && observed[step];
                     let [from, to] = [counters * state + counter, counters * edge.to + to_counter];
-                    flow.add_edge(from.into(), to.into(), Link { action: edge.action, grows, observed });
+                    flow.add_edge(
+                        from.into(),
+                        to.into(),
+                        Link {
+                            action: edge.action,
+                            grows,
+                            observed,
+                        },
+                    );
                 };
                 if counters == 2 && other == Update::CopyOther {
                     link(1 - counter, false);
@@ -129,8 +171,9 @@ fn shortest_path(
         for link in flow.edges(at).filter(|link| keep(at, link.target())) {
             let to = link.target();
             if done(to, Some(link.weight())) {
-                let back =
-                    std::iter::successors(Some((at, link.weight().action)), |(at, _)| parents.get(at).copied());
+                let back = std::iter::successors(Some((at, link.weight().action)), |(at, _)| {
+                    parents.get(at).copied()
+                });
                 let mut actions: Vec<Action> = back.map(|(_, action)| action).collect();
                 actions.reverse();
                 return Some(actions);

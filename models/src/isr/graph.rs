@@ -4,11 +4,11 @@
 //! cannot find one.
 
 use ahash::AHashMap;
+use isrlab_checker::{Limits, StopReason, resident_memory};
 
 use super::setting::Setting;
 use super::state::State;
 use super::step::{Action, Effect, for_each_step, initial_states};
-use isrlab_checker::{Limits, StopReason, resident_memory};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Edge {
@@ -39,7 +39,11 @@ impl Graph {
     pub fn explore(setting: &Setting, limits: &Limits) -> Result<Graph, StopReason> {
         let started = std::time::Instant::now();
         let mut numbers: AHashMap<State, u32> = AHashMap::default();
-        let mut graph = Graph { first_edge: vec![0], depth: 1, ..Graph::default() };
+        let mut graph = Graph {
+            first_edge: vec![0],
+            depth: 1,
+            ..Graph::default()
+        };
         for state in initial_states(setting) {
             numbers.insert(state, graph.states.len() as u32);
             graph.parents.push((u32::MAX, Action::Tick));
@@ -53,11 +57,16 @@ impl Graph {
                 graph.depth += 1;
                 level_end = graph.states.len();
             }
-            if limits.max_states.is_some_and(|most| graph.states.len() as u64 > most) {
+            if limits
+                .max_states
+                .is_some_and(|most| graph.states.len() as u64 > most)
+            {
                 return Err(StopReason::MaxStates);
             }
             if at % 1_000 == 0 {
-                limits.reached(started, resident_memory).map_or(Ok(()), Err)?;
+                limits
+                    .reached(started, resident_memory)
+                    .map_or(Ok(()), Err)?;
             }
             let state = graph.states[at];
             for_each_step(setting, &state, |action, effect, next| {
@@ -69,7 +78,9 @@ impl Graph {
                 }
                 graph.edges.push(Edge { to, action, effect });
             });
-            graph.first_edge.push(u32::try_from(graph.edges.len()).map_err(|_| StopReason::Memory)?);
+            graph
+                .first_edge
+                .push(u32::try_from(graph.edges.len()).map_err(|_| StopReason::Memory)?);
             at += 1;
         }
         Ok(graph)
@@ -100,7 +111,8 @@ impl Graph {
 
     /// Returns each edge with the index of the state that it leaves.
     pub(super) fn all_edges(&self) -> impl Iterator<Item = (usize, &Edge)> {
-        (0..self.states.len()).flat_map(|from| self.edges(from as u32).iter().map(move |edge| (from, edge)))
+        (0..self.states.len())
+            .flat_map(|from| self.edges(from as u32).iter().map(move |edge| (from, edge)))
     }
 
     /// Returns the index in [`Graph::all_edges`] of a state's first edge.

@@ -14,14 +14,27 @@ pub fn default_settings() -> Vec<Setting> {
     for criterion in IsrCriterion::ALL {
         for (followers, gaps) in [(1, &[2, 3, 5][..]), (2, &[2][..])] {
             for &gap in gaps {
-                let base = Setting { followers, gap, ..Setting::of(criterion) };
+                let base = Setting {
+                    followers,
+                    gap,
+                    ..Setting::of(criterion)
+                };
                 settings.extend(with_starts_and_behaviours(base, gap == gaps[0]));
             }
         }
         for (writes, reads) in [(1, 3), (1, 1), (2, 1)] {
             for behaviour in [Behaviour::Diligent, Behaviour::Returning] {
-                let reads = Some(LimitedReads { records: reads, backlog: 8 });
-                settings.push(Setting { behaviour, reads, writes, gap: 1, ..Setting::of(criterion) });
+                let reads = Some(LimitedReads {
+                    records: reads,
+                    backlog: 8,
+                });
+                settings.push(Setting {
+                    behaviour,
+                    reads,
+                    writes,
+                    gap: 1,
+                    ..Setting::of(criterion)
+                });
             }
         }
     }
@@ -36,9 +49,19 @@ pub fn grid_settings() -> Vec<Setting> {
     let mut settings = Vec::new();
     for criterion in IsrCriterion::ALL {
         for (followers, largest_lag) in [(1, 5), (2, 3)] {
-            for ((writes, messages_max), lag) in iproduct!(loads(criterion, followers), 1..=largest_lag) {
+            for ((writes, messages_max), lag) in
+                iproduct!(loads(criterion, followers), 1..=largest_lag)
+            {
                 for (period, gap) in iproduct!(1..=lag + 1, 1..=lag + 2) {
-                    let base = Setting { followers, writes, messages_max, lag, period, gap, ..Setting::of(criterion) };
+                    let base = Setting {
+                        followers,
+                        writes,
+                        messages_max,
+                        lag,
+                        period,
+                        gap,
+                        ..Setting::of(criterion)
+                    };
                     settings.extend(with_starts_and_behaviours(base, gap == 1));
                 }
             }
@@ -53,7 +76,18 @@ pub fn grid_settings() -> Vec<Setting> {
 fn loads(criterion: IsrCriterion, followers: u8) -> Vec<(u8, u8)> {
     match (criterion, followers) {
         (IsrCriterion::MaxMessages, 1) => {
-            vec![(1, 1), (1, 2), (1, 3), (1, 4), (1, 5), (1, 7), (2, 2), (2, 5), (2, 8), (3, 7)]
+            vec![
+                (1, 1),
+                (1, 2),
+                (1, 3),
+                (1, 4),
+                (1, 5),
+                (1, 7),
+                (2, 2),
+                (2, 5),
+                (2, 8),
+                (3, 7),
+            ]
         }
         (IsrCriterion::MaxMessages, _) => vec![(1, 1), (1, 3)],
         (_, 1) => vec![(1, 4), (2, 4)],
@@ -68,7 +102,12 @@ pub(super) fn with_starts_and_behaviours(base: Setting, with_any: bool) -> Vec<S
     for start in Start::ALL {
         for (reset, behaviour) in iproduct!(resets(base.criterion, start), Behaviour::ALL) {
             if behaviour != Behaviour::Any || with_any {
-                settings.push(Setting { start, reset, behaviour, ..base });
+                settings.push(Setting {
+                    start,
+                    reset,
+                    behaviour,
+                    ..base
+                });
             }
         }
     }
@@ -79,7 +118,9 @@ pub(super) fn with_starts_and_behaviours(base: Setting, with_any: bool) -> Vec<S
 /// reset that KAFKA-4441 replaced before 0.10.2.0, so it has two.
 fn resets(criterion: IsrCriterion, start: Start) -> Vec<NewLeaderReset> {
     match (criterion, start) {
-        (IsrCriterion::Post4485, Start::Election) => vec![NewLeaderReset::ForgetAll, NewLeaderReset::IsrNow],
+        (IsrCriterion::Post4485, Start::Election) => {
+            vec![NewLeaderReset::ForgetAll, NewLeaderReset::IsrNow]
+        }
         _ => vec![criterion.original_leader_reset()],
     }
 }
@@ -87,14 +128,37 @@ fn resets(criterion: IsrCriterion, start: Start) -> Vec<NewLeaderReset> {
 /// Returns the part of the grid with limited reads.
 fn limited_grid(criterion: IsrCriterion) -> Vec<Setting> {
     // b, w and F.
-    let rates = [(4, 1, 1), (3, 1, 1), (2, 1, 1), (1, 1, 1), (4, 1, 2), (3, 1, 2), (2, 1, 2), (1, 1, 2), (4, 2, 1), (2, 2, 1), (1, 2, 1)];
+    let rates = [
+        (4, 1, 1),
+        (3, 1, 1),
+        (2, 1, 1),
+        (1, 1, 1),
+        (4, 1, 2),
+        (3, 1, 2),
+        (2, 1, 2),
+        (1, 1, 2),
+        (4, 2, 1),
+        (2, 2, 1),
+        (1, 2, 1),
+    ];
     let mut settings = Vec::new();
     for (followers, lags, backlogs) in [(1, 2..=4, &[8, 12][..]), (2, 2..=2, &[6][..])] {
-        for (lag, &backlog, (records, writes, gap), behaviour) in
-            iproduct!(lags, backlogs, rates, [Behaviour::Diligent, Behaviour::Returning])
-        {
+        for (lag, &backlog, (records, writes, gap), behaviour) in iproduct!(
+            lags,
+            backlogs,
+            rates,
+            [Behaviour::Diligent, Behaviour::Returning]
+        ) {
             let reads = Some(LimitedReads { records, backlog });
-            let base = Setting { followers, alike: true, behaviour, reads, writes, gap, ..Setting::of(criterion) };
+            let base = Setting {
+                followers,
+                alike: true,
+                behaviour,
+                reads,
+                writes,
+                gap,
+                ..Setting::of(criterion)
+            };
             settings.push(base.with_lag(lag));
         }
     }

@@ -2,13 +2,13 @@
 
 use std::fmt;
 
+use isrlab_checker::PropertyInfo;
 use strum::VariantArray;
 
 use self::Measure::*;
 use super::setting::{Behaviour, Setting};
 use super::state::{State, UNKNOWN};
 use super::step::{Action, Effect, Invariant};
-use isrlab_checker::PropertyInfo;
 
 /// A quantity whose largest or smallest observed value is the result of a check. All are about the
 /// first follower. [`Measure::info`] defines each.
@@ -110,7 +110,13 @@ impl Measure {
 
     /// Returns how a step changes the counters. It must not depend on their values, or a cycle
     /// would prove nothing.
-    pub(super) fn update(self, before: &State, action: Action, effect: &Effect, after: &State) -> [Update; 2] {
+    pub(super) fn update(
+        self,
+        before: &State,
+        action: Action,
+        effect: &Effect,
+        after: &State,
+    ) -> [Update; 2] {
         use Update::{CopyOther, Grow, Keep, Set};
         let violated_invariant = Invariant::violated_in;
         let (was, is) = (&before.followers[0], &after.followers[0]);
@@ -131,7 +137,11 @@ impl Measure {
             }
             BehindByHeld => [lacking_age, Keep],
             BehindByKnown => {
-                let known_leo = if fetched && is.known_leo > 0 { CopyOther } else { while_true(was.known_leo > 0 && is.known_leo > 0) };
+                let known_leo = if fetched && is.known_leo > 0 {
+                    CopyOther
+                } else {
+                    while_true(was.known_leo > 0 && is.known_leo > 0)
+                };
                 [known_leo, lacking_age]
             }
             DiligentRemoved => event(effect.removed && was.diligent),
@@ -141,13 +151,33 @@ impl Measure {
             NextFetchWouldJoin => event(effect.next_fetch_would_join),
             NextFetchJoinsAfter => event(effect.next_fetch_joins_after),
             AloneUncommitted => [while_true(after.isr == 1 && after.high_watermark > 0), Keep],
-            Removals => [if effect.removed && was.diligent { Grow } else { Keep }, Keep],
-            InvariantViolated => event(violated_invariant(after).is_some_and(|rule| !rule.is_about_lag())),
+            Removals => [
+                if effect.removed && was.diligent {
+                    Grow
+                } else {
+                    Keep
+                },
+                Keep,
+            ],
+            InvariantViolated => {
+                event(violated_invariant(after).is_some_and(|rule| !rule.is_about_lag()))
+            }
             LagRises => event(violated_invariant(after).is_some_and(Invariant::is_about_lag)),
             DrainByHeld | DrainByKnown => {
-                let lacks = if self == DrainByHeld { is.actual_leo > 0 } else { is.known_leo > 0 };
+                let lacks = if self == DrainByHeld {
+                    is.actual_leo > 0
+                } else {
+                    is.known_leo > 0
+                };
                 let restarts = matches!(action, Action::Append(_)) || is.diligent != was.diligent;
-                [if restarts { Set(0) } else { while_true(lacks && is.diligent) }, Keep]
+                [
+                    if restarts {
+                        Set(0)
+                    } else {
+                        while_true(lacks && is.diligent)
+                    },
+                    Keep,
+                ]
             }
         }
     }
@@ -171,10 +201,14 @@ impl Measure {
     /// reads the state lacks the ages of unread records, so only removals and invariants are
     /// measured.
     pub fn applies(self, setting: &Setting) -> bool {
-        let allows_limited_reads =
-            matches!(self, DiligentRemoved | ReadBeforeRemoval | Outside | Removals | InvariantViolated | LagRises);
-        let needs_diligence =
-            matches!(self, DiligentRemoved | Outside | Removals | DrainByHeld | DrainByKnown);
+        let allows_limited_reads = matches!(
+            self,
+            DiligentRemoved | ReadBeforeRemoval | Outside | Removals | InvariantViolated | LagRises
+        );
+        let needs_diligence = matches!(
+            self,
+            DiligentRemoved | Outside | Removals | DrainByHeld | DrainByKnown
+        );
         (allows_limited_reads || setting.reads.is_none())
             && (!needs_diligence || setting.behaviour != Behaviour::Any)
     }
@@ -194,5 +228,8 @@ pub fn updated(counters: Counters, updates: [Update; 2], cap: u8) -> Counters {
         Update::Set(value) => value.min(cap),
         Update::CopyOther => other,
     };
-    [one(counters[0], counters[1], updates[0]), one(counters[1], counters[0], updates[1])]
+    [
+        one(counters[0], counters[1], updates[0]),
+        one(counters[1], counters[0], updates[1]),
+    ]
 }

@@ -4,14 +4,17 @@
 //! property about a counter in the state. stateright's `eventually` only checks acyclic paths, and
 //! can miss a violation where two paths join.
 
+use isrlab_checker::trace::{PathStep, Value, Variable};
+use isrlab_checker::{
+    Compact, Describe, Fields, PropertyDef, PropertyInfo, properties_of, variant_names,
+};
+use stateright::{Model, Property};
+
 use super::measure::{Counters, Extreme, Measure, updated};
 use super::schedule::Schedule;
 use super::setting::{Behaviour, Setting};
 use super::state::{State, UNKNOWN};
 use super::step::{Action, Invariant, for_each_action, initial_states, step};
-use isrlab_checker::{Compact, Describe, Fields, PropertyDef, PropertyInfo, properties_of, variant_names};
-use isrlab_checker::trace::{PathStep, Value, Variable};
-use stateright::{Model, Property};
 
 /// The stateright model of one ISR rule, with a bound on one measure as its property.
 ///
@@ -73,15 +76,25 @@ impl Describe for IsrModel {
     }
 
     fn title(&self) -> String {
-        let IsrModel { setting, measure, bound } = self;
-        format!("isr [{setting}]: {measure} is {} {bound}", measure.extreme())
+        let IsrModel {
+            setting,
+            measure,
+            bound,
+        } = self;
+        format!(
+            "isr [{setting}]: {measure} is {} {bound}",
+            measure.extreme()
+        )
     }
 
     fn bound(&self) -> String {
         match self.setting.reads {
             None => "runs of any length; no bound".to_owned(),
             Some(reads) => {
-                format!("runs of any length in which a follower lacks at most {} records", reads.backlog)
+                format!(
+                    "runs of any length in which a follower lacks at most {} records",
+                    reads.backlog
+                )
             }
         }
     }
@@ -98,7 +111,10 @@ impl Describe for IsrModel {
 
     fn participants(&self) -> Vec<String> {
         let followers = (1..=self.setting.followers).map(|slot| format!("follower {slot}"));
-        ["producer".to_owned(), "leader".to_owned()].into_iter().chain(followers).collect()
+        ["producer".to_owned(), "leader".to_owned()]
+            .into_iter()
+            .chain(followers)
+            .collect()
     }
 
     fn message(&self, action: &Action) -> Option<(usize, usize)> {
@@ -112,14 +128,20 @@ impl Describe for IsrModel {
 
     fn variables(&self, monitored: &MonitoredState) -> Vec<Variable> {
         let state = &monitored.state;
-        let members = (0..3i64).filter(|slot| state.isr & 1 << slot != 0).map(Value::Int);
+        let members = (0..3i64)
+            .filter(|slot| state.isr & 1 << slot != 0)
+            .map(Value::Int);
         let mut variables = vec![
             Variable::new("high watermark", below(state.high_watermark)),
             Variable::new("ISR", Value::Set(members.collect())),
             Variable::new("ticks since a multiple of P", i64::from(state.phase)),
             Variable::new("check due", state.check_due),
         ];
-        for (index, follower) in state.followers.iter().enumerate().take(usize::from(self.setting.followers))
+        for (index, follower) in state
+            .followers
+            .iter()
+            .enumerate()
+            .take(usize::from(self.setting.followers))
         {
             let slot = index + 1;
             let mut add = |name: &str, value: Value| {
@@ -127,18 +149,35 @@ impl Describe for IsrModel {
             };
             add("holds up to", below(follower.actual_leo).into());
             add("known to hold up to", below(follower.known_leo).into());
-            add("LEO at its last fetch", below(follower.leader_leo_at_fetch).into());
-            add("ticks since caught up", capped(follower.caught_up_age, self.setting.caught_up_cap()));
-            add("ticks since its last fetch", capped(follower.fetch_age, self.setting.fetch_cap()));
+            add(
+                "LEO at its last fetch",
+                below(follower.leader_leo_at_fetch).into(),
+            );
+            add(
+                "ticks since caught up",
+                capped(follower.caught_up_age, self.setting.caught_up_cap()),
+            );
+            add(
+                "ticks since its last fetch",
+                capped(follower.fetch_age, self.setting.fetch_cap()),
+            );
             add("diligent", follower.diligent.into());
         }
-        let violated_invariant = Invariant::violated_in(state).map_or("nothing", Invariant::sentence);
+        let violated_invariant =
+            Invariant::violated_in(state).map_or("nothing", Invariant::sentence);
         variables.push(Variable::new("broken", violated_invariant));
-        variables.push(Variable::new(self.measure.name(), capped(monitored.counters[0], self.cap())));
+        variables.push(Variable::new(
+            self.measure.name(),
+            capped(monitored.counters[0], self.cap()),
+        ));
         variables
     }
 
-    fn conclusion(&self, _property: usize, path: &[PathStep<MonitoredState, Action>]) -> Vec<String> {
+    fn conclusion(
+        &self,
+        _property: usize,
+        path: &[PathStep<MonitoredState, Action>],
+    ) -> Vec<String> {
         let actions: Vec<Action> = path.iter().filter_map(|step| step.action).collect();
         let schedule = Schedule::of(&self.setting, &path[0].state.state, &actions);
         let last = path[path.len() - 1].state;
@@ -159,8 +198,14 @@ impl Model for IsrModel {
     type Action = Action;
 
     fn init_states(&self) -> Vec<MonitoredState> {
-        let begin = |state| MonitoredState { state, ..MonitoredState::default() };
-        initial_states(&self.setting).into_iter().map(begin).collect()
+        let begin = |state| MonitoredState {
+            state,
+            ..MonitoredState::default()
+        };
+        initial_states(&self.setting)
+            .into_iter()
+            .map(begin)
+            .collect()
     }
 
     fn actions(&self, from: &MonitoredState, actions: &mut Vec<Action>) {
@@ -179,7 +224,12 @@ impl Model for IsrModel {
                 Extreme::Largest => counters[0] > self.bound,
                 Extreme::Smallest => counters[0] < self.bound,
             };
-        Some(MonitoredState { state: next, counters, observed, violated })
+        Some(MonitoredState {
+            state: next,
+            counters,
+            observed,
+            violated,
+        })
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
@@ -197,7 +247,10 @@ impl Compact for IsrModel {
 
     fn visit_fields(&self, state: &mut MonitoredState, fields: &mut Fields) {
         state.state.visit_fields(fields);
-        state.counters.iter_mut().for_each(|counter| fields.number(counter, 8));
+        state
+            .counters
+            .iter_mut()
+            .for_each(|counter| fields.number(counter, 8));
         fields.flag(&mut state.observed);
         fields.flag(&mut state.violated);
     }
@@ -214,5 +267,9 @@ fn below(distance: u8) -> String {
 
 /// Formats a number that saturates at `cap`.
 fn capped(value: u8, cap: u8) -> Value {
-    if value >= cap { Value::Text(format!("{cap} or more")) } else { Value::Int(i64::from(value)) }
+    if value >= cap {
+        Value::Text(format!("{cap} or more"))
+    } else {
+        Value::Int(i64::from(value))
+    }
 }

@@ -1,5 +1,9 @@
 //! The guarantees of an ISR rule and the promises of KAFKA-4485, as sentences about exact bounds.
 
+use isrlab_checker::PropertyKind::{
+    Guarantee, Probe, {self},
+};
+use isrlab_checker::Verdict;
 use isrlab_sim::protocol::{IsrCriterion, NewLeaderReset};
 use itertools::Itertools;
 
@@ -8,8 +12,6 @@ use super::measure::Measure;
 use super::setting::{Behaviour, Setting, Start};
 use crate::check::summary::{guarantees, listed};
 use crate::check::{Results, Sentence, VariantResult};
-use isrlab_checker::PropertyKind::{self, Guarantee, Probe};
-use isrlab_checker::Verdict;
 
 /// A sentence of the summary, and the results that it is about.
 struct Promise {
@@ -21,7 +23,9 @@ struct Promise {
 
 /// Whether the follower reads everything at each fetch, at least once in every half lag time.
 fn keeps_up(setting: &Setting) -> bool {
-    setting.behaviour == Behaviour::Diligent && setting.reads.is_none() && 2 * setting.gap <= setting.lag
+    setting.behaviour == Behaviour::Diligent
+        && setting.reads.is_none()
+        && 2 * setting.gap <= setting.lag
 }
 
 fn is_established(setting: &Setting, behaviour: Behaviour) -> bool {
@@ -97,7 +101,9 @@ pub(super) fn is_unreleased(setting: &Setting) -> bool {
 }
 
 fn promise_about(setting: &Setting, measure: Measure) -> Option<usize> {
-    PROMISES.iter().position(|promise| promise.measure == measure && (promise.applies)(setting))
+    PROMISES
+        .iter()
+        .position(|promise| promise.measure == measure && (promise.applies)(setting))
 }
 
 /// Whether the summary has a sentence about this measure in some setting.
@@ -124,10 +130,17 @@ pub(super) fn verdict(setting: &Setting, measure: Measure, extent: &Extent) -> V
             *ticks <= setting.lag
         }
         (Extent::Exactly(ticks), ReadBeforeRemoval) => *ticks > setting.lag,
-        (Extent::Exactly(_), Outside | Removals | DrainByHeld | DrainByKnown | AloneUncommitted) => true,
+        (
+            Extent::Exactly(_),
+            Outside | Removals | DrainByHeld | DrainByKnown | AloneUncommitted,
+        ) => true,
         (Extent::Exactly(count), _) => *count == 0,
     };
-    if holds { Verdict::Holds } else { Verdict::Violated }
+    if holds {
+        Verdict::Holds
+    } else {
+        Verdict::Violated
+    }
 }
 
 /// The result for one measure in one setting. `extent` is `None` if the search ended early.
@@ -154,7 +167,11 @@ fn detail(row: &Row) -> String {
             Some(Extent::Exactly(ticks)),
             Verdict::Violated,
         ) => {
-            let start = if row.setting.start == Start::Election { " after an election" } else { "" };
+            let start = if row.setting.start == Start::Election {
+                " after an election"
+            } else {
+                ""
+            };
             format!("up to {}{start}", time(*ticks))
         }
         (Measure::ReadBeforeRemoval, Some(Extent::Exactly(0)), _) => {
@@ -166,7 +183,9 @@ fn detail(row: &Row) -> String {
         (Measure::Outside, Some(Extent::Exactly(ticks)), Verdict::Holds) => {
             format!("within {}", time(*ticks))
         }
-        (Measure::Removals, Some(Extent::Exactly(1)), Verdict::Holds) => "at most once more".to_owned(),
+        (Measure::Removals, Some(Extent::Exactly(1)), Verdict::Holds) => {
+            "at most once more".to_owned()
+        }
         (Measure::Removals, Some(Extent::Exactly(count @ 2..)), Verdict::Holds) => {
             format!("at most {count} more times")
         }
@@ -193,17 +212,30 @@ pub(super) fn sentences(rows: &[Row], requested: &[Measure]) -> Vec<Sentence> {
         };
         let is_required = promise.kind == Guarantee && requested.contains(&promise.measure);
         let result = |rule: IsrCriterion| {
-            let mut rows = rows.iter().filter(|row| row.setting.criterion == rule).peekable();
+            let mut rows = rows
+                .iter()
+                .filter(|row| row.setting.criterion == rule)
+                .peekable();
             rows.peek()?;
             // Of equally bad rows, the one without an election comes first.
             let (verdict, detail) = match rows.filter(is_about).rev().max_by_key(severity) {
                 Some(worst) => (worst.verdict, detail(worst)),
                 None => is_required.then(|| (Verdict::NotTested, String::new()))?,
             };
-            Some(VariantResult { variant: rule.name().to_owned(), verdict, detail })
+            Some(VariantResult {
+                variant: rule.name().to_owned(),
+                verdict,
+                detail,
+            })
         };
-        let results: Vec<VariantResult> = IsrCriterion::ALL.into_iter().filter_map(result).collect();
-        let Promise { sentence, kind, measure, .. } = *promise;
+        let results: Vec<VariantResult> =
+            IsrCriterion::ALL.into_iter().filter_map(result).collect();
+        let Promise {
+            sentence,
+            kind,
+            measure,
+            ..
+        } = *promise;
         (!results.is_empty()).then(|| Sentence {
             sentence: sentence.to_owned(),
             property: measure.name(),
@@ -215,15 +247,25 @@ pub(super) fn sentences(rows: &[Row], requested: &[Measure]) -> Vec<Sentence> {
 }
 
 pub(super) fn summarize(results: &Results) -> Vec<String> {
-    let [old, proposed, merged] =
-        [IsrCriterion::Pre4485, IsrCriterion::Proposed4485, IsrCriterion::Post4485].map(IsrCriterion::name);
+    let [old, proposed, merged] = [
+        IsrCriterion::Pre4485,
+        IsrCriterion::Proposed4485,
+        IsrCriterion::Post4485,
+    ]
+    .map(IsrCriterion::name);
     let variants = |promise: &Promise, verdict| {
-        let sentence = results.sentences.iter().find(|sentence| sentence.sentence == promise.sentence);
+        let sentence = results
+            .sentences
+            .iter()
+            .find(|sentence| sentence.sentence == promise.sentence);
         sentence.map_or(Vec::new(), |sentence| sentence.variants_with(verdict))
     };
     let [keeping_up, .., slow] = &PROMISES;
     let removing = variants(keeping_up, Verdict::Violated);
-    let mut summary = if results.survey && removing.contains(&old) && variants(keeping_up, Verdict::Holds).contains(&merged) {
+    let mut summary = if results.survey
+        && removing.contains(&old)
+        && variants(keeping_up, Verdict::Holds).contains(&merged)
+    {
         vec![
             "The fix works: the old rule removes a follower that keeps up, and the merged rule does not."
                 .to_owned(),
@@ -236,13 +278,24 @@ pub(super) fn summarize(results: &Results) -> Vec<String> {
                 "{} can remove a follower with such long fetch gaps or small reads.",
                 listed(&slow, "and")
             )),
-            _ => Some(format!("{} can remove a follower that keeps up.", listed(&removing, "and"))),
+            _ => Some(format!(
+                "{} can remove a follower that keeps up.",
+                listed(&removing, "and")
+            )),
         };
         headline.into_iter().chain(guarantees(results)).collect()
     };
-    let is_broken = |sentence: &&Sentence| sentence.variants_with(Verdict::Violated).contains(&merged);
-    let labels = results.sentences.iter().filter(is_broken).map(|sentence| &sentence.sentence[..2]);
-    let violated_invariant = labels.filter(|label| label.starts_with('G')).unique().collect_vec();
+    let is_broken =
+        |sentence: &&Sentence| sentence.variants_with(Verdict::Violated).contains(&merged);
+    let labels = results
+        .sentences
+        .iter()
+        .filter(is_broken)
+        .map(|sentence| &sentence.sentence[..2]);
+    let violated_invariant = labels
+        .filter(|label| label.starts_with('G'))
+        .unique()
+        .collect_vec();
     if !violated_invariant.is_empty() {
         summary.push(format!(
             "The merged rule does not keep every promise of the ticket: see {} below.",
@@ -255,7 +308,9 @@ pub(super) fn summarize(results: &Results) -> Vec<String> {
         ));
     }
     if results.survey {
-        summary.push(format!("{proposed} is the rule in the ticket. {merged} was merged (Kafka 0.10.2)."));
+        summary.push(format!(
+            "{proposed} is the rule in the ticket. {merged} was merged (Kafka 0.10.2)."
+        ));
     }
     summary
 }

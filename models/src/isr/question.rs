@@ -23,12 +23,22 @@ pub enum Question {
 
 impl Question {
     /// Question 7 of the documentation, about slow followers, is 2 and 3 with limited reads.
-    pub const ALL: [Question; 6] =
-        [Question::G1, Question::Removal, Question::G2, Question::Flap, Question::Invariants, Question::Lag];
+    pub const ALL: [Question; 6] = [
+        Question::G1,
+        Question::Removal,
+        Question::G2,
+        Question::Flap,
+        Question::Invariants,
+        Question::Lag,
+    ];
 
     /// Returns the accepted names and numbers.
     pub fn names() -> Vec<&'static str> {
-        Question::ALL.into_iter().map(Into::into).chain(["1", "2", "3", "4", "5", "6"]).collect()
+        Question::ALL
+            .into_iter()
+            .map(Into::into)
+            .chain(["1", "2", "3", "4", "5", "6"])
+            .collect()
     }
 
     pub fn has_name(self, name: &str) -> bool {
@@ -37,9 +47,11 @@ impl Question {
 
     pub fn measures(self) -> &'static [Measure] {
         match self {
-            Question::G1 => {
-                &[Measure::KnownBelowHighWatermark, Measure::BehindByHeld, Measure::BehindByKnown]
-            }
+            Question::G1 => &[
+                Measure::KnownBelowHighWatermark,
+                Measure::BehindByHeld,
+                Measure::BehindByKnown,
+            ],
             Question::Removal => &[Measure::DiligentRemoved],
             Question::G2 => &[Measure::ReadBeforeRemoval, Measure::Outside],
             Question::Flap => &[
@@ -49,7 +61,11 @@ impl Question {
                 Measure::Removals,
             ],
             Question::Invariants => &[Measure::InvariantViolated, Measure::AloneUncommitted],
-            Question::Lag => &[Measure::LagRises, Measure::DrainByHeld, Measure::DrainByKnown],
+            Question::Lag => &[
+                Measure::LagRises,
+                Measure::DrainByHeld,
+                Measure::DrainByKnown,
+            ],
         }
     }
 }
@@ -61,14 +77,20 @@ mod tests {
     #[test]
     fn every_measure_answers_one_question() {
         for measure in Measure::ALL {
-            let asked = Question::ALL.into_iter().filter(|question| question.measures().contains(&measure));
+            let asked = Question::ALL
+                .into_iter()
+                .filter(|question| question.measures().contains(&measure));
             assert_eq!(asked.count(), 1, "{measure}");
         }
     }
 
     #[test]
     fn names_and_numbers_are_understood() {
-        assert!(Question::names().iter().all(|name| Question::ALL.iter().any(|one| one.has_name(name))));
+        assert!(
+            Question::names()
+                .iter()
+                .all(|name| Question::ALL.iter().any(|one| one.has_name(name)))
+        );
         assert!(Question::Lag.has_name("6") && Question::Flap.has_name("flap"));
     }
 }

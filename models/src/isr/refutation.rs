@@ -1,5 +1,7 @@
 //! A run that refutes a bound: a counterexample, or some rounds of a cycle.
 
+use isrlab_checker::{Describe, Options, StopReason};
+
 use super::bound::Extent;
 use super::cycle::Cycle;
 use super::measure::Measure;
@@ -9,7 +11,6 @@ use super::setting::Setting;
 use super::state::State;
 use super::step::Action;
 use super::verify::{Counterexample, CrossCheck, verify};
-use isrlab_checker::{Describe, Options, StopReason};
 
 /// A run that refutes a bound, with the texts for its scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,9 +42,10 @@ impl Refutation {
         match verify(setting, measure, extent, options) {
             CrossCheck::Stopped(reason) => Err(reason),
             CrossCheck::Differs(_) => Ok(None),
-            CrossCheck::Agrees(evidence) => {
-                Ok(evidence.counterexample.as_ref().map(Refutation::of_counterexample))
-            }
+            CrossCheck::Agrees(evidence) => Ok(evidence
+                .counterexample
+                .as_ref()
+                .map(Refutation::of_counterexample)),
         }
     }
 
@@ -51,8 +53,17 @@ impl Refutation {
         let model = &counterexample.model;
         let (start, actions) = counterexample.path();
         let IsrModel { measure, bound, .. } = model;
-        let statement = format!("Property: {} is {} {bound}.", measure.info().statement, measure.extreme());
-        let found = counterexample.trace.conclusion.first().cloned().unwrap_or_default();
+        let statement = format!(
+            "Property: {} is {} {bound}.",
+            measure.info().statement,
+            measure.extreme()
+        );
+        let found = counterexample
+            .trace
+            .conclusion
+            .first()
+            .cloned()
+            .unwrap_or_default();
         Refutation {
             setting: model.setting,
             title: model.title(),
@@ -67,7 +78,10 @@ impl Refutation {
             setting: *setting,
             title: format!("isr [{setting}]: {measure} has a bound"),
             explanation: vec![
-                format!("Property: this quantity has a bound: {}.", measure.info().statement),
+                format!(
+                    "Property: this quantity has a bound: {}.",
+                    measure.info().statement
+                ),
                 format!(
                     "There is none. The run repeats a cycle of {} steps, here {} times, and each round makes \
                      the quantity larger.",

@@ -4,15 +4,15 @@
 //! has one byte, so a limit on bytes is a limit on records. Links take no time, and fetches return immediately.
 
 use isrlab_scenarios::file::{
-    ArrivalKind, Arrivals, Broker, Bytes, Duration, Expect, ExpectationScope, Link, Millis, Named, Producer,
-    ScenarioFile, Settings, Topic, TopicStart,
+    ArrivalKind, Arrivals, Broker, Bytes, Duration, Expect, ExpectationScope, Link, Millis, Named,
+    Producer, ScenarioFile, Settings, Topic, TopicStart,
 };
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::{Acks, LeaderSettings, Offset, Profile, ReplicaSet};
 use itertools::Itertools;
 
 use super::refutation::Refutation;
-use super::schedule::{EVENT_SPACING, CHECK_AT, Event, Schedule, Snapshot, TimedEvent};
+use super::schedule::{CHECK_AT, EVENT_SPACING, Event, Schedule, Snapshot, TimedEvent};
 use super::setting::{Setting, Start};
 use super::state::UNKNOWN;
 use super::step::Action;
@@ -24,7 +24,8 @@ use crate::script::ReplayError;
 /// If no profile of the simulator has both the ISR rule and the reset of the setting.
 pub fn scenario(refutation: &Refutation) -> Result<String, ReplayError> {
     let (setting, schedule) = (&refutation.setting, refutation.schedule());
-    let profile = profile_of(setting).ok_or_else(|| ReplayError::NoProfile(format!("[{setting}]")))?;
+    let profile =
+        profile_of(setting).ok_or_else(|| ReplayError::NoProfile(format!("[{setting}]")))?;
     let delay = |value| Some(SimDuration::from_micros(value).into());
     let file = ScenarioFile {
         title: format!("{}: refuted", refutation.title),
@@ -32,7 +33,9 @@ pub fn scenario(refutation: &Refutation) -> Result<String, ReplayError> {
             "{}\n\nOne tick of the model is 1 ms here. Events within a tick are ordered by microseconds.\n",
             refutation.explanation.join("\n")
         )),
-        duration: micros(schedule.events.last().map_or(0, TimedEvent::micros) + u64::from(EVENT_SPACING)),
+        duration: micros(
+            schedule.events.last().map_or(0, TimedEvent::micros) + u64::from(EVENT_SPACING),
+        ),
         sample_every: Some(micros(EVENT_SPACING.into())),
         compare: vec![Named(profile)],
         expectations_scope: Some(ExpectationScope::AsWritten),
@@ -49,19 +52,44 @@ pub fn scenario(refutation: &Refutation) -> Result<String, ReplayError> {
         topics: vec![topic(&schedule)],
         producers: producer(&schedule).into_iter().collect(),
         links: [
-            ("producer".to_owned(), Link { latency: delay(0), ..Link::default() }),
-            ("follower".to_owned(), Link { request_latency: delay(1), response_latency: delay(0), ..Link::default() }),
+            (
+                "producer".to_owned(),
+                Link {
+                    latency: delay(0),
+                    ..Link::default()
+                },
+            ),
+            (
+                "follower".to_owned(),
+                Link {
+                    request_latency: delay(1),
+                    response_latency: delay(0),
+                    ..Link::default()
+                },
+            ),
         ]
         .into(),
         expectations: (1..=setting.followers.into())
             .filter_map(|slot| expect_isr_changes(&schedule, slot))
-            .chain(schedule.events.iter().enumerate().map(|(index, timed)| expect_state(index + 1, timed)))
+            .chain(
+                schedule
+                    .events
+                    .iter()
+                    .enumerate()
+                    .map(|(index, timed)| expect_state(index + 1, timed)),
+            )
             .collect(),
         ..ScenarioFile::default()
     };
     let mut document = file.to_document();
-    document.comment("settings/replica.fetch.wait.max.ms", "Each fetch returns immediately.");
-    document.comment("link/follower", "The arrival of fetches is set above; the link only delays responses.");
+    document.comment(
+        "settings/replica.fetch.wait.max.ms",
+        "Each fetch returns immediately.",
+    );
+    document.comment(
+        "link/follower",
+        "The arrival of fetches is set above; the link only delays responses.",
+    );
     Ok(document.to_string())
 }
 
@@ -71,7 +99,12 @@ pub fn profile_of(setting: &Setting) -> Option<Profile> {
     let bare = Profile::of_criterion(setting.criterion);
     std::iter::once(bare)
         .chain(Profile::VERSIONS)
-        .find(|profile| LeaderSettings { lag: wanted.lag, ..LeaderSettings::of_profile(profile) } == wanted)
+        .find(|profile| {
+            LeaderSettings {
+                lag: wanted.lag,
+                ..LeaderSettings::of_profile(profile)
+            } == wanted
+        })
 }
 
 fn micros<T: From<SimDuration>>(value: u64) -> T {
@@ -94,11 +127,22 @@ fn log_ends(leader: Offset, followers: &[Offset]) -> Option<Vec<Offset>> {
 fn brokers(schedule: &Schedule) -> Vec<Broker> {
     let period = u32::from(schedule.setting.period);
     let first_check = 1_000 * ((period - u32::from(schedule.start.phase)) % period) + CHECK_AT;
-    let leader = Broker { id: 1, isr_check_first: Some(micros(first_check.into())), ..Broker::default() };
+    let leader = Broker {
+        id: 1,
+        isr_check_first: Some(micros(first_check.into())),
+        ..Broker::default()
+    };
     let followers = (1..=schedule.setting.followers).map(|slot| {
-        let fetches = schedule.events.iter().filter(|timed| timed.event == Event::Fetch(slot));
+        let fetches = schedule
+            .events
+            .iter()
+            .filter(|timed| timed.event == Event::Fetch(slot));
         let fetches = Some(fetches.map(|timed| micros(timed.micros())).collect());
-        Broker { id: broker_id(slot.into()), fetches, ..Broker::default() }
+        Broker {
+            id: broker_id(slot.into()),
+            fetches,
+            ..Broker::default()
+        }
     });
     [leader].into_iter().chain(followers).collect()
 }
@@ -106,13 +150,31 @@ fn brokers(schedule: &Schedule) -> Vec<Broker> {
 fn topic(schedule: &Schedule) -> Topic {
     let followers = &schedule.start.followers[..schedule.setting.followers.into()];
     let replicas = vec![broker_ids(ReplicaSet::first(followers.len() + 1))];
-    let topic = Topic { name: "records".into(), replicas, ..Topic::default() };
+    let topic = Topic {
+        name: "records".into(),
+        replicas,
+        ..Topic::default()
+    };
     if schedule.setting.start == Start::Established {
         return topic;
     }
-    let Snapshot { log_end_offset, high_watermark, isr, ref actual_leo, .. } = schedule.before;
-    let ages = followers.iter().map(|follower| Duration::from_millis(follower.caught_up_age.into()));
-    let fetched_at = followers.iter().map(|follower| if follower.leader_leo_at_fetch == UNKNOWN { -1 } else { log_end_offset });
+    let Snapshot {
+        log_end_offset,
+        high_watermark,
+        isr,
+        ref actual_leo,
+        ..
+    } = schedule.before;
+    let ages = followers
+        .iter()
+        .map(|follower| Duration::from_millis(follower.caught_up_age.into()));
+    let fetched_at = followers.iter().map(|follower| {
+        if follower.leader_leo_at_fetch == UNKNOWN {
+            -1
+        } else {
+            log_end_offset
+        }
+    });
     Topic {
         start: Some(TopicStart::Elected),
         earlier_isr: Some(broker_ids(isr)),
@@ -126,16 +188,26 @@ fn topic(schedule: &Schedule) -> Topic {
 
 /// Returns `None` if nothing is appended.
 fn producer(schedule: &Schedule) -> Option<Producer> {
-    let appends = schedule.events.iter().filter_map(|timed| match timed.event {
-        Event::Append(records) => Some((micros::<Duration>(timed.micros()), u32::from(records))),
-        _ => None,
-    });
+    let appends = schedule
+        .events
+        .iter()
+        .filter_map(|timed| match timed.event {
+            Event::Append(records) => {
+                Some((micros::<Duration>(timed.micros()), u32::from(records)))
+            }
+            _ => None,
+        });
     let (times, records): (Vec<_>, Vec<_>) = appends.unzip();
     (!times.is_empty()).then(|| Producer {
         name: "producer".into(),
         acks: Some(Named(Acks::Leader)),
         record_bytes: Some(Bytes(1)),
-        arrivals: Some(Arrivals { kind: Some(ArrivalKind::Recorded), times: Some(times), records: Some(records), ..Arrivals::default() }),
+        arrivals: Some(Arrivals {
+            kind: Some(ArrivalKind::Recorded),
+            times: Some(times),
+            records: Some(records),
+            ..Arrivals::default()
+        }),
         ..Producer::default()
     })
 }
@@ -150,7 +222,11 @@ fn expect_isr_changes(schedule: &Schedule, slot: usize) -> Option<Expect> {
     };
     for timed in &schedule.events {
         if timed.after.isr.contains(slot) != was_member {
-            let times = if was_member { &mut expect.shrinks } else { &mut expect.expands };
+            let times = if was_member {
+                &mut expect.shrinks
+            } else {
+                &mut expect.expands
+            };
             times.get_or_insert_default().push(micros(timed.micros()));
             was_member = !was_member;
         }
@@ -163,8 +239,13 @@ fn expect_state(step: usize, timed: &TimedEvent) -> Expect {
     let event = match timed.event {
         Event::Append(records) => Action::Append(records).to_string(),
         Event::Fetch(slot) => Action::Fetch(slot).to_string(),
-        Event::Check { removed } if removed.is_empty() => "the check removes no follower".to_owned(),
-        Event::Check { removed } => format!("the check removes follower {}", removed.iter().join(" and follower ")),
+        Event::Check { removed } if removed.is_empty() => {
+            "the check removes no follower".to_owned()
+        }
+        Event::Check { removed } => format!(
+            "the check removes follower {}",
+            removed.iter().join(" and follower ")
+        ),
     };
     let after = &timed.after;
     Expect {

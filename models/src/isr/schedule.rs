@@ -67,13 +67,23 @@ impl Snapshot {
         let offset = |offset: Offset| if offset < 0 { offset } else { offset - base };
         let followers = 0..usize::from(setting.followers);
         let tracked = |index: usize| *real.leader.follower(index + 1);
-        let age = |index| tracked(index).caught_up_age(real.now).min(i64::from(setting.caught_up_cap()));
+        let age = |index| {
+            tracked(index)
+                .caught_up_age(real.now)
+                .min(i64::from(setting.caught_up_cap()))
+        };
         Snapshot {
             log_end_offset: offset(real.leader.log_end_offset()),
             high_watermark: offset(real.leader.high_watermark()),
             isr: real.leader.isr(),
-            known_leo: followers.clone().map(|index| offset(tracked(index).log_end_offset)).collect(),
-            actual_leo: followers.clone().map(|index| offset(real.actual_leo[index])).collect(),
+            known_leo: followers
+                .clone()
+                .map(|index| offset(tracked(index).log_end_offset))
+                .collect(),
+            actual_leo: followers
+                .clone()
+                .map(|index| offset(real.actual_leo[index]))
+                .collect(),
             caught_up_age: followers.map(age).collect(),
         }
     }
@@ -98,7 +108,9 @@ impl Schedule {
     pub fn of(setting: &Setting, start: &State, actions: &[Action]) -> Schedule {
         let followers = usize::from(setting.followers);
         let mut real = expand(setting, start);
-        let lowest = real.actual_leo[..followers].iter().fold(real.leader.high_watermark(), |a, &b| a.min(b));
+        let lowest = real.actual_leo[..followers]
+            .iter()
+            .fold(real.leader.high_watermark(), |a, &b| a.min(b));
         let mut schedule = Schedule {
             setting: *setting,
             start: *start,
@@ -108,12 +120,17 @@ impl Schedule {
         };
         let mut state = *start;
         for &action in actions {
-            assert!(is_enabled(setting, &state, action), "{action:?} is not enabled in {state:?}");
+            assert!(
+                is_enabled(setting, &state, action),
+                "{action:?} is not enabled in {state:?}"
+            );
             let next = advance(setting, &real, action);
             let event = match action {
                 Action::Append(records) => Some(Event::Append(records)),
                 Action::Fetch(slot) | Action::Return(slot) => Some(Event::Fetch(slot)),
-                Action::Check => Some(Event::Check { removed: real.leader.isr().without(next.leader.isr()) }),
+                Action::Check => Some(Event::Check {
+                    removed: real.leader.isr().without(next.leader.isr()),
+                }),
                 Action::Tick => None,
             };
             real = next;
@@ -133,7 +150,12 @@ impl Schedule {
             Event::Check { .. } => CHECK_AT,
             _ => before.map_or(0, |timed| timed.thousandths) + EVENT_SPACING,
         };
-        self.events.push(TimedEvent { tick, thousandths, event, after });
+        self.events.push(TimedEvent {
+            tick,
+            thousandths,
+            event,
+            after,
+        });
     }
 }
 

@@ -120,7 +120,11 @@ impl Setting {
     /// Sets D, and the check period that the rule has at that D.
     pub fn with_lag(self, lag: u8) -> Self {
         let period = self.criterion.rules().check_period(i64::from(lag));
-        Setting { lag, period: u8::try_from(period).expect("a period is at most its lag"), ..self }
+        Setting {
+            lag,
+            period: u8::try_from(period).expect("a period is at most its lag"),
+            ..self
+        }
     }
 
     /// Checks the range of each number.
@@ -142,7 +146,10 @@ impl Setting {
     /// Returns the leader's settings, in ticks and records.
     pub fn leader(&self) -> LeaderSettings {
         LeaderSettings {
-            lag: LagLimits { time_max: i64::from(self.lag), messages_max: i64::from(self.messages_max) },
+            lag: LagLimits {
+                time_max: i64::from(self.lag),
+                messages_max: i64::from(self.messages_max),
+            },
             new_leader_reset: self.reset,
             ..LeaderSettings::of_profile(&Profile::of_criterion(self.criterion))
         }
@@ -150,7 +157,11 @@ impl Setting {
 
     /// Returns the behaviour of the follower at `index`, 0 or 1.
     pub(super) fn behaviour_of(&self, index: usize) -> Behaviour {
-        if index == 0 || self.alike { self.behaviour } else { Behaviour::Any }
+        if index == 0 || self.alike {
+            self.behaviour
+        } else {
+            Behaviour::Any
+        }
     }
 
     /// Returns the value at which the age of the last caught-up time saturates: D + 1.
@@ -175,8 +186,21 @@ impl Setting {
 
 impl fmt::Display for Setting {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Setting { criterion, followers, lag, period, gap, writes, behaviour, start, .. } = self;
-        write!(f, "{criterion}, {start}, n={followers}, {behaviour}, D={lag} P={period}")?;
+        let Setting {
+            criterion,
+            followers,
+            lag,
+            period,
+            gap,
+            writes,
+            behaviour,
+            start,
+            ..
+        } = self;
+        write!(
+            f,
+            "{criterion}, {start}, n={followers}, {behaviour}, D={lag} P={period}"
+        )?;
         if *behaviour != Behaviour::Any {
             write!(f, " F={gap}")?;
         }

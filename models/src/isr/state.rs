@@ -14,13 +14,13 @@
 //!
 //! A bisimulation test compares this with the unbounded protocol on random runs.
 
+use isrlab_checker::Fields;
 use isrlab_sim::protocol::criterion::{CaughtUpRule, JoinRule};
 use isrlab_sim::protocol::{
     FollowerLog, FollowerState, IsrCriterion, Offset, PartitionLeader, ReplicaSet, UNKNOWN_OFFSET,
 };
 
 use super::setting::Setting;
-use isrlab_checker::Fields;
 
 /// A leader with up to two followers.
 pub type Leader = PartitionLeader<3>;
@@ -111,17 +111,29 @@ pub struct Expanded {
 
 /// Expands a state into a leader with a fixed log end offset and a fixed clock.
 pub fn expand(setting: &Setting, state: &State) -> Expanded {
-    let offset =
-        |distance: u8| if distance == UNKNOWN { UNKNOWN_OFFSET } else { LEO - Offset::from(distance) };
+    let offset = |distance: u8| {
+        if distance == UNKNOWN {
+            UNKNOWN_OFFSET
+        } else {
+            LEO - Offset::from(distance)
+        }
+    };
     let followers = usize::from(setting.followers);
-    let log = FollowerLog { log_end_offset: LEO, high_watermark: offset(state.high_watermark) };
+    let log = FollowerLog {
+        log_end_offset: LEO,
+        high_watermark: offset(state.high_watermark),
+    };
     let isr = ReplicaSet::from_bits(u32::from(state.isr));
     let mut leader = Leader::restored(followers + 1, 0, log, offset(state.epoch_start), isr);
     let mut actual_leo = [0; 2];
     for (index, follower) in state.followers.iter().take(followers).enumerate() {
         actual_leo[index] = offset(follower.actual_leo);
         // Before the first fetch Kafka stores −1 or 0, which means never.
-        let fetch_time = if follower.leader_leo_at_fetch == UNKNOWN { 0 } else { NOW - i64::from(follower.fetch_age) };
+        let fetch_time = if follower.leader_leo_at_fetch == UNKNOWN {
+            0
+        } else {
+            NOW - i64::from(follower.fetch_age)
+        };
         leader.set_follower(
             index + 1,
             FollowerState {
@@ -132,31 +144,53 @@ pub fn expand(setting: &Setting, state: &State) -> Expanded {
             },
         );
     }
-    Expanded { leader, actual_leo, now: NOW }
+    Expanded {
+        leader,
+        actual_leo,
+        now: NOW,
+    }
 }
 
 /// Compresses an expanded leader. Fetch ages, diligence, phase and flags come from `rest`.
 pub fn compress(setting: &Setting, expanded: &Expanded, rest: &State) -> State {
     let leo = expanded.leader.log_end_offset();
     let distance = |offset: Offset| {
-        if offset < 0 { i64::from(UNKNOWN) } else { leo - offset }
+        if offset < 0 {
+            i64::from(UNKNOWN)
+        } else {
+            leo - offset
+        }
     };
     let followers = usize::from(setting.followers);
     let rules = setting.criterion.rules();
     let epoch_start = expanded.leader.epoch_start_offset();
     let epoch_matters = rules.join == JoinRule::AtHighWatermarkAndEpochStart
-        && expanded.actual_leo.iter().take(followers).any(|&actual_leo| actual_leo < epoch_start);
-    let uses_last_fetch = matches!(rules.caught_up, CaughtUpRule::Proposed4485 | CaughtUpRule::AtPreviousLogEnd);
+        && expanded
+            .actual_leo
+            .iter()
+            .take(followers)
+            .any(|&actual_leo| actual_leo < epoch_start);
+    let uses_last_fetch = matches!(
+        rules.caught_up,
+        CaughtUpRule::Proposed4485 | CaughtUpRule::AtPreviousLogEnd
+    );
 
     let mut distances = [0i64; 8];
     distances[0] = distance(expanded.leader.high_watermark());
-    distances[1] = if epoch_matters { distance(epoch_start) } else { i64::from(UNKNOWN) };
+    distances[1] = if epoch_matters {
+        distance(epoch_start)
+    } else {
+        i64::from(UNKNOWN)
+    };
     for index in 0..followers {
         let tracked = expanded.leader.follower(index + 1);
         distances[2 + 3 * index] = distance(tracked.log_end_offset);
         distances[3 + 3 * index] = distance(expanded.actual_leo[index]);
-        distances[4 + 3 * index] =
-            if uses_last_fetch { distance(tracked.last_fetch_leader_leo) } else { i64::from(UNKNOWN) };
+        distances[4 + 3 * index] = if uses_last_fetch {
+            distance(tracked.last_fetch_leader_leo)
+        } else {
+            i64::from(UNKNOWN)
+        };
     }
     let exact_up_to = if setting.reads.is_some() {
         i64::from(UNKNOWN)
@@ -172,7 +206,10 @@ pub fn compress(setting: &Setting, expanded: &Expanded, rest: &State) -> State {
     state.epoch_start = distances[1];
     state.isr = expanded.leader.isr().bits() as u8;
     for index in 0..followers {
-        let age = expanded.leader.follower(index + 1).caught_up_age(expanded.now);
+        let age = expanded
+            .leader
+            .follower(index + 1)
+            .caught_up_age(expanded.now);
         let follower = &mut state.followers[index];
         follower.known_leo = distances[2 + 3 * index];
         follower.actual_leo = distances[3 + 3 * index];
@@ -203,7 +240,10 @@ fn rank_distances(distances: [i64; 8], exact_up_to: i64) -> [u8; 8] {
             };
             exact_up_to + 1 + (0..distances.len()).filter(|&i| nearer(i)).count() as i64
         };
-        assert!(ranked < unknown, "a distance of {ranked} records does not fit");
+        assert!(
+            ranked < unknown,
+            "a distance of {ranked} records does not fit"
+        );
         ranked as u8
     })
 }
@@ -215,9 +255,18 @@ mod tests {
     #[test]
     fn squeezing_keeps_small_distances_and_the_order_of_large_ones() {
         let unknown = i64::from(UNKNOWN);
-        assert_eq!(rank_distances([0, 9, 4, 9, unknown, 30, 1, 0], 0), [0, 3, 2, 3, UNKNOWN, 4, 1, 0]);
-        assert_eq!(rank_distances([0, 9, 4, 9, unknown, 30, 1, 0], 4), [0, 5, 4, 5, UNKNOWN, 6, 1, 0]);
-        assert_eq!(rank_distances([0, 9, 4, 9, unknown, 30, 1, 0], unknown), [0, 9, 4, 9, UNKNOWN, 30, 1, 0]);
+        assert_eq!(
+            rank_distances([0, 9, 4, 9, unknown, 30, 1, 0], 0),
+            [0, 3, 2, 3, UNKNOWN, 4, 1, 0]
+        );
+        assert_eq!(
+            rank_distances([0, 9, 4, 9, unknown, 30, 1, 0], 4),
+            [0, 5, 4, 5, UNKNOWN, 6, 1, 0]
+        );
+        assert_eq!(
+            rank_distances([0, 9, 4, 9, unknown, 30, 1, 0], unknown),
+            [0, 9, 4, 9, UNKNOWN, 30, 1, 0]
+        );
     }
 
     #[test]
@@ -241,9 +290,10 @@ mod tests {
             violated_invariant: 8,
         };
         let (mut packed, mut read) = (state, State::default());
-        Fields::unpack(Fields::pack(|fields| packed.visit_fields(fields)), |fields| {
-            read.visit_fields(fields)
-        });
+        Fields::unpack(
+            Fields::pack(|fields| packed.visit_fields(fields)),
+            |fields| read.visit_fields(fields),
+        );
         assert_eq!(read, state);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use isrlab_sim::properties::{Property, InvariantState, check_step};
+use isrlab_sim::properties::{InvariantState, Property, check_step};
 use isrlab_sim::protocol::{Acks, FollowerLog, IsrCriterion, Offset, ReplicaSet};
 use itertools::iproduct;
 use strum::{EnumDiscriminants, VariantNames};
@@ -11,7 +11,9 @@ use super::setting::{Behaviour, Setting, Start};
 use super::state::{Expanded, Follower, Leader, NOW, State, UNKNOWN, compress, expand};
 
 /// An action. A follower is identified by its slot, 1 or 2.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, EnumDiscriminants, VariantNames)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, EnumDiscriminants, VariantNames,
+)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Action {
     /// The producer appends this many records, at most once in a tick.
@@ -39,7 +41,10 @@ impl fmt::Display for Action {
             Action::Append(records) => write!(f, "{records} records are appended"),
             Action::Fetch(follower) => write!(f, "a fetch of follower {follower} arrives"),
             Action::Return(follower) => {
-                write!(f, "a fetch of follower {follower} arrives, diligent from now on")
+                write!(
+                    f,
+                    "a fetch of follower {follower} arrives, diligent from now on"
+                )
             }
             Action::Check => f.write_str("the check runs"),
             Action::Tick => f.write_str("time moves on by a tick"),
@@ -79,22 +84,36 @@ pub enum Invariant {
 impl Invariant {
     /// Returns all invariants, in the order of [`State::violated_invariant`].
     pub fn all() -> impl Iterator<Item = Invariant> {
-        let own = [Invariant::AcknowledgedOnEveryMember, Invariant::LagRisesByAppendsOnly, Invariant::AgeRisesByTimeOnly];
-        Property::LEADER_PROPERTIES.into_iter().map(Invariant::Shared).chain(own)
+        let own = [
+            Invariant::AcknowledgedOnEveryMember,
+            Invariant::LagRisesByAppendsOnly,
+            Invariant::AgeRisesByTimeOnly,
+        ];
+        Property::LEADER_PROPERTIES
+            .into_iter()
+            .map(Invariant::Shared)
+            .chain(own)
     }
 
     pub fn sentence(self) -> &'static str {
         match self {
             Invariant::Shared(invariant) => invariant.sentence(),
-            Invariant::AcknowledgedOnEveryMember => "every record below the high watermark is on every ISR member",
-            Invariant::LagRisesByAppendsOnly => "no follower's lag in messages rises unless records are appended",
+            Invariant::AcknowledgedOnEveryMember => {
+                "every record below the high watermark is on every ISR member"
+            }
+            Invariant::LagRisesByAppendsOnly => {
+                "no follower's lag in messages rises unless records are appended"
+            }
             Invariant::AgeRisesByTimeOnly => "no caught-up age rises but with time",
         }
     }
 
     /// Whether it is about lag (question 6), and not about committed records (question 5).
     pub fn is_about_lag(self) -> bool {
-        matches!(self, Invariant::LagRisesByAppendsOnly | Invariant::AgeRisesByTimeOnly)
+        matches!(
+            self,
+            Invariant::LagRisesByAppendsOnly | Invariant::AgeRisesByTimeOnly
+        )
     }
 
     /// Returns the invariant that the step into `state` violated.
@@ -112,8 +131,13 @@ pub fn initial_states(setting: &Setting) -> Vec<State> {
     };
     states.sort_unstable();
     states.dedup();
-    let phases =
-        |state: State| (0..setting.period).map(move |phase| State { phase, check_due: phase == 0, ..state });
+    let phases = |state: State| {
+        (0..setting.period).map(move |phase| State {
+            phase,
+            check_due: phase == 0,
+            ..state
+        })
+    };
     states.into_iter().flat_map(phases).collect()
 }
 
@@ -123,15 +147,26 @@ fn is_diligent_at_start(setting: &Setting, index: usize) -> bool {
 
 fn base_state(setting: &Setting) -> State {
     let mut followers = [Follower::default(); 2];
-    for (index, follower) in followers.iter_mut().enumerate().take(usize::from(setting.followers)) {
+    for (index, follower) in followers
+        .iter_mut()
+        .enumerate()
+        .take(usize::from(setting.followers))
+    {
         follower.diligent = is_diligent_at_start(setting, index);
     }
-    State { followers, epoch_start: UNKNOWN, ..State::default() }
+    State {
+        followers,
+        epoch_start: UNKNOWN,
+        ..State::default()
+    }
 }
 
 fn established(setting: &Setting) -> State {
     let isr = ReplicaSet::first(usize::from(setting.followers) + 1);
-    let state = State { isr: isr.bits() as u8, ..base_state(setting) };
+    let state = State {
+        isr: isr.bits() as u8,
+        ..base_state(setting)
+    };
     // The round trip clears the fields that the rule does not use.
     compress(setting, &expand(setting, &state), &state)
 }
@@ -151,7 +186,10 @@ fn elections(setting: &Setting) -> Vec<State> {
     };
     for uncommitted in 0..=message_limit.max(Offset::from(setting.followers)) + 1 {
         let high_watermark = LEO - uncommitted;
-        let log = FollowerLog { log_end_offset: LEO, high_watermark };
+        let log = FollowerLog {
+            log_end_offset: LEO,
+            high_watermark,
+        };
         for isr in (0..1u32 << followers).map(|bits| ReplicaSet::from_bits(bits << 1 | 1)) {
             for_each_follower_choice(setting, high_watermark, LEO, isr, |choice| {
                 let mut leader = Leader::new(followers + 1, 0, NOW);
@@ -159,7 +197,12 @@ fn elections(setting: &Setting) -> Vec<State> {
                 let mut rest = base_state(setting);
                 let mut actual_leo = [0; 2];
                 for index in 0..followers {
-                    let FollowerHistory { caught_up_age, leader_leo_at_fetch, actual_leo: offset, fetch_age } = choice[index];
+                    let FollowerHistory {
+                        caught_up_age,
+                        leader_leo_at_fetch,
+                        actual_leo: offset,
+                        fetch_age,
+                    } = choice[index];
                     let mut tracked = *leader.follower(index + 1);
                     tracked.last_caught_up = NOW - caught_up_age;
                     tracked.last_fetch_leader_leo = leader_leo_at_fetch;
@@ -168,7 +211,15 @@ fn elections(setting: &Setting) -> Vec<State> {
                     rest.followers[index].fetch_age = fetch_age;
                 }
                 leader.become_leader(&leader_settings, isr, NOW);
-                found.push(compress(setting, &Expanded { leader, actual_leo, now: NOW }, &rest));
+                found.push(compress(
+                    setting,
+                    &Expanded {
+                        leader,
+                        actual_leo,
+                        now: NOW,
+                    },
+                    &rest,
+                ));
             });
         }
     }
@@ -195,19 +246,47 @@ fn for_each_follower_choice(
     mut visit: impl FnMut([FollowerHistory; 2]),
 ) {
     let choices = |index: usize| -> Vec<FollowerHistory> {
-        let lowest = if isr.contains(index + 1) { high_watermark } else { high_watermark - 1 };
+        let lowest = if isr.contains(index + 1) {
+            high_watermark
+        } else {
+            high_watermark - 1
+        };
         // Only a diligent follower's next fetch depends on when its last one was.
-        let oldest = if is_diligent_at_start(setting, index) { setting.gap } else { 1 };
-        iproduct!(lowest..=leo, 1..=oldest, 0..=i64::from(setting.caught_up_cap()), [-1, leo])
-            .map(|(actual_leo, fetch_age, caught_up_age, leader_leo_at_fetch)| FollowerHistory { caught_up_age, leader_leo_at_fetch, actual_leo, fetch_age })
-            .collect()
+        let oldest = if is_diligent_at_start(setting, index) {
+            setting.gap
+        } else {
+            1
+        };
+        iproduct!(
+            lowest..=leo,
+            1..=oldest,
+            0..=i64::from(setting.caught_up_cap()),
+            [-1, leo]
+        )
+        .map(
+            |(actual_leo, fetch_age, caught_up_age, leader_leo_at_fetch)| FollowerHistory {
+                caught_up_age,
+                leader_leo_at_fetch,
+                actual_leo,
+                fetch_age,
+            },
+        )
+        .collect()
     };
-    let second = if setting.followers == 2 { choices(1) } else { vec![FollowerHistory::default()] };
+    let second = if setting.followers == 2 {
+        choices(1)
+    } else {
+        vec![FollowerHistory::default()]
+    };
     iproduct!(choices(0), second).for_each(|(first, second)| visit([first, second]));
 }
 
 /// Calls `visit` with each enabled action, its effect and its next state, in a fixed order.
-pub fn for_each_step(setting: &Setting, state: &State, mut visit: impl FnMut(Action, Effect, State)) {
+pub fn for_each_step(
+    setting: &Setting,
+    state: &State,
+    mut visit: impl FnMut(Action, Effect, State),
+) {
     let expanded = expand(setting, state);
     for_each_action(setting, state, |action| {
         let (effect, next) = take(setting, state, expanded, action);
@@ -254,11 +333,19 @@ fn appends(setting: &Setting, state: &State) -> impl Iterator<Item = u8> + use<>
         None => setting.writes,
         Some(reads) => {
             let followers = &state.followers[..usize::from(setting.followers)];
-            let behind = followers.iter().map(|follower| follower.actual_leo).max().unwrap_or(0);
+            let behind = followers
+                .iter()
+                .map(|follower| follower.actual_leo)
+                .max()
+                .unwrap_or(0);
             setting.writes.min(reads.backlog.saturating_sub(behind))
         }
     };
-    let fewest = if setting.steady { setting.writes.max(1) } else { 1 };
+    let fewest = if setting.steady {
+        setting.writes.max(1)
+    } else {
+        1
+    };
     let most = if state.appended { 0 } else { allowed };
     fewest..=most
 }
@@ -266,7 +353,11 @@ fn appends(setting: &Setting, state: &State) -> impl Iterator<Item = u8> + use<>
 fn may_tick(setting: &Setting, state: &State) -> bool {
     let in_time = |follower: &Follower| !follower.diligent || follower.fetch_age < setting.gap;
     let producer_done = !setting.steady || appends(setting, state).next().is_none();
-    !state.check_due && producer_done && state.followers[..usize::from(setting.followers)].iter().all(in_time)
+    !state.check_due
+        && producer_done
+        && state.followers[..usize::from(setting.followers)]
+            .iter()
+            .all(in_time)
 }
 
 /// Applies an action to the leader and the followers' logs. It works for any offsets and any clock.
@@ -283,8 +374,12 @@ pub fn advance(setting: &Setting, before: &Expanded, action: Action) -> Expanded
         Action::Fetch(slot) | Action::Return(slot) => {
             let index = usize::from(slot) - 1;
             let offset = before.actual_leo[index];
-            after.leader.fetch(&settings, usize::from(slot), offset, after.now);
-            let most = setting.reads.map_or(Offset::MAX, |reads| Offset::from(reads.records));
+            after
+                .leader
+                .fetch(&settings, usize::from(slot), offset, after.now);
+            let most = setting
+                .reads
+                .map_or(Offset::MAX, |reads| Offset::from(reads.records));
             after.actual_leo[index] = offset + (before.leader.log_end_offset() - offset).min(most);
         }
         Action::Check => {
@@ -316,9 +411,12 @@ fn take(setting: &Setting, state: &State, before: Expanded, action: Action) -> (
             if before.leader.isr().without(after.leader.isr()).contains(1) {
                 effect.removed = true;
                 let known_leo = before.leader.follower(1).log_end_offset;
-                effect.last_fetch_would_join = known_leo >= 0 && would_join(setting, &before.leader, known_leo);
-                effect.next_fetch_would_join = would_join(setting, &before.leader, before.actual_leo[0]);
-                effect.next_fetch_joins_after = would_join(setting, &after.leader, before.actual_leo[0]);
+                effect.last_fetch_would_join =
+                    known_leo >= 0 && would_join(setting, &before.leader, known_leo);
+                effect.next_fetch_would_join =
+                    would_join(setting, &before.leader, before.actual_leo[0]);
+                effect.next_fetch_joins_after =
+                    would_join(setting, &after.leader, before.actual_leo[0]);
             }
         }
         Action::Tick => {
@@ -326,13 +424,18 @@ fn take(setting: &Setting, state: &State, before: Expanded, action: Action) -> (
             rest.check_due = rest.phase == 0;
             rest.appended = false;
             let cap = setting.fetch_cap();
-            for follower in rest.followers.iter_mut().take(usize::from(setting.followers)) {
+            for follower in rest
+                .followers
+                .iter_mut()
+                .take(usize::from(setting.followers))
+            {
                 follower.fetch_age = cap.min(follower.fetch_age + 1);
             }
         }
     }
     let mut next = compress(setting, &after, &rest);
-    next.violated_invariant = violated_invariant(setting, &before, &after, action).map_or(0, |number| number + 1);
+    next.violated_invariant =
+        violated_invariant(setting, &before, &after, action).map_or(0, |number| number + 1);
     (effect, next)
 }
 
@@ -354,7 +457,12 @@ fn would_join(setting: &Setting, leader: &Leader, offset: Offset) -> bool {
 }
 
 /// Returns the index of the first [`Invariant`] that a step violated.
-fn violated_invariant(setting: &Setting, before: &Expanded, after: &Expanded, action: Action) -> Option<u8> {
+fn violated_invariant(
+    setting: &Setting,
+    before: &Expanded,
+    after: &Expanded,
+    action: Action,
+) -> Option<u8> {
     let mut memory = InvariantState {
         log_end_offset: before.leader.log_end_offset(),
         high_watermark: before.leader.high_watermark(),
@@ -365,14 +473,18 @@ fn violated_invariant(setting: &Setting, before: &Expanded, after: &Expanded, ac
     let holds = |invariant: Invariant| match invariant {
         Invariant::Shared(_) => true,
         Invariant::AcknowledgedOnEveryMember => (0..usize::from(setting.followers)).all(|index| {
-            !after.leader.isr().contains(index + 1) || after.actual_leo[index] >= after.leader.high_watermark()
+            !after.leader.isr().contains(index + 1)
+                || after.actual_leo[index] >= after.leader.high_watermark()
         }),
         Invariant::LagRisesByAppendsOnly => {
             matches!(action, Action::Append(_))
                 || (0..usize::from(setting.followers)).all(|index| {
                     let lag = |at: &Expanded| {
                         let leo = at.leader.log_end_offset();
-                        (at.leader.follower(index + 1).lag_messages(leo), leo - at.actual_leo[index])
+                        (
+                            at.leader.follower(index + 1).lag_messages(leo),
+                            leo - at.actual_leo[index],
+                        )
                     };
                     let (was, is) = (lag(before), lag(after));
                     is.0 <= was.0 && is.1 <= was.1
@@ -384,24 +496,43 @@ fn violated_invariant(setting: &Setting, before: &Expanded, after: &Expanded, ac
         }),
     };
     if let Err(invariant) = check_step(&after.leader, &mut memory) {
-        return Property::LEADER_PROPERTIES.iter().position(|&one| one == invariant).map(|at| at as u8);
+        return Property::LEADER_PROPERTIES
+            .iter()
+            .position(|&one| one == invariant)
+            .map(|at| at as u8);
     }
-    Invariant::all().position(|invariant| !holds(invariant)).map(|at| at as u8)
+    Invariant::all()
+        .position(|invariant| !holds(invariant))
+        .map(|at| at as u8)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use isrlab_sim::protocol::FollowerState;
+
+    use super::*;
 
     /// Returns a step from a valid leader with high watermark 5 to one with these offsets and this
     /// ISR.
     fn into(log_end_offset: Offset, high_watermark: Offset, isr: u32) -> (Expanded, Expanded) {
         let at = |log_end_offset, high_watermark, isr| {
-            let log = FollowerLog { log_end_offset, high_watermark };
+            let log = FollowerLog {
+                log_end_offset,
+                high_watermark,
+            };
             let mut leader = Leader::restored(2, 0, log, 0, ReplicaSet::from_bits(isr));
-            leader.set_follower(1, FollowerState { log_end_offset: 6, ..FollowerState::UNKNOWN });
-            Expanded { leader, actual_leo: [6, 0], now: NOW }
+            leader.set_follower(
+                1,
+                FollowerState {
+                    log_end_offset: 6,
+                    ..FollowerState::UNKNOWN
+                },
+            );
+            Expanded {
+                leader,
+                actual_leo: [6, 0],
+                now: NOW,
+            }
         };
         (at(9, 5, 0b11), at(log_end_offset, high_watermark, isr))
     }
@@ -426,7 +557,9 @@ mod tests {
                     let models = number.and_then(|number| Invariant::all().nth(number.into()));
                     match simulators {
                         Some(invariant) => assert_eq!(models, Some(Invariant::Shared(invariant))),
-                        None => assert!(!matches!(models, Some(Invariant::Shared(_))), "{models:?}"),
+                        None => {
+                            assert!(!matches!(models, Some(Invariant::Shared(_))), "{models:?}")
+                        }
                     }
                     violations.extend(simulators);
                 }
@@ -439,7 +572,10 @@ mod tests {
             Property::IsrContainsLeader,
             Property::IsrWithinReplicas,
         ] {
-            assert!(violations.contains(&invariant), "{invariant} was never broken");
+            assert!(
+                violations.contains(&invariant),
+                "{invariant} was never broken"
+            );
         }
     }
 
@@ -447,9 +583,16 @@ mod tests {
     fn a_member_without_an_acknowledged_record_is_noticed() {
         let setting = Setting::of(IsrCriterion::Post4485);
         let (before, mut after) = into(9, 6, 0b11);
-        assert_eq!(violated_invariant(&setting, &before, &after, Action::Append(1)), None);
+        assert_eq!(
+            violated_invariant(&setting, &before, &after, Action::Append(1)),
+            None
+        );
         after.actual_leo[0] = 5;
-        let number = violated_invariant(&setting, &before, &after, Action::Append(1)).expect("broken");
-        assert_eq!(Invariant::all().nth(number.into()), Some(Invariant::AcknowledgedOnEveryMember));
+        let number =
+            violated_invariant(&setting, &before, &after, Action::Append(1)).expect("broken");
+        assert_eq!(
+            Invariant::all().nth(number.into()),
+            Some(Invariant::AcknowledgedOnEveryMember)
+        );
     }
 }

@@ -3,6 +3,8 @@
 
 use std::fmt;
 
+use isrlab_checker::trace::{PathStep, Trace};
+use isrlab_checker::{Options, StopReason, Verdict, check, retrace, trace};
 use stateright::Model;
 
 use super::bound::Extent;
@@ -12,8 +14,6 @@ use super::model::IsrModel;
 use super::setting::Setting;
 use super::state::State;
 use super::step::{Action, is_enabled, step};
-use isrlab_checker::{Options, StopReason, Verdict, check, retrace, trace};
-use isrlab_checker::trace::{PathStep, Trace};
 
 /// The result of a cross-check.
 #[derive(Clone, Debug)]
@@ -65,19 +65,29 @@ impl Counterexample {
     /// printed one.
     pub fn path(&self) -> (State, Vec<Action>) {
         let path = retrace(&self.model, &self.trace).expect("a trace follows its own model");
-        (path[0].state.state, path.iter().filter_map(|step| step.action).collect())
+        (
+            path[0].state.state,
+            path.iter().filter_map(|step| step.action).collect(),
+        )
     }
 }
 
 impl fmt::Display for Evidence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(rounds) = self.rounds {
-            return write!(f, "confirmed by a cycle: {rounds:?} after 1, 2 and 3 rounds");
+            return write!(
+                f,
+                "confirmed by a cycle: {rounds:?} after 1, 2 and 3 rounds"
+            );
         }
         write!(f, "confirmed by a second search of {} states", self.states)?;
         match &self.counterexample {
             Some(found) => {
-                write!(f, ", and a run of {} states refutes the next tighter bound", found.trace.steps.len())
+                write!(
+                    f,
+                    ", and a run of {} states refutes the next tighter bound",
+                    found.trace.steps.len()
+                )
             }
             None => Ok(()),
         }
@@ -85,15 +95,27 @@ impl fmt::Display for Evidence {
 }
 
 /// Cross-checks the extreme that the graph analysis found for a measure.
-pub fn verify(setting: &Setting, measure: Measure, extent: &Extent, options: &Options) -> CrossCheck {
-    let model = |bound| IsrModel { setting: *setting, measure, bound };
+pub fn verify(
+    setting: &Setting,
+    measure: Measure,
+    extent: &Extent,
+    options: &Options,
+) -> CrossCheck {
+    let model = |bound| IsrModel {
+        setting: *setting,
+        measure,
+        bound,
+    };
     let search = |bound| check(&model(bound), options, &mut |_| {});
     match *extent {
         Extent::Never => {
             let report = search(0);
             match (report.stopped, report.properties[0].premise_states) {
                 (Some(reason), _) => CrossCheck::Stopped(reason),
-                (None, 0) => CrossCheck::Agrees(Evidence { states: report.distinct_states, ..Evidence::default() }),
+                (None, 0) => CrossCheck::Agrees(Evidence {
+                    states: report.distinct_states,
+                    ..Evidence::default()
+                }),
                 (None, states) => CrossCheck::Differs(Mismatch::PremiseTrue(states)),
             }
         }
@@ -101,16 +123,30 @@ pub fn verify(setting: &Setting, measure: Measure, extent: &Extent, options: &Op
             let report = search(bound);
             match (report.properties[0].verdict, report.stopped) {
                 (Verdict::Inconclusive, Some(reason)) => CrossCheck::Stopped(reason),
-                (Verdict::Holds, _) => {
-                    refute_tighter(model(bound), Evidence { states: report.distinct_states, ..Evidence::default() }, options)
-                }
+                (Verdict::Holds, _) => refute_tighter(
+                    model(bound),
+                    Evidence {
+                        states: report.distinct_states,
+                        ..Evidence::default()
+                    },
+                    options,
+                ),
                 _ => CrossCheck::Differs(Mismatch::Refuted(bound)),
             }
         }
-        Extent::Unbounded(ref cycle) => growth(setting, measure, cycle).map_or_else(CrossCheck::Differs, |rounds| {
-            let counterexample = follow(model(u8::try_from(rounds[2] - 1).unwrap_or(u8::MAX - 1)), cycle);
-            CrossCheck::Agrees(Evidence { rounds: Some(rounds), counterexample, states: 0 })
-        }),
+        Extent::Unbounded(ref cycle) => {
+            growth(setting, measure, cycle).map_or_else(CrossCheck::Differs, |rounds| {
+                let counterexample = follow(
+                    model(u8::try_from(rounds[2] - 1).unwrap_or(u8::MAX - 1)),
+                    cycle,
+                );
+                CrossCheck::Agrees(Evidence {
+                    rounds: Some(rounds),
+                    counterexample,
+                    states: 0,
+                })
+            })
+        }
     }
 }
 
@@ -125,15 +161,29 @@ fn refute_tighter(model: IsrModel, evidence: Evidence, options: &Options) -> Cro
     let mut report = check(&model, options, &mut |_| {});
     let property = report.properties.remove(0);
     if property.verdict != Verdict::Violated {
-        return report.stopped.map_or(CrossCheck::Differs(Mismatch::NotRefuted(bound)), CrossCheck::Stopped);
+        return report.stopped.map_or(
+            CrossCheck::Differs(Mismatch::NotRefuted(bound)),
+            CrossCheck::Stopped,
+        );
     }
-    let counterexample = property.counterexample.map(|trace| Counterexample { model, trace });
-    CrossCheck::Agrees(Evidence { counterexample, ..evidence })
+    let counterexample = property
+        .counterexample
+        .map(|trace| Counterexample { model, trace });
+    CrossCheck::Agrees(Evidence {
+        counterexample,
+        ..evidence
+    })
 }
 
 /// Returns the measure after one, two and three rounds of a cycle, and checks that it grows.
 fn growth(setting: &Setting, measure: Measure, cycle: &Cycle) -> Result<[u32; 3], Mismatch> {
-    let mut walker = Walker { setting, measure, state: cycle.start, counters: [0, 0], observed: None };
+    let mut walker = Walker {
+        setting,
+        measure,
+        state: cycle.start,
+        counters: [0, 0],
+        observed: None,
+    };
     walker.take(&cycle.prefix)?;
     let (entry, mut rounds) = (walker.state, [0; 3]);
     for value in &mut rounds {
@@ -141,21 +191,37 @@ fn growth(setting: &Setting, measure: Measure, cycle: &Cycle) -> Result<[u32; 3]
         if walker.state != entry {
             return Err(Mismatch::OpenCycle);
         }
-        let mut exit = Walker { observed: None, ..walker };
+        let mut exit = Walker {
+            observed: None,
+            ..walker
+        };
         exit.take(&cycle.tail)?;
         *value = exit.observed.ok_or(Mismatch::NotObserved)?;
     }
-    if rounds[0] < rounds[1] && rounds[1] < rounds[2] { Ok(rounds) } else { Err(Mismatch::NoGrowth(rounds)) }
+    if rounds[0] < rounds[1] && rounds[1] < rounds[2] {
+        Ok(rounds)
+    } else {
+        Err(Mismatch::NoGrowth(rounds))
+    }
 }
 
 /// Returns the run that repeats a cycle until it violates the bound.
 fn follow(model: IsrModel, cycle: &Cycle) -> Option<Counterexample> {
-    let mut state = model.init_states().into_iter().find(|start| start.state == cycle.start)?;
-    let mut path = vec![PathStep { action: None, state }];
+    let mut state = model
+        .init_states()
+        .into_iter()
+        .find(|start| start.state == cycle.start)?;
+    let mut path = vec![PathStep {
+        action: None,
+        state,
+    }];
     for action in cycle.unrolled() {
         if !state.violated {
             state = model.next_state(&state, action)?;
-            path.push(PathStep { action: Some(action), state });
+            path.push(PathStep {
+                action: Some(action),
+                state,
+            });
         }
     }
     let trace = trace(&model, 0, &path);

@@ -2,7 +2,10 @@
 
 use strum::{EnumDiscriminants, VariantNames};
 
-use super::message::{AlterPartitionRequest, AlterPartitionResponse, FetchRequest, FetchResponse, RegistrationRequest, RegistrationResponse};
+use super::message::{
+    AlterPartitionRequest, AlterPartitionResponse, FetchRequest, FetchResponse,
+    RegistrationRequest, RegistrationResponse,
+};
 use super::set::{BrokerSet, Id};
 
 /// A step of the model. `leader` in a controller's action is the leader afterwards: an election can have several
@@ -97,8 +100,10 @@ impl Action {
             | Self::Start { broker }
             | Self::Fence { broker, .. }
             | Self::Unfence { broker, .. } => broker,
-            Self::HandleFetch(FetchRequest { to, .. }) | Self::HandleFetchResponse(FetchResponse { to, .. }) => to,
-            Self::HandleAlter { request, .. } | Self::HandleAlterResponse(AlterPartitionResponse { request, .. }) => request.broker,
+            Self::HandleFetch(FetchRequest { to, .. })
+            | Self::HandleFetchResponse(FetchResponse { to, .. }) => to,
+            Self::HandleAlter { request, .. }
+            | Self::HandleAlterResponse(AlterPartitionResponse { request, .. }) => request.broker,
             Self::HandleRegistration { request, .. } => request.broker,
             Self::HandleRegistrationResponse(response) => response.broker,
             Self::Reassign { .. } => return None,

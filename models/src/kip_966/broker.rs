@@ -4,14 +4,21 @@ use std::cmp::Ordering;
 
 use super::action::Action;
 use super::log::{Log, Record};
-use super::message::{AlterPartitionResponse, FetchRequest, FetchResponse, Message, RegistrationRequest, RegistrationResponse};
+use super::message::{
+    AlterPartitionResponse, FetchRequest, FetchResponse, Message, RegistrationRequest,
+    RegistrationResponse,
+};
 use super::model::Kip966;
 use super::set::{BrokerSet, Id, NO_BROKER};
 use super::state::{Broker, Fetcher, Metadata, Peer, Role, State, Status, Visit};
 
 /// Returns the lowest log end offset in the maximal ISR of leader `id`, as far as the leader knows.
 fn replicated_end(leader: &Broker, id: Id, maximal_isr: BrokerSet) -> u8 {
-    maximal_isr.without(id).ids().map(|other| leader.peer(other).end.max(1)).fold(leader.log.end(), u8::min)
+    maximal_isr
+        .without(id)
+        .ids()
+        .map(|other| leader.peer(other).end.max(1))
+        .fold(leader.log.end(), u8::min)
 }
 
 /// Returns the latest epoch up to `epoch` that the log has, and the offset at which it ends. If `is_latest`,
@@ -29,9 +36,12 @@ fn validate_fetch(leader: &Broker, fetch: &FetchRequest, response: &mut FetchRes
     match leader.metadata.leader_epoch.cmp(&fetch.leader_epoch) {
         Ordering::Less => response.error = FetchResponse::UNKNOWN_EPOCH,
         Ordering::Greater => response.error = FetchResponse::FENCED_EPOCH,
-        Ordering::Equal if leader.role != Role::Leader => response.error = FetchResponse::NOT_LEADER,
+        Ordering::Equal if leader.role != Role::Leader => {
+            response.error = FetchResponse::NOT_LEADER
+        }
         Ordering::Equal => {
-            let is_latest = [leader.log.last_epoch(), fetch.leader_epoch].contains(&fetch.last_epoch);
+            let is_latest =
+                [leader.log.last_epoch(), fetch.leader_epoch].contains(&fetch.last_epoch);
             let (epoch, end) = epoch_end(leader.log, fetch.last_epoch, is_latest);
             if epoch < fetch.last_epoch || end < fetch.offset {
                 (response.diverging_epoch, response.diverging_offset) = (epoch, end);
@@ -46,7 +56,11 @@ fn apply_fetch_response(follower: &mut Broker, response: &FetchResponse) {
         let is_latest = response.diverging_epoch == follower.log.last_epoch();
         let (epoch, end) = epoch_end(follower.log, response.diverging_epoch, is_latest);
         let is_shared = epoch == response.diverging_epoch;
-        return follower.log.truncate(if is_shared { end.min(response.diverging_offset) } else { end });
+        return follower.log.truncate(if is_shared {
+            end.min(response.diverging_offset)
+        } else {
+            end
+        });
     }
     if response.record != Record::default() {
         follower.log.append(response.record);
@@ -86,7 +100,12 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
         self.raise_high_watermark(state, id, !self.is_under_min_isr(new.maximal_isr));
     }
 
-    pub(super) fn broker_steps(&self, state: &State<PROCESSED>, id: Id, visit: Visit<'_, PROCESSED>) {
+    pub(super) fn broker_steps(
+        &self,
+        state: &State<PROCESSED>,
+        id: Id,
+        visit: Visit<'_, PROCESSED>,
+    ) {
         let broker = state.broker(id);
         if !broker.is_up() {
             return visit(Action::Start { broker: id }, self.start(state, id));
@@ -105,7 +124,11 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
             }
         }
         let leader = broker.metadata.leader;
-        if may_fetch && leader != NO_BROKER && leader != id && let Some(next) = self.send_fetch(state, id, leader) {
+        if may_fetch
+            && leader != NO_BROKER
+            && leader != id
+            && let Some(next) = self.send_fetch(state, id, leader)
+        {
             visit(Action::SendFetch { broker: id, leader }, next);
         }
         self.stops(state, id, visit);
@@ -121,7 +144,11 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
         if self.released.is_some() {
             (broker.metadata, broker.metadata_read) = (Metadata::default(), state.metadata_len - 1);
         }
-        let request = RegistrationRequest { broker: id, broker_epoch: broker.epoch, incarnation };
+        let request = RegistrationRequest {
+            broker: id,
+            broker_epoch: broker.epoch,
+            incarnation,
+        };
         next.send(Message::Registration(request));
         next
     }
@@ -156,11 +183,23 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
 
     /// Visits a step for each unread metadata record that concerns this broker. A step skips the records before it.
     fn read_metadata(&self, state: &State<PROCESSED>, id: Id, visit: Visit<'_, PROCESSED>) {
-        let Broker { role, metadata, metadata_read, active, .. } = *state.broker(id);
+        let Broker {
+            role,
+            metadata,
+            metadata_read,
+            active,
+            ..
+        } = *state.broker(id);
         if self.released.is_some() && role == Role::Leader && active != state.unfenced {
             let mut next = *state;
             next.broker_mut(id).active = state.unfenced;
-            visit(Action::ReadMetadata { broker: id, record: metadata_read }, next);
+            visit(
+                Action::ReadMetadata {
+                    broker: id,
+                    record: metadata_read,
+                },
+                next,
+            );
         }
         for number in metadata_read + 1..=state.metadata_len {
             if must_apply(state, id, number) {
@@ -172,7 +211,13 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
                 } else if new.partition_epoch > metadata.partition_epoch {
                     self.apply_metadata(&mut next, id, new);
                 }
-                visit(Action::ReadMetadata { broker: id, record: number }, next);
+                visit(
+                    Action::ReadMetadata {
+                        broker: id,
+                        record: number,
+                    },
+                    next,
+                );
             }
         }
     }
@@ -191,7 +236,11 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
             return;
         }
         broker.epoch_start = broker.log.end();
-        let known = if broker.role == Role::Leader { new.isr } else { BrokerSet::EMPTY };
+        let known = if broker.role == Role::Leader {
+            new.isr
+        } else {
+            BrokerSet::EMPTY
+        };
         broker.forget_peers_outside(known);
         broker.role = Role::Leader;
         broker.proposal = 0;
@@ -235,9 +284,17 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
                 && (end >= broker.high_watermark || !self.rules.joins_at_high_watermark)
                 && (end >= broker.epoch_start || !self.rules.joins_at_epoch_start)
         };
-        let joining: BrokerSet = (replicas - isr).without(id).ids().filter(caught_up).collect();
+        let joining: BrokerSet = (replicas - isr)
+            .without(id)
+            .ids()
+            .filter(caught_up)
+            .collect();
         let may_shrink = u32::from(state.shrinks) < self.limits.shrinks;
-        let removable = if may_shrink { isr.without(id) } else { BrokerSet::EMPTY };
+        let removable = if may_shrink {
+            isr.without(id)
+        } else {
+            BrokerSet::EMPTY
+        };
         for removed in removable.subsets() {
             let proposed = ((isr & replicas) - removed) | joining.with(id);
             if proposed == isr {
@@ -259,19 +316,34 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
             let broker = next.broker_mut(id);
             broker.metadata.maximal_isr = proposed | isr;
             broker.proposal = word;
-            visit(Action::SendAlter { broker: id, removed }, next);
+            visit(
+                Action::SendAlter {
+                    broker: id,
+                    removed,
+                },
+                next,
+            );
         }
     }
 
-    pub(super) fn handle_alter_response(&self, state: &State<PROCESSED>, index: usize, response: AlterPartitionResponse) -> Option<State<PROCESSED>> {
+    pub(super) fn handle_alter_response(
+        &self,
+        state: &State<PROCESSED>,
+        index: usize,
+        response: AlterPartitionResponse,
+    ) -> Option<State<PROCESSED>> {
         if let Some(released) = &self.released {
             return released.handle_alter_response(state, index, response);
         }
         let id = response.request.broker;
         let broker = state.broker(id);
-        let is_awaited = broker.is_running_leader() && broker.pending_proposal() == Some(response.request);
+        let is_awaited =
+            broker.is_running_leader() && broker.pending_proposal() == Some(response.request);
         let new = if response.is_error() {
-            Metadata { maximal_isr: broker.metadata.isr, ..broker.metadata }
+            Metadata {
+                maximal_isr: broker.metadata.isr,
+                ..broker.metadata
+            }
         } else {
             state.metadata_at(response.result + 1 - state.first_epoch)
         };
@@ -309,7 +381,11 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
             last_epoch: fetcher.last_epoch,
         };
         let mut next = *state;
-        *next.broker_mut(id).fetcher_mut(leader) = Fetcher { pending: true, delayed: false, ..fetcher };
+        *next.broker_mut(id).fetcher_mut(leader) = Fetcher {
+            pending: true,
+            delayed: false,
+            ..fetcher
+        };
         next.send(Message::Fetch(request));
         Some(next)
     }
@@ -320,14 +396,33 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
         index: usize,
         request: FetchRequest,
     ) -> Option<State<PROCESSED>> {
-        let FetchRequest { from, to, broker_epoch, offset, .. } = request;
-        let Broker { status, log, high_watermark, metadata, .. } = *state.broker(to);
+        let FetchRequest {
+            from,
+            to,
+            broker_epoch,
+            offset,
+            ..
+        } = request;
+        let Broker {
+            status,
+            log,
+            high_watermark,
+            metadata,
+            ..
+        } = *state.broker(to);
         if status != Status::Running {
             return None;
         }
         let mut next = state.without_message(index);
         let leader_epoch = metadata.leader_epoch;
-        let mut response = FetchResponse { from: to, to: from, leader_epoch, offset, high_watermark, ..FetchResponse::default() };
+        let mut response = FetchResponse {
+            from: to,
+            to: from,
+            leader_epoch,
+            offset,
+            high_watermark,
+            ..FetchResponse::default()
+        };
         match &self.released {
             Some(released) => released.validate_fetch(state.broker(to), &request, &mut response),
             None => validate_fetch(state.broker(to), &request, &mut response),
@@ -337,7 +432,10 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
                 // The response keeps the high watermark from before the fetch.
                 released.handle_fetch(&mut next, &request);
             } else {
-                *next.broker_mut(to).peer_mut(from) = Peer { end: offset, broker_epoch };
+                *next.broker_mut(to).peer_mut(from) = Peer {
+                    end: offset,
+                    broker_epoch,
+                };
                 self.raise_high_watermark(&mut next, to, true);
                 response.high_watermark = next.broker(to).high_watermark;
             }
@@ -349,7 +447,12 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
         Some(next)
     }
 
-    pub(super) fn handle_fetch_response(&self, state: &State<PROCESSED>, index: usize, response: FetchResponse) -> Option<State<PROCESSED>> {
+    pub(super) fn handle_fetch_response(
+        &self,
+        state: &State<PROCESSED>,
+        index: usize,
+        response: FetchResponse,
+    ) -> Option<State<PROCESSED>> {
         let mut fetcher = state.broker(response.to).fetcher(response.from);
         if !state.broker(response.to).is_up() || !fetcher.pending {
             return None;
@@ -378,24 +481,43 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
     fn stops(&self, state: &State<PROCESSED>, broker: Id, visit: Visit<'_, PROCESSED>) {
         let is_spared = self.limits.spare_last && state.partition().isr == BrokerSet::only(broker);
         if u32::from(state.wipes) < self.limits.wipes && !is_spared {
-            self.crash(state.after_wipe(broker), broker, |leader, next| visit(Action::Wipe { broker, leader }, next));
+            self.crash(state.after_wipe(broker), broker, |leader, next| {
+                visit(Action::Wipe { broker, leader }, next)
+            });
         }
         if u32::from(state.stops) < self.limits.stops {
-            let mut stop = |clean, leader, next| visit(Action::Stop { broker, clean, leader }, next);
-            self.crash(state.after_stop(broker, false), broker, |leader, next| stop(false, leader, next));
+            let mut stop = |clean, leader, next| {
+                visit(
+                    Action::Stop {
+                        broker,
+                        clean,
+                        leader,
+                    },
+                    next,
+                )
+            };
+            self.crash(state.after_stop(broker, false), broker, |leader, next| {
+                stop(false, leader, next)
+            });
             if let Some(released) = &self.released {
                 if let Some(next) = released.controlled_shutdown(state, broker) {
                     stop(true, next.partition().leader, next);
                 }
             } else if self.rules.elr {
                 // Before KIP-966 a clean shutdown looks like any other.
-                self.fence(state.after_stop(broker, true), broker, |leader, next| stop(true, leader, next));
+                self.fence(state.after_stop(broker, true), broker, |leader, next| {
+                    stop(true, leader, next)
+                });
             }
         }
     }
 
     /// The specification fences a broker in the step in which it crashes. Kafka waits for the session to expire.
     fn crash(&self, next: State<PROCESSED>, id: Id, mut visit: impl FnMut(Id, State<PROCESSED>)) {
-        if self.released.is_some() { visit(next.partition().leader, next) } else { self.fence(next, id, visit) }
+        if self.released.is_some() {
+            visit(next.partition().leader, next)
+        } else {
+            self.fence(next, id, visit)
+        }
     }
 }

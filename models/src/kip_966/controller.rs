@@ -26,16 +26,32 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
     fn change(&self, state: &mut State<PROCESSED>, new: Partition) {
         let old = state.partition();
         let left = new.replicas & (old.elr - new.elr);
-        let last_known_elr =
-            if self.is_under_min_isr(new.isr) { old.last_known_elr | left } else { BrokerSet::EMPTY };
-        state.append_metadata(Partition { last_known_elr, ..new });
+        let last_known_elr = if self.is_under_min_isr(new.isr) {
+            old.last_known_elr | left
+        } else {
+            BrokerSet::EMPTY
+        };
+        state.append_metadata(Partition {
+            last_known_elr,
+            ..new
+        });
     }
 
     /// Changes ISR and ELR. If a leader is needed, visits one state for each broker that can be elected.
-    fn elect(&self, state: &State<PROCESSED>, isr: BrokerSet, elr: BrokerSet, mut visit: impl FnMut(Id, State<PROCESSED>)) {
+    fn elect(
+        &self,
+        state: &State<PROCESSED>,
+        isr: BrokerSet,
+        elr: BrokerSet,
+        mut visit: impl FnMut(Id, State<PROCESSED>),
+    ) {
         let old = state.partition();
         // With eligible leader replicas a fenced broker is never in the ISR.
-        let members = if self.rules.elr { isr } else { isr & state.unfenced };
+        let members = if self.rules.elr {
+            isr
+        } else {
+            isr & state.unfenced
+        };
         let eligible = elr & state.unfenced;
         let has_no_candidate = members.is_empty() && eligible.is_empty();
         let mut visit = |new: Option<Partition>| {
@@ -48,29 +64,71 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
             let changed = (isr, elr) != (old.isr, old.elr);
             visit(changed.then_some(Partition { isr, elr, ..old }));
         } else if has_no_candidate {
-            visit(Some(Partition { isr, elr, leader: NO_BROKER, leader_epoch, ..old }));
+            visit(Some(Partition {
+                isr,
+                elr,
+                leader: NO_BROKER,
+                leader_epoch,
+                ..old
+            }));
         } else if members.is_empty() {
             for leader in eligible.ids() {
-                visit(Some(Partition { isr: isr.with(leader), elr: elr.without(leader), leader, leader_epoch, ..old }));
+                visit(Some(Partition {
+                    isr: isr.with(leader),
+                    elr: elr.without(leader),
+                    leader,
+                    leader_epoch,
+                    ..old
+                }));
             }
         } else {
             for leader in members.ids() {
-                visit(Some(Partition { isr, elr, leader, leader_epoch, ..old }));
+                visit(Some(Partition {
+                    isr,
+                    elr,
+                    leader,
+                    leader_epoch,
+                    ..old
+                }));
             }
         }
     }
 
-    pub(super) fn fence(&self, mut state: State<PROCESSED>, id: Id, visit: impl FnMut(Id, State<PROCESSED>)) {
+    pub(super) fn fence(
+        &self,
+        mut state: State<PROCESSED>,
+        id: Id,
+        visit: impl FnMut(Id, State<PROCESSED>),
+    ) {
         let partition = state.partition();
         let keeps_last_member = partition.isr.len() == 1 && !self.rules.elr;
-        let isr = if keeps_last_member { partition.isr } else { partition.isr.without(id) };
+        let isr = if keeps_last_member {
+            partition.isr
+        } else {
+            partition.isr.without(id)
+        };
         state.unfenced = state.unfenced.without(id);
-        self.elect(&state, isr, self.elr_after(&partition, isr, partition.replicas), visit);
+        self.elect(
+            &state,
+            isr,
+            self.elr_after(&partition, isr, partition.replicas),
+            visit,
+        );
     }
 
-    fn elect_if_leaderless(&self, state: State<PROCESSED>, mut visit: impl FnMut(Id, State<PROCESSED>)) {
-        let Partition { leader, isr, elr, .. } = state.partition();
-        if leader == NO_BROKER { self.elect(&state, isr, elr, visit) } else { visit(leader, state) }
+    fn elect_if_leaderless(
+        &self,
+        state: State<PROCESSED>,
+        mut visit: impl FnMut(Id, State<PROCESSED>),
+    ) {
+        let Partition {
+            leader, isr, elr, ..
+        } = state.partition();
+        if leader == NO_BROKER {
+            self.elect(&state, isr, elr, visit)
+        } else {
+            visit(leader, state)
+        }
     }
 
     /// Visits the steps that fence or unfence a broker.
@@ -81,12 +139,22 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
         for broker in state.ids() {
             if state.unfenced.contains(broker) {
                 if u32::from(state.fencings) < self.limits.fencings {
-                    let next = State { fencings: state.fencings + 1, ..*state };
-                    self.fence(next, broker, |leader, next| visit(Action::Fence { broker, leader }, next));
+                    let next = State {
+                        fencings: state.fencings + 1,
+                        ..*state
+                    };
+                    self.fence(next, broker, |leader, next| {
+                        visit(Action::Fence { broker, leader }, next)
+                    });
                 }
             } else if state.broker(broker).status == Status::Running {
-                let next = State { unfenced: state.unfenced.with(broker), ..*state };
-                self.elect_if_leaderless(next, |leader, next| visit(Action::Unfence { broker, leader }, next));
+                let next = State {
+                    unfenced: state.unfenced.with(broker),
+                    ..*state
+                };
+                self.elect_if_leaderless(next, |leader, next| {
+                    visit(Action::Unfence { broker, leader }, next)
+                });
             }
         }
     }
@@ -100,15 +168,25 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
     ) {
         if let Some(released) = &self.released {
             let next = released.register(state, index, request);
-            return next.into_iter().for_each(|next| visit(next.partition().leader, next));
+            return next
+                .into_iter()
+                .for_each(|next| visit(next.partition().leader, next));
         }
-        let RegistrationRequest { broker, broker_epoch, incarnation } = request;
-        if state.unfenced.contains(broker) && state.registration(broker).incarnation != incarnation {
+        let RegistrationRequest {
+            broker,
+            broker_epoch,
+            incarnation,
+        } = request;
+        if state.unfenced.contains(broker) && state.registration(broker).incarnation != incarnation
+        {
             return;
         }
         let mut next = state.without_message(index);
         next.last_broker_epoch += 1;
-        *next.registration_mut(broker) = Registration { broker_epoch: next.last_broker_epoch, incarnation };
+        *next.registration_mut(broker) = Registration {
+            broker_epoch: next.last_broker_epoch,
+            incarnation,
+        };
         next.unfenced = next.unfenced.with(broker);
         next.confirm_registration(request);
         if broker_epoch == 0 && self.rules.detects_unclean_shutdown {
@@ -120,7 +198,11 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
     }
 
     /// Returns the error code if the controller rejects the request.
-    pub(super) fn alter_error(&self, state: &State<PROCESSED>, request: &AlterPartitionRequest) -> Option<u8> {
+    pub(super) fn alter_error(
+        &self,
+        state: &State<PROCESSED>,
+        request: &AlterPartitionRequest,
+    ) -> Option<u8> {
         let is_current = request.partition_epoch == state.partition_epoch();
         if request.broker != state.partition().leader
             || request.broker_epoch != state.registration(request.broker).broker_epoch
@@ -150,7 +232,10 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
         let mut next = state.without_message(index);
         next.processed.insert(state.network[index]);
         let respond = |mut next: State<PROCESSED>, result| {
-            next.send(Message::AlterPartitionResponse(AlterPartitionResponse { request, result }));
+            next.send(Message::AlterPartitionResponse(AlterPartitionResponse {
+                request,
+                result,
+            }));
             next
         };
         let old = state.partition();
@@ -171,15 +256,32 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
                 ..old
             }
         } else {
-            Partition { isr: request.isr, ..old }
+            Partition {
+                isr: request.isr,
+                ..old
+            }
         };
-        let new = Partition { elr: self.elr_after(&old, new.isr, new.replicas), ..new };
-        self.change_and_elect(&next, new, |leader, next| visit(leader, respond(next, next.partition_epoch())));
+        let new = Partition {
+            elr: self.elr_after(&old, new.isr, new.replicas),
+            ..new
+        };
+        self.change_and_elect(&next, new, |leader, next| {
+            visit(leader, respond(next, next.partition_epoch()))
+        });
     }
 
     /// Changes the partition. The leader stays if it is in the new ISR. Otherwise any member may be elected.
-    fn change_and_elect(&self, state: &State<PROCESSED>, new: Partition, mut visit: impl FnMut(Id, State<PROCESSED>)) {
-        let leaders = if new.isr.contains(new.leader) { BrokerSet::only(new.leader) } else { new.isr };
+    fn change_and_elect(
+        &self,
+        state: &State<PROCESSED>,
+        new: Partition,
+        mut visit: impl FnMut(Id, State<PROCESSED>),
+    ) {
+        let leaders = if new.isr.contains(new.leader) {
+            BrokerSet::only(new.leader)
+        } else {
+            new.isr
+        };
         for leader in leaders.ids() {
             let mut next = *state;
             self.change(&mut next, Partition { leader, ..new });
@@ -189,10 +291,15 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
 
     pub(super) fn reassignments(&self, state: &State<PROCESSED>, visit: Visit<'_, PROCESSED>) {
         let old = state.partition();
-        if u32::from(state.reassignments) >= self.limits.reassignments || !(old.adding | old.removing).is_empty() {
+        if u32::from(state.reassignments) >= self.limits.reassignments
+            || !(old.adding | old.removing).is_empty()
+        {
             return;
         }
-        let next = State { reassignments: state.reassignments + 1, ..*state };
+        let next = State {
+            reassignments: state.reassignments + 1,
+            ..*state
+        };
         for adding in (BrokerSet::first(state.broker_count) - old.replicas).subsets() {
             for removing in old.replicas.subsets() {
                 let replicas = old.replicas | adding;
@@ -200,7 +307,16 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
                     continue;
                 }
                 let (replicas_left, isr) = (replicas - removing, old.isr - removing);
-                let mut visit = |leader, next| visit(Action::Reassign { adding, removing, leader }, next);
+                let mut visit = |leader, next| {
+                    visit(
+                        Action::Reassign {
+                            adding,
+                            removing,
+                            leader,
+                        },
+                        next,
+                    )
+                };
                 if let Some(released) = &self.released {
                     if let Some(next) = released.reassign(&next, replicas_left) {
                         visit(next.partition().leader, next);
@@ -210,9 +326,20 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
                 let is_complete = adding.is_empty() && !self.is_under_min_isr(isr);
                 let new = if is_complete {
                     let elr = self.elr_after(&old, isr, replicas_left);
-                    Partition { replicas: replicas_left, isr, elr, leader_epoch: old.leader_epoch + 1, ..old }
+                    Partition {
+                        replicas: replicas_left,
+                        isr,
+                        elr,
+                        leader_epoch: old.leader_epoch + 1,
+                        ..old
+                    }
                 } else {
-                    Partition { replicas, adding, removing, ..old }
+                    Partition {
+                        replicas,
+                        adding,
+                        removing,
+                        ..old
+                    }
                 };
                 self.change_and_elect(&next, new, visit);
             }

@@ -8,7 +8,10 @@ use stateright::Model;
 
 use super::action::Action;
 use super::log::{Log, Record};
-use super::message::{AlterPartitionRequest, AlterPartitionResponse, FetchRequest, FetchResponse, Message, RegistrationRequest, RegistrationResponse};
+use super::message::{
+    AlterPartitionRequest, AlterPartitionResponse, FetchRequest, FetchResponse, Message,
+    RegistrationRequest, RegistrationResponse,
+};
 use super::model::Kip966;
 use super::properties::{NOT_LOST, PROPERTIES, WITHOUT_ELR};
 use super::set::{BrokerSet, Id, NO_BROKER};
@@ -26,7 +29,11 @@ fn column(id: Id) -> usize {
 }
 
 fn name(id: Id) -> String {
-    if id == NO_BROKER { "nobody".to_owned() } else { format!("broker {id}") }
+    if id == NO_BROKER {
+        "nobody".to_owned()
+    } else {
+        format!("broker {id}")
+    }
 }
 
 fn ids(brokers: BrokerSet) -> Value {
@@ -39,36 +46,75 @@ fn record(value: u8) -> String {
 
 /// Formats a bit set of values as `record 1 and record 2`.
 fn record_list(values: u8) -> String {
-    members(values).map(record).collect::<Vec<_>>().join(" and ")
+    members(values)
+        .map(record)
+        .collect::<Vec<_>>()
+        .join(" and ")
 }
 
 fn records(log: &Log) -> Value {
-    Value::seq(log.records().map(|record| format!("record {} (epoch {})", record.value(), record.epoch())))
+    Value::seq(
+        log.records()
+            .map(|record| format!("record {} (epoch {})", record.value(), record.epoch())),
+    )
 }
 
 fn message_text(message: Message) -> String {
     match message {
-        Message::Registration(RegistrationRequest { broker, broker_epoch, incarnation }) => {
-            let after = if broker_epoch == 0 { "an unclean" } else { "a clean" };
-            format!("registration of broker {broker} after {after} stop (incarnation {incarnation})")
+        Message::Registration(RegistrationRequest {
+            broker,
+            broker_epoch,
+            incarnation,
+        }) => {
+            let after = if broker_epoch == 0 {
+                "an unclean"
+            } else {
+                "a clean"
+            };
+            format!(
+                "registration of broker {broker} after {after} stop (incarnation {incarnation})"
+            )
         }
-        Message::RegistrationResponse(RegistrationResponse { broker, broker_epoch, .. }) => {
+        Message::RegistrationResponse(RegistrationResponse {
+            broker,
+            broker_epoch,
+            ..
+        }) => {
             format!("broker epoch {broker_epoch} for broker {broker}")
         }
         Message::AlterPartition(request) => alter_text(&request),
-        Message::AlterPartitionResponse(AlterPartitionResponse { request, result }) => match result {
-            AlterPartitionResponse::INELIGIBLE => format!("INELIGIBLE_REPLICA for {}", alter_text(&request)),
+        Message::AlterPartitionResponse(AlterPartitionResponse { request, result }) => match result
+        {
+            AlterPartitionResponse::INELIGIBLE => {
+                format!("INELIGIBLE_REPLICA for {}", alter_text(&request))
+            }
             AlterPartitionResponse::FENCED => format!("FENCED for {}", alter_text(&request)),
             epoch => format!("partition epoch {epoch} for {}", alter_text(&request)),
         },
-        Message::Fetch(FetchRequest { from, to, offset, leader_epoch, .. }) => {
+        Message::Fetch(FetchRequest {
+            from,
+            to,
+            offset,
+            leader_epoch,
+            ..
+        }) => {
             format!(
                 "fetch from broker {from} to broker {to} (offset {}, leader epoch {leader_epoch})",
                 offset - 1
             )
         }
-        Message::FetchResponse(FetchResponse { from, to, high_watermark, record, .. }) => {
-            let records = if record == Record::default() { "no record" } else { "a record" };
+        Message::FetchResponse(FetchResponse {
+            from,
+            to,
+            high_watermark,
+            record,
+            ..
+        }) => {
+            let records = if record == Record::default() {
+                "no record"
+            } else {
+                "a record"
+            };
             format!(
                 "response from broker {from} to broker {to} ({records}, high watermark {})",
                 high_watermark - 1
@@ -78,21 +124,48 @@ fn message_text(message: Message) -> String {
 }
 
 fn alter_text(request: &AlterPartitionRequest) -> String {
-    let AlterPartitionRequest { broker, isr, partition_epoch, .. } = request;
-    format!("AlterPartition(ISR {}, partition epoch {partition_epoch}) from broker {broker}", ids(*isr))
+    let AlterPartitionRequest {
+        broker,
+        isr,
+        partition_epoch,
+        ..
+    } = request;
+    format!(
+        "AlterPartition(ISR {}, partition epoch {partition_epoch}) from broker {broker}",
+        ids(*isr)
+    )
 }
 
 /// Describes the partition after a decision of the controller.
 fn outcome(partition: &Partition) -> String {
-    let Partition { leader, isr, elr, leader_epoch, .. } = partition;
-    let elr = if elr.is_empty() { String::new() } else { format!(", ELR {}", ids(*elr)) };
-    let leader = if *leader == NO_BROKER { "no leader".to_owned() } else { format!("leader {leader}") };
+    let Partition {
+        leader,
+        isr,
+        elr,
+        leader_epoch,
+        ..
+    } = partition;
+    let elr = if elr.is_empty() {
+        String::new()
+    } else {
+        format!(", ELR {}", ids(*elr))
+    };
+    let leader = if *leader == NO_BROKER {
+        "no leader".to_owned()
+    } else {
+        format!("leader {leader}")
+    };
     format!("{leader} (epoch {leader_epoch}), ISR {}{elr}", ids(*isr))
 }
 
 impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
     fn property_info(&self) -> Vec<PropertyInfo> {
-        PROPERTIES[..if self.rules.elr { PROPERTIES.len() } else { WITHOUT_ELR }].to_vec()
+        PROPERTIES[..if self.rules.elr {
+            PROPERTIES.len()
+        } else {
+            WITHOUT_ELR
+        }]
+            .to_vec()
     }
 
     fn evaluate(&self, state: &State<PROCESSED>) -> PropertyResults {
@@ -111,7 +184,9 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
             "fence" => self.limits.fencings > 0 || is_released && stops,
             // A replica outside the ISR is fenced at first.
             "unfence" => {
-                self.limits.fencings > 0 || self.limits.isr < self.limits.replicas || is_released && stops
+                self.limits.fencings > 0
+                    || self.limits.isr < self.limits.replicas
+                    || is_released && stops
             }
             // With the simulator's rules, a fetch proposes an expansion in the same step.
             "send-alter" => !is_released || self.limits.shrinks > 0,
@@ -127,7 +202,11 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
     }
 
     fn title(&self) -> String {
-        let all = if PROCESSED == ALL_MESSAGES { ", with all messages" } else { "" };
+        let all = if PROCESSED == ALL_MESSAGES {
+            ", with all messages"
+        } else {
+            ""
+        };
         format!("kip-966 {}, {}{all}", self.variant.name(), self.bound())
     }
 
@@ -137,42 +216,82 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
 
     fn participants(&self) -> Vec<String> {
         let brokers = (1..=self.limits.brokers as Id).map(name);
-        ["producer", "controller"].into_iter().map(str::to_owned).chain(brokers).collect()
+        ["producer", "controller"]
+            .into_iter()
+            .map(str::to_owned)
+            .chain(brokers)
+            .collect()
     }
 
     fn message(&self, action: &Action) -> Option<(usize, usize)> {
         let own = action.broker().map_or(CONTROLLER, column);
         Some(match *action {
             Action::Write { .. } => (PRODUCER, own),
-            Action::HandleFetch(FetchRequest { from, .. }) | Action::HandleFetchResponse(FetchResponse { from, .. }) => (column(from), own),
+            Action::HandleFetch(FetchRequest { from, .. })
+            | Action::HandleFetchResponse(FetchResponse { from, .. }) => (column(from), own),
             Action::HandleAlter { .. } | Action::HandleRegistration { .. } => (own, CONTROLLER),
-            Action::HandleAlterResponse(_) | Action::HandleRegistrationResponse(_) | Action::ReadMetadata { .. } => (CONTROLLER, own),
-            Action::Fence { .. } | Action::Unfence { .. } | Action::Reassign { .. } => (CONTROLLER, CONTROLLER),
+            Action::HandleAlterResponse(_)
+            | Action::HandleRegistrationResponse(_)
+            | Action::ReadMetadata { .. } => (CONTROLLER, own),
+            Action::Fence { .. } | Action::Unfence { .. } | Action::Reassign { .. } => {
+                (CONTROLLER, CONTROLLER)
+            }
             _ => (own, own),
         })
     }
 
     fn action_label(&self, from: &State<PROCESSED>, action: &Action) -> String {
-        let next = self.next_state(from, *action).expect("the action is enabled");
+        let next = self
+            .next_state(from, *action)
+            .expect("the action is enabled");
         let has_changed = next.metadata_len > from.metadata_len;
         let is_fenced_later = self.released.is_some() && next.unfenced == from.unfenced;
-        let fenced = if is_fenced_later { "" } else { ", and the controller fences it" };
-        let decided =
-            |label: String| if has_changed { format!("{label}: {}", outcome(&next.partition())) } else { label };
-        let (acknowledged, refused) = (next.acknowledged & !from.acknowledged, next.refused & !from.refused);
+        let fenced = if is_fenced_later {
+            ""
+        } else {
+            ", and the controller fences it"
+        };
+        let decided = |label: String| {
+            if has_changed {
+                format!("{label}: {}", outcome(&next.partition()))
+            } else {
+                label
+            }
+        };
+        let (acknowledged, refused) = (
+            next.acknowledged & !from.acknowledged,
+            next.refused & !from.refused,
+        );
         let label = match *action {
             Action::Write { broker, value } => format!("broker {broker} appends {}", record(value)),
             Action::SendFetch { broker, leader } => {
                 format!("broker {broker} sends a fetch to broker {leader}")
             }
-            Action::HandleFetch(FetchRequest { from: follower, to, offset, .. }) => {
-                let label = format!("broker {to} responds to the fetch of broker {follower} for offset {}", offset - 1);
-                match next.broker(to).last_proposal().filter(|&new| Some(new) != from.broker(to).last_proposal()) {
+            Action::HandleFetch(FetchRequest {
+                from: follower,
+                to,
+                offset,
+                ..
+            }) => {
+                let label = format!(
+                    "broker {to} responds to the fetch of broker {follower} for offset {}",
+                    offset - 1
+                );
+                match next
+                    .broker(to)
+                    .last_proposal()
+                    .filter(|&new| Some(new) != from.broker(to).last_proposal())
+                {
                     Some(request) => format!("{label}, and proposes the ISR {}", ids(request.isr)),
                     None => label,
                 }
             }
-            Action::HandleFetchResponse(FetchResponse { from: leader, to, record: copied, .. }) => {
+            Action::HandleFetchResponse(FetchResponse {
+                from: leader,
+                to,
+                record: copied,
+                ..
+            }) => {
                 let [before, after] = [from, &next].map(|state| state.broker(to).log.end() - 1);
                 let effect = match after.cmp(&before) {
                     Ordering::Less => format!(" and truncates its log from {before} to {after}"),
@@ -182,55 +301,105 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
                 format!("broker {to} receives the response of broker {leader}{effect}")
             }
             Action::SendAlter { broker, .. } => {
-                let request = next.broker(broker).last_proposal().expect("the step sends a proposal");
+                let request = next
+                    .broker(broker)
+                    .last_proposal()
+                    .expect("the step sends a proposal");
                 format!("broker {broker} proposes the ISR {}", ids(request.isr))
             }
-            Action::HandleAlter { request: AlterPartitionRequest { broker, isr, .. }, .. } if has_changed => {
-                decided(format!("the controller accepts the ISR {} of broker {broker}", ids(isr)))
+            Action::HandleAlter {
+                request: AlterPartitionRequest { broker, isr, .. },
+                ..
+            } if has_changed => decided(format!(
+                "the controller accepts the ISR {} of broker {broker}",
+                ids(isr)
+            )),
+            Action::HandleAlter { request, .. } => {
+                format!("the controller refuses {}", alter_text(&request))
             }
-            Action::HandleAlter { request, .. } => format!("the controller refuses {}", alter_text(&request)),
             Action::HandleAlterResponse(response @ AlterPartitionResponse { request, .. }) => {
-                let result = if response.is_error() { "refused" } else { "accepted" };
-                format!("broker {} learns that its ISR {} is {result}", request.broker, ids(request.isr))
+                let result = if response.is_error() {
+                    "refused"
+                } else {
+                    "accepted"
+                };
+                format!(
+                    "broker {} learns that its ISR {} is {result}",
+                    request.broker,
+                    ids(request.isr)
+                )
             }
-            Action::ReadMetadata { broker, record } if record == from.broker(broker).metadata_read => {
-                format!("broker {broker} learns that brokers {} are active", ids(from.unfenced))
+            Action::ReadMetadata { broker, record }
+                if record == from.broker(broker).metadata_read =>
+            {
+                format!(
+                    "broker {broker} learns that brokers {} are active",
+                    ids(from.unfenced)
+                )
             }
             Action::ReadMetadata { broker, record } => {
-                format!("broker {broker} learns of {}", outcome(&from.metadata_record(record)))
+                format!(
+                    "broker {broker} learns of {}",
+                    outcome(&from.metadata_record(record))
+                )
             }
             Action::KeepWaiting { broker } => {
-                format!("broker {broker} still waits for a follower that is behind and not in the ISR")
+                format!(
+                    "broker {broker} still waits for a follower that is behind and not in the ISR"
+                )
             }
             Action::StopWaiting { broker, follower } => {
-                format!("broker {broker} no longer waits for broker {follower}, which is not in the ISR")
+                format!(
+                    "broker {broker} no longer waits for broker {follower}, which is not in the ISR"
+                )
             }
             Action::Stop { broker, clean, .. } => {
-                let how = if clean { "shuts down cleanly" } else { "crashes and keeps its log" };
+                let how = if clean {
+                    "shuts down cleanly"
+                } else {
+                    "crashes and keeps its log"
+                };
                 decided(format!("broker {broker} {how}{fenced}"))
             }
             Action::Wipe { broker, .. } => {
                 decided(format!("broker {broker} crashes and loses its log{fenced}"))
             }
             Action::Start { broker } => format!("broker {broker} starts again"),
-            Action::HandleRegistration { request, .. } => decided(format!("the controller registers broker {}", request.broker)),
-            Action::HandleRegistrationResponse(response) => format!("broker {} learns that it is registered", response.broker),
-            Action::Fence { broker, .. } => decided(format!("the controller fences broker {broker}")),
-            Action::Unfence { broker, .. } => decided(format!("the controller unfences broker {broker}")),
-            Action::Reassign { adding, removing, .. } => decided(format!(
+            Action::HandleRegistration { request, .. } => decided(format!(
+                "the controller registers broker {}",
+                request.broker
+            )),
+            Action::HandleRegistrationResponse(response) => {
+                format!("broker {} learns that it is registered", response.broker)
+            }
+            Action::Fence { broker, .. } => {
+                decided(format!("the controller fences broker {broker}"))
+            }
+            Action::Unfence { broker, .. } => {
+                decided(format!("the controller unfences broker {broker}"))
+            }
+            Action::Reassign {
+                adding, removing, ..
+            } => decided(format!(
                 "an administrator adds replicas {} and removes {}",
                 ids(adding),
                 ids(removing)
             )),
         };
-        let results =
-            [(acknowledged, "acknowledged"), (refused, "refused")].into_iter().filter(|(values, _)| *values != 0);
-        results.fold(label, |label, (values, result)| format!("{label}; {} is {result}", record_list(values)))
+        let results = [(acknowledged, "acknowledged"), (refused, "refused")]
+            .into_iter()
+            .filter(|(values, _)| *values != 0);
+        results.fold(label, |label, (values, result)| {
+            format!("{label}; {} is {result}", record_list(values))
+        })
     }
 
     fn variables(&self, state: &State<PROCESSED>) -> Vec<Variable> {
         let partition = state.partition();
-        let network = state.network.iter().map(|&word| message_text(Message::unpack(word)));
+        let network = state
+            .network
+            .iter()
+            .map(|&word| message_text(Message::unpack(word)));
         let last_known = if self.released.is_some() {
             "controller: last known leader"
         } else {
@@ -245,13 +414,26 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
             Variable::new("controller: ELR", ids(partition.elr)),
             Variable::new(last_known, ids(partition.last_known_elr)),
             Variable::new("controller: unfenced", ids(state.unfenced)),
-            Variable::new("producer: acknowledged", Value::set(members(state.acknowledged).map(record))),
-            Variable::new("producer: refused", Value::set(members(state.refused).map(record))),
+            Variable::new(
+                "producer: acknowledged",
+                Value::set(members(state.acknowledged).map(record)),
+            ),
+            Variable::new(
+                "producer: refused",
+                Value::set(members(state.refused).map(record)),
+            ),
             Variable::new("consumers: can read", records(&state.consumed)),
             Variable::new("network", Value::seq(network)),
         ];
         for id in state.ids() {
-            let Broker { status, role, log, high_watermark, metadata, .. } = state.broker(id);
+            let Broker {
+                status,
+                role,
+                log,
+                high_watermark,
+                metadata,
+                ..
+            } = state.broker(id);
             let role = match role {
                 Role::None => "none".to_owned(),
                 Role::Follower => format!("follower of broker {}", metadata.leader),
@@ -265,15 +447,25 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
                 ("ISR that it knows", ids(metadata.isr)),
                 ("ISR that it waits for", ids(metadata.maximal_isr)),
             ];
-            variables.extend(parts.map(|(part, value)| Variable::new(format!("broker {id}: {part}"), value)));
+            variables.extend(
+                parts.map(|(part, value)| Variable::new(format!("broker {id}: {part}"), value)),
+            );
         }
         variables
     }
 
-    fn conclusion(&self, property: usize, path: &[PathStep<State<PROCESSED>, Action>]) -> Vec<String> {
-        let Some(last) = path.last().map(|step| &step.state) else { return Vec::new() };
+    fn conclusion(
+        &self,
+        property: usize,
+        path: &[PathStep<State<PROCESSED>, Action>],
+    ) -> Vec<String> {
+        let Some(last) = path.last().map(|step| &step.state) else {
+            return Vec::new();
+        };
         let since = |condition: &dyn Fn(&State<PROCESSED>) -> bool| {
-            path.iter().position(|step| condition(&step.state)).unwrap_or_default()
+            path.iter()
+                .position(|step| condition(&step.state))
+                .unwrap_or_default()
         };
         let partition = last.partition();
         let readable = || {
@@ -305,7 +497,11 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
             }
             "leader-complete" => vec![
                 readable(),
-                format!("Broker {} leads now. {}", partition.leader, log_of(partition.leader)),
+                format!(
+                    "Broker {} leads now. {}",
+                    partition.leader,
+                    log_of(partition.leader)
+                ),
             ],
             "candidates-complete" => {
                 let lacks = |&id: &Id| {
@@ -313,18 +509,29 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
                     broker.status == Status::Running && broker.log.end() < last.consumed.end()
                 };
                 let candidates = (partition.isr | partition.elr).ids().filter(lacks);
-                let each = candidates.map(|id| format!("Broker {id} can become leader. {}", log_of(id)));
+                let each =
+                    candidates.map(|id| format!("Broker {id} can become leader. {}", log_of(id)));
                 [readable()].into_iter().chain(each).collect()
             }
-            "read-consistent" => vec![readable(), format!("Broker {leader} leads now. {}", log_of(leader))],
+            "read-consistent" => vec![
+                readable(),
+                format!("Broker {leader} leads now. {}", log_of(leader)),
+            ],
             "log-match" => last.ids().map(log_of).collect(),
             "quorum-superset" => vec![format!(
                 "Leader {leader} commits a record when {} have it, but {} can become leader.",
                 ids(last.broker(leader).metadata.maximal_isr),
                 ids(partition.isr | partition.elr)
             )],
-            "recovery-quorum" => vec![format!("The controller remembers {}.", ids(partition.last_known_elr))],
-            _ => vec![format!("The ISR is {}, and the ELR is {}.", ids(partition.isr), ids(partition.elr))],
+            "recovery-quorum" => vec![format!(
+                "The controller remembers {}.",
+                ids(partition.last_known_elr)
+            )],
+            _ => vec![format!(
+                "The ISR is {}, and the ELR is {}.",
+                ids(partition.isr),
+                ids(partition.elr)
+            )],
         }
     }
 }

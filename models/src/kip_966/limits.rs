@@ -44,7 +44,17 @@ impl Limits {
 
     /// `changes_per_fencing` is the most metadata records that one fenced broker can cause.
     pub(super) fn validate(self, changes_per_fencing: u32) -> Result<(), ParameterError> {
-        let Self { brokers, replicas, isr, stops, wipes, fencings, shrinks, reassignments, .. } = self;
+        let Self {
+            brokers,
+            replicas,
+            isr,
+            stops,
+            wipes,
+            fencings,
+            shrinks,
+            reassignments,
+            ..
+        } = self;
         in_range("replicas", replicas, 1..=BROKERS_MAX as u32)?;
         in_range("brokers", brokers, 1..=BROKERS_MAX as u32)?;
         in_range("records", self.records, 0..=VALUES_MAX.into())?;
@@ -60,7 +70,12 @@ impl Limits {
         ];
         for (name, value, other, max) in upper_bounds {
             if !(1..=max).contains(&value) {
-                return Err(ParameterError::AboveOther { name, value, other, max });
+                return Err(ParameterError::AboveOther {
+                    name,
+                    value,
+                    other,
+                    max,
+                });
             }
         }
         let changes = 1
@@ -69,7 +84,10 @@ impl Limits {
             + brokers * shrinks
             + (brokers + 2) * reassignments;
         if changes > METADATA_MAX as u32 {
-            return Err(ParameterError::TooManyChanges { changes, max: METADATA_MAX as u32 });
+            return Err(ParameterError::TooManyChanges {
+                changes,
+                max: METADATA_MAX as u32,
+            });
         }
         Ok(())
     }
@@ -77,14 +95,33 @@ impl Limits {
 
 impl std::fmt::Display for Limits {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { brokers, replicas, records, min_isr, isr, .. } = self;
+        let Self {
+            brokers,
+            replicas,
+            records,
+            min_isr,
+            isr,
+            ..
+        } = self;
         write!(
             f,
             "{}, min.insync.replicas {min_isr}, {isr} in the ISR",
-            counted(&[(*brokers, "broker"), (*replicas, "replica"), (*records, "record")])
+            counted(&[
+                (*brokers, "broker"),
+                (*replicas, "replica"),
+                (*records, "record")
+            ])
         )?;
         let faults = self.faults();
-        if faults.is_empty() { f.write_str(", no faults") } else { write!(f, ", {faults}") }?;
-        f.write_str(if self.spare_last { ", the last ISR member keeps its log" } else { "" })
+        if faults.is_empty() {
+            f.write_str(", no faults")
+        } else {
+            write!(f, ", {faults}")
+        }?;
+        f.write_str(if self.spare_last {
+            ", the last ISR member keeps its log"
+        } else {
+            ""
+        })
     }
 }

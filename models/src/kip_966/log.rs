@@ -45,7 +45,10 @@ impl Log {
     }
 
     pub fn records(&self) -> impl Iterator<Item = Record> {
-        self.0.iter().take_while(|&&record| record != 0).map(|&record| Record(record))
+        self.0
+            .iter()
+            .take_while(|&&record| record != 0)
+            .map(|&record| Record(record))
     }
 
     /// Returns the epoch of the last record, or 0.
@@ -55,6 +58,7 @@ impl Log {
 
     /// Returns the values of the records as a bit set.
     pub fn values(self) -> u8 {
-        self.records().fold(0, |values, record| values | 1 << record.value())
+        self.records()
+            .fold(0, |values, record| values | 1 << record.value())
     }
 }

@@ -106,8 +106,14 @@ impl AlterPartitionRequest {
     fn visit_fields(&mut self, fields: &mut Fields<u64>) {
         fields.number(&mut self.broker, ID_BITS);
         fields.number(&mut self.isr.0, SET_BITS);
-        self.epochs.iter_mut().for_each(|epoch| fields.number(epoch, EPOCH_BITS));
-        for epoch in [&mut self.leader_epoch, &mut self.partition_epoch, &mut self.broker_epoch] {
+        self.epochs
+            .iter_mut()
+            .for_each(|epoch| fields.number(epoch, EPOCH_BITS));
+        for epoch in [
+            &mut self.leader_epoch,
+            &mut self.partition_epoch,
+            &mut self.broker_epoch,
+        ] {
             fields.number(epoch, EPOCH_BITS);
         }
     }
@@ -129,12 +135,21 @@ impl Message {
     fn visit_fields(&mut self, fields: &mut Fields<u64>) {
         fields.number(&mut (MessageDiscriminants::from(&*self) as u8), 3);
         match self {
-            Self::Registration(RegistrationRequest { broker, broker_epoch, incarnation }) => {
+            Self::Registration(RegistrationRequest {
+                broker,
+                broker_epoch,
+                incarnation,
+            }) => {
                 fields.number(broker, ID_BITS);
                 fields.number(broker_epoch, EPOCH_BITS);
                 fields.number(incarnation, EPOCH_BITS);
             }
-            Self::RegistrationResponse(RegistrationResponse { broker, broker_epoch, incarnation, metadata_len }) => {
+            Self::RegistrationResponse(RegistrationResponse {
+                broker,
+                broker_epoch,
+                incarnation,
+                metadata_len,
+            }) => {
                 fields.number(broker, ID_BITS);
                 fields.number(broker_epoch, EPOCH_BITS);
                 fields.number(incarnation, EPOCH_BITS);
@@ -145,7 +160,14 @@ impl Message {
                 request.visit_fields(fields);
                 fields.number(result, EPOCH_BITS);
             }
-            Self::Fetch(FetchRequest { from, to, broker_epoch, leader_epoch, offset, last_epoch }) => {
+            Self::Fetch(FetchRequest {
+                from,
+                to,
+                broker_epoch,
+                leader_epoch,
+                offset,
+                last_epoch,
+            }) => {
                 fields.number(from, ID_BITS);
                 fields.number(to, ID_BITS);
                 fields.number(broker_epoch, EPOCH_BITS);

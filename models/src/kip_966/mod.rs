@@ -42,26 +42,46 @@ pub static CHECK: Check = Check {
     parameters: &[
         Parameter::names(
             "variant",
-            || Variant::VARIANTS.iter().map(|variant| variant.name()).collect(),
+            || {
+                Variant::VARIANTS
+                    .iter()
+                    .map(|variant| variant.name())
+                    .collect()
+            },
             "elr: the specification of KIP-966. as-released: Kafka 4.4, by the rules of the simulator. kafka-3.5: the \
              protocol before KIP-966. no-...: KIP-966 without one of its checks. Repeatable. Without any of the bounds \
              below, each variant is searched at bounds that show its flaws",
         ),
         Parameter::number("replicas", 2, "Initial number of replicas (1 to 4)"),
-        Parameter::optional("brokers", "Number of brokers, up to 4 [default: as many as replicas]"),
+        Parameter::optional(
+            "brokers",
+            "Number of brokers, up to 4 [default: as many as replicas]",
+        ),
         Parameter::optional("isr", "Initial size of the ISR [default: all replicas]"),
         Parameter::number("min-isr", 2, "min.insync.replicas; at most --isr"),
         Parameter::number("records", 1, "Records that the producer writes (0 to 7)"),
         Parameter::number("stops", 0, "How often a broker may stop and keep its log"),
         Parameter::number("wipes", 1, "How often a broker may crash and lose its log"),
-        Parameter::number("fencings", 1, "How often the controller may fence a broker that runs"),
-        Parameter::number("shrinks", 0, "How often a leader may remove members from the ISR"),
+        Parameter::number(
+            "fencings",
+            1,
+            "How often the controller may fence a broker that runs",
+        ),
+        Parameter::number(
+            "shrinks",
+            0,
+            "How often a leader may remove members from the ISR",
+        ),
         Parameter::number("reassignments", 0, "How often replicas may be reassigned"),
-        Parameter::flag("spare-last", "Never let the last member of the ISR lose its log"),
+        Parameter::flag(
+            "spare-last",
+            "Never let the last member of the ISR lose its log",
+        ),
         Parameter::flag(
             "all-messages",
             "Also distinguish states by the messages already processed (slower, same results)",
-        ).keeps_survey(),
+        )
+        .keeps_survey(),
     ],
     models,
     engine: Engine::Fast,
@@ -84,20 +104,35 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
         reassignments: values.number("reassignments"),
         spare_last: values.is_given("spare-last"),
     };
-    let has_bound =
-        CHECK.parameters[1..].iter().any(|parameter| parameter.selects && values.is_given(parameter.name));
+    let has_bound = CHECK.parameters[1..]
+        .iter()
+        .any(|parameter| parameter.selects && values.is_given(parameter.name));
     let mut models = Vec::new();
     for variant in values.chosen("variant", Variant::VARIANTS, Variant::name) {
-        for limits in if has_bound { vec![limits] } else { default_bounds(variant, limits) } {
+        for limits in if has_bound {
+            vec![limits]
+        } else {
+            default_bounds(variant, limits)
+        } {
             let space = if values.is_given("all-messages") {
-                StateSpace::new(variant.name(), Kip966::<ALL_MESSAGES>::new(variant, limits)?)
+                StateSpace::new(
+                    variant.name(),
+                    Kip966::<ALL_MESSAGES>::new(variant, limits)?,
+                )
             } else {
-                StateSpace::new(variant.name(), Kip966::<ALTER_REQUESTS>::new(variant, limits)?)
+                StateSpace::new(
+                    variant.name(),
+                    Kip966::<ALTER_REQUESTS>::new(variant, limits)?,
+                )
             };
             let needs_bound =
                 !has_bound && matches!(variant, Variant::AsReleased | Variant::NoPartitionEpoch);
             let when = if needs_bound {
-                format!("with min.insync.replicas {} ({})", limits.min_isr, limits.faults())
+                format!(
+                    "with min.insync.replicas {} ({})",
+                    limits.min_isr,
+                    limits.faults()
+                )
             } else {
                 String::new()
             };
@@ -109,10 +144,22 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
 
 /// Returns the bounds at which a variant shows its flaws. `common` is enough for most of them.
 fn default_bounds(variant: Variant, common: Limits) -> Vec<Limits> {
-    let shrink = Limits { min_isr: 1, wipes: 0, shrinks: 1, ..common };
+    let shrink = Limits {
+        min_isr: 1,
+        wipes: 0,
+        shrinks: 1,
+        ..common
+    };
     match variant {
         Variant::Elr => vec![common, shrink],
-        Variant::AsReleased => vec![shrink, Limits { fencings: 0, stops: 1, ..common }],
+        Variant::AsReleased => vec![
+            shrink,
+            Limits {
+                fencings: 0,
+                stops: 1,
+                ..common
+            },
+        ],
         Variant::NoPartitionEpoch => vec![shrink],
         _ => vec![common],
     }
@@ -120,14 +167,19 @@ fn default_bounds(variant: Variant, common: Limits) -> Vec<Limits> {
 
 fn summarize(results: &Results) -> Vec<String> {
     let released = Variant::AsReleased.name();
-    let cells =
-        results.matrix.iter().filter(|cell| cell.variant == released && cell.property == properties::NOT_LOST);
-    let headline = cells.clone().any(|cell| cell.verdict == Verdict::Violated).then(|| {
-        let sentence = format!(
-            "Kafka 4.4 ({released}) can lose acknowledged records {}",
-            listed(&violated_when(cells), "or")
-        );
-        format!("{}.", sentence.trim_end())
-    });
+    let cells = results
+        .matrix
+        .iter()
+        .filter(|cell| cell.variant == released && cell.property == properties::NOT_LOST);
+    let headline = cells
+        .clone()
+        .any(|cell| cell.verdict == Verdict::Violated)
+        .then(|| {
+            let sentence = format!(
+                "Kafka 4.4 ({released}) can lose acknowledged records {}",
+                listed(&violated_when(cells), "or")
+            );
+            format!("{}.", sentence.trim_end())
+        });
     headline.into_iter().chain(guarantees(results)).collect()
 }

@@ -1,6 +1,8 @@
 //! The model type, its initial state, and the delivery of messages.
 
-use isrlab_checker::{Compact, Describe, Evaluator, Fields, Indexed, PropertyResults, indexed_properties};
+use isrlab_checker::{
+    Compact, Describe, Evaluator, Fields, Indexed, PropertyResults, indexed_properties,
+};
 use stateright::{Model, Property};
 
 use super::action::Action;
@@ -35,7 +37,13 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
         limits.validate(if is_released { 4 } else { 3 })?;
         let released = is_released.then(|| Released::new(limits));
         let renamings = renamings(&limits, is_released);
-        Ok(Self { variant, rules: variant.rules(), released, limits, renamings })
+        Ok(Self {
+            variant,
+            rules: variant.rules(),
+            released,
+            limits,
+            renamings,
+        })
     }
 
     /// Calls `visit` with each enabled action and its next state.
@@ -63,12 +71,22 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
                     visit(Action::HandleAlter { request, leader }, next);
                 });
             }
-            Message::RegistrationResponse(response) => {
-                (Action::HandleRegistrationResponse(response), self.handle_registration_response(state, index, response))
-            }
-            Message::AlterPartitionResponse(response) => (Action::HandleAlterResponse(response), self.handle_alter_response(state, index, response)),
-            Message::Fetch(request) => (Action::HandleFetch(request), self.handle_fetch(state, index, request)),
-            Message::FetchResponse(response) => (Action::HandleFetchResponse(response), self.handle_fetch_response(state, index, response)),
+            Message::RegistrationResponse(response) => (
+                Action::HandleRegistrationResponse(response),
+                self.handle_registration_response(state, index, response),
+            ),
+            Message::AlterPartitionResponse(response) => (
+                Action::HandleAlterResponse(response),
+                self.handle_alter_response(state, index, response),
+            ),
+            Message::Fetch(request) => (
+                Action::HandleFetch(request),
+                self.handle_fetch(state, index, request),
+            ),
+            Message::FetchResponse(response) => (
+                Action::HandleFetchResponse(response),
+                self.handle_fetch_response(state, index, response),
+            ),
         };
         if let Some(next) = next {
             visit(action, next);
@@ -101,20 +119,36 @@ impl<const PROCESSED: usize> Model for Kip966<PROCESSED> {
             ..Partition::default()
         });
         let known = state.metadata_at(1);
-        let earlier = Metadata { isr: all, maximal_isr: all, partition_epoch: 1, ..known };
+        let earlier = Metadata {
+            isr: all,
+            maximal_isr: all,
+            partition_epoch: 1,
+            ..known
+        };
         for id in state.ids() {
             let is_outside = (all - members).contains(id);
-            *state.registration_mut(id) = Registration { broker_epoch: id, incarnation: id };
+            *state.registration_mut(id) = Registration {
+                broker_epoch: id,
+                incarnation: id,
+            };
             let broker = state.broker_mut(id);
             (broker.epoch, broker.incarnation, broker.registered) = (id, id, true);
             broker.high_watermark = 1;
             broker.metadata_read = u8::from(!is_outside);
             if id == 1 {
                 (broker.role, broker.epoch_start) = (Role::Leader, 1);
-                broker.active = if self.released.is_some() { members } else { BrokerSet::EMPTY };
+                broker.active = if self.released.is_some() {
+                    members
+                } else {
+                    BrokerSet::EMPTY
+                };
             } else {
                 broker.fetcher_mut(1).start(Log::default());
-                broker.role = if all.contains(id) { Role::Follower } else { Role::None };
+                broker.role = if all.contains(id) {
+                    Role::Follower
+                } else {
+                    Role::None
+                };
             }
             if all.contains(id) {
                 broker.metadata = if is_outside { earlier } else { known };

@@ -66,32 +66,47 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
         let lacks_acknowledged = |broker: &Broker| state.acknowledged & !broker.log.values() != 0;
         let lacks_committed = |broker: &Broker| broker.log.end() < consumed_end;
 
-        let leader =
-            (partition.leader != NO_BROKER && is_running(partition.leader)).then(|| state.broker(partition.leader));
+        let leader = (partition.leader != NO_BROKER && is_running(partition.leader))
+            .then(|| state.broker(partition.leader));
         let candidates = partition.isr | partition.elr;
-        let running_candidates = || candidates.ids().filter(|&id| is_running(id)).map(|id| state.broker(id));
+        let running_candidates = || {
+            candidates
+                .ids()
+                .filter(|&id| is_running(id))
+                .map(|id| state.broker(id))
+        };
 
         let brokers = || state.ids().map(|id| state.broker(id));
         let current_leaders = || {
-            brokers().filter(|broker| broker.is_running_leader() && broker.metadata.leader_epoch == partition.leader_epoch)
+            brokers().filter(|broker| {
+                broker.is_running_leader() && broker.metadata.leader_epoch == partition.leader_epoch
+            })
         };
         let has_current_leader = current_leaders().next().is_some();
         let starts_with_consumed = |broker: &Broker| {
-            state.consumed.records().eq(broker.log.records().take(usize::from(consumed_end) - 1))
+            state
+                .consumed
+                .records()
+                .eq(broker.log.records().take(usize::from(consumed_end) - 1))
         };
         let waits_for_all = |broker: &Broker| {
             let known = &broker.metadata;
             (broker.pending_proposal().is_some() || known.maximal_isr == known.isr)
-                && (self.rules.elr && self.is_under_min_isr(known.isr) || candidates.is_subset(known.maximal_isr))
+                && (self.rules.elr && self.is_under_min_isr(known.isr)
+                    || candidates.is_subset(known.maximal_isr))
         };
 
         let (mut compared, mut differ) = (false, false);
         for (id, one) in state.ids().zip(brokers()) {
             for other in brokers().skip(usize::from(id)) {
-                let committed =
-                    one.high_watermark.min(other.high_watermark).min(one.log.end()).min(other.log.end());
+                let committed = one
+                    .high_watermark
+                    .min(other.high_watermark)
+                    .min(one.log.end())
+                    .min(other.log.end());
                 compared |= committed > 1;
-                differ |= (1..committed).any(|at| one.log.at(at).value() != other.log.at(at).value());
+                differ |=
+                    (1..committed).any(|at| one.log.at(at).value() != other.log.at(at).value());
             }
         }
 
@@ -104,16 +119,26 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
             (state.acknowledged != 0, state.lost_values() != 0),
             (
                 has_committed && leader.is_some(),
-                has_committed && leader.is_some_and(|leader| lacks_committed(leader) || lacks_acknowledged(leader)),
+                has_committed
+                    && leader.is_some_and(|leader| {
+                        lacks_committed(leader) || lacks_acknowledged(leader)
+                    }),
             ),
             (
                 has_committed && running_candidates().next().is_some(),
                 has_committed && running_candidates().any(lacks_committed),
             ),
-            (has_committed && has_current_leader, !current_leaders().all(starts_with_consumed)),
+            (
+                has_committed && has_current_leader,
+                !current_leaders().all(starts_with_consumed),
+            ),
             (compared, differ),
             (has_current_leader, !current_leaders().all(waits_for_all)),
-            (has_no_candidate, has_no_candidate && u32::from(partition.last_known_elr.len()) != self.limits.min_isr),
+            (
+                has_no_candidate,
+                has_no_candidate
+                    && u32::from(partition.last_known_elr.len()) != self.limits.min_isr,
+            ),
             (!partition.elr.is_empty(), !is_valid),
         ])
     }

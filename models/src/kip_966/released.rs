@@ -4,17 +4,31 @@
 //! offsets from 0 and this model from 1. Broker `id` is replica slot `id - 1`. `docs/findings/kip-966.md` lists the
 //! differences from the specification.
 
-use isrlab_sim::protocol::controller::kraft::{BrokerHeartbeat, BrokerList, BrokerRegistration, BrokerState, Controller, ControllerRules, ControllerSettings, IsrChange, IsrMember, LastKnownLeader, LeaderRecovery, MetadataChange, PartitionState};
-use isrlab_sim::protocol::controller::{self, BrokerId, PartitionIndex};
+use isrlab_sim::protocol::controller::kraft::{
+    BrokerHeartbeat, BrokerList, BrokerRegistration, BrokerState, Controller, ControllerRules,
+    ControllerSettings, IsrChange, IsrMember, LastKnownLeader, LeaderRecovery, MetadataChange,
+    PartitionState,
+};
+use isrlab_sim::protocol::controller::{
+    BrokerId, PartitionIndex, {self},
+};
 use isrlab_sim::protocol::log::NO_EPOCH;
-use isrlab_sim::protocol::partition::{Assignment, Epochs, FetchError, ProposalOutcome, RoleChange, check_leader, check_position};
+use isrlab_sim::protocol::partition::{
+    Assignment, Epochs, FetchError, ProposalOutcome, RoleChange, check_leader, check_position,
+};
 use isrlab_sim::protocol::truncation::{EndOfEpoch, EpochLog, truncation_step};
-use isrlab_sim::protocol::{Acks, FollowerLog, FollowerState, LeaderSettings, Offset, PartitionLeader, Profile, ReplicaSet, ReplicaSlot, TimeMs, UNKNOWN_OFFSET};
+use isrlab_sim::protocol::{
+    Acks, FollowerLog, FollowerState, LeaderSettings, Offset, PartitionLeader, Profile, ReplicaSet,
+    ReplicaSlot, TimeMs, UNKNOWN_OFFSET,
+};
 
 use super::action::Action;
 use super::limits::Limits;
 use super::log::{Log, Record};
-use super::message::{AlterPartitionRequest, AlterPartitionResponse, FetchRequest, FetchResponse, Message, RegistrationRequest};
+use super::message::{
+    AlterPartitionRequest, AlterPartitionResponse, FetchRequest, FetchResponse, Message,
+    RegistrationRequest,
+};
 use super::set::{BROKERS_MAX, BrokerSet, Id, NO_BROKER};
 use super::state::{Broker, Metadata, Partition, Registration, Role, State, Status, Visit};
 
@@ -43,24 +57,47 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
         let controller::ControllerRules::Kraft(controller) = profile.controller else {
             unreachable!("{PROFILE} has a KRaft controller");
         };
-        let leader =
-            LeaderSettings { min_insync_replicas: limits.min_isr, ..LeaderSettings::with_controller(&profile) };
-        Self { controller, leader, profile, limits }
+        let leader = LeaderSettings {
+            min_insync_replicas: limits.min_isr,
+            ..LeaderSettings::with_controller(&profile)
+        };
+        Self {
+            controller,
+            leader,
+            profile,
+            limits,
+        }
     }
 
     /// Restores the controller. The session of broker `silent` is the first to expire.
     fn restore_controller(&self, state: &State<PROCESSED>, silent: Id) -> Controller {
-        let settings = ControllerSettings { session_timeout_ms: SESSION_TIMEOUT_MS, ..ControllerSettings::default() };
+        let settings = ControllerSettings {
+            session_timeout_ms: SESSION_TIMEOUT_MS,
+            ..ControllerSettings::default()
+        };
         let others = state.ids().filter(|&id| id != silent);
         let brokers = std::iter::once(silent).chain(others).map(|id| {
-            let Registration { broker_epoch, incarnation } = state.registration(id);
+            let Registration {
+                broker_epoch,
+                incarnation,
+            } = state.registration(id);
             let fenced = !state.unfenced.contains(id);
-            (broker(id), BrokerState::registered(broker_epoch.into(), incarnation.into(), fenced))
+            (
+                broker(id),
+                BrokerState::registered(broker_epoch.into(), incarnation.into(), fenced),
+            )
         });
         let partition = to_protocol(state.partition(), state.partition_epoch());
         let next_epoch = Offset::from(state.last_broker_epoch) + 1;
         let min_isr = self.leader.min_insync_replicas;
-        Controller::restored(self.controller, settings, next_epoch, brokers, min_isr, partition)
+        Controller::restored(
+            self.controller,
+            settings,
+            next_epoch,
+            brokers,
+            min_isr,
+            partition,
+        )
     }
 }
 
@@ -92,8 +129,16 @@ fn model_offset(offset: Offset) -> u8 {
 /// The assignment lists the replicas by id, with those being removed last.
 fn to_protocol(partition: Partition, partition_epoch: u8) -> PartitionState {
     let list = |set: BrokerSet| set.ids().map(broker).collect::<BrokerList>();
-    let Partition { replicas, isr, elr, last_known_elr: last, adding, removing, leader, leader_epoch } =
-        partition;
+    let Partition {
+        replicas,
+        isr,
+        elr,
+        last_known_elr: last,
+        adding,
+        removing,
+        leader,
+        leader_epoch,
+    } = partition;
     let mut assignment = list(replicas - removing);
     assignment.extend(list(removing));
     PartitionState {
@@ -135,12 +180,23 @@ fn from_protocol(partition: &PartitionState) -> Partition {
 }
 
 /// Copies the controller's registrations and new metadata records into the state.
-fn store_controller<const PROCESSED: usize>(state: &mut State<PROCESSED>, mut controller: Controller) {
+fn store_controller<const PROCESSED: usize>(
+    state: &mut State<PROCESSED>,
+    mut controller: Controller,
+) {
     for id in state.ids() {
-        let known = controller.broker(broker(id)).expect("every broker is registered");
-        *state.registration_mut(id) =
-            Registration { broker_epoch: known.epoch as u8, incarnation: known.incarnation as u8 };
-        state.unfenced = if known.fenced { state.unfenced.without(id) } else { state.unfenced.with(id) };
+        let known = controller
+            .broker(broker(id))
+            .expect("every broker is registered");
+        *state.registration_mut(id) = Registration {
+            broker_epoch: known.epoch as u8,
+            incarnation: known.incarnation as u8,
+        };
+        state.unfenced = if known.fenced {
+            state.unfenced.without(id)
+        } else {
+            state.unfenced.with(id)
+        };
     }
     for record in controller.take_records() {
         if let MetadataChange::PartitionChanged(_, partition) = record.change {
@@ -151,11 +207,19 @@ fn store_controller<const PROCESSED: usize>(state: &mut State<PROCESSED>, mut co
 
 impl EpochLog for Log {
     fn end_of_epoch(&self, epoch: i32) -> EndOfEpoch {
-        let before = self.records().take_while(|record| i32::from(record.epoch()) <= epoch);
-        before.fold(EndOfEpoch { epoch: NO_EPOCH, end: 0 }, |known, record| EndOfEpoch {
-            epoch: record.epoch().into(),
-            end: known.end + 1,
-        })
+        let before = self
+            .records()
+            .take_while(|record| i32::from(record.epoch()) <= epoch);
+        before.fold(
+            EndOfEpoch {
+                epoch: NO_EPOCH,
+                end: 0,
+            },
+            |known, record| EndOfEpoch {
+                epoch: record.epoch().into(),
+                end: known.end + 1,
+            },
+        )
     }
 }
 
@@ -165,7 +229,10 @@ fn epoch(epoch: u8) -> i32 {
 }
 
 fn epochs(leader: u8, partition: u8) -> Epochs {
-    Epochs { leader: leader.into(), partition: partition.into() }
+    Epochs {
+        leader: leader.into(),
+        partition: partition.into(),
+    }
 }
 
 /// The controller's steps.
@@ -184,13 +251,28 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
                 let mut controller = self.restore_controller(state, id);
                 controller.fence_stale_broker(SESSION_TIMEOUT_MS + 1);
                 store_controller(&mut next, controller);
-                visit(Action::Fence { broker: id, leader: next.partition().leader }, next);
+                visit(
+                    Action::Fence {
+                        broker: id,
+                        leader: next.partition().leader,
+                    },
+                    next,
+                );
             } else if process.status == Status::Running && state.is_registered(id) {
                 let mut controller = self.restore_controller(state, id);
                 let heartbeat = heartbeat(id, process.epoch, false);
-                if controller.heartbeat(0, &heartbeat).is_ok_and(|response| !response.is_fenced) {
+                if controller
+                    .heartbeat(0, &heartbeat)
+                    .is_ok_and(|response| !response.is_fenced)
+                {
                     store_controller(&mut next, controller);
-                    visit(Action::Unfence { broker: id, leader: next.partition().leader }, next);
+                    visit(
+                        Action::Unfence {
+                            broker: id,
+                            leader: next.partition().leader,
+                        },
+                        next,
+                    );
                 }
             }
         }
@@ -198,14 +280,21 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
 
     /// Registers a new incarnation as fenced. The previous session has expired, even if the controller has not yet
     /// fenced it.
-    pub fn register(&self, state: &State<PROCESSED>, index: usize, request: RegistrationRequest) -> Option<State<PROCESSED>> {
+    pub fn register(
+        &self,
+        state: &State<PROCESSED>,
+        index: usize,
+        request: RegistrationRequest,
+    ) -> Option<State<PROCESSED>> {
         let mut controller = self.restore_controller(state, request.broker);
         let registration = BrokerRegistration {
             broker: broker(request.broker),
             incarnation: request.incarnation.into(),
             previous_epoch: (request.broker_epoch != 0).then_some(request.broker_epoch.into()),
         };
-        let broker_epoch = controller.register_broker(SESSION_TIMEOUT_MS + 1, &registration).ok()? as u8;
+        let broker_epoch = controller
+            .register_broker(SESSION_TIMEOUT_MS + 1, &registration)
+            .ok()? as u8;
         let mut next = state.without_message(index);
         store_controller(&mut next, controller);
         next.last_broker_epoch = broker_epoch;
@@ -213,13 +302,24 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
         Some(next)
     }
 
-    pub fn alter_partition(&self, state: &State<PROCESSED>, index: usize, request: AlterPartitionRequest) -> State<PROCESSED> {
+    pub fn alter_partition(
+        &self,
+        state: &State<PROCESSED>,
+        index: usize,
+        request: AlterPartitionRequest,
+    ) -> State<PROCESSED> {
         let mut controller = self.restore_controller(state, request.broker);
         let isr: Vec<IsrMember> = (request.isr.ids())
             .map(|id| {
-                let epoch =
-                    if id == request.broker { request.broker_epoch } else { request.epochs[slot(id)] };
-                IsrMember { broker: broker(id), epoch: (epoch != 0).then_some(epoch.into()) }
+                let epoch = if id == request.broker {
+                    request.broker_epoch
+                } else {
+                    request.epochs[slot(id)]
+                };
+                IsrMember {
+                    broker: broker(id),
+                    epoch: (epoch != 0).then_some(epoch.into()),
+                }
             })
             .collect();
         let outcome = controller.alter_partition(&IsrChange {
@@ -234,19 +334,32 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
         });
         // To keep the message small, it carries the leader's reaction instead of Kafka's error code.
         let proposed = epochs(request.leader_epoch, request.partition_epoch);
-        let response = outcome.map(|new| Epochs { leader: new.leader_epoch, partition: new.partition_epoch });
-        let result = match (ProposalOutcome::of(&self.profile, proposed, response), response) {
+        let response = outcome.map(|new| Epochs {
+            leader: new.leader_epoch,
+            partition: new.partition_epoch,
+        });
+        let result = match (
+            ProposalOutcome::of(&self.profile, proposed, response),
+            response,
+        ) {
             (ProposalOutcome::Commit, Ok(altered)) => altered.partition as u8,
             (ProposalOutcome::Drop, _) => AlterPartitionResponse::INELIGIBLE,
             _ => AlterPartitionResponse::FENCED,
         };
         let mut next = state.without_message(index);
         store_controller(&mut next, controller);
-        next.send(Message::AlterPartitionResponse(AlterPartitionResponse { request, result }));
+        next.send(Message::AlterPartitionResponse(AlterPartitionResponse {
+            request,
+            result,
+        }));
         next
     }
 
-    pub fn reassign(&self, state: &State<PROCESSED>, replicas: BrokerSet) -> Option<State<PROCESSED>> {
+    pub fn reassign(
+        &self,
+        state: &State<PROCESSED>,
+        replicas: BrokerSet,
+    ) -> Option<State<PROCESSED>> {
         let mut controller = self.restore_controller(state, 1);
         let replicas: Vec<BrokerId> = replicas.ids().map(broker).collect();
         controller.reassign(PARTITION, &replicas).ok()?;
@@ -269,10 +382,18 @@ fn heartbeat(id: Id, epoch: u8, want_shut_down: bool) -> BrokerHeartbeat {
 /// The brokers' steps.
 impl<const PROCESSED: usize> Released<PROCESSED> {
     /// Shuts a broker down in one step. A leader needs two heartbeats, because its leadership moves first.
-    pub fn controlled_shutdown(&self, state: &State<PROCESSED>, id: Id) -> Option<State<PROCESSED>> {
+    pub fn controlled_shutdown(
+        &self,
+        state: &State<PROCESSED>,
+        id: Id,
+    ) -> Option<State<PROCESSED>> {
         let mut controller = self.restore_controller(state, id);
         let heartbeat = heartbeat(id, state.broker(id).epoch, true);
-        let may_stop = |_| controller.heartbeat(0, &heartbeat).is_ok_and(|response| response.should_shut_down);
+        let may_stop = |_| {
+            controller
+                .heartbeat(0, &heartbeat)
+                .is_ok_and(|response| response.should_shut_down)
+        };
         (state.broker(id).status == Status::Running && (0..2).any(may_stop)).then(|| {
             let mut next = state.after_stop(id, true);
             store_controller(&mut next, controller);
@@ -281,15 +402,32 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
     }
 
     fn restore_leader(&self, broker: &Broker, id: Id) -> Leader {
-        let Broker { log, high_watermark, epoch_start, metadata, active, .. } = *broker;
-        let offsets = FollowerLog { log_end_offset: offset(log.end()), high_watermark: offset(high_watermark) };
+        let Broker {
+            log,
+            high_watermark,
+            epoch_start,
+            metadata,
+            active,
+            ..
+        } = *broker;
+        let offsets = FollowerLog {
+            log_end_offset: offset(log.end()),
+            high_watermark: offset(high_watermark),
+        };
         let (count, isr) = (self.limits.brokers as usize, slots(metadata.isr));
         let mut leader = Leader::restored(count, slot(id), offsets, offset(epoch_start), isr);
         leader.set_eligible(slots(active & metadata.replicas));
-        for other in BrokerSet::first(self.limits.brokers as u8).without(id).ids() {
+        for other in BrokerSet::first(self.limits.brokers as u8)
+            .without(id)
+            .ids()
+        {
             let end = broker.peer(other).end;
             // A follower at the high watermark counts as caught up until `Action::StopWaiting`.
-            let last_caught_up = if end >= high_watermark || broker.keeps_waiting { NOW } else { 0 };
+            let last_caught_up = if end >= high_watermark || broker.keeps_waiting {
+                NOW
+            } else {
+                0
+            };
             leader.set_follower(
                 slot(other),
                 FollowerState {
@@ -315,20 +453,27 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
         (broker.metadata.isr, broker.metadata.maximal_isr) =
             (broker_set(leader.isr()), broker_set(leader.maximal_isr()));
         for other in leader.follower_slots() {
-            broker.peer_mut(other as Id + 1).end = model_offset(leader.follower(other).log_end_offset);
+            broker.peer_mut(other as Id + 1).end =
+                model_offset(leader.follower(other).log_end_offset);
         }
         if leader.proposed_isr().is_none() {
             broker.proposal = 0;
         }
         let high_watermark = model_offset(leader.high_watermark());
         if high_watermark > old || high_watermark > next.consumed.end() {
-            next.advance_high_watermark(id, high_watermark, !leader.is_maximal_isr_under_min(&self.leader));
+            next.advance_high_watermark(
+                id,
+                high_watermark,
+                !leader.is_maximal_isr_under_min(&self.leader),
+            );
         }
     }
 
     /// Sends the leader's proposed ISR to the controller, if it has one.
     fn send_proposal(next: &mut State<PROCESSED>, id: Id, leader: &Leader) {
-        let Some(isr) = leader.proposed_isr().map(broker_set) else { return };
+        let Some(isr) = leader.proposed_isr().map(broker_set) else {
+            return;
+        };
         let broker = next.broker_mut(id);
         let mut request = broker.alter_request(id, isr);
         for other in isr.without(id).ids() {
@@ -362,15 +507,37 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
     }
 
     /// Sets the error of the response, or the point at which the logs diverge.
-    pub fn validate_fetch(&self, leader: &Broker, fetch: &FetchRequest, response: &mut FetchResponse) {
-        let (own_epoch, offsets) = (epoch(leader.metadata.leader_epoch), 0..=offset(leader.log.end()));
+    pub fn validate_fetch(
+        &self,
+        leader: &Broker,
+        fetch: &FetchRequest,
+        response: &mut FetchResponse,
+    ) {
+        let (own_epoch, offsets) = (
+            epoch(leader.metadata.leader_epoch),
+            0..=offset(leader.log.end()),
+        );
         let (last_epoch, fetch_offset) = (epoch(fetch.last_epoch), offset(fetch.offset));
-        let diverging = check_leader(leader.role == Role::Leader, own_epoch, Some(epoch(fetch.leader_epoch)))
-            .and_then(|()| check_position(&self.profile, &leader.log, own_epoch, offsets, last_epoch, fetch_offset));
+        let diverging = check_leader(
+            leader.role == Role::Leader,
+            own_epoch,
+            Some(epoch(fetch.leader_epoch)),
+        )
+        .and_then(|()| {
+            check_position(
+                &self.profile,
+                &leader.log,
+                own_epoch,
+                offsets,
+                last_epoch,
+                fetch_offset,
+            )
+        });
         match diverging {
             Ok(None) => {}
             Ok(Some(known)) => {
-                (response.diverging_epoch, response.diverging_offset) = (known.epoch.max(0) as u8, model_offset(known.end));
+                (response.diverging_epoch, response.diverging_offset) =
+                    (known.epoch.max(0) as u8, model_offset(known.end));
             }
             Err(FetchError::UnknownLeaderEpoch) => response.error = FetchResponse::UNKNOWN_EPOCH,
             Err(FetchError::FencedLeaderEpoch) => response.error = FetchResponse::FENCED_EPOCH,
@@ -381,12 +548,23 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
     /// Truncates or appends, according to a response without an error.
     pub fn apply_fetch_response(&self, follower: &mut Broker, response: &FetchResponse) {
         let high_watermark = offset(follower.high_watermark);
-        let mut offsets = FollowerLog { log_end_offset: offset(follower.log.end()), high_watermark };
+        let mut offsets = FollowerLog {
+            log_end_offset: offset(follower.log.end()),
+            high_watermark,
+        };
         if response.diverging_offset != 0 {
-            let known =
-                EndOfEpoch { epoch: epoch(response.diverging_epoch), end: offset(response.diverging_offset) };
+            let known = EndOfEpoch {
+                epoch: epoch(response.diverging_epoch),
+                end: offset(response.diverging_offset),
+            };
             offsets.truncate_to(
-                truncation_step(self.profile.follower_truncation, &follower.log, high_watermark, Some(known)).to,
+                truncation_step(
+                    self.profile.follower_truncation,
+                    &follower.log,
+                    high_watermark,
+                    Some(known),
+                )
+                .to,
             );
             follower.log.truncate(model_offset(offsets.log_end_offset));
         } else if response.record == Record::default() {
@@ -409,17 +587,30 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
                 if leader.propose_shrink(slots(removed)) {
                     next.shrinks += 1;
                     Self::send_proposal(&mut next, id, &leader);
-                    visit(Action::SendAlter { broker: id, removed }, next);
+                    visit(
+                        Action::SendAlter {
+                            broker: id,
+                            removed,
+                        },
+                        next,
+                    );
                 }
             }
         }
-        let waits_for =
-            |&other: &Id| broker.active.contains(other) && broker.peer(other).end >= broker.high_watermark.max(1);
+        let waits_for = |&other: &Id| {
+            broker.active.contains(other) && broker.peer(other).end >= broker.high_watermark.max(1)
+        };
         let outside = (broker.metadata.replicas - broker.metadata.maximal_isr).without(id);
         for follower in outside.ids().filter(waits_for) {
             let mut next = *state;
             next.broker_mut(id).peer_mut(follower).end = 0;
-            visit(Action::StopWaiting { broker: id, follower }, next);
+            visit(
+                Action::StopWaiting {
+                    broker: id,
+                    follower,
+                },
+                next,
+            );
         }
         if self.may_keep_waiting(state, id) {
             let mut next = *state;
@@ -431,13 +622,19 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
     /// Whether a follower outside the ISR is behind, and the high watermark could rise without it.
     fn may_keep_waiting(&self, state: &State<PROCESSED>, id: Id) -> bool {
         let leader = state.broker(id);
-        let Metadata { replicas, maximal_isr, leader_epoch, .. } = leader.metadata;
+        let Metadata {
+            replicas,
+            maximal_isr,
+            leader_epoch,
+            ..
+        } = leader.metadata;
         let outside = (replicas - (maximal_isr & state.partition().isr)).without(id);
         // A follower that has not fetched can only be caught up if it was in the ISR in this epoch.
         let may_be_caught_up = |&other: &Id| {
             let mut changes = (1..=state.metadata_len).map(|number| state.metadata_at(number));
             leader.peer(other).end > 0
-                || changes.any(|change| change.leader_epoch == leader_epoch && change.isr.contains(other))
+                || changes
+                    .any(|change| change.leader_epoch == leader_epoch && change.isr.contains(other))
         };
         !leader.keeps_waiting
             && u32::from(leader.high_watermark) <= self.limits.records
@@ -456,7 +653,8 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
             true => Assignment::Follower,
             false => Assignment::None,
         };
-        let [known, latest] = [old, new].map(|metadata| epochs(metadata.leader_epoch, metadata.partition_epoch));
+        let [known, latest] =
+            [old, new].map(|metadata| epochs(metadata.leader_epoch, metadata.partition_epoch));
         let change = RoleChange::of(&self.profile, known, latest, assignment);
         match change {
             RoleChange::Stale | RoleChange::Ignore => {}
@@ -484,7 +682,12 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
         }
     }
 
-    pub fn handle_alter_response(&self, state: &State<PROCESSED>, index: usize, response: AlterPartitionResponse) -> Option<State<PROCESSED>> {
+    pub fn handle_alter_response(
+        &self,
+        state: &State<PROCESSED>,
+        index: usize,
+        response: AlterPartitionResponse,
+    ) -> Option<State<PROCESSED>> {
         let id = response.request.broker;
         let broker = state.broker(id);
         if !broker.is_running_leader() || broker.last_proposal() != Some(response.request) {

@@ -10,7 +10,10 @@ use super::model::Kip966;
 use super::set::Id;
 use super::state::State;
 use super::variant::Variant;
-use crate::script::{Replay, ReplayError, Script, ClusterSetup, Transition, broker_fault, in_some_order, one_way_partition};
+use crate::script::{
+    ClusterSetup, Replay, ReplayError, Script, Transition, broker_fault, in_some_order,
+    one_way_partition,
+};
 
 /// Time for the controller to fence a silent broker.
 const FENCING_MS: u64 = 11_000;
@@ -26,15 +29,23 @@ impl<const PROCESSED: usize> Replay for Kip966<PROCESSED> {
             return Err(ReplayError::NotObservable(property));
         }
         if self.variant == Variant::NoPartitionEpoch {
-            return Err(ReplayError::Unsupported("without the partition epoch, heartbeats must overtake an ISR change to do harm, but a simulated \
-                        broker's messages reach the controller in order"));
+            return Err(ReplayError::Unsupported(
+                "without the partition epoch, heartbeats must overtake an ISR change to do harm, but a simulated \
+                        broker's messages reach the controller in order",
+            ));
         }
         let path = retrace(self, trace).ok_or(ReplayError::InvalidTrace)?;
         let last = &path[path.len() - 1].state;
-        let without_fix = ClusterSetup { fixed_in: None, ..setup(self, last) };
+        let without_fix = ClusterSetup {
+            fixed_in: None,
+            ..setup(self, last)
+        };
         let setup = setup(self, last);
-        let log_ends: Vec<u32> =
-            setup.replicas.iter().map(|&id| u32::from(last.broker(id).log.end()) - 1).collect();
+        let log_ends: Vec<u32> = setup
+            .replicas
+            .iter()
+            .map(|&id| u32::from(last.broker(id).log.end()) - 1)
+            .collect();
         in_some_order(self, &path, |steps| {
             let mut writer = Writer::default();
             (self.limits.isr..self.limits.replicas)
@@ -49,12 +60,21 @@ impl<const PROCESSED: usize> Replay for Kip966<PROCESSED> {
             }
             let save = |setup| writer.script.confirmed(setup, trace, &log_ends);
             // KIP-966 does not prevent every loss of Kafka 3.5.
-            save(&setup).or_else(|error| if setup.fixed_in.is_some() { save(&without_fix) } else { Err(error) })
+            save(&setup).or_else(|error| {
+                if setup.fixed_in.is_some() {
+                    save(&without_fix)
+                } else {
+                    Err(error)
+                }
+            })
         })
     }
 }
 
-fn setup<const PROCESSED: usize>(model: &Kip966<PROCESSED>, last: &State<PROCESSED>) -> ClusterSetup {
+fn setup<const PROCESSED: usize>(
+    model: &Kip966<PROCESSED>,
+    last: &State<PROCESSED>,
+) -> ClusterSetup {
     let (profile, defect) = match model.variant {
         Variant::Elr | Variant::AsReleased => ("kafka-4.4", None),
         Variant::Kafka35 => ("kafka-3.5", None),
@@ -62,7 +82,8 @@ fn setup<const PROCESSED: usize>(model: &Kip966<PROCESSED>, last: &State<PROCESS
         mutant => ("kafka-4.4", Some(mutant.name())),
     };
     let limits = &model.limits;
-    let is_fixed_by_elr = model.variant == Variant::Kafka35 && u32::from(last.wipes) < limits.min_isr;
+    let is_fixed_by_elr =
+        model.variant == Variant::Kafka35 && u32::from(last.wipes) < limits.min_isr;
     ClusterSetup {
         profile,
         defect,
@@ -99,39 +120,70 @@ impl Writer {
         let record = before.metadata_len + 1;
         if (proposer(step).is_some() || after.metadata_len >= record) && self.held < record {
             self.held = record;
-            before.ids().for_each(|broker| self.script.hold(broker, record.into()));
+            before
+                .ids()
+                .for_each(|broker| self.script.hold(broker, record.into()));
         }
     }
 
     /// Holds back the response to a proposal, so that metadata can overtake it.
     fn hold_response<const PROCESSED: usize>(&mut self, step: &Step<PROCESSED>) {
-        if matches!(step.action, Action::HandleAlterResponse(_) | Action::Start { .. }) {
-            for (_, fault) in self.held_responses.extract_if(.., |(leader, _)| Some(*leader) == step.action.broker()) {
+        if matches!(
+            step.action,
+            Action::HandleAlterResponse(_) | Action::Start { .. }
+        ) {
+            for (_, fault) in self
+                .held_responses
+                .extract_if(.., |(leader, _)| Some(*leader) == step.action.broker())
+            {
                 self.script.end(fault);
             }
         }
         if let Some(leader) = proposer(step) {
             let partition = one_way_partition(Node::Controller, Node::Broker(leader.into()));
-            self.held_responses.push((leader, self.script.begin(partition)));
+            self.held_responses
+                .push((leader, self.script.begin(partition)));
         }
     }
 
-    fn take<const PROCESSED: usize>(&mut self, step: &Step<PROCESSED>, later: &[Step<PROCESSED>]) -> Result<(), ReplayError> {
+    fn take<const PROCESSED: usize>(
+        &mut self,
+        step: &Step<PROCESSED>,
+        later: &[Step<PROCESSED>],
+    ) -> Result<(), ReplayError> {
         match step.action {
             Action::Write { broker, .. } => self.script.write(broker),
             Action::HandleFetch(request) => self.fetch(request.from, later),
             Action::SendAlter { broker, removed } => {
-                removed.ids().for_each(|follower| self.script.time_out(broker, follower));
+                removed
+                    .ids()
+                    .for_each(|follower| self.script.time_out(broker, follower));
                 let leader = &step.after.broker(broker).metadata;
-                for follower in leader.maximal_isr.ids().filter(|&id| !leader.isr.contains(id)) {
-                    self.script.fault(Fault { follower: Some(follower.into()), ..broker_fault(FaultKind::LateFetch, broker) });
+                for follower in leader
+                    .maximal_isr
+                    .ids()
+                    .filter(|&id| !leader.isr.contains(id))
+                {
+                    self.script.fault(Fault {
+                        follower: Some(follower.into()),
+                        ..broker_fault(FaultKind::LateFetch, broker)
+                    });
                 }
             }
             Action::StopWaiting { broker, follower } => self.script.time_out(broker, follower),
             Action::ReadMetadata { broker, record } => self.script.learn(broker, record.into()),
             Action::Wipe { broker, .. } => self.stop(FaultKind::DiskLoss, broker),
-            Action::Stop { broker, clean, .. } => self.stop(if clean { FaultKind::Shutdown } else { FaultKind::Crash }, broker),
-            Action::Fence { broker, .. } if self.absences.iter().all(|absence| absence.0 != broker) => {
+            Action::Stop { broker, clean, .. } => self.stop(
+                if clean {
+                    FaultKind::Shutdown
+                } else {
+                    FaultKind::Crash
+                },
+                broker,
+            ),
+            Action::Fence { broker, .. }
+                if self.absences.iter().all(|absence| absence.0 != broker) =>
+            {
                 self.absences.push((broker, self.script.cut_off(broker)));
                 self.script.now += FENCING_MS;
             }
@@ -142,7 +194,9 @@ impl Writer {
             }
             Action::Unfence { broker, .. } => self.bring_back(broker),
             Action::Reassign { .. } => {
-                return Err(ReplayError::Unsupported("counterexamples with reassignments cannot be saved"));
+                return Err(ReplayError::Unsupported(
+                    "counterexamples with reassignments cannot be saved",
+                ));
             }
             _ => {}
         }
@@ -151,7 +205,10 @@ impl Writer {
 
     /// Lets a follower fetch. The response is lost unless a later step delivers it.
     fn fetch<const PROCESSED: usize>(&mut self, from: Id, later: &[Step<PROCESSED>]) {
-        let own = later.iter().map(|step| step.action).filter(|action| action.broker() == Some(from));
+        let own = later
+            .iter()
+            .map(|step| step.action)
+            .filter(|action| action.broker() == Some(from));
         let mut own = own.take_while(|action| !matches!(action, Action::SendFetch { .. }));
         if own.any(|action| matches!(action, Action::HandleFetchResponse { .. })) {
             self.script.fetch(from);

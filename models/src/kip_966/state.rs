@@ -35,9 +35,20 @@ impl Partition {
     /// Packs it into 32 bits: four for each set, three for the leader, five for the epoch.
     #[inline]
     fn pack(self) -> u32 {
-        let Self { replicas, isr, elr, last_known_elr, adding, removing, leader, leader_epoch } = self;
+        let Self {
+            replicas,
+            isr,
+            elr,
+            last_known_elr,
+            adding,
+            removing,
+            leader,
+            leader_epoch,
+        } = self;
         let sets = [replicas, isr, elr, last_known_elr, adding, removing];
-        let sets = sets.iter().fold(0, |word, set| word << 4 | u32::from(set.0 >> 1));
+        let sets = sets
+            .iter()
+            .fold(0, |word, set| word << 4 | u32::from(set.0 >> 1));
         sets << 8 | u32::from(leader) << 5 | u32::from(leader_epoch)
     }
 
@@ -104,13 +115,21 @@ pub struct Fetcher {
 impl Fetcher {
     /// Stops fetching. A request in flight is not cancelled.
     pub fn stop(&mut self) {
-        *self = Self { pending: self.pending, ..Self::default() };
+        *self = Self {
+            pending: self.pending,
+            ..Self::default()
+        };
     }
 
     /// Starts fetching at the end of `log`.
     pub fn start(&mut self, log: Log) {
         let (offset, last_epoch) = (log.end(), log.last_epoch());
-        *self = Self { offset, last_epoch, delayed: false, pending: self.pending };
+        *self = Self {
+            offset,
+            last_epoch,
+            delayed: false,
+            pending: self.pending,
+        };
     }
 }
 
@@ -196,8 +215,19 @@ impl Broker {
 
     /// Returns an AlterPartition request for `isr`, without the broker epochs of its members.
     pub fn alter_request(&self, id: Id, isr: BrokerSet) -> AlterPartitionRequest {
-        let Metadata { leader_epoch, partition_epoch, .. } = self.metadata;
-        AlterPartitionRequest { broker: id, isr, epochs: [0; BROKERS_MAX], leader_epoch, partition_epoch, broker_epoch: self.epoch }
+        let Metadata {
+            leader_epoch,
+            partition_epoch,
+            ..
+        } = self.metadata;
+        AlterPartitionRequest {
+            broker: id,
+            isr,
+            epochs: [0; BROKERS_MAX],
+            leader_epoch,
+            partition_epoch,
+            broker_epoch: self.epoch,
+        }
     }
 
     pub fn last_proposal(&self) -> Option<AlterPartitionRequest> {
@@ -209,11 +239,17 @@ impl Broker {
 
     /// Returns the last proposal, unless a newer partition epoch has made it obsolete.
     pub fn pending_proposal(&self) -> Option<AlterPartitionRequest> {
-        self.last_proposal().filter(|request| request.partition_epoch >= self.metadata.partition_epoch)
+        self.last_proposal()
+            .filter(|request| request.partition_epoch >= self.metadata.partition_epoch)
     }
 
     fn visit_fields(&mut self, visitor: &mut impl WordVisitor) {
-        const STATUSES: [Status; 4] = [Status::Running, Status::Starting, Status::Stopped, Status::Wiped];
+        const STATUSES: [Status; 4] = [
+            Status::Running,
+            Status::Starting,
+            Status::Stopped,
+            Status::Wiped,
+        ];
         const ROLES: [Role; 3] = [Role::None, Role::Follower, Role::Leader];
         let mut state = self.status as u8
             | (self.role as u8) << 2
@@ -233,9 +269,21 @@ impl Broker {
         self.role = ROLES[usize::from(state >> 2 & 3)];
         self.registered = state >> 4 & 1 == 1;
         self.keeps_waiting = state >> 5 == 1;
-        let flags_of = |fetcher: &Fetcher| u8::from(fetcher.delayed) | u8::from(fetcher.pending) << 1;
-        let mut flags = self.fetchers.iter().rev().fold(0, |flags, fetcher| flags << 2 | flags_of(fetcher));
-        let Metadata { replicas, isr, maximal_isr, leader, leader_epoch, .. } = &mut self.metadata;
+        let flags_of =
+            |fetcher: &Fetcher| u8::from(fetcher.delayed) | u8::from(fetcher.pending) << 1;
+        let mut flags = self
+            .fetchers
+            .iter()
+            .rev()
+            .fold(0, |flags, fetcher| flags << 2 | flags_of(fetcher));
+        let Metadata {
+            replicas,
+            isr,
+            maximal_isr,
+            leader,
+            leader_epoch,
+            ..
+        } = &mut self.metadata;
         visitor.bytes([
             &mut replicas.0,
             &mut isr.0,
@@ -252,8 +300,12 @@ impl Broker {
         }
         visitor.log(&mut self.log);
         visitor.word(&mut self.proposal);
-        visitor.pairs(&mut self.fetchers, |fetcher| (&mut fetcher.offset, &mut fetcher.last_epoch));
-        visitor.pairs(&mut self.peers, |peer| (&mut peer.end, &mut peer.broker_epoch));
+        visitor.pairs(&mut self.fetchers, |fetcher| {
+            (&mut fetcher.offset, &mut fetcher.last_epoch)
+        });
+        visitor.pairs(&mut self.peers, |peer| {
+            (&mut peer.end, &mut peer.broker_epoch)
+        });
     }
 }
 
@@ -266,7 +318,10 @@ pub struct MessageSet<const MAX: usize> {
 
 impl<const MAX: usize> Default for MessageSet<MAX> {
     fn default() -> Self {
-        Self { words: [0; MAX], len: 0 }
+        Self {
+            words: [0; MAX],
+            len: 0,
+        }
     }
 }
 
@@ -282,7 +337,10 @@ impl<const MAX: usize> MessageSet<MAX> {
     pub fn insert(&mut self, word: u64) {
         if let Err(index) = self.binary_search(&word) {
             let len = usize::from(self.len);
-            assert!(len < MAX, "more than {MAX} messages: lower the limits of the model");
+            assert!(
+                len < MAX,
+                "more than {MAX} messages: lower the limits of the model"
+            );
             self.words.copy_within(index..len, index + 1);
             self.words[index] = word;
             self.len += 1;
@@ -308,7 +366,9 @@ impl<const MAX: usize> MessageSet<MAX> {
     }
 
     fn visit_fields(&mut self, visitor: &mut impl WordVisitor) {
-        self.words[..usize::from(self.len)].iter_mut().for_each(|word| visitor.word(word));
+        self.words[..usize::from(self.len)]
+            .iter_mut()
+            .for_each(|word| visitor.word(word));
     }
 }
 
@@ -385,7 +445,9 @@ impl<const PROCESSED: usize> State<PROCESSED> {
     /// Replaces each record of the metadata log.
     pub fn map_metadata(&mut self, f: impl Fn(Partition) -> Partition) {
         let records = &mut self.metadata[..usize::from(self.metadata_len)];
-        records.iter_mut().for_each(|record| *record = f(Partition::unpack(*record)).pack());
+        records
+            .iter_mut()
+            .for_each(|record| *record = f(Partition::unpack(*record)).pack());
     }
 
     /// Returns a record of the metadata log. The first has number 1.
@@ -406,16 +468,32 @@ impl<const PROCESSED: usize> State<PROCESSED> {
 
     pub fn append_metadata(&mut self, partition: Partition) {
         let index = usize::from(self.metadata_len);
-        assert!(index < METADATA_MAX, "the limits of the model are too high for its metadata log");
+        assert!(
+            index < METADATA_MAX,
+            "the limits of the model are too high for its metadata log"
+        );
         self.metadata[index] = partition.pack();
         self.metadata_len += 1;
     }
 
     /// Returns the view of a broker that has read this record of the metadata log.
     pub fn metadata_at(&self, number: u8) -> Metadata {
-        let Partition { replicas, isr, leader, leader_epoch, .. } = self.metadata_record(number);
+        let Partition {
+            replicas,
+            isr,
+            leader,
+            leader_epoch,
+            ..
+        } = self.metadata_record(number);
         let partition_epoch = self.first_epoch + number - 1;
-        Metadata { replicas, isr, maximal_isr: isr, leader, leader_epoch, partition_epoch }
+        Metadata {
+            replicas,
+            isr,
+            maximal_isr: isr,
+            leader,
+            leader_epoch,
+            partition_epoch,
+        }
     }
 
     /// Visits the whole state, to hash, write or read it.
@@ -441,9 +519,13 @@ impl<const PROCESSED: usize> State<PROCESSED> {
             &mut self.processed.len,
         ]);
         visitor.log(&mut self.consumed);
-        visitor.pairs(&mut self.registrations, |entry| (&mut entry.broker_epoch, &mut entry.incarnation));
+        visitor.pairs(&mut self.registrations, |entry| {
+            (&mut entry.broker_epoch, &mut entry.incarnation)
+        });
         let brokers = usize::from(self.broker_count);
-        self.brokers[..brokers].iter_mut().for_each(|broker| broker.visit_fields(visitor));
+        self.brokers[..brokers]
+            .iter_mut()
+            .for_each(|broker| broker.visit_fields(visitor));
         let records = usize::from(self.metadata_len).next_multiple_of(2);
         for pair in self.metadata[..records].chunks_exact_mut(2) {
             let mut word = u64::from(pair[0]) | u64::from(pair[1]) << 32;
@@ -492,9 +574,14 @@ trait WordVisitor {
 
     #[inline]
     fn bytes(&mut self, bytes: [&mut u8; 8]) {
-        let mut word = u64::from_le_bytes([*bytes[0], *bytes[1], *bytes[2], *bytes[3], *bytes[4], *bytes[5], *bytes[6], *bytes[7]]);
+        let mut word = u64::from_le_bytes([
+            *bytes[0], *bytes[1], *bytes[2], *bytes[3], *bytes[4], *bytes[5], *bytes[6], *bytes[7],
+        ]);
         self.word(&mut word);
-        bytes.into_iter().zip(word.to_le_bytes()).for_each(|(byte, new)| *byte = new);
+        bytes
+            .into_iter()
+            .zip(word.to_le_bytes())
+            .for_each(|(byte, new)| *byte = new);
     }
 
     #[inline]
@@ -506,7 +593,11 @@ trait WordVisitor {
 
     /// Visits two bytes of each item.
     #[inline]
-    fn pairs<T>(&mut self, items: &mut [T; BROKERS_MAX], pair: impl Fn(&mut T) -> (&mut u8, &mut u8)) {
+    fn pairs<T>(
+        &mut self,
+        items: &mut [T; BROKERS_MAX],
+        pair: impl Fn(&mut T) -> (&mut u8, &mut u8),
+    ) {
         let [(a, b), (c, d), (e, f), (g, h)] = items.each_mut().map(pair);
         self.bytes([a, b, c, d, e, f, g, h]);
     }
@@ -521,7 +612,9 @@ impl WordVisitor for Fingerprint {
     fn word(&mut self, word: &mut u64) {
         /// An odd number without structure (2¹²⁸ divided by the golden ratio).
         const GOLDEN: u128 = 0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835;
-        let product = (self.0 ^ u128::from(*word)).wrapping_add(1).wrapping_mul(GOLDEN);
+        let product = (self.0 ^ u128::from(*word))
+            .wrapping_add(1)
+            .wrapping_mul(GOLDEN);
         self.0 = product ^ product >> 64;
     }
 }
@@ -540,7 +633,10 @@ struct Reader<'a>(&'a [u64]);
 impl WordVisitor for Reader<'_> {
     #[inline]
     fn word(&mut self, word: &mut u64) {
-        let (first, rest) = self.0.split_first().expect("the words hold a complete state");
+        let (first, rest) = self
+            .0
+            .split_first()
+            .expect("the words hold a complete state");
         (*word, self.0) = (*first, rest);
     }
 }

@@ -6,7 +6,9 @@
 
 use super::limits::Limits;
 use super::log::{Log, Record};
-use super::message::{AlterPartitionRequest, AlterPartitionResponse, FetchRequest, FetchResponse, Message};
+use super::message::{
+    AlterPartitionRequest, AlterPartitionResponse, FetchRequest, FetchResponse, Message,
+};
 use super::set::{BrokerSet, Id};
 use super::state::{Partition, Peer, Registration, State};
 use crate::bit_set::{permutations, permute};
@@ -21,7 +23,13 @@ pub(super) struct Renaming {
 /// Returns the renamings that [`representative`] tries. `by_order` is for elections that follow the order of the
 /// replicas: it renames only records.
 pub(super) fn renamings(limits: &Limits, by_order: bool) -> Vec<Renaming> {
-    let Limits { brokers, replicas, records, isr, .. } = *limits;
+    let Limits {
+        brokers,
+        replicas,
+        records,
+        isr,
+        ..
+    } = *limits;
     // The identity must come first: `by_order` keeps only it, and the last line skips it.
     let permutations = |count| permutations(count).into_iter().rev().collect::<Vec<_>>();
     let mut names: Vec<Vec<Id>> = vec![vec![0, 1]];
@@ -40,8 +48,13 @@ pub(super) fn renamings(limits: &Limits, by_order: bool) -> Vec<Renaming> {
     let both = names.iter().flat_map(|brokers| {
         records.iter().map(|order| {
             let mut records = [0; 8];
-            (1..).zip(order).for_each(|(old, new): (usize, _)| records[old] = new + 1);
-            Renaming { brokers: brokers.clone(), records }
+            (1..)
+                .zip(order)
+                .for_each(|(old, new): (usize, _)| records[old] = new + 1);
+            Renaming {
+                brokers: brokers.clone(),
+                records,
+            }
         })
     });
     both.skip(1).collect()
@@ -54,7 +67,10 @@ impl Renaming {
 
     /// Renames a broker epoch or an incarnation.
     fn epoch(&self, epoch: u8) -> u8 {
-        self.brokers.get(usize::from(epoch)).copied().unwrap_or(epoch)
+        self.brokers
+            .get(usize::from(epoch))
+            .copied()
+            .unwrap_or(epoch)
     }
 
     fn set(&self, set: BrokerSet) -> BrokerSet {
@@ -92,11 +108,22 @@ impl Renaming {
                 request.incarnation = self.epoch(request.incarnation);
             }
             Message::RegistrationResponse(response) => response.broker = self.id(response.broker),
-            Message::AlterPartition(request) | Message::AlterPartitionResponse(AlterPartitionResponse { request, .. }) => self.alter(request),
-            Message::Fetch(FetchRequest { from, to, broker_epoch, .. }) => {
-                (*from, *to, *broker_epoch) = (self.id(*from), self.id(*to), self.epoch(*broker_epoch));
+            Message::AlterPartition(request)
+            | Message::AlterPartitionResponse(AlterPartitionResponse { request, .. }) => {
+                self.alter(request)
             }
-            Message::FetchResponse(FetchResponse { from, to, record, .. }) => {
+            Message::Fetch(FetchRequest {
+                from,
+                to,
+                broker_epoch,
+                ..
+            }) => {
+                (*from, *to, *broker_epoch) =
+                    (self.id(*from), self.id(*to), self.epoch(*broker_epoch));
+            }
+            Message::FetchResponse(FetchResponse {
+                from, to, record, ..
+            }) => {
                 (*from, *to, *record) = (self.id(*from), self.id(*to), self.record(*record));
             }
         }
@@ -104,7 +131,16 @@ impl Renaming {
     }
 
     fn partition(&self, mut partition: Partition) -> Partition {
-        let Partition { replicas, isr, elr, last_known_elr, adding, removing, leader, .. } = &mut partition;
+        let Partition {
+            replicas,
+            isr,
+            elr,
+            last_known_elr,
+            adding,
+            removing,
+            leader,
+            ..
+        } = &mut partition;
         for set in [replicas, isr, elr, last_known_elr, adding, removing] {
             *set = self.set(*set);
         }
@@ -125,9 +161,14 @@ impl Renaming {
         };
         next.map_metadata(|record| self.partition(record));
         for id in state.ids() {
-            let Registration { broker_epoch, incarnation } = state.registration(id);
-            *next.registration_mut(self.id(id)) =
-                Registration { broker_epoch: self.epoch(broker_epoch), incarnation: self.epoch(incarnation) };
+            let Registration {
+                broker_epoch,
+                incarnation,
+            } = state.registration(id);
+            *next.registration_mut(self.id(id)) = Registration {
+                broker_epoch: self.epoch(broker_epoch),
+                incarnation: self.epoch(incarnation),
+            };
             let (old, broker) = (state.broker(id), next.broker_mut(self.id(id)));
             *broker = *old;
             broker.epoch = self.epoch(old.epoch);
@@ -138,12 +179,19 @@ impl Renaming {
             }
             let metadata = &mut broker.metadata;
             metadata.leader = self.id(metadata.leader);
-            for set in [&mut metadata.replicas, &mut metadata.isr, &mut metadata.maximal_isr] {
+            for set in [
+                &mut metadata.replicas,
+                &mut metadata.isr,
+                &mut metadata.maximal_isr,
+            ] {
                 *set = self.set(*set);
             }
             for other in state.ids() {
                 let peer = old.peer(other);
-                *broker.peer_mut(self.id(other)) = Peer { broker_epoch: self.epoch(peer.broker_epoch), ..peer };
+                *broker.peer_mut(self.id(other)) = Peer {
+                    broker_epoch: self.epoch(peer.broker_epoch),
+                    ..peer
+                };
                 *broker.fetcher_mut(self.id(other)) = old.fetcher(other);
             }
         }
@@ -151,9 +199,11 @@ impl Renaming {
     }
 }
 
-
 /// Returns the state with the lowest fingerprint among `state` and its renamings.
-pub(super) fn representative<const PROCESSED: usize>(state: &State<PROCESSED>, renamings: &[Renaming]) -> State<PROCESSED> {
+pub(super) fn representative<const PROCESSED: usize>(
+    state: &State<PROCESSED>,
+    renamings: &[Renaming],
+) -> State<PROCESSED> {
     let mut least = *state;
     let mut fingerprint = least.fingerprint();
     for renaming in renamings {
@@ -172,8 +222,25 @@ mod tests {
 
     #[test]
     fn the_renamings_are_all_but_the_identity() {
-        let limits = Limits { brokers: 3, replicas: 3, isr: 3, records: 1, ..Limits::default() };
-        let brokers = |by_order| renamings(&limits, by_order).into_iter().map(|renaming| renaming.brokers).collect::<Vec<_>>();
+        let limits = Limits {
+            brokers: 3,
+            replicas: 3,
+            isr: 3,
+            records: 1,
+            min_isr: 2,
+            stops: 0,
+            wipes: 0,
+            fencings: 0,
+            shrinks: 0,
+            reassignments: 0,
+            spare_last: false,
+        };
+        let brokers = |by_order| {
+            renamings(&limits, by_order)
+                .into_iter()
+                .map(|renaming| renaming.brokers)
+                .collect::<Vec<_>>()
+        };
         assert_eq!(brokers(false), [[0, 1, 3, 2]]);
         assert!(brokers(true).is_empty());
     }

@@ -1,7 +1,9 @@
 //! State changes that are the same in the specification and in `as-released`.
 
 use super::log::Log;
-use super::message::{FetchRequest, FetchResponse, Message, RegistrationRequest, RegistrationResponse};
+use super::message::{
+    FetchRequest, FetchResponse, Message, RegistrationRequest, RegistrationResponse,
+};
 use super::set::{BrokerSet, Id, NO_BROKER};
 use super::state::{ALL_MESSAGES, Broker, Metadata, Role, State, Status};
 
@@ -21,15 +23,29 @@ impl<const PROCESSED: usize> State<PROCESSED> {
     }
 
     /// Sends the broker epoch that the controller has just assigned.
-    pub(super) fn confirm_registration(&mut self, RegistrationRequest { broker, incarnation, .. }: RegistrationRequest) {
+    pub(super) fn confirm_registration(
+        &mut self,
+        RegistrationRequest {
+            broker,
+            incarnation,
+            ..
+        }: RegistrationRequest,
+    ) {
         let (broker_epoch, metadata_len) = (self.last_broker_epoch, self.metadata_len);
-        self.send(Message::RegistrationResponse(RegistrationResponse { broker, broker_epoch, incarnation, metadata_len }));
+        self.send(Message::RegistrationResponse(RegistrationResponse {
+            broker,
+            broker_epoch,
+            incarnation,
+            metadata_len,
+        }));
     }
 
     /// Returns the acknowledged values that no broker has, as a bit set.
     #[inline]
     pub(super) fn lost_values(&self) -> u8 {
-        self.ids().fold(self.acknowledged, |lost, id| lost & !self.broker(id).log.values())
+        self.ids().fold(self.acknowledged, |lost, id| {
+            lost & !self.broker(id).log.values()
+        })
     }
 
     /// Acknowledges or refuses the records that this broker wrote as leader, from its high watermark to `end`.
@@ -39,18 +55,33 @@ impl<const PROCESSED: usize> State<PROCESSED> {
             return;
         }
         let offsets = broker.high_watermark.max(broker.first_written)..end.min(broker.log.end());
-        let values = offsets.fold(0, |values, offset| values | 1 << broker.log.at(offset).value());
+        let values = offsets.fold(0, |values, offset| {
+            values | 1 << broker.log.at(offset).value()
+        });
         let open = values & self.sent & !self.acknowledged & !self.refused;
-        *(if acknowledge { &mut self.acknowledged } else { &mut self.refused }) |= open;
+        *(if acknowledge {
+            &mut self.acknowledged
+        } else {
+            &mut self.refused
+        }) |= open;
     }
 
     /// Sets a leader's high watermark, responds to the producer, and lets consumers read up to it.
     pub(super) fn advance_high_watermark(&mut self, id: Id, high_watermark: u8, acknowledge: bool) {
         let Broker { log, status, .. } = *self.broker(id);
-        self.respond_to_producer(id, if acknowledge { high_watermark } else { log.end() }, acknowledge);
+        self.respond_to_producer(
+            id,
+            if acknowledge {
+                high_watermark
+            } else {
+                log.end()
+            },
+            acknowledge,
+        );
         self.broker_mut(id).high_watermark = high_watermark;
         if status == Status::Running {
-            (self.consumed.end()..high_watermark).for_each(|offset| self.consumed.append(log.at(offset)));
+            (self.consumed.end()..high_watermark)
+                .for_each(|offset| self.consumed.append(log.at(offset)));
         }
     }
 
@@ -70,7 +101,10 @@ impl<const PROCESSED: usize> State<PROCESSED> {
     pub(super) fn become_follower(&mut self, id: Id, new: Metadata) {
         let broker = self.resign(id);
         let is_replica = new.replicas.contains(id);
-        let old = std::mem::replace(&mut broker.metadata, if is_replica { new } else { Metadata::default() });
+        let old = std::mem::replace(
+            &mut broker.metadata,
+            if is_replica { new } else { Metadata::default() },
+        );
         broker.epoch_start = 0;
         if is_replica && new.leader != NO_BROKER {
             broker.role = Role::Follower;
@@ -90,7 +124,10 @@ impl<const PROCESSED: usize> State<PROCESSED> {
 
     /// Returns the state after a broker stops and loses its log.
     pub(super) fn after_wipe(&self, id: Id) -> Self {
-        let mut next = Self { wipes: self.wipes + 1, ..*self };
+        let mut next = Self {
+            wipes: self.wipes + 1,
+            ..*self
+        };
         let broker = next.end_process(id, Status::Wiped);
         broker.epoch = 0;
         broker.log = Log::default();
@@ -101,7 +138,10 @@ impl<const PROCESSED: usize> State<PROCESSED> {
 
     /// Returns the state after a broker stops and keeps its log. A clean shutdown also keeps the broker epoch.
     pub(super) fn after_stop(&self, id: Id, clean: bool) -> Self {
-        let mut next = Self { stops: self.stops + 1, ..*self };
+        let mut next = Self {
+            stops: self.stops + 1,
+            ..*self
+        };
         let broker = next.end_process(id, Status::Stopped);
         if !clean {
             broker.epoch = 0;
@@ -112,9 +152,8 @@ impl<const PROCESSED: usize> State<PROCESSED> {
     /// Drops a broker's memory, and the fetches in flight from or to it.
     fn end_process(&mut self, id: Id, status: Status) -> &mut Broker {
         let is_dropped = |&word: &u64| match Message::unpack(word) {
-            Message::Fetch(FetchRequest { from, to, .. }) | Message::FetchResponse(FetchResponse { from, to, .. }) => {
-                from == id || to == id
-            }
+            Message::Fetch(FetchRequest { from, to, .. })
+            | Message::FetchResponse(FetchResponse { from, to, .. }) => from == id || to == id,
             _ => false,
         };
         while let Some(index) = self.network.iter().position(is_dropped) {

@@ -59,13 +59,36 @@ impl Variant {
     pub(super) fn rules(self) -> Rules {
         match self {
             Self::Elr | Self::AsReleased => ELR,
-            Self::Kafka35 => Rules { elr: false, strict_min_isr: false, detects_unclean_shutdown: false, ..ELR },
-            Self::NoMinIsrGuard => Rules { strict_min_isr: false, ..ELR },
-            Self::NoUncleanCheck => Rules { detects_unclean_shutdown: false, ..ELR },
-            Self::NoBrokerEpoch => Rules { compares_broker_epochs: false, ..ELR },
-            Self::NoPartitionEpoch => Rules { compares_partition_epoch: false, ..ELR },
-            Self::NoHighWatermarkCheck => Rules { joins_at_high_watermark: false, ..ELR },
-            Self::NoEpochStartCheck => Rules { joins_at_epoch_start: false, ..ELR },
+            Self::Kafka35 => Rules {
+                elr: false,
+                strict_min_isr: false,
+                detects_unclean_shutdown: false,
+                ..ELR
+            },
+            Self::NoMinIsrGuard => Rules {
+                strict_min_isr: false,
+                ..ELR
+            },
+            Self::NoUncleanCheck => Rules {
+                detects_unclean_shutdown: false,
+                ..ELR
+            },
+            Self::NoBrokerEpoch => Rules {
+                compares_broker_epochs: false,
+                ..ELR
+            },
+            Self::NoPartitionEpoch => Rules {
+                compares_partition_epoch: false,
+                ..ELR
+            },
+            Self::NoHighWatermarkCheck => Rules {
+                joins_at_high_watermark: false,
+                ..ELR
+            },
+            Self::NoEpochStartCheck => Rules {
+                joins_at_epoch_start: false,
+                ..ELR
+            },
         }
     }
 }

@@ -61,7 +61,11 @@ impl MirrorRule {
     /// A poll's end offset is in flight, and is then used for a poll period and until the next response arrives.
     /// `last-polled` has no bound of its own, so it is checked against that of a poll.
     pub fn staleness_bound(self) -> u8 {
-        if self.samples() { SAMPLE_PERIOD + RESPONSE_TIME } else { POLL_PERIOD + 2 * RESPONSE_TIME }
+        if self.samples() {
+            SAMPLE_PERIOD + RESPONSE_TIME
+        } else {
+            POLL_PERIOD + 2 * RESPONSE_TIME
+        }
     }
 }
 
@@ -83,7 +87,13 @@ pub struct MirrorConstants {
 impl MirrorConstants {
     /// Returns a bound without faults.
     pub const fn plain(offsets: u32) -> Self {
-        Self { offsets, gaps: 0, restarts: 0, recreations: 0, any_order: false }
+        Self {
+            offsets,
+            gaps: 0,
+            restarts: 0,
+            recreations: 0,
+            any_order: false,
+        }
     }
 
     pub(super) fn validate(self) -> Result<(), ParameterError> {

@@ -4,8 +4,8 @@ use isrlab_checker::trace::{PathStep, Value, Variable};
 use isrlab_checker::{Describe, PropertyInfo};
 
 use super::constants::MirrorConstants;
-use super::model::{MirrorAction, MirrorLag};
 use super::model::properties::PROPERTIES;
+use super::model::{MirrorAction, MirrorLag};
 use super::state::{MirrorState, Response};
 use crate::bit_set::members;
 use crate::macros::action_kinds_from_variants;
@@ -34,18 +34,31 @@ impl Describe for MirrorLag {
     }
 
     fn bound(&self) -> String {
-        let MirrorConstants { offsets, gaps, restarts, recreations, any_order } = self.constants;
+        let MirrorConstants {
+            offsets,
+            gaps,
+            restarts,
+            recreations,
+            any_order,
+        } = self.constants;
         let counts = [
             (offsets, "source offset"),
             (gaps, "offset gap"),
             (restarts, "task restart"),
             (recreations, "source recreation"),
         ];
-        counted(&counts) + if any_order { ", callbacks in any order" } else { "" }
+        counted(&counts)
+            + if any_order {
+                ", callbacks in any order"
+            } else {
+                ""
+            }
     }
 
     fn participants(&self) -> Vec<String> {
-        ["source", "task", "target", "rule"].map(str::to_owned).to_vec()
+        ["source", "task", "target", "rule"]
+            .map(str::to_owned)
+            .to_vec()
     }
 
     fn message(&self, action: &MirrorAction) -> Option<(usize, usize)> {
@@ -60,15 +73,24 @@ impl Describe for MirrorLag {
 
     fn action_label(&self, from: &MirrorState, action: &MirrorAction) -> String {
         match *action {
-            MirrorAction::Produce => format!("a record is appended to the source at offset {}", from.end),
+            MirrorAction::Produce => {
+                format!("a record is appended to the source at offset {}", from.end)
+            }
             MirrorAction::Gap => format!("offset {} of the source holds no record", from.end),
             MirrorAction::Stop => "the producers stop".to_owned(),
-            MirrorAction::ServePoll => format!("the source responds to a poll: end offset {}", from.end),
+            MirrorAction::ServePoll => {
+                format!("the source responds to a poll: end offset {}", from.end)
+            }
             MirrorAction::PollReturns => {
-                format!("the poll returns to the task: end offset {}", from.poll.unwrap_or_default().end)
+                format!(
+                    "the poll returns to the task: end offset {}",
+                    from.poll.unwrap_or_default().end
+                )
             }
             MirrorAction::Acknowledge { offset } => {
-                format!("the record of source offset {offset} is in the target, and its callback runs")
+                format!(
+                    "the record of source offset {offset} is in the target, and its callback runs"
+                )
             }
             MirrorAction::Flush => "the task flushes its offsets".to_owned(),
             MirrorAction::Restart { written: false } => {
@@ -77,9 +99,15 @@ impl Describe for MirrorLag {
             MirrorAction::Restart { written: true } => {
                 "the task restarts; records in flight reach the target".to_owned()
             }
-            MirrorAction::ServeSample => format!("the source responds to a sample request: end offset {}", from.end),
+            MirrorAction::ServeSample => format!(
+                "the source responds to a sample request: end offset {}",
+                from.end
+            ),
             MirrorAction::SampleReturns => {
-                format!("the sample reaches the rule: end offset {}", from.sample.unwrap_or_default().end)
+                format!(
+                    "the sample reaches the rule: end offset {}",
+                    from.sample.unwrap_or_default().end
+                )
             }
             MirrorAction::Recreate => "the source topic is deleted and recreated".to_owned(),
             MirrorAction::Tick => "time moves on by one tick".to_owned(),
@@ -98,7 +126,10 @@ impl Describe for MirrorLag {
             Variable::new("source: producers stopped", state.quiet),
             Variable::new("target: has", set(state.in_target)),
             Variable::new("task: next offset", state.position),
-            Variable::new("task: in flight", set(state.in_flight & !state.acknowledged)),
+            Variable::new(
+                "task: in flight",
+                set(state.in_flight & !state.acknowledged),
+            ),
             Variable::new("task: flushed offset", or_unknown(state.stored)),
             Variable::new("poll in flight", response(state.poll)),
         ];
@@ -109,13 +140,20 @@ impl Describe for MirrorLag {
             Variable::new("rule: LEO", or_unknown(state.leo)),
             Variable::new("rule: ticks since it was read", state.leo_age),
             Variable::new("rule: LRO", or_unknown(state.lro)),
-            Variable::new("rule: reported lag", or_unknown(state.reported()).to_string()),
+            Variable::new(
+                "rule: reported lag",
+                or_unknown(state.reported()).to_string(),
+            ),
             Variable::new("true lag", state.missing_below(state.end)),
         ]);
         variables
     }
 
-    fn conclusion(&self, property: usize, path: &[PathStep<MirrorState, MirrorAction>]) -> Vec<String> {
+    fn conclusion(
+        &self,
+        property: usize,
+        path: &[PathStep<MirrorState, MirrorAction>],
+    ) -> Vec<String> {
         let state = &path[path.len() - 1].state;
         let numbers = format!(
             "{} reports {}; {} records are still to be replicated",
@@ -133,8 +171,14 @@ impl Describe for MirrorLag {
             "quiet-does-not-rise" => vec![format!(
                 "{numbers}; it was lower at the previous end offset, and nothing was produced since"
             )],
-            "lro-never-back" => vec![format!("the LRO is {} now and was higher", or_unknown(state.lro))],
-            "staleness-within-bound" | "staleness-below-bound" => vec![format!("the end offset was read {} ticks ago", state.leo_age)],
+            "lro-never-back" => vec![format!(
+                "the LRO is {} now and was higher",
+                or_unknown(state.lro)
+            )],
+            "staleness-within-bound" | "staleness-below-bound" => vec![format!(
+                "the end offset was read {} ticks ago",
+                state.leo_age
+            )],
             _ => vec![numbers],
         }
     }

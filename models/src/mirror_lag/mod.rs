@@ -35,11 +35,40 @@ pub use state::MirrorState;
 const PLAIN: MirrorConstants = MirrorConstants::plain(0);
 
 const CONDITIONS: [Condition<MirrorConstants>; 5] = [
-    Condition { name: "plain", when: NO_FAULTS, faults: PLAIN },
-    Condition { name: "gaps", when: "with offset gaps", faults: MirrorConstants { gaps: 1, ..PLAIN } },
-    Condition { name: "restart", when: "after a restart", faults: MirrorConstants { restarts: 1, ..PLAIN } },
-    Condition { name: "source-recreated", when: "in a recreated topic", faults: MirrorConstants { recreations: 1, ..PLAIN } },
-    Condition { name: "any-order", when: "with reordered callbacks", faults: MirrorConstants { any_order: true, ..PLAIN } },
+    Condition {
+        name: "plain",
+        when: NO_FAULTS,
+        faults: PLAIN,
+    },
+    Condition {
+        name: "gaps",
+        when: "with offset gaps",
+        faults: MirrorConstants { gaps: 1, ..PLAIN },
+    },
+    Condition {
+        name: "restart",
+        when: "after a restart",
+        faults: MirrorConstants {
+            restarts: 1,
+            ..PLAIN
+        },
+    },
+    Condition {
+        name: "source-recreated",
+        when: "in a recreated topic",
+        faults: MirrorConstants {
+            recreations: 1,
+            ..PLAIN
+        },
+    },
+    Condition {
+        name: "any-order",
+        when: "with reordered callbacks",
+        faults: MirrorConstants {
+            any_order: true,
+            ..PLAIN
+        },
+    },
 ];
 
 pub static CHECK: Check = Check {
@@ -61,7 +90,10 @@ pub static CHECK: Check = Check {
     models: |values| {
         let mut models = Vec::new();
         for condition in values.chosen("condition", &CONDITIONS, |condition| condition.name) {
-            let constants = MirrorConstants { offsets: values.number("offsets"), ..condition.faults };
+            let constants = MirrorConstants {
+                offsets: values.number("offsets"),
+                ..condition.faults
+            };
             for rule in values.chosen("rule", &MirrorRule::ALL, MirrorRule::name) {
                 models.push(
                     StateSpace::new(rule.name(), MirrorLag::new(rule, constants)?)

@@ -2,7 +2,9 @@
 
 use isrlab_checker::retrace;
 use isrlab_checker::trace::Trace;
-use isrlab_scenarios::file::{Duration, Expect, Millis, Mirror, MirrorStep, MirrorStepKind, ScenarioFile};
+use isrlab_scenarios::file::{
+    Duration, Expect, Millis, Mirror, MirrorStep, MirrorStepKind, ScenarioFile,
+};
 
 use super::constants::{AGE_MAX, MirrorRule, TIME_TO_LIVE};
 use super::model::{MirrorAction, MirrorLag};
@@ -20,7 +22,10 @@ impl Replay for MirrorLag {
             name: NAME.into(),
             source: "source".into(),
             target: "target".into(),
-            last_replicated_offset_ttl: self.rule.expires().then(|| Duration::from_millis(TIME_TO_LIVE.into())),
+            last_replicated_offset_ttl: self
+                .rule
+                .expires()
+                .then(|| Duration::from_millis(TIME_TO_LIVE.into())),
             ..Mirror::default()
         };
         for (step, described) in path.iter().zip(&trace.steps) {
@@ -29,7 +34,13 @@ impl Replay for MirrorLag {
                 script.tick();
             } else {
                 let at = script.step()?;
-                mirror.steps.extend(step_kind(action).map(|(kind, offset)| MirrorStep { at, kind, offset }));
+                mirror
+                    .steps
+                    .extend(step_kind(action).map(|(kind, offset)| MirrorStep {
+                        at,
+                        kind,
+                        offset,
+                    }));
             }
             if matches!(action, MirrorAction::Produce | MirrorAction::Gap) {
                 script.append();
@@ -40,9 +51,14 @@ impl Replay for MirrorLag {
             script.expect(&described.action, expected(self.rule, &step.state));
         }
         if path[path.len() - 1].state.recreated > 0 && !mirror.gaps.is_empty() {
-            return Err(ReplayError::Unsupported("a scenario cannot have offset gaps in a source that is recreated"));
+            return Err(ReplayError::Unsupported(
+                "a scenario cannot have offset gaps in a source that is recreated",
+            ));
         }
-        let file = ScenarioFile { mirrors: vec![mirror], ..ScenarioFile::default() };
+        let file = ScenarioFile {
+            mirrors: vec![mirror],
+            ..ScenarioFile::default()
+        };
         Ok(script.finish(trace, "kafka-3.9", &["source", "target"], file))
     }
 }
@@ -50,7 +66,9 @@ impl Replay for MirrorLag {
 /// Returns the kind and the offset of the mirror's step, or `None` if the mirror does nothing.
 fn step_kind(action: MirrorAction) -> Option<(MirrorStepKind, Option<i64>)> {
     let kind = match action {
-        MirrorAction::Acknowledge { offset } => return Some((MirrorStepKind::Callback, Some(offset.into()))),
+        MirrorAction::Acknowledge { offset } => {
+            return Some((MirrorStepKind::Callback, Some(offset.into())));
+        }
         MirrorAction::ServePoll => MirrorStepKind::PollAnswered,
         MirrorAction::PollReturns => MirrorStepKind::PollReturns,
         MirrorAction::Flush => MirrorStepKind::Flush,
@@ -59,7 +77,9 @@ fn step_kind(action: MirrorAction) -> Option<(MirrorStepKind, Option<i64>)> {
         MirrorAction::ServeSample => MirrorStepKind::SampleAnswered,
         MirrorAction::SampleReturns => MirrorStepKind::SampleReturns,
         MirrorAction::Recreate => MirrorStepKind::SourceRecreated,
-        MirrorAction::Produce | MirrorAction::Gap | MirrorAction::Stop | MirrorAction::Tick => return None,
+        MirrorAction::Produce | MirrorAction::Gap | MirrorAction::Stop | MirrorAction::Tick => {
+            return None;
+        }
     };
     Some((kind, None))
 }
@@ -70,11 +90,16 @@ fn expected(rule: MirrorRule, state: &MirrorState) -> Expect {
         rule: Some(rule.lag_rule().name().into()),
         reported_lag: maybe_known(state.reported()),
         true_lag: Some(state.missing_below(state.end)),
-        lag_then: maybe_known(state.seen_this_topic.then(|| state.missing_below(state.seen_end))),
+        lag_then: maybe_known(
+            state
+                .seen_this_topic
+                .then(|| state.missing_below(state.seen_end)),
+        ),
         leo: maybe_known(state.leo),
         lro: maybe_known(state.lro),
         // An age that has stopped growing is not exact.
-        end_age: (state.leo.is_some() && state.leo_age < AGE_MAX).then_some(Millis(state.leo_age.into())),
+        end_age: (state.leo.is_some() && state.leo_age < AGE_MAX)
+            .then_some(Millis(state.leo_age.into())),
         ..Expect::default()
     }
 }

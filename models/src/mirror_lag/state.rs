@@ -23,7 +23,10 @@ impl Response {
 
 /// The time is always 0 for the rule, so a reading has a negative time.
 fn reading(offset: u8, age: u8) -> Reading {
-    Reading { offset: offset.into(), at: -i64::from(age) }
+    Reading {
+        offset: offset.into(),
+        at: -i64::from(age),
+    }
 }
 
 /// The source, the target, the task and the rule, with the history that the properties need.
@@ -101,8 +104,13 @@ impl MirrorState {
     }
 
     pub(super) fn task(&self) -> SourceTask {
-        let in_flight = members(self.in_flight).map(|at| (Offset::from(at), self.acknowledged >> at & 1 == 1));
-        SourceTask::restored(Offset::from(self.position), self.committable.map(Offset::from), in_flight)
+        let in_flight =
+            members(self.in_flight).map(|at| (Offset::from(at), self.acknowledged >> at & 1 == 1));
+        SourceTask::restored(
+            Offset::from(self.position),
+            self.committable.map(Offset::from),
+            in_flight,
+        )
     }
 
     pub(super) fn set_task(&mut self, task: &SourceTask) {
@@ -116,13 +124,21 @@ impl MirrorState {
     }
 
     /// Restores the rule's lag meter, applies `update` to it, and stores the result.
-    pub(super) fn update_meter<T>(&mut self, rule: MirrorRule, update: impl FnOnce(&mut LagMeter) -> T) -> T {
+    pub(super) fn update_meter<T>(
+        &mut self,
+        rule: MirrorRule,
+        update: impl FnOnce(&mut LagMeter) -> T,
+    ) -> T {
         let state = MeterState {
             leo: self.leo.map(|leo| reading(leo, self.leo_age)),
             lro: self.lro.map(|lro| reading(lro, self.lro_age)),
             reported: self.reported(),
         };
-        let mut meter = LagMeter::restored(rule.lag_rule(), rule.expires().then_some(TIME_TO_LIVE.into()), state);
+        let mut meter = LagMeter::restored(
+            rule.lag_rule(),
+            rule.expires().then_some(TIME_TO_LIVE.into()),
+            state,
+        );
         let result = update(&mut meter);
         let state = meter.state();
         let age = |reading: Option<Reading>| reading.map_or(0, |reading| (-reading.at) as u8);
@@ -167,7 +183,10 @@ impl MirrorState {
 
 fn visit_response(response: &mut Option<Response>, fields: &mut Fields) {
     const NO_RESPONSE: u8 = 7;
-    let Response { mut end, mut age } = response.unwrap_or(Response { end: NO_RESPONSE, age: 0 });
+    let Response { mut end, mut age } = response.unwrap_or(Response {
+        end: NO_RESPONSE,
+        age: 0,
+    });
     fields.number(&mut end, 3);
     fields.number(&mut age, 2);
     *response = (end != NO_RESPONSE).then_some(Response { end, age });

@@ -1,9 +1,15 @@
 //! Conformance test: the model must allow every step of random runs of the simulator.
 
 use isrlab_sim::Simulation;
-use isrlab_sim::cluster::spec::{Arrivals, BrokerSpec, FaultKind, FaultSpec, LinkSpec, LinksSpec, Node, PartitionSpec, PartitionStart, ProducerSpec, RecordedArrival, ReplicationSettings, TopicSpec};
+use isrlab_sim::cluster::spec::{
+    Arrivals, BrokerSpec, FaultKind, FaultSpec, LinkSpec, LinksSpec, Node, PartitionSpec,
+    PartitionStart, ProducerSpec, RecordedArrival, ReplicationSettings, TopicSpec,
+};
 use isrlab_sim::cluster::trace::{AppendSource, TraceEvent};
-use isrlab_sim::cluster::{BrokerChange, BrokerChangeKind, ClusterSpec, IsrChange, IsrChangeKind, LeaderChange, LocalRoleChange, Observer, RunOptions};
+use isrlab_sim::cluster::{
+    BrokerChange, BrokerChangeKind, ClusterSpec, IsrChange, IsrChangeKind, LeaderChange,
+    LocalRoleChange, Observer, RunOptions,
+};
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use isrlab_sim::protocol::profile::Defect;
 use isrlab_sim::protocol::{FollowerTruncation, Offset, Profile};
@@ -38,9 +44,22 @@ struct ModelObserver {
 }
 
 impl ModelObserver {
-    fn new(variant: Variant, Size { records, elections, crashes }: Size) -> Self {
-        let constants = Constants { crashes, ..Constants::new(2, records, records, elections + 2 * crashes) };
-        let rules = Rules { handles_out_of_range: true, ..variant.rules() };
+    fn new(
+        variant: Variant,
+        Size {
+            records,
+            elections,
+            crashes,
+        }: Size,
+    ) -> Self {
+        let constants = Constants {
+            crashes,
+            ..Constants::new(2, records, records, elections + 2 * crashes)
+        };
+        let rules = Rules {
+            handles_out_of_range: true,
+            ..variant.rules()
+        };
         let model = Replication::with_rules(variant.name(), rules, constants, false).expect("fits");
         let state = model.init_states()[0];
         let mut observer = ModelObserver {
@@ -53,7 +72,10 @@ impl ModelObserver {
             unspecified: 0,
         };
         observer.decide(Action::ElectLeader { leader: 0 });
-        observer.take(Action::BecomeLeader { replica: 0, epoch: 0 });
+        observer.take(Action::BecomeLeader {
+            replica: 0,
+            epoch: 0,
+        });
         observer
     }
 
@@ -62,13 +84,18 @@ impl ModelObserver {
         specified.rules.handles_out_of_range = false;
         self.unspecified += u32::from(specified.next_state(&self.state, action).is_none());
         self.path.push(action);
-        self.state = (self.model.next_state(&self.state, action))
-            .unwrap_or_else(|| panic!("{} does not allow the last step of {:?}", self.model.name, self.path));
+        self.state = (self.model.next_state(&self.state, action)).unwrap_or_else(|| {
+            panic!(
+                "{} does not allow the last step of {:?}",
+                self.model.name, self.path
+            )
+        });
     }
 
     /// Takes a step with which the simulated controller begins an epoch.
     fn decide(&mut self, action: Action) {
-        self.epochs.push(self.model.view(self.state).quorum_epoch as u8);
+        self.epochs
+            .push(self.model.view(self.state).quorum_epoch as u8);
         self.take(action);
     }
 
@@ -77,7 +104,9 @@ impl ModelObserver {
     }
 
     fn crashed_in(&self, replica: u8) -> u32 {
-        self.model.layout.replicas[usize::from(replica)].crashed_in.get(self.state.0)
+        self.model.layout.replicas[usize::from(replica)]
+            .crashed_in
+            .get(self.state.0)
     }
 
     /// Lets a replica follow the other one. The simulator only reveals that when the replica fetches or truncates.
@@ -87,8 +116,15 @@ impl ModelObserver {
         let names_leader = |epoch: &usize| i32::from(view.requests()[*epoch].leader) == 3 - broker;
         let known = own.epoch.max(self.crashed_in(broker as u8 - 1));
         let next = (known as usize..view.requests().len()).find(names_leader);
-        let epoch = if self.is_fenced() { leader.epoch as usize - 1 } else { next.expect("a decision") };
-        self.take(Action::BecomeFollower { replica: broker as u8 - 1, epoch: epoch as u8 });
+        let epoch = if self.is_fenced() {
+            leader.epoch as usize - 1
+        } else {
+            next.expect("a decision")
+        };
+        self.take(Action::BecomeFollower {
+            replica: broker as u8 - 1,
+            epoch: epoch as u8,
+        });
     }
 
     /// Requests carry the leader epoch (KIP-320).
@@ -99,12 +135,21 @@ impl ModelObserver {
     fn fetch(&mut self, broker: i32, end: Offset) {
         let follower = broker as u8 - 1;
         while Offset::from(self.replica(broker).end_offset) < end {
-            self.take(Action::Fetch { follower, leader: 1 - follower });
+            self.take(Action::Fetch {
+                follower,
+                leader: 1 - follower,
+            });
         }
     }
 
     fn compare(&self, what: &str, simulated: Offset, modelled: u32) {
-        assert_eq!(simulated, Offset::from(modelled), "{}: {what} after {:?}", self.model.name, self.path);
+        assert_eq!(
+            simulated,
+            Offset::from(modelled),
+            "{}: {what} after {:?}",
+            self.model.name,
+            self.path
+        );
     }
 }
 
@@ -116,7 +161,9 @@ impl Observer for ModelObserver {
     fn leader_changed(&mut self, change: &LeaderChange) {
         let leader = change.to.expect("one broker lives") as u8 - 1;
         if self.crashed_in(1 - leader) > 0 {
-            self.take(Action::ControllerShrinkIsr { replica: 1 - leader });
+            self.take(Action::ControllerShrinkIsr {
+                replica: 1 - leader,
+            });
         }
         self.decide(Action::ElectLeader { leader });
     }
@@ -124,16 +171,25 @@ impl Observer for ModelObserver {
     fn isr_changed(&mut self, change: &IsrChange) {
         let replica = change.replicas[0].slot as u8;
         if change.kind == IsrChangeKind::Expand {
-            self.take(Action::LeaderExpandIsr { leader: 1 - replica, replica });
+            self.take(Action::LeaderExpandIsr {
+                leader: 1 - replica,
+                replica,
+            });
         } else if self.model.view(self.state).quorum_isr == change.old_isr.bits() {
             self.decide(Action::ControllerShrinkIsr { replica });
         }
-        self.compare("ISR", change.new_isr.bits().into(), self.model.view(self.state).quorum_isr);
+        self.compare(
+            "ISR",
+            change.new_isr.bits().into(),
+            self.model.view(self.state).quorum_isr,
+        );
     }
 
     fn checkpointed(&mut self, broker: i32) {
         // The model leaves out checkpoints that change nothing or follow the last crash.
-        let action = Action::Checkpoint { replica: broker as u8 - 1 };
+        let action = Action::Checkpoint {
+            replica: broker as u8 - 1,
+        };
         if self.model.next_state(&self.state, action).is_some() {
             self.take(action);
         }
@@ -142,53 +198,89 @@ impl Observer for ModelObserver {
     fn broker_changed(&mut self, change: &BrokerChange) {
         if change.kind == BrokerChangeKind::Stopped {
             let before = self.replica(change.broker).high_watermark;
-            self.take(Action::Crash { replica: change.broker as u8 - 1 });
-            self.fallbacks += u32::from((1..before).contains(&self.replica(change.broker).high_watermark));
+            self.take(Action::Crash {
+                replica: change.broker as u8 - 1,
+            });
+            self.fallbacks +=
+                u32::from((1..before).contains(&self.replica(change.broker).high_watermark));
         }
     }
 
     fn role_changed(&mut self, change: &LocalRoleChange) {
         if change.leads {
-            let (replica, epoch) = (change.broker as u8 - 1, self.epochs[change.leader_epoch as usize]);
+            let (replica, epoch) = (
+                change.broker as u8 - 1,
+                self.epochs[change.leader_epoch as usize],
+            );
             self.take(Action::BecomeLeader { replica, epoch });
         }
     }
 
     fn traced(&mut self, _: SimTime, event: &TraceEvent<'_>) {
         match *event {
-            TraceEvent::Appended { broker, source: AppendSource::Request(_), from, to, .. } => {
-                (from..to).for_each(|_| self.take(Action::Write { leader: broker as u8 - 1 }));
+            TraceEvent::Appended {
+                broker,
+                source: AppendSource::Request(_),
+                from,
+                to,
+                ..
+            } => {
+                (from..to).for_each(|_| {
+                    self.take(Action::Write {
+                        leader: broker as u8 - 1,
+                    })
+                });
             }
             // The response takes no time, and its high watermark is the one before this fetch.
-            TraceEvent::FetchRead { ref fetch, offset, records, .. } => {
+            TraceEvent::FetchRead {
+                ref fetch,
+                offset,
+                records,
+                ..
+            } => {
                 let (own, leader) = (self.replica(fetch.follower), self.replica(fetch.leader));
-                if own.leader as i32 != fetch.leader || self.is_fenced() && own.epoch != leader.epoch {
+                if own.leader as i32 != fetch.leader
+                    || self.is_fenced() && own.epoch != leader.epoch
+                {
                     self.follow(fetch.follower);
                 }
                 self.compare("fetch", offset, self.replica(fetch.follower).end_offset);
                 self.fetch(fetch.follower, offset + records);
             }
-            TraceEvent::Appended { broker, source: AppendSource::Fetch, to, .. } => {
+            TraceEvent::Appended {
+                broker,
+                source: AppendSource::Fetch,
+                to,
+                ..
+            } => {
                 self.fetch(broker, to);
                 self.compare("log end", to, self.replica(broker).end_offset);
             }
             TraceEvent::Truncated { broker, to, .. } => {
                 self.truncations += 1;
-                let is_ahead = |observer: &Self| Offset::from(observer.replica(broker).end_offset) > to;
+                let is_ahead =
+                    |observer: &Self| Offset::from(observer.replica(broker).end_offset) > to;
                 // The follower may need several OffsetForLeaderEpoch requests.
                 if is_ahead(self) {
                     self.follow(broker);
                 }
                 if is_ahead(self) {
-                    self.take(Action::Truncate { follower: broker as u8 - 1, leader: 2 - broker as u8 });
+                    self.take(Action::Truncate {
+                        follower: broker as u8 - 1,
+                        leader: 2 - broker as u8,
+                    });
                 }
             }
             TraceEvent::Elected { leader, leo, .. } => {
                 self.compare("log end", leo, self.replica(leader).end_offset)
             }
-            TraceEvent::HighWatermark { broker, leads, to, .. } => {
+            TraceEvent::HighWatermark {
+                broker, leads, to, ..
+            } => {
                 while leads && Offset::from(self.replica(broker).high_watermark) < to {
-                    self.take(Action::RaiseHighWatermark { leader: broker as u8 - 1 });
+                    self.take(Action::RaiseHighWatermark {
+                        leader: broker as u8 - 1,
+                    });
                 }
                 self.compare("high watermark", to, self.replica(broker).high_watermark);
             }
@@ -224,14 +316,23 @@ fn cluster(profile: &str, size: Size, mut random: impl FnMut(u64) -> u64) -> Clu
     let mut faults: Vec<FaultSpec> = (elections.iter().enumerate())
         .map(|(number, &at)| {
             let leader = if number % 2 == 0 { 2 } else { 1 };
-            let kind = FaultKind::Election { topic: 0, partition: 0, leader };
+            let kind = FaultKind::Election {
+                topic: 0,
+                partition: 0,
+                leader,
+            };
             fault(format!("election {number}"), at, kind)
         })
         .collect();
     for broker in [1, 2] {
         let (from, to) = (vec![Node::Controller], vec![Node::Broker(broker)]);
         let length = time(5_000_000) - SimTime::ZERO;
-        let kind = FaultKind::Partition { from, to, both_ways: false, length };
+        let kind = FaultKind::Partition {
+            from,
+            to,
+            both_ways: false,
+            length,
+        };
         faults.push(fault(format!("late metadata {broker}"), time(PHASE), kind));
     }
     for (number, broker) in (0..).zip(crashed) {
@@ -240,16 +341,25 @@ fn cluster(profile: &str, size: Size, mut random: impl FnMut(u64) -> u64) -> Clu
         faults.push(fault(
             format!("crash {number}"),
             at,
-            FaultKind::Crash { broker: broker.into(), restart_after },
+            FaultKind::Crash {
+                broker: broker.into(),
+                restart_after,
+            },
         ));
     }
-    let arrivals = arrivals.into_iter().map(|at| RecordedArrival { at, records: None }).collect();
+    let arrivals = arrivals
+        .into_iter()
+        .map(|at| RecordedArrival { at, records: None })
+        .collect();
     let follower = LinkSpec {
         response_latency: Distribution::Constant(SimDuration::ZERO),
         ..LinkSpec::constant(SimDuration::from_millis(1))
     };
-    let partition =
-        PartitionSpec { replicas: vec![1, 2], start: PartitionStart::Established, min_insync_replicas: None };
+    let partition = PartitionSpec {
+        replicas: vec![1, 2],
+        start: PartitionStart::Established,
+        min_insync_replicas: None,
+    };
     ClusterSpec {
         controller_link: LinkSpec::constant(SimDuration::from_millis(1)),
         checks_properties: false,
@@ -266,10 +376,18 @@ fn cluster(profile: &str, size: Size, mut random: impl FnMut(u64) -> u64) -> Clu
         },
         duration: SimDuration::from_micros(length + PHASE),
         brokers: vec![BrokerSpec::new(1), BrokerSpec::new(2)],
-        topics: vec![TopicSpec { name: "orders".into(), partitions: vec![partition], timestamps: None }],
+        topics: vec![TopicSpec {
+            name: "orders".into(),
+            partitions: vec![partition],
+            timestamps: None,
+        }],
         producers: vec![ProducerSpec::new("app", 0, Arrivals::Recorded { arrivals })],
         consumers: vec![],
-        links: LinksSpec { follower, producer: LinkSpec::constant(SimDuration::ZERO), overrides: vec![] },
+        links: LinksSpec {
+            follower,
+            producer: LinkSpec::constant(SimDuration::ZERO),
+            overrides: vec![],
+        },
         faults,
         lag: Default::default(),
     }
@@ -280,7 +398,9 @@ fn follow_runs(profile: &str, variant: Variant, size: Size) -> Vec<ModelObserver
     let follow = |seed: u64| {
         let mut drawn = seed;
         let spec = cluster(profile, size, |below| {
-            drawn = drawn.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+            drawn = drawn
+                .wrapping_mul(6_364_136_223_846_793_005)
+                .wrapping_add(1_442_695_040_888_963_407);
             (drawn >> 33) % below
         });
         let mut observer = ModelObserver::new(variant, size);
@@ -298,7 +418,11 @@ const VERSIONS: [(&str, Variant); 4] = [
     ("kafka-2.0", Variant::Kip279),
     ("kafka-2.1", Variant::Kip320),
 ];
-const WITHOUT_CRASHES: Size = Size { records: 6, elections: 4, crashes: 0 };
+const WITHOUT_CRASHES: Size = Size {
+    records: 6,
+    elections: 4,
+    crashes: 0,
+};
 
 #[test]
 fn the_model_allows_every_step_of_the_simulator() {
@@ -307,17 +431,35 @@ fn the_model_allows_every_step_of_the_simulator() {
         let truncations: u32 = runs.iter().map(|run| run.truncations).sum();
         assert!(truncations > 20, "{profile}: {truncations} truncations");
         let unspecified = runs.iter().filter(|run| run.unspecified > 0).count();
-        let expected = if matches!(variant, Variant::TruncateToHw | Variant::Kip101) { 1..200 } else { 0..1 };
-        assert!(expected.contains(&unspecified), "{profile}: {unspecified} runs leave the specification");
+        let expected = if matches!(variant, Variant::TruncateToHw | Variant::Kip101) {
+            1..200
+        } else {
+            0..1
+        };
+        assert!(
+            expected.contains(&unspecified),
+            "{profile}: {unspecified} runs leave the specification"
+        );
     }
 }
 
 #[test]
 fn the_model_with_crashes_allows_every_step_of_the_simulator() {
     for (profile, variant) in VERSIONS {
-        let runs = follow_runs(profile, variant, Size { records: 4, elections: 2, crashes: 2 });
+        let runs = follow_runs(
+            profile,
+            variant,
+            Size {
+                records: 4,
+                elections: 2,
+                crashes: 2,
+            },
+        );
         let fallbacks: u32 = runs.iter().map(|run| run.fallbacks).sum();
-        assert!(fallbacks > 20, "{profile}: {fallbacks} high watermarks fell back to a checkpoint");
+        assert!(
+            fallbacks > 20,
+            "{profile}: {fallbacks} high watermarks fell back to a checkpoint"
+        );
     }
 }
 

@@ -24,15 +24,34 @@ impl Constants {
     pub(super) const MAX_EPOCHS: usize = 15;
 
     /// Returns a bound without crashes.
-    pub const fn new(replicas: u32, log_size: u32, max_records: u32, max_leader_epoch: u32) -> Self {
-        Self { replicas, log_size, max_records, max_leader_epoch, crashes: 0 }
+    pub const fn new(
+        replicas: u32,
+        log_size: u32,
+        max_records: u32,
+        max_leader_epoch: u32,
+    ) -> Self {
+        Self {
+            replicas,
+            log_size,
+            max_records,
+            max_leader_epoch,
+            crashes: 0,
+        }
     }
 
     pub(super) fn validate(self) -> Result<(), ParameterError> {
         in_range("replicas", self.replicas, 1..=Self::MAX_REPLICAS as u32)?;
         in_range("log-size", self.log_size, 1..=Self::MAX_LOG_SIZE as u32)?;
-        in_range("max-records", self.max_records, 0..=Self::MAX_RECORDS as u32)?;
-        in_range("max-leader-epoch", self.max_leader_epoch, 0..=Self::MAX_EPOCHS as u32 - 1)?;
+        in_range(
+            "max-records",
+            self.max_records,
+            0..=Self::MAX_RECORDS as u32,
+        )?;
+        in_range(
+            "max-leader-epoch",
+            self.max_leader_epoch,
+            0..=Self::MAX_EPOCHS as u32 - 1,
+        )?;
         in_range("crashes", self.crashes, 0..=7)
     }
 }

@@ -7,7 +7,9 @@ use stateright::Model;
 use super::action::Action;
 use super::constants::Constants;
 use super::model::{Replication, State};
-use super::properties::{self, PROPERTIES, STRONG_ISR, WEAK_ISR};
+use super::properties::{
+    PROPERTIES, STRONG_ISR, WEAK_ISR, {self},
+};
 use super::variant::TruncateWhen;
 use super::view::View;
 use crate::bit_set::indexes;
@@ -24,7 +26,11 @@ fn isr_value(isr: u32) -> Value {
 
 /// `leader` is an index plus 1, or 0 for none.
 fn leader_text(leader: u32) -> String {
-    if leader == 0 { "none".to_owned() } else { leader.to_string() }
+    if leader == 0 {
+        "none".to_owned()
+    } else {
+        leader.to_string()
+    }
 }
 
 /// Returns a replica's leader epoch, or -1 if it has none.
@@ -34,13 +40,20 @@ fn epoch_of(view: &View<'_>, replica: usize) -> i64 {
 
 fn request_text(view: &View<'_>, epoch: usize) -> String {
     let request = &view.requests()[epoch];
-    let (leader, isr) = (leader_text(request.leader.into()), isr_value(request.isr.into()));
+    let (leader, isr) = (
+        leader_text(request.leader.into()),
+        isr_value(request.isr.into()),
+    );
     format!("LeaderAndIsr(epoch {epoch}, leader {leader}, ISR {isr})")
 }
 
 /// `record` is an id plus 1, as stored in a log.
 fn record_text(view: &View<'_>, record: u32) -> String {
-    format!("record {} (epoch {})", record - 1, view.record_epoch(record))
+    format!(
+        "record {} (epoch {})",
+        record - 1,
+        view.record_epoch(record)
+    )
 }
 
 /// Names a presumed leader, and says so if it is not the true leader.
@@ -49,7 +62,10 @@ fn leader_name(view: &View<'_>, leader: u8) -> String {
     if view.is_true_leader(leader.into()) {
         format!("leader {} (epoch {epoch})", leader + 1)
     } else {
-        format!("replica {}, which still believes that it leads epoch {epoch},", leader + 1)
+        format!(
+            "replica {}, which still believes that it leads epoch {epoch},",
+            leader + 1
+        )
     }
 }
 
@@ -79,12 +95,22 @@ impl<W: Word> Describe for Replication<W> {
     }
 
     fn title(&self) -> String {
-        let history = if self.has_history() { ", with history" } else { "" };
+        let history = if self.has_history() {
+            ", with history"
+        } else {
+            ""
+        };
         format!("replication {}, {}{history}", self.name, self.bound())
     }
 
     fn bound(&self) -> String {
-        let Constants { replicas, log_size, max_records, max_leader_epoch, crashes } = self.constants;
+        let Constants {
+            replicas,
+            log_size,
+            max_records,
+            max_leader_epoch,
+            crashes,
+        } = self.constants;
         let crashes = match crashes {
             0 => String::new(),
             1 => ", 1 crash".to_owned(),
@@ -100,7 +126,9 @@ impl<W: Word> Describe for Replication<W> {
         const CONTROLLER: usize = 1;
         let column = |replica: u8| 2 + usize::from(replica);
         Some(match *action {
-            Action::ControllerShrinkIsr { .. } | Action::ElectLeader { .. } => (CONTROLLER, CONTROLLER),
+            Action::ControllerShrinkIsr { .. } | Action::ElectLeader { .. } => {
+                (CONTROLLER, CONTROLLER)
+            }
             Action::BecomeLeader { replica, .. } | Action::BecomeFollower { replica, .. } => {
                 (CONTROLLER, column(replica))
             }
@@ -108,9 +136,9 @@ impl<W: Word> Describe for Replication<W> {
             Action::Fetch { follower, leader } | Action::Truncate { follower, leader } => {
                 (column(leader), column(follower))
             }
-            Action::RaiseHighWatermark { leader: replica } | Action::Checkpoint { replica } | Action::Crash { replica } => {
-                (column(replica), column(replica))
-            }
+            Action::RaiseHighWatermark { leader: replica }
+            | Action::Checkpoint { replica }
+            | Action::Crash { replica } => (column(replica), column(replica)),
             Action::LeaderShrinkIsr { leader, .. } | Action::LeaderExpandIsr { leader, .. } => {
                 (column(leader), CONTROLLER)
             }
@@ -119,27 +147,52 @@ impl<W: Word> Describe for Replication<W> {
 
     fn participants(&self) -> Vec<String> {
         let replicas = (0..self.constants.replicas as usize).map(replica_name);
-        ["producer", "controller"].into_iter().map(str::to_owned).chain(replicas).collect()
+        ["producer", "controller"]
+            .into_iter()
+            .map(str::to_owned)
+            .chain(replicas)
+            .collect()
     }
 
     fn action_label(&self, &from: &State<W>, &action: &Action) -> String {
-        let outcome = self.next_state(&from, action).expect("the action is enabled");
+        let outcome = self
+            .next_state(&from, action)
+            .expect("the action is enabled");
         let (before, after) = (self.view(from), self.view(outcome));
         let latest = || request_text(&after, after.requests().len() - 1);
         let new_isr = isr_value(after.quorum_isr);
         let truncation = |replica: u8| {
-            let (from, to) = (before.replica(replica).end_offset, after.replica(replica).end_offset);
-            if from == to { String::new() } else { format!(", truncating its log from {from} to {to}") }
+            let (from, to) = (
+                before.replica(replica).end_offset,
+                after.replica(replica).end_offset,
+            );
+            if from == to {
+                String::new()
+            } else {
+                format!(", truncating its log from {from} to {to}")
+            }
         };
         match action {
             Action::ControllerShrinkIsr { replica } => {
-                format!("the controller considers {} failed and writes {}", replica_name(replica), latest())
+                format!(
+                    "the controller considers {} failed and writes {}",
+                    replica_name(replica),
+                    latest()
+                )
             }
             Action::ElectLeader { leader } => {
-                format!("the controller elects {} and writes {}", replica_name(leader), latest())
+                format!(
+                    "the controller elects {} and writes {}",
+                    replica_name(leader),
+                    latest()
+                )
             }
             Action::BecomeLeader { replica, epoch } => {
-                format!("{} receives {} and becomes leader", replica_name(replica), request_text(&before, epoch.into()))
+                format!(
+                    "{} receives {} and becomes leader",
+                    replica_name(replica),
+                    request_text(&before, epoch.into())
+                )
             }
             Action::BecomeFollower { replica, epoch } => format!(
                 "{} receives {} and becomes follower{}",
@@ -156,7 +209,11 @@ impl<W: Word> Describe for Replication<W> {
             Action::Fetch { follower, leader } => {
                 let offset = before.replica(follower).end_offset;
                 let record = record_text(&before, before.record_at(leader.into(), offset));
-                format!("{} fetches {record} at offset {offset} from {}", replica_name(follower), replica_name(leader))
+                format!(
+                    "{} fetches {record} at offset {offset} from {}",
+                    replica_name(follower),
+                    replica_name(leader)
+                )
             }
             Action::Truncate { follower, leader } => format!(
                 "{} learns from its fetch to {} that their logs differ{}",
@@ -204,11 +261,15 @@ impl<W: Word> Describe for Replication<W> {
         ];
         if self.has_history() {
             let committed = indexes(view.committed).map(|id| id as u32);
-            variables.push(Variable::new("records ever committed", Value::set(committed)));
+            variables.push(Variable::new(
+                "records ever committed",
+                Value::set(committed),
+            ));
         }
         for (index, replica) in view.replicas().iter().enumerate() {
             let name = |part| format!("{}: {part}", replica_name(index));
-            let records = (0..replica.end_offset).map(|offset| record_text(&view, view.record_at(index, offset)));
+            let records = (0..replica.end_offset)
+                .map(|offset| record_text(&view, view.record_at(index, offset)));
             variables.extend([
                 Variable::new(name("leader epoch"), epoch_of(&view, index)),
                 Variable::new(name("leader"), leader_text(replica.leader)),
@@ -217,7 +278,10 @@ impl<W: Word> Describe for Replication<W> {
                 Variable::new(name("log"), Value::seq(records)),
             ]);
             if self.constants.crashes > 0 {
-                variables.push(Variable::new(name("checkpoint"), self.layout.replicas[index].checkpoint.get(state.0)));
+                variables.push(Variable::new(
+                    name("checkpoint"),
+                    self.layout.replicas[index].checkpoint.get(state.0),
+                ));
             }
         }
         variables
@@ -237,7 +301,10 @@ impl<W: Word> Describe for Replication<W> {
 /// Says what a replica has at an offset instead of the expected record.
 fn actual_text(view: &View<'_>, replica: usize, offset: u32) -> String {
     match view.record_at(replica, offset) {
-        0 => format!("does not have it: its log ends at offset {}", view.replica(replica).end_offset),
+        0 => format!(
+            "does not have it: its log ends at offset {}",
+            view.replica(replica).end_offset
+        ),
         other => format!("holds {} at that offset instead", record_text(view, other)),
     }
 }
@@ -249,7 +316,10 @@ fn has_committed(view: &View<'_>, replica: usize, offset: u32, record: u32) -> b
 
 /// Returns the step since which `condition` has been true.
 fn true_since(views: &[View<'_>], condition: impl Fn(&View<'_>) -> bool) -> usize {
-    views.iter().rposition(|view| !condition(view)).map_or(0, |step| step + 1)
+    views
+        .iter()
+        .rposition(|view| !condition(view))
+        .map_or(0, |step| step + 1)
 }
 
 /// Explains a violation of `weak-isr`, or else of `strong-isr`.
@@ -257,16 +327,30 @@ fn explain_missing_record(views: &[View<'_>], weak: bool) -> Option<Vec<String>>
     let last = views.last()?;
     for leader in (0..last.count).filter(|&replica| last.presumes_leadership(replica)) {
         let (isr, whose) = if weak {
-            (last.replica(leader).isr, format!("the ISR that {} believes in", replica_name(leader)))
+            (
+                last.replica(leader).isr,
+                format!("the ISR that {} believes in", replica_name(leader)),
+            )
         } else {
-            (last.quorum_isr, "the quorum's ISR, so that it can be elected".to_owned())
+            (
+                last.quorum_isr,
+                "the quorum's ISR, so that it can be elected".to_owned(),
+            )
         };
         for offset in 0..last.replica(leader).high_watermark {
             let record = last.record_at(leader, offset);
-            let Some(member) = indexes(isr).find(|&member| last.record_at(member, offset) != record) else { continue };
+            let Some(member) =
+                indexes(isr).find(|&member| last.record_at(member, offset) != record)
+            else {
+                continue;
+            };
             let (step, committer) = views.iter().enumerate().find_map(|(step, view)| {
-                let mut leaders = (0..view.count).filter(|&replica| view.presumes_leadership(replica));
-                Some((step, leaders.find(|&leader| has_committed(view, leader, offset, record))?))
+                let mut leaders =
+                    (0..view.count).filter(|&replica| view.presumes_leadership(replica));
+                Some((
+                    step,
+                    leaders.find(|&leader| has_committed(view, leader, offset, record))?,
+                ))
             })?;
             return Some(vec![
                 format!(
@@ -276,7 +360,11 @@ fn explain_missing_record(views: &[View<'_>], weak: bool) -> Option<Vec<String>>
                     replica_name(committer),
                     epoch_of(&views[step], committer)
                 ),
-                format!("Replica {}, a member of {whose}, {}.", member + 1, actual_text(last, member, offset)),
+                format!(
+                    "Replica {}, a member of {whose}, {}.",
+                    member + 1,
+                    actual_text(last, member, offset)
+                ),
             ]);
         }
     }
@@ -287,8 +375,12 @@ fn explain_divergence(views: &[View<'_>]) -> Option<Vec<String>> {
     let last = views.last()?;
     let mut pairs = (0..last.count).flat_map(|a| (a + 1..last.count).map(move |b| (a, b)));
     pairs.find_map(|(a, b)| {
-        let mut committed = 0..last.replica(a).high_watermark.min(last.replica(b).high_watermark);
-        let offset = committed.find(|&offset| last.record_at(a, offset) != last.record_at(b, offset))?;
+        let mut committed = 0..last
+            .replica(a)
+            .high_watermark
+            .min(last.replica(b).high_watermark);
+        let offset =
+            committed.find(|&offset| last.record_at(a, offset) != last.record_at(b, offset))?;
         let side = |replica| {
             let record = last.record_at(replica, offset);
             format!(
@@ -311,7 +403,11 @@ fn explain_lost_record(views: &[View<'_>]) -> Option<Vec<String>> {
     let (step, committer, offset) = views.iter().enumerate().find_map(|(step, view)| {
         let committer = view.true_leader()?;
         let mut committed = 0..view.replica(committer).high_watermark;
-        Some((step, committer, committed.find(|&offset| view.record_at(committer, offset) == record)?))
+        Some((
+            step,
+            committer,
+            committed.find(|&offset| view.record_at(committer, offset) == record)?,
+        ))
     })?;
     Some(vec![
         format!(

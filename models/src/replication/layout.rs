@@ -24,7 +24,11 @@ impl Field {
 
     #[inline]
     pub fn set<W: Word>(self, word: W, value: u32) -> W {
-        debug_assert!(value <= self.mask, "{value} does not fit in {:b}", self.mask);
+        debug_assert!(
+            value <= self.mask,
+            "{value} does not fit in {:b}",
+            self.mask
+        );
         word.with_field(self.shift, self.mask, value)
     }
 }
@@ -81,11 +85,20 @@ fn bits_for(max: u32) -> u32 {
 
 impl Layout {
     pub fn new(constants: Constants, history: bool) -> Self {
-        let Constants { replicas, log_size, max_records, max_leader_epoch, crashes } = constants;
+        let Constants {
+            replicas,
+            log_size,
+            max_records,
+            max_leader_epoch,
+            crashes,
+        } = constants;
         let mut bits = 0;
         let mut field = |is_used: bool, width: u32| {
             let width = if is_used { width } else { 0 };
-            let field = Field { shift: bits, mask: ((1u64 << width) - 1) as u32 };
+            let field = Field {
+                shift: bits,
+                mask: ((1u64 << width) - 1) as u32,
+            };
             bits += width;
             field
         };
@@ -105,16 +118,23 @@ impl Layout {
             }),
             requests: array::from_fn(|epoch| {
                 let exists = epoch <= max_leader_epoch as usize;
-                RequestFields { leader: field(exists, bits_for(replicas)), isr: field(exists, replicas) }
+                RequestFields {
+                    leader: field(exists, bits_for(replicas)),
+                    isr: field(exists, replicas),
+                }
             }),
-            record_epochs: array::from_fn(|id| field(id < max_records as usize, bits_for(max_leader_epoch))),
+            record_epochs: array::from_fn(|id| {
+                field(id < max_records as usize, bits_for(max_leader_epoch))
+            }),
             quorum_epoch: field(true, epoch_bits),
             quorum_isr: field(true, replicas),
             next_record: field(true, bits_for(max_records)),
             committed: field(history, max_records),
             crashes: field(true, bits_for(crashes)),
             record_bits,
-            end_by_bits: array::from_fn(|significant| (significant as u32).div_ceil(record_bits.max(1)) as u8),
+            end_by_bits: array::from_fn(|significant| {
+                (significant as u32).div_ceil(record_bits.max(1)) as u8
+            }),
             bits,
         }
     }

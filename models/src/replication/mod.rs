@@ -46,22 +46,44 @@ pub static CHECK: Check = Check {
             "variant",
             || {
                 let replication = Variant::ALL.into_iter().map(Variant::name);
-                replication.chain(AsyncIsrVariant::VARIANTS.iter().map(Into::into)).collect()
+                replication
+                    .chain(AsyncIsrVariant::VARIANTS.iter().map(Into::into))
+                    .collect()
             },
             "Check only this variant; repeatable",
         ),
-        Parameter::number("replicas", 3, "Number of replicas (1 to 8; 1 to 4 for kip-497)"),
+        Parameter::number(
+            "replicas",
+            3,
+            "Number of replicas (1 to 8; 1 to 4 for kip-497)",
+        ),
         Parameter::number("log-size", 2, "Maximum records in a log (1 to 8)"),
-        Parameter::number("max-records", 2, "Maximum records written in total (0 to 14)"),
-        Parameter::number("max-leader-epoch", 2, "Highest leader epoch; the first is 0 (0 to 14)"),
+        Parameter::number(
+            "max-records",
+            2,
+            "Maximum records written in total (0 to 14)",
+        ),
+        Parameter::number(
+            "max-leader-epoch",
+            2,
+            "Highest leader epoch; the first is 0 (0 to 14)",
+        ),
         Parameter::number(
             "crashes",
             0,
             "How often a replica may crash and restart from its checkpoint (0 to 7; not kip-497)",
         ),
         Parameter::number("max-offset", 3, "kip-497: highest log end offset (0 to 7)"),
-        Parameter::number("max-version", 3, "kip-497: highest version of the ISR (0 to 6)"),
-        Parameter::flag("history", "Track in each state which records were ever committed").explore_only(),
+        Parameter::number(
+            "max-version",
+            3,
+            "kip-497: highest version of the ISR (0 to 6)",
+        ),
+        Parameter::flag(
+            "history",
+            "Track in each state which records were ever committed",
+        )
+        .explore_only(),
     ],
     models,
     engine: Engine::Fast,
@@ -70,9 +92,22 @@ pub static CHECK: Check = Check {
 };
 
 fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
-    let [replicas, log_size, max_records, max_leader_epoch, max_offset, max_version] =
-        ["replicas", "log-size", "max-records", "max-leader-epoch", "max-offset", "max-version"]
-            .map(|name| values.number(name));
+    let [
+        replicas,
+        log_size,
+        max_records,
+        max_leader_epoch,
+        max_offset,
+        max_version,
+    ] = [
+        "replicas",
+        "log-size",
+        "max-records",
+        "max-leader-epoch",
+        "max-offset",
+        "max-version",
+    ]
+    .map(|name| values.number(name));
     let constants = Constants {
         crashes: values.number("crashes"),
         ..Constants::new(replicas, log_size, max_records, max_leader_epoch)
@@ -80,10 +115,16 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
     let mut models = Vec::new();
     for variant in values.chosen("variant", &Variant::ALL, Variant::name) {
         // Only committed-is-forever needs history. The other properties are also checked without it, like in TLC.
-        for history in [false, true].into_iter().filter(|&history| history || !values.is_given("history")) {
+        for history in [false, true]
+            .into_iter()
+            .filter(|&history| history || !values.is_given("history"))
+        {
             let space = match Replication::<u64>::new(variant, constants, history) {
                 Ok(narrow) => StateSpace::new(variant.name(), narrow),
-                Err(_) => StateSpace::new(variant.name(), Replication::<u128>::new(variant, constants, history)?),
+                Err(_) => StateSpace::new(
+                    variant.name(),
+                    Replication::<u128>::new(variant, constants, history)?,
+                ),
             };
             models.push(space);
         }

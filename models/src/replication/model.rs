@@ -2,7 +2,9 @@
 
 use std::marker::PhantomData;
 
-use isrlab_checker::{Compact, Describe, Evaluator, Fields, Indexed, PropertyResults, Word, indexed_properties};
+use isrlab_checker::{
+    Compact, Describe, Evaluator, Fields, Indexed, PropertyResults, Word, indexed_properties,
+};
 use stateright::{Model, Property};
 
 use super::action::Action;
@@ -38,18 +40,33 @@ impl<W: Word> Replication<W> {
     ///
     /// # Errors
     /// If a constant is out of range, or a state does not fit into `W`.
-    pub fn new(variant: Variant, constants: Constants, history: bool) -> Result<Self, ParameterError> {
-        let rules = Rules { handles_out_of_range: constants.crashes > 0, ..variant.rules() };
+    pub fn new(
+        variant: Variant,
+        constants: Constants,
+        history: bool,
+    ) -> Result<Self, ParameterError> {
+        let rules = Rules {
+            handles_out_of_range: constants.crashes > 0,
+            ..variant.rules()
+        };
         Self::with_rules(variant.name(), rules, constants, history)
     }
 
     /// Like [`Self::new`], for any combination of rules.
-    pub fn with_rules(name: &str, rules: Rules, constants: Constants, history: bool) -> Result<Self, ParameterError> {
+    pub fn with_rules(
+        name: &str,
+        rules: Rules,
+        constants: Constants,
+        history: bool,
+    ) -> Result<Self, ParameterError> {
         constants.validate()?;
         let layout = Layout::new(constants, history);
         // One bit stays free, because a word of all ones marks an empty slot in the search's table.
         if layout.bits >= W::BITS {
-            return Err(ParameterError::StateTooLarge { bits: layout.bits, max: W::BITS - 1 });
+            return Err(ParameterError::StateTooLarge {
+                bits: layout.bits,
+                max: W::BITS - 1,
+            });
         }
         Ok(Self {
             name: name.to_owned(),
@@ -145,7 +162,8 @@ mod tests {
     #[test]
     fn logs_have_no_holes_and_each_record_has_one_offset() {
         for variant in Variant::ALL {
-            let model = Replication::<u64>::new(variant, Constants::new(2, 2, 2, 2), true).expect("fits");
+            let model =
+                Replication::<u64>::new(variant, Constants::new(2, 2, 2, 2), true).expect("fits");
             let states = reachable(&model);
             assert!(states.len() > 7000);
             for state in states {
@@ -154,11 +172,18 @@ mod tests {
                     assert!(replica.high_watermark <= replica.end_offset);
                     for offset in 0..replica.end_offset {
                         let record = model.layout.record_at(replica.log, offset);
-                        assert!(record >= 1 && record <= view.next_record, "a log has no holes");
+                        assert!(
+                            record >= 1 && record <= view.next_record,
+                            "a log has no holes"
+                        );
                         let offsets = view.replicas().iter().map(|other| {
-                            (0..other.end_offset).find(|&at| model.layout.record_at(other.log, at) == record)
+                            (0..other.end_offset)
+                                .find(|&at| model.layout.record_at(other.log, at) == record)
                         });
-                        assert!(offsets.flatten().all(|other| other == offset), "a record has one offset");
+                        assert!(
+                            offsets.flatten().all(|other| other == offset),
+                            "a record has one offset"
+                        );
                     }
                 }
             }
@@ -169,15 +194,24 @@ mod tests {
     fn errors_name_the_constant_and_the_accepted_range() {
         let model = |constants| Replication::<u128>::new(Variant::Kip320, constants, true);
         let text = |constants| model(constants).expect_err("invalid").to_string();
-        assert_eq!(text(Constants::new(0, 2, 2, 2)), "--replicas 0 is out of range; accepted are 1 to 8");
-        assert_eq!(text(Constants::new(2, 2, 2, 15)), "--max-leader-epoch 15 is out of range; accepted are 0 to 14");
+        assert_eq!(
+            text(Constants::new(0, 2, 2, 2)),
+            "--replicas 0 is out of range; accepted are 1 to 8"
+        );
+        assert_eq!(
+            text(Constants::new(2, 2, 2, 15)),
+            "--max-leader-epoch 15 is out of range; accepted are 0 to 14"
+        );
         assert!(text(Constants::new(8, 8, 14, 14)).contains("bits"));
         assert!(model(Constants::new(3, 3, 3, 3)).is_ok());
     }
 
     #[test]
     fn renamed_states_have_one_representative_and_the_same_results() {
-        let constants = Constants { crashes: 1, ..Constants::new(3, 1, 1, 1) };
+        let constants = Constants {
+            crashes: 1,
+            ..Constants::new(3, 1, 1, 1)
+        };
         let model = Replication::<u64>::new(Variant::TruncateToHw, constants, true).expect("fits");
         for state in reachable(&model) {
             let canonical = model.canonical(&state);

@@ -59,7 +59,8 @@ pub(super) fn evaluate(view: &View<'_>) -> PropertyResults {
     if view.committed != 0
         && let Some(leader) = view.true_leader()
     {
-        let earlier = view.committed & !view.records_below(leader, view.replica(leader).high_watermark);
+        let earlier =
+            view.committed & !view.records_below(leader, view.replica(leader).high_watermark);
         let lost = view.committed & !view.records_below(leader, view.replica(leader).end_offset);
         mark(3, earlier != 0, lost != 0);
     }

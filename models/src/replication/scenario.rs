@@ -10,7 +10,7 @@ use super::model::Replication;
 use super::variant::Variant;
 use super::view::View;
 use crate::bit_set::indexes;
-use crate::script::{Replay, ReplayError, Script, ClusterSetup, broker_fault, in_some_order};
+use crate::script::{ClusterSetup, Replay, ReplayError, Script, broker_fault, in_some_order};
 
 /// A crashed broker's ZooKeeper session of 6 s survives at least this long.
 const SESSION_LASTS_MS: u64 = 3_600;
@@ -33,15 +33,21 @@ impl Step<'_> {
 
     /// Returns the epoch if a follower truncates although its leader stays the same. Kafka does not do that.
     fn needs_other_leader(&self) -> Option<usize> {
-        let Action::BecomeFollower { replica, epoch } = self.action else { return None };
+        let Action::BecomeFollower { replica, epoch } = self.action else {
+            return None;
+        };
         let leader = |view: &View<'_>| view.replica(replica).leader;
-        (self.truncates(replica) && leader(&self.before) == leader(&self.after)).then_some(epoch.into())
+        (self.truncates(replica) && leader(&self.before) == leader(&self.after))
+            .then_some(epoch.into())
     }
 }
 
 impl<W: Word> Replay for Replication<W> {
     fn scenario(&self, trace: &Trace) -> Result<String, ReplayError> {
-        let (profile, defect) = match Variant::ALL.into_iter().find(|variant| variant.name() == self.name) {
+        let (profile, defect) = match Variant::ALL
+            .into_iter()
+            .find(|variant| variant.name() == self.name)
+        {
             Some(Variant::TruncateToHw) => ("kafka-0.10.2", None),
             Some(Variant::Kip101) => ("kafka-1.1", None),
             Some(Variant::Kip279) => ("kafka-2.0", None),
@@ -52,10 +58,23 @@ impl<W: Word> Replay for Replication<W> {
         let path = retrace(self, trace).ok_or(ReplayError::InvalidTrace)?;
         let last = self.view(path[path.len() - 1].state);
         let mut replicas: Vec<u8> = (1..=last.count as u8).collect();
-        replicas.sort_by_key(|&id| last.requests().first().is_none_or(|first| first.leader != id));
-        let log_ends: Vec<u32> =
-            replicas.iter().map(|&id| last.replicas()[usize::from(id) - 1].end_offset).collect();
-        let setup = ClusterSetup { profile, defect, fixed_in: None, brokers: last.count as u32, replicas, min_isr: 1 };
+        replicas.sort_by_key(|&id| {
+            last.requests()
+                .first()
+                .is_none_or(|first| first.leader != id)
+        });
+        let log_ends: Vec<u32> = replicas
+            .iter()
+            .map(|&id| last.replicas()[usize::from(id) - 1].end_offset)
+            .collect();
+        let setup = ClusterSetup {
+            profile,
+            defect,
+            fixed_in: None,
+            brokers: last.count as u32,
+            replicas,
+            min_isr: 1,
+        };
         in_some_order(self, &path, |steps| {
             let steps = steps.iter().map(|step| Step {
                 number: step.number,
@@ -112,10 +131,14 @@ impl Writer {
                 self.elect(u32::from(leader) + 1);
             }
             Action::ControllerShrinkIsr { replica } => self.remove(replica + 1, step),
-            Action::BecomeLeader { replica, epoch } => script.learn(replica + 1, decision(epoch.into())),
+            Action::BecomeLeader { replica, epoch } => {
+                script.learn(replica + 1, decision(epoch.into()))
+            }
             Action::BecomeFollower { replica, epoch } => self.follow(replica, epoch.into(), step),
             Action::Write { leader } => script.write(leader + 1),
-            Action::Fetch { follower, .. } | Action::Truncate { follower, .. } => script.fetch(follower + 1),
+            Action::Fetch { follower, .. } | Action::Truncate { follower, .. } => {
+                script.fetch(follower + 1)
+            }
             Action::RaiseHighWatermark { leader } => {
                 for follower in self.postponed.iter_mut().flat_map(std::mem::take) {
                     script.time_out(leader + 1, follower);
@@ -123,14 +146,16 @@ impl Writer {
                 let followers = step.after.replica(leader).isr & !(1 << leader);
                 indexes(followers).for_each(|follower| script.report_offset(follower as u8 + 1));
             }
-            Action::LeaderShrinkIsr { leader, replica } => match &mut self.postponed {
-                // An ISR check also removes a member that has joined without catching up.
-                Some(postponed) => {
-                    script.note("the follower leaves the ISR later, when the high watermark has to rise.");
-                    postponed.push(replica + 1);
+            Action::LeaderShrinkIsr { leader, replica } => {
+                match &mut self.postponed {
+                    // An ISR check also removes a member that has joined without catching up.
+                    Some(postponed) => {
+                        script.note("the follower leaves the ISR later, when the high watermark has to rise.");
+                        postponed.push(replica + 1);
+                    }
+                    None => script.time_out(leader + 1, replica + 1),
                 }
-                None => script.time_out(leader + 1, replica + 1),
-            },
+            }
             Action::LeaderExpandIsr { replica, .. } => script.report_offset(replica + 1),
             // Simulated brokers write a checkpoint between any two steps.
             Action::Checkpoint { .. } => {}
@@ -143,15 +168,20 @@ impl Writer {
     }
 
     fn elect(&mut self, leader: u32) {
-        self.script.fault(Fault { kind: FaultKind::Election, leader: Some(leader as i32), ..Fault::default() });
+        self.script.fault(Fault {
+            kind: FaultKind::Election,
+            leader: Some(leader as i32),
+            ..Fault::default()
+        });
     }
 
     fn remove(&mut self, broker: u8, Step { before, after, .. }: &Step<'_>) {
         let epoch = before.requests().len();
         let has_detour = self.detours.contains(&epoch);
         if has_detour {
-            self.script
-                .note("Kafka truncates only for another leader, so leadership moves away and back first.");
+            self.script.note(
+                "Kafka truncates only for another leader, so leadership moves away and back first.",
+            );
             self.hold(before, decision(epoch) - 1);
             self.elect(broker.into());
         }
@@ -159,13 +189,16 @@ impl Writer {
         if has_detour {
             self.elect(after.quorum_leader);
         }
-        self.script.fault(broker_fault(FaultKind::IsrRemoval, broker));
+        self.script
+            .fault(broker_fault(FaultKind::IsrRemoval, broker));
     }
 
     fn follow(&mut self, replica: u8, epoch: usize, step: &Step<'_>) {
         let (follower, leader) = (replica + 1, step.after.requests()[epoch].leader);
         if step.needs_other_leader().is_some() {
-            self.script.note(&format!("replica {follower} first learns of the leader before."));
+            self.script.note(&format!(
+                "replica {follower} first learns of the leader before."
+            ));
             self.script.learn(follower, decision(epoch) - 1);
         }
         if self.asks_leader
@@ -176,7 +209,11 @@ impl Writer {
                 "only a leader says where to truncate, so replica {leader} gets the request first."
             ));
             self.script.learn(leader, decision(epoch));
-            self.obstacle.get_or_insert(ReplayError::NotLeader { step: self.script.step, follower, leader });
+            self.obstacle.get_or_insert(ReplayError::NotLeader {
+                step: self.script.step,
+                follower,
+                leader,
+            });
         }
         self.script.learn(follower, decision(epoch));
     }
@@ -190,7 +227,11 @@ impl Writer {
             script.fault(broker_fault(FaultKind::DeleteCheckpoints, broker));
         }
         script.now += SESSION_LASTS_MS;
-        let pause = script.begin(Fault { kind: FaultKind::ControllerFailover, how: Some(FailoverCause::Pause), ..Fault::default() });
+        let pause = script.begin(Fault {
+            kind: FaultKind::ControllerFailover,
+            how: Some(FailoverCause::Pause),
+            ..Fault::default()
+        });
         script.now += SESSION_ENDS_MS;
         script.end(crash);
         script.now += STARTUP_MS;

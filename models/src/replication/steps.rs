@@ -14,9 +14,21 @@ use crate::bit_set::indexes;
 impl<W: Word> Replication<W> {
     /// Calls `visit` with each enabled action and its next state, in a fixed order. `view` is the unpacked `state`.
     #[inline]
-    pub(super) fn steps(&self, state: State<W>, view: &View<'_>, mut visit: impl FnMut(Action, State<W>)) {
+    pub(super) fn steps(
+        &self,
+        state: State<W>,
+        view: &View<'_>,
+        mut visit: impl FnMut(Action, State<W>),
+    ) {
         let mut visit = |action, word| {
-            visit(action, State(if self.has_history() { self.record_committed(word) } else { word }))
+            visit(
+                action,
+                State(if self.has_history() {
+                    self.record_committed(word)
+                } else {
+                    word
+                }),
+            )
         };
         self.controller_steps(state.0, view, &mut visit);
         self.request_steps(state.0, view, &mut visit);
@@ -33,15 +45,24 @@ impl<W: Word> Replication<W> {
     #[inline(never)]
     fn crash_steps(&self, word: W, view: &View<'_>, visit: &mut impl FnMut(Action, W)) {
         let crashes = self.layout.crashes;
-        for (replica, (own, fields)) in (0..).zip(view.replicas().iter().zip(&self.layout.replicas)) {
+        for (replica, (own, fields)) in (0..).zip(view.replicas().iter().zip(&self.layout.replicas))
+        {
             let checkpoint = fields.checkpoint.get(word);
             if checkpoint != own.high_watermark {
-                visit(Action::Checkpoint { replica }, fields.checkpoint.set(word, own.high_watermark));
+                visit(
+                    Action::Checkpoint { replica },
+                    fields.checkpoint.set(word, own.high_watermark),
+                );
             }
-            let next = fields.high_watermark.set(word, checkpoint.min(own.end_offset));
+            let next = fields
+                .high_watermark
+                .set(word, checkpoint.min(own.end_offset));
             let next = fields.isr.set(fields.epoch.set(next, 0), 0);
             let next = fields.crashed_in.set(next, view.quorum_epoch);
-            visit(Action::Crash { replica }, crashes.set(next, crashes.get(word) + 1));
+            visit(
+                Action::Crash { replica },
+                crashes.set(next, crashes.get(word) + 1),
+            );
         }
     }
 
@@ -49,7 +70,9 @@ impl<W: Word> Replication<W> {
     #[inline(never)]
     fn record_committed(&self, word: W) -> W {
         let view = self.view(State(word));
-        let Some(leader) = view.true_leader() else { return word };
+        let Some(leader) = view.true_leader() else {
+            return word;
+        };
         let committed = view.records_below(leader, view.replica(leader).high_watermark);
         self.layout.committed.set(word, view.committed | committed)
     }
@@ -82,13 +105,17 @@ impl<W: Word> Replication<W> {
                 None
             };
             if let Some((leader, isr)) = next {
-                let action = Action::ControllerShrinkIsr { replica: replica as u8 };
+                let action = Action::ControllerShrinkIsr {
+                    replica: replica as u8,
+                };
                 visit(action, self.decide(word, view, leader, isr));
             }
         }
         for leader in 0..view.count {
             if isr >> leader & 1 == 1 && view.quorum_leader as usize != leader + 1 {
-                let action = Action::ElectLeader { leader: leader as u8 };
+                let action = Action::ElectLeader {
+                    leader: leader as u8,
+                };
                 visit(action, self.decide(word, view, leader as u32 + 1, isr));
             }
         }
@@ -112,7 +139,9 @@ impl<W: Word> Replication<W> {
                 let (epoch, replica) = (epoch as u8, replica as u8);
                 if leader == usize::from(replica) {
                     visit(Action::BecomeLeader { replica, epoch }, next);
-                } else if let Some(next) = self.truncate_on_request(next, view, replica, leader, epoch) {
+                } else if let Some(next) =
+                    self.truncate_on_request(next, view, replica, leader, epoch)
+                {
                     visit(Action::BecomeFollower { replica, epoch }, next);
                 }
             }
@@ -133,8 +162,8 @@ impl<W: Word> Replication<W> {
             TruncateWhen::Fetching => return Some(word),
             TruncateWhen::BecomingFollower => {}
             TruncateWhen::BecomingFollowerOfSameEpoch => {
-                let leads =
-                    view.presumes_leadership(leader) && view.replica(leader).epoch == u32::from(epoch) + 1;
+                let leads = view.presumes_leadership(leader)
+                    && view.replica(leader).epoch == u32::from(epoch) + 1;
                 if !leads {
                     return None;
                 }
@@ -150,26 +179,45 @@ impl<W: Word> Replication<W> {
         let follower_view = view.replica(follower);
         // As specified, only KIP-101 has a leader that does not know an epoch.
         let rule = self.rules.truncation;
-        let current_epoch = if rule == FollowerTruncation::EpochEnd { NO_EPOCH } else { i32::MAX };
-        let (log, high_watermark) = (view.log(follower, rule), follower_view.high_watermark.into());
-        let offset = truncation_offset(rule, &log, high_watermark, &view.log(leader, rule), current_epoch);
+        let current_epoch = if rule == FollowerTruncation::EpochEnd {
+            NO_EPOCH
+        } else {
+            i32::MAX
+        };
+        let (log, high_watermark) = (
+            view.log(follower, rule),
+            follower_view.high_watermark.into(),
+        );
+        let offset = truncation_offset(
+            rule,
+            &log,
+            high_watermark,
+            &view.log(leader, rule),
+            current_epoch,
+        );
         let offset = u32::try_from(offset).ok()?;
         let is_allowed = offset <= follower_view.end_offset || self.rules.handles_out_of_range;
-        is_allowed.then(|| self.truncate_to(word, view, follower, offset.min(follower_view.end_offset)))
+        is_allowed
+            .then(|| self.truncate_to(word, view, follower, offset.min(follower_view.end_offset)))
     }
 
     pub(super) fn truncates_to_leader_end(&self) -> bool {
-        self.rules.handles_out_of_range && self.rules.truncation == FollowerTruncation::ToHighWatermark
+        self.rules.handles_out_of_range
+            && self.rules.truncation == FollowerTruncation::ToHighWatermark
     }
 
     #[inline]
     fn truncate_to(&self, word: W, view: &View<'_>, follower: usize, offset: u32) -> W {
         let (follower_view, fields) = (view.replica(follower), &self.layout.replicas[follower]);
-        let mut word = fields.log.set(word, self.layout.first_records(follower_view.log, offset));
+        let mut word = fields
+            .log
+            .set(word, self.layout.first_records(follower_view.log, offset));
         for removed in offset..follower_view.end_offset {
             word = self.clear_epoch_of_last_copy(word, view, follower, removed);
         }
-        fields.high_watermark.set(word, follower_view.high_watermark.min(offset))
+        fields
+            .high_watermark
+            .set(word, follower_view.high_watermark.min(offset))
     }
 
     /// Clears the epoch of the record that `replica` loses at `offset`, if no other log has it. Otherwise equal states
@@ -178,7 +226,8 @@ impl<W: Word> Replication<W> {
     fn clear_epoch_of_last_copy(&self, word: W, view: &View<'_>, replica: usize, offset: u32) -> W {
         // A record has the same offset in every log.
         let record = view.record_at(replica, offset);
-        if (0..view.count).any(|other| other != replica && view.record_at(other, offset) == record) {
+        if (0..view.count).any(|other| other != replica && view.record_at(other, offset) == record)
+        {
             return word;
         }
         self.layout.record_epochs[record as usize - 1].set(word, 0)
@@ -212,7 +261,12 @@ impl<W: Word> Replication<W> {
         let log = leader_view.log | (id + 1) << (leader_view.end_offset * layout.record_bits);
         let word = layout.replicas[leader].log.set(word, log);
         let word = layout.record_epochs[id as usize].set(word, leader_view.epoch - 1);
-        visit(Action::Write { leader: leader as u8 }, layout.next_record.set(word, id + 1));
+        visit(
+            Action::Write {
+                leader: leader as u8,
+            },
+            layout.next_record.set(word, id + 1),
+        );
     }
 
     /// A follower copies one record, or truncates if the fetch shows that the logs diverge.
@@ -229,25 +283,53 @@ impl<W: Word> Replication<W> {
         let (leader_view, follower_view) = (view.replica(leader), view.replica(follower));
         let (from, to) = (leader as u8, follower as u8);
         let offset = follower_view.end_offset;
-        if leader_view.end_offset > offset && view.is_caught_up(self.rules.fetch, leader, follower, offset) {
+        if leader_view.end_offset > offset
+            && view.is_caught_up(self.rules.fetch, leader, follower, offset)
+        {
             let record = layout.record_at(leader_view.log, offset) << (offset * layout.record_bits);
             let fields = &layout.replicas[follower];
             let next = fields.log.set(word, follower_view.log | record);
             // This can lower the follower's high watermark.
-            let next = fields.high_watermark.set(next, leader_view.high_watermark.min(offset + 1));
-            visit(Action::Fetch { follower: to, leader: from }, next);
+            let next = fields
+                .high_watermark
+                .set(next, leader_view.high_watermark.min(offset + 1));
+            visit(
+                Action::Fetch {
+                    follower: to,
+                    leader: from,
+                },
+                next,
+            );
         }
         if self.truncates_to_leader_end() && leader_view.end_offset < offset {
             let next = self.truncate_to(word, view, follower, leader_view.end_offset);
-            visit(Action::Truncate { follower: to, leader: from }, next);
+            visit(
+                Action::Truncate {
+                    follower: to,
+                    leader: from,
+                },
+                next,
+            );
         }
         let rule = self.rules.truncation;
         let last_epoch = || view.log(follower, rule).latest_epoch();
         if self.rules.truncate_when == TruncateWhen::Fetching
-            && divergence(&view.log(leader, rule), i32::MAX, last_epoch(), offset.into()).is_some()
+            && divergence(
+                &view.log(leader, rule),
+                i32::MAX,
+                last_epoch(),
+                offset.into(),
+            )
+            .is_some()
             && let Some(next) = self.truncate(word, view, follower, leader)
         {
-            visit(Action::Truncate { follower: to, leader: from }, next);
+            visit(
+                Action::Truncate {
+                    follower: to,
+                    leader: from,
+                },
+                next,
+            );
         }
     }
 
@@ -262,20 +344,38 @@ impl<W: Word> Replication<W> {
         let leader_view = view.replica(leader);
         let raised = leader_view.high_watermark + 1;
         let everyone_has_it = || {
-            indexes(leader_view.isr).all(|member| view.is_caught_up(self.rules.high_watermark, leader, member, raised))
+            indexes(leader_view.isr)
+                .all(|member| view.is_caught_up(self.rules.high_watermark, leader, member, raised))
         };
         if leader_view.end_offset >= raised && everyone_has_it() {
-            let next = self.layout.replicas[leader].high_watermark.set(word, raised);
-            visit(Action::RaiseHighWatermark { leader: leader as u8 }, next);
+            let next = self.layout.replicas[leader]
+                .high_watermark
+                .set(word, raised);
+            visit(
+                Action::RaiseHighWatermark {
+                    leader: leader as u8,
+                },
+                next,
+            );
         }
     }
 
     /// The true leader changes its own and the quorum's ISR, without a new epoch or request.
     #[inline]
-    fn leader_isr_steps(&self, word: W, view: &View<'_>, leader: usize, visit: &mut impl FnMut(Action, W)) {
+    fn leader_isr_steps(
+        &self,
+        word: W,
+        view: &View<'_>,
+        leader: usize,
+        visit: &mut impl FnMut(Action, W),
+    ) {
         let layout = &self.layout;
         let leader_view = view.replica(leader);
-        let set = |isr| layout.quorum_isr.set(layout.replicas[leader].isr.set(word, isr), isr);
+        let set = |isr| {
+            layout
+                .quorum_isr
+                .set(layout.replicas[leader].isr.set(word, isr), isr)
+        };
         let may_expand =
             !self.rules.expand_waits_for_own_epoch || view.high_watermark_reached_own_epoch(leader);
         let (leader_index, fencing) = (leader as u8, self.rules.isr);
@@ -285,10 +385,22 @@ impl<W: Word> Replication<W> {
             let replica = replica as u8;
             if leader_view.isr & bit != 0 {
                 if !caught_up(leader_view.end_offset) {
-                    visit(Action::LeaderShrinkIsr { leader: leader_index, replica }, set(leader_view.isr & !bit));
+                    visit(
+                        Action::LeaderShrinkIsr {
+                            leader: leader_index,
+                            replica,
+                        },
+                        set(leader_view.isr & !bit),
+                    );
                 }
             } else if may_expand && caught_up(leader_view.high_watermark) {
-                visit(Action::LeaderExpandIsr { leader: leader_index, replica }, set(leader_view.isr | bit));
+                visit(
+                    Action::LeaderExpandIsr {
+                        leader: leader_index,
+                        replica,
+                    },
+                    set(leader_view.isr | bit),
+                );
             }
         }
     }

@@ -8,7 +8,9 @@ use crate::bit_set::permute;
 
 impl<W: Word> Replication<W> {
     pub(super) fn renamings(&self, state: State<W>) -> impl Iterator<Item = State<W>> {
-        self.permutations.iter().map(move |order| State(self.rename(state.0, order)))
+        self.permutations
+            .iter()
+            .map(move |order| State(self.rename(state.0, order)))
     }
 
     fn rename(&self, word: W, order: &[u8]) -> W {

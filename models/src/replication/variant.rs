@@ -64,8 +64,13 @@ pub enum Variant {
 }
 
 impl Variant {
-    pub const ALL: [Self; 5] =
-        [Self::TruncateToHw, Self::Kip101, Self::Kip279, Self::Kip320FirstTry, Self::Kip320];
+    pub const ALL: [Self; 5] = [
+        Self::TruncateToHw,
+        Self::Kip101,
+        Self::Kip279,
+        Self::Kip320FirstTry,
+        Self::Kip320,
+    ];
 
     pub fn name(self) -> &'static str {
         self.into()
@@ -94,9 +99,11 @@ impl Variant {
             Self::TruncateToHw => unfenced(FollowerTruncation::ToHighWatermark),
             Self::Kip101 => unfenced(FollowerTruncation::EpochEnd),
             Self::Kip279 => unfenced(FollowerTruncation::SharedEpochEnd),
-            Self::Kip320FirstTry => {
-                fenced(FollowerTruncation::InFetch, TruncateWhen::Fetching, Fencing::LastEpoch)
-            }
+            Self::Kip320FirstTry => fenced(
+                FollowerTruncation::InFetch,
+                TruncateWhen::Fetching,
+                Fencing::LastEpoch,
+            ),
             Self::Kip320 => fenced(
                 FollowerTruncation::SharedEpochEndFenced,
                 TruncateWhen::BecomingFollowerOfSameEpoch,

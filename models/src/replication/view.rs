@@ -61,8 +61,10 @@ impl<'a> View<'a> {
         };
         for epoch in 0..quorum_epoch as usize {
             let fields = &layout.requests[epoch];
-            view.requests[epoch] =
-                RequestView { leader: fields.leader.get(word) as u8, isr: fields.isr.get(word) as u8 };
+            view.requests[epoch] = RequestView {
+                leader: fields.leader.get(word) as u8,
+                isr: fields.isr.get(word) as u8,
+            };
         }
         for id in 0..view.next_record as usize {
             view.record_epochs[id + 1] = layout.record_epochs[id].get(word) as u8;
@@ -112,7 +114,9 @@ impl<'a> View<'a> {
     /// Returns the ids of a replica's records below `end`, as a bit set. `end` is at most its log end offset.
     #[inline]
     pub fn records_below(&self, replica: usize, end: u32) -> u32 {
-        (0..end).fold(0, |records, offset| records | 1 << (self.record_at(replica, offset) - 1))
+        (0..end).fold(0, |records, offset| {
+            records | 1 << (self.record_at(replica, offset) - 1)
+        })
     }
 
     #[inline]
@@ -128,7 +132,8 @@ impl<'a> View<'a> {
     /// Whether the quorum names this replica as leader, and the replica is in the quorum's epoch.
     #[inline]
     pub fn is_true_leader(&self, replica: usize) -> bool {
-        self.quorum_leader as usize == replica + 1 && self.replicas[replica].epoch == self.quorum_epoch
+        self.quorum_leader as usize == replica + 1
+            && self.replicas[replica].epoch == self.quorum_epoch
     }
 
     /// Returns `None` if the quorum has no leader, or that leader has not received its request yet.
@@ -149,14 +154,24 @@ impl<'a> View<'a> {
     #[inline]
     pub fn log(&self, replica: usize, rule: FollowerTruncation) -> LogView<'_> {
         let compares_records = rule != FollowerTruncation::EpochEnd;
-        LogView { view: self, replica: &self.replicas[replica], compares_records }
+        LogView {
+            view: self,
+            replica: &self.replicas[replica],
+            compares_records,
+        }
     }
 
     /// Whether a leader may count a follower as having all records below `offset`.
     ///
     /// Without fencing, the follower's records need not be the same as the leader's.
     #[inline]
-    pub fn is_caught_up(&self, fencing: Fencing, leader: usize, follower: usize, offset: u32) -> bool {
+    pub fn is_caught_up(
+        &self,
+        fencing: Fencing,
+        leader: usize,
+        follower: usize,
+        offset: u32,
+    ) -> bool {
         let (leader_view, follower_view) = (&self.replicas[leader], &self.replicas[follower]);
         if follower_view.leader as usize != leader + 1 || follower_view.end_offset < offset {
             return false;
@@ -165,7 +180,9 @@ impl<'a> View<'a> {
             Fencing::None => true,
             Fencing::LastEpoch => {
                 let last_epoch = |replica| self.record_epoch(self.record_at(replica, offset - 1));
-                offset == 0 || (leader_view.end_offset >= offset && last_epoch(leader) == last_epoch(follower))
+                offset == 0
+                    || (leader_view.end_offset >= offset
+                        && last_epoch(leader) == last_epoch(follower))
             }
             Fencing::LeaderEpoch => follower_view.epoch == leader_view.epoch,
         }
@@ -175,7 +192,9 @@ impl<'a> View<'a> {
     #[inline]
     pub fn high_watermark_reached_own_epoch(&self, leader: usize) -> bool {
         let leader_view = &self.replicas[leader];
-        leader_view.high_watermark == leader_view.end_offset || self.record_epoch(self.record_at(leader, leader_view.high_watermark)) + 1 == leader_view.epoch
+        leader_view.high_watermark == leader_view.end_offset
+            || self.record_epoch(self.record_at(leader, leader_view.high_watermark)) + 1
+                == leader_view.epoch
     }
 }
 
@@ -191,12 +210,23 @@ impl EpochLog for LogView<'_> {
         let epoch_at = |offset: u32| {
             let record = self.view.layout.record_at(self.replica.log, offset);
             let epoch = self.view.record_epoch(record);
-            if self.compares_records { (epoch << 4 | record) as i32 } else { epoch as i32 }
+            if self.compares_records {
+                (epoch << 4 | record) as i32
+            } else {
+                epoch as i32
+            }
         };
         let end = (0..self.replica.end_offset).find(|&offset| epoch_at(offset) > epoch);
         let end = end.unwrap_or(self.replica.end_offset);
         // A replica can lead an earlier epoch after it has copied records of a later one.
-        let latest = if self.compares_records { (0..end).map(epoch_at).max() } else { end.checked_sub(1).map(epoch_at) };
-        EndOfEpoch { epoch: latest.unwrap_or(NO_EPOCH), end: end.into() }
+        let latest = if self.compares_records {
+            (0..end).map(epoch_at).max()
+        } else {
+            end.checked_sub(1).map(epoch_at)
+        };
+        EndOfEpoch {
+            epoch: latest.unwrap_or(NO_EPOCH),
+            end: end.into(),
+        }
     }
 }

@@ -82,7 +82,14 @@ impl ShareConstants {
 
     /// Returns a bound without faults.
     pub const fn plain(records: u32) -> Self {
-        Self { records, failovers: 0, failures: 0, lost_responses: false, log_moves: 0, alterations: 0 }
+        Self {
+            records,
+            failovers: 0,
+            failures: 0,
+            lost_responses: false,
+            log_moves: 0,
+            alterations: 0,
+        }
     }
 
     pub(super) fn validate(self) -> Result<(), ParameterError> {
@@ -96,8 +103,19 @@ impl ShareConstants {
 
 impl fmt::Display for ShareConstants {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { records, failovers, failures, lost_responses, log_moves, alterations } = self;
-        let write = if *lost_responses { "lost write response" } else { "failed write" };
+        let Self {
+            records,
+            failovers,
+            failures,
+            lost_responses,
+            log_moves,
+            alterations,
+        } = self;
+        let write = if *lost_responses {
+            "lost write response"
+        } else {
+            "failed write"
+        };
         f.write_str(&counted(&[
             (*records, "record"),
             (*failovers, "fail-over"),

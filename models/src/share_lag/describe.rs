@@ -5,8 +5,8 @@ use isrlab_checker::{Describe, PropertyInfo};
 use isrlab_sim::protocol::share::RecordState;
 
 use super::constants::ShareConstants;
-use super::model::{ShareAction, ShareLag};
 use super::model::properties::PROPERTIES;
+use super::model::{ShareAction, ShareLag};
 use super::state::{InFlightWrite, ShareLagState};
 use crate::bit_set::{below, members};
 use crate::macros::action_kinds_from_variants;
@@ -47,11 +47,22 @@ impl Describe for ShareLag {
 
     fn bound(&self) -> String {
         let (writes, deliveries) = (ShareConstants::WRITES, ShareConstants::DELIVERIES);
-        format!("{}; at most {writes} writes in flight, {deliveries} deliveries of a record", self.constants)
+        format!(
+            "{}; at most {writes} writes in flight, {deliveries} deliveries of a record",
+            self.constants
+        )
     }
 
     fn participants(&self) -> Vec<String> {
-        ["producer", "member", "leader", "share coordinator", "group coordinator"].map(str::to_owned).to_vec()
+        [
+            "producer",
+            "member",
+            "leader",
+            "share coordinator",
+            "group coordinator",
+        ]
+        .map(str::to_owned)
+        .to_vec()
     }
 
     fn message(&self, action: &ShareAction) -> Option<(usize, usize)> {
@@ -71,7 +82,9 @@ impl Describe for ShareLag {
             ShareAction::Produce => format!("a record is produced at offset {}", from.log_end),
             ShareAction::Stop => "nothing is produced or altered any more".to_owned(),
             ShareAction::Acquire { offset } => format!("the member acquires record {offset}"),
-            ShareAction::Accept { offset } => format!("the member accepts record {offset}; a write is sent"),
+            ShareAction::Accept { offset } => {
+                format!("the member accepts record {offset}; a write is sent")
+            }
             ShareAction::Release { offset } => {
                 format!("the member releases record {offset}; a write is sent")
             }
@@ -82,14 +95,19 @@ impl Describe for ShareLag {
                 format!("the lock of record {offset} expires; a write is sent")
             }
             ShareAction::WriteArrives => format!("a write reaches the share coordinator: {oldest}"),
-            ShareAction::WriteLost => format!("a write is lost, and the leader gives up on it: {oldest}"),
+            ShareAction::WriteLost => {
+                format!("a write is lost, and the leader gives up on it: {oldest}")
+            }
             ShareAction::ResponseLost => {
                 format!(
                     "a write is applied, but its response is lost and the leader gives up on it: {oldest}"
                 )
             }
             ShareAction::FailOver => {
-                format!("the leader fails; leader epoch {} reads the state", from.leader_epoch + 1)
+                format!(
+                    "the leader fails; leader epoch {} reads the state",
+                    from.leader_epoch + 1
+                )
             }
             ShareAction::MoveLogStart { offset } => format!("the log start moves to {offset}"),
             ShareAction::Alter { offset } => format!("the group's offset is altered to {offset}"),
@@ -105,14 +123,33 @@ impl Describe for ShareLag {
     }
 
     fn variables(&self, state: &ShareLagState) -> Vec<Variable> {
-        let records = state.records.iter().enumerate().filter_map(|(offset, slot)| {
-            let record_state = slot.state?;
-            let pending = if slot.pending { ", not written yet" } else { "" };
-            let held = slot.pending || record_state == RecordState::Acquired;
-            let expired = if held && !slot.locked { ", lock expired" } else { "" };
-            Some(format!("{offset}: {} × {}{pending}{expired}", record_state.name(), slot.deliveries))
-        });
-        let persisted = state.persisted.batches().map(|batch| format!("{}: {}", batch.range.first, batch.state.name()));
+        let records = state
+            .records
+            .iter()
+            .enumerate()
+            .filter_map(|(offset, slot)| {
+                let record_state = slot.state?;
+                let pending = if slot.pending {
+                    ", not written yet"
+                } else {
+                    ""
+                };
+                let held = slot.pending || record_state == RecordState::Acquired;
+                let expired = if held && !slot.locked {
+                    ", lock expired"
+                } else {
+                    ""
+                };
+                Some(format!(
+                    "{offset}: {} × {}{pending}{expired}",
+                    record_state.name(),
+                    slot.deliveries
+                ))
+            });
+        let persisted = state
+            .persisted
+            .batches()
+            .map(|batch| format!("{}: {}", batch.range.first, batch.state.name()));
         vec![
             Variable::new("log: start", state.log_start),
             Variable::new("log: end", state.log_end),
@@ -120,17 +157,30 @@ impl Describe for ShareLag {
             Variable::new("leader: start offset", state.start_offset),
             Variable::new("leader: end offset", state.end_offset),
             Variable::new("leader: records", Value::seq(records)),
-            Variable::new("writes in flight", Value::seq(state.writes.iter().flatten().map(write_text))),
+            Variable::new(
+                "writes in flight",
+                Value::seq(state.writes.iter().flatten().map(write_text)),
+            ),
             Variable::new("persisted: start offset", state.persisted.start_offset),
             Variable::new("persisted: count", or_unknown(state.persisted.count)),
             Variable::new("persisted: records", Value::set(persisted)),
-            Variable::new("lag, if answered now", or_unknown(self.lag_if_reported(state))),
+            Variable::new(
+                "lag, if answered now",
+                or_unknown(self.lag_if_reported(state)),
+            ),
             Variable::new("true lag", self.undelivered(state)),
-            Variable::new("last lag since producers stopped", or_unknown(state.last_quiet_lag)),
+            Variable::new(
+                "last lag since producers stopped",
+                or_unknown(state.last_quiet_lag),
+            ),
         ]
     }
 
-    fn conclusion(&self, property: usize, path: &[PathStep<ShareLagState, ShareAction>]) -> Vec<String> {
+    fn conclusion(
+        &self,
+        property: usize,
+        path: &[PathStep<ShareLagState, ShareAction>],
+    ) -> Vec<String> {
         let state = &path[path.len() - 1].state;
         vec![match PROPERTIES[property].info.name {
             "start-offset-never-back" => format!("the start offset is {}, and was {}", state.start_offset, state.start_offset_max),

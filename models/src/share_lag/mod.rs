@@ -25,12 +25,52 @@ pub use state::ShareLagState;
 const PLAIN: ShareConstants = ShareConstants::plain(0);
 
 const CONDITIONS: [Condition<ShareConstants>; 6] = [
-    Condition { name: "plain", when: NO_FAULTS, faults: PLAIN },
-    Condition { name: "fail-over", when: "after a fail-over", faults: ShareConstants { failovers: 1, ..PLAIN } },
-    Condition { name: "write-lost", when: "after a lost write", faults: ShareConstants { failures: 1, ..PLAIN } },
-    Condition { name: "response-lost", when: "after a lost response", faults: ShareConstants { failures: 1, lost_responses: true, ..PLAIN } },
-    Condition { name: "log-start-moves", when: "after a deletion", faults: ShareConstants { log_moves: 1, ..PLAIN } },
-    Condition { name: "altered", when: "after an offset reset", faults: ShareConstants { alterations: 1, ..PLAIN } },
+    Condition {
+        name: "plain",
+        when: NO_FAULTS,
+        faults: PLAIN,
+    },
+    Condition {
+        name: "fail-over",
+        when: "after a fail-over",
+        faults: ShareConstants {
+            failovers: 1,
+            ..PLAIN
+        },
+    },
+    Condition {
+        name: "write-lost",
+        when: "after a lost write",
+        faults: ShareConstants {
+            failures: 1,
+            ..PLAIN
+        },
+    },
+    Condition {
+        name: "response-lost",
+        when: "after a lost response",
+        faults: ShareConstants {
+            failures: 1,
+            lost_responses: true,
+            ..PLAIN
+        },
+    },
+    Condition {
+        name: "log-start-moves",
+        when: "after a deletion",
+        faults: ShareConstants {
+            log_moves: 1,
+            ..PLAIN
+        },
+    },
+    Condition {
+        name: "altered",
+        when: "after an offset reset",
+        faults: ShareConstants {
+            alterations: 1,
+            ..PLAIN
+        },
+    },
 ];
 
 pub static CHECK: Check = Check {
@@ -53,7 +93,10 @@ pub static CHECK: Check = Check {
     models: |values| {
         let mut models = Vec::new();
         for condition in values.chosen("condition", &CONDITIONS, |condition| condition.name) {
-            let constants = ShareConstants { records: values.number("records"), ..condition.faults };
+            let constants = ShareConstants {
+                records: values.number("records"),
+                ..condition.faults
+            };
             for variant in values.chosen("variant", &ShareVariant::ALL, ShareVariant::name) {
                 models.push(
                     StateSpace::new(variant.name(), ShareLag::new(variant, constants)?)

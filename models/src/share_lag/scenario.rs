@@ -2,7 +2,9 @@
 
 use isrlab_checker::trace::Trace;
 use isrlab_checker::{Describe, retrace};
-use isrlab_scenarios::file::{Expect, Fencing, Named, ScenarioFile, ShareDefect, ShareGroup, ShareStep, ShareStepKind};
+use isrlab_scenarios::file::{
+    Expect, Fencing, Named, ScenarioFile, ShareDefect, ShareGroup, ShareStep, ShareStepKind,
+};
 use isrlab_sim::cluster::spec::FirstReading;
 
 use super::constants::{ShareConstants, ShareVariant};
@@ -36,24 +38,42 @@ impl Replay for ShareLag {
             ShareVariant::KeepsExpiredLocks => profile = "kafka-4.1",
             ShareVariant::EndFirst => group.describe_first = Some(Named(FirstReading::EndOffset)),
             ShareVariant::NoFencing => group.fencing = Some(Fencing::Off),
-            ShareVariant::StartOffsetMovesBack => group.defect = Some(ShareDefect::StartOffsetMovesBack),
+            ShareVariant::StartOffsetMovesBack => {
+                group.defect = Some(ShareDefect::StartOffsetMovesBack)
+            }
             ShareVariant::LosesAcquired => group.defect = Some(ShareDefect::LosesAcquired),
         }
-        let steps = path.iter().filter_map(|step| Some((step.action?, step.state)));
+        let steps = path
+            .iter()
+            .filter_map(|step| Some((step.action?, step.state)));
         let report = (ShareAction::SecondReading, path[path.len() - 1].state);
         let (mut script, mut reported, mut before) = (LagScript::default(), None, path[0].state);
-        for (action, after) in steps.chain(NEED_REPORT.contains(&trace.violated.name).then_some(report)) {
+        for (action, after) in
+            steps.chain(NEED_REPORT.contains(&trace.violated.name).then_some(report))
+        {
             let at = script.step()?;
-            group.steps.extend(step_kind(action).map(|(kind, offset)| ShareStep { at, kind, offset: offset.map(i64::from) }));
+            group
+                .steps
+                .extend(step_kind(action).map(|(kind, offset)| ShareStep {
+                    at,
+                    kind,
+                    offset: offset.map(i64::from),
+                }));
             match action {
                 ShareAction::Produce => script.append(),
                 ShareAction::SecondReading => reported = self.lag_if_reported(&before),
                 _ => {}
             }
-            script.expect(&self.action_label(&before, &action), expected(self, &after, reported));
+            script.expect(
+                &self.action_label(&before, &action),
+                expected(self, &after, reported),
+            );
             before = after;
         }
-        let file = ScenarioFile { share_groups: vec![group], ..ScenarioFile::default() };
+        let file = ScenarioFile {
+            share_groups: vec![group],
+            ..ScenarioFile::default()
+        };
         Ok(script.finish(trace, profile, &[TOPIC], file))
     }
 }
@@ -86,7 +106,11 @@ fn expected(model: &ShareLag, state: &ShareLagState, reported: Option<i64>) -> E
         true_lag: Some(model.undelivered(state)),
         start_offset: Some(state.start_offset.into()),
         end_offset: Some(state.end_offset.into()),
-        in_flight: Some(members(state.tracked() & !below(state.start_offset)).map(i64::from).collect()),
+        in_flight: Some(
+            members(state.tracked() & !below(state.start_offset))
+                .map(i64::from)
+                .collect(),
+        ),
         persisted_start_offset: maybe_known(Some(state.persisted.start_offset)),
         persisted_count: maybe_known(state.persisted.count),
         ..Expect::default()

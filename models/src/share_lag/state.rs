@@ -72,7 +72,11 @@ impl PersistedState {
 
 /// Returns a batch of one record.
 pub(super) fn batch(offset: u8, state: RecordState, deliveries: u8) -> StateBatch {
-    StateBatch { range: OffsetRange::new(offset.into(), offset.into()), state, delivery_count: deliveries.into() }
+    StateBatch {
+        range: OffsetRange::new(offset.into(), offset.into()),
+        state,
+        delivery_count: deliveries.into(),
+    }
 }
 
 /// The group coordinator's first reading: the summary, or for `end-offset-first` the log end offset.
@@ -122,9 +126,16 @@ pub struct ShareLagState {
 }
 
 fn visit_record_state(state: &mut Option<RecordState>, fields: &mut Fields) {
-    const STATES: [RecordState; 4] =
-        [RecordState::Available, RecordState::Acquired, RecordState::Acknowledged, RecordState::Archived];
-    let mut index = STATES.iter().position(|&known| Some(known) == *state).map(|index| index as u8);
+    const STATES: [RecordState; 4] = [
+        RecordState::Available,
+        RecordState::Acquired,
+        RecordState::Acknowledged,
+        RecordState::Archived,
+    ];
+    let mut index = STATES
+        .iter()
+        .position(|&known| Some(known) == *state)
+        .map(|index| index as u8);
     fields.optional(&mut index, 3);
     *state = index.map(|index| STATES[usize::from(index)]);
 }
@@ -132,7 +143,9 @@ fn visit_record_state(state: &mut Option<RecordState>, fields: &mut Fields) {
 impl ShareLagState {
     /// Returns the offsets that the leader tracks, as a bit set.
     pub(super) fn tracked(&self) -> u8 {
-        (0..).zip(&self.records).fold(0, |set, (offset, record)| set | u8::from(record.state.is_some()) << offset)
+        (0..).zip(&self.records).fold(0, |set, (offset, record)| {
+            set | u8::from(record.state.is_some()) << offset
+        })
     }
 
     pub(super) fn visit_fields(&mut self, fields: &mut Fields) {
@@ -161,14 +174,22 @@ impl ShareLagState {
             visit_record_state(&mut state, fields);
             fields.number(&mut write.deliveries, 2);
             fields.flag(&mut write.awaited);
-            *slot = state.filter(|_| is_in_flight).map(|state| InFlightWrite { state, ..write });
+            *slot = state
+                .filter(|_| is_in_flight)
+                .map(|state| InFlightWrite { state, ..write });
         }
         fields.number(&mut self.persisted.leader_epoch, 2);
         fields.number(&mut self.persisted.state_epoch, 1);
         fields.number(&mut self.persisted.start_offset, 2);
         fields.optional(&mut self.persisted.count, 3);
-        self.persisted.states.iter_mut().for_each(|state| visit_record_state(state, fields));
-        self.persisted.deliveries.iter_mut().for_each(|count| fields.number(count, 2));
+        self.persisted
+            .states
+            .iter_mut()
+            .for_each(|state| visit_record_state(state, fields));
+        self.persisted
+            .deliveries
+            .iter_mut()
+            .for_each(|count| fields.number(count, 2));
         let (mut has_read, mut read) = (self.read.is_some(), self.read.unwrap_or_default());
         fields.flag(&mut has_read);
         fields.number(&mut read.offset, 2);

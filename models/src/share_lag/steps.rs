@@ -1,7 +1,10 @@
 //! Steps that convert the packed state to the protocol's types, call them, and store the result.
 
 use isrlab_sim::protocol::Offset;
-use isrlab_sim::protocol::share::{Lock, MemberId, NO_MEMBER, Record, RecordState, SharePartition, ShareState, StateWrite, UNKNOWN_COUNT};
+use isrlab_sim::protocol::share::{
+    Lock, MemberId, NO_MEMBER, Record, RecordState, SharePartition, ShareState, StateWrite,
+    UNKNOWN_COUNT,
+};
 
 use super::constants::ShareVariant;
 use super::state::{InFlightWrite, PersistedState, RecordSlot, ShareLagState, batch};
@@ -28,15 +31,29 @@ impl ShareLagState {
             let record = Record {
                 state,
                 delivery_count: slot.deliveries.into(),
-                member: if state == RecordState::Acquired { MEMBER } else { NO_MEMBER },
-                lock: slot.locked.then_some(Lock { deadline: 0, number: u64::from(offset) }),
+                member: if state == RecordState::Acquired {
+                    MEMBER
+                } else {
+                    NO_MEMBER
+                },
+                lock: slot.locked.then_some(Lock {
+                    deadline: 0,
+                    number: u64::from(offset),
+                }),
                 pending: slot.pending.then(|| (write_id(offset, true), MEMBER)),
             };
             Some((Offset::from(offset), record))
         });
-        let (leader_epoch, state_epoch) = (i32::from(self.leader_epoch), i32::from(self.state_epoch));
+        let (leader_epoch, state_epoch) =
+            (i32::from(self.leader_epoch), i32::from(self.state_epoch));
         let offsets = Offset::from(self.start_offset)..Offset::from(self.end_offset);
-        SharePartition::restored(variant.settings(), leader_epoch, state_epoch, offsets, records)
+        SharePartition::restored(
+            variant.settings(),
+            leader_epoch,
+            state_epoch,
+            offsets,
+            records,
+        )
     }
 
     /// Stores the leader's share partition, and tracks which records are finished.
@@ -71,7 +88,8 @@ impl ShareLagState {
         let write = update(&mut partition);
         next.set_partition(&partition);
         if let Some(write) = write {
-            *next.writes.iter_mut().find(|slot| slot.is_none())? = Some(from_protocol(&write, awaited));
+            *next.writes.iter_mut().find(|slot| slot.is_none())? =
+                Some(from_protocol(&write, awaited));
         }
         Some(next)
     }
@@ -103,7 +121,8 @@ impl ShareLagState {
                 self.persisted.deliveries[at as usize] = batch.delivery_count as u8;
             }
         }
-        let same = (before.start_offset, before.count) == (self.persisted.start_offset, self.persisted.count);
+        let same = (before.start_offset, before.count)
+            == (self.persisted.start_offset, self.persisted.count);
         self.read_is_current &= same;
         self.count_fell |= self.persisted.count < before.count;
     }
@@ -113,16 +132,24 @@ impl ShareLagState {
         let mut state = self.share_state();
         let mut partition = SharePartition::new(variant.settings(), i32::from(self.leader_epoch));
         let log_start = Offset::from(self.log_start);
-        let read = state.read(i32::from(self.leader_epoch)).expect("leader epochs only increase");
+        let read = state
+            .read(i32::from(self.leader_epoch))
+            .expect("leader epochs only increase");
         let altered = read.state_epoch() != i32::from(self.state_epoch);
         self.state_epoch = read.state_epoch() as u8;
-        partition.initialize(Ok(read), log_start).expect("the persisted state is valid");
+        partition
+            .initialize(Ok(read), log_start)
+            .expect("the persisted state is valid");
         partition.log_start_moved(log_start);
         if altered {
             self.done = below(self.persisted.start_offset.max(self.log_start));
             self.start_offset_max = 0;
         }
-        for batch in state.batches().iter().filter(|batch| batch.state.is_terminal()) {
+        for batch in state
+            .batches()
+            .iter()
+            .filter(|batch| batch.state.is_terminal())
+        {
             self.done |= below(batch.range.last as u8 + 1) & !below(batch.range.first as u8);
         }
         self.set_share_state(&state);
@@ -131,9 +158,16 @@ impl ShareLagState {
     }
 
     /// Ends the oldest write in flight. `None` if there is none.
-    pub(super) fn end_write(&self, variant: ShareVariant, outcome: WriteOutcome) -> Option<ShareLagState> {
+    pub(super) fn end_write(
+        &self,
+        variant: ShareVariant,
+        outcome: WriteOutcome,
+    ) -> Option<ShareLagState> {
         let write = self.writes[0]?;
-        let mut next = Self { writes: [self.writes[1], None], ..*self };
+        let mut next = Self {
+            writes: [self.writes[1], None],
+            ..*self
+        };
         let mut succeeded = outcome == WriteOutcome::Delivered;
         next.failures += u8::from(!succeeded);
         if outcome != WriteOutcome::RequestLost {
@@ -158,7 +192,9 @@ impl ShareLagState {
 }
 
 fn from_protocol(write: &StateWrite, awaited: bool) -> InFlightWrite {
-    let [batch] = write.batches[..] else { panic!("each record of the model is a batch of its own") };
+    let [batch] = write.batches[..] else {
+        panic!("each record of the model is a batch of its own")
+    };
     InFlightWrite {
         leader_epoch: write.leader_epoch as u8,
         state_epoch: write.state_epoch as u8,

@@ -4,8 +4,7 @@ use isrlab_checker::trace::{PathStep, Value, Variable};
 use isrlab_checker::{Describe, PropertyInfo};
 use stateright::Model;
 
-use super::model::{TimestampAction, TimestampConstants, Timestamps};
-use super::model::properties;
+use super::model::{TimestampAction, TimestampConstants, Timestamps, properties};
 use super::state::{Entry, TimestampState, WRAPPING};
 use crate::macros::action_kinds_from_variants;
 
@@ -14,11 +13,17 @@ fn broker(number: u8) -> String {
 }
 
 fn time(time: i64) -> String {
-    if time == WRAPPING { "−2⁶³ + 1".to_owned() } else { time.to_string().replacen('-', "−", 1) }
+    if time == WRAPPING {
+        "−2⁶³ + 1".to_owned()
+    } else {
+        time.to_string().replacen('-', "−", 1)
+    }
 }
 
 fn entry(entry: &Entry) -> String {
-    let header = entry.header.map_or(String::new(), |header| format!(", wrapper {}", time(header)));
+    let header = entry.header.map_or(String::new(), |header| {
+        format!(", wrapper {}", time(header))
+    });
     format!(
         "time {} (sent {}, the clock read {}, epoch {}, {} of {}{header})",
         time(entry.stored),
@@ -32,7 +37,10 @@ fn entry(entry: &Entry) -> String {
 
 impl Describe for Timestamps {
     fn property_info(&self) -> Vec<PropertyInfo> {
-        properties::of(&self.variant).iter().map(|property| property.info).collect()
+        properties::of(&self.variant)
+            .iter()
+            .map(|property| property.info)
+            .collect()
     }
 
     action_kinds_from_variants!();
@@ -46,14 +54,24 @@ impl Describe for Timestamps {
     }
 
     fn bound(&self) -> String {
-        let TimestampConstants { max_clock, max_records, max_epoch } = self.constants;
-        format!("2 brokers, clocks 0 to {max_clock}, {max_records} records, leader epochs 0 to {max_epoch}")
+        let TimestampConstants {
+            max_clock,
+            max_records,
+            max_epoch,
+        } = self.constants;
+        format!(
+            "2 brokers, clocks 0 to {max_clock}, {max_records} records, leader epochs 0 to {max_epoch}"
+        )
     }
 
     fn action_label(&self, from: &TimestampState, action: &TimestampAction) -> String {
         match *action {
             TimestampAction::Tick { broker: number } => {
-                format!("{}'s clock moves on to {}", broker(number), from.clocks[usize::from(number)] + 1)
+                format!(
+                    "{}'s clock moves on to {}",
+                    broker(number),
+                    from.clocks[usize::from(number)] + 1
+                )
             }
             TimestampAction::StepBack { broker: number } => {
                 let clock = from.clocks[usize::from(number)] - 1;
@@ -64,10 +82,20 @@ impl Describe for Timestamps {
                 broker(from.leader),
                 broker(1 - from.leader)
             ),
-            TimestampAction::Produce { first, second, compressed } => {
-                let rejected = self.next_state(from, *action).is_some_and(|next| next.rejected.is_some());
+            TimestampAction::Produce {
+                first,
+                second,
+                compressed,
+            } => {
+                let rejected = self
+                    .next_state(from, *action)
+                    .is_some_and(|next| next.rejected.is_some());
                 let outcome = if rejected { "rejects" } else { "appends" };
-                let form = if compressed { "a compressed batch" } else { "a batch" };
+                let form = if compressed {
+                    "a compressed batch"
+                } else {
+                    "a batch"
+                };
                 let times: Vec<String> = std::iter::once(first).chain(second).map(time).collect();
                 format!(
                     "{}, whose clock reads {}, {outcome} {form} with the time{} {}",
@@ -90,7 +118,11 @@ impl Describe for Timestamps {
         ]
     }
 
-    fn conclusion(&self, property: usize, path: &[PathStep<TimestampState, TimestampAction>]) -> Vec<String> {
+    fn conclusion(
+        &self,
+        property: usize,
+        path: &[PathStep<TimestampState, TimestampAction>],
+    ) -> Vec<String> {
         let records = path[path.len() - 1].state.records();
         let decrease = records.windows(2).position(|pair| pair[1].stored < pair[0].stored).map(|offset| {
             format!(

@@ -28,12 +28,21 @@ pub static CHECK: Check = Check {
     parameters: &[
         Parameter::names(
             "variant",
-            || TimestampVariant::ALL.iter().map(|variant| variant.name).collect(),
+            || {
+                TimestampVariant::ALL
+                    .iter()
+                    .map(|variant| variant.name)
+                    .collect()
+            },
             "Check only this variant; repeatable",
         ),
         Parameter::number("max-clock", 2, "Highest time of a clock, in ticks (1 to 4)"),
         Parameter::number("max-records", 3, "Maximum records in the log (1 to 4)"),
-        Parameter::number("max-epoch", 1, "Highest leader epoch; the first is 0 (0 to 3)"),
+        Parameter::number(
+            "max-epoch",
+            1,
+            "Highest leader epoch; the first is 0 (0 to 3)",
+        ),
     ],
     models: |values| {
         let [clock, records, epoch] =
@@ -41,7 +50,10 @@ pub static CHECK: Check = Check {
         let constants = TimestampConstants::new(clock, records, epoch);
         let variants = values.chosen("variant", &TimestampVariant::ALL, |variant| variant.name);
         let model = |variant: TimestampVariant| {
-            Ok(StateSpace::new(variant.name, Timestamps::new(variant, constants)?))
+            Ok(StateSpace::new(
+                variant.name,
+                Timestamps::new(variant, constants)?,
+            ))
         };
         variants.into_iter().map(model).collect()
     },

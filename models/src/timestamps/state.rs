@@ -57,13 +57,20 @@ impl TimestampState {
     }
 
     pub(super) fn visit_fields(&mut self, fields: &mut Fields) {
-        self.clocks.iter_mut().for_each(|clock| visit_time(clock, fields));
+        self.clocks
+            .iter_mut()
+            .for_each(|clock| visit_time(clock, fields));
         fields.number(&mut self.steps_back, 1);
         fields.number(&mut self.leader, 1);
         fields.number(&mut self.epoch, 2);
         fields.number(&mut self.length, 3);
         for entry in &mut self.log {
-            for value in [&mut entry.sent, &mut entry.stored, &mut entry.clock, &mut entry.batch_max] {
+            for value in [
+                &mut entry.sent,
+                &mut entry.stored,
+                &mut entry.clock,
+                &mut entry.batch_max,
+            ] {
                 visit_time(value, fields);
             }
             fields.number(&mut entry.epoch, 2);
@@ -83,7 +90,15 @@ impl TimestampState {
 /// Packs a timestamp into three bits. It is [`WRAPPING`], or between −1 and one above the last tick.
 fn visit_time(value: &mut i64, fields: &mut Fields) {
     const WRAPPING_CODE: u8 = 7;
-    let mut code = if *value == WRAPPING { WRAPPING_CODE } else { (*value - NO_TIMESTAMP) as u8 };
+    let mut code = if *value == WRAPPING {
+        WRAPPING_CODE
+    } else {
+        (*value - NO_TIMESTAMP) as u8
+    };
     fields.number(&mut code, 3);
-    *value = if code == WRAPPING_CODE { WRAPPING } else { i64::from(code) + NO_TIMESTAMP };
+    *value = if code == WRAPPING_CODE {
+        WRAPPING
+    } else {
+        i64::from(code) + NO_TIMESTAMP
+    };
 }

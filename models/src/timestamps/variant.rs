@@ -1,6 +1,8 @@
 //! The variants: Kafka version, timestamp type, and fault.
 
-use isrlab_sim::protocol::timestamp::{TimestampLimits, TimestampPolicy, TimestampRules, TimestampType};
+use isrlab_sim::protocol::timestamp::{
+    TimestampLimits, TimestampPolicy, TimestampRules, TimestampType,
+};
 
 /// A topic's timestamp policy, and the faults of its brokers and producers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -24,7 +26,10 @@ const fn create(
     TimestampVariant {
         name,
         policy: TimestampPolicy {
-            limits: TimestampLimits { before_max, after_max },
+            limits: TimestampLimits {
+                before_max,
+                after_max,
+            },
             ..TimestampPolicy::new(rules)
         },
         wraps: false,
@@ -35,12 +40,19 @@ const fn create(
 
 const fn append(name: &'static str, rules: TimestampRules) -> TimestampVariant {
     let variant = create(name, rules, i64::MAX, i64::MAX);
-    let policy = TimestampPolicy { timestamp_type: TimestampType::LogAppendTime, ..variant.policy };
+    let policy = TimestampPolicy {
+        timestamp_type: TimestampType::LogAppendTime,
+        ..variant.policy
+    };
     TimestampVariant { policy, ..variant }
 }
 
 const fn wrapping(variant: TimestampVariant, name: &'static str) -> TimestampVariant {
-    TimestampVariant { name, wraps: true, ..variant }
+    TimestampVariant {
+        name,
+        wraps: true,
+        ..variant
+    }
 }
 
 impl TimestampVariant {
@@ -59,11 +71,19 @@ impl TimestampVariant {
             wrapping(create_3026, "create-3026-wrapping"),
             wrapping(create_0_10, "create-0.10-wrapping"),
             wrapping(create_2024, "create-2024-wrapping"),
-            TimestampVariant { name: "create-2024-keeps-good", keeps_good_records: true, ..create_2024 },
+            TimestampVariant {
+                name: "create-2024-keeps-good",
+                keeps_good_records: true,
+                ..create_2024
+            },
             append("append-3026", Kafka3026),
             append("append-0.10", V0_10),
             append_2024,
-            TimestampVariant { name: "append-2024-clock-back", clock_steps_back: true, ..append_2024 },
+            TimestampVariant {
+                name: "append-2024-clock-back",
+                clock_steps_back: true,
+                ..append_2024
+            },
         ]
     };
 

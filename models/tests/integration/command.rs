@@ -9,14 +9,26 @@ use isrlab_models::parameter::{Argument, ParameterKind, Values};
 pub fn results(line: &str) -> Results {
     let mut words = line.split_whitespace();
     let name = words.next().expect("the name of a check");
-    let check = CHECKS.into_iter().find(|check| check.name == name).expect("a known check");
-    let mut request = Request { values: Values::new(check.parameters), ..Request::default() };
+    let check = CHECKS
+        .into_iter()
+        .find(|check| check.name == name)
+        .expect("a known check");
+    let mut request = Request {
+        values: Values::new(check.parameters),
+        ..Request::default()
+    };
     while let Some(option) = words.next() {
         let name = option.strip_prefix("--").expect("an option");
         let mut value = || words.next().expect("a value");
-        if let Some(parameter) = check.parameters.iter().find(|parameter| parameter.name == name) {
+        if let Some(parameter) = check
+            .parameters
+            .iter()
+            .find(|parameter| parameter.name == name)
+        {
             let argument = match parameter.kind {
-                ParameterKind::Number { .. } => Argument::Number(value().parse().expect("a number")),
+                ParameterKind::Number { .. } => {
+                    Argument::Number(value().parse().expect("a number"))
+                }
                 ParameterKind::Names(names) => {
                     let value = value();
                     assert!(names().contains(&value), "{line}: unknown name {value}");
@@ -30,7 +42,9 @@ pub fn results(line: &str) -> Results {
         match name {
             "engine" => {
                 let value = value();
-                let engine = [Engine::Fast, Engine::Stateright].into_iter().find(|engine| engine.name() == value);
+                let engine = [Engine::Fast, Engine::Stateright]
+                    .into_iter()
+                    .find(|engine| engine.name() == value);
                 request.engine = Some(engine.expect("a known engine"));
             }
             "max-states" => request.limits.max_states = Some(value().parse().expect("a number")),
@@ -40,5 +54,7 @@ pub fn results(line: &str) -> Results {
             _ => panic!("{line}: unknown option {option}"),
         }
     }
-    check.run(&request, &mut |_| ()).unwrap_or_else(|error| panic!("{line}: {error}"))
+    check
+        .run(&request, &mut |_| ())
+        .unwrap_or_else(|error| panic!("{line}: {error}"))
 }

@@ -4,11 +4,12 @@
 //! - `<!-- check replication --variant kip-101: strong-isr -->`, the counterexample to a property
 //! - `<!-- check kip-966 --variant kafka-3.5: diagram leader-complete -->`, the same as a sequence diagram
 
-use crate::command::results;
-use isrlab_models::check::Results;
 use isrlab_checker::trace::Trace;
+use isrlab_models::check::Results;
 use itertools::Itertools;
 use snapbox::{Data, assert_data_eq};
+
+use crate::command::results;
 
 /// Compares each block whose command line is `wanted` with the output of that command.
 fn assert_up_to_date(page: &str, wanted: impl Fn(&str) -> bool) {
@@ -20,8 +21,14 @@ fn assert_up_to_date(page: &str, wanted: impl Fn(&str) -> bool) {
         let (directive, rest) = part.split_once(" -->\n```").expect("a block follows");
         let (language, rest) = rest.split_once('\n').expect("a block has lines");
         let (block, rest) = rest.split_once("\n```").expect("the block ends");
-        let (line, block_kind) = directive.rsplit_once(": ").expect("a command and what of it");
-        let printed = if wanted(line) { printed(line, block_kind) } else { block.to_owned() };
+        let (line, block_kind) = directive
+            .rsplit_once(": ")
+            .expect("a command and what of it");
+        let printed = if wanted(line) {
+            printed(line, block_kind)
+        } else {
+            block.to_owned()
+        };
         updated += &format!("<!-- check {directive} -->\n```{language}\n{printed}\n```{rest}");
     }
     assert_data_eq!(updated, Data::read_from(path.as_ref(), None).raw());
@@ -33,45 +40,90 @@ fn printed(line: &str, block_kind: &str) -> String {
         return table(&results, number.parse().expect("the number of a table"));
     }
     let property = block_kind.trim_start_matches("diagram ");
-    let cell = results.matrix.iter().find(|cell| cell.property == property).expect("a property");
+    let cell = results
+        .matrix
+        .iter()
+        .find(|cell| cell.property == property)
+        .expect("a property");
     let trace = results.trace(cell).expect("violated");
     if property != block_kind {
         return diagram(trace);
     }
     let title = format!("{}: {block_kind}", cell.model);
-    let steps = trace.steps.iter().skip(1).map(|step| format!("{:>2}. {}", step.number, step.action));
-    let end = trace.conclusion.iter().map(|sentence| format!("    {sentence}"));
-    [title].into_iter().chain(steps).chain(end).collect::<Vec<_>>().join("\n")
+    let steps = trace
+        .steps
+        .iter()
+        .skip(1)
+        .map(|step| format!("{:>2}. {}", step.number, step.action));
+    let end = trace
+        .conclusion
+        .iter()
+        .map(|sentence| format!("    {sentence}"));
+    [title]
+        .into_iter()
+        .chain(steps)
+        .chain(end)
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 /// Returns the results at one bound, counted from 1, with a row for each property and a column for each variant.
 fn table(results: &Results, number: usize) -> String {
-    let bound = results.reports.iter().map(|report| &report.bound).unique().collect_vec()[number - 1];
-    let cells = || results.matrix.iter().filter(|cell| results.report(cell).bound == *bound);
+    let bound = results
+        .reports
+        .iter()
+        .map(|report| &report.bound)
+        .unique()
+        .collect_vec()[number - 1];
+    let cells = || {
+        results
+            .matrix
+            .iter()
+            .filter(|cell| results.report(cell).bound == *bound)
+    };
     let properties = cells().map(|cell| cell.property).unique().collect_vec();
-    let mut columns =
-        vec![[&[""], &properties[..], &["states"]].concat().into_iter().map(str::to_owned).collect()];
+    let mut columns = vec![
+        [&[""], &properties[..], &["states"]]
+            .concat()
+            .into_iter()
+            .map(str::to_owned)
+            .collect(),
+    ];
     for variant in cells().map(|cell| &cell.variant).unique().collect_vec() {
         let cells = || cells().filter(|cell| cell.variant == *variant);
         let mut column = vec![variant.clone()];
         column.extend(properties.iter().map(|name| {
-            cells().find(|cell| cell.property == *name).map_or(String::new(), |cell| {
-                match cell.counterexample_states {
+            cells()
+                .find(|cell| cell.property == *name)
+                .map_or(String::new(), |cell| match cell.counterexample_states {
                     Some(states) => format!("violated ({})", states - 1),
                     None => cell.verdict.name().to_owned(),
-                }
-            })
+                })
         }));
-        column.extend(cells().take(1).map(|cell| results.report(cell).distinct_states.to_string()));
+        column.extend(
+            cells()
+                .take(1)
+                .map(|cell| results.report(cell).distinct_states.to_string()),
+        );
         columns.push(column);
     }
     let mut lines = vec![bound.clone()];
     for variants in columns[1..].chunks(5) {
         lines.extend((0..properties.len() + 2).map(|row| {
             let cell = |column: &Vec<String>| {
-                format!("  {:1$}", column[row], column.iter().map(String::len).max().unwrap())
+                format!(
+                    "  {:1$}",
+                    column[row],
+                    column.iter().map(String::len).max().unwrap()
+                )
             };
-            columns[..1].iter().chain(variants).map(cell).collect::<String>().trim_end().to_owned()
+            columns[..1]
+                .iter()
+                .chain(variants)
+                .map(cell)
+                .collect::<String>()
+                .trim_end()
+                .to_owned()
         }));
     }
     lines.join("\n") + "\n  violated (N): the shortest counterexample has N steps"
@@ -79,9 +131,16 @@ fn table(results: &Results, number: usize) -> String {
 
 /// A counterexample for Mermaid, which ends a statement at a semicolon.
 fn diagram(trace: &Trace) -> String {
-    let number = |name: &str| trace.participants.iter().position(|known| known == name).expect("known");
+    let number = |name: &str| {
+        trace
+            .participants
+            .iter()
+            .position(|known| known == name)
+            .expect("known")
+    };
     let participants = trace.participants.iter().enumerate();
-    let participants = participants.map(|(number, name)| format!("    participant p{number} as {name}"));
+    let participants =
+        participants.map(|(number, name)| format!("    participant p{number} as {name}"));
     let steps = trace.steps.iter().filter_map(|step| {
         let message = step.message.as_ref()?;
         let (from, to) = (number(&message.from), number(&message.to));
@@ -91,7 +150,12 @@ fn diagram(trace: &Trace) -> String {
             false => format!("    p{from}->>p{to}: {text}"),
         })
     });
-    ["sequenceDiagram".to_owned()].into_iter().chain(participants).chain(steps).collect::<Vec<_>>().join("\n")
+    ["sequenceDiagram".to_owned()]
+        .into_iter()
+        .chain(participants)
+        .chain(steps)
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 #[test]

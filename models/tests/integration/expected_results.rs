@@ -3,10 +3,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::command::results;
-use isrlab_models::check::{Comparison, Expectation, compare, table};
 use isrlab_checker::{Options, Verdict, check};
+use isrlab_models::check::{Comparison, Expectation, compare, table};
 use isrlab_models::replication::{Constants, Replication, Variant};
+
+use crate::command::results;
 
 /// Checks that take seconds, and the number of rows that the tables have for them.
 const SMALL: [(&str, usize); 10] = [
@@ -14,11 +15,20 @@ const SMALL: [(&str, usize); 10] = [
         "kip-966 --min-isr 1 --wipes 0 --shrinks 1 --variant elr --variant no-partition-epoch --variant as-released",
         24,
     ),
-    ("replication --replicas 2 --max-leader-epoch 1 --max-offset 2 --max-version 2", 22),
+    (
+        "replication --replicas 2 --max-leader-epoch 1 --max-offset 2 --max-version 2",
+        22,
+    ),
     ("replication --replicas 2", 22),
     ("replication --replicas 2 --crashes 1 --max-offset 1", 20),
-    ("replication --replicas 2 --log-size 3 --max-records 3 --max-offset 2", 20),
-    ("replication --max-leader-epoch 1 --max-offset 1 --max-version 2", 20),
+    (
+        "replication --replicas 2 --log-size 3 --max-records 3 --max-offset 2",
+        20,
+    ),
+    (
+        "replication --max-leader-epoch 1 --max-offset 1 --max-version 2",
+        20,
+    ),
     ("timestamps --max-records 2", TIMESTAMPS),
     ("mirror-lag --offsets 2", 5 * 5 * 9),
     ("share-lag --records 1", SHARE),
@@ -31,8 +41,14 @@ const SHARE: usize = 6 * 6 * 8;
 /// Checks with millions of states.
 const LARGE: [(&str, usize); 8] = [
     ("kip-966", 86),
-    ("kip-966 --wipes 1 --variant as-released --variant no-partition-epoch", 16),
-    ("kip-966 --fencings 0 --wipes 2 --variant elr --variant kafka-3.5", 14),
+    (
+        "kip-966 --wipes 1 --variant as-released --variant no-partition-epoch",
+        16,
+    ),
+    (
+        "kip-966 --fencings 0 --wipes 2 --variant elr --variant kafka-3.5",
+        14,
+    ),
     ("replication", 22),
     (
         "replication --log-size 1 --max-records 1 --max-leader-epoch 3 --variant kip-320-first-try --variant kip-320",
@@ -60,8 +76,15 @@ fn assert_as_expected(checks: &[(&str, usize)]) {
         );
         assert!(compared == rows || rows == 0, "{line}: {compared} rows");
         // Both are only empty after as many lost logs as min.insync.replicas.
-        let untested = results.unexercised.iter().filter(|what| !what.ends_with("ISR and ELR are empty"));
-        assert_eq!(untested.collect::<Vec<_>>(), Vec::<&String>::new(), "{line}");
+        let untested = results
+            .unexercised
+            .iter()
+            .filter(|what| !what.ends_with("ISR and ELR are empty"));
+        assert_eq!(
+            untested.collect::<Vec<_>>(),
+            Vec::<&String>::new(),
+            "{line}"
+        );
     }
 }
 
@@ -74,16 +97,25 @@ fn small_models_give_the_expected_results() {
 #[ignore = "a large search: .ci/full searches"]
 fn large_models_give_the_expected_results() {
     assert_as_expected(&LARGE);
-    let model = Replication::<u128>::new(Variant::Kip320, Constants::new(3, 3, 3, 2), false).expect("fits");
+    let model =
+        Replication::<u128>::new(Variant::Kip320, Constants::new(3, 3, 3, 2), false).expect("fits");
     let report = check(&model, &Options::default(), &mut |_| ());
     let table = table();
-    assert!(report.properties.iter().all(|property| compare(&table, &report, property) == Comparison::AsExpected));
+    assert!(
+        report
+            .properties
+            .iter()
+            .all(|property| compare(&table, &report, property) == Comparison::AsExpected)
+    );
 }
 
 #[test]
 fn the_tables_have_no_row_that_no_test_asks_for() {
     let table = table();
-    let keys: BTreeSet<_> = table.iter().map(|row| (row.model.clone(), row.property.clone())).collect();
+    let keys: BTreeSet<_> = table
+        .iter()
+        .map(|row| (row.model.clone(), row.property.clone()))
+        .collect();
     assert_eq!(keys.len(), table.len(), "a row stands twice");
     let asked: usize = SMALL.iter().chain(&LARGE).map(|(_, rows)| rows).sum();
     // The survey of kip-966 repeats the first small check.
@@ -97,8 +129,12 @@ fn each_later_generation_is_refuted_by_no_more_than_the_one_before() {
             "replication {}, 3 replicas, log size 2, 2 records, leader epochs 0 to 2",
             variant.name()
         );
-        let rows = table().into_iter().filter(|row| row.model.starts_with(&model));
-        rows.filter(|row| row.verdict == Verdict::Violated).map(|row| row.property).collect()
+        let rows = table()
+            .into_iter()
+            .filter(|row| row.model.starts_with(&model));
+        rows.filter(|row| row.verdict == Verdict::Violated)
+            .map(|row| row.property)
+            .collect()
     };
     for pair in Variant::ALL.windows(2) {
         assert!(violated(pair[1]).is_subset(&violated(pair[0])), "{pair:?}");
@@ -121,13 +157,22 @@ fn any_changed_result_is_a_change() {
         |row| row.depth -= 1,
         |row| row.counterexample_states = Some(10),
     ];
-    assert_eq!(compare(std::slice::from_ref(&row), report, property), Comparison::AsExpected);
+    assert_eq!(
+        compare(std::slice::from_ref(&row), report, property),
+        Comparison::AsExpected
+    );
     for change in changes {
         let mut row = row.clone();
         change(&mut row);
-        assert!(matches!(compare(&[row], report, property), Comparison::Changed(_)));
+        assert!(matches!(
+            compare(&[row], report, property),
+            Comparison::Changed(_)
+        ));
     }
-    let other = Expectation { model: "another".to_owned(), ..row };
+    let other = Expectation {
+        model: "another".to_owned(),
+        ..row
+    };
     assert_eq!(compare(&[other], report, property), Comparison::NotInTable);
 }
 
@@ -136,6 +181,11 @@ fn an_unfinished_search_is_never_as_expected() {
     for engine in ["fast", "stateright"] {
         let line = "replication --replicas 2 --variant kip-320 --max-states 100 --engine";
         let results = results(&format!("{line} {engine}"));
-        assert!(results.matrix.iter().all(|cell| cell.comparison == Comparison::Unfinished));
+        assert!(
+            results
+                .matrix
+                .iter()
+                .all(|cell| cell.comparison == Comparison::Unfinished)
+        );
     }
 }

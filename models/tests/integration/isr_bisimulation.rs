@@ -2,7 +2,10 @@
 //! both, so saturated ages and ranked offsets lose nothing that a rule can observe.
 
 use isrlab_checker::Compact;
-use isrlab_models::isr::{Action, Behaviour, Effect, Expanded, LimitedReads, Measure, Setting, Start, State, IsrModel, MonitoredState, compress, expand, for_each_step, initial_states};
+use isrlab_models::isr::{
+    Action, Behaviour, Effect, Expanded, IsrModel, LimitedReads, Measure, MonitoredState, Setting,
+    Start, State, compress, expand, for_each_step, initial_states,
+};
 use isrlab_sim::protocol::{Acks, IsrCriterion, NewLeaderReset};
 use proptest::prelude::*;
 
@@ -17,8 +20,15 @@ struct Unbounded {
 
 impl Unbounded {
     fn begin(setting: Setting, start: &State) -> Self {
-        let fetch_ages = start.followers.map(|follower| u64::from(follower.fetch_age));
-        Unbounded { setting, real: expand(&setting, start), fetch_ages, rest: *start }
+        let fetch_ages = start
+            .followers
+            .map(|follower| u64::from(follower.fetch_age));
+        Unbounded {
+            setting,
+            real: expand(&setting, start),
+            fetch_ages,
+            rest: *start,
+        }
     }
 
     /// Takes an action; says whether the first follower was removed, and whether it joined.
@@ -27,7 +37,10 @@ impl Unbounded {
         let now = self.real.now;
         match action {
             Action::Append(records) => {
-                self.real.leader.append(&settings, records.into(), Acks::Leader, now).expect("it leads");
+                self.real
+                    .leader
+                    .append(&settings, records.into(), Acks::Leader, now)
+                    .expect("it leads");
                 self.rest.appended = true;
                 (false, false)
             }
@@ -36,7 +49,10 @@ impl Unbounded {
                 let leo = self.real.leader.log_end_offset();
                 let offset = self.real.actual_leo[index];
                 let effect = self.real.leader.fetch(&settings, slot.into(), offset, now);
-                let most = self.setting.reads.map_or(i64::MAX, |reads| reads.records.into());
+                let most = self
+                    .setting
+                    .reads
+                    .map_or(i64::MAX, |reads| reads.records.into());
                 self.real.actual_leo[index] += most.min(leo - offset);
                 self.fetch_ages[index] = 0;
                 self.rest.followers[index].diligent |= matches!(action, Action::Return(_));
@@ -44,14 +60,21 @@ impl Unbounded {
             }
             Action::Check => {
                 self.rest.check_due = false;
-                (self.real.leader.check_isr(&settings, now).contains(1), false)
+                (
+                    self.real.leader.check_isr(&settings, now).contains(1),
+                    false,
+                )
             }
             Action::Tick => {
                 self.real.now += 1;
                 self.rest.phase = (self.rest.phase + 1) % self.setting.period;
                 self.rest.check_due = self.rest.phase == 0;
                 self.rest.appended = false;
-                for age in self.fetch_ages.iter_mut().take(usize::from(self.setting.followers)) {
+                for age in self
+                    .fetch_ages
+                    .iter_mut()
+                    .take(usize::from(self.setting.followers))
+                {
                     *age += 1;
                 }
                 (false, false)
@@ -77,7 +100,14 @@ fn any_setting() -> impl Strategy<Value = Setting> {
         NewLeaderReset::IsrNow,
         NewLeaderReset::IsrNowOthersNever,
     ];
-    let numbers = (1u8..=5, 1u8..=6, 1u8..=7, 1u8..=3, 1u8..=6, proptest::option::of((1u8..=4, 4u8..=12)));
+    let numbers = (
+        1u8..=5,
+        1u8..=6,
+        1u8..=7,
+        1u8..=3,
+        1u8..=6,
+        proptest::option::of((1u8..=4, 4u8..=12)),
+    );
     let kinds = (
         proptest::sample::select(IsrCriterion::ALL.to_vec()),
         proptest::sample::select(resets.to_vec()),

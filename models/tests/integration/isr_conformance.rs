@@ -1,10 +1,13 @@
 //! Trace conformance: the model allows each step of the simulator, and reaches the same state.
 
-use isrlab_models::isr::{Action, Behaviour, Expanded, Leader, Invariant, Setting, Start, State, compress, initial_states, is_enabled, profile_of, step};
+use isrlab_models::isr::{
+    Action, Behaviour, Expanded, Invariant, Leader, Setting, Start, State, compress,
+    initial_states, is_enabled, profile_of, step,
+};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::{
-    Arrivals, BrokerSpec, ClusterSpec, FaultKind, FaultSpec, LagSpec, LinkSpec, LinksSpec, PartitionSpec,
-    PartitionStart, ProducerSpec, ReplicationSettings, TopicSpec,
+    Arrivals, BrokerSpec, ClusterSpec, FaultKind, FaultSpec, LagSpec, LinkSpec, LinksSpec,
+    PartitionSpec, PartitionStart, ProducerSpec, ReplicationSettings, TopicSpec,
 };
 use isrlab_sim::cluster::{Observer, RunOptions, Step, StepKind};
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
@@ -43,7 +46,8 @@ impl Shape {
         replication.replica_fetch_min_bytes = 0;
         replication.isr_check_period = Some(ms(setting.period.into()));
         let followers = usize::from(setting.followers);
-        let mut brokers: Vec<BrokerSpec> = (1..=followers as i32 + 1).map(BrokerSpec::new).collect();
+        let mut brokers: Vec<BrokerSpec> =
+            (1..=followers as i32 + 1).map(BrokerSpec::new).collect();
         brokers[0].isr_check_first = Some(micros(self.places[3]));
         for (index, broker) in brokers.iter_mut().skip(1).enumerate() {
             // An established leader's followers have fetched in the first tick already.
@@ -52,7 +56,11 @@ impl Shape {
         let mut producer = ProducerSpec::new(
             "producer",
             0,
-            Arrivals::Constant { first: micros(self.places[0]), interval: ms(self.interval_ms), until: None },
+            Arrivals::Constant {
+                first: micros(self.places[0]),
+                interval: ms(self.interval_ms),
+                until: None,
+            },
         );
         producer.records_per_arrival = self.records;
         let mut links = LinksSpec {
@@ -62,20 +70,25 @@ impl Shape {
         };
         // The request takes no time, so that the first fetch is where it is put; the answer does.
         for (index, round_trip) in self.round_trips_ms.into_iter().enumerate().take(followers) {
-            links.overrides.push(isrlab_sim::cluster::spec::LinkOverride {
-                name: format!("follower-{}", index + 1),
-                client: isrlab_sim::cluster::spec::LinkEnd::Broker(index as i32 + 2),
-                broker: None,
-                link: LinkSpec {
-                    request_latency: Distribution::Constant(SimDuration::ZERO),
-                    response_latency: Distribution::Constant(ms(round_trip)),
-                    bandwidth: None,
-                },
-            });
+            links
+                .overrides
+                .push(isrlab_sim::cluster::spec::LinkOverride {
+                    name: format!("follower-{}", index + 1),
+                    client: isrlab_sim::cluster::spec::LinkEnd::Broker(index as i32 + 2),
+                    broker: None,
+                    link: LinkSpec {
+                        request_latency: Distribution::Constant(SimDuration::ZERO),
+                        response_latency: Distribution::Constant(ms(round_trip)),
+                        bandwidth: None,
+                    },
+                });
         }
         let pause = |(index, (at, length)): (usize, (u64, u64))| FaultSpec {
             name: format!("pause-{index}"),
-            kind: FaultKind::Pause { broker: (index as i32 + 2).into(), length: ms(length) },
+            kind: FaultKind::Pause {
+                broker: (index as i32 + 2).into(),
+                length: ms(length),
+            },
             at: SimTime::from_millis(at),
             spread: Default::default(),
             every: None,
@@ -104,7 +117,13 @@ impl Shape {
             producers: vec![producer],
             consumers: vec![],
             links,
-            faults: self.pauses_ms.into_iter().enumerate().take(followers).map(pause).collect(),
+            faults: self
+                .pauses_ms
+                .into_iter()
+                .enumerate()
+                .take(followers)
+                .map(pause)
+                .collect(),
             brokers,
         }
     }
@@ -137,10 +156,23 @@ impl Conformance {
                 && state.high_watermark == 0
                 && followers.iter().all(|f| f.actual_leo == 0)
                 && (setting.start == Start::Established
-                    || followers.iter().all(|f| f.leader_leo_at_fetch == unknown && f.caught_up_age == forgotten(&setting)))
+                    || followers.iter().all(|f| {
+                        f.leader_leo_at_fetch == unknown && f.caught_up_age == forgotten(&setting)
+                    }))
         };
-        let state = *starts.iter().find(fits).expect("the simulator's start is one of the model's");
-        Conformance { setting, state, tick: 0, actual_leo: [0; 2], steps: 0, removals: 0, problem: None }
+        let state = *starts
+            .iter()
+            .find(fits)
+            .expect("the simulator's start is one of the model's");
+        Conformance {
+            setting,
+            state,
+            tick: 0,
+            actual_leo: [0; 2],
+            steps: 0,
+            removals: 0,
+            problem: None,
+        }
     }
 
     fn take(&mut self, action: Action) {
@@ -165,7 +197,11 @@ impl Conformance {
 /// been told of the partition.
 fn forgotten(setting: &Setting) -> u8 {
     use isrlab_sim::protocol::NewLeaderReset::ForgetAll;
-    if setting.reset == ForgetAll { setting.caught_up_cap() } else { 0 }
+    if setting.reset == ForgetAll {
+        setting.caught_up_cap()
+    } else {
+        0
+    }
 }
 
 impl Observer for Conformance {
@@ -177,7 +213,11 @@ impl Observer for Conformance {
         let before = self.state.isr;
         let action = match seen.kind {
             StepKind::Appended { records } => Action::Append(records as u8),
-            StepKind::Fetched { slot, offset, records } => {
+            StepKind::Fetched {
+                slot,
+                offset,
+                records,
+            } => {
                 self.actual_leo[slot - 1] = offset + records;
                 Action::Fetch(slot as u8)
             }
@@ -186,9 +226,16 @@ impl Observer for Conformance {
         self.take(action);
         self.steps += 1;
         self.removals += usize::from(self.state.isr & before != before);
-        let real = compress(&self.setting, &restored(&self.setting, seen, self.actual_leo), &self.state);
+        let real = compress(
+            &self.setting,
+            &restored(&self.setting, seen, self.actual_leo),
+            &self.state,
+        );
         if real != self.state && self.problem.is_none() {
-            self.problem = Some(format!("after {seen:?}: {real:?}, and the model has {:?}", self.state));
+            self.problem = Some(format!(
+                "after {seen:?}: {real:?}, and the model has {:?}",
+                self.state
+            ));
         }
     }
 }
@@ -197,17 +244,29 @@ impl Observer for Conformance {
 fn restored(setting: &Setting, seen: &Step<'_>, actual_leo: [i64; 2]) -> Expanded {
     let real = seen.leader;
     let replicas = usize::from(setting.followers) + 1;
-    let mut leader = Leader::restored(replicas, 0, real.log(), real.epoch_start_offset(), real.isr());
+    let mut leader = Leader::restored(
+        replicas,
+        0,
+        real.log(),
+        real.epoch_start_offset(),
+        real.isr(),
+    );
     for slot in real.follower_slots() {
         leader.set_follower(slot, *real.follower(slot));
     }
-    Expanded { leader, actual_leo, now: seen.clock_ms }
+    Expanded {
+        leader,
+        actual_leo,
+        now: seen.clock_ms,
+    }
 }
 
 fn shapes() -> impl Strategy<Value = Shape> {
     let numbers = (1u8..=5, 1u8..=6, 1u8..=2, 1u8..=6);
-    let kinds =
-        (proptest::sample::select(IsrCriterion::ALL.to_vec()), proptest::sample::select(Start::ALL.to_vec()));
+    let kinds = (
+        proptest::sample::select(IsrCriterion::ALL.to_vec()),
+        proptest::sample::select(Start::ALL.to_vec()),
+    );
     let places = Just((1..=9u64).collect::<Vec<u64>>()).prop_shuffle();
     let pause = || (0u64..50, 1u64..12);
     let traffic = (1u64..=4, 1u32..=3, [1u64..=4, 1..=4], [pause(), pause()]);
@@ -224,7 +283,14 @@ fn shapes() -> impl Strategy<Value = Shape> {
             start,
             ..Setting::of(criterion)
         };
-        Shape { setting, places, interval_ms, records, round_trips_ms, pauses_ms }
+        Shape {
+            setting,
+            places,
+            interval_ms,
+            records,
+            round_trips_ms,
+            pauses_ms,
+        }
     })
 }
 
@@ -255,7 +321,10 @@ proptest! {
 
 #[test]
 fn the_followed_runs_do_remove_followers() {
-    let setting = Setting { behaviour: Behaviour::Any, ..Setting::of(IsrCriterion::Pre4485) };
+    let setting = Setting {
+        behaviour: Behaviour::Any,
+        ..Setting::of(IsrCriterion::Pre4485)
+    };
     let shape = Shape {
         setting,
         places: vec![1, 2, 3, 4],
@@ -265,12 +334,18 @@ fn the_followed_runs_do_remove_followers() {
         pauses_ms: [(55, 1), (55, 1)],
     };
     let (steps, removals) = follow(&shape).expect("it conforms");
-    assert!(steps > 100 && removals > 0, "{steps} steps, {removals} removals");
+    assert!(
+        steps > 100 && removals > 0,
+        "{steps} steps, {removals} removals"
+    );
 }
 
 #[test]
 fn a_run_under_another_criterion_does_not_conform() {
-    let setting = Setting { behaviour: Behaviour::Any, ..Setting::of(IsrCriterion::Pre4485) };
+    let setting = Setting {
+        behaviour: Behaviour::Any,
+        ..Setting::of(IsrCriterion::Pre4485)
+    };
     let shape = Shape {
         setting,
         places: vec![1, 2, 3, 4],
@@ -279,9 +354,15 @@ fn a_run_under_another_criterion_does_not_conform() {
         round_trips_ms: [1, 1],
         pauses_ms: [(55, 1), (55, 1)],
     };
-    let other = Setting { criterion: IsrCriterion::Post4485, period: setting.period, ..setting };
+    let other = Setting {
+        criterion: IsrCriterion::Post4485,
+        period: setting.period,
+        ..setting
+    };
     let mut conformance = Conformance::new(other);
     let mut cluster = Simulation::new(&shape.spec(), 1).expect("sound");
-    cluster.run(&RunOptions::default(), &mut conformance, &mut |_| true).expect("no invariant is broken");
+    cluster
+        .run(&RunOptions::default(), &mut conformance, &mut |_| true)
+        .expect("no invariant is broken");
     assert!(conformance.problem.is_some());
 }

@@ -1,11 +1,12 @@
 //! Compares the KIP-966 model with TLC's results for its specification: distinct states, depths, verdicts, and the
 //! length of every counterexample.
 
-use crate::command::results;
 use isrlab_checker::{Describe, Verdict};
-use isrlab_models::kip_966::{Action, Kip966, Limits, ALTER_REQUESTS, Variant};
+use isrlab_models::kip_966::{ALTER_REQUESTS, Action, Kip966, Limits, Variant};
 use stateright::Model;
 use strum::{VariantArray, VariantNames};
+
+use crate::command::results;
 
 /// Larger spaces are left to tests in release mode.
 const SMALL: u64 = 110_000;
@@ -53,8 +54,16 @@ fn command(columns: &[&str]) -> String {
     for (option, value) in OPTIONS.iter().zip(&columns[1..]) {
         line += &format!(" --{option} {value}");
     }
-    line += if columns[11] == "TRUE" { " --spare-last" } else { "" };
-    line + if columns[12] == "FULL" { " --all-messages" } else { "" }
+    line += if columns[11] == "TRUE" {
+        " --spare-last"
+    } else {
+        ""
+    };
+    line + if columns[12] == "FULL" {
+        " --all-messages"
+    } else {
+        ""
+    }
 }
 
 /// Converts `LeaderComplete` to `leader-complete`.
@@ -67,9 +76,14 @@ fn kebab_case(name: &str) -> String {
 }
 
 fn rows() -> Vec<Row> {
-    let lines = include_str!("../kip_966_tlc/counts.txt").lines().filter(|line| !line.starts_with('#'));
+    let lines = include_str!("../kip_966_tlc/counts.txt")
+        .lines()
+        .filter(|line| !line.starts_with('#'));
     let rows = lines.map(|line| {
-        let columns: Vec<&str> = line.split_whitespace().filter(|&column| column != "|").collect();
+        let columns: Vec<&str> = line
+            .split_whitespace()
+            .filter(|&column| column != "|")
+            .collect();
         Row {
             line: command(&columns),
             states: columns[13].parse().ok(),
@@ -98,49 +112,79 @@ fn assert_rows(engine: &str, wanted: impl Fn(&Row) -> bool) {
                 Some(row) if property.name != "isr-elr-valid" => row.length,
                 _ => continue,
             };
-            assert_eq!(property.counterexample_states(), expected, "{line}: {}", property.name);
-            assert_eq!(property.verdict == Verdict::Holds, expected.is_none(), "{line}: {}", property.name);
+            assert_eq!(
+                property.counterexample_states(),
+                expected,
+                "{line}: {}",
+                property.name
+            );
+            assert_eq!(
+                property.verdict == Verdict::Holds,
+                expected.is_none(),
+                "{line}: {}",
+                property.name
+            );
         }
     }
 }
 
 #[test]
 fn small_spaces_are_those_of_the_specification() {
-    assert_rows("fast", |row| row.states.is_some_and(|states| states <= SMALL));
+    assert_rows("fast", |row| {
+        row.states.is_some_and(|states| states <= SMALL)
+    });
 }
 
 /// The space of this row is too large even for TLC, so there is only the length of a counterexample.
 #[test]
 fn an_unfinished_search_finds_the_counterexample_of_the_specification() {
     let rows = rows();
-    let row = rows.iter().find(|row| row.states.is_none()).expect("there is one");
+    let row = rows
+        .iter()
+        .find(|row| row.states.is_none())
+        .expect("there is one");
     let results = results(&format!("{} --max-states 100000", row.line));
-    let property = results.reports[0].property(&row.property).expect("a property");
-    assert_eq!((property.verdict, property.counterexample_states()), (Verdict::Violated, row.length));
+    let property = results.reports[0]
+        .property(&row.property)
+        .expect("a property");
+    assert_eq!(
+        (property.verdict, property.counterexample_states()),
+        (Verdict::Violated, row.length)
+    );
 }
 
 #[test]
 fn stateright_gives_the_same_results() {
-    assert_rows("stateright", |row| row.states.is_some_and(|states| states <= SMALL / 10));
+    assert_rows("stateright", |row| {
+        row.states.is_some_and(|states| states <= SMALL / 10)
+    });
 }
 
 #[test]
 #[ignore = "a large search: .ci/full searches"]
 fn large_spaces_are_those_of_the_specification() {
-    assert_rows("fast", |row| row.states.is_some_and(|states| states > SMALL));
+    assert_rows("fast", |row| {
+        row.states.is_some_and(|states| states > SMALL)
+    });
 }
 
 /// The metadata of one ISR change arrive after the leader has proposed the next one, and the leader forgets that
 /// proposal. No broker fails.
 #[test]
 fn kafka_can_commit_a_record_that_a_member_of_the_isr_lacks() {
-    let line = "kip-966 --variant as-released --replicas 3 --isr 1 --min-isr 1 --wipes 0 --fencings 0";
+    let line =
+        "kip-966 --variant as-released --replicas 3 --isr 1 --min-isr 1 --wipes 0 --fencings 0";
     let results = results(line);
     let report = &results.reports[0];
     assert_eq!((report.distinct_states, report.depth), (14_945, Some(31)));
-    let violated =
-        report.properties.iter().filter_map(|property| Some((property.name, property.counterexample_states()?)));
-    assert_eq!(violated.collect::<Vec<_>>(), [("candidates-complete", 20), ("quorum-superset", 12)]);
+    let violated = report
+        .properties
+        .iter()
+        .filter_map(|property| Some((property.name, property.counterexample_states()?)));
+    assert_eq!(
+        violated.collect::<Vec<_>>(),
+        [("candidates-complete", 20), ("quorum-superset", 12)]
+    );
 }
 
 /// Maps an action's name in TLC's traces to the model's, where they differ.
@@ -161,8 +205,9 @@ fn kind(name: &str) -> &str {
 /// Every path that TLC found is one of the model, and violates the same property.
 #[test]
 fn the_counterexamples_of_the_specification_are_possible() {
-    let lines =
-        include_str!("../kip_966_tlc/counterexamples.txt").lines().filter(|line| !line.starts_with('#'));
+    let lines = include_str!("../kip_966_tlc/counterexamples.txt")
+        .lines()
+        .filter(|line| !line.starts_with('#'));
     for line in lines {
         let (space, path) = line.split_once(": ").expect("a space and a path");
         let (violated, steps) = path.split_once(": ").expect("a property and its steps");
@@ -182,12 +227,17 @@ fn the_counterexamples_of_the_specification_are_possible() {
             reassignments: number(10),
             spare_last: columns[11] == "TRUE",
         };
-        let variant =
-            Variant::VARIANTS.iter().find(|one| one.name() == variant_name(columns[0])).expect("known");
+        let variant = Variant::VARIANTS
+            .iter()
+            .find(|one| one.name() == variant_name(columns[0]))
+            .expect("known");
         let model = Kip966::<ALTER_REQUESTS>::new(*variant, limits).expect("valid");
         let mut states = model.init_states();
         for step in steps.split_whitespace() {
-            let (name, broker) = step.trim_end_matches(')').split_once('(').unwrap_or((step, ""));
+            let (name, broker) = step
+                .trim_end_matches(')')
+                .split_once('(')
+                .unwrap_or((step, ""));
             let name = kebab_case(kind(name));
             let mut next = Vec::new();
             for state in &states {
@@ -202,7 +252,16 @@ fn the_counterexamples_of_the_specification_are_possible() {
             assert!(!next.is_empty(), "{line}: {step} is not possible");
             states = next;
         }
-        let number = model.property_info().iter().position(|property| property.name == violated).expect("a property");
-        assert!(states.iter().any(|state| model.evaluate(state).violated >> number & 1 == 1), "{line}");
+        let number = model
+            .property_info()
+            .iter()
+            .position(|property| property.name == violated)
+            .expect("a property");
+        assert!(
+            states
+                .iter()
+                .any(|state| model.evaluate(state).violated >> number & 1 == 1),
+            "{line}"
+        );
     }
 }

@@ -7,16 +7,16 @@
 use std::collections::{HashSet, VecDeque};
 
 use isrlab_checker::{Compact, Describe};
-use isrlab_models::kip_966::{Action, Kip966, Limits, ALTER_REQUESTS, State, Variant};
+use isrlab_models::kip_966::{ALTER_REQUESTS, Action, Kip966, Limits, State, Variant};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::{
-    Arrivals, BrokerRef, BrokerSpec, ClusterSpec, FaultKind, FaultSpec, LinkEnd, LinkSelector, LinkSpec,
-    LinksSpec, Node, PartitionSpec, PartitionStart, ProducerSpec, RecordedArrival, ReplicationSettings,
-    TopicSpec,
+    Arrivals, BrokerRef, BrokerSpec, ClusterSpec, FaultKind, FaultSpec, LinkEnd, LinkSelector,
+    LinkSpec, LinksSpec, Node, PartitionSpec, PartitionStart, ProducerSpec, RecordedArrival,
+    ReplicationSettings, TopicSpec,
 };
 use isrlab_sim::cluster::{
-    BrokerChange, BrokerChangeKind, TraceEvent, IsrChange, LeaderChange, Observer, RunOptions, Step, StepKind,
-    Truncation,
+    BrokerChange, BrokerChangeKind, IsrChange, LeaderChange, Observer, RunOptions, Step, StepKind,
+    TraceEvent, Truncation,
 };
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::protocol::{Acks, Profile};
@@ -71,22 +71,35 @@ struct Observation {
 
 impl Observation {
     /// Whether the model may take a step on the way to this observation. Messages are not observed.
-    fn may_take(&self, from: &State<ALTER_REQUESTS>, action: &Action, to: &State<ALTER_REQUESTS>) -> bool {
+    fn may_take(
+        &self,
+        from: &State<ALTER_REQUESTS>,
+        action: &Action,
+        to: &State<ALTER_REQUESTS>,
+    ) -> bool {
         let has = |set: u8, broker: u8| set >> broker & 1 == 1;
-        let end = |state: &State<ALTER_REQUESTS>, broker: u8| i64::from(state.broker(broker).log.end()) - 1;
+        let end = |state: &State<ALTER_REQUESTS>, broker: u8| {
+            i64::from(state.broker(broker).log.end()) - 1
+        };
         match *action {
             Action::Write { broker, value } => {
                 value == (from.sent | 1).trailing_ones() as u8
                     && end(to, broker) <= self.snapshot.ends[usize::from(broker)]
             }
             Action::HandleFetchResponse(_) => to.ids().all(|broker| {
-                let (before, after, snapshot) =
-                    (end(from, broker), end(to, broker), self.snapshot.ends[usize::from(broker)]);
+                let (before, after, snapshot) = (
+                    end(from, broker),
+                    end(to, broker),
+                    self.snapshot.ends[usize::from(broker)],
+                );
                 after == before || (before.min(snapshot)..=before.max(snapshot)).contains(&after)
             }),
             // Other fetches can also come later.
             Action::SendFetch { broker, .. } => {
-                let is_fetching = self.view.as_ref().is_some_and(|view| view.follower == Some(broker));
+                let is_fetching = self
+                    .view
+                    .as_ref()
+                    .is_some_and(|view| view.follower == Some(broker));
                 is_fetching || end(from, broker) != self.snapshot.ends[usize::from(broker)]
             }
             Action::Stop { broker, clean, .. } => !clean && !has(self.snapshot.running, broker),
@@ -96,36 +109,52 @@ impl Observation {
             Action::Unfence { broker, .. } => has(self.snapshot.unfenced, broker),
             Action::HandleRegistration { request, .. } => has(self.registered, request.broker),
             Action::HandleAlter { .. } => {
-                to.partition_epoch() == from.partition_epoch() || to.partition().isr.0 == self.snapshot.isr
+                to.partition_epoch() == from.partition_epoch()
+                    || to.partition().isr.0 == self.snapshot.isr
             }
             // Followers never stay behind for `replica.lag.time.max.ms` in these runs.
-            Action::StopWaiting { .. } | Action::SendAlter { .. } | Action::Reassign { .. } => false,
+            Action::StopWaiting { .. } | Action::SendAlter { .. } | Action::Reassign { .. } => {
+                false
+            }
             _ => true,
         }
     }
 
     /// Whether the two are equal, apart from which follower fetched.
     fn has_same_state(&self, other: &Self) -> bool {
-        let known = |view: &Option<LeaderView>| view.clone().map(|view| LeaderView { follower: None, ..view });
+        let known = |view: &Option<LeaderView>| {
+            view.clone().map(|view| LeaderView {
+                follower: None,
+                ..view
+            })
+        };
         self.snapshot == other.snapshot && known(&self.view) == known(&other.view)
     }
 
     fn matches(&self, state: &State<ALTER_REQUESTS>) -> bool {
         let partition = state.partition();
-        let up = state.ids().filter(|&id| state.broker(id).is_up()).fold(0, |up, id| up | 1 << id);
-        let ends = state
+        let up = state
             .ids()
-            .all(|id| i64::from(state.broker(id).log.end()) - 1 == self.snapshot.ends[usize::from(id)]);
+            .filter(|&id| state.broker(id).is_up())
+            .fold(0, |up, id| up | 1 << id);
+        let ends = state.ids().all(|id| {
+            i64::from(state.broker(id).log.end()) - 1 == self.snapshot.ends[usize::from(id)]
+        });
         let snapshot = &self.snapshot;
         ends && i32::from(partition.leader) == snapshot.leader.max(0)
             && i32::from(partition.leader_epoch) - 1 == snapshot.leader_epoch
-            && (partition.isr.0, state.unfenced.0, up) == (snapshot.isr, snapshot.unfenced, snapshot.running)
+            && (partition.isr.0, state.unfenced.0, up)
+                == (snapshot.isr, snapshot.unfenced, snapshot.running)
             && state.last_broker_epoch == snapshot.registrations
             && self.view.as_ref().is_none_or(|view| {
                 let leader = state.broker(view.leader);
                 i64::from(leader.high_watermark) - 1 == view.high_watermark
-                    && (leader.metadata.isr.0, leader.metadata.maximal_isr.0) == (view.isr, view.maximal_isr)
-                    && view.known.iter().all(|&(id, end)| i64::from(leader.peer(id).end) - 1 == end)
+                    && (leader.metadata.isr.0, leader.metadata.maximal_isr.0)
+                        == (view.isr, view.maximal_isr)
+                    && view
+                        .known
+                        .iter()
+                        .all(|&(id, end)| i64::from(leader.peer(id).end) - 1 == end)
             })
     }
 }
@@ -141,11 +170,15 @@ fn find_path(model: &Model, observations: &[(SimTime, Observation)]) -> Result<u
     let (mut passed, mut furthest) = (0, 0);
     while reached.len() < STATES_MAX {
         let Some((state, kinds)) = queues[passed].pop_front() else {
-            let Some(earlier) = passed.checked_sub(1) else { break };
+            let Some(earlier) = passed.checked_sub(1) else {
+                break;
+            };
             passed = earlier;
             continue;
         };
-        let Some((_, next)) = observations.get(passed) else { return Ok(kinds) };
+        let Some((_, next)) = observations.get(passed) else {
+            return Ok(kinds);
+        };
         model.for_each_step(&state, &mut |action, to| {
             if next.may_take(&state, &action, &to) && reached.insert((passed, model.pack(&to))) {
                 queues[passed].push_back((to, kinds | 1 << model.action_kind(&action)));
@@ -157,10 +190,17 @@ fn find_path(model: &Model, observations: &[(SimTime, Observation)]) -> Result<u
             queues[passed].push_back((state, kinds));
         }
     }
-    let (at, Observation { snapshot, view, .. }) = &observations[furthest.min(observations.len() - 1)];
-    let problem =
-        if reached.len() < STATES_MAX { "the model does not allow" } else { "the search gave up at" };
-    Err(format!("{at}: {problem} {snapshot:?} with {view:?} after {:?}", observations[..furthest].last()))
+    let (at, Observation { snapshot, view, .. }) =
+        &observations[furthest.min(observations.len() - 1)];
+    let problem = if reached.len() < STATES_MAX {
+        "the model does not allow"
+    } else {
+        "the search gave up at"
+    };
+    Err(format!(
+        "{at}: {problem} {snapshot:?} with {view:?} after {:?}",
+        observations[..furthest].last()
+    ))
 }
 
 struct Recorder {
@@ -183,17 +223,34 @@ impl Recorder {
             registrations: brokers,
             ends: [0; 5],
         };
-        Recorder { observations: Vec::new(), at: SimTime::ZERO, snapshot, registered: 0, view: None }
+        Recorder {
+            observations: Vec::new(),
+            at: SimTime::ZERO,
+            snapshot,
+            registered: 0,
+            view: None,
+        }
     }
 
     fn end_event(&mut self) {
         let (view, registered) = (self.view.take(), std::mem::take(&mut self.registered));
-        let new = Observation { snapshot: self.snapshot.clone(), registered, view };
+        let new = Observation {
+            snapshot: self.snapshot.clone(),
+            registered,
+            view,
+        };
         // Idle followers fetch again and again. Two of the same fetch are enough to deliver the response to one.
-        let unchanged =
-            self.observations.iter().rev().map(|(_, old)| old).take_while(|old| old.has_same_state(&new));
+        let unchanged = self
+            .observations
+            .iter()
+            .rev()
+            .map(|(_, old)| old)
+            .take_while(|old| old.has_same_state(&new));
         let is_known = match new.view {
-            None => self.observations.last().is_some_and(|(_, last)| last.snapshot == new.snapshot),
+            None => self
+                .observations
+                .last()
+                .is_some_and(|(_, last)| last.snapshot == new.snapshot),
             Some(_) => unchanged.filter(|old| **old == new).count() >= 2,
         };
         if !is_known {
@@ -209,7 +266,8 @@ impl Observer for Recorder {
     }
 
     fn leader_changed(&mut self, change: &LeaderChange) {
-        (self.snapshot.leader, self.snapshot.leader_epoch) = (change.to.unwrap_or(0), change.leader_epoch);
+        (self.snapshot.leader, self.snapshot.leader_epoch) =
+            (change.to.unwrap_or(0), change.leader_epoch);
     }
 
     fn isr_changed(&mut self, change: &IsrChange) {
@@ -238,8 +296,9 @@ impl Observer for Recorder {
 
     fn stepped(&mut self, step: &Step<'_>) {
         let leader = step.leader;
-        let known =
-            leader.follower_slots().map(|slot| (slot as u8 + 1, leader.follower(slot).log_end_offset));
+        let known = leader
+            .follower_slots()
+            .map(|slot| (slot as u8 + 1, leader.follower(slot).log_end_offset));
         self.view = Some(LeaderView {
             leader: leader.slot() as u8 + 1,
             follower: match step.kind {
@@ -281,9 +340,13 @@ impl TestRun {
         let mut replication = ReplicationSettings::of_profile(&profile);
         replication.min_insync_replicas = self.min_isr;
         replication.replica_lag_time_max = SimDuration::from_secs(1_000);
-        let arrivals =
-            self.writes.iter().map(|&at| RecordedArrival { at: SimTime::from_millis(at), records: None });
-        let arrivals = Arrivals::Recorded { arrivals: arrivals.collect() };
+        let arrivals = self.writes.iter().map(|&at| RecordedArrival {
+            at: SimTime::from_millis(at),
+            records: None,
+        });
+        let arrivals = Arrivals::Recorded {
+            arrivals: arrivals.collect(),
+        };
         let mut producer = ProducerSpec::new("producer", 0, arrivals);
         producer.settings.acks = Acks::All;
         // A fetch of the model returns one record. It has no path for two followers that each get several.
@@ -292,14 +355,18 @@ impl TestRun {
         }
         let ids: Vec<i32> = (1..=self.brokers.into()).collect();
         let link = LinkSpec::constant(SimDuration::from_millis(1));
-        let faults = self.faults.iter().enumerate().map(|(number, (at, kind))| FaultSpec {
-            name: format!("fault {number}"),
-            kind: kind.clone(),
-            at: SimTime::from_millis(*at),
-            spread: SimDuration::ZERO,
-            every: None,
-            until: None,
-        });
+        let faults = self
+            .faults
+            .iter()
+            .enumerate()
+            .map(|(number, (at, kind))| FaultSpec {
+                name: format!("fault {number}"),
+                kind: kind.clone(),
+                at: SimTime::from_millis(*at),
+                spread: SimDuration::ZERO,
+                every: None,
+                until: None,
+            });
         ClusterSpec {
             controller_link: LinkSpec::constant(SimDuration::from_millis(1)),
             checks_properties: false,
@@ -318,7 +385,11 @@ impl TestRun {
             }],
             producers: vec![producer],
             consumers: vec![],
-            links: LinksSpec { follower: link, producer: link, overrides: vec![] },
+            links: LinksSpec {
+                follower: link,
+                producer: link,
+                overrides: vec![],
+            },
             faults: faults.collect(),
             lag: Default::default(),
         }
@@ -357,10 +428,14 @@ fn fault(brokers: i32) -> impl Strategy<Value = FaultKind> {
     let restart = || prop::option::of((500u64..25_000).prop_map(SimDuration::from_millis));
     let broker = move || 1..=brokers;
     prop_oneof![
-        (broker(), restart())
-            .prop_map(|(broker, restart_after)| FaultKind::Crash { broker: broker.into(), restart_after }),
-        (broker(), restart())
-            .prop_map(|(broker, restart_after)| FaultKind::DiskLoss { broker: broker.into(), restart_after }),
+        (broker(), restart()).prop_map(|(broker, restart_after)| FaultKind::Crash {
+            broker: broker.into(),
+            restart_after
+        }),
+        (broker(), restart()).prop_map(|(broker, restart_after)| FaultKind::DiskLoss {
+            broker: broker.into(),
+            restart_after
+        }),
         (broker(), length()).prop_map(|(broker, length)| FaultKind::Partition {
             from: vec![Node::Broker(broker)],
             to: vec![Node::Controller],
@@ -368,7 +443,10 @@ fn fault(brokers: i32) -> impl Strategy<Value = FaultKind> {
             length,
         }),
         (broker(), length()).prop_map(|(broker, length)| FaultKind::LinkStall {
-            link: LinkSelector { client: Some(LinkEnd::Broker(broker)), broker: None },
+            link: LinkSelector {
+                client: Some(LinkEnd::Broker(broker)),
+                broker: None
+            },
             length,
         }),
     ]
@@ -378,12 +456,18 @@ fn fault(brokers: i32) -> impl Strategy<Value = FaultKind> {
 /// no such heartbeats.
 fn dies_while_partitioned(faults: &[(u64, FaultKind)]) -> bool {
     faults.iter().any(|(from, cut)| match cut {
-        FaultKind::Partition { from: nodes, length, .. } => faults.iter().any(|(at, fault)| {
+        FaultKind::Partition {
+            from: nodes,
+            length,
+            ..
+        } => faults.iter().any(|(at, fault)| {
             let broker = match fault {
                 FaultKind::Crash { broker, .. } | FaultKind::DiskLoss { broker, .. } => *broker,
                 _ => return false,
             };
-            nodes.iter().any(|node| matches!(node, Node::Broker(id) if BrokerRef::Id(*id) == broker))
+            nodes
+                .iter()
+                .any(|node| matches!(node, Node::Broker(id) if BrokerRef::Id(*id) == broker))
                 && (*from..from + length.as_millis()).contains(at)
         }),
         _ => false,
@@ -397,7 +481,9 @@ fn test_run(brokers: u8) -> impl Strategy<Value = TestRun> {
             writes
         });
         let faults = prop::collection::vec((2_000u64..60_000, fault(brokers.into())), 1..3)
-            .prop_filter("a process that dies can reach the controller", |faults| !dies_while_partitioned(faults));
+            .prop_filter("a process that dies can reach the controller", |faults| {
+                !dies_while_partitioned(faults)
+            });
         (writes, faults, any::<u64>()).prop_map(move |(writes, faults, seed)| TestRun {
             brokers,
             min_isr,
@@ -432,14 +518,33 @@ fn a_crash_and_the_fencing_that_follows_are_two_steps() {
         brokers: 2,
         min_isr: 2,
         writes: vec![1_000, 45_000],
-        faults: vec![(10_000, FaultKind::DiskLoss { broker: 1.into(), restart_after })],
+        faults: vec![(
+            10_000,
+            FaultKind::DiskLoss {
+                broker: 1.into(),
+                restart_after,
+            },
+        )],
         seed: 1,
     };
-    let (followed, taken) = run.follow("kafka-4.4").unwrap_or_else(|problem| panic!("{problem}"));
+    let (followed, taken) = run
+        .follow("kafka-4.4")
+        .unwrap_or_else(|problem| panic!("{problem}"));
     assert!(followed.observations.len() > 10);
-    assert_eq!((followed.snapshot.leader, followed.snapshot.isr), (2, 0b110));
+    assert_eq!(
+        (followed.snapshot.leader, followed.snapshot.isr),
+        (2, 0b110)
+    );
     assert_eq!(followed.snapshot.ends[1..3], [2, 2]);
-    let kinds = ["wipe", "fence", "start", "handle-registration", "unfence", "handle-alter", "write"];
+    let kinds = [
+        "wipe",
+        "fence",
+        "start",
+        "handle-registration",
+        "unfence",
+        "handle-alter",
+        "write",
+    ];
     for kind in kinds {
         assert!(has_kind(taken, kind), "{kind}");
     }
@@ -448,7 +553,10 @@ fn a_crash_and_the_fencing_that_follows_are_two_steps() {
 /// Before KIP-966 the last member stays in the ISR when it stops.
 #[test]
 fn a_run_of_another_version_does_not_conform() {
-    let crash = |broker: i32| FaultKind::Crash { broker: broker.into(), restart_after: None };
+    let crash = |broker: i32| FaultKind::Crash {
+        broker: broker.into(),
+        restart_after: None,
+    };
     let run = TestRun {
         brokers: 2,
         min_isr: 2,
@@ -458,7 +566,10 @@ fn a_run_of_another_version_does_not_conform() {
     };
     assert!(run.follow("kafka-4.4").is_ok());
     let problem = run.follow("kafka-3.9").err().expect("another ISR");
-    assert!(problem.contains("the model does not allow Snapshot { leader: 0"), "{problem}");
+    assert!(
+        problem.contains("the model does not allow Snapshot { leader: 0"),
+        "{problem}"
+    );
 }
 
 /// Broker 3 is fenced, and the high watermark passes it. It is unfenced before it fetches again.
@@ -466,17 +577,38 @@ fn a_run_of_another_version_does_not_conform() {
 fn a_follower_behind_the_high_watermark_can_hold_it_back() {
     let length = SimDuration::from_secs(20);
     let (from, to) = (vec![Node::Broker(3)], vec![Node::Controller]);
-    let link = LinkSelector { client: Some(LinkEnd::Broker(3)), broker: None };
+    let link = LinkSelector {
+        client: Some(LinkEnd::Broker(3)),
+        broker: None,
+    };
     let faults = vec![
-        (14_000, FaultKind::Partition { from, to, both_ways: true, length }),
+        (
+            14_000,
+            FaultKind::Partition {
+                from,
+                to,
+                both_ways: true,
+                length,
+            },
+        ),
         (25_000, FaultKind::LinkStall { link, length }),
     ];
-    let run = TestRun { brokers: 3, min_isr: 2, writes: vec![22_000, 28_000, 40_000], faults, seed: 1 };
-    let (_, taken) = run.follow("kafka-4.4").unwrap_or_else(|problem| panic!("{problem}"));
+    let run = TestRun {
+        brokers: 3,
+        min_isr: 2,
+        writes: vec![22_000, 28_000, 40_000],
+        faults,
+        seed: 1,
+    };
+    let (_, taken) = run
+        .follow("kafka-4.4")
+        .unwrap_or_else(|problem| panic!("{problem}"));
     assert!(has_kind(taken, "keep-waiting"));
 }
 
 fn has_kind(kinds: u32, kind: &str) -> bool {
-    let number = <Action as strum::VariantNames>::VARIANTS.iter().position(|name| *name == kind);
+    let number = <Action as strum::VariantNames>::VARIANTS
+        .iter()
+        .position(|name| *name == kind);
     kinds >> number.expect("a kind") & 1 == 1
 }

@@ -2,16 +2,22 @@
 
 use std::collections::BTreeSet;
 
-use isrlab_models::check::table;
 use isrlab_checker::{Engine, Options, Verdict, check};
+use isrlab_models::check::table;
 use isrlab_models::mirror_lag::{MirrorConstants, MirrorLag, MirrorRule};
 use isrlab_models::share_lag::{ShareConstants, ShareLag, ShareVariant};
 
 /// Returns the properties that this model is expected to violate.
 fn violated(model: &str) -> BTreeSet<String> {
-    let rows: Vec<_> = table().into_iter().filter(|row| row.model == model).collect();
+    let rows: Vec<_> = table()
+        .into_iter()
+        .filter(|row| row.model == model)
+        .collect();
     assert!(!rows.is_empty(), "{model}");
-    rows.into_iter().filter(|row| row.verdict == Verdict::Violated).map(|row| row.property).collect()
+    rows.into_iter()
+        .filter(|row| row.verdict == Verdict::Violated)
+        .map(|row| row.property)
+        .collect()
 }
 
 fn names(names: &[&str]) -> BTreeSet<String> {
@@ -22,13 +28,27 @@ fn names(names: &[&str]) -> BTreeSet<String> {
 #[test]
 fn the_corrected_rule_is_only_stale() {
     let stale = names(&["never-below-now", "staleness-below-bound"]);
-    assert_eq!(violated("mirror-lag jira-corrected, 3 source offsets"), stale);
-    assert!(violated("mirror-lag jira, 3 source offsets").contains("quiet-ends-true"), "it ends at 1");
-    assert!(violated("mirror-lag last-polled, 3 source offsets").contains("staleness-within-bound"));
+    assert_eq!(
+        violated("mirror-lag jira-corrected, 3 source offsets"),
+        stale
+    );
+    assert!(
+        violated("mirror-lag jira, 3 source offsets").contains("quiet-ends-true"),
+        "it ends at 1"
+    );
+    assert!(
+        violated("mirror-lag last-polled, 3 source offsets").contains("staleness-within-bound")
+    );
     assert!(violated("mirror-lag end-offsets, 3 source offsets").contains("never-negative"));
-    assert!(violated("mirror-lag jira, 3 source offsets, 1 source recreation").contains("never-negative"));
+    assert!(
+        violated("mirror-lag jira, 3 source offsets, 1 source recreation")
+            .contains("never-negative")
+    );
     for rule in MirrorRule::ALL {
-        let model = format!("mirror-lag {}, 3 source offsets, callbacks in any order", rule.name());
+        let model = format!(
+            "mirror-lag {}, 3 source offsets, callbacks in any order",
+            rule.name()
+        );
         assert!(violated(&model).contains("lro-never-back"), "{model}");
     }
 }
@@ -47,7 +67,13 @@ fn the_share_lag_rises_only_after_a_failed_write() {
     .into_iter()
     .filter(|bound| of(bound).contains("quiet-does-not-rise"))
     .collect();
-    assert_eq!(rises, ["2 records, 1 failed write", "2 records, 1 lost write response"]);
+    assert_eq!(
+        rises,
+        [
+            "2 records, 1 failed write",
+            "2 records, 1 lost write response"
+        ]
+    );
     assert_eq!(of("2 records"), names(&["count-never-falls"]));
 }
 
@@ -59,7 +85,8 @@ fn each_defect_has_a_counterexample() {
         with.difference(&without).cloned().collect::<BTreeSet<_>>()
     };
     assert!(
-        extra("start-offset-moves-back", "2 records, 1 log start move").contains("start-offset-never-back")
+        extra("start-offset-moves-back", "2 records, 1 log start move")
+            .contains("start-offset-never-back")
     );
     assert!(extra("loses-acquired", "2 records, 1 fail-over").contains("no-record-lost"));
     assert!(extra("no-fencing", "2 records, 1 fail-over").contains("never-understated"));
@@ -68,20 +95,51 @@ fn each_defect_has_a_counterexample() {
 
 #[test]
 fn both_engines_agree() {
-    let stateright = Options { engine: Engine::Stateright, ..Options::default() };
-    let mirror = MirrorConstants { gaps: 1, restarts: 1, ..MirrorConstants::plain(2) };
+    let stateright = Options {
+        engine: Engine::Stateright,
+        ..Options::default()
+    };
+    let mirror = MirrorConstants {
+        gaps: 1,
+        restarts: 1,
+        ..MirrorConstants::plain(2)
+    };
     let mirror = MirrorLag::new(MirrorRule::ALL[1], mirror).unwrap();
-    let share = ShareConstants { failovers: 1, log_moves: 1, ..ShareConstants::plain(1) };
+    let share = ShareConstants {
+        failovers: 1,
+        log_moves: 1,
+        ..ShareConstants::plain(1)
+    };
     let share = ShareLag::new(ShareVariant::Kip1226, share).unwrap();
     let pairs = [
-        (check(&mirror, &Options::default(), &mut |_| ()), check(&mirror, &stateright, &mut |_| ())),
-        (check(&share, &Options::default(), &mut |_| ()), check(&share, &stateright, &mut |_| ())),
+        (
+            check(&mirror, &Options::default(), &mut |_| ()),
+            check(&mirror, &stateright, &mut |_| ()),
+        ),
+        (
+            check(&share, &Options::default(), &mut |_| ()),
+            check(&share, &stateright, &mut |_| ()),
+        ),
     ];
     for (fast, reference) in pairs {
-        assert_eq!(fast.distinct_states, reference.distinct_states, "{}", fast.model);
+        assert_eq!(
+            fast.distinct_states, reference.distinct_states,
+            "{}",
+            fast.model
+        );
         for (a, b) in fast.properties.iter().zip(&reference.properties) {
-            assert_eq!((a.verdict, a.premise_states), (b.verdict, b.premise_states), "{}", a.name);
-            assert_eq!(a.counterexample_states(), b.counterexample_states(), "{}", a.name);
+            assert_eq!(
+                (a.verdict, a.premise_states),
+                (b.verdict, b.premise_states),
+                "{}",
+                a.name
+            );
+            assert_eq!(
+                a.counterexample_states(),
+                b.counterexample_states(),
+                "{}",
+                a.name
+            );
         }
     }
 }

@@ -8,10 +8,17 @@ use isrlab_sim::protocol::FollowerTruncation;
 /// divergence, committed is forever.
 fn lengths(rules: Rules) -> [Option<usize>; 4] {
     let model = Replication::<u64>::with_rules("ablation", rules, Constants::new(3, 2, 2, 2), true);
-    let options = Options { symmetry: true, ..Options::default() };
+    let options = Options {
+        symmetry: true,
+        ..Options::default()
+    };
     let report = check(&model.expect("fits"), &options, &mut |_| ());
     assert!(report.is_complete());
-    let lengths: Vec<_> = report.properties.iter().map(|property| property.counterexample_states()).collect();
+    let lengths: Vec<_> = report
+        .properties
+        .iter()
+        .map(|property| property.counterexample_states())
+        .collect();
     lengths.try_into().expect("four properties")
 }
 
@@ -21,17 +28,62 @@ fn each_rule_of_kip_320_is_needed() {
     let all = Variant::Kip320.rules();
     assert_eq!(lengths(all), [None; 4]);
     let without = [
-        (Rules { fetch: Fencing::None, ..all }, [Some(13), None, None, None]),
-        (Rules { high_watermark: Fencing::None, ..all }, [Some(13), Some(13), None, None]),
-        (Rules { isr: Fencing::None, ..all }, [Some(15), Some(15), None, None]),
-        (Rules { expand_waits_for_own_epoch: false, ..all }, [Some(14), Some(12), Some(18), Some(14)]),
-        (Rules { truncate_when: TruncateWhen::BecomingFollower, ..all }, [Some(14), Some(14), None, None]),
-        (Rules { truncate_when: TruncateWhen::Fetching, ..all }, [Some(10), Some(10), Some(14), Some(12)]),
         (
-            Rules { truncation: FollowerTruncation::ToHighWatermark, ..all },
+            Rules {
+                fetch: Fencing::None,
+                ..all
+            },
+            [Some(13), None, None, None],
+        ),
+        (
+            Rules {
+                high_watermark: Fencing::None,
+                ..all
+            },
+            [Some(13), Some(13), None, None],
+        ),
+        (
+            Rules {
+                isr: Fencing::None,
+                ..all
+            },
+            [Some(15), Some(15), None, None],
+        ),
+        (
+            Rules {
+                expand_waits_for_own_epoch: false,
+                ..all
+            },
+            [Some(14), Some(12), Some(18), Some(14)],
+        ),
+        (
+            Rules {
+                truncate_when: TruncateWhen::BecomingFollower,
+                ..all
+            },
+            [Some(14), Some(14), None, None],
+        ),
+        (
+            Rules {
+                truncate_when: TruncateWhen::Fetching,
+                ..all
+            },
+            [Some(10), Some(10), Some(14), Some(12)],
+        ),
+        (
+            Rules {
+                truncation: FollowerTruncation::ToHighWatermark,
+                ..all
+            },
             [Some(12), Some(12), Some(17), Some(14)],
         ),
-        (Rules { truncation: FollowerTruncation::EpochEnd, ..all }, [Some(14), Some(14), None, None]),
+        (
+            Rules {
+                truncation: FollowerTruncation::EpochEnd,
+                ..all
+            },
+            [Some(14), Some(14), None, None],
+        ),
     ];
     for (rules, expected) in without {
         assert_eq!(lengths(rules), expected, "{rules:?}");
@@ -43,11 +95,26 @@ fn each_rule_of_kip_320_is_needed() {
 fn no_rule_of_kip_320_alone_fixes_kip_279() {
     let before = Variant::Kip279.rules();
     let with = [
-        Rules { fetch: Fencing::LeaderEpoch, ..before },
-        Rules { high_watermark: Fencing::LeaderEpoch, ..before },
-        Rules { isr: Fencing::LeaderEpoch, ..before },
-        Rules { expand_waits_for_own_epoch: true, ..before },
-        Rules { truncate_when: TruncateWhen::BecomingFollowerOfSameEpoch, ..before },
+        Rules {
+            fetch: Fencing::LeaderEpoch,
+            ..before
+        },
+        Rules {
+            high_watermark: Fencing::LeaderEpoch,
+            ..before
+        },
+        Rules {
+            isr: Fencing::LeaderEpoch,
+            ..before
+        },
+        Rules {
+            expand_waits_for_own_epoch: true,
+            ..before
+        },
+        Rules {
+            truncate_when: TruncateWhen::BecomingFollowerOfSameEpoch,
+            ..before
+        },
     ];
     for rules in with {
         let [weak, strong, ..] = lengths(rules);

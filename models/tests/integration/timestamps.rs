@@ -4,14 +4,25 @@ use isrlab_checker::{Options, Report, Verdict, check};
 use isrlab_models::timestamps::{TimestampConstants, TimestampVariant, Timestamps};
 
 fn report(variant: &str, constants: TimestampConstants) -> Report {
-    let variant = TimestampVariant::ALL.into_iter().find(|known| known.name == variant).expect("a variant");
-    check(&Timestamps::new(variant, constants).expect("within range"), &Options::default(), &mut |_| {})
+    let variant = TimestampVariant::ALL
+        .into_iter()
+        .find(|known| known.name == variant)
+        .expect("a variant");
+    check(
+        &Timestamps::new(variant, constants).expect("within range"),
+        &Options::default(),
+        &mut |_| {},
+    )
 }
 
 #[test]
 fn a_counterexample_names_the_clocks_and_the_timestamps() {
     let report = report("append-2024", TimestampConstants::new(2, 2, 1));
-    let property = report.properties.iter().find(|property| property.name == "append-time-rises").unwrap();
+    let property = report
+        .properties
+        .iter()
+        .find(|property| property.name == "append-time-rises")
+        .unwrap();
     assert_eq!(property.verdict, Verdict::Violated);
     let text = serde_json::to_string(property.counterexample.as_ref().unwrap()).unwrap();
     for part in [

@@ -1,38 +1,72 @@
 //! Tests that counterexamples are paths of the model, have a conclusion, and serialize correctly.
 
-use crate::grid::Grid;
-use isrlab_models::async_isr::{AsyncIsr, AsyncIsrConstants, AsyncIsrVariant};
-use isrlab_checker::{Compact, Engine, Options, check};
-use isrlab_models::replication::{Constants, Replication, STRONG_ISR, Variant};
 use isrlab_checker::trace::{Change, Trace, itf};
+use isrlab_checker::{Compact, Engine, Options, check};
+use isrlab_models::async_isr::{AsyncIsr, AsyncIsrConstants, AsyncIsrVariant};
+use isrlab_models::replication::{Constants, Replication, STRONG_ISR, Variant};
+
+use crate::grid::Grid;
 
 fn counterexamples<M: Compact>(model: &M, options: &Options) -> Vec<Trace> {
     let report = check(model, options, &mut |_| ());
-    report.properties.into_iter().filter_map(|property| property.counterexample).collect()
+    report
+        .properties
+        .into_iter()
+        .filter_map(|property| property.counterexample)
+        .collect()
 }
 
 /// Follows a trace from the initial state by its labels and variables alone.
 fn assert_is_a_path<M: Compact>(model: &M, trace: &Trace) {
-    let first = model.init_states().into_iter().find(|s| model.variables(s) == trace.steps[0].state);
+    let first = model
+        .init_states()
+        .into_iter()
+        .find(|s| model.variables(s) == trace.steps[0].state);
     let mut state = first.expect("the first step is an initial state");
     for step in &trace.steps[1..] {
         let before = state;
         let mut steps = model.next_steps(&before).into_iter();
         let next = steps.find(|(action, next)| {
-            model.action_label(&before, action) == step.action && model.variables(next) == step.state
+            model.action_label(&before, action) == step.action
+                && model.variables(next) == step.state
         });
-        state = next.unwrap_or_else(|| panic!("no such step: {}", step.action)).1;
-        assert_eq!(step.changed, Change::between(&model.variables(&before), &step.state));
-        assert!(!step.changed.is_empty(), "a shortest path has no idle steps");
+        state = next
+            .unwrap_or_else(|| panic!("no such step: {}", step.action))
+            .1;
+        assert_eq!(
+            step.changed,
+            Change::between(&model.variables(&before), &step.state)
+        );
+        assert!(
+            !step.changed.is_empty(),
+            "a shortest path has no idle steps"
+        );
     }
     let results = model.evaluate(&state);
-    let property =
-        model.property_info().iter().position(|property| property.name == trace.violated.name).expect("a property");
-    assert_eq!(results.violated >> property & 1, 1, "the last state violates the property");
+    let property = model
+        .property_info()
+        .iter()
+        .position(|property| property.name == trace.violated.name)
+        .expect("a property");
+    assert_eq!(
+        results.violated >> property & 1,
+        1,
+        "the last state violates the property"
+    );
     let violated_at = |step: usize| trace.steps[step].properties[property].holds;
-    assert!((0..trace.steps.len() - 1).all(violated_at), "only the last state violates the property");
+    assert!(
+        (0..trace.steps.len() - 1).all(violated_at),
+        "only the last state violates the property"
+    );
     assert!(trace.conclusion.len() >= 2, "{:?}", trace.conclusion);
-    assert!(trace.conclusion.iter().all(|sentence| sentence.ends_with('.')), "{:?}", trace.conclusion);
+    assert!(
+        trace
+            .conclusion
+            .iter()
+            .all(|sentence| sentence.ends_with('.')),
+        "{:?}",
+        trace.conclusion
+    );
 }
 
 #[test]
@@ -42,7 +76,11 @@ fn counterexamples_are_shortest_paths_of_the_model_in_both_engines_with_and_with
         let model = Replication::<u64>::new(variant, constants, true).expect("fits");
         for engine in [Engine::Fast, Engine::Stateright] {
             for symmetry in [false, true] {
-                let options = Options { engine, symmetry, ..Options::default() };
+                let options = Options {
+                    engine,
+                    symmetry,
+                    ..Options::default()
+                };
                 for trace in counterexamples(&model, &options) {
                     assert_is_a_path(&model, &trace);
                 }
@@ -55,8 +93,12 @@ fn counterexamples_are_shortest_paths_of_the_model_in_both_engines_with_and_with
 #[ignore = "a large search: .ci/full searches"]
 fn counterexamples_of_three_replicas_are_paths_of_the_model() {
     for variant in Variant::ALL {
-        let model = Replication::<u64>::new(variant, Constants::new(3, 2, 2, 2), true).expect("fits");
-        let options = Options { symmetry: true, ..Options::default() };
+        let model =
+            Replication::<u64>::new(variant, Constants::new(3, 2, 2, 2), true).expect("fits");
+        let options = Options {
+            symmetry: true,
+            ..Options::default()
+        };
         for trace in counterexamples(&model, &options) {
             assert_is_a_path(&model, &trace);
         }
@@ -65,7 +107,11 @@ fn counterexamples_of_three_replicas_are_paths_of_the_model() {
 
 #[test]
 fn a_shrink_without_waiting_loses_a_record_of_an_electable_follower() {
-    let model = AsyncIsr::new(AsyncIsrVariant::ShrinkImmediately, AsyncIsrConstants::new(2, 2, 2)).expect("valid");
+    let model = AsyncIsr::new(
+        AsyncIsrVariant::ShrinkImmediately,
+        AsyncIsrConstants::new(2, 2, 2),
+    )
+    .expect("valid");
     let traces = counterexamples(&model, &Options::default());
     assert_is_a_path(&model, &traces[0]);
     assert_eq!(
@@ -81,17 +127,30 @@ fn a_shrink_without_waiting_loses_a_record_of_an_electable_follower() {
 
 #[test]
 fn every_state_names_the_same_variables() {
-    let model = Replication::<u64>::new(Variant::Kip101, Constants::new(2, 2, 2, 2), true).expect("fits");
+    let model =
+        Replication::<u64>::new(Variant::Kip101, Constants::new(2, 2, 2, 2), true).expect("fits");
     for trace in counterexamples(&model, &Options::default()) {
-        let names = |step: usize| trace.steps[step].state.iter().map(|v| &v.name).collect::<Vec<_>>();
+        let names = |step: usize| {
+            trace.steps[step]
+                .state
+                .iter()
+                .map(|v| &v.name)
+                .collect::<Vec<_>>()
+        };
         assert!((1..trace.steps.len()).all(|step| names(step) == names(0)));
     }
 }
 
 fn grid_trace() -> Trace {
-    let grid = Grid { near: 2, ..Grid::new(3) };
+    let grid = Grid {
+        near: 2,
+        ..Grid::new(3)
+    };
     let report = check(&grid, &Options::default(), &mut |_| ());
-    report.properties[0].counterexample.clone().expect("violated")
+    report.properties[0]
+        .counterexample
+        .clone()
+        .expect("violated")
 }
 
 #[test]
@@ -107,32 +166,57 @@ fn json_holds_every_step_with_the_whole_state() {
 
 #[test]
 fn itf_names_its_variables_and_marks_its_types() {
-    let model = Replication::<u64>::new(Variant::Kip101, Constants::new(2, 2, 2, 2), false).expect("fits");
+    let model =
+        Replication::<u64>::new(Variant::Kip101, Constants::new(2, 2, 2, 2), false).expect("fits");
     let report = check(&model, &Options::default(), &mut |_| ());
-    let trace = report.property(STRONG_ISR).and_then(|property| property.counterexample.clone()).expect("violated");
+    let trace = report
+        .property(STRONG_ISR)
+        .and_then(|property| property.counterexample.clone())
+        .expect("violated");
     let value: serde_json::Value = serde_json::from_str(&itf::render(&trace)).expect("JSON");
     assert_eq!(value["#meta"]["format"], "ITF");
     let states = value["states"].as_array().expect("states");
     assert_eq!(states.len(), trace.steps.len());
     let vars = value["vars"].as_array().expect("vars");
     for state in states {
-        let names: Vec<_> = state.as_object().expect("a record").keys().filter(|k| *k != "#meta").collect();
+        let names: Vec<_> = state
+            .as_object()
+            .expect("a record")
+            .keys()
+            .filter(|k| *k != "#meta")
+            .collect();
         assert_eq!(names.len(), vars.len());
-        assert!(vars.iter().all(|var| state.get(var.as_str().expect("a name")).is_some()));
+        assert!(
+            vars.iter()
+                .all(|var| state.get(var.as_str().expect("a name")).is_some())
+        );
     }
     assert_eq!(states[0]["quorum_leader_epoch"]["#bigint"], "-1");
     assert_eq!(states[0]["quorum_ISR"]["#set"][1]["#bigint"], "2");
-    assert!(states[0]["replica_1_log"].as_array().is_some_and(Vec::is_empty));
+    assert!(
+        states[0]["replica_1_log"]
+            .as_array()
+            .is_some_and(Vec::is_empty)
+    );
 }
 
 #[test]
 fn a_message_has_a_sender_and_a_receiver_among_the_participants() {
-    let model = Replication::<u64>::new(Variant::Kip101, Constants::new(2, 2, 2, 2), false).expect("fits");
+    let model =
+        Replication::<u64>::new(Variant::Kip101, Constants::new(2, 2, 2, 2), false).expect("fits");
     let trace = counterexamples(&model, &Options::default()).remove(0);
-    assert_eq!(trace.participants, ["producer", "controller", "replica 1", "replica 2"]);
+    assert_eq!(
+        trace.participants,
+        ["producer", "controller", "replica 1", "replica 2"]
+    );
     for step in &trace.steps[1..] {
-        let message = step.message.as_ref().expect("every action of this model is a message");
-        assert!(trace.participants.contains(&message.from) && trace.participants.contains(&message.to));
+        let message = step
+            .message
+            .as_ref()
+            .expect("every action of this model is a message");
+        assert!(
+            trace.participants.contains(&message.from) && trace.participants.contains(&message.to)
+        );
         let by_producer = step.kind.as_deref() == Some("write");
         assert_eq!(message.from == "producer", by_producer, "{}", step.action);
     }

@@ -1,15 +1,16 @@
 //! Explains an event with a chain of causes that leads back to a fault. Times are nanoseconds.
 
-use super::{PartitionEvent, describe_outage, kafka_errors, leader_at};
-use crate::ms;
 use isrlab_reports::human::{count, duration, plural, time};
-use isrlab_reports::layout::Layout;
 use isrlab_reports::recording::{BrokerEvent, Burst, Change, PartitionRecording, RunRecording};
+use isrlab_runner::layout::Layout;
 use isrlab_sim::cluster::spec::{BrokerRef, FaultKind, LinkEnd, Node};
 use isrlab_sim::cluster::{ClusterSpec, Unavailability};
 use isrlab_sim::history::Loss;
 use isrlab_sim::protocol::controller::ControllerRules;
 use isrlab_sim::protocol::{IsrCriterion, ProduceError};
+
+use super::{PartitionEvent, describe_outage, kafka_errors, leader_at};
+use crate::ms;
 
 pub struct Causes<'a> {
     pub spec: &'a ClusterSpec,
@@ -25,21 +26,42 @@ fn because(immediate: impl Into<String>, earlier: impl IntoIterator<Item = Strin
 
 impl Causes<'_> {
     pub fn of_loss(&self, loss: &Loss) -> Vec<String> {
-        let election = loss.leader.map(|_| self.of_last_election(loss.at.as_nanos(), loss.partition));
+        let election = loss
+            .leader
+            .map(|_| self.of_last_election(loss.at.as_nanos(), loss.partition));
         because(loss.cause.describe().1, election.into_iter().flatten())
     }
 
     /// Explains why the first batch of a burst failed.
     pub fn of_burst(&self, burst: &Burst) -> Vec<String> {
-        let &Burst { partition, created_ns, from_ns: at, error, .. } = burst;
-        let PartitionRecording { timeline, stale_leaders, .. } = self.partitions[partition];
+        let &Burst {
+            partition,
+            created_ns,
+            from_ns: at,
+            error,
+            ..
+        } = burst;
+        let PartitionRecording {
+            timeline,
+            stale_leaders,
+            ..
+        } = self.partitions[partition];
         let overlap = |from: u64, until: u64| until.min(at).checked_sub(from.max(created_ns));
-        let outages = timeline.unwritable.iter().filter(|&&(from, until, _)| overlap(from, until).is_some());
-        let is_under_min = error.is_some_and(|name| name.starts_with(ProduceError::NotEnoughReplicas.name()));
+        let outages = timeline
+            .unwritable
+            .iter()
+            .filter(|&&(from, until, _)| overlap(from, until).is_some());
+        let is_under_min =
+            error.is_some_and(|name| name.starts_with(ProduceError::NotEnoughReplicas.name()));
         let outage = outages.max_by_key(|&&(from, until, reason)| {
-            (is_under_min && reason == Unavailability::UnderMinIsr, overlap(from, until))
+            (
+                is_under_min && reason == Unavailability::UnderMinIsr,
+                overlap(from, until),
+            )
         });
-        let stale = stale_leaders.iter().find(|&&(from, until, _)| overlap(from, until).is_some());
+        let stale = stale_leaders
+            .iter()
+            .find(|&&(from, until, _)| overlap(from, until).is_some());
         let stopped = self.latest(at, None, &["stopped"]);
         let earlier = match (stale, outage) {
             _ if error == Some(ProduceError::NetworkException.name())
@@ -57,9 +79,19 @@ impl Causes<'_> {
             (_, Some(&(from, _, reason))) => {
                 let leader = leader_at(timeline, from);
                 let (name, outage) = (&self.layout.partitions[partition], describe_outage(reason));
-                let causes =
-                    self.of_partition(from, &PartitionEvent::OutageBegan { reason, leader }, Some(partition), None);
-                because(format!("Producers could not write to {name} from {} on: {outage}.", time(ms(from))), causes)
+                let causes = self.of_partition(
+                    from,
+                    &PartitionEvent::OutageBegan { reason, leader },
+                    Some(partition),
+                    None,
+                );
+                because(
+                    format!(
+                        "Producers could not write to {name} from {} on: {outage}.",
+                        time(ms(from))
+                    ),
+                    causes,
+                )
             }
             _ => self.of_replicas(at, partition),
         };
@@ -73,14 +105,28 @@ impl Causes<'_> {
             return self.of_replicas(at, partition);
         };
         let leader = to.map_or("No broker".to_owned(), |to| format!("Broker {to}"));
-        let sentence = format!("{leader} has led {} since {}.", self.layout.partitions[partition], time(ms(since)));
-        because(sentence, self.of_partition(since, &PartitionEvent::LeaderChanged { from, to }, Some(partition), None))
+        let sentence = format!(
+            "{leader} has led {} since {}.",
+            self.layout.partitions[partition],
+            time(ms(since))
+        );
+        because(
+            sentence,
+            self.of_partition(
+                since,
+                &PartitionEvent::LeaderChanged { from, to },
+                Some(partition),
+                None,
+            ),
+        )
     }
 
     /// Explains each unresponsive broker that has a replica of the partition.
     fn of_replicas(&self, at: u64, partition: usize) -> Vec<String> {
         let brokers = self.layout.partitions[partition].brokers.iter();
-        let mut causes: Vec<String> = brokers.flat_map(|&broker| self.of_unresponsive(at, broker)).collect();
+        let mut causes: Vec<String> = brokers
+            .flat_map(|&broker| self.of_unresponsive(at, broker))
+            .collect();
         causes.dedup();
         causes
     }
@@ -90,18 +136,24 @@ impl Causes<'_> {
         let affects = |kind: &FaultKind| match kind {
             FaultKind::LinkStall { link, .. }
             | FaultKind::LinkDelay { link, .. }
-            | FaultKind::LinkLoss { link, .. } => {
-                link.client.as_ref().is_none_or(|client| *client == LinkEnd::Broker(broker))
-            }
-            FaultKind::Partition { from, to, .. } => {
-                from.iter().chain(to).any(|node| *node == Node::Broker(broker))
-            }
+            | FaultKind::LinkLoss { link, .. } => link
+                .client
+                .as_ref()
+                .is_none_or(|client| *client == LinkEnd::Broker(broker)),
+            FaultKind::Partition { from, to, .. } => from
+                .iter()
+                .chain(to)
+                .any(|node| *node == Node::Broker(broker)),
             kind => !matches!(kind.broker(), Some(BrokerRef::Id(id)) if id != broker),
         };
         let faults = self.run.faults.iter().zip(&self.spec.faults);
         faults
             .filter(|(fault, spec)| {
-                fault.windows.iter().any(|&(from, until)| is_relevant(from, until)) && affects(&spec.kind)
+                fault
+                    .windows
+                    .iter()
+                    .any(|&(from, until)| is_relevant(from, until))
+                    && affects(&spec.kind)
             })
             .map(|(fault, _)| format!("The scenario has a fault at this time: \"{}\".", fault.name))
             .collect()
@@ -113,22 +165,41 @@ impl Causes<'_> {
 
     /// Returns the latest broker event up to `at` that is one of `changes`, and optionally of one broker.
     fn latest(&self, at: u64, of: Option<i32>, changes: &[&str]) -> Option<BrokerEvent> {
-        self.run.broker_events.iter().copied().rfind(|&(since, broker, change)| {
-            since <= at && of.is_none_or(|id| id == broker) && changes.contains(&change)
-        })
+        self.run
+            .broker_events
+            .iter()
+            .copied()
+            .rfind(|&(since, broker, change)| {
+                since <= at && of.is_none_or(|id| id == broker) && changes.contains(&change)
+            })
     }
 
     /// Returns the start of the broker's controlled shutdown, unless it has restarted since.
     fn shutdown_start(&self, at: u64, broker: i32) -> Option<u64> {
-        let latest = |change| self.latest(at, Some(broker), &[change]).map_or(0, |(since, ..)| since);
+        let latest = |change| {
+            self.latest(at, Some(broker), &[change])
+                .map_or(0, |(since, ..)| since)
+        };
         let (started, announced) = (latest("started"), latest("shutting-down"));
-        let faults = self.run.faults.iter().zip(&self.spec.faults).flat_map(|(fault, spec)| {
-            fault.windows.iter().map(|&(from, _)| from).filter(|&from| match spec.kind {
-                FaultKind::Shutdown { broker: BrokerRef::Id(id), .. } => id == broker,
-                FaultKind::Shutdown { .. } => from <= announced,
-                _ => false,
-            })
-        });
+        let faults = self
+            .run
+            .faults
+            .iter()
+            .zip(&self.spec.faults)
+            .flat_map(|(fault, spec)| {
+                fault
+                    .windows
+                    .iter()
+                    .map(|&(from, _)| from)
+                    .filter(|&from| match spec.kind {
+                        FaultKind::Shutdown {
+                            broker: BrokerRef::Id(id),
+                            ..
+                        } => id == broker,
+                        FaultKind::Shutdown { .. } => from <= announced,
+                        _ => false,
+                    })
+            });
         faults.filter(|from| (started..=at).contains(from)).max()
     }
 
@@ -143,7 +214,11 @@ impl Causes<'_> {
 
     /// Explains why the controller elected the broker `to`.
     fn eligibility(&self, at: u64, partition: usize, to: i32) -> String {
-        let replica = self.partitions[partition].samples.replicas.iter().find(|replica| replica.broker == to);
+        let replica = self.partitions[partition]
+            .samples
+            .replicas
+            .iter()
+            .find(|replica| replica.broker == to);
         let before = replica.and_then(|replica| replica.isr.iter().rfind(|(since, _)| *since < at));
         let reason = match before {
             Some((_, Some(false))) if self.spec.replication.unclean_leader_election => {
@@ -175,26 +250,36 @@ impl Causes<'_> {
     pub fn of_broker(&self, at: u64, broker: i32, change: &str) -> Vec<String> {
         match change {
             "stopped" | "paused" | "shutting-down" => self.of_failure(at, broker),
-            "registration-refused" => {
-                because("The session of its previous process has not ended yet.", self.of_unresponsive(at, broker))
-            }
-            "fenced" if self.shutdown_start(at, broker).is_some() => {
-                because(format!("Broker {broker} asked for a controlled shutdown."), self.of_failure(at, broker))
-            }
+            "registration-refused" => because(
+                "The session of its previous process has not ended yet.",
+                self.of_unresponsive(at, broker),
+            ),
+            "fenced" if self.shutdown_start(at, broker).is_some() => because(
+                format!("Broker {broker} asked for a controlled shutdown."),
+                self.of_failure(at, broker),
+            ),
             "unfenced" => {
-                vec![format!("The controller gets heartbeats from broker {broker} again. The broker may lead partitions and join ISRs.")]
+                vec![format!(
+                    "The controller gets heartbeats from broker {broker} again. The broker may lead partitions and join ISRs."
+                )]
             }
             "fenced" => {
                 let settings = &self.spec.replication;
                 let (coordinator, key, timeout) = match self.spec.profile.controller {
-                    ControllerRules::Kraft(_) => {
-                        ("The controller", "broker.session.timeout.ms", settings.broker_session_timeout)
-                    }
-                    ControllerRules::ZooKeeper(_) => {
-                        ("ZooKeeper", "zookeeper.session.timeout.ms", settings.zookeeper_session_timeout)
-                    }
+                    ControllerRules::Kraft(_) => (
+                        "The controller",
+                        "broker.session.timeout.ms",
+                        settings.broker_session_timeout,
+                    ),
+                    ControllerRules::ZooKeeper(_) => (
+                        "ZooKeeper",
+                        "zookeeper.session.timeout.ms",
+                        settings.zookeeper_session_timeout,
+                    ),
                 };
-                let sentence = format!("{coordinator} got no heartbeat from broker {broker} for {key} ({timeout}).");
+                let sentence = format!(
+                    "{coordinator} got no heartbeat from broker {broker} for {key} ({timeout})."
+                );
                 because(sentence, self.of_unresponsive(at, broker))
             }
             _ => Vec::new(),
@@ -204,15 +289,24 @@ impl Causes<'_> {
     /// Explains a decision of the controller by a fenced broker or by a controlled shutdown.
     fn of_controller(&self, at: u64) -> Vec<String> {
         let mut events = self.run.broker_events.iter();
-        if let Some(&(_, broker, change)) = events.clone().find(|&&(time, _, change)| time == at && change == "fenced") {
-            let sentence = format!("The controller fenced broker {broker}: it may not lead or be in an ISR.");
+        if let Some(&(_, broker, change)) = events
+            .clone()
+            .find(|&&(time, _, change)| time == at && change == "fenced")
+        {
+            let sentence =
+                format!("The controller fenced broker {broker}: it may not lead or be in an ISR.");
             return because(sentence, self.of_broker(at, broker, change));
         }
-        let Some((since, broker, _)) = self.latest(at, None, &["shutting-down"]) else { return Vec::new() };
-        if events.any(|&(time, id, change)| id == broker && change == "stopped" && (since..at).contains(&time)) {
+        let Some((since, broker, _)) = self.latest(at, None, &["shutting-down"]) else {
+            return Vec::new();
+        };
+        if events.any(|&(time, id, change)| {
+            id == broker && change == "stopped" && (since..at).contains(&time)
+        }) {
             return Vec::new();
         }
-        let sentence = format!("Broker {broker} is shutting down, and hands over its partitions first.");
+        let sentence =
+            format!("Broker {broker} is shutting down, and hands over its partitions first.");
         because(sentence, self.of_failure(since, broker))
     }
 
@@ -225,31 +319,54 @@ impl Causes<'_> {
         change: Option<&Change>,
     ) -> Vec<String> {
         let no_leader = "No replica is both alive and a member of the ISR.".to_owned();
-        let election = || partition.into_iter().flat_map(|partition| self.of_last_election(at, partition));
+        let election = || {
+            partition
+                .into_iter()
+                .flat_map(|partition| self.of_last_election(at, partition))
+        };
         match (event, change) {
-            (PartitionEvent::StaleLeader { .. }, _) => {
-                because("It has not received the controller's decision yet.", election())
+            (PartitionEvent::StaleLeader { .. }, _) => because(
+                "It has not received the controller's decision yet.",
+                election(),
+            ),
+            (PartitionEvent::IsrChangeRefused { error, .. }, _) => {
+                because(kafka_errors::explain_controller_error(*error), election())
             }
-            (PartitionEvent::IsrChangeRefused { error, .. }, _) => because(kafka_errors::explain_controller_error(*error), election()),
-            (PartitionEvent::Truncated { broker }, _) if self.run.broker_events.contains(&(at, *broker, "stopped")) => {
-                because("The records are not on its disk.", self.of_unresponsive(at, *broker))
+            (PartitionEvent::Truncated { broker }, _)
+                if self.run.broker_events.contains(&(at, *broker, "stopped")) =>
+            {
+                because(
+                    "The records are not on its disk.",
+                    self.of_unresponsive(at, *broker),
+                )
             }
-            (PartitionEvent::Truncated { .. }, _) => {
-                because("A follower removes records that its leader may not have.", election())
-            }
+            (PartitionEvent::Truncated { .. }, _) => because(
+                "A follower removes records that its leader may not have.",
+                election(),
+            ),
             (PartitionEvent::LeaderChanged { to, .. }, _) => {
                 let mut causes = self.of_controller(at);
                 causes.extend(to.iter().flat_map(|to| self.faults_starting(at, *to)));
                 match (to, partition) {
-                    (Some(to), Some(partition)) if causes.is_empty() => {
-                        because(self.eligibility(at, partition, *to), self.of_replicas(at, partition))
-                    }
+                    (Some(to), Some(partition)) if causes.is_empty() => because(
+                        self.eligibility(at, partition, *to),
+                        self.of_replicas(at, partition),
+                    ),
                     (None, _) => because(no_leader, causes),
                     _ => causes,
                 }
             }
-            (PartitionEvent::LeftIsr { replica, cause }, Some(change)) => self.of_isr_shrink(at, *replica, cause, change),
-            (PartitionEvent::JoinedIsr { .. }, Some(Change { replica_leo: Some(leo), hw, .. })) => vec![format!(
+            (PartitionEvent::LeftIsr { replica, cause }, Some(change)) => {
+                self.of_isr_shrink(at, *replica, cause, change)
+            }
+            (
+                PartitionEvent::JoinedIsr { .. },
+                Some(Change {
+                    replica_leo: Some(leo),
+                    hw,
+                    ..
+                }),
+            ) => vec![format!(
                 "It has fetched up to offset {}, and the high watermark was {}.",
                 count(*leo as f64),
                 count(*hw as f64)
@@ -269,10 +386,14 @@ impl Causes<'_> {
                              its connection, so producers may get no error before request.timeout.ms.".to_owned()
                         }),
                     };
-                    let unresponsive = partition.into_iter().flat_map(|partition| self.of_replicas(at, partition));
+                    let unresponsive = partition
+                        .into_iter()
+                        .flat_map(|partition| self.of_replicas(at, partition));
                     sentence.into_iter().chain(unresponsive).collect()
                 }
-                _ => leader.map(|leader| self.of_unresponsive(at, leader)).unwrap_or_default(),
+                _ => leader
+                    .map(|leader| self.of_unresponsive(at, leader))
+                    .unwrap_or_default(),
             },
             _ => Vec::new(),
         }
@@ -290,8 +411,9 @@ impl Causes<'_> {
             )],
             _ => {
                 let limit = settings.replica_lag_time_max;
-                let lag =
-                    change.since.map_or_else(|| "too long".to_owned(), |since| duration(since as f64));
+                let lag = change
+                    .since
+                    .map_or_else(|| "too long".to_owned(), |since| duration(since as f64));
                 vec![format!(
                     "It had not been caught up for {lag}, and replica.lag.time.max.ms allows {limit}. The leader checks \
                      for such followers every {}.",
@@ -312,7 +434,14 @@ impl Causes<'_> {
     fn check_period_ms(&self) -> f64 {
         let settings = &self.spec.replication;
         let lag_time_ms = settings.replica_lag_time_max.as_millis() as i64;
-        let default_ms = self.spec.profile.criterion.rules().check_period(lag_time_ms) as f64;
-        settings.isr_check_period.map_or(default_ms, |period| ms(period.as_nanos()))
+        let default_ms = self
+            .spec
+            .profile
+            .criterion
+            .rules()
+            .check_period(lag_time_ms) as f64;
+        settings
+            .isr_check_period
+            .map_or(default_ms, |period| ms(period.as_nanos()))
     }
 }

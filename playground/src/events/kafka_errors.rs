@@ -6,7 +6,10 @@ use isrlab_sim::protocol::controller::kraft::ControllerError;
 /// Takes Kafka's name of the error, or `None` for a batch that the producer gave up on.
 pub fn explain_produce_error(name: Option<&str>) -> &'static str {
     use ProduceError::*;
-    match ProduceError::ALL.into_iter().find(|error| Some(error.name()) == name) {
+    match ProduceError::ALL
+        .into_iter()
+        .find(|error| Some(error.name()) == name)
+    {
         None => {
             "The batch ran out of time or retries, or its error cannot be retried. The application gets an exception."
         }
@@ -28,7 +31,9 @@ pub fn explain_produce_error(name: Option<&str>) -> &'static str {
         }
         Some(NetworkException) => "The connection closed while the request was in flight.",
         Some(UnknownTopicOrPartition) => "The broker has just started and has no metadata yet.",
-        Some(OutOfOrderSequenceNumber) => "An earlier batch of this idempotent producer is not in the log.",
+        Some(OutOfOrderSequenceNumber) => {
+            "An earlier batch of this idempotent producer is not in the log."
+        }
     }
 }
 

@@ -3,15 +3,19 @@
 mod causes;
 mod kafka_errors;
 
-use crate::ms;
+use std::collections::{BTreeMap, BTreeSet};
+
 use causes::Causes;
 use isrlab_reports::human::{duration, listed, plural, time};
-use isrlab_reports::layout::Layout;
-use isrlab_reports::recording::{BrokerEvent, Burst, Change, PartitionRecording, RunRecording, PartitionTimeline};
+use isrlab_reports::recording::{
+    BrokerEvent, Burst, Change, PartitionRecording, PartitionTimeline, RunRecording,
+};
+use isrlab_runner::layout::Layout;
 use isrlab_sim::cluster::{ClusterSpec, Unavailability};
 use isrlab_sim::protocol::controller::kraft::ControllerError;
 use serde::Serialize;
-use std::collections::{BTreeMap, BTreeSet};
+
+use crate::ms;
 
 const EVENTS_MAX: usize = 1_000;
 /// Partitions named in one summary.
@@ -44,14 +48,34 @@ enum Tone {
 /// Equal events of several partitions at the same time are listed as one.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum PartitionEvent {
-    LeaderChanged { from: Option<i32>, to: Option<i32> },
-    LeftIsr { replica: i32, cause: &'static str },
-    JoinedIsr { replica: i32 },
-    OutageBegan { reason: Unavailability, leader: Option<i32> },
-    OutageEnded { length_ns: u64 },
-    StaleLeader { broker: i32 },
-    Truncated { broker: i32 },
-    IsrChangeRefused { leader: i32, error: ControllerError },
+    LeaderChanged {
+        from: Option<i32>,
+        to: Option<i32>,
+    },
+    LeftIsr {
+        replica: i32,
+        cause: &'static str,
+    },
+    JoinedIsr {
+        replica: i32,
+    },
+    OutageBegan {
+        reason: Unavailability,
+        leader: Option<i32>,
+    },
+    OutageEnded {
+        length_ns: u64,
+    },
+    StaleLeader {
+        broker: i32,
+    },
+    Truncated {
+        broker: i32,
+    },
+    IsrChangeRefused {
+        leader: i32,
+        error: ControllerError,
+    },
 }
 
 /// Returns the first [`EVENTS_MAX`] events in order of time. `recorded` has all partitions.
@@ -61,12 +85,33 @@ pub fn events(
     layout: &Layout,
     recorded: &[&PartitionRecording],
 ) -> Vec<Event> {
-    let causes = Causes { spec, run, layout, partitions: recorded };
-    let groups = partition_events(run, layout, recorded).into_iter().take(EVENTS_MAX + 1);
-    let partitions = groups.map(|((at, event), Group { names, first_partition, first_isr_change })| {
-        let (summary, tone) = describe_event(&event, &abbreviate(names));
-        Event { at: ms(at), summary, causes: causes.of_partition(at, &event, first_partition, first_isr_change), tone }
-    });
+    let causes = Causes {
+        spec,
+        run,
+        layout,
+        partitions: recorded,
+    };
+    let groups = partition_events(run, layout, recorded)
+        .into_iter()
+        .take(EVENTS_MAX + 1);
+    let partitions = groups.map(
+        |(
+            (at, event),
+            Group {
+                names,
+                first_partition,
+                first_isr_change,
+            },
+        )| {
+            let (summary, tone) = describe_event(&event, &abbreviate(names));
+            Event {
+                at: ms(at),
+                summary,
+                causes: causes.of_partition(at, &event, first_partition, first_isr_change),
+                tone,
+            }
+        },
+    );
     let brokers = broker_events(run).map(|&(at, broker, change)| Event {
         at: ms(at),
         summary: format!("Broker {broker}: {}", change.replace('-', " ")),
@@ -78,10 +123,15 @@ pub fn events(
         },
     });
     let losses = run.losses.iter().map(|loss| {
-        let records = plural(loss.records as f64, "acknowledged record", "acknowledged records");
+        let records = plural(
+            loss.records as f64,
+            "acknowledged record",
+            "acknowledged records",
+        );
         let partition = &layout.partitions[loss.partition];
-        let leader =
-            loss.leader.map_or_else(String::new, |leader| format!(": broker {leader} leads without them"));
+        let leader = loss.leader.map_or_else(String::new, |leader| {
+            format!(": broker {leader} leads without them")
+        });
         Event {
             at: ms(loss.at.as_nanos()),
             summary: format!("{records} of {partition} lost{leader}"),
@@ -95,12 +145,21 @@ pub fn events(
         causes: causes.of_burst(burst),
         tone: Tone::Bad,
     });
-    let mut events: Vec<Event> = brokers.chain(partitions).chain(errors).chain(losses).collect();
+    let mut events: Vec<Event> = brokers
+        .chain(partitions)
+        .chain(errors)
+        .chain(losses)
+        .collect();
     events.sort_by(|a, b| a.at.total_cmp(&b.at));
     if let Some(&Event { at, .. }) = events.get(EVENTS_MAX) {
         events.truncate(EVENTS_MAX);
         let summary = "Later events are not listed; isrlab trace shows them".to_owned();
-        events.push(Event { at, summary, causes: Vec::new(), tone: Tone::Neutral });
+        events.push(Event {
+            at,
+            summary,
+            causes: Vec::new(),
+            tone: Tone::Neutral,
+        });
     }
     events
 }
@@ -117,11 +176,16 @@ fn abbreviate(mut names: Vec<String>) -> String {
 }
 
 fn describe_burst(burst: &Burst) -> String {
-    let outcome = burst.error.map_or("give up".to_owned(), |error| format!("get {error}"));
+    let outcome = burst
+        .error
+        .map_or("give up".to_owned(), |error| format!("get {error}"));
     let batches = plural(burst.count as f64, "batch", "batches");
     match burst.until_ns - burst.from_ns {
         0..OUTAGE_MIN_NS => format!("Producers {outcome} ({batches})"),
-        _ => format!("Producers {outcome} ({batches} until {})", time(ms(burst.until_ns))),
+        _ => format!(
+            "Producers {outcome} ({batches} until {})",
+            time(ms(burst.until_ns))
+        ),
     }
 }
 
@@ -130,12 +194,14 @@ fn describe_burst(burst: &Burst) -> String {
 /// From Kafka 4.0 on, the controller fences a broker again when its session ends after a shutdown.
 pub fn broker_events(run: &RunRecording) -> impl Iterator<Item = &BrokerEvent> {
     let mut fenced = BTreeSet::new();
-    run.broker_events.iter().filter(move |&&(_, broker, change)| {
-        if change == "unfenced" {
-            fenced.remove(&broker);
-        }
-        change != "fenced" || fenced.insert(broker)
-    })
+    run.broker_events
+        .iter()
+        .filter(move |&&(_, broker, change)| {
+            if change == "unfenced" {
+                fenced.remove(&broker);
+            }
+            change != "fenced" || fenced.insert(broker)
+        })
 }
 
 /// Partitions that have the same event at the same time.
@@ -159,11 +225,18 @@ fn partition_events<'a>(
         let replica = change.replica;
         let event = match change.joined {
             true => PartitionEvent::JoinedIsr { replica },
-            false => PartitionEvent::LeftIsr { replica, cause: change.cause },
+            false => PartitionEvent::LeftIsr {
+                replica,
+                cause: change.cause,
+            },
         };
         let mut at = change.at;
         if change.joined && recorded.len() > SMALL_CLUSTER_PARTITIONS {
-            at = first_joins.get(&replica).copied().filter(|first| at - first < JOIN_WINDOW_NS).unwrap_or(at);
+            at = first_joins
+                .get(&replica)
+                .copied()
+                .filter(|first| at - first < JOIN_WINDOW_NS)
+                .unwrap_or(at);
             first_joins.insert(replica, at);
         }
         let group = groups.entry((at, event)).or_default();
@@ -176,12 +249,30 @@ fn partition_events<'a>(
         group.first_partition.get_or_insert(partition);
     };
     for truncation in &run.truncations {
-        add(truncation.at.as_nanos(), truncation.partition, PartitionEvent::Truncated { broker: truncation.broker });
+        add(
+            truncation.at.as_nanos(),
+            truncation.partition,
+            PartitionEvent::Truncated {
+                broker: truncation.broker,
+            },
+        );
     }
     for &(at, partition, leader, error) in &run.refusals {
-        add(at, partition, PartitionEvent::IsrChangeRefused { leader, error });
+        add(
+            at,
+            partition,
+            PartitionEvent::IsrChangeRefused { leader, error },
+        );
     }
-    for (index, PartitionRecording { timeline, stale_leaders, .. }) in recorded.iter().enumerate() {
+    for (
+        index,
+        PartitionRecording {
+            timeline,
+            stale_leaders,
+            ..
+        },
+    ) in recorded.iter().enumerate()
+    {
         let mut add = |at, event| add(at, index, event);
         for &(from, _, broker) in stale_leaders {
             add(from, PartitionEvent::StaleLeader { broker });
@@ -190,15 +281,26 @@ fn partition_events<'a>(
             add(at, PartitionEvent::LeaderChanged { from, to });
         }
         // An outage has one phase for each reason.
-        for phases in timeline.unwritable.chunk_by(|&(_, until, _), &(from, _, _)| until == from) {
-            for &(from, _, reason) in phases.iter().filter(|(from, until, _)| until - from >= OUTAGE_MIN_NS) {
+        for phases in timeline
+            .unwritable
+            .chunk_by(|&(_, until, _), &(from, _, _)| until == from)
+        {
+            for &(from, _, reason) in phases
+                .iter()
+                .filter(|(from, until, _)| until - from >= OUTAGE_MIN_NS)
+            {
                 let is_about_leader = !matches!(reason, Unavailability::WaitsForFollower(_));
                 let leader = leader_at(timeline, from).filter(|_| is_about_leader);
                 add(from, PartitionEvent::OutageBegan { reason, leader });
             }
             let ((began, ..), (_, ended, _)) = (phases[0], phases[phases.len() - 1]);
             if ended - began >= OUTAGE_MIN_NS && ended < run.end_ns {
-                add(ended, PartitionEvent::OutageEnded { length_ns: ended - began });
+                add(
+                    ended,
+                    PartitionEvent::OutageEnded {
+                        length_ns: ended - began,
+                    },
+                );
             }
         }
     }
@@ -206,28 +308,55 @@ fn partition_events<'a>(
 }
 
 fn leader_at(timeline: &PartitionTimeline, at: u64) -> Option<i32> {
-    timeline.leaders.iter().rfind(|(since, _)| *since <= at).and_then(|&(_, leader)| leader)
+    timeline
+        .leaders
+        .iter()
+        .rfind(|(since, _)| *since <= at)
+        .and_then(|&(_, leader)| leader)
 }
 
 fn describe_event(event: &PartitionEvent, partitions: &str) -> (String, Tone) {
     match event {
-        PartitionEvent::LeaderChanged { to: Some(to), .. } => (format!("Broker {to} leads {partitions}"), Tone::Neutral),
-        PartitionEvent::LeaderChanged { to: None, .. } => (format!("No broker leads {partitions}"), Tone::Bad),
-        PartitionEvent::LeftIsr { replica, .. } => (format!("Broker {replica} leaves the ISR of {partitions}"), Tone::Bad),
-        PartitionEvent::JoinedIsr { replica } => (format!("Broker {replica} joins the ISR of {partitions}"), Tone::Good),
-        PartitionEvent::OutageBegan { reason, .. } => {
-            (format!("Producers cannot write to {partitions}: {}", describe_outage(*reason)), Tone::Bad)
+        PartitionEvent::LeaderChanged { to: Some(to), .. } => {
+            (format!("Broker {to} leads {partitions}"), Tone::Neutral)
         }
-        PartitionEvent::StaleLeader { broker } => {
-            (format!("Broker {broker} still acts as the leader of {partitions}"), Tone::Bad)
+        PartitionEvent::LeaderChanged { to: None, .. } => {
+            (format!("No broker leads {partitions}"), Tone::Bad)
         }
-        PartitionEvent::Truncated { broker } => (format!("Broker {broker} truncates its log of {partitions}"), Tone::Neutral),
-        PartitionEvent::IsrChangeRefused { leader, error } => {
-            (format!("The ISR change of broker {leader} for {partitions} is refused: {error}"), Tone::Neutral)
-        }
-        PartitionEvent::OutageEnded { length_ns } => {
-            (format!("Producers can write to {partitions} again, after {}", duration(ms(*length_ns))), Tone::Good)
-        }
+        PartitionEvent::LeftIsr { replica, .. } => (
+            format!("Broker {replica} leaves the ISR of {partitions}"),
+            Tone::Bad,
+        ),
+        PartitionEvent::JoinedIsr { replica } => (
+            format!("Broker {replica} joins the ISR of {partitions}"),
+            Tone::Good,
+        ),
+        PartitionEvent::OutageBegan { reason, .. } => (
+            format!(
+                "Producers cannot write to {partitions}: {}",
+                describe_outage(*reason)
+            ),
+            Tone::Bad,
+        ),
+        PartitionEvent::StaleLeader { broker } => (
+            format!("Broker {broker} still acts as the leader of {partitions}"),
+            Tone::Bad,
+        ),
+        PartitionEvent::Truncated { broker } => (
+            format!("Broker {broker} truncates its log of {partitions}"),
+            Tone::Neutral,
+        ),
+        PartitionEvent::IsrChangeRefused { leader, error } => (
+            format!("The ISR change of broker {leader} for {partitions} is refused: {error}"),
+            Tone::Neutral,
+        ),
+        PartitionEvent::OutageEnded { length_ns } => (
+            format!(
+                "Producers can write to {partitions} again, after {}",
+                duration(ms(*length_ns))
+            ),
+            Tone::Good,
+        ),
     }
 }
 

@@ -1,11 +1,13 @@
 //! Converts results to test cases: one for each expectation, and one for all properties.
 
-use crate::SweepReport;
-use crate::ReportError;
-use crate::folder::Skipped;
-use crate::evaluate::{ExitCode, VerdictKind};
-use crate::results::{CellViolation, Report, violation_facts};
 use std::collections::BTreeMap;
+
+use isrlab_runner::evaluate::VerdictKind;
+use isrlab_runner::folder::Skipped;
+use isrlab_runner::{ExitCode, RunError};
+
+use crate::SweepReport;
+use crate::results::{CellViolation, Report, violation_facts};
 
 /// A test case in a CI report.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,15 +40,28 @@ const PROPERTIES: &str = "no property is violated unexpectedly";
 
 impl Case {
     pub(crate) fn new(suite: &str, name: impl Into<String>, outcome: Outcome) -> Self {
-        Case { suite: suite.into(), name: name.into(), place: String::new(), outcome }
+        Case {
+            suite: suite.into(),
+            name: name.into(),
+            place: String::new(),
+            outcome,
+        }
     }
 
     fn at(self, place: &str) -> Self {
-        Case { place: place.into(), ..self }
+        Case {
+            place: place.into(),
+            ..self
+        }
     }
 
     fn skipped(skipped: &Skipped) -> Self {
-        Case::new("no run", &skipped.expectation, Outcome::Skipped(skipped.reason.clone())).at(&skipped.place)
+        Case::new(
+            "no run",
+            &skipped.expectation,
+            Outcome::Skipped(skipped.reason.clone()),
+        )
+        .at(&skipped.place)
     }
 }
 
@@ -60,11 +75,20 @@ struct Evidence<'a> {
 
 impl Evidence<'_> {
     fn outcome(self, kind: VerdictKind) -> Outcome {
-        let Evidence { got, wanted, premise, command } = self;
+        let Evidence {
+            got,
+            wanted,
+            premise,
+            command,
+        } = self;
         match kind {
             VerdictKind::Held => Outcome::Passed,
-            VerdictKind::PremiseNeverMet => Outcome::Skipped(format!("not tested, because this never happened: {premise}")),
-            VerdictKind::Inconclusive => Outcome::Skipped(format!("inconclusive, more seeds are needed: got {got}, wanted {wanted}")),
+            VerdictKind::PremiseNeverMet => Outcome::Skipped(format!(
+                "not tested, because this never happened: {premise}"
+            )),
+            VerdictKind::Inconclusive => Outcome::Skipped(format!(
+                "inconclusive, more seeds are needed: got {got}, wanted {wanted}"
+            )),
             VerdictKind::Violated => Outcome::Failed {
                 message: format!("got {got}, wanted {wanted}"),
                 details: format!("got     {got}\nwanted  {wanted}\nrepeat  {command}"),
@@ -86,23 +110,44 @@ impl Report {
                     violation_facts(&found.first)
                 )
             };
-            let all = cell.violations.iter().map(line).collect::<Vec<_>>().join("\n");
-            let fails =
-                |found: &&CellViolation| found.first.exit_code(self.manifest.strict) != ExitCode::Held;
+            let all = cell
+                .violations
+                .iter()
+                .map(line)
+                .collect::<Vec<_>>()
+                .join("\n");
+            let fails = |found: &&CellViolation| {
+                found.first.exit_code(self.manifest.strict) != ExitCode::Held
+            };
             let outcome = match cell.violations.iter().find(fails) {
                 Some(found) => Outcome::Failed {
                     message: line(found),
                     details: format!("{all}\nrepeat  {}", found.command),
                 },
                 None if !all.is_empty() => Outcome::PassedWith(all),
-                None if cell.runs_finished == 0 => Outcome::Skipped("no run has finished".to_owned()),
+                None if cell.runs_finished == 0 => {
+                    Outcome::Skipped("no run has finished".to_owned())
+                }
                 None => Outcome::Passed,
             };
             cases.push(Case::new(&cell.name, PROPERTIES, outcome));
             cases.extend(cell.expectations.iter().map(|result| {
-                let (first, got) = (&result.first, &format!("{} (seed {})", result.first.got, result.first.seed));
-                let evidence = Evidence { got, wanted: &first.wanted, premise: &first.premise, command: &first.command };
-                Case::new(&cell.name, &result.expectation, evidence.outcome(result.kind())).at(&result.place)
+                let (first, got) = (
+                    &result.first,
+                    &format!("{} (seed {})", result.first.got, result.first.seed),
+                );
+                let evidence = Evidence {
+                    got,
+                    wanted: &first.wanted,
+                    premise: &first.premise,
+                    command: &first.command,
+                };
+                Case::new(
+                    &cell.name,
+                    &result.expectation,
+                    evidence.outcome(result.kind()),
+                )
+                .at(&result.place)
             }));
         }
         cases.extend(self.manifest.skipped.iter().map(Case::skipped));
@@ -115,29 +160,55 @@ impl SweepReport {
     ///
     /// # Errors
     /// Fails if `failures.csv` or `expectations.csv` cannot be read.
-    pub fn cases(&self) -> Result<Vec<Case>, ReportError> {
+    pub fn cases(&self) -> Result<Vec<Case>, RunError> {
         let mut first_failures = BTreeMap::new();
         self.for_each_failure(|failure| {
             if failure.kind != "expectation" {
-                first_failures.entry(failure.criterion).or_insert_with(|| Outcome::Failed {
-                    message: format!("{}, seed {}: {} is violated", self.describe_cell(failure.cell), failure.seed, failure.what),
-                    details: format!("{}\nrepeat  {}", failure.got, failure.command),
-                });
+                first_failures
+                    .entry(failure.criterion)
+                    .or_insert_with(|| Outcome::Failed {
+                        message: format!(
+                            "{}, seed {}: {} is violated",
+                            self.describe_cell(failure.cell),
+                            failure.seed,
+                            failure.what
+                        ),
+                        details: format!("{}\nrepeat  {}", failure.got, failure.command),
+                    });
             }
         })?;
         let mut cases = Vec::new();
         for (index, profile) in self.manifest.profiles.iter().enumerate() {
-            let outcome = first_failures.remove(profile).unwrap_or(match self.indexes_of(index).next() {
-                Some(_) => Outcome::Passed,
-                None => Outcome::Skipped("no run has finished".into()),
-            });
+            let outcome =
+                first_failures
+                    .remove(profile)
+                    .unwrap_or(match self.indexes_of(index).next() {
+                        Some(_) => Outcome::Passed,
+                        None => Outcome::Skipped("no run has finished".into()),
+                    });
             cases.push(Case::new(profile, PROPERTIES, outcome));
         }
         self.for_each_verdict(|row| {
             let settings = self.describe_settings(row.cell);
-            let name = if settings.is_empty() { row.expectation } else { format!("{} [{settings}]", row.expectation) };
-            let evidence = Evidence { got: &row.got, wanted: &row.wanted, premise: &row.premise, command: &row.command };
-            cases.push(Case::new(self.profile_name(row.cell), name, evidence.outcome(row.verdict)).at(&row.place));
+            let name = if settings.is_empty() {
+                row.expectation
+            } else {
+                format!("{} [{settings}]", row.expectation)
+            };
+            let evidence = Evidence {
+                got: &row.got,
+                wanted: &row.wanted,
+                premise: &row.premise,
+                command: &row.command,
+            };
+            cases.push(
+                Case::new(
+                    self.profile_name(row.cell),
+                    name,
+                    evidence.outcome(row.verdict),
+                )
+                .at(&row.place),
+            );
         })?;
         cases.extend(self.manifest.skipped.iter().map(Case::skipped));
         Ok(cases)

@@ -9,15 +9,22 @@ const SHOWN_MAX: usize = 10;
 pub fn annotations(name: &str, cases: &[Case]) -> String {
     let mut out = String::new();
     for level in ["error", "warning"] {
-        let mut messages = cases.iter().filter_map(|case| match (level, &case.outcome) {
-            ("error", Outcome::Failed { message, .. }) | ("warning", Outcome::Skipped(message)) => Some((case, message)),
-            _ => None,
-        });
+        let mut messages = cases
+            .iter()
+            .filter_map(|case| match (level, &case.outcome) {
+                ("error", Outcome::Failed { message, .. })
+                | ("warning", Outcome::Skipped(message)) => Some((case, message)),
+                _ => None,
+            });
         for (case, message) in messages.by_ref().take(SHOWN_MAX) {
             let place = match case.place.rsplit_once(':') {
                 // Library scenarios are not files of the tested repository.
                 Some((file, line)) if !file.starts_with("library/") => {
-                    format!("file={},line={},", escape_property(file), escape_property(line))
+                    format!(
+                        "file={},line={},",
+                        escape_property(file),
+                        escape_property(line)
+                    )
                 }
                 _ => String::new(),
             };
@@ -25,14 +32,19 @@ pub fn annotations(name: &str, cases: &[Case]) -> String {
             out += &format!("::{level} {place}title={title}::{}\n", escape_data(message));
         }
         if let more @ 1.. = messages.count() {
-            out += &format!("::{level} title={}::and {more} more like it\n", escape_property(name));
+            out += &format!(
+                "::{level} title={}::and {more} more like it\n",
+                escape_property(name)
+            );
         }
     }
     out
 }
 
 fn escape_data(text: &str) -> String {
-    text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
+    text.replace('%', "%25")
+        .replace('\r', "%0D")
+        .replace('\n', "%0A")
 }
 
 fn escape_property(text: &str) -> String {
@@ -44,16 +56,28 @@ mod tests {
     use super::*;
 
     fn case(name: &str, place: &str, outcome: Outcome) -> Case {
-        Case { suite: "pre-4485".into(), name: name.into(), place: place.into(), outcome }
+        Case {
+            suite: "pre-4485".into(),
+            name: name.into(),
+            place: place.into(),
+            outcome,
+        }
     }
 
     #[test]
     fn texts_cannot_break_out_of_a_command() {
-        let failed = Outcome::Failed { message: "100 %\n::error::x".into(), details: String::new() };
+        let failed = Outcome::Failed {
+            message: "100 %\n::error::x".into(),
+            details: String::new(),
+        };
         let cases = [
             case("a, b: c", "my:dir/s.toml:12", failed.clone()),
             case("fine", "s.toml:1", Outcome::Passed),
-            case("never", "library/x.toml:3", Outcome::Skipped("no fault".into())),
+            case(
+                "never",
+                "library/x.toml:3",
+                Outcome::Skipped("no fault".into()),
+            ),
         ];
         assert_eq!(
             annotations("s", &cases),

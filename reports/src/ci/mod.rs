@@ -3,22 +3,27 @@
 mod cases;
 mod github;
 
+use std::path::Path;
+
 pub use cases::{Case, Outcome};
 pub use github::annotations;
-
-use crate::ReportError;
-use crate::folder::AtomicFile;
+use isrlab_runner::RunError;
+use isrlab_runner::folder::AtomicFile;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
+
 use crate::group::grouped;
-use std::path::Path;
 
 /// Writes a JUnit report with a suite for each profile. It contains no times or dates.
 ///
 /// # Errors
 /// Fails if the file cannot be written.
-pub fn write_junit(path: &Path, name: &str, cases: &[Case]) -> Result<(), ReportError> {
+pub fn write_junit(path: &Path, name: &str, cases: &[Case]) -> Result<(), RunError> {
     let mut report = Report::new(format!("isrlab {name}"));
-    for (suite, tests) in grouped(cases.iter().map(|case| (case.suite.as_str(), test_case(name, case)))) {
+    for (suite, tests) in grouped(
+        cases
+            .iter()
+            .map(|case| (case.suite.as_str(), test_case(name, case))),
+    ) {
         let mut suite = TestSuite::new(suite);
         suite.add_test_cases(tests);
         report.add_test_suite(suite);
@@ -34,7 +39,8 @@ fn test_case(report_name: &str, case: &Case) -> TestCase {
         test.set_system_out(output.as_str());
     }
     if let Some((file, line)) = case.place.rsplit_once(':') {
-        test.extra.extend([("file".into(), file.into()), ("line".into(), line.into())]);
+        test.extra
+            .extend([("file".into(), file.into()), ("line".into(), line.into())]);
     }
     test
 }
@@ -49,7 +55,9 @@ fn status(outcome: &Outcome) -> TestCaseStatus {
         }
         Outcome::Failed { message, details } => {
             let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
-            status.set_message(message.as_str()).set_description(details.as_str());
+            status
+                .set_message(message.as_str())
+                .set_description(details.as_str());
             status
         }
     }

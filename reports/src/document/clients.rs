@@ -1,32 +1,49 @@
 //! Differences between the clients of compared profiles. They can explain a result that would
 //! otherwise be attributed to the brokers.
 
-use super::{Block, Section, sections};
-use crate::folder::Manifest;
-use crate::group::grouped;
-use crate::human;
+use isrlab_runner::folder::Manifest;
 use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::engine::SimDuration;
 use itertools::Itertools;
+
+use super::{Block, Section, sections};
+use crate::group::grouped;
+use crate::human;
 
 /// The maximum number of settings that the note names. The manifest has all of them.
 const NAMED_MAX: usize = 6;
 
 /// Names the client settings that differ between clusters, with their values: `acks 1 or all`.
 pub fn differences(specs: &[ClusterSpec]) -> Vec<String> {
-    let by_client =
-        grouped(specs.iter().flat_map(settings).map(|(client, name, value)| ((client, name), value)));
-    let differences = by_client.into_iter().filter(|(_, values)| !values.iter().all_equal());
-    differences.map(|((_, name), values)| format!("{name} {}", values.iter().unique().join(" or "))).unique().collect()
+    let by_client = grouped(
+        specs
+            .iter()
+            .flat_map(settings)
+            .map(|(client, name, value)| ((client, name), value)),
+    );
+    let differences = by_client
+        .into_iter()
+        .filter(|(_, values)| !values.iter().all_equal());
+    differences
+        .map(|((_, name), values)| format!("{name} {}", values.iter().unique().join(" or ")))
+        .unique()
+        .collect()
 }
 
 pub fn section(manifest: &Manifest) -> Section {
-    let (profiles, differences) = (sections::profile_noun(manifest).plural, &manifest.client_differences);
+    let (profiles, differences) = (
+        sections::profile_noun(manifest).plural,
+        &manifest.client_differences,
+    );
     let mut named = differences.iter().take(NAMED_MAX).join(", ");
     if differences.len() > NAMED_MAX {
         named += &format!(", and {} more", differences.len() - NAMED_MAX);
     }
-    let note = (!named.is_empty()).then(|| Block::Note(format!("These {profiles} also differ in their clients: {named}.")));
+    let note = (!named.is_empty()).then(|| {
+        Block::Note(format!(
+            "These {profiles} also differ in their clients: {named}."
+        ))
+    });
     Section::new("clients", "Clients", note)
 }
 
@@ -35,12 +52,24 @@ pub fn section(manifest: &Manifest) -> Section {
 fn settings(spec: &ClusterSpec) -> Vec<(&str, &'static str, String)> {
     let time = |time: SimDuration| human::duration(time.as_nanos() as f64 / 1e6);
     let flag = |is_on: bool| if is_on { "on" } else { "off" }.to_owned();
-    let limit =
-        |value: u64| if value >= i32::MAX as u64 { "unlimited".to_owned() } else { value.to_string() };
+    let limit = |value: u64| {
+        if value >= i32::MAX as u64 {
+            "unlimited".to_owned()
+        } else {
+            value.to_string()
+        }
+    };
     let mut all = Vec::new();
-    for clones in spec.producers.chunk_by(|one, next| one.settings == next.settings) {
+    for clones in spec
+        .producers
+        .chunk_by(|one, next| one.settings == next.settings)
+    {
         let settings = &clones[0].settings;
-        let delivery = if settings.rules.delivery_timeout { time(settings.delivery_timeout) } else { "none".to_owned() };
+        let delivery = if settings.rules.delivery_timeout {
+            time(settings.delivery_timeout)
+        } else {
+            "none".to_owned()
+        };
         let values = [
             ("acks", settings.acks.name().into()),
             ("idempotence", flag(settings.enable_idempotence)),
@@ -48,10 +77,19 @@ fn settings(spec: &ClusterSpec) -> Vec<(&str, &'static str, String)> {
             ("linger.ms", time(settings.linger)),
             ("request.timeout.ms", time(settings.request_timeout)),
             ("delivery.timeout.ms", delivery),
-            ("reconnect.backoff.max.ms", time(settings.reconnect_backoff_max)),
-            ("exponential backoff", flag(settings.rules.exponential_backoff)),
+            (
+                "reconnect.backoff.max.ms",
+                time(settings.reconnect_backoff_max),
+            ),
+            (
+                "exponential backoff",
+                flag(settings.rules.exponential_backoff),
+            ),
             ("leader discovery", flag(settings.rules.leader_discovery)),
-            ("connection setup timeout", time(settings.connection_setup_timeout)),
+            (
+                "connection setup timeout",
+                time(settings.connection_setup_timeout),
+            ),
             ("rebootstrap", flag(settings.rules.rebootstrap)),
         ];
         all.extend(values.map(|(name, value)| (clones[0].name.as_str(), name, value)));
@@ -59,9 +97,15 @@ fn settings(spec: &ClusterSpec) -> Vec<(&str, &'static str, String)> {
     for consumer in &spec.consumers {
         let settings = &consumer.client.consumer;
         let values = [
-            ("consumer request.timeout.ms", time(settings.request_timeout)),
+            (
+                "consumer request.timeout.ms",
+                time(settings.request_timeout),
+            ),
             ("fetch.max.bytes", limit(settings.fetch_max_bytes)),
-            ("consumer truncation detection", flag(settings.checks_epochs)),
+            (
+                "consumer truncation detection",
+                flag(settings.checks_epochs),
+            ),
         ];
         all.extend(values.map(|(name, value)| (consumer.name.as_str(), name, value)));
     }

@@ -1,12 +1,14 @@
 //! Renders a model checker's counterexample step by step, as text or as a sequence diagram.
 
-use super::Block;
-use crate::human::counted;
+use std::cmp::Ordering;
+
 use itertools::Itertools;
 use maud::{Markup, Render, html};
 use serde::Deserialize;
 use serde_json::Value;
-use std::cmp::Ordering;
+
+use super::Block;
+use crate::human::counted;
 
 /// The level of detail of a counterexample as text.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -75,24 +77,38 @@ impl Counterexample {
     /// Renders a heading, the steps and the conclusion as text.
     pub fn text(&self, detail: Detail) -> String {
         let length = counted(self.steps.len().saturating_sub(1), "step");
-        let mut lines = vec![format!("{} violated after {length} ({})", self.violated.name, self.model)];
+        let mut lines = vec![format!(
+            "{} violated after {length} ({})",
+            self.violated.name, self.model
+        )];
         for step in self.steps.iter().filter(|_| detail != Detail::Conclusion) {
             lines.push(format!("  {:>2}. {}", step.number, step.action));
             if detail == Detail::Changes {
                 lines.extend(step.changed.iter().map(|change| match appended(change) {
                     Some(elements) => format!("        {}: + {elements}", change.name),
-                    None => format!("        {}: {} → {}", change.name, unquoted(&change.before), unquoted(&change.after)),
+                    None => format!(
+                        "        {}: {} → {}",
+                        change.name,
+                        unquoted(&change.before),
+                        unquoted(&change.after)
+                    ),
                 }));
                 continue;
             }
             for Variable { name, value } in &step.state {
                 let change = step.changed.iter().find(|change| change.name == *name);
-                let was = change.map_or(String::new(), |change| format!("   (was {})", unquoted(&change.before)));
+                let was = change.map_or(String::new(), |change| {
+                    format!("   (was {})", unquoted(&change.before))
+                });
                 lines.push(format!("        {name} = {}{was}", unquoted(value)));
             }
         }
         lines.push(format!("  violated: {}", self.violated.statement));
-        lines.extend(self.conclusion.iter().map(|sentence| format!("  {sentence}")));
+        lines.extend(
+            self.conclusion
+                .iter()
+                .map(|sentence| format!("  {sentence}")),
+        );
         lines.join("\n") + "\n"
     }
 }
@@ -136,11 +152,15 @@ impl Render for Counterexample {
 impl Counterexample {
     /// Renders a step's action. A message spans from its sender's column to its receiver's.
     fn action_cells(&self, step: &Step, columns: usize) -> Markup {
-        let column = |name: &str| self.participants.iter().position(|participant| participant == name);
+        let column = |name: &str| {
+            self.participants
+                .iter()
+                .position(|participant| participant == name)
+        };
         let ends = step
             .message
             .as_ref()
-                .and_then(|message| Some((message, column(&message.from)?, column(&message.to)?)));
+            .and_then(|message| Some((message, column(&message.from)?, column(&message.to)?)));
         let Some((message, from, to)) = ends else {
             return html! { td.note colspan=(columns) { (step.action) } };
         };
@@ -162,14 +182,19 @@ impl Counterexample {
 
 /// Returns the new elements of a list that only grew.
 fn appended(change: &Change) -> Option<String> {
-    let added = change.after.as_array()?.strip_prefix(change.before.as_array()?.as_slice())?;
+    let added = change
+        .after
+        .as_array()?
+        .strip_prefix(change.before.as_array()?.as_slice())?;
     Some(added.iter().map(unquoted).join(", "))
 }
 
 fn difference(change: &Change) -> Markup {
     match appended(change) {
         Some(added) => html! { ins { "+ " (added) } },
-        None => html! { del { (unquoted(&change.before)) } " → " ins { (unquoted(&change.after)) } },
+        None => {
+            html! { del { (unquoted(&change.before)) } " → " ins { (unquoted(&change.after)) } }
+        }
     }
 }
 
@@ -184,8 +209,9 @@ pub fn unquoted(value: &Value) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use serde_json::json;
+
+    use super::*;
 
     #[test]
     fn a_message_spans_from_its_sender_to_its_receiver() {
@@ -204,7 +230,10 @@ mod tests {
         .unwrap();
         let text = found.render().into_string();
         assert!(text.contains("<th scope=\"col\">&lt;b&gt;</th>"), "{text}");
-        assert!(text.contains("<td class=\"lane\"></td><td class=\"message left\" colspan=\"2\""), "{text}");
+        assert!(
+            text.contains("<td class=\"lane\"></td><td class=\"message left\" colspan=\"2\""),
+            "{text}"
+        );
         assert!(text.contains("<ins>+ 2</ins>"), "{text}");
     }
 }

@@ -1,13 +1,14 @@
 //! Renders a document as one HTML file that works offline. Its Content Security Policy blocks all requests and all
 //! scripts but its own, so that a hostile name in a scenario or log cannot do harm.
 
-use super::{Action, Block, Cell, Document, Item, Section, Status, Table, Verdict};
-use crate::VERSION;
-use crate::figure::palette;
 use base64::prelude::{BASE64_STANDARD, Engine};
+use isrlab_runner::VERSION;
 use itertools::Itertools;
 use maud::{DOCTYPE, Markup, PreEscaped, Render, html};
 use sha2::{Digest, Sha256};
+
+use super::{Action, Block, Cell, Document, Item, Section, Status, Table, Verdict};
+use crate::figure::palette;
 
 const STYLE: &str = include_str!("../../assets/page.css");
 /// The script of every page: theme, sorting, copy buttons. It must come first.
@@ -19,7 +20,11 @@ const MAP_SCRIPT: &str = include_str!("../../assets/map.js");
 impl Document {
     /// Renders the document as a complete HTML page.
     pub fn page(&self) -> String {
-        let sections = self.sections.iter().filter(|section| section.in_html).collect_vec();
+        let sections = self
+            .sections
+            .iter()
+            .filter(|section| section.in_html)
+            .collect_vec();
         let blocks = || sections.iter().flat_map(|section| &section.blocks);
         let scripts: &[&str] = if blocks().any(|block| matches!(block, Block::HeatMap(_))) {
             &[PAGE_SCRIPT, FIGURE_SCRIPT, MAP_SCRIPT]
@@ -132,7 +137,12 @@ fn style() -> String {
 }
 
 fn policy(scripts: &[&str]) -> String {
-    let hashes = scripts.iter().map(|script| format!(" 'sha256-{}'", BASE64_STANDARD.encode(Sha256::digest(script))));
+    let hashes = scripts.iter().map(|script| {
+        format!(
+            " 'sha256-{}'",
+            BASE64_STANDARD.encode(Sha256::digest(script))
+        )
+    });
     format!(
         "default-src 'none'; style-src 'unsafe-inline'; img-src data:; base-uri 'none'; form-action 'none'; script-src{}",
         hashes.collect::<String>()
@@ -142,7 +152,10 @@ fn policy(scripts: &[&str]) -> String {
 /// Embeds a value as JSON. `<` is escaped, so that no string can close the `script` element.
 fn json_script(value: &impl serde::Serialize) -> Markup {
     let json = serde_json::to_string(value).expect("figures are plain data");
-    let safe = json.replace('<', "\\u003c").replace('\u{2028}', "\\u2028").replace('\u{2029}', "\\u2029");
+    let safe = json
+        .replace('<', "\\u003c")
+        .replace('\u{2028}', "\\u2028")
+        .replace('\u{2029}', "\\u2029");
     html! { script type="application/json" { (PreEscaped(safe)) } }
 }
 
@@ -225,7 +238,12 @@ impl Render for Item {
 /// A sortable table. On a phone each row of a wide table becomes a card, so that nothing is cut off.
 impl Render for Table {
     fn render(&self) -> Markup {
-        let class = match self.columns.iter().filter(|column| column.is_number).count() {
+        let class = match self
+            .columns
+            .iter()
+            .filter(|column| column.is_number)
+            .count()
+        {
             _ if self.columns.len() <= 4 => "sortable",
             0 | 1 => "sortable cards texts",
             _ => "sortable cards",
@@ -274,8 +292,9 @@ mod tests {
     fn embedded_json_has_no_tags_and_round_trips() {
         let name = "</script><img src=x onerror=alert(1)><!-- \u{2028}";
         let found = json_script(&name).into_string();
-        let json =
-            found.trim_start_matches("<script type=\"application/json\">").trim_end_matches("</script>");
+        let json = found
+            .trim_start_matches("<script type=\"application/json\">")
+            .trim_end_matches("</script>");
         assert!(!json.contains('<') && !json.contains('\u{2028}'));
         assert_eq!(serde_json::from_str::<String>(json).unwrap(), name);
     }
@@ -284,7 +303,9 @@ mod tests {
     fn names_are_escaped_and_numbers_sort_by_value() {
         let text = TableBuilder::new("a \"b\"", [1200.5])
             .text("<x>", |_| "</td><img onerror=alert(1)>")
-            .number("n", |&value| Cell::number(Some(value), |value| format!("{value} ms")))
+            .number("n", |&value| {
+                Cell::number(Some(value), |value| format!("{value} ms"))
+            })
             .help("\"><script>")
             .build()
             .render()

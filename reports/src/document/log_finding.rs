@@ -1,30 +1,53 @@
 //! The sentences for a finding in broker logs.
 
-use crate::human::{count, duration, listed, plural};
 use isrlab_kafka::logs::{Cause, Finding, Logs, Removals, format_time};
+
+use crate::human::{count, duration, listed, plural};
 
 /// The advice for an operator, in whole sentences.
 pub fn next_step(cause: Cause) -> &'static str {
     match cause {
-        Cause::LostRecords => "Compare the offsets with those that producers got acknowledged; records between the two offsets are gone.",
-        Cause::TooLarge => "Raise replica.fetch.max.bytes above the largest record, then restart the follower.",
-        Cause::StaleLeader => "The leader works with an old version of the partition's state. If it does not recover by itself, \
-             restart it; in old versions this is KAFKA-2729.",
+        Cause::LostRecords => {
+            "Compare the offsets with those that producers got acknowledged; records between the two offsets are gone."
+        }
+        Cause::TooLarge => {
+            "Raise replica.fetch.max.bytes above the largest record, then restart the follower."
+        }
+        Cause::StaleLeader => {
+            "The leader works with an old version of the partition's state. If it does not recover by itself, \
+             restart it; in old versions this is KAFKA-2729."
+        }
         Cause::Refused => "Nothing to do: the leader asks again with the new state.",
-        Cause::NewLeader => "The ISR check ran before the followers' first fetch. Kafka 0.10.2 fixed this (KAFKA-4441).",
-        Cause::SmallRequests => "This is KAFKA-4485: up to Kafka 0.10.1 a follower counts as late if a record arrives during each of its \
-             fetches. Upgrade to 0.10.2 or later; isrlab replay kafka-4485 shows it.",
-        Cause::BelowMinimum => "This is KAFKA-19996: a replica may rejoin at the high watermark, which does not advance below \
-             min.insync.replicas. Give the follower more bandwidth; isrlab replay kafka-19996 shows it.",
-        Cause::TooSlow => "Compare the follower's fetch rate and disk with the leader's load, and raise replica.lag.time.max.ms if \
-             its fetches are simply far apart.",
-        Cause::LeaderPaused => "Look for a pause of the leader just before: its GC log, its disk, its virtual machine.",
-        Cause::Fenced => "Look at the broker's own log and GC log before this time, and at its network.",
-        Cause::ControllerPaused => "Look for a pause in the controller's GC log, and for heartbeats of other brokers that timed out. If there \
-             is neither, this broker was silent for just over the session timeout.",
+        Cause::NewLeader => {
+            "The ISR check ran before the followers' first fetch. Kafka 0.10.2 fixed this (KAFKA-4441)."
+        }
+        Cause::SmallRequests => {
+            "This is KAFKA-4485: up to Kafka 0.10.1 a follower counts as late if a record arrives during each of its \
+             fetches. Upgrade to 0.10.2 or later; isrlab replay kafka-4485 shows it."
+        }
+        Cause::BelowMinimum => {
+            "This is KAFKA-19996: a replica may rejoin at the high watermark, which does not advance below \
+             min.insync.replicas. Give the follower more bandwidth; isrlab replay kafka-19996 shows it."
+        }
+        Cause::TooSlow => {
+            "Compare the follower's fetch rate and disk with the leader's load, and raise replica.lag.time.max.ms if \
+             its fetches are simply far apart."
+        }
+        Cause::LeaderPaused => {
+            "Look for a pause of the leader just before: its GC log, its disk, its virtual machine."
+        }
+        Cause::Fenced => {
+            "Look at the broker's own log and GC log before this time, and at its network."
+        }
+        Cause::ControllerPaused => {
+            "Look for a pause in the controller's GC log, and for heartbeats of other brokers that timed out. If there \
+             is neither, this broker was silent for just over the session timeout."
+        }
         Cause::Follower => "Look at this broker's GC log, disk and network before this time.",
-        Cause::FollowerOrSmallRequests => "If this broker's own log shows no trouble, it is KAFKA-4485: up to Kafka 0.10.1 a follower counts as late if \
-             a record arrives during each of its fetches. Upgrade to 0.10.2 or later.",
+        Cause::FollowerOrSmallRequests => {
+            "If this broker's own log shows no trouble, it is KAFKA-4485: up to Kafka 0.10.1 a follower counts as late if \
+             a record arrives during each of its fetches. Upgrade to 0.10.2 or later."
+        }
         Cause::Unknown => "Add the logs of the controller and of all brokers, and begin earlier.",
         Cause::ShutDown => "Nothing to do.",
     }
@@ -32,23 +55,46 @@ pub fn next_step(cause: Cause) -> &'static str {
 
 /// Describes a finding, without a final full stop.
 pub fn describe(logs: &Logs, finding: &Finding) -> String {
-    let Finding { cause, removals, times, .. } = finding;
+    let Finding {
+        cause,
+        removals,
+        times,
+        ..
+    } = finding;
     let broker = finding.broker.unwrap_or_default();
-    let subject = finding.broker.map_or("A broker".to_owned(), |broker| format!("Broker {broker}"));
+    let subject = finding
+        .broker
+        .map_or("A broker".to_owned(), |broker| format!("Broker {broker}"));
     let occurrences = plural(times.len() as f64, "time", "times");
-    let often = if times.len() == 1 { String::new() } else { format!(" {occurrences}") };
+    let often = if times.len() == 1 {
+        String::new()
+    } else {
+        format!(" {occurrences}")
+    };
     let event = match cause {
         Cause::LostRecords => {
-            return format!("{subject} had committed records that its new leader lacks ({occurrences}): they may be lost");
+            return format!(
+                "{subject} had committed records that its new leader lacks ({occurrences}): they may be lost"
+            );
         }
-        Cause::TooLarge => return format!("{subject} cannot copy a record that is larger than replica.fetch.max.bytes"),
+        Cause::TooLarge => {
+            return format!(
+                "{subject} cannot copy a record that is larger than replica.fetch.max.bytes"
+            );
+        }
         Cause::StaleLeader => {
-            return format!("{subject} failed to change ISRs {occurrences}, because its version of the state is old");
+            return format!(
+                "{subject} failed to change ISRs {occurrences}, because its version of the state is old"
+            );
         }
-        Cause::Refused => return format!("{subject} asked {occurrences} for an ISR change that was refused"),
+        Cause::Refused => {
+            return format!("{subject} asked {occurrences} for an ISR change that was refused");
+        }
         Cause::Fenced => format!("The session of broker {broker} timed out{often}"),
         Cause::ControllerPaused => {
-            format!("The controller may have been paused: it fenced broker {broker}{often} and unfenced it immediately")
+            format!(
+                "The controller may have been paused: it fenced broker {broker}{often} and unfenced it immediately"
+            )
         }
         Cause::ShutDown => format!("{subject} was shut down{often}"),
         _ => format!("{subject} was removed{often}"),
@@ -67,12 +113,22 @@ pub fn describe(logs: &Logs, finding: &Finding) -> String {
     });
     match cause {
         Cause::Fenced => {
-            let restart = if removals.was_restarted { "; its process had ended and was started again" } else { "" };
-            format!("{event}, so the controller removed it from the ISR of {partitions} ({back}){restart}")
+            let restart = if removals.was_restarted {
+                "; its process had ended and was started again"
+            } else {
+                ""
+            };
+            format!(
+                "{event}, so the controller removed it from the ISR of {partitions} ({back}){restart}"
+            )
         }
-        Cause::ControllerPaused => format!("{event}. The broker left the ISR of {partitions} ({back})"),
+        Cause::ControllerPaused => {
+            format!("{event}. The broker left the ISR of {partitions} ({back})")
+        }
         Cause::Unknown if removals.are_inferred => {
-            format!("{subject} came back to the ISR of {partitions}; the logs do not say when or why it had left")
+            format!(
+                "{subject} came back to the ISR of {partitions}; the logs do not say when or why it had left"
+            )
         }
         Cause::Unknown => format!(
             "The controller removed broker {broker}{often} from the ISR of {partitions} ({back}); the logs do not say why"
@@ -88,20 +144,37 @@ pub fn describe(logs: &Logs, finding: &Finding) -> String {
             let ids: Vec<String> = removals.leaders.iter().map(i32::to_string).collect();
             let noun = if ids.len() == 1 { "broker" } else { "brokers" };
             let ids = listed(ids);
-            format!("{event} from the ISR of {partitions} by {noun} {ids}: it or its network was slow or paused ({back}){start}")
+            format!(
+                "{event} from the ISR of {partitions} by {noun} {ids}: it or its network was slow or paused ({back}){start}"
+            )
         }
-        Cause::TooSlow => format!("{event} from the ISR of {partitions} although it followed ({back}){start}"),
+        Cause::TooSlow => {
+            format!("{event} from the ISR of {partitions} although it followed ({back}){start}")
+        }
         _ => format!("{event} from the ISR of {partitions} although it followed ({back})"),
     }
 }
 
 fn describe_rejoins(removals: &Removals) -> String {
-    let Removals { count: total, rejoined, median_rejoin_ms, .. } = *removals;
+    let Removals {
+        count: total,
+        rejoined,
+        median_rejoin_ms,
+        ..
+    } = *removals;
     match median_rejoin_ms {
         _ if rejoined == 0 => "not back by the end of the logs".to_owned(),
         Some(ms) if rejoined == total => {
-            format!("{}back after {}", if total == 1 { "" } else { "typically " }, duration(ms as f64))
+            format!(
+                "{}back after {}",
+                if total == 1 { "" } else { "typically " },
+                duration(ms as f64)
+            )
         }
-        _ => format!("back in {} of {} cases by the end of the logs", count(rejoined as f64), count(total as f64)),
+        _ => format!(
+            "back in {} of {} cases by the end of the logs",
+            count(rejoined as f64),
+            count(total as f64)
+        ),
     }
 }

@@ -21,15 +21,15 @@ mod text;
 pub(crate) use check::page as check_page;
 pub use check::{CheckResults, CheckView};
 pub use counterexample::{Counterexample, Detail};
+use isrlab_runner::VerdictKind;
 pub use logs::{Trial, logs, logs_files};
 pub use replay::{replay, replay_page, replay_with_summary};
+use serde_json::Value;
 pub use snapshot::snapshot;
 pub use sweep::{sweep, sweep_page};
-
-use crate::VerdictKind;
-use crate::figure::Figure;
-use serde_json::Value;
 use table::{Action, Cell, Table, TableBuilder};
+
+use crate::figure::Figure;
 
 /// The results of one command, independent of the output format.
 pub struct Document {
@@ -96,21 +96,39 @@ pub struct Section {
 
 impl Section {
     fn new(id: &'static str, title: &str, blocks: impl IntoIterator<Item = Block>) -> Self {
-        let blocks = blocks.into_iter().filter(|block| !block.is_empty()).collect();
-        Section { id, title: title.into(), in_html: true, in_text: true, blocks }
+        let blocks = blocks
+            .into_iter()
+            .filter(|block| !block.is_empty())
+            .collect();
+        Section {
+            id,
+            title: title.into(),
+            in_html: true,
+            in_text: true,
+            blocks,
+        }
     }
 
     fn html_only(self) -> Self {
-        Section { in_text: false, ..self }
+        Section {
+            in_text: false,
+            ..self
+        }
     }
 
     fn text_only(self) -> Self {
-        Section { in_html: false, ..self }
+        Section {
+            in_html: false,
+            ..self
+        }
     }
 }
 
 fn non_empty(sections: impl IntoIterator<Item = Section>) -> Vec<Section> {
-    sections.into_iter().filter(|section| !section.blocks.is_empty()).collect()
+    sections
+        .into_iter()
+        .filter(|section| !section.blocks.is_empty())
+        .collect()
 }
 
 enum Block {
@@ -122,7 +140,10 @@ enum Block {
     /// A property's statement, and its result under each variant.
     Property(String, Vec<(Status, String)>),
     /// A shell command for the reader to copy.
-    Command { label: &'static str, command: String },
+    Command {
+        label: &'static str,
+        command: String,
+    },
     /// Pairs of a name and a value.
     Definitions(Vec<(String, String)>),
     Preformatted(String),
@@ -148,7 +169,12 @@ impl Block {
     }
 
     fn definitions(pairs: impl IntoIterator<Item = (impl Into<String>, String)>) -> Self {
-        Block::Definitions(pairs.into_iter().map(|(name, value)| (name.into(), value)).collect())
+        Block::Definitions(
+            pairs
+                .into_iter()
+                .map(|(name, value)| (name.into(), value))
+                .collect(),
+        )
     }
 
     fn collapsed(title: impl Into<String>, blocks: impl IntoIterator<Item = Block>) -> Self {
@@ -178,7 +204,12 @@ struct Item {
 
 impl Item {
     fn new(status: Status, text: String, details: Vec<String>) -> Self {
-        Item { status, text, details, commands: Vec::new() }
+        Item {
+            status,
+            text,
+            details,
+            commands: Vec::new(),
+        }
     }
 }
 

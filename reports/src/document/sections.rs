@@ -1,34 +1,68 @@
 //! Sections and phrases that several documents share. Most are built from the manifest.
 
-use super::{Block, Section};
-use crate::folder::{FileEntry, FolderKind, Manifest};
-use crate::human::{self, count, duration, ms};
-use itertools::Itertools;
 use std::path::Path;
 
+use isrlab_runner::folder::{FileEntry, FolderKind, Manifest};
+use itertools::Itertools;
+
+use super::{Block, Section};
+use crate::human::{
+    count, duration, ms, {self},
+};
+
 pub const BUG: &str = "This is a bug in isrlab: a self-check failed. Do not trust these results";
-pub const SEEDS_AGREE: &str = "Every seed gives the same results: no random value of the scenario matters.";
+pub const SEEDS_AGREE: &str =
+    "Every seed gives the same results: no random value of the scenario matters.";
 
 pub fn settings(manifest: &Manifest, description: &str) -> Section {
     let mut pairs = vec![("scenario", manifest.scenario_reference.clone())];
-    pairs.extend(manifest.vary.iter().map(|key| (key.key.as_str(), key.values.join(", "))));
-    let overrides = if manifest.overrides.is_empty() { "none".into() } else { manifest.overrides.join(", ") };
+    pairs.extend(
+        manifest
+            .vary
+            .iter()
+            .map(|key| (key.key.as_str(), key.values.join(", "))),
+    );
+    let overrides = if manifest.overrides.is_empty() {
+        "none".into()
+    } else {
+        manifest.overrides.join(", ")
+    };
     let seeds = human::seeds(manifest.seeds.first, manifest.seeds.count);
     pairs.extend([
         (profile_noun(manifest).plural, manifest.profiles.join(", ")),
         ("changed settings", overrides),
-        ("seeds", seeds.trim_start_matches(|c: char| !c.is_ascii_digit()).into()),
-        ("virtual time", format!("{} per run", duration(ms(manifest.duration_ns)))),
+        (
+            "seeds",
+            seeds
+                .trim_start_matches(|c: char| !c.is_ascii_digit())
+                .into(),
+        ),
+        (
+            "virtual time",
+            format!("{} per run", duration(ms(manifest.duration_ns))),
+        ),
     ]);
-    pairs.extend(manifest.sample_every_ns.map(|every| ("samples", format!("every {}", duration(ms(every))))));
+    pairs.extend(
+        manifest
+            .sample_every_ns
+            .map(|every| ("samples", format!("every {}", duration(ms(every))))),
+    );
     pairs.extend([
         ("progress", progress(manifest)),
         ("isrlab", format!("version {}", manifest.version)),
         ("files", file_list(&manifest.files)),
     ]);
     let paragraphs = description.split("\n\n").map(str::trim).map(Block::text);
-    let file = Block::collapsed("Scenario file", [Block::Preformatted(manifest.scenario_text.clone())]);
-    Section::new("settings", "Settings", paragraphs.chain([Block::definitions(pairs), file])).html_only()
+    let file = Block::collapsed(
+        "Scenario file",
+        [Block::Preformatted(manifest.scenario_text.clone())],
+    );
+    Section::new(
+        "settings",
+        "Settings",
+        paragraphs.chain([Block::definitions(pairs), file]),
+    )
+    .html_only()
 }
 
 pub struct Noun {
@@ -38,7 +72,12 @@ pub struct Noun {
 
 /// Returns the word that the output uses for the compared profiles.
 pub fn profile_noun(manifest: &Manifest) -> Noun {
-    let (singular, plural) = match manifest.profiles.iter().filter(|name| name.starts_with("kafka-")).count() {
+    let (singular, plural) = match manifest
+        .profiles
+        .iter()
+        .filter(|name| name.starts_with("kafka-"))
+        .count()
+    {
         0 => ("ISR rule", "ISR rules"),
         versions if versions == manifest.profiles.len() => ("version", "versions"),
         _ => ("rule or version", "rules and versions"),
@@ -47,7 +86,11 @@ pub fn profile_noun(manifest: &Manifest) -> Noun {
 }
 
 pub fn progress(manifest: &Manifest) -> String {
-    format!("{} of {} runs finished", count(manifest.runs_finished), count(manifest.runs))
+    format!(
+        "{} of {} runs finished",
+        count(manifest.runs_finished),
+        count(manifest.runs)
+    )
 }
 
 /// Lists the files, except tables without rows.
@@ -56,31 +99,68 @@ pub fn file_list(files: &[FileEntry]) -> String {
         Some(rows) => format!("{} ({})", entry.file, human::counted(rows, "row")),
         None => entry.file.clone(),
     };
-    files.iter().filter(|entry| entry.rows != Some(0)).map(name).join(", ")
+    files
+        .iter()
+        .filter(|entry| entry.rows != Some(0))
+        .map(name)
+        .join(", ")
 }
 
 pub fn files(manifest: &Manifest, folder: &Path, replaced: bool) -> Section {
-    let replaced = if replaced { ", replacing an earlier result" } else { "" };
+    let replaced = if replaced {
+        ", replacing an earlier result"
+    } else {
+        ""
+    };
     let title = format!("Files in {}{replaced}", folder.display());
     Section::new("files", &title, [Block::Text(file_list(&manifest.files))]).text_only()
 }
 
 pub fn reproduce(manifest: &Manifest) -> Section {
-    let Manifest { scenario_reference: reference, version, .. } = manifest;
+    let Manifest {
+        scenario_reference: reference,
+        version,
+        ..
+    } = manifest;
     let is_file = reference.contains(['/', '\\']) || reference.ends_with(".toml");
-    let save = is_file.then(|| Block::Text(format!("First save the scenario file, under Settings, as {reference}.")));
-    let label = if manifest.kind == FolderKind::Sweep { "The whole sweep:" } else { "The whole replay:" };
-    let note = format!("Version {version} of isrlab writes the same bytes on every machine and with any number of threads.");
-    let blocks = [Block::Command { label, command: manifest.command.clone() }, Block::Note(note)];
+    let save = is_file.then(|| {
+        Block::Text(format!(
+            "First save the scenario file, under Settings, as {reference}."
+        ))
+    });
+    let label = if manifest.kind == FolderKind::Sweep {
+        "The whole sweep:"
+    } else {
+        "The whole replay:"
+    };
+    let note = format!(
+        "Version {version} of isrlab writes the same bytes on every machine and with any number of threads."
+    );
+    let blocks = [
+        Block::Command {
+            label,
+            command: manifest.command.clone(),
+        },
+        Block::Note(note),
+    ];
     Section::new("reproduce", "Reproduce", save.into_iter().chain(blocks)).html_only()
 }
 
 /// Names the columns that were removed from a table. Empty if there are none.
 pub fn always_zero(titles: &[String]) -> String {
-    if titles.is_empty() { String::new() } else { format!("Always 0: {}.", titles.join(", ")) }
+    if titles.is_empty() {
+        String::new()
+    } else {
+        format!("Always 0: {}.", titles.join(", "))
+    }
 }
 
 /// Joins the non-empty sentences into one note.
 pub fn note_of(sentences: &[&str]) -> Block {
-    Block::Note(sentences.iter().filter(|sentence| !sentence.is_empty()).join(" "))
+    Block::Note(
+        sentences
+            .iter()
+            .filter(|sentence| !sentence.is_empty())
+            .join(" "),
+    )
 }

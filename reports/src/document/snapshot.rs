@@ -1,12 +1,13 @@
 //! The document of `isrlab snapshot`: the state of a live cluster, and which brokers can be restarted.
 
-use super::{Block, Cell, Document, Item, Section, Status, TableBuilder, Verdict, non_empty};
-use crate::ExitCode;
-use crate::group::grouped;
-use crate::human::{count, counted, listed};
 use isrlab_kafka::snapshot::{Answer, Partition, Restart, Snapshot, State};
+use isrlab_runner::ExitCode;
 use itertools::Itertools;
 use serde_json::{Value, json};
+
+use super::{Block, Cell, Document, Item, Section, Status, TableBuilder, Verdict, non_empty};
+use crate::group::grouped;
+use crate::human::{count, counted, listed};
 
 /// The maximum number of partitions that are shown as the reason for one answer. JSON has all.
 const REASONS_MAX: usize = 3;
@@ -21,10 +22,26 @@ struct RestartCheck<'a> {
 
 /// Builds the document and the exit code. `together` are the brokers that the user wants to restart at the same time.
 pub fn snapshot(snapshot: &Snapshot, together: &[i32]) -> (Document, ExitCode) {
-    let ask = |name, brokers: Vec<i32>| RestartCheck { name, restart: snapshot.restart(&brokers), brokers };
-    let single: Vec<_> = snapshot.brokers.keys().map(|&id| ask(names(&[id]), vec![id])).collect();
-    let racks = grouped(snapshot.brokers.iter().filter_map(|(&id, broker)| Some((broker.rack.clone()?, id))));
-    let racks: Vec<_> = racks.into_iter().map(|(rack, ids)| ask(rack, ids)).collect();
+    let ask = |name, brokers: Vec<i32>| RestartCheck {
+        name,
+        restart: snapshot.restart(&brokers),
+        brokers,
+    };
+    let single: Vec<_> = snapshot
+        .brokers
+        .keys()
+        .map(|&id| ask(names(&[id]), vec![id]))
+        .collect();
+    let racks = grouped(
+        snapshot
+            .brokers
+            .iter()
+            .filter_map(|(&id, broker)| Some((broker.rack.clone()?, id))),
+    );
+    let racks: Vec<_> = racks
+        .into_iter()
+        .map(|(rack, ids)| ask(rack, ids))
+        .collect();
     let asked = (!together.is_empty()).then(|| ask(names(together), together.to_vec()));
     let (status, headline, code) = match &asked {
         _ if snapshot.partitions.is_empty() => (
@@ -35,11 +52,21 @@ pub fn snapshot(snapshot: &Snapshot, together: &[i32]) -> (Document, ExitCode) {
         Some(asked) => asked.verdict(),
         None => verdict(snapshot, &single),
     };
-    let warnings = snapshot.warnings.iter().map(|warning| Block::Text(warning.clone()));
+    let warnings = snapshot
+        .warnings
+        .iter()
+        .map(|warning| Block::Text(warning.clone()));
     let sections = [
         Section::new("brokers", "Brokers", [brokers(snapshot, &single)]),
         Section::new("racks", "Racks", rack_table(&racks)),
-        Section::new("reasons", "Reasons", [reasons(snapshot, asked.as_ref().map_or(&single, std::slice::from_ref))]),
+        Section::new(
+            "reasons",
+            "Reasons",
+            [reasons(
+                snapshot,
+                asked.as_ref().map_or(&single, std::slice::from_ref),
+            )],
+        ),
         Section::new("warnings", "Warnings", warnings),
     ];
     let document = Document {
@@ -48,12 +75,18 @@ pub fn snapshot(snapshot: &Snapshot, together: &[i32]) -> (Document, ExitCode) {
         title: String::new(),
         scope: format!(
             "{}, {}, {}, {}",
-            snapshot.profile.map_or("unknown version", |profile| profile.name),
+            snapshot
+                .profile
+                .map_or("unknown version", |profile| profile.name),
             counted(snapshot.brokers.len(), "broker"),
             counted(snapshot.topics().count(), "topic"),
             partitions(snapshot.partitions.len()),
         ),
-        verdict: Verdict { status, headline, findings: health(snapshot) },
+        verdict: Verdict {
+            status,
+            headline,
+            findings: health(snapshot),
+        },
         sections: non_empty(sections),
         data: data(snapshot, &single, &racks, asked.as_ref()),
     };
@@ -63,12 +96,22 @@ pub fn snapshot(snapshot: &Snapshot, together: &[i32]) -> (Document, ExitCode) {
 impl RestartCheck<'_> {
     fn verdict(&self) -> (Status, String, ExitCode) {
         let (name, partitions) = (&self.name, partitions(self.restart.partitions.len()));
-        let when = if self.brokers.len() > 1 { "together" } else { "now" };
+        let when = if self.brokers.len() > 1 {
+            "together"
+        } else {
+            "now"
+        };
         match self.restart.answer {
-            Answer::Yes => (Status::Ok, format!("{name} can be restarted {when}"), ExitCode::Held),
-            Answer::Unknown => {
-                (Status::Inconclusive, format!("{name} may be needed by {partitions}"), ExitCode::Inconclusive)
-            }
+            Answer::Yes => (
+                Status::Ok,
+                format!("{name} can be restarted {when}"),
+                ExitCode::Held,
+            ),
+            Answer::Unknown => (
+                Status::Inconclusive,
+                format!("{name} may be needed by {partitions}"),
+                ExitCode::Inconclusive,
+            ),
             Answer::No => {
                 let text = format!(
                     "{name} cannot be restarted {when}: {partitions} would be below min.insync.replicas"
@@ -79,13 +122,26 @@ impl RestartCheck<'_> {
     }
 
     fn data(&self) -> Value {
-        let reasons: Vec<String> = self.restart.partitions.iter().map(ToString::to_string).collect();
+        let reasons: Vec<String> = self
+            .restart
+            .partitions
+            .iter()
+            .map(ToString::to_string)
+            .collect();
         json!({ "brokers": self.brokers, "answer": self.restart.answer.name(), "partitions": reasons })
     }
 }
 
 fn names(brokers: &[i32]) -> String {
-    format!("{} {}", if brokers.len() == 1 { "Broker" } else { "Brokers" }, listed(brokers))
+    format!(
+        "{} {}",
+        if brokers.len() == 1 {
+            "Broker"
+        } else {
+            "Brokers"
+        },
+        listed(brokers)
+    )
 }
 
 fn partitions(number: usize) -> String {
@@ -98,23 +154,42 @@ fn verdict(snapshot: &Snapshot, single: &[RestartCheck<'_>]) -> (Status, String,
             .iter()
             .filter(|check| check.restart.answer == answer)
             .map(|check| check.brokers[0]);
-        ids.filter(|&id| snapshot.state(id) != State::Down).collect()
+        ids.filter(|&id| snapshot.state(id) != State::Down)
+            .collect()
     };
     let (safe, unknown) = (with(Answer::Yes), with(Answer::Unknown));
     if !unknown.is_empty() {
         return (
             Status::Inconclusive,
-            format!("It is unknown whether {} can be restarted now", names(&unknown).to_lowercase()),
+            format!(
+                "It is unknown whether {} can be restarted now",
+                names(&unknown).to_lowercase()
+            ),
             ExitCode::Inconclusive,
         );
     }
     let (status, text) = match safe.len() {
-        0 => (Status::Warning, "No running broker can be restarted now".to_owned()),
-        all if all == single.len() => (Status::Ok, "Any one broker can be restarted now".to_owned()),
-        1 => (Status::Warning, format!("{} can be restarted now", names(&safe))),
-        _ => (Status::Warning, format!("Any one of brokers {} can be restarted now", listed(&safe))),
+        0 => (
+            Status::Warning,
+            "No running broker can be restarted now".to_owned(),
+        ),
+        all if all == single.len() => {
+            (Status::Ok, "Any one broker can be restarted now".to_owned())
+        }
+        1 => (
+            Status::Warning,
+            format!("{} can be restarted now", names(&safe)),
+        ),
+        _ => (
+            Status::Warning,
+            format!("Any one of brokers {} can be restarted now", listed(&safe)),
+        ),
     };
-    (status, format!("{text} without taking a partition below min.insync.replicas"), ExitCode::Held)
+    (
+        status,
+        format!("{text} without taking a partition below min.insync.replicas"),
+        ExitCode::Held,
+    )
 }
 
 fn health(snapshot: &Snapshot) -> Vec<String> {
@@ -123,7 +198,9 @@ fn health(snapshot: &Snapshot) -> Vec<String> {
         (found > 0).then(|| format!("{name}: {}", partitions(found)))
     };
     let findings = [
-        finding("Under-replicated", |partition| partition.isr.len() < partition.replicas.len()),
+        finding("Under-replicated", |partition| {
+            partition.isr.len() < partition.replicas.len()
+        }),
         finding("Already below min.insync.replicas", |partition| {
             Some(partition.isr.len()) < partition.min_insync_replicas
         }),
@@ -133,14 +210,24 @@ fn health(snapshot: &Snapshot) -> Vec<String> {
 }
 
 fn brokers(snapshot: &Snapshot, single: &[RestartCheck<'_>]) -> Block {
-    let partitions = |filter: &dyn Fn(&&Partition) -> bool| Cell::count(snapshot.partitions.iter().filter(filter).count());
+    let partitions = |filter: &dyn Fn(&&Partition) -> bool| {
+        Cell::count(snapshot.partitions.iter().filter(filter).count())
+    };
     TableBuilder::new("Brokers", snapshot.brokers.iter().zip(single))
         .text("broker", |((id, _), _)| id.to_string())
-        .text("rack", |((_, broker), _)| broker.rack.clone().unwrap_or("–".into()))
+        .text("rack", |((_, broker), _)| {
+            broker.rack.clone().unwrap_or("–".into())
+        })
         .text("state", |((_, broker), _)| broker.state.name())
-        .number("replicas", |((id, _), _)| partitions(&|partition| partition.replicas.contains(id)))
-        .number("in sync", |((id, _), _)| partitions(&|partition| partition.isr.contains(id)))
-        .number("leads", |((id, _), _)| partitions(&|partition| partition.leader == Some(**id)))
+        .number("replicas", |((id, _), _)| {
+            partitions(&|partition| partition.replicas.contains(id))
+        })
+        .number("in sync", |((id, _), _)| {
+            partitions(&|partition| partition.isr.contains(id))
+        })
+        .number("leads", |((id, _), _)| {
+            partitions(&|partition| partition.leader == Some(**id))
+        })
         .text("can restart", |(_, check)| check.restart.answer.name())
         .build()
 }
@@ -157,19 +244,25 @@ fn rack_table(racks: &[RestartCheck<'_>]) -> Option<Block> {
 }
 
 fn reasons(snapshot: &Snapshot, checks: &[RestartCheck<'_>]) -> Block {
-    let items = checks.iter().filter(|check| !check.restart.partitions.is_empty()).map(|check| {
-        let (status, text, _) = check.verdict();
-        let all = &check.restart.partitions;
-        let mut details: Vec<String> =
-            all.iter().take(REASONS_MAX).map(|partition| reason(snapshot, check, partition)).collect();
-        if all.len() > REASONS_MAX {
-            details.push(format!(
-                "and {} more; --format json lists all",
-                count(all.len() - REASONS_MAX)
-            ));
-        }
-        Item::new(status, text, details)
-    });
+    let items = checks
+        .iter()
+        .filter(|check| !check.restart.partitions.is_empty())
+        .map(|check| {
+            let (status, text, _) = check.verdict();
+            let all = &check.restart.partitions;
+            let mut details: Vec<String> = all
+                .iter()
+                .take(REASONS_MAX)
+                .map(|partition| reason(snapshot, check, partition))
+                .collect();
+            if all.len() > REASONS_MAX {
+                details.push(format!(
+                    "and {} more; --format json lists all",
+                    count(all.len() - REASONS_MAX)
+                ));
+            }
+            Item::new(status, text, details)
+        });
     Block::items(items)
 }
 
@@ -179,7 +272,11 @@ fn reason(snapshot: &Snapshot, check: &RestartCheck<'_>, partition: &Partition) 
             "{partition}: min.insync.replicas is unknown. It comes from kafka-configs, which needs DescribeConfigs on the topic."
         );
     };
-    let others = partition.replicas.iter().copied().filter(|id| !check.brokers.contains(id));
+    let others = partition
+        .replicas
+        .iter()
+        .copied()
+        .filter(|id| !check.brokers.contains(id));
     let missing: Vec<i32> = others
         .clone()
         .filter(|&id| !partition.isr.contains(&id) || snapshot.state(id) != State::Up)
@@ -191,7 +288,10 @@ fn reason(snapshot: &Snapshot, check: &RestartCheck<'_>, partition: &Partition) 
     } else {
         format!("Wait for {}.", names(&missing).to_lowercase())
     };
-    format!("{partition}: ISR {:?}, min.insync.replicas {min_isr}. {advice}", partition.isr)
+    format!(
+        "{partition}: ISR {:?}, min.insync.replicas {min_isr}. {advice}",
+        partition.isr
+    )
 }
 
 fn data(
@@ -206,7 +306,9 @@ fn data(
             "restart": check.data(),
         })
     });
-    let racks = racks.iter().map(|rack| json!({ "name": rack.name, "restart": rack.data() }));
+    let racks = racks
+        .iter()
+        .map(|rack| json!({ "name": rack.name, "restart": rack.data() }));
     json!({
         "profile": snapshot.profile.map(|profile| profile.name),
         "brokers": brokers.collect_vec(),

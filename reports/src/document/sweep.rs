@@ -1,17 +1,23 @@
 //! The document of `isrlab sweep`. A *cell* is one profile with one value of each varied key, over all seeds.
 
-use super::{Action, Block, Cell, Document, Item, Section, Status, TableBuilder, Verdict, non_empty, sections, skipped};
-use crate::ReportError;
-use crate::sweep_report::{MAIN_METRICS, MetricColumns, Quantity, SweepReport};
-use crate::folder::{RunState, Source};
-use crate::group::grouped;
-use crate::human::{self, count, counted};
-use crate::evaluate::{ExitCode, VerdictKind};
-use isrlab_runner::{default_plots, quoted};
-use itertools::Itertools;
-use serde_json::{Value, json};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+
+use isrlab_runner::evaluate::VerdictKind;
+use isrlab_runner::folder::{RunState, Source};
+use isrlab_runner::{ExitCode, RunError, default_plots, quoted};
+use itertools::Itertools;
+use serde_json::{Value, json};
+
+use super::{
+    Action, Block, Cell, Document, Item, Section, Status, TableBuilder, Verdict, non_empty,
+    sections, skipped,
+};
+use crate::group::grouped;
+use crate::human::{
+    count, counted, {self},
+};
+use crate::sweep_report::{MAIN_METRICS, MetricColumns, Quantity, SweepReport};
 
 /// The maximum number of rows in the HTML table of cells.
 const CELLS_MAX: usize = 1_500;
@@ -26,14 +32,24 @@ const FAILURES_MAX: usize = 10;
 /// The maximum number of metrics that the terminal shows without `--plot`.
 const METRICS_MAX: usize = 4;
 /// Prefixes of the metrics that come after [`MAIN_METRICS`] in importance.
-const SECONDARY_PREFIXES: [&str; 5] = ["consumer_lag", "mirror_lag", "share_lag", "timestamp", "log_append_time"];
+const SECONDARY_PREFIXES: [&str; 5] = [
+    "consumer_lag",
+    "mirror_lag",
+    "share_lag",
+    "timestamp",
+    "log_append_time",
+];
 
 /// Effects on clients, the worst first: the metric, the mean above which a cell counts, and a clause.
 /// Every election and every request takes a moment, so times have a threshold, in milliseconds.
 const CLIENT_IMPACTS: [(&str, f64, &str); 4] = [
     ("records_lost", 0.0, "acknowledged records were lost"),
     ("records_failed", 0.0, "produce requests failed"),
-    ("produce_wait_ms_max", 1_000.0, "records waited for more than 1 s"),
+    (
+        "produce_wait_ms_max",
+        1_000.0,
+        "records waited for more than 1 s",
+    ),
     ("unavailable_ms_max", 100.0, "partitions were not writable"),
 ];
 
@@ -56,12 +72,27 @@ const COLUMNS: [&str; 11] = [
 pub fn sweep(report: &SweepReport) -> Document {
     let manifest = &report.manifest;
     let noun = sections::profile_noun(manifest);
-    let factors = (report.keys.iter().map(|key| format!("{} values of {}", key.values.len(), key.title)))
-        .chain([human::plural(manifest.profiles.len(), noun.singular, noun.plural), counted(manifest.seeds.count, "seed")])
-        .join(" × ");
+    let factors = (report
+        .keys
+        .iter()
+        .map(|key| format!("{} values of {}", key.values.len(), key.title)))
+    .chain([
+        human::plural(manifest.profiles.len(), noun.singular, noun.plural),
+        counted(manifest.seeds.count, "seed"),
+    ])
+    .join(" × ");
     let (shard, is_shard) = (manifest.shard, manifest.shard.count > 1);
-    let shard_note = is_shard.then(|| format!("This is shard {} of {}: isrlab merge combines the shards.", shard.index, shard.count));
-    let shard = if is_shard { format!(", shard {shard}") } else { String::new() };
+    let shard_note = is_shard.then(|| {
+        format!(
+            "This is shard {} of {}: isrlab merge combines the shards.",
+            shard.index, shard.count
+        )
+    });
+    let shard = if is_shard {
+        format!(", shard {shard}")
+    } else {
+        String::new()
+    };
     let sections = [
         Section::new("matrix", "", grids(report)).text_only(),
         Section::new("map", "Map", heat_map(report)).html_only(),
@@ -74,7 +105,11 @@ pub fn sweep(report: &SweepReport) -> Document {
         sections::settings(manifest, ""),
         sections::reproduce(manifest),
         sections::files(manifest, &report.folder, report.replaced),
-        Section::new("notes", "Notes", report.notes.iter().chain(&shard_note).map(Block::text)),
+        Section::new(
+            "notes",
+            "Notes",
+            report.notes.iter().chain(&shard_note).map(Block::text),
+        ),
     ];
     Document {
         kind: "sweep",
@@ -91,50 +126,87 @@ pub fn sweep(report: &SweepReport) -> Document {
 ///
 /// # Errors
 /// Fails if the manifest or a table is missing or malformed.
-pub fn sweep_page(source: &Source) -> Result<String, ReportError> {
-    Ok(sweep(&SweepReport::read(&source.file(""), &source.manifest()?, Vec::new())?).page())
+pub fn sweep_page(source: &Source) -> Result<String, RunError> {
+    Ok(sweep(&SweepReport::read(
+        &source.file(""),
+        &source.manifest()?,
+        Vec::new(),
+    )?)
+    .page())
 }
 
 fn verdict(report: &SweepReport) -> Verdict {
-    let [held, failed] = [VerdictKind::Held, VerdictKind::Violated]
-        .map(|kind| report.expectations.iter().filter(|expectation| expectation.kind() == kind).count());
+    let [held, failed] = [VerdictKind::Held, VerdictKind::Violated].map(|kind| {
+        report
+            .expectations
+            .iter()
+            .filter(|expectation| expectation.kind() == kind)
+            .count()
+    });
     let total = report.expectations.len();
     let expectations = counted(total, "expectation");
     let (mut clauses, mut findings) = client_impacts(report);
     let violated = report.failed_guarantees.iter();
-    let violated = violated.map(|(name, runs)| format!("the property {name} is violated in {}", counted(*runs, "run")));
+    let violated = violated.map(|(name, runs)| {
+        format!(
+            "the property {name} is violated in {}",
+            counted(*runs, "run")
+        )
+    });
     let after_loss = usize::from(has_loss(report));
     clauses.splice(after_loss..after_loss, violated);
     clauses.extend(isr_problem(report));
     let mut status = Status::Warning;
     if clauses.is_empty() {
         status = Status::Ok;
-        clauses.push(format!("every replica stayed in the ISR, in all {} cells", count(report.cells.len())));
+        clauses.push(format!(
+            "every replica stayed in the ISR, in all {} cells",
+            count(report.cells.len())
+        ));
     }
     let mut headline = human::capitalized(&clauses.iter().take(3).join("; "));
     findings.extend(isr_findings(report));
     if report.exit_code() == ExitCode::Bug {
         (status, headline) = (Status::Failed, sections::BUG.into());
     } else if failed > 0 {
-        (status, headline) = (Status::Failed, format!("{headline}; {failed} of {expectations} failed"));
+        (status, headline) = (
+            Status::Failed,
+            format!("{headline}; {failed} of {expectations} failed"),
+        );
     } else if !report.is_finished() {
-        (status, headline) = (Status::Inconclusive, format!("Not finished. So far: {headline}"));
+        (status, headline) = (
+            Status::Inconclusive,
+            format!("Not finished. So far: {headline}"),
+        );
     } else if held < total {
         status = Status::Inconclusive;
-        findings.push(format!("{held} of {expectations} held; the others need more seeds or were not tested."));
+        findings.push(format!(
+            "{held} of {expectations} held; the others need more seeds or were not tested."
+        ));
     } else if total > 0 {
         findings.push(format!("All {expectations} held."));
     }
     if has_loss(report) || report.runs_violated > 0 {
         status = Status::Failed;
     }
-    Verdict { status, headline, findings }
+    Verdict {
+        status,
+        headline,
+        findings,
+    }
 }
 
 /// Returns those of `indexes` whose cell has a mean of `metric` above `threshold`.
-fn cells_above(report: &SweepReport, metric: &str, threshold: f64, indexes: impl Iterator<Item = usize>) -> Vec<usize> {
+fn cells_above(
+    report: &SweepReport,
+    metric: &str,
+    threshold: f64,
+    indexes: impl Iterator<Item = usize>,
+) -> Vec<usize> {
     let metric = report.metric(metric);
-    indexes.filter(|&index| metric.is_some_and(|metric| metric.mean[index] > threshold)).collect()
+    indexes
+        .filter(|&index| metric.is_some_and(|metric| metric.mean[index] > threshold))
+        .collect()
 }
 
 fn count_above(report: &SweepReport, metric: &str, threshold: f64) -> usize {
@@ -146,23 +218,51 @@ fn has_loss(report: &SweepReport) -> bool {
 }
 
 /// Returns a finding for each distinct text that `describe` returns for the index of a profile.
-fn findings_by_profile(report: &SweepReport, describe: impl Fn(usize) -> Option<String>) -> Vec<String> {
-    let texts = report.manifest.profiles.iter().enumerate().filter_map(|(index, name)| Some((describe(index)?, name)));
-    grouped(texts).iter().map(|(text, names)| format!("{}: {text}.", human::listed(names))).collect()
+fn findings_by_profile(
+    report: &SweepReport,
+    describe: impl Fn(usize) -> Option<String>,
+) -> Vec<String> {
+    let texts = report
+        .manifest
+        .profiles
+        .iter()
+        .enumerate()
+        .filter_map(|(index, name)| Some((describe(index)?, name)));
+    grouped(texts)
+        .iter()
+        .map(|(text, names)| format!("{}: {text}.", human::listed(names)))
+        .collect()
 }
 
 /// Returns the clauses for the headline, and the findings, about each of [`CLIENT_IMPACTS`] that occurred.
 fn client_impacts(report: &SweepReport) -> (Vec<String>, Vec<String>) {
     let (mut clauses, mut findings) = (Vec::new(), Vec::new());
     for (name, threshold, clause) in CLIENT_IMPACTS {
-        let in_cells = |affected: usize, total: usize| format!("{clause} in {} of {}", count(affected), counted(total, "cell"));
+        let in_cells = |affected: usize, total: usize| {
+            format!(
+                "{clause} in {} of {}",
+                count(affected),
+                counted(total, "cell")
+            )
+        };
         let affected = count_above(report, name, threshold);
         clauses.extend((affected > 0).then(|| in_cells(affected, report.cells.len())));
         findings.extend(findings_by_profile(report, |profile| {
-            let (metric, affected) = (report.metric(name)?, cells_above(report, name, threshold, report.indexes_of(profile)));
-            let worst = metric.format(affected.iter().map(|&index| metric.max[index]).reduce(f64::max)?);
+            let (metric, affected) = (
+                report.metric(name)?,
+                cells_above(report, name, threshold, report.indexes_of(profile)),
+            );
+            let worst = metric.format(
+                affected
+                    .iter()
+                    .map(|&index| metric.max[index])
+                    .reduce(f64::max)?,
+            );
             let clause = in_cells(affected.len(), report.indexes_of(profile).count());
-            Some(format!("{clause} (up to {worst}){}", only_with(report, &affected)))
+            Some(format!(
+                "{clause} (up to {worst}){}",
+                only_with(report, &affected)
+            ))
         }));
     }
     (clauses, findings)
@@ -171,28 +271,42 @@ fn client_impacts(report: &SweepReport) -> (Vec<String>, Vec<String>) {
 /// Returns a clause for the headline, or `None` if every replica stayed in the ISR.
 fn isr_problem(report: &SweepReport) -> Option<String> {
     let total = count(report.cells.len());
-    Some(match ["flapped", "shrunk"].map(|share| count_above(report, share, 0.0)) {
-        _ if report.cells.is_empty() => "no cell is finished yet".into(),
-        [0, 0] => return None,
-        [0, shrunk] => format!("replicas left the ISR and stayed out in {} of {total} cells", count(shrunk)),
-        [flapped, _] => format!("the ISR flapped in {} of {total} cells", count(flapped)),
-    })
+    Some(
+        match ["flapped", "shrunk"].map(|share| count_above(report, share, 0.0)) {
+            _ if report.cells.is_empty() => "no cell is finished yet".into(),
+            [0, 0] => return None,
+            [0, shrunk] => format!(
+                "replicas left the ISR and stayed out in {} of {total} cells",
+                count(shrunk)
+            ),
+            [flapped, _] => format!("the ISR flapped in {} of {total} cells", count(flapped)),
+        },
+    )
 }
 
 /// Describes where the ISR flapped under each profile.
 fn isr_findings(report: &SweepReport) -> Vec<String> {
     findings_by_profile(report, |profile| {
         let total = report.indexes_of(profile).count();
-        let [flapped, shrunk] = ["flapped", "shrunk"].map(|share| cells_above(report, share, 0.0, report.indexes_of(profile)));
+        let [flapped, shrunk] = ["flapped", "shrunk"]
+            .map(|share| cells_above(report, share, 0.0, report.indexes_of(profile)));
         let mut text = match flapped.len() {
             _ if total == 0 => return None,
             0 if shrunk.is_empty() => "every replica stayed in the ISR".into(),
             0 => "never flapped".into(),
             cells if cells == total => format!("flapped in all {} cells", count(total)),
-            cells => format!("flapped in {} of {} cells{}", count(cells), count(total), only_with(report, &flapped)),
+            cells => format!(
+                "flapped in {} of {} cells{}",
+                count(cells),
+                count(total),
+                only_with(report, &flapped)
+            ),
         };
         if shrunk.len() > flapped.len() {
-            text += &format!("; in {} a replica left and stayed out", counted(shrunk.len() - flapped.len(), "cell"));
+            text += &format!(
+                "; in {} a replica left and stayed out",
+                counted(shrunk.len() - flapped.len(), "cell")
+            );
         }
         Some(text)
     })
@@ -200,25 +314,47 @@ fn isr_findings(report: &SweepReport) -> Vec<String> {
 
 /// Describes the values that the cells at `indexes` are limited to: `, only with KEY ≥ 5`. Empty if there is no limit.
 fn only_with(report: &SweepReport, indexes: &[usize]) -> String {
-    let points = indexes.iter().map(|&index| report.point(report.cells[index])).collect_vec();
-    let mut conditions = report.keys.iter().enumerate().filter_map(|(position, key)| {
-        let is_used = |value: &usize| points.iter().any(|point| point[position] == *value);
-        let used = key.ascending().into_iter().enumerate().filter(|(_, value)| is_used(value));
-        let (ranks, values): (Vec<_>, Vec<_>) = used.map(|(rank, value)| (rank, &key.values[value])).unzip();
-        let (first, last, lowest, highest) = (*ranks.first()?, *ranks.last()?, values.first()?, values.last()?);
-        let is_range = key.numbers.is_some() && ranks.len() > 1 && last - first + 1 == ranks.len();
-        let condition = match ranks.len() {
-            all if all == key.values.len() => return None,
-            _ if is_range && first == 0 => format!("≤ {highest}"),
-            _ if is_range && last + 1 == key.values.len() => format!("≥ {lowest}"),
-            _ if is_range => format!("from {lowest} to {highest}"),
-            ..=3 => format!("= {}", values.iter().join(", ")),
-            _ => return None,
-        };
-        Some(format!("{} {condition}", key.title))
-    });
+    let points = indexes
+        .iter()
+        .map(|&index| report.point(report.cells[index]))
+        .collect_vec();
+    let mut conditions = report
+        .keys
+        .iter()
+        .enumerate()
+        .filter_map(|(position, key)| {
+            let is_used = |value: &usize| points.iter().any(|point| point[position] == *value);
+            let used = key
+                .ascending()
+                .into_iter()
+                .enumerate()
+                .filter(|(_, value)| is_used(value));
+            let (ranks, values): (Vec<_>, Vec<_>) =
+                used.map(|(rank, value)| (rank, &key.values[value])).unzip();
+            let (first, last, lowest, highest) = (
+                *ranks.first()?,
+                *ranks.last()?,
+                values.first()?,
+                values.last()?,
+            );
+            let is_range =
+                key.numbers.is_some() && ranks.len() > 1 && last - first + 1 == ranks.len();
+            let condition = match ranks.len() {
+                all if all == key.values.len() => return None,
+                _ if is_range && first == 0 => format!("≤ {highest}"),
+                _ if is_range && last + 1 == key.values.len() => format!("≥ {lowest}"),
+                _ if is_range => format!("from {lowest} to {highest}"),
+                ..=3 => format!("= {}", values.iter().join(", ")),
+                _ => return None,
+            };
+            Some(format!("{} {condition}", key.title))
+        });
     let conditions = conditions.join(" and ");
-    if conditions.is_empty() { conditions } else { format!(", only with {conditions}") }
+    if conditions.is_empty() {
+        conditions
+    } else {
+        format!(", only with {conditions}")
+    }
 }
 
 /// Returns the metrics that the terminal shows: those of `--plot`, or else the most important ones that differ between
@@ -227,7 +363,10 @@ fn shown_metrics(report: &SweepReport) -> Vec<&MetricColumns> {
     let plots = &report.manifest.plots;
     let is_asked = *plots != default_plots();
     let mut shown: Vec<&MetricColumns> = if is_asked {
-        plots.iter().filter_map(|name| report.metric(name)).collect()
+        plots
+            .iter()
+            .filter_map(|name| report.metric(name))
+            .collect()
     } else {
         // Several seeds are shown as shares of runs, one seed as counts.
         let (mut flaps, mut shrinks) = (["flapped", "isr_flaps"], ["shrunk", "isr_shrinks"]);
@@ -236,14 +375,29 @@ fn shown_metrics(report: &SweepReport) -> Vec<&MetricColumns> {
             shrinks.reverse();
         }
         let differs = |name: &str| report.metric(name).is_some_and(MetricColumns::differs);
-        let all_shrinks_flapped = count_above(report, "shrunk", 0.0) <= count_above(report, "flapped", 0.0);
+        let all_shrinks_flapped =
+            count_above(report, "shrunk", 0.0) <= count_above(report, "flapped", 0.0);
         let is_redundant = |name: &str| {
-            [flaps, shrinks].iter().any(|[first, second]| name == *second && differs(first))
-            || (shrinks.contains(&name) && all_shrinks_flapped && flaps.into_iter().any(differs))
+            [flaps, shrinks]
+                .iter()
+                .any(|[first, second]| name == *second && differs(first))
+                || (shrinks.contains(&name)
+                    && all_shrinks_flapped
+                    && flaps.into_iter().any(differs))
         };
-        let main = MAIN_METRICS.into_iter().filter(|name| !is_redundant(name)).filter_map(|name| report.metric(name));
-        let is_secondary = |metric: &&MetricColumns| SECONDARY_PREFIXES.iter().any(|prefix| metric.name.starts_with(prefix));
-        let mut differing = main.chain(report.metrics.iter().filter(is_secondary)).filter(|metric| metric.differs()).collect_vec();
+        let main = MAIN_METRICS
+            .into_iter()
+            .filter(|name| !is_redundant(name))
+            .filter_map(|name| report.metric(name));
+        let is_secondary = |metric: &&MetricColumns| {
+            SECONDARY_PREFIXES
+                .iter()
+                .any(|prefix| metric.name.starts_with(prefix))
+        };
+        let mut differing = main
+            .chain(report.metrics.iter().filter(is_secondary))
+            .filter(|metric| metric.differs())
+            .collect_vec();
         if differing.is_empty() {
             differing.extend(report.metrics.iter().filter(|metric| metric.differs()));
         }
@@ -266,7 +420,10 @@ fn mean_cell(metric: &MetricColumns, index: usize) -> Cell {
 /// Starts a table with a row for each of the first `rows_max` cells, and a column for its profile.
 fn cell_table(report: &SweepReport, caption: &str, rows_max: usize) -> TableBuilder<usize> {
     let mut table = TableBuilder::new(caption, 0..report.cells.len().min(rows_max));
-    table.text(sections::profile_noun(&report.manifest).singular, |&index| report.profile_name(report.cells[index]));
+    table.text(
+        sections::profile_noun(&report.manifest).singular,
+        |&index| report.profile_name(report.cells[index]),
+    );
     table
 }
 
@@ -280,19 +437,38 @@ fn grids(report: &SweepReport) -> Vec<Block> {
         }
         return Vec::from_iter((!metrics.is_empty()).then(|| table.build()));
     };
-    let down = if down.is_empty() { String::new() } else { format!("; down: {}", down.iter().map(|key| &key.title).join(", ")) };
+    let down = if down.is_empty() {
+        String::new()
+    } else {
+        format!("; down: {}", down.iter().map(|key| &key.title).join(", "))
+    };
     let mut blocks = Vec::new();
     for metric in metrics {
         let (name, meaning) = (&metric.name, human::capitalized(&metric.meaning()));
-        let grids = report.manifest.profiles.iter().enumerate().map(|(profile, name)| (grid_rows(report, metric, profile), name));
-        let (zero, others): (Vec<_>, Vec<_>) =
-        grouped(grids).into_iter().partition(|(rows, _)| rows.iter().flat_map(|row| &row[1..]).all(|text| text == ZERO));
+        let grids = report
+            .manifest
+            .profiles
+            .iter()
+            .enumerate()
+            .map(|(profile, name)| (grid_rows(report, metric, profile), name));
+        let (zero, others): (Vec<_>, Vec<_>) = grouped(grids).into_iter().partition(|(rows, _)| {
+            rows.iter()
+                .flat_map(|row| &row[1..])
+                .all(|text| text == ZERO)
+        });
         if others.is_empty() {
             blocks.push(Block::Text(format!("{meaning} ({name}): 0 in every cell.")));
             continue;
         }
-        blocks.push(Block::Text(format!("{meaning} ({name}; {ZERO}: none). Across: {}{down}.", across.title)));
-        blocks.extend(others.iter().flat_map(|(rows, profiles)| grid(&human::listed(profiles), across, rows)));
+        blocks.push(Block::Text(format!(
+            "{meaning} ({name}; {ZERO}: none). Across: {}{down}.",
+            across.title
+        )));
+        blocks.extend(
+            others
+                .iter()
+                .flat_map(|(rows, profiles)| grid(&human::listed(profiles), across, rows)),
+        );
         let zero = human::listed(zero.iter().flat_map(|(_, profiles)| profiles));
         blocks.extend((!zero.is_empty()).then(|| Block::Text(format!("Always 0 under {zero}."))));
     }
@@ -303,7 +479,10 @@ fn grids(report: &SweepReport) -> Vec<Block> {
 fn grid(title: &str, across: &Quantity, rows: &[Vec<String>]) -> Vec<Block> {
     let mut table = TableBuilder::new(title, rows.iter().take(GRID_ROWS_MAX));
     let width = |header: &str, column: usize| {
-        2 + rows.iter().map(|row| row[column].chars().count()).fold(header.chars().count(), usize::max)
+        2 + rows
+            .iter()
+            .map(|row| row[column].chars().count())
+            .fold(header.chars().count(), usize::max)
     };
     table.text(title, |row| row[0].clone());
     let (mut total_width, mut shown) = (width(title, 0), 0);
@@ -315,8 +494,15 @@ fn grid(title: &str, across: &Quantity, rows: &[Vec<String>]) -> Vec<Block> {
         shown += 1;
         table.number(&across.values[value], |row| (&row[shown]).into());
     }
-    let (columns, rows) = (across.values.len() - shown, rows.len().saturating_sub(GRID_ROWS_MAX));
-    let rest = (columns + rows > 0).then(|| Block::Text(format!("{columns} more columns and {rows} more rows are in cells.csv.")));
+    let (columns, rows) = (
+        across.values.len() - shown,
+        rows.len().saturating_sub(GRID_ROWS_MAX),
+    );
+    let rest = (columns + rows > 0).then(|| {
+        Block::Text(format!(
+            "{columns} more columns and {rows} more rows are in cells.csv."
+        ))
+    });
     [table.build()].into_iter().chain(rest).collect()
 }
 
@@ -326,15 +512,25 @@ fn grid_rows(report: &SweepReport, metric: &MetricColumns, profile: usize) -> Ve
     let mut rows = BTreeMap::new();
     for index in report.indexes_of(profile) {
         let point = report.point(report.cells[index]);
-        let rank = |(order, value): (&Vec<usize>, &usize)| order.iter().position(|other| other == value).unwrap_or(0);
+        let rank = |(order, value): (&Vec<usize>, &usize)| {
+            order.iter().position(|other| other == value).unwrap_or(0)
+        };
         let mut ranks = orders.iter().zip(&point).map(rank).collect_vec();
         let (column, keys_down) = (ranks.pop().expect("a key is varied"), ranks.len());
         let row = rows.entry(Reverse(ranks)).or_insert_with(|| {
             let mut row = vec!["?".to_owned(); 1 + orders[keys_down].len()];
-            row[0] = report.keys[..keys_down].iter().zip(&point).map(|(key, &value)| &key.values[value]).join(", ");
+            row[0] = report.keys[..keys_down]
+                .iter()
+                .zip(&point)
+                .map(|(key, &value)| &key.values[value])
+                .join(", ");
             row
         });
-        row[1 + column] = if metric.mean[index] == 0.0 { ZERO.into() } else { mean_cell(metric, index).text };
+        row[1 + column] = if metric.mean[index] == 0.0 {
+            ZERO.into()
+        } else {
+            mean_cell(metric, index).text
+        };
     }
     rows.into_values().collect()
 }
@@ -344,14 +540,20 @@ fn heat_map(report: &SweepReport) -> Option<Block> {
     let manifest = &report.manifest;
     let set = |text: &str| format!(" --set {}", quoted(text));
     let option = |name: &String| format!(" --profile {name}");
-    let seeds =
-        if manifest.seeds.count > 1 { format!(" --seeds {}", manifest.seeds.count) } else { String::new() };
-    let values = manifest
-        .vary
-        .iter()
-        .map(|key| key.values.iter().map(|value| set(&format!("{}={value}", key.key))).collect());
-    let is_asked =
-        |metric: &&MetricColumns| metric.constant().is_none() || manifest.plots.contains(&metric.name);
+    let seeds = if manifest.seeds.count > 1 {
+        format!(" --seeds {}", manifest.seeds.count)
+    } else {
+        String::new()
+    };
+    let values = manifest.vary.iter().map(|key| {
+        key.values
+            .iter()
+            .map(|value| set(&format!("{}={value}", key.key)))
+            .collect()
+    });
+    let is_asked = |metric: &&MetricColumns| {
+        metric.constant().is_none() || manifest.plots.contains(&metric.name)
+    };
     let metrics = report.metrics.iter().filter(is_asked).map(|metric| {
         let mut data = json!(metric);
         data["meaning"] = metric.meaning().into();
@@ -386,24 +588,45 @@ fn expectations(report: &SweepReport) -> Vec<Block> {
             (expectation.premise_never_met, "not tested in"),
         ];
         let counts = counts.iter().filter(|(cells, _)| *cells > 0);
-        let counts = counts.map(|(cells, outcome)| format!("{outcome} {}", counted(*cells, "cell"))).join("; ");
+        let counts = counts
+            .map(|(cells, outcome)| format!("{outcome} {}", counted(*cells, "cell")))
+            .join("; ");
         let details = vec![format!("{counts} ({})", expectation.place)];
-        let mut item = Item::new(expectation.kind().into(), expectation.expectation.clone(), details);
+        let mut item = Item::new(
+            expectation.kind().into(),
+            expectation.expectation.clone(),
+            details,
+        );
         if let Some(first) = expectation.failures.first() {
-            item.details.push(format!("{}: expected {}, got {}", report.describe_cell(first.cell), first.wanted, first.got));
+            item.details.push(format!(
+                "{}: expected {}, got {}",
+                report.describe_cell(first.cell),
+                first.wanted,
+                first.got
+            ));
             item.commands.push(first.command.clone());
         }
         item
     });
-    let tables = report.expectations.iter().filter(|expectation| expectation.failures.len() > 1).map(|expectation| {
-        let table = TableBuilder::new(&expectation.expectation, &expectation.failures)
-            .text("cell", |failure| report.describe_cell(failure.cell))
-            .text("expected", |failure| failure.wanted.clone())
-            .text("got", |failure| failure.got.clone())
-            .text("command", |failure| Cell { action: Some(Action::Copy(failure.command.clone())), ..Cell::default() })
-            .build();
-        Block::collapsed(format!("Cells that failed: {}", expectation.expectation), [table])
-    });
+    let tables = report
+        .expectations
+        .iter()
+        .filter(|expectation| expectation.failures.len() > 1)
+        .map(|expectation| {
+            let table = TableBuilder::new(&expectation.expectation, &expectation.failures)
+                .text("cell", |failure| report.describe_cell(failure.cell))
+                .text("expected", |failure| failure.wanted.clone())
+                .text("got", |failure| failure.got.clone())
+                .text("command", |failure| Cell {
+                    action: Some(Action::Copy(failure.command.clone())),
+                    ..Cell::default()
+                })
+                .build();
+            Block::collapsed(
+                format!("Cells that failed: {}", expectation.expectation),
+                [table],
+            )
+        });
     [Block::items(items)].into_iter().chain(tables).collect()
 }
 
@@ -413,12 +636,20 @@ fn failures(report: &SweepReport) -> Vec<Block> {
     }
     let mut items = report.failures.iter().map(|failure| Item {
         status: Status::Failed,
-        text: format!("{}, seed {}: {}", report.describe_cell(failure.cell), failure.seed, failure.what),
+        text: format!(
+            "{}, seed {}: {}",
+            report.describe_cell(failure.cell),
+            failure.seed,
+            failure.what
+        ),
         details: vec![format!("got {}", failure.got)],
         commands: vec![failure.command.clone()],
     });
     vec![
-        Block::Text(format!("{}, all in failures.csv.", counted(report.failures_total, "failure"))),
+        Block::Text(format!(
+            "{}, all in failures.csv.",
+            counted(report.failures_total, "failure")
+        )),
         Block::items(items.by_ref().take(FAILURES_MAX)),
         Block::collapsed(format!("{} more", items.len()), [Block::items(items)]),
     ]
@@ -433,19 +664,38 @@ fn cells(report: &SweepReport) -> Vec<Block> {
     for (position, key) in report.keys.iter().enumerate() {
         let cell = |&index: &usize| {
             let value = report.point(report.cells[index])[position];
-            Cell { value: key.numbers.as_ref().map(|numbers| numbers[value]), ..(&key.values[value]).into() }
+            Cell {
+                value: key.numbers.as_ref().map(|numbers| numbers[value]),
+                ..(&key.values[value]).into()
+            }
         };
-        if key.numbers.is_some() { table.number(&key.title, cell) } else { table.text(&key.title, cell) };
+        if key.numbers.is_some() {
+            table.number(&key.title, cell)
+        } else {
+            table.text(&key.title, cell)
+        };
     }
-    let names = COLUMNS.into_iter().chain(report.manifest.plots.iter().map(String::as_str)).unique();
+    let names = COLUMNS
+        .into_iter()
+        .chain(report.manifest.plots.iter().map(String::as_str))
+        .unique();
     for metric in names.filter_map(|name| report.metric(name)) {
         let title = metric.name.replace("_ms", "").replace('_', " ");
-        table.number(&title, |&index| mean_cell(metric, index)).help(&metric.meaning());
+        table
+            .number(&title, |&index| mean_cell(metric, index))
+            .help(&metric.meaning());
     }
     let zeros = sections::always_zero(&table.remove_zero_columns());
-    let more = if total > CELLS_MAX { &format!("The first {CELLS_MAX} of {total} cells; all are in cells.csv.") } else { "" };
+    let more = if total > CELLS_MAX {
+        &format!("The first {CELLS_MAX} of {total} cells; all are in cells.csv.")
+    } else {
+        ""
+    };
     let constants = report.metrics.iter().filter_map(|metric| {
-        Some((&metric.name, human::trimmed(metric.constant().filter(|value| *value != 0.0)?, 3)))
+        Some((
+            &metric.name,
+            human::trimmed(metric.constant().filter(|value| *value != 0.0)?, 3),
+        ))
     });
     vec![
         table.build(),
@@ -455,9 +705,20 @@ fn cells(report: &SweepReport) -> Vec<Block> {
 }
 
 fn seed_note(report: &SweepReport) -> Option<Block> {
-    let varies = report.metrics.iter().any(|metric| metric.min.iter().zip(&metric.max).any(|(min, max)| min < max));
-    let intervals = "Intervals have 95 % confidence (Wilson for shares of runs, Student's t for means).";
-    let text = if varies { intervals } else { sections::SEEDS_AGREE };
+    let varies = report.metrics.iter().any(|metric| {
+        metric
+            .min
+            .iter()
+            .zip(&metric.max)
+            .any(|(min, max)| min < max)
+    });
+    let intervals =
+        "Intervals have 95 % confidence (Wilson for shares of runs, Student's t for means).";
+    let text = if varies {
+        intervals
+    } else {
+        sections::SEEDS_AGREE
+    };
     (report.manifest.seeds.count > 1 && !report.cells.is_empty()).then(|| Block::text(text))
 }
 
@@ -468,15 +729,27 @@ fn how_to_resume(report: &SweepReport) -> Vec<Block> {
         _ => sections::progress(&report.manifest) + ".",
     };
     let command = format!("isrlab sweep --resume {}", report.folder.display());
-    vec![Block::Text(progress), Block::Command { label: "To resume it:", command }]
+    vec![
+        Block::Text(progress),
+        Block::Command {
+            label: "To resume it:",
+            command,
+        },
+    ]
 }
 
 fn data(report: &SweepReport) -> Value {
     let manifest = &report.manifest;
     let mut means = shown_metrics(report);
-    means.extend(MAIN_METRICS.into_iter().filter_map(|name| report.metric(name)));
+    means.extend(
+        MAIN_METRICS
+            .into_iter()
+            .filter_map(|name| report.metric(name)),
+    );
     let hits = |name: &str, at: usize| {
-        report.metric(name).map(|metric| (metric.mean[at] * f64::from(metric.runs[at])).round() as u64)
+        report
+            .metric(name)
+            .map(|metric| (metric.mean[at] * f64::from(metric.runs[at])).round() as u64)
     };
     let cells = report.cells.iter().enumerate().map(|(at, &cell)| {
         let mut data = json!({
@@ -485,7 +758,9 @@ fn data(report: &SweepReport) -> Value {
             "runs": report.metric("flapped").map(|metric| metric.runs[at]),
             "flapped": hits("flapped", at), "shrunk": hits("shrunk", at),
         });
-        means.iter().for_each(|metric| data[format!("{}_mean", metric.name)] = json!(metric.mean[at]));
+        means
+            .iter()
+            .for_each(|metric| data[format!("{}_mean", metric.name)] = json!(metric.mean[at]));
         data
     });
     let expectations = report.expectations.iter().map(|known| {

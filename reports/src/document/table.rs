@@ -1,8 +1,9 @@
 //! Tables within a document. A table is built column by column, so that each header stands next to its values.
 
+use num_traits::AsPrimitive;
+
 use super::{Block, Status};
 use crate::human;
-use num_traits::AsPrimitive;
 
 #[derive(Default)]
 pub struct Table {
@@ -44,14 +45,20 @@ pub enum Action {
 
 impl<T: Into<String>> From<T> for Cell {
     fn from(text: T) -> Self {
-        Cell { text: text.into(), ..Cell::default() }
+        Cell {
+            text: text.into(),
+            ..Cell::default()
+        }
     }
 }
 
 impl Cell {
     /// Shows a dash for `None`.
     pub fn number(value: Option<f64>, format: impl Fn(f64) -> String) -> Self {
-        Cell { value, ..value.map_or("–".into(), format).into() }
+        Cell {
+            value,
+            ..value.map_or("–".into(), format).into()
+        }
     }
 
     pub fn count(count: impl AsPrimitive<f64>) -> Self {
@@ -73,13 +80,24 @@ pub struct TableBuilder<R> {
 
 impl<R> TableBuilder<R> {
     pub fn new(caption: &str, rows: impl IntoIterator<Item = R>) -> Self {
-        TableBuilder { rows: rows.into_iter().collect(), table: Table { caption: caption.into(), columns: Vec::new() } }
+        TableBuilder {
+            rows: rows.into_iter().collect(),
+            table: Table {
+                caption: caption.into(),
+                columns: Vec::new(),
+            },
+        }
     }
 
     /// Adds a column of text.
     pub fn text<C: Into<Cell>>(&mut self, title: &str, cell: impl Fn(&R) -> C) -> &mut Self {
         let cells = self.rows.iter().map(|row| cell(row).into()).collect();
-        self.table.columns.push(Column { title: title.into(), help: String::new(), is_number: false, cells });
+        self.table.columns.push(Column {
+            title: title.into(),
+            help: String::new(),
+            is_number: false,
+            cells,
+        });
         self
     }
 
@@ -102,10 +120,17 @@ impl<R> TableBuilder<R> {
     /// Removes the number columns that are 0 or empty in every row. Returns the titles of those that had a 0.
     pub fn remove_zero_columns(&mut self) -> Vec<String> {
         let is_zero = |column: &mut Column| {
-            column.is_number && column.cells.iter().all(|cell| cell.value.unwrap_or(0.0) == 0.0)
+            column.is_number
+                && column
+                    .cells
+                    .iter()
+                    .all(|cell| cell.value.unwrap_or(0.0) == 0.0)
         };
         let removed = self.table.columns.extract_if(.., is_zero);
-        removed.filter(|column| column.cells.iter().any(|cell| cell.value.is_some())).map(|column| column.title).collect()
+        removed
+            .filter(|column| column.cells.iter().any(|cell| cell.value.is_some()))
+            .map(|column| column.title)
+            .collect()
     }
 
     pub fn build(&mut self) -> Block {
@@ -120,9 +145,14 @@ mod tests {
     #[test]
     fn columns_of_zeros_are_removed() {
         let mut builder = TableBuilder::new("", [(1, None), (0, Some(0.0))]);
-        builder.text("x", |_| "x").number("a", |row| Cell::count(row.0));
+        builder
+            .text("x", |_| "x")
+            .number("a", |row| Cell::count(row.0));
         builder.number("b", |row| Cell::number(row.1, human::count));
         assert_eq!(builder.remove_zero_columns(), ["b"]);
-        assert_eq!((builder.table.columns.len(), builder.table.row_count()), (2, 2));
+        assert_eq!(
+            (builder.table.columns.len(), builder.table.row_count()),
+            (2, 2)
+        );
     }
 }

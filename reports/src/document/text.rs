@@ -1,11 +1,13 @@
 //! Renders a document as terminal text.
 
-use super::table::Column;
-use super::{Block, Document, Section, Table};
-use itertools::Itertools;
 use std::borrow::Cow;
+
+use itertools::Itertools;
 use textwrap::core::display_width;
 use textwrap::{Options, WordSplitter};
+
+use super::table::Column;
+use super::{Block, Document, Section, Table};
 
 /// The maximum line width. Only commands, names and paths may exceed it.
 const WIDTH: usize = 100;
@@ -17,9 +19,18 @@ impl Document {
     pub fn text(&self) -> String {
         let verdict = &self.verdict;
         let mut out = wrap(&format!("{}: {}", self.name, self.scope), 0, 2) + "\n";
-        out += &wrap(&format!("{} {}", verdict.status.symbol(), verdict.headline), 0, 2);
+        out += &wrap(
+            &format!("{} {}", verdict.status.symbol(), verdict.headline),
+            0,
+            2,
+        );
         out.extend(verdict.findings.iter().map(|finding| wrap(finding, 2, 4)));
-        out.extend(self.sections.iter().filter(|section| section.in_text).map(section));
+        out.extend(
+            self.sections
+                .iter()
+                .filter(|section| section.in_text)
+                .map(section),
+        );
         out
     }
 }
@@ -27,7 +38,11 @@ impl Document {
 fn section(section: &Section) -> String {
     // A table's headers replace the title.
     let has_title = !section.title.is_empty() && !matches!(section.blocks[0], Block::Table(_));
-    let title = if has_title { format!("{}\n", section.title) } else { String::new() };
+    let title = if has_title {
+        format!("{}\n", section.title)
+    } else {
+        String::new()
+    };
     format!("\n{title}{}", section.blocks.iter().map(block).join(""))
 }
 
@@ -41,23 +56,38 @@ fn block(block: &Block) -> String {
             for item in items {
                 out += &wrap(&format!("{} {}", item.status.symbol(), item.text), 2, 4);
                 out.extend(item.details.iter().map(|detail| wrap(detail, 6, 8)));
-                out.extend(item.commands.iter().map(|command| format!("        repeat it: {command}\n")));
+                out.extend(
+                    item.commands
+                        .iter()
+                        .map(|command| format!("        repeat it: {command}\n")),
+                );
             }
             out
         }
         Block::Property(statement, results) => {
-            let results = results.iter().map(|(status, text)| format!("{} {text}", status.symbol()));
+            let results = results
+                .iter()
+                .map(|(status, text)| format!("{} {text}", status.symbol()));
             // Put as many results on a line as fit.
             let lines = results.coalesce(|line, next| {
                 let longer = format!("{line}    {next}");
-                if 4 + display_width(&longer) <= WIDTH { Ok(longer) } else { Err((line, next)) }
+                if 4 + display_width(&longer) <= WIDTH {
+                    Ok(longer)
+                } else {
+                    Err((line, next))
+                }
             });
             wrap(statement, 2, 2) + &lines.map(|line| wrap(&line, 4, 6)).join("")
         }
         Block::Command { label, command } => format!("  {label}\n    {command}\n"),
-        Block::Definitions(pairs) => pairs.iter().map(|(name, value)| wrap(&format!("{name}: {value}"), 2, 4)).collect(),
+        Block::Definitions(pairs) => pairs
+            .iter()
+            .map(|(name, value)| wrap(&format!("{name}: {value}"), 2, 4))
+            .collect(),
         Block::Preformatted(text) => text.lines().map(|line| format!("  {line}\n")).collect(),
-        Block::Figure(_) | Block::HeatMap(_) | Block::Counterexample(_) | Block::Collapsed(..) => String::new(),
+        Block::Figure(_) | Block::HeatMap(_) | Block::Counterexample(_) | Block::Collapsed(..) => {
+            String::new()
+        }
     }
 }
 
@@ -66,7 +96,13 @@ fn block(block: &Block) -> String {
 /// Long headers and cells are wrapped. If that is not enough, the columns are split into several
 /// tables that repeat the first column.
 fn table(table: &Table) -> String {
-    let layout = |width_max| table.columns.iter().map(|column| WrappedColumn::new(column, width_max)).collect_vec();
+    let layout = |width_max| {
+        table
+            .columns
+            .iter()
+            .map(|column| WrappedColumn::new(column, width_max))
+            .collect_vec()
+    };
     let unwrapped = layout(WIDTH);
     let width_max = (WRAPPED_WIDTH_MIN..=WIDTH)
         .rfind(|&width_max| fits(unwrapped.iter().map(|column| column.width.min(width_max))))
@@ -75,7 +111,9 @@ fn table(table: &Table) -> String {
     let mut parts = vec![vec![&columns[0]]];
     for column in &columns[1..] {
         match parts.last_mut() {
-            Some(part) if fits(part.iter().chain([&column]).map(|column| column.width)) => part.push(column),
+            Some(part) if fits(part.iter().chain([&column]).map(|column| column.width)) => {
+                part.push(column)
+            }
             _ => parts.push(vec![&columns[0], column]),
         }
     }
@@ -96,26 +134,65 @@ struct WrappedColumn {
 impl WrappedColumn {
     fn new(column: &Column, width_max: usize) -> Self {
         let lines = |text: &str| wrapped_lines(text, Options::new(width_max));
-        let widest = |rows: &[Vec<String>]| rows.iter().flatten().map(|line| display_width(line)).max().unwrap_or(0);
-        let mut rows = column.cells.iter().map(|cell| lines(&cell.text)).collect_vec();
-        rows.insert(0, header_lines(&column.title, widest(&rows)).flat_map(|line| lines(&line)).collect());
+        let widest = |rows: &[Vec<String>]| {
+            rows.iter()
+                .flatten()
+                .map(|line| display_width(line))
+                .max()
+                .unwrap_or(0)
+        };
+        let mut rows = column
+            .cells
+            .iter()
+            .map(|cell| lines(&cell.text))
+            .collect_vec();
+        rows.insert(
+            0,
+            header_lines(&column.title, widest(&rows))
+                .flat_map(|line| lines(&line))
+                .collect(),
+        );
         let width = widest(&rows);
         rows.insert(1, vec!["─".repeat(width)]);
-        WrappedColumn { rows, width, is_number: column.is_number }
+        WrappedColumn {
+            rows,
+            width,
+            is_number: column.is_number,
+        }
     }
 }
 
 fn side_by_side(columns: &[&WrappedColumn]) -> String {
     let mut out = String::new();
     for row in 0..columns[0].rows.len() {
-        let height = columns.iter().map(|column| column.rows[row].len()).fold(1, usize::max);
+        let height = columns
+            .iter()
+            .map(|column| column.rows[row].len())
+            .fold(1, usize::max);
         for line in 0..height {
-            let mut padded = columns.iter().map(|WrappedColumn { rows, width, is_number }| {
-                // Headers are aligned at the bottom.
-                let above = if row == 0 { height - rows[row].len() } else { 0 };
-                let text = line.checked_sub(above).and_then(|line| rows[row].get(line)).map_or("", String::as_str);
-                if *is_number { format!("{text:>width$}") } else { format!("{text:<width$}") }
-            });
+            let mut padded = columns.iter().map(
+                |WrappedColumn {
+                     rows,
+                     width,
+                     is_number,
+                 }| {
+                    // Headers are aligned at the bottom.
+                    let above = if row == 0 {
+                        height - rows[row].len()
+                    } else {
+                        0
+                    };
+                    let text = line
+                        .checked_sub(above)
+                        .and_then(|line| rows[row].get(line))
+                        .map_or("", String::as_str);
+                    if *is_number {
+                        format!("{text:>width$}")
+                    } else {
+                        format!("{text:<width$}")
+                    }
+                },
+            );
             out += &format!("{}\n", padded.join("  ").trim_end());
         }
     }
@@ -125,17 +202,30 @@ fn side_by_side(columns: &[&WrappedColumn]) -> String {
 /// Breaks a header into lines of about the width of its cells, at spaces and within names like `UnderReplicated`.
 fn header_lines(title: &str, cell_width: usize) -> impl Iterator<Item = String> {
     let chars = title.chars().collect_vec();
-    let words = chars.chunk_by(|last, next| *last != ' ' && !(last.is_lowercase() && next.is_uppercase()));
-    words.map(String::from_iter).collect_vec().into_iter().coalesce(move |line, word| {
-        let fits = display_width(line.trim_end()) + display_width(word.trim_end()) < cell_width.max(8);
-        if fits { Ok(line + &word) } else { Err((line, word)) }
-    })
+    let words =
+        chars.chunk_by(|last, next| *last != ' ' && !(last.is_lowercase() && next.is_uppercase()));
+    words
+        .map(String::from_iter)
+        .collect_vec()
+        .into_iter()
+        .coalesce(move |line, word| {
+            let fits =
+                display_width(line.trim_end()) + display_width(word.trim_end()) < cell_width.max(8);
+            if fits {
+                Ok(line + &word)
+            } else {
+                Err((line, word))
+            }
+        })
 }
 
 /// Wraps a paragraph at [`WIDTH`]. The first line is indented by `indent` spaces, the others by `hanging_indent`.
 fn wrap(text: &str, indent: usize, hanging_indent: usize) -> String {
     let (first, others) = (" ".repeat(indent), " ".repeat(hanging_indent));
-    let options = Options::new(WIDTH).initial_indent(&first).subsequent_indent(&others).break_words(false);
+    let options = Options::new(WIDTH)
+        .initial_indent(&first)
+        .subsequent_indent(&others)
+        .break_words(false);
     wrapped_lines(text, options).join("\n") + "\n"
 }
 
@@ -150,7 +240,10 @@ fn wrapped_lines(text: &str, options: Options<'_>) -> Vec<String> {
     });
     let text = words.collect_vec().join(" ");
     let lines = textwrap::wrap(&text, options.word_splitter(WordSplitter::NoHyphenation));
-    lines.iter().map(|line| line.replace(NO_BREAK_SPACE, " ")).collect()
+    lines
+        .iter()
+        .map(|line| line.replace(NO_BREAK_SPACE, " "))
+        .collect()
 }
 
 #[cfg(test)]
@@ -161,7 +254,9 @@ mod tests {
     #[test]
     fn columns_line_up() {
         let mut builder = TableBuilder::new("", [("pre-4485", 6), ("é", 12)]);
-        builder.text("criterion", |row| row.0).number("UnderReplicated", |row| Cell::count(row.1));
+        builder
+            .text("criterion", |row| row.0)
+            .number("UnderReplicated", |row| Cell::count(row.1));
         let wanted = "                Under\ncriterion  Replicated\n─────────  ──────────\npre-4485            6\n\
                       é                  12\n";
         assert_eq!(table(&builder.table), wanted);
@@ -171,7 +266,9 @@ mod tests {
     fn wide_tables_are_wrapped_and_then_split() {
         let table = |numbers: usize| {
             let mut builder = TableBuilder::new("", [()]);
-            builder.text("version", |_| "kafka-4.4").text("cause", |_| "word ".repeat(40) + &"#".repeat(120));
+            builder
+                .text("version", |_| "kafka-4.4")
+                .text("cause", |_| "word ".repeat(40) + &"#".repeat(120));
             for index in 0..numbers {
                 builder.number(&format!("n{index}"), |_| Cell::count(1_000_000));
             }
@@ -179,8 +276,12 @@ mod tests {
         };
         for (numbers, parts) in [(2, 1), (20, 3)] {
             let text = table(numbers);
-            assert!(text.lines().all(|line| display_width(line) <= WIDTH), "{text}");
-            let counts = ["kafka-4.4", "word", "#", "1,000,000"].map(|part| text.matches(part).count());
+            assert!(
+                text.lines().all(|line| display_width(line) <= WIDTH),
+                "{text}"
+            );
+            let counts =
+                ["kafka-4.4", "word", "#", "1,000,000"].map(|part| text.matches(part).count());
             assert_eq!(counts, [parts, 40, 120, numbers], "{text}");
         }
     }
@@ -188,7 +289,10 @@ mod tests {
     #[test]
     fn long_lines_are_broken_but_not_between_a_number_and_its_unit() {
         let long = format!("{} 20 ms.", "x".repeat(92));
-        assert_eq!(wrap(&long, 2, 4), format!("  {}\n    20 ms.\n", "x".repeat(92)));
+        assert_eq!(
+            wrap(&long, 2, 4),
+            format!("  {}\n    20 ms.\n", "x".repeat(92))
+        );
         assert_eq!(wrap("short", 0, 0), "short\n");
     }
 }

@@ -1,11 +1,12 @@
 //! The lag that each rule reports for a mirror or share group, drawn over the true lag.
 
+use itertools::Itertools;
+
 use super::{
-    Data, Figure, Interpolation, Panel, Replay, Scale, Shape, Style, Subplot, Texts, Unit, bands, fault_legend, palette, spans_where,
-    times_ms,
+    Data, Figure, Interpolation, Panel, Replay, Scale, Shape, Style, Subplot, Texts, Unit, bands,
+    fault_legend, palette, spans_where, times_ms,
 };
 use crate::recording::{LagRule, LagSeries};
-use itertools::Itertools;
 
 /// The true lag is wide, so that it remains visible where the reported lag equals it.
 const TRUE: Style = Style::new("c4", Shape::Wide);
@@ -17,17 +18,29 @@ pub fn figure(replay: &Replay<'_>) -> Option<Figure> {
     let all = || replay.runs().flat_map(|run| &run.lags);
     all().next()?;
     let points = all().flat_map(|lag| &lag.points);
-    let (low, high) = extremes(points.flat_map(|point| point.reported.iter().flatten().chain([&point.truth])));
+    let (low, high) =
+        extremes(points.flat_map(|point| point.reported.iter().flatten().chain([&point.truth])));
     let mut panels = Vec::new();
     for group in &replay.groups {
         for (index, lag) in group.run.lags.iter().enumerate() {
             let title = format!("{} on {}, {}", lag.actor, lag.partition, group.profiles);
-            let subplots = (0..lag.rules.len()).map(|rule| subplot(lag, rule, low, high)).collect();
-            panels.push(Panel { bands: bands(&group.run.faults, Some(&lag.actor)), ..replay.panel(group, index, title, subplots) });
+            let subplots = (0..lag.rules.len())
+                .map(|rule| subplot(lag, rule, low, high))
+                .collect();
+            panels.push(Panel {
+                bands: bands(&group.run.faults, Some(&lag.actor)),
+                ..replay.panel(group, index, title, subplots)
+            });
         }
     }
-    let mut legend = vec![palette::series(0).labelled("reported lag"), TRUE.labelled("true lag")];
-    if all().flat_map(|lag| &lag.rules).any(|rule| rule.unknown > 0) {
+    let mut legend = vec![
+        palette::series(0).labelled("reported lag"),
+        TRUE.labelled("true lag"),
+    ];
+    if all()
+        .flat_map(|lag| &lag.rules)
+        .any(|rule| rule.unknown > 0)
+    {
         legend.push(UNKNOWN.labelled("no lag reported"));
     }
     legend.extend(fault_legend(&panels));
@@ -42,29 +55,62 @@ pub fn figure(replay: &Replay<'_>) -> Option<Figure> {
 
 /// Returns the smallest range that contains 0 and all `lags`.
 fn extremes<'a>(lags: impl Iterator<Item = &'a i64>) -> (f64, f64) {
-    lags.fold((0.0, 0.0), |(low, high), &lag| (low.min(lag as f64), high.max(lag as f64)))
+    lags.fold((0.0, 0.0), |(low, high), &lag| {
+        (low.min(lag as f64), high.max(lag as f64))
+    })
 }
 
 fn subplot(lag: &LagSeries, rule_index: usize, low: f64, high: f64) -> Subplot {
     let rule = &lag.rules[rule_index];
     let times = lag.points.iter().map(|point| point.at_ns).collect_vec();
-    let truth = lag.points.iter().map(|point| Some(point.truth)).collect_vec();
-    let reported = lag.points.iter().map(|point| *point.reported.get(rule_index)?).collect_vec();
+    let truth = lag
+        .points
+        .iter()
+        .map(|point| Some(point.truth))
+        .collect_vec();
+    let reported = lag
+        .points
+        .iter()
+        .map(|point| *point.reported.get(rule_index)?)
+        .collect_vec();
     let line = |lags: &[Option<i64>]| {
         let y = lags.iter().map(|lag| lag.map(|lag| lag as f64)).collect();
-        Data::Line { x: times_ms(&times), y, interpolation: Interpolation::Step }
+        Data::Line {
+            x: times_ms(&times),
+            y,
+            interpolation: Interpolation::Step,
+        }
     };
-    let mut marks = vec![TRUE.mark("true", line(&truth)), palette::series(0).mark("reported", line(&reported))];
-    let is_unknown = times.iter().copied().zip(reported.iter().map(Option::is_none));
+    let mut marks = vec![
+        TRUE.mark("true", line(&truth)),
+        palette::series(0).mark("reported", line(&reported)),
+    ];
+    let is_unknown = times
+        .iter()
+        .copied()
+        .zip(reported.iter().map(Option::is_none));
     let spans = spans_where(is_unknown, times.last().copied().unwrap_or(0));
     if !spans.is_empty() {
         marks.push(UNKNOWN.mark("no lag reported", Data::Spans { lane: None, spans }));
     }
     let (own_low, own_high) = extremes(truth.iter().chain(&reported).flatten());
-    let (low, high) = if (own_high - own_low) * OWN_SCALE_RATIO < high - low { (own_low, own_high) } else { (low, high) };
+    let (low, high) = if (own_high - own_low) * OWN_SCALE_RATIO < high - low {
+        (own_low, own_high)
+    } else {
+        (low, high)
+    };
     let padding = (high - low).max(1.0) * 0.07;
-    let y = Scale::linear(Unit::Count, if low < 0.0 { low - padding } else { 0.0 }, high.max(1.0) + padding);
-    Subplot::new(format!("{}, records: {}", rule.name, accuracy(lag, rule)), 42.0, y, marks)
+    let y = Scale::linear(
+        Unit::Count,
+        if low < 0.0 { low - padding } else { 0.0 },
+        high.max(1.0) + padding,
+    );
+    Subplot::new(
+        format!("{}, records: {}", rule.name, accuracy(lag, rule)),
+        42.0,
+        y,
+        marks,
+    )
 }
 
 fn accuracy(lag: &LagSeries, rule: &LagRule) -> String {
@@ -76,6 +122,9 @@ fn accuracy(lag: &LagSeries, rule: &LagRule) -> String {
     };
     match rule.unknown {
         0 => wrong,
-        unknown => format!("missing in {} % of the samples, else {wrong}", percent(unknown, lag.total)),
+        unknown => format!(
+            "missing in {} % of the samples, else {wrong}",
+            percent(unknown, lag.total)
+        ),
     }
 }

@@ -1,8 +1,9 @@
 //! A subplot with one lane per replica. A lane shows when the replica was in the ISR and when it led.
 
+use itertools::Itertools;
+
 use super::{Data, LegendEntry, Scale, Shape, Style, Subplot, palette, spans_where};
 use crate::human::ms;
-use itertools::Itertools;
 
 /// In points.
 const LANE_HEIGHT: f64 = 10.6;
@@ -18,7 +19,12 @@ pub struct Lane {
 
 pub fn lane_legend() -> Vec<LegendEntry> {
     let in_isr = Style::new("c0", Shape::Box).labelled("in the ISR");
-    vec![in_isr, LEADS.labelled("leads"), LEFT.labelled("left the ISR"), REJOINED.labelled("rejoined")]
+    vec![
+        in_isr,
+        LEADS.labelled("leads"),
+        LEFT.labelled("left the ISR"),
+        REJOINED.labelled("rejoined"),
+    ]
 }
 
 /// `leaders` has the leader from each time on, in nanoseconds. `unwritable` has time ranges in milliseconds, which get
@@ -31,17 +37,36 @@ pub fn lanes(
 ) -> Subplot {
     let (mut marks, mut labels) = (Vec::new(), Vec::new());
     for (lane, Lane { broker, isr }) in replicas.enumerate() {
-        let spans = |spans| Data::Spans { lane: Some(lane), spans };
-        let membership = |in_isr| spans(spans_where(isr.iter().map(|&(at, state)| (at, state == Some(in_isr))), end_ns));
-        let leads = spans_where(leaders.iter().map(|&(at, leader)| (at, leader == Some(broker))), end_ns);
+        let spans = |spans| Data::Spans {
+            lane: Some(lane),
+            spans,
+        };
+        let membership = |in_isr| {
+            spans(spans_where(
+                isr.iter().map(|&(at, state)| (at, state == Some(in_isr))),
+                end_ns,
+            ))
+        };
+        let leads = spans_where(
+            leaders
+                .iter()
+                .map(|&(at, leader)| (at, leader == Some(broker))),
+            end_ns,
+        );
         let changes = |joined: bool| {
             // A new replica starts outside the ISR, which is not a removal.
-            let pairs = isr.windows(2).filter(|pair| pair[1].1 == Some(joined) && (joined || pair[0].1.is_some()));
+            let pairs = isr
+                .windows(2)
+                .filter(|pair| pair[1].1 == Some(joined) && (joined || pair[0].1.is_some()));
             let x = pairs.map(|pair| ms(pair[1].0)).collect_vec();
-            Data::Points { y: vec![lane as f64; x.len()], x }
+            Data::Points {
+                y: vec![lane as f64; x.len()],
+                x,
+            }
         };
         marks.extend([
-            Style::new(palette::broker(broker).colour, Shape::Box).mark("in the ISR", membership(true)),
+            Style::new(palette::broker(broker).colour, Shape::Box)
+                .mark("in the ISR", membership(true)),
             Style::new("bad", Shape::Hatch).mark("out", membership(false)),
             LEADS.mark("leads", spans(leads)),
             LEFT.mark("left the ISR", changes(false)),
@@ -50,9 +75,17 @@ pub fn lanes(
         labels.push(format!("broker {broker}"));
     }
     if !unwritable.is_empty() {
-        let data = Data::Spans { lane: Some(labels.len()), spans: unwritable };
+        let data = Data::Spans {
+            lane: Some(labels.len()),
+            spans: unwritable,
+        };
         marks.push(Style::new("bad", Shape::Box).mark("not writable", data));
         labels.push("no writes".into());
     }
-    Subplot::new("", LANE_HEIGHT * labels.len() as f64, Scale::lanes(labels), marks)
+    Subplot::new(
+        "",
+        LANE_HEIGHT * labels.len() as f64,
+        Scale::lanes(labels),
+        marks,
+    )
 }

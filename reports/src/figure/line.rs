@@ -21,7 +21,12 @@ pub struct Paths {
 }
 
 /// Returns the vertices of a line, one list for each unbroken part. The last value extends to `end`.
-pub fn vertices(x: &[f64], y: &[Option<f64>], interpolation: Interpolation, end: f64) -> Vec<Vec<(f64, f64)>> {
+pub fn vertices(
+    x: &[f64],
+    y: &[Option<f64>],
+    interpolation: Interpolation,
+    end: f64,
+) -> Vec<Vec<(f64, f64)>> {
     let mut parts: Vec<Vec<(f64, f64)>> = vec![Vec::new()];
     for (index, (&at, value)) in x.iter().zip(y).enumerate() {
         let part = parts.last_mut().expect("there is always a part");
@@ -62,7 +67,13 @@ pub fn draw(vertices: &[(f64, f64)], paths: &mut Paths) {
                 column.high = column.high.max(y);
                 column.last = y;
             }
-            _ => columns.push(Column { x, first: y, low: y, high: y, last: y }),
+            _ => columns.push(Column {
+                x,
+                first: y,
+                low: y,
+                high: y,
+                last: y,
+            }),
         }
     }
     if vertices.len() < 2 * columns.len() + 200 {
@@ -70,17 +81,27 @@ pub fn draw(vertices: &[(f64, f64)], paths: &mut Paths) {
         return;
     }
     let turns = turns(&columns);
-    let is_dense = |at: usize| around(&turns, at, DENSITY_RADIUS).iter().sum::<u32>() >= DENSE_TURNS;
+    let is_dense =
+        |at: usize| around(&turns, at, DENSITY_RADIUS).iter().sum::<u32>() >= DENSE_TURNS;
     let mut from = 0;
     while from < columns.len() {
         let dense = is_dense(from);
-        let to = (from..columns.len()).find(|&at| is_dense(at) != dense).unwrap_or(columns.len());
+        let to = (from..columns.len())
+            .find(|&at| is_dense(at) != dense)
+            .unwrap_or(columns.len());
         if dense {
             let envelope = |at: usize, pick: fn(f64, f64) -> f64, of: fn(&Column) -> f64| {
-                around(&columns[from..to], at - from, ENVELOPE_RADIUS).iter().map(of).reduce(pick).unwrap_or(0.0)
+                around(&columns[from..to], at - from, ENVELOPE_RADIUS)
+                    .iter()
+                    .map(of)
+                    .reduce(pick)
+                    .unwrap_or(0.0)
             };
-            let upper = (from..to).map(|at| (columns[at].x, envelope(at, f64::min, |column| column.low)));
-            let lower = (from..to).rev().map(|at| (columns[at].x, envelope(at, f64::max, |column| column.high)));
+            let upper =
+                (from..to).map(|at| (columns[at].x, envelope(at, f64::min, |column| column.low)));
+            let lower = (from..to)
+                .rev()
+                .map(|at| (columns[at].x, envelope(at, f64::max, |column| column.high)));
             stroke(upper.clone(), &mut paths.strokes);
             stroke(lower.clone(), &mut paths.strokes);
             stroke(upper.chain(lower), &mut paths.areas);
@@ -91,7 +112,10 @@ pub fn draw(vertices: &[(f64, f64)], paths: &mut Paths) {
             let through = columns[from..to].iter().flat_map(|column| {
                 [column.first, column.low, column.high, column.last].map(|y| (column.x, y))
             });
-            stroke(std::iter::once((begin.x, begin.last)).chain(through), &mut paths.strokes);
+            stroke(
+                std::iter::once((begin.x, begin.last)).chain(through),
+                &mut paths.strokes,
+            );
         }
         from = to;
     }
@@ -106,7 +130,11 @@ fn turns(columns: &[Column]) -> Vec<u32> {
     let (mut at, mut rising) = (columns[0].first, None);
     let of = |column: &Column| {
         let mut turns = 0;
-        let ends = if at <= column.low { [column.low, column.high] } else { [column.high, column.low] };
+        let ends = if at <= column.low {
+            [column.low, column.high]
+        } else {
+            [column.high, column.low]
+        };
         for value in [column.first, ends[0], ends[1], column.last] {
             if value != at {
                 turns += u32::from(rising == Some(value < at));
@@ -157,25 +185,41 @@ mod tests {
     fn steps_are_level_and_ramps_rise_until_the_next_point() {
         let y = [Some(1.0), None, Some(3.0)];
         let of = |interpolation| vertices(&[0.0, 2.0, 4.0], &y, interpolation, 5.0);
-        assert_eq!(of(Interpolation::Step), [[(0.0, 1.0), (2.0, 1.0)], [(4.0, 3.0), (5.0, 3.0)]]);
-        assert_eq!(of(Interpolation::Ramp), [[(0.0, 1.0), (2.0, 3.0)], [(4.0, 3.0), (5.0, 4.0)]]);
+        assert_eq!(
+            of(Interpolation::Step),
+            [[(0.0, 1.0), (2.0, 1.0)], [(4.0, 3.0), (5.0, 3.0)]]
+        );
+        assert_eq!(
+            of(Interpolation::Ramp),
+            [[(0.0, 1.0), (2.0, 3.0)], [(4.0, 3.0), (5.0, 4.0)]]
+        );
     }
 
     #[test]
     fn a_spike_in_a_long_line_is_drawn() {
-        let vertices: Vec<(f64, f64)> =
-            (0..100_000).map(|at| (f64::from(at) / 300.0, if at == 50_000 { 1.0 } else { 9.0 })).collect();
+        let vertices: Vec<(f64, f64)> = (0..100_000)
+            .map(|at| (f64::from(at) / 300.0, if at == 50_000 { 1.0 } else { 9.0 }))
+            .collect();
         let mut paths = Paths::default();
         draw(&vertices, &mut paths);
-        assert!(paths.strokes.contains("V1") && paths.strokes.len() < 200, "{}", paths.strokes);
+        assert!(
+            paths.strokes.contains("V1") && paths.strokes.len() < 200,
+            "{}",
+            paths.strokes
+        );
     }
 
     #[test]
     fn a_dense_line_becomes_an_area() {
-        let vertices: Vec<(f64, f64)> =
-            (0..100_000).map(|at| (f64::from(at) / 300.0, f64::from(at % 7))).collect();
+        let vertices: Vec<(f64, f64)> = (0..100_000)
+            .map(|at| (f64::from(at) / 300.0, f64::from(at % 7)))
+            .collect();
         let mut paths = Paths::default();
         draw(&vertices, &mut paths);
-        assert!(paths.areas.starts_with("M0 0H") && paths.areas.ends_with('Z'), "{}", paths.areas);
+        assert!(
+            paths.areas.starts_with("M0 0H") && paths.areas.ends_with('Z'),
+            "{}",
+            paths.areas
+        );
     }
 }

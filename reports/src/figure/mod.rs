@@ -20,18 +20,22 @@ mod text_width;
 mod timeline;
 mod timestamps;
 
+use itertools::Itertools;
 pub(crate) use observed::observed;
 #[cfg(feature = "png")]
-pub use png::{PngError, svg_to_png};
+pub use png::PngError;
+#[cfg(feature = "png")]
+pub use png::svg_to_png;
 pub use scale::{Scale, ScaleKind, Unit};
+use serde::{Serialize, Serializer};
 pub use sweep::{regions, sweep, sweep_files};
 
 use crate::group::grouped;
-use crate::human::{self, ms};
+use crate::human::{
+    ms, {self},
+};
 use crate::recording::{FaultRecording, Recording, RunRecording};
 use crate::results::Report;
-use itertools::Itertools;
-use serde::{Serialize, Serializer};
 
 #[derive(Serialize)]
 pub struct Figure {
@@ -89,21 +93,36 @@ pub enum Shape {
 }
 
 /// A configured limit, such as `replica.lag.time.max.ms`.
-const LIMIT: Style = Style { colour: "ink", shape: Shape::Line, dash: &[2.5, 1.5] };
+const LIMIT: Style = Style {
+    colour: "ink",
+    shape: Shape::Line,
+    dash: &[2.5, 1.5],
+};
 
 impl Style {
     pub const fn new(colour: &'static str, shape: Shape) -> Style {
-        Style { colour, shape, dash: &[] }
+        Style {
+            colour,
+            shape,
+            dash: &[],
+        }
     }
 
     /// Returns the legend entry for this style.
     pub fn labelled(self, text: impl Into<String>) -> LegendEntry {
-        LegendEntry { text: text.into(), style: self }
+        LegendEntry {
+            text: text.into(),
+            style: self,
+        }
     }
 
     /// Returns a mark in this style.
     pub fn mark(self, name: impl Into<String>, data: Data) -> Mark {
-        Mark { name: name.into(), style: self, data }
+        Mark {
+            name: name.into(),
+            style: self,
+            data,
+        }
     }
 }
 
@@ -143,10 +162,21 @@ pub struct Subplot {
 
 impl Subplot {
     /// Creates a subplot that is always visible. Lines and point sets without data are dropped.
-    fn new(title: impl Into<String>, height: f64, y: Scale, marks: impl IntoIterator<Item = Mark>) -> Self {
+    fn new(
+        title: impl Into<String>,
+        height: f64,
+        y: Scale,
+        marks: impl IntoIterator<Item = Mark>,
+    ) -> Self {
         let is_empty = |mark: &Mark| matches!(&mark.data, Data::Line { x, .. } | Data::Points { x, .. } if x.is_empty());
         let marks = marks.into_iter().filter(|mark| !is_empty(mark)).collect();
-        Subplot { title: title.into(), height, y, visibility: Visibility::Always, marks }
+        Subplot {
+            title: title.into(),
+            height,
+            y,
+            visibility: Visibility::Always,
+            marks,
+        }
     }
 }
 
@@ -180,18 +210,30 @@ pub enum Data {
         interpolation: Interpolation,
     },
     /// The area between two lines.
-    Between { x: Vec<f64>, low: Vec<f64>, high: Vec<f64> },
+    Between {
+        x: Vec<f64>,
+        low: Vec<f64>,
+        high: Vec<f64>,
+    },
     Points {
         #[serde(serialize_with = "delta_encode_times")]
         x: Vec<f64>,
         y: Vec<f64>,
     },
     /// Ranges of x. They fill one lane, or the whole height if `lane` is `None`.
-    Spans { lane: Option<usize>, spans: Vec<(f64, f64)> },
+    Spans {
+        lane: Option<usize>,
+        spans: Vec<(f64, f64)>,
+    },
     /// A horizontal line across the subplot.
     Level { y: f64 },
     /// A heat map, row by row from the top. `low` and `high` are the ends of the colour scale.
-    Cells { values: Vec<Vec<Option<f64>>>, texts: Vec<Vec<String>>, low: f64, high: f64 },
+    Cells {
+        values: Vec<Vec<Option<f64>>>,
+        texts: Vec<Vec<String>>,
+        low: f64,
+        high: f64,
+    },
 }
 
 /// The path of a line between two points.
@@ -230,13 +272,24 @@ struct StepColumn {
 
 /// Converts milliseconds to nanoseconds, and serializes those with [`delta_encode`].
 fn delta_encode_times<S: Serializer>(times_ms: &[f64], serializer: S) -> Result<S::Ok, S::Error> {
-    delta_encode(&times_ms.iter().map(|ms| (ms * 1e6).round() as i64).collect_vec(), serializer)
+    delta_encode(
+        &times_ms
+            .iter()
+            .map(|ms| (ms * 1e6).round() as i64)
+            .collect_vec(),
+        serializer,
+    )
 }
 
 /// Serializes `[unit, deltas]`: the differences between consecutive values, divided by their greatest common divisor.
 /// Evenly spaced values then take two bytes each.
 fn delta_encode<S: Serializer>(values: &[i64], serializer: S) -> Result<S::Ok, S::Error> {
-    let deltas = || [0].iter().chain(values).zip(values).map(|(last, value)| value.wrapping_sub(*last));
+    let deltas = || {
+        [0].iter()
+            .chain(values)
+            .zip(values)
+            .map(|(last, value)| value.wrapping_sub(*last))
+    };
     let unit = deltas().map(i64::unsigned_abs).fold(0, gcd);
     let unit = i64::try_from(unit).unwrap_or(1).max(1);
     (unit, deltas().map(|delta| delta / unit).collect_vec()).serialize(serializer)
@@ -250,8 +303,12 @@ fn gcd(a: u64, b: u64) -> u64 {
 const PANELS_MAX: usize = 6;
 
 /// Each function builds one figure of a replay, or returns `None` if the scenario has no data for it.
-const FIGURES: [fn(&Replay<'_>) -> Option<Figure>; 4] =
-[overview::figure, timeline::figure, lag::figure, timestamps::figure];
+const FIGURES: [fn(&Replay<'_>) -> Option<Figure>; 4] = [
+    overview::figure,
+    timeline::figure,
+    lag::figure,
+    timestamps::figure,
+];
 
 /// The input of a replay's figures.
 struct Replay<'a> {
@@ -270,16 +327,34 @@ struct RunGroup<'a> {
 
 /// Builds the figures of a replay, the most important first.
 pub fn figures(report: &Report, recording: &Recording) -> Vec<Figure> {
-    let runs = recording.profiles.iter().cartesian_product(&recording.seeds).zip(&recording.runs);
+    let runs = recording
+        .profiles
+        .iter()
+        .cartesian_product(&recording.seeds)
+        .zip(&recording.runs);
     let groups = grouped(runs.map(|((profile, &seed), run)| ((seed, run), profile))).into_iter();
-    let groups = groups.map(|((seed, run), profiles)| RunGroup { profiles: profiles.iter().join(", "), seed, run });
-    let replay = Replay { report, recording, groups: groups.collect() };
-    FIGURES.iter().filter_map(|figure| figure(&replay)).collect()
+    let groups = groups.map(|((seed, run), profiles)| RunGroup {
+        profiles: profiles.iter().join(", "),
+        seed,
+        run,
+    });
+    let replay = Replay {
+        report,
+        recording,
+        groups: groups.collect(),
+    };
+    FIGURES
+        .iter()
+        .filter_map(|figure| figure(&replay))
+        .collect()
 }
 
 /// Returns the name and content of each SVG file of a replay.
 pub fn replay(report: &Report, recording: &Recording) -> Vec<(String, String)> {
-    figures(report, recording).iter().map(Figure::svg_file).collect()
+    figures(report, recording)
+        .iter()
+        .map(Figure::svg_file)
+        .collect()
 }
 
 impl Figure {
@@ -305,11 +380,19 @@ impl Replay<'_> {
 
     /// Returns the groups of the first seed, the only ones in SVG files.
     fn first_seed(&self) -> impl Iterator<Item = &RunGroup<'_>> {
-        self.groups.iter().filter(|group| Some(&group.seed) == self.recording.seeds.first())
+        self.groups
+            .iter()
+            .filter(|group| Some(&group.seed) == self.recording.seeds.first())
     }
 
     /// Creates panel number `index` of a group.
-    fn panel(&self, group: &RunGroup<'_>, index: usize, title: String, subplots: Vec<Subplot>) -> Panel {
+    fn panel(
+        &self,
+        group: &RunGroup<'_>,
+        index: usize,
+        title: String,
+        subplots: Vec<Subplot>,
+    ) -> Panel {
         let panels_per_group = (PANELS_MAX / self.first_seed().count().max(1)).max(1);
         Panel {
             title,
@@ -322,10 +405,19 @@ impl Replay<'_> {
     }
 
     /// Returns a note for the caption if the SVG file omits some of the first seed's series.
-    fn omission_note(&self, panels: &[Panel], total: fn(&RunRecording) -> usize, noun: &str) -> String {
+    fn omission_note(
+        &self,
+        panels: &[Panel],
+        total: fn(&RunRecording) -> usize,
+        noun: &str,
+    ) -> String {
         let shown = panels.iter().filter(|panel| panel.in_svg).count();
         let total: usize = self.first_seed().map(|group| total(group.run)).sum();
-        if shown < total { format!(" Shown: {shown} of {total} {noun}.") } else { String::new() }
+        if shown < total {
+            format!(" Shown: {shown} of {total} {noun}.")
+        } else {
+            String::new()
+        }
     }
 
     fn figure(&self, texts: Texts<'_>, legend: Vec<LegendEntry>, panels: Vec<Panel>) -> Figure {
@@ -335,12 +427,22 @@ impl Replay<'_> {
             seed += &format!(" (the first of {})", recording.seeds_total);
         }
         let mut caption = provenance(&self.report.manifest, &seed) + texts.note;
-        for RunGroup { profiles, run, .. } in self.first_seed().filter(|group| group.run.end_ns < recording.duration_ns) {
-            caption += &format!(" {profiles} was cut short at {}.", human::duration(ms(run.end_ns)));
+        for RunGroup { profiles, run, .. } in self
+            .first_seed()
+            .filter(|group| group.run.end_ns < recording.duration_ns)
+        {
+            caption += &format!(
+                " {profiles} was cut short at {}.",
+                human::duration(ms(run.end_ns))
+            );
         }
         Figure {
             name: texts.name.into(),
-            title: format!("{}: {}", scenario.split_whitespace().join(" "), texts.subject),
+            title: format!(
+                "{}: {}",
+                scenario.split_whitespace().join(" "),
+                texts.subject
+            ),
             description: texts.description.into(),
             x: Scale::virtual_time(recording.duration_ns),
             legend,
@@ -352,21 +454,38 @@ impl Replay<'_> {
 }
 
 /// Returns the sentence of a caption that names the scenario, seeds, changed settings and version.
-fn provenance(manifest: &crate::folder::Manifest, seeds: &str) -> String {
-    let overrides = if manifest.overrides.is_empty() { String::new() } else { format!(", with {}", manifest.overrides.join(", ")) };
-    format!("Scenario {}, {seeds}{overrides}, isrlab {}.", manifest.scenario, crate::VERSION)
+fn provenance(manifest: &isrlab_runner::folder::Manifest, seeds: &str) -> String {
+    let overrides = if manifest.overrides.is_empty() {
+        String::new()
+    } else {
+        format!(", with {}", manifest.overrides.join(", "))
+    };
+    format!(
+        "Scenario {}, {seeds}{overrides}, isrlab {}.",
+        manifest.scenario,
+        isrlab_runner::VERSION
+    )
 }
 
 /// Returns the legend entry for faults if any panel has one.
 fn fault_legend(panels: &[Panel]) -> Option<LegendEntry> {
-    panels.iter().any(|panel| !panel.bands.is_empty()).then(|| Style::new("band", Shape::Band).labelled("fault"))
+    panels
+        .iter()
+        .any(|panel| !panel.bands.is_empty())
+        .then(|| Style::new("band", Shape::Band).labelled("fault"))
 }
 
 /// Returns the bands of the faults that affect the whole cluster or the mirror or share group `actor`.
 fn bands(faults: &[FaultRecording], actor: Option<&str>) -> Vec<Band> {
-    let applies = |fault: &&FaultRecording| !fault.windows.is_empty() && (fault.actor.is_none() || fault.actor.as_deref() == actor);
+    let applies = |fault: &&FaultRecording| {
+        !fault.windows.is_empty() && (fault.actor.is_none() || fault.actor.as_deref() == actor)
+    };
     let band = |fault: &FaultRecording| Band {
-        name: if fault.count > 1 { format!("{} ({}×)", fault.name, fault.count) } else { fault.name.clone() },
+        name: if fault.count > 1 {
+            format!("{} ({}×)", fault.name, fault.count)
+        } else {
+            fault.name.clone()
+        },
         windows: spans_ms(&fault.windows),
     };
     faults.iter().filter(applies).map(band).collect()
@@ -377,12 +496,25 @@ fn times_ms(times_ns: &[u64]) -> Vec<f64> {
 }
 
 fn spans_ms(spans_ns: &[(u64, u64)]) -> Vec<(f64, f64)> {
-    spans_ns.iter().map(|&(from, to)| (ms(from), ms(to))).collect()
+    spans_ns
+        .iter()
+        .map(|&(from, to)| (ms(from), ms(to)))
+        .collect()
 }
 
 /// Returns the time ranges, in milliseconds, in which a step function is true. `changes` has times in nanoseconds.
 fn spans_where(changes: impl Iterator<Item = (u64, bool)>, end_ns: u64) -> Vec<(f64, f64)> {
     let steps = changes.chain([(end_ns, false)]).tuple_windows();
-    let spans = steps.filter(|&((from, is_true), (to, _))| is_true && from <= to).map(|((from, _), (to, _))| (ms(from), ms(to)));
-    spans.coalesce(|span, next| if span.1 == next.0 { Ok((span.0, next.1)) } else { Err((span, next)) }).collect()
+    let spans = steps
+        .filter(|&((from, is_true), (to, _))| is_true && from <= to)
+        .map(|((from, _), (to, _))| (ms(from), ms(to)));
+    spans
+        .coalesce(|span, next| {
+            if span.1 == next.0 {
+                Ok((span.0, next.1))
+            } else {
+                Err((span, next))
+            }
+        })
+        .collect()
 }

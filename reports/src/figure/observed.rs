@@ -1,9 +1,10 @@
 //! The ISR and the leaders of a real cluster over time.
 
-use super::lanes::{Lane, lane_legend, lanes};
-use super::{Figure, Panel, Scale};
 use isrlab_kafka::logs::Logs;
 use itertools::Itertools;
+
+use super::lanes::{Lane, lane_legend, lanes};
+use super::{Figure, Panel, Scale};
 
 /// Builds a figure with a panel for each of `partitions`, which are indexes into the history.
 pub fn observed(logs: &Logs, partitions: &[usize]) -> Figure {
@@ -11,17 +12,41 @@ pub fn observed(logs: &Logs, partitions: &[usize]) -> Figure {
     let since_start_ns = |ms: i64| (ms - start).max(0) as u64 * 1_000_000;
     let panel = |&index: &usize| {
         let partition = &history.partitions[index];
-        let elections = history.elections.iter().filter(|election| election.partition == index).collect_vec();
-        let mut leaders = vec![(0, elections.first().map_or(partition.leader, |election| election.from))];
-        leaders.extend(elections.iter().map(|election| (since_start_ns(election.at), election.to)));
+        let elections = history
+            .elections
+            .iter()
+            .filter(|election| election.partition == index)
+            .collect_vec();
+        let mut leaders = vec![(
+            0,
+            elections
+                .first()
+                .map_or(partition.leader, |election| election.from),
+        )];
+        leaders.extend(
+            elections
+                .iter()
+                .map(|election| (since_start_ns(election.at), election.to)),
+        );
         let replicas = partition.replicas.iter().map(|&broker| {
-            let mut isr = vec![(0, Some(partition.first_isr.iter().flatten().contains(&broker)))];
-            let changes = history.changes.iter().filter(|change| change.partition == index && change.replica == broker);
+            let mut isr = vec![(
+                0,
+                Some(partition.first_isr.iter().flatten().contains(&broker)),
+            )];
+            let changes = history
+                .changes
+                .iter()
+                .filter(|change| change.partition == index && change.replica == broker);
             isr.extend(changes.map(|change| (since_start_ns(change.at), Some(change.joined))));
             Lane { broker, isr }
         });
         let subplots = vec![lanes(replicas, &leaders, Vec::new(), since_start_ns(end))];
-        Panel { title: partition.to_string(), in_svg: true, subplots, ..Panel::default() }
+        Panel {
+            title: partition.to_string(),
+            in_svg: true,
+            subplots,
+            ..Panel::default()
+        }
     };
     Figure {
         name: "timeline".into(),

@@ -1,50 +1,81 @@
 //! The whole cluster over time: throughput, produce latency, and unhealthy partitions.
 
-use super::{Data, Figure, Interpolation, Panel, Replay, Scale, ScaleKind, Shape, Style, Subplot, Texts, Unit, fault_legend};
-use crate::human::{self, ms};
-use crate::recording::RunRecording;
 use isrlab_sim::history::Interval;
 use itertools::Itertools;
+
+use super::{
+    Data, Figure, Interpolation, Panel, Replay, Scale, ScaleKind, Shape, Style, Subplot, Texts,
+    Unit, fault_legend,
+};
+use crate::human::{
+    ms, {self},
+};
+use crate::recording::RunRecording;
 
 const LOST: Style = Style::new("bad", Shape::Cross);
 /// Lower latencies are drawn at this value, because the scale is logarithmic.
 const WAIT_MS_MIN: f64 = 0.1;
 
 /// A line: its name, its colour, and its value for an interval and the interval's length in seconds.
-type Series = (&'static str, &'static str, fn(&Interval, f64) -> Option<f64>);
+type Series = (
+    &'static str,
+    &'static str,
+    fn(&Interval, f64) -> Option<f64>,
+);
 
 /// The title and the lines of each subplot. The first line is wide, so that it remains visible under an equal one.
 const SUBPLOTS: [(&str, &[Series]); 3] = [
     (
         "records per second",
         &[
-            ("offered", "c5", |interval, seconds| Some(interval.offered as f64 / seconds)),
-            ("acknowledged", "c6", |interval, seconds| Some(interval.acknowledged as f64 / seconds)),
+            ("offered", "c5", |interval, seconds| {
+                Some(interval.offered as f64 / seconds)
+            }),
+            ("acknowledged", "c6", |interval, seconds| {
+                Some(interval.acknowledged as f64 / seconds)
+            }),
         ],
     ),
     (
         "produce latency of the records offered at that time",
         &[
             ("max latency", "c3", |interval, _| {
-                interval.wait_mean().map(|_| ms(interval.wait_max.as_nanos()).max(WAIT_MS_MIN))
+                interval
+                    .wait_mean()
+                    .map(|_| ms(interval.wait_max.as_nanos()).max(WAIT_MS_MIN))
             }),
-            ("mean latency", "c2", |interval, _| interval.wait_mean().map(|mean| ms(mean.as_nanos()).max(WAIT_MS_MIN))),
+            ("mean latency", "c2", |interval, _| {
+                interval
+                    .wait_mean()
+                    .map(|mean| ms(mean.as_nanos()).max(WAIT_MS_MIN))
+            }),
         ],
     ),
     (
         "partitions",
         &[
-            ("under-replicated", "c4", |interval, _| Some(interval.partitions.under_replicated.into())),
-            ("not writable", "c0", |interval, _| Some(interval.partitions.unavailable.into())),
-            ("offline", "c1", |interval, _| Some(interval.partitions.offline.into())),
+            ("under-replicated", "c4", |interval, _| {
+                Some(interval.partitions.under_replicated.into())
+            }),
+            ("not writable", "c0", |interval, _| {
+                Some(interval.partitions.unavailable.into())
+            }),
+            ("offline", "c1", |interval, _| {
+                Some(interval.partitions.offline.into())
+            }),
         ],
     ),
 ];
 
 pub fn figure(replay: &Replay<'_>) -> Option<Figure> {
     let range = |series: &[Series]| {
-        let values = replay.runs().flat_map(|run| series.iter().flat_map(|series| points(run, series).1)).flatten();
-        values.fold((f64::MAX, 0.0), |(low, high): (f64, f64), value| (low.min(value), high.max(value)))
+        let values = replay
+            .runs()
+            .flat_map(|run| series.iter().flat_map(|series| points(run, series).1))
+            .flatten();
+        values.fold((f64::MAX, 0.0), |(low, high): (f64, f64), value| {
+            (low.min(value), high.max(value))
+        })
     };
     let [throughput, latency, partitions] = SUBPLOTS.map(|(_, series)| series);
     // A backlog is acknowledged in one burst, which would flatten the rest. So the scale ends at 3 times the offered rate.
@@ -57,31 +88,62 @@ pub fn figure(replay: &Replay<'_>) -> Option<Figure> {
     ];
     let panels = replay.groups.iter().map(|group| {
         let run = group.run;
-        let subplots = SUBPLOTS.iter().zip(&scales).map(|((title, series), scale)| subplot(run, title, series, scale));
+        let subplots = SUBPLOTS
+            .iter()
+            .zip(&scales)
+            .map(|((title, series), scale)| subplot(run, title, series, scale));
         let mut panel = replay.panel(group, 0, group.profiles.clone(), subplots.collect());
         let lost: u64 = run.losses.iter().map(|loss| loss.records).sum();
         if lost > 0 {
-            let x = run.overview.iter().filter(|(_, interval)| interval.lost > 0).map(|(time, _)| ms(time.start)).collect_vec();
-            panel.subplots[0].marks.push(LOST.mark("records lost", Data::Points { y: vec![scales[0].high * 0.93; x.len()], x }));
+            let x = run
+                .overview
+                .iter()
+                .filter(|(_, interval)| interval.lost > 0)
+                .map(|(time, _)| ms(time.start))
+                .collect_vec();
+            panel.subplots[0].marks.push(LOST.mark(
+                "records lost",
+                Data::Points {
+                    y: vec![scales[0].high * 0.93; x.len()],
+                    x,
+                },
+            ));
             panel.summary = human::counted(lost, "acknowledged record") + " lost";
         }
         panel
     });
     let panels: Vec<Panel> = panels.collect();
-    let lost = replay.runs().any(|run| !run.losses.is_empty()).then(|| LOST.labelled("records lost"));
+    let lost = replay
+        .runs()
+        .any(|run| !run.losses.is_empty())
+        .then(|| LOST.labelled("records lost"));
     let texts = Texts {
         name: "overview",
         subject: "throughput, latency and partitions",
         description: "For each run: records offered and acknowledged, produce latency, and unhealthy partitions.",
-        note: &format!(" Intervals of {}.", human::duration(ms(replay.runs().next()?.overview.interval.as_nanos()))),
+        note: &format!(
+            " Intervals of {}.",
+            human::duration(ms(replay.runs().next()?.overview.interval.as_nanos()))
+        ),
     };
-    Some(replay.figure(texts, lost.into_iter().chain(fault_legend(&panels)).collect(), panels))
+    Some(replay.figure(
+        texts,
+        lost.into_iter().chain(fault_legend(&panels)).collect(),
+        panels,
+    ))
 }
 
 /// Returns the x and y values of a step line: one point at the start of each interval, and one at the end of the run.
 fn points(run: &RunRecording, (.., value): &Series) -> (Vec<f64>, Vec<Option<f64>>) {
     let intervals = run.overview.iter();
-    let mut points = intervals.map(|(time, interval)| (ms(time.start), value(&interval, ms(time.end - time.start) / 1e3))).collect_vec();
+    let mut points = intervals
+        .map(|(time, interval)| {
+            (
+                ms(time.start),
+                value(&interval, ms(time.end - time.start) / 1e3),
+            )
+        })
+        .collect_vec();
     points.extend(points.last().map(|&(_, last)| (ms(run.end_ns), last)));
     points.into_iter().unzip()
 }
@@ -93,8 +155,22 @@ fn subplot(run: &RunRecording, title: &str, series: &[Series], scale: &Scale) ->
         for peak in y.iter_mut().flatten().filter(|value| **value > scale.high) {
             (*peak, note) = (scale.high, " (peaks are cut off)");
         }
-        let style = Style::new(colour, if marks.is_empty() { Shape::Wide } else { Shape::Line });
-        marks.push(style.mark(*name, Data::Line { x, y, interpolation: Interpolation::Step }));
+        let style = Style::new(
+            colour,
+            if marks.is_empty() {
+                Shape::Wide
+            } else {
+                Shape::Line
+            },
+        );
+        marks.push(style.mark(
+            *name,
+            Data::Line {
+                x,
+                y,
+                interpolation: Interpolation::Step,
+            },
+        ));
     }
     Subplot::new(format!("{title}{note}"), 44.0, scale.clone(), marks)
 }
@@ -104,7 +180,16 @@ fn latency_scale(low: f64, high: f64) -> Scale {
     let high = libm::log10(high.max(10.0)).ceil() as i32;
     let low = (libm::log10(low).floor().min(0.0) as i32).min(high - 1);
     let power = |exponent: i32| libm::pow(10.0, exponent.into());
-    let exponents = (low..=high).rev().step_by(1 + (high - low) as usize / 4).sorted();
-    let ticks = exponents.map(|exponent| (power(exponent), human::duration(power(exponent)))).collect();
-    Scale { kind: ScaleKind::Log, ticks, ..Scale::linear(Unit::Time, power(low) * 0.7, power(high)) }
+    let exponents = (low..=high)
+        .rev()
+        .step_by(1 + (high - low) as usize / 4)
+        .sorted();
+    let ticks = exponents
+        .map(|exponent| (power(exponent), human::duration(power(exponent))))
+        .collect();
+    Scale {
+        kind: ScaleKind::Log,
+        ticks,
+        ..Scale::linear(Unit::Time, power(low) * 0.7, power(high))
+    }
 }

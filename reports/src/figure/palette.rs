@@ -1,8 +1,8 @@
 //! The named colours of figures and pages, for the light and the dark theme. Lines use the Okabe–Ito hues, which
 //! colour-blind readers can distinguish, and each has its own dash pattern for greyscale printing.
 
-use super::Style;
 use super::Shape::Line;
+use super::Style;
 
 /// The name (`--NAME` in CSS), the light value and the dark value of each colour. SVG files use the light values.
 const COLOURS: [(&str, &str, &str); 28] = [
@@ -55,7 +55,11 @@ const SERIES: [(&str, &[f64]); 8] = [
 /// Returns the line style of series number `index`.
 pub fn series(index: usize) -> Style {
     let (colour, dash) = SERIES[index % SERIES.len()];
-    Style { colour, dash, shape: Line }
+    Style {
+        colour,
+        dash,
+        shape: Line,
+    }
 }
 
 /// Returns the line style of a broker, which is the same in every partition and figure.
@@ -65,17 +69,26 @@ pub fn broker(id: i32) -> Style {
 
 /// Returns the light theme's value of a colour, or black if the name is unknown.
 pub fn light(name: &str) -> &'static str {
-    COLOURS.iter().find(|(known, ..)| *known == name).map_or("#000000", |(_, light, _)| light)
+    COLOURS
+        .iter()
+        .find(|(known, ..)| *known == name)
+        .map_or("#000000", |(_, light, _)| light)
 }
 
 /// Returns `--NAME:COLOUR;…` for a style sheet.
 pub fn css_variables(is_dark: bool) -> String {
-    let colours = COLOURS.iter().map(|(name, light, dark)| (name, if is_dark { dark } else { light }));
-    colours.map(|(name, colour)| format!("--{name}:{colour};")).collect()
+    let colours = COLOURS
+        .iter()
+        .map(|(name, light, dark)| (name, if is_dark { dark } else { light }));
+    colours
+        .map(|(name, colour)| format!("--{name}:{colour};"))
+        .collect()
 }
 
 fn channels(colour: &str) -> [f64; 3] {
-    [1, 3, 5].map(|at| f64::from(u8::from_str_radix(colour.get(at..at + 2).unwrap_or("00"), 16).unwrap_or(0)))
+    [1, 3, 5].map(|at| {
+        f64::from(u8::from_str_radix(colour.get(at..at + 2).unwrap_or("00"), 16).unwrap_or(0))
+    })
 }
 
 /// Interpolates between two colours. `share` is 0 for `a` and 1 for `b`.
@@ -95,7 +108,11 @@ pub fn heat(share: f64) -> (String, &'static str) {
     let at = share.clamp(0.0, 1.0) * 4.0;
     let index = (at.floor() as usize).min(3);
     let stop = |index: usize| light(HEAT_STOPS[index]);
-    let text = if share > 0.55 { "#ffffff" } else { light("ink") };
+    let text = if share > 0.55 {
+        "#ffffff"
+    } else {
+        light("ink")
+    };
     (mixed(stop(index), stop(index + 1), at - index as f64), text)
 }
 
@@ -105,9 +122,16 @@ mod tests {
 
     #[test]
     fn higher_values_are_darker() {
-        let brightness = |step: u8| channels(&heat(f64::from(step) / 100.0).0).iter().sum::<f64>();
+        let brightness = |step: u8| {
+            channels(&heat(f64::from(step) / 100.0).0)
+                .iter()
+                .sum::<f64>()
+        };
         assert!((0..100).all(|step| brightness(step) > brightness(step + 1)));
-        assert_eq!((heat(0.0).0, heat(7.0).0), ("#f7fbff".to_owned(), "#08306b".to_owned()));
+        assert_eq!(
+            (heat(0.0).0, heat(7.0).0),
+            ("#f7fbff".to_owned(), "#08306b".to_owned())
+        );
     }
 
     #[test]

@@ -1,7 +1,8 @@
 //! Rasterizes SVG to PNG with bundled fonts, so that the machine needs none.
 
-use resvg::{tiny_skia, usvg};
 use std::sync::Arc;
+
+use resvg::{tiny_skia, usvg};
 
 const REGULAR: &[u8] = include_bytes!("../../fonts/NotoSans-Regular.ttf");
 const BOLD: &[u8] = include_bytes!("../../fonts/NotoSans-Bold.ttf");
@@ -36,9 +37,16 @@ pub fn svg_to_png(svg: &str) -> Result<Vec<u8>, PngError> {
     let size = tree.size();
     let scale = WIDTH_PX as f32 / size.width();
     let height_px = (size.height() * scale).ceil() as u32;
-    let mut pixmap = tiny_skia::Pixmap::new(WIDTH_PX, height_px).ok_or(PngError::TooLarge { height_px })?;
-    resvg::render(&tree, tiny_skia::Transform::from_scale(scale, scale), &mut pixmap.as_mut());
-    pixmap.encode_png().map_err(|error| PngError::Encoding(std::io::Error::other(error)))
+    let mut pixmap =
+        tiny_skia::Pixmap::new(WIDTH_PX, height_px).ok_or(PngError::TooLarge { height_px })?;
+    resvg::render(
+        &tree,
+        tiny_skia::Transform::from_scale(scale, scale),
+        &mut pixmap.as_mut(),
+    );
+    pixmap
+        .encode_png()
+        .map_err(|error| PngError::Encoding(std::io::Error::other(error)))
 }
 
 /// The characters beyond ASCII in the bundled fonts, as ranges.
@@ -57,9 +65,15 @@ const GLYPHS: [(char, char); 9] = [
 /// Replaces characters that the bundled fonts lack, so that a reader sees that something is
 /// missing. The SVG file keeps them.
 fn replace_missing_glyphs(svg: &str) -> String {
-    let has_glyph =
-        |c: char| c.is_ascii() || GLYPHS.iter().any(|(first, last)| (*first..=*last).contains(&c));
-    svg.chars().map(|c| if has_glyph(c) { c } else { '\u{fffd}' }).collect()
+    let has_glyph = |c: char| {
+        c.is_ascii()
+            || GLYPHS
+                .iter()
+                .any(|(first, last)| (*first..=*last).contains(&c))
+    };
+    svg.chars()
+        .map(|c| if has_glyph(c) { c } else { '\u{fffd}' })
+        .collect()
 }
 
 #[cfg(test)]

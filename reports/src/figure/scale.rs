@@ -1,8 +1,9 @@
 //! Axes: the range of a scale, and ticks at round numbers.
 
-use crate::human;
 use itertools::Itertools;
 use serde::Serialize;
+
+use crate::human;
 
 /// The unit of the values on an axis.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
@@ -43,11 +44,21 @@ pub struct Scale {
 impl Scale {
     pub(super) fn linear(unit: Unit, low: f64, high: f64) -> Scale {
         let high = if high > low { high } else { low + 1.0 };
-        Scale { title: String::new(), unit, kind: ScaleKind::Linear, low, high, ticks: Vec::new() }
+        Scale {
+            title: String::new(),
+            unit,
+            kind: ScaleKind::Linear,
+            low,
+            high,
+            ticks: Vec::new(),
+        }
     }
 
     pub(super) fn titled(self, title: &str) -> Scale {
-        Scale { title: title.into(), ..self }
+        Scale {
+            title: title.into(),
+            ..self
+        }
     }
 
     pub(super) fn virtual_time(duration_ns: u64) -> Scale {
@@ -58,13 +69,20 @@ impl Scale {
     pub(super) fn categories(labels: impl IntoIterator<Item = String>) -> Scale {
         let ticks = (0..).map(f64::from).zip(labels).collect_vec();
         let high = ticks.len().max(1) as f64 - 0.5;
-        Scale { ticks, ..Scale::linear(Unit::Count, -0.5, high) }
+        Scale {
+            ticks,
+            ..Scale::linear(Unit::Count, -0.5, high)
+        }
     }
 
     /// Creates a y axis with one lane for each label, the first at the top.
     pub(super) fn lanes(labels: impl IntoIterator<Item = String>) -> Scale {
         let scale = Scale::categories(labels);
-        Scale { low: scale.high, high: scale.low, ..scale }
+        Scale {
+            low: scale.high,
+            high: scale.low,
+            ..scale
+        }
     }
 
     /// Creates a scale for signed time differences in milliseconds. It is logarithmic if they exceed ten minutes.
@@ -83,12 +101,28 @@ impl Scale {
             (3.155_76e16, "10⁶ years"),
             (3.155_76e19, "10⁹ years"),
         ];
-        let up_to = |end: f64| TICKS.into_iter().filter(move |(value, _)| *value <= end * 1.1);
+        let up_to = |end: f64| {
+            TICKS
+                .into_iter()
+                .filter(move |(value, _)| *value <= end * 1.1)
+        };
         // The bundled fonts have no minus sign, so an en dash stands in.
-        let negative = up_to(-low).rev().map(|(value, label)| (-value, format!("–{label}")));
-        let others = [(0.0, "0")].into_iter().chain(up_to(high)).map(|(value, label)| (value, label.into()));
-        let (low, high) = (low.min(-SYMLOG_THRESHOLD_MS) * 3.0, high.max(SYMLOG_THRESHOLD_MS) * 3.0);
-        Scale { kind: ScaleKind::Symlog, ticks: negative.chain(others).collect(), ..Scale::linear(Unit::Time, low, high) }
+        let negative = up_to(-low)
+            .rev()
+            .map(|(value, label)| (-value, format!("–{label}")));
+        let others = [(0.0, "0")]
+            .into_iter()
+            .chain(up_to(high))
+            .map(|(value, label)| (value, label.into()));
+        let (low, high) = (
+            low.min(-SYMLOG_THRESHOLD_MS) * 3.0,
+            high.max(SYMLOG_THRESHOLD_MS) * 3.0,
+        );
+        Scale {
+            kind: ScaleKind::Symlog,
+            ticks: negative.chain(others).collect(),
+            ..Scale::linear(Unit::Time, low, high)
+        }
     }
 
     /// Returns the position of a value on the axis: 0 at `low`, 1 at `high`.
@@ -97,7 +131,9 @@ impl Scale {
             ScaleKind::Linear => value,
             ScaleKind::Log => libm::log10(value.max(f64::MIN_POSITIVE)),
             ScaleKind::Symlog if value.abs() <= SYMLOG_THRESHOLD_MS => value / SYMLOG_THRESHOLD_MS,
-            ScaleKind::Symlog => value.signum() * (1.0 + libm::log10(value.abs() / SYMLOG_THRESHOLD_MS)),
+            ScaleKind::Symlog => {
+                value.signum() * (1.0 + libm::log10(value.abs() / SYMLOG_THRESHOLD_MS))
+            }
         };
         (transform(value) - transform(self.low)) / (transform(self.high) - transform(self.low))
     }
@@ -124,7 +160,9 @@ impl Scale {
             let sign = if index < 0 { "–" } else { "" };
             format!("{sign}{text}{}", if index == 0 { "" } else { unit })
         };
-        (first..=last.min(first + 100)).map(|index| (index as f64 * step * divisor, label(index))).collect()
+        (first..=last.min(first + 100))
+            .map(|index| (index as f64 * step * divisor, label(index)))
+            .collect()
     }
 }
 
@@ -146,7 +184,10 @@ fn step(length: f64, count_max: usize, is_sexagesimal: bool) -> f64 {
         return 1.0;
     }
     if is_sexagesimal && (1.0..=30.0).contains(&step_min) {
-        return [1.0, 2.0, 5.0, 10.0, 15.0, 30.0].into_iter().find(|round| *round >= step_min).unwrap_or(30.0);
+        return [1.0, 2.0, 5.0, 10.0, 15.0, 30.0]
+            .into_iter()
+            .find(|round| *round >= step_min)
+            .unwrap_or(30.0);
     }
     // Unlike `powi`, repeated multiplication gives the same result on every machine.
     let mut power = 1.0;
@@ -157,7 +198,10 @@ fn step(length: f64, count_max: usize, is_sexagesimal: bool) -> f64 {
         power *= 10.0;
     }
     let round = [1.0, 2.0, 5.0].into_iter().map(|digit| digit * power);
-    round.into_iter().find(|round| *round >= step_min * 0.999_999).unwrap_or(10.0 * power)
+    round
+        .into_iter()
+        .find(|round| *round >= step_min * 0.999_999)
+        .unwrap_or(10.0 * power)
 }
 
 /// Formats a tick with as many decimals as its step needs.
@@ -167,7 +211,11 @@ fn label(value: f64, step: f64) -> String {
         scaled *= 10.0;
         decimals += 1;
     }
-    if decimals == 0 { human::count(value.round()) } else { format!("{value:.decimals$}") }
+    if decimals == 0 {
+        human::count(value.round())
+    } else {
+        format!("{value:.decimals$}")
+    }
 }
 
 #[cfg(test)]
@@ -175,35 +223,70 @@ mod tests {
     use super::*;
 
     fn labels(scale: &Scale, count_max: usize) -> Vec<String> {
-        scale.ticks(count_max).into_iter().map(|(_, label)| label).collect()
+        scale
+            .ticks(count_max)
+            .into_iter()
+            .map(|(_, label)| label)
+            .collect()
     }
 
     #[test]
     fn ticks_are_round_and_carry_their_unit() {
-        assert_eq!(labels(&Scale::virtual_time(70_000_000_000), 4), ["0", "20 s", "40 s", "60 s"]);
+        assert_eq!(
+            labels(&Scale::virtual_time(70_000_000_000), 4),
+            ["0", "20 s", "40 s", "60 s"]
+        );
         assert_eq!(
             labels(&Scale::virtual_time(3_600_000_000_000), 4),
             ["0", "15 min", "30 min", "45 min", "60 min"]
         );
-        assert_eq!(labels(&Scale::linear(Unit::Time, 0.0, 0.5), 2), ["0", "500 µs"]);
+        assert_eq!(
+            labels(&Scale::linear(Unit::Time, 0.0, 0.5), 2),
+            ["0", "500 µs"]
+        );
         assert_eq!(
             labels(&Scale::linear(Unit::Time, 20_000.0, 20_040.0), 2),
             ["20.00 s", "20.02 s", "20.04 s"]
         );
-        assert_eq!(labels(&Scale::linear(Unit::Count, -300.0, 12_000.0), 3), ["0", "5,000", "10,000"]);
+        assert_eq!(
+            labels(&Scale::linear(Unit::Count, -300.0, 12_000.0), 3),
+            ["0", "5,000", "10,000"]
+        );
         assert_eq!(labels(&Scale::linear(Unit::Count, 0.0, 1.0), 5), ["0", "1"]);
-        assert_eq!(labels(&Scale::linear(Unit::Share, 0.0, 1.0), 2), ["0", "50 %", "100 %"]);
-        assert_eq!(labels(&Scale::linear(Unit::Time, 0.0, 0.0), 2), ["0", "500 µs", "1,000 µs"]);
+        assert_eq!(
+            labels(&Scale::linear(Unit::Share, 0.0, 1.0), 2),
+            ["0", "50 %", "100 %"]
+        );
+        assert_eq!(
+            labels(&Scale::linear(Unit::Time, 0.0, 0.0), 2),
+            ["0", "500 µs", "1,000 µs"]
+        );
     }
 
     #[test]
     fn a_second_and_a_year_fit_on_one_scale() {
         let scale = Scale::time_difference(-90_000.0, 3.2e10);
-        assert_eq!(labels(&scale, 4), ["–1 s", "0", "1 s", "1 h", "1 day", "1 year"]);
-        let positions: Vec<f64> = scale.ticks.iter().map(|(at, _)| scale.position(*at)).collect();
-        assert!(positions.is_sorted() && positions.iter().all(|position| (0.0..=1.0).contains(position)), "{positions:?}");
+        assert_eq!(
+            labels(&scale, 4),
+            ["–1 s", "0", "1 s", "1 h", "1 day", "1 year"]
+        );
+        let positions: Vec<f64> = scale
+            .ticks
+            .iter()
+            .map(|(at, _)| scale.position(*at))
+            .collect();
+        assert!(
+            positions.is_sorted()
+                && positions
+                    .iter()
+                    .all(|position| (0.0..=1.0).contains(position)),
+            "{positions:?}"
+        );
         let near = Scale::time_difference(-90_000.0, 30_000.0);
-        assert_eq!((near.kind, labels(&near, 3)), (ScaleKind::Linear, vec!["–50 s".to_owned(), "0".to_owned()]));
+        assert_eq!(
+            (near.kind, labels(&near, 3)),
+            (ScaleKind::Linear, vec!["–50 s".to_owned(), "0".to_owned()])
+        );
     }
 
     #[test]

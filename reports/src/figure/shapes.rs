@@ -33,30 +33,55 @@ pub fn number(value: f64) -> String {
 /// Escapes text for XML, and replaces the characters that XML cannot represent.
 fn escape(text: &str) -> String {
     let is_invalid = |c: char| c.is_control() || matches!(c, '\u{fffe}' | '\u{ffff}');
-    let valid = text.replace(['\n', '\r', '\t'], " ").replace(is_invalid, "\u{fffd}");
+    let valid = text
+        .replace(['\n', '\r', '\t'], " ")
+        .replace(is_invalid, "\u{fffd}");
     maud::Render::render(&valid).into_string()
 }
 
 fn fill_attributes(colour: &str, opacity: f64) -> String {
-    let opacity = if opacity < 1.0 { format!(r#" fill-opacity="{}""#, number(opacity)) } else { String::new() };
+    let opacity = if opacity < 1.0 {
+        format!(r#" fill-opacity="{}""#, number(opacity))
+    } else {
+        String::new()
+    };
     format!(r#"fill="{colour}"{opacity}"#)
 }
 
 impl Svg {
     pub fn rect(&mut self, x: f64, y: f64, width: f64, height: f64, colour: &str, opacity: f64) {
-        let ([x, y, width, height], fill) = ([x, y, width, height].map(number), fill_attributes(colour, opacity));
-        self.elements.push(format!(r#"<rect x="{x}" y="{y}" width="{width}" height="{height}" {fill}/>"#));
+        let ([x, y, width, height], fill) = (
+            [x, y, width, height].map(number),
+            fill_attributes(colour, opacity),
+        );
+        self.elements.push(format!(
+            r#"<rect x="{x}" y="{y}" width="{width}" height="{height}" {fill}/>"#
+        ));
     }
 
-    pub fn line(&mut self, from: (f64, f64), to: (f64, f64), colour: &str, width: f64, dash: &[f64]) {
+    pub fn line(
+        &mut self,
+        from: (f64, f64),
+        to: (f64, f64),
+        colour: &str,
+        width: f64,
+        dash: &[f64],
+    ) {
         let [x1, y1, x2, y2] = [from.0, from.1, to.0, to.1].map(number);
         self.stroke(&format!("M{x1} {y1}L{x2} {y2}"), colour, width, dash);
     }
 
     /// Outlines a path. An empty path adds nothing.
     pub fn stroke(&mut self, path: &str, colour: &str, width: f64, dash: &[f64]) {
-        let (width, lengths) = (number(width), itertools::join(dash.iter().copied().map(number), " "));
-        let dash = if dash.is_empty() { lengths } else { format!(r#" stroke-dasharray="{lengths}""#) };
+        let (width, lengths) = (
+            number(width),
+            itertools::join(dash.iter().copied().map(number), " "),
+        );
+        let dash = if dash.is_empty() {
+            lengths
+        } else {
+            format!(r#" stroke-dasharray="{lengths}""#)
+        };
         self.path(path, &format!(r#"fill="none" stroke="{colour}" stroke-width="{width}" stroke-linejoin="round"{dash}"#));
     }
 
@@ -67,13 +92,18 @@ impl Svg {
 
     fn path(&mut self, path: &str, attributes: &str) {
         if !path.is_empty() {
-            self.elements.push(format!(r#"<path d="{path}" {attributes}/>"#));
+            self.elements
+                .push(format!(r#"<path d="{path}" {attributes}/>"#));
         }
     }
 
     /// `y` is the baseline.
     pub fn text(&mut self, x: f64, y: f64, text: &str, style: TextStyle) {
-        let weight = if style.bold { r#" font-weight="700""# } else { "" };
+        let weight = if style.bold {
+            r#" font-weight="700""#
+        } else {
+            ""
+        };
         let anchor = match style.anchor {
             Anchor::Start => "",
             Anchor::Middle => r#" text-anchor="middle""#,
@@ -85,15 +115,20 @@ impl Svg {
 
     /// Opens a labelled group, which helps people who edit the figure.
     pub fn open_group(&mut self, label: &str) {
-        self.elements.push(format!(r#"<g aria-label="{}">"#, escape(label)));
+        self.elements
+            .push(format!(r#"<g aria-label="{}">"#, escape(label)));
     }
 
     /// Opens a group that is clipped to a rectangle.
     pub fn open_clip(&mut self, x: f64, y: f64, width: f64, height: f64) {
         self.clips += 1;
-        self.elements.push(format!(r#"<clipPath id="clip{}">"#, self.clips));
+        self.elements
+            .push(format!(r#"<clipPath id="clip{}">"#, self.clips));
         self.rect(x, y, width, height, "#000", 1.0);
-        self.elements.push(format!("</clipPath>\n<g clip-path=\"url(#clip{})\">", self.clips));
+        self.elements.push(format!(
+            "</clipPath>\n<g clip-path=\"url(#clip{})\">",
+            self.clips
+        ));
     }
 
     pub fn close_group(&mut self) {
@@ -102,7 +137,10 @@ impl Svg {
 
     pub fn finish(self, width: f64, height: f64, title: &str, description: &str) -> String {
         let [width_mm, height_mm] = [width, height].map(|points| number(points * 25.4 / 72.0));
-        let ([width, height], [title, description]) = ([width, height].map(number), [title, description].map(escape));
+        let ([width, height], [title, description]) = (
+            [width, height].map(number),
+            [title, description].map(escape),
+        );
         format!(
             "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width_mm}mm\" height=\"{height_mm}mm\" viewBox=\"0 0 {width} {height}\" \
             role=\"img\" font-family=\"'Noto Sans', 'Helvetica Neue', Helvetica, Arial, sans-serif\">\n\
@@ -119,7 +157,10 @@ mod tests {
 
     #[test]
     fn names_cannot_break_out() {
-        assert_eq!(escape("a<b>&\"c\"\n\u{1}日"), "a&lt;b&gt;&amp;&quot;c&quot; \u{fffd}日");
+        assert_eq!(
+            escape("a<b>&\"c\"\n\u{1}日"),
+            "a&lt;b&gt;&amp;&quot;c&quot; \u{fffd}日"
+        );
     }
 
     #[test]

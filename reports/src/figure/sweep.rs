@@ -1,33 +1,61 @@
 //! The figures of a sweep: a heat map over the last two varied keys, and lines over the last one.
 
-use super::{Data, Figure, Interpolation, LegendEntry, Mark, Panel, Scale, ScaleKind, Shape, Style, Subplot, Unit, palette, provenance};
-use crate::sweep_report::{MetricColumns, Quantity, SweepReport};
+use std::collections::BTreeMap;
+
+use itertools::Itertools;
+
+use super::{
+    Data, Figure, Interpolation, LegendEntry, Mark, Panel, Scale, ScaleKind, Shape, Style, Subplot,
+    Unit, palette, provenance,
+};
 use crate::group::grouped;
 use crate::human;
-use itertools::Itertools;
-use std::collections::BTreeMap;
+use crate::sweep_report::{MetricColumns, Quantity, SweepReport};
 
 const PANELS_MAX: usize = 12;
 /// The maximum number of lines in one panel.
 const LINES_MAX: usize = 8;
 
 /// The label and the colour of each region in the map of regions.
-const REGIONS: [(&str, &str); 3] = [("in the ISR", "m0"), ("flapping", "m2"), ("out for good", "m4")];
+const REGIONS: [(&str, &str); 3] = [
+    ("in the ISR", "m0"),
+    ("flapping", "m2"),
+    ("out for good", "m4"),
+];
 
 /// Returns the names of the SVG files of a complete sweep that varies `keys` keys and plots the metrics `plots`.
 pub fn sweep_files(plots: &[String], keys: usize, has_regions: bool) -> Vec<String> {
-    let kinds = [("heat-map", keys > 1), ("lines", keys > 0)].into_iter().filter(|(_, is_drawn)| *is_drawn);
-    let names = plots.iter().cartesian_product(kinds).map(|(metric, (kind, _))| format!("{kind}-{metric}.svg"));
-    names.chain(has_regions.then(|| "heat-map-regions.svg".into())).collect()
+    let kinds = [("heat-map", keys > 1), ("lines", keys > 0)]
+        .into_iter()
+        .filter(|(_, is_drawn)| *is_drawn);
+    let names = plots
+        .iter()
+        .cartesian_product(kinds)
+        .map(|(metric, (kind, _))| format!("{kind}-{metric}.svg"));
+    names
+        .chain(has_regions.then(|| "heat-map-regions.svg".into()))
+        .collect()
 }
 
 /// Returns the name and content of each SVG file of a sweep.
 pub fn sweep(report: &SweepReport, has_regions: bool) -> Vec<(String, String)> {
-    let figures = report.manifest.plots.iter().filter_map(|name| report.metric(name)).flat_map(|metric| {
-        let format = |value| metric.format(value);
-        [MetricPlot::new(report, metric, &format).heat_map(), MetricPlot::new(report, metric, &format).lines()]
-    });
-    figures.chain(has_regions.then(|| regions(report))).flatten().map(|figure| figure.svg_file()).collect()
+    let figures = report
+        .manifest
+        .plots
+        .iter()
+        .filter_map(|name| report.metric(name))
+        .flat_map(|metric| {
+            let format = |value| metric.format(value);
+            [
+                MetricPlot::new(report, metric, &format).heat_map(),
+                MetricPlot::new(report, metric, &format).lines(),
+            ]
+        });
+    figures
+        .chain(has_regions.then(|| regions(report)))
+        .flatten()
+        .map(|figure| figure.svg_file())
+        .collect()
 }
 
 /// Builds a map of where replicas stay in the ISR, flap, or leave it for good. Returns `None` with fewer than two
@@ -39,10 +67,24 @@ pub fn regions(report: &SweepReport) -> Option<Figure> {
         (true, true) => 1.0,
         (true, false) => 2.0,
     };
-    let mean = shrunk.mean.iter().zip(&flapped.mean).map(region).collect_vec();
-    let metric = MetricColumns { name: "regions".into(), low: mean.clone(), high: mean.clone(), mean, ..Default::default() };
+    let mean = shrunk
+        .mean
+        .iter()
+        .zip(&flapped.mean)
+        .map(region)
+        .collect_vec();
+    let metric = MetricColumns {
+        name: "regions".into(),
+        low: mean.clone(),
+        high: mean.clone(),
+        mean,
+        ..Default::default()
+    };
     let format = |region: f64| REGIONS[region as usize].0.into();
-    let mut plot = MetricPlot { high: 2.0, ..MetricPlot::new(report, &metric, &format) };
+    let mut plot = MetricPlot {
+        high: 2.0,
+        ..MetricPlot::new(report, &metric, &format)
+    };
     plot.notes.push(
         "In the ISR: at most half of the runs had a removal. Flapping: in most runs with a removal, a replica came back.".into(),
     );
@@ -50,7 +92,9 @@ pub fn regions(report: &SweepReport) -> Option<Figure> {
     Some(Figure {
         title: format!("{}: {subject}", report.manifest.scenario),
         description: format!("A map of {subject}."),
-        legend: REGIONS.map(|(text, colour)| Style::new(colour, Shape::Band).labelled(text)).into(),
+        legend: REGIONS
+            .map(|(text, colour)| Style::new(colour, Shape::Band).labelled(text))
+            .into(),
         ..plot.heat_map()?
     })
 }
@@ -78,35 +122,92 @@ struct MetricPlot<'a> {
 }
 
 impl<'a> MetricPlot<'a> {
-    fn new(report: &'a SweepReport, metric: &'a MetricColumns, format: &'a dyn Fn(f64) -> String) -> Self {
+    fn new(
+        report: &'a SweepReport,
+        metric: &'a MetricColumns,
+        format: &'a dyn Fn(f64) -> String,
+    ) -> Self {
         let point = |index: usize| report.point(report.cells[index]);
-        let profiles = report.manifest.profiles.iter().enumerate().map(|(profile, name)| {
-            // Bits, because NaN is not equal to itself.
-            let values = |index: usize| (point(index), [metric.mean[index], metric.low[index], metric.high[index]].map(f64::to_bits));
-            (report.indexes_of(profile).map(values).collect_vec(), (profile, name))
-        });
+        let profiles = report
+            .manifest
+            .profiles
+            .iter()
+            .enumerate()
+            .map(|(profile, name)| {
+                // Bits, because NaN is not equal to itself.
+                let values = |index: usize| {
+                    (
+                        point(index),
+                        [metric.mean[index], metric.low[index], metric.high[index]]
+                            .map(f64::to_bits),
+                    )
+                };
+                (
+                    report.indexes_of(profile).map(values).collect_vec(),
+                    (profile, name),
+                )
+            });
         let (mut groups, mut notes) = (Vec::new(), Vec::new());
         for (_, profiles) in grouped(profiles) {
-            let (indexes, mut names) = (|| report.indexes_of(profiles[0].0), profiles.iter().map(|(_, name)| name));
-            match indexes().filter_map(|index| metric.mean_at(index)).dedup().at_most_one() {
+            let (indexes, mut names) = (
+                || report.indexes_of(profiles[0].0),
+                profiles.iter().map(|(_, name)| name),
+            );
+            match indexes()
+                .filter_map(|index| metric.mean_at(index))
+                .dedup()
+                .at_most_one()
+            {
                 Ok(None) => {}
-                Ok(Some(mean)) => notes.push(format!("Under {} always {}.", human::listed(names), format(mean))),
-                Err(_) => groups.push(ProfileGroup { names: names.join(", "), indexes: indexes().map(|index| (point(index), index)).collect() }),
+                Ok(Some(mean)) => notes.push(format!(
+                    "Under {} always {}.",
+                    human::listed(names),
+                    format(mean)
+                )),
+                Err(_) => groups.push(ProfileGroup {
+                    names: names.join(", "),
+                    indexes: indexes().map(|index| (point(index), index)).collect(),
+                }),
             }
         }
         // `min` and `max` ignore NaN.
-        let [low, high] = [f64::min, f64::max].map(|extreme| metric.mean.iter().copied().fold(0.0, extreme));
-        MetricPlot { report, metric, format, groups, notes, low, high }
+        let [low, high] =
+            [f64::min, f64::max].map(|extreme| metric.mean.iter().copied().fold(0.0, extreme));
+        MetricPlot {
+            report,
+            metric,
+            format,
+            groups,
+            notes,
+            low,
+            high,
+        }
     }
 
-    fn figure(mut self, kind: &str, x: Scale, legend: Vec<LegendEntry>, mut panels: Vec<Panel>) -> Figure {
+    fn figure(
+        mut self,
+        kind: &str,
+        x: Scale,
+        legend: Vec<LegendEntry>,
+        mut panels: Vec<Panel>,
+    ) -> Figure {
         let manifest = &self.report.manifest;
         if panels.len() > PANELS_MAX {
-            self.notes.push(format!("{} more panels are in cells.csv.", panels.split_off(PANELS_MAX).len()));
+            self.notes.push(format!(
+                "{} more panels are in cells.csv.",
+                panels.split_off(PANELS_MAX).len()
+            ));
         }
-        self.notes.push(provenance(manifest, &human::seeds(manifest.seeds.first, manifest.seeds.count)));
+        self.notes.push(provenance(
+            manifest,
+            &human::seeds(manifest.seeds.first, manifest.seeds.count),
+        ));
         let meaning = self.metric.meaning();
-        let mean = if manifest.seeds.count > 1 && self.metric.unit != "share" { ", mean over seeds" } else { "" };
+        let mean = if manifest.seeds.count > 1 && self.metric.unit != "share" {
+            ", mean over seeds"
+        } else {
+            ""
+        };
         Figure {
             name: format!("{kind}-{}", self.metric.name),
             title: format!("{}: {meaning}{mean}", manifest.scenario),
@@ -126,20 +227,64 @@ impl<'a> MetricPlot<'a> {
         // The highest value is at the top, as on any y axis.
         rows.reverse();
         let height = (160.0 / rows.len() as f64).clamp(4.0, 20.0) * rows.len() as f64;
-        let panels = self.groups.iter().cartesian_product(combinations(other_keys)).map(|(group, fixed)| {
-            let mean = |row, column| self.metric.mean_at(*group.indexes.get(&[&fixed[..], &[row, column]].concat())?);
-            let values = rows.iter().map(|&row| columns.iter().map(|&column| mean(row, column)).collect_vec()).collect_vec();
-            let texts = values.iter().map(|row| row.iter().map(|value| value.map_or(String::new(), self.format)).collect()).collect();
-            let cells = Style::new("m2", Shape::Band).mark("", Data::Cells { values, texts, low: self.low, high: self.high });
-            let y = Scale::lanes(rows.iter().map(|&row| down.values[row].clone()));
-            let settings = other_keys.iter().zip(&fixed).map(|(key, &value)| format!(", {} {}", key.title, key.values[value])).join("");
-            panel(group.names.clone() + &settings, Subplot::new(&down.title, height, y, [cells]))
-        });
+        let panels = self
+            .groups
+            .iter()
+            .cartesian_product(combinations(other_keys))
+            .map(|(group, fixed)| {
+                let mean = |row, column| {
+                    self.metric
+                        .mean_at(*group.indexes.get(&[&fixed[..], &[row, column]].concat())?)
+                };
+                let values = rows
+                    .iter()
+                    .map(|&row| {
+                        columns
+                            .iter()
+                            .map(|&column| mean(row, column))
+                            .collect_vec()
+                    })
+                    .collect_vec();
+                let texts = values
+                    .iter()
+                    .map(|row| {
+                        row.iter()
+                            .map(|value| value.map_or(String::new(), self.format))
+                            .collect()
+                    })
+                    .collect();
+                let cells = Style::new("m2", Shape::Band).mark(
+                    "",
+                    Data::Cells {
+                        values,
+                        texts,
+                        low: self.low,
+                        high: self.high,
+                    },
+                );
+                let y = Scale::lanes(rows.iter().map(|&row| down.values[row].clone()));
+                let settings = other_keys
+                    .iter()
+                    .zip(&fixed)
+                    .map(|(key, &value)| format!(", {} {}", key.title, key.values[value]))
+                    .join("");
+                panel(
+                    group.names.clone() + &settings,
+                    Subplot::new(&down.title, height, y, [cells]),
+                )
+            });
         let panels = panels.collect();
-        let x = Scale::categories(columns.iter().map(|&column| across.values[column].clone())).titled(&across.title);
-        let legend = palette::HEAT_STOPS.iter().zip(0..).filter(|_| self.high > self.low).map(|(colour, stop)| {
-            Style::new(colour, Shape::Band).labelled((self.format)(self.low + (self.high - self.low) * f64::from(stop) / 4.0))
-        });
+        let x = Scale::categories(columns.iter().map(|&column| across.values[column].clone()))
+            .titled(&across.title);
+        let legend = palette::HEAT_STOPS
+            .iter()
+            .zip(0..)
+            .filter(|_| self.high > self.low)
+            .map(|(colour, stop)| {
+                Style::new(colour, Shape::Band).labelled((self.format)(
+                    self.low + (self.high - self.low) * f64::from(stop) / 4.0,
+                ))
+            });
         let legend = legend.collect();
         Some(self.figure("heat-map", x, legend, panels))
     }
@@ -154,8 +299,14 @@ impl<'a> MetricPlot<'a> {
             "share" => Unit::Share,
             _ => Unit::Count,
         };
-        let y_scale = Scale::linear(unit, self.low, metric.high.iter().copied().fold(self.high, f64::max) * 1.05);
-        let title = other_keys.last().map_or(String::new(), |key| format!("a line for each {}", key.title));
+        let y_scale = Scale::linear(
+            unit,
+            self.low,
+            metric.high.iter().copied().fold(self.high, f64::max) * 1.05,
+        );
+        let title = other_keys.last().map_or(String::new(), |key| {
+            format!("a line for each {}", key.title)
+        });
         let (mut panels, mut omitted) = (Vec::new(), 0);
         for group in &self.groups {
             // Equal lines are drawn once.
@@ -163,17 +314,33 @@ impl<'a> MetricPlot<'a> {
                 let points = order.iter().map(|&value| {
                     let index = group.indexes.get(&[&fixed[..], &[value]].concat());
                     let at = |column: &[f64]| Some(column[*index?]).filter(|value| !value.is_nan());
-                    Estimate { mean: at(&metric.mean), interval: at(&metric.low).zip(at(&metric.high)) }
+                    Estimate {
+                        mean: at(&metric.mean),
+                        interval: at(&metric.low).zip(at(&metric.high)),
+                    }
                 });
-                (points.collect_vec(), other_keys.iter().zip(&fixed).map(|(key, &value)| &key.values[value]).join(", "))
+                (
+                    points.collect_vec(),
+                    other_keys
+                        .iter()
+                        .zip(&fixed)
+                        .map(|(key, &value)| &key.values[value])
+                        .join(", "),
+                )
             }));
             omitted += lines.len().saturating_sub(LINES_MAX);
             let marks = lines.iter().take(LINES_MAX).enumerate();
-            let marks = marks.flat_map(|(index, (points, names))| line_marks(palette::series(index), names, &x, points));
-            panels.push(panel(group.names.clone(), Subplot::new(&title, 100.0, y_scale.clone(), marks)));
+            let marks = marks.flat_map(|(index, (points, names))| {
+                line_marks(palette::series(index), names, &x, points)
+            });
+            panels.push(panel(
+                group.names.clone(),
+                Subplot::new(&title, 100.0, y_scale.clone(), marks),
+            ));
         }
         if omitted > 0 {
-            self.notes.push(format!("{omitted} more lines are in cells.csv."));
+            self.notes
+                .push(format!("{omitted} more lines are in cells.csv."));
         }
         if self.report.manifest.seeds.count > 1 {
             self.notes.push("Bands are 95 % intervals.".into());
@@ -191,33 +358,81 @@ struct Estimate {
 
 /// Returns the confidence band, unless it is empty, and the line of the means.
 fn line_marks(style: Style, names: &[String], x: &[f64], points: &[Estimate]) -> Vec<Mark> {
-    let (band_x, (low, high)): (Vec<f64>, (Vec<f64>, Vec<f64>)) =
-    x.iter().zip(points).filter_map(|(&x, point)| Some((x, point.interval?))).unzip();
-    let band = (low != high).then(|| style.mark("", Data::Between { x: band_x, low, high }));
+    let (band_x, (low, high)): (Vec<f64>, (Vec<f64>, Vec<f64>)) = x
+        .iter()
+        .zip(points)
+        .filter_map(|(&x, point)| Some((x, point.interval?)))
+        .unzip();
+    let band = (low != high).then(|| {
+        style.mark(
+            "",
+            Data::Between {
+                x: band_x,
+                low,
+                high,
+            },
+        )
+    });
     let name = match names {
         [first, _, .., last] => format!("{first} … {last}"),
         names => names.join(", "),
     };
     let y = points.iter().map(|point| point.mean).collect();
-    band.into_iter().chain([style.mark(name, Data::Line { x: x.to_vec(), y, interpolation: Interpolation::Linear })]).collect()
+    band.into_iter()
+        .chain([style.mark(
+            name,
+            Data::Line {
+                x: x.to_vec(),
+                y,
+                interpolation: Interpolation::Linear,
+            },
+        )])
+        .collect()
 }
 
 fn panel(title: String, subplot: Subplot) -> Panel {
-    Panel { title, subplots: vec![subplot], in_svg: true, ..Panel::default() }
+    Panel {
+        title,
+        subplots: vec![subplot],
+        in_svg: true,
+        ..Panel::default()
+    }
 }
 
 /// Returns the first combinations of the keys' value indexes. Without keys there is one, which is empty.
 fn combinations(keys: &[Quantity]) -> Vec<Vec<usize>> {
-    keys.iter().map(|key| 0..key.values.len()).multi_cartesian_product().take(10 * PANELS_MAX).collect()
+    keys.iter()
+        .map(|key| 0..key.values.len())
+        .multi_cartesian_product()
+        .take(10 * PANELS_MAX)
+        .collect()
 }
 
 /// Returns an axis with a tick for each value. It is logarithmic if the values span a factor of more than 20.
 /// Values that are not numbers are evenly spaced.
 fn x_scale(key: &Quantity) -> Scale {
     let numbers = key.numbers.as_ref().filter(|numbers| numbers.len() > 1);
-    let tick = |(rank, value): (usize, usize)| (numbers.map_or(rank as f64, |numbers| numbers[value]), key.values[value].clone());
-    let ticks = key.ascending().into_iter().enumerate().map(tick).collect_vec();
+    let tick = |(rank, value): (usize, usize)| {
+        (
+            numbers.map_or(rank as f64, |numbers| numbers[value]),
+            key.values[value].clone(),
+        )
+    };
+    let ticks = key
+        .ascending()
+        .into_iter()
+        .enumerate()
+        .map(tick)
+        .collect_vec();
     let (low, high) = (ticks[0].0, ticks[ticks.len() - 1].0);
-    let kind = if low > 0.0 && high / low > 20.0 { ScaleKind::Log } else { ScaleKind::Linear };
-    Scale { kind, ticks, ..Scale::linear(Unit::Count, low, high).titled(&key.title) }
+    let kind = if low > 0.0 && high / low > 20.0 {
+        ScaleKind::Log
+    } else {
+        ScaleKind::Linear
+    };
+    Scale {
+        kind,
+        ticks,
+        ..Scale::linear(Unit::Count, low, high).titled(&key.title)
+    }
 }

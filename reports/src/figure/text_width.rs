@@ -41,7 +41,9 @@ pub fn ellipsized(text: &str, size: f64, bold: bool, width_max: f64) -> String {
         return text.to_owned();
     }
     let prefixes = text.char_indices().map(|(end, _)| &text[..end]);
-    let longest = prefixes.take_while(|prefix| text_width(&format!("{prefix}…"), size, bold) <= width_max).last();
+    let longest = prefixes
+        .take_while(|prefix| text_width(&format!("{prefix}…"), size, bold) <= width_max)
+        .last();
     format!("{}…", longest.unwrap_or_default().trim_end())
 }
 
@@ -53,7 +55,10 @@ mod tests {
     fn long_texts_are_cut() {
         assert_eq!(ellipsized("broker 1", 7.0, false, 100.0), "broker 1");
         let cut = ellipsized("a-very-long-name-of-a-fault", 7.0, false, 50.0);
-        assert!(cut.ends_with('…') && text_width(&cut, 7.0, false) <= 50.0, "{cut}");
+        assert!(
+            cut.ends_with('…') && text_width(&cut, 7.0, false) <= 50.0,
+            "{cut}"
+        );
     }
 
     #[test]

@@ -8,22 +8,25 @@ mod spool;
 mod sweep;
 
 pub use dataset::check_dataset;
+use isrlab_runner::RunError;
+use isrlab_runner::folder::{FileEntry, Folder};
 pub use replay::{folder_page, record, replay};
 pub use sweep::SweepFiles;
 
-use crate::ReportError;
-use crate::folder::{FileEntry, Folder};
-
 /// Writes each figure as SVG and, with the feature `png`, as PNG.
-fn write_figures(folder: &Folder, figures: Vec<(String, String)>) -> Result<Vec<FileEntry>, ReportError> {
+fn write_figures(
+    folder: &Folder,
+    figures: Vec<(String, String)>,
+) -> Result<Vec<FileEntry>, RunError> {
     let mut files = Vec::new();
     for (name, svg) in figures {
         files.push(folder.write(&name, svg.as_bytes())?);
         #[cfg(feature = "png")]
         {
             let name = name.replace(".svg", ".png");
-            let png = crate::figure::svg_to_png(&svg)
-                .map_err(|reason| ReportError::io("draw", &folder.file(&name), std::io::Error::other(reason)))?;
+            let png = crate::figure::svg_to_png(&svg).map_err(|reason| {
+                RunError::io("draw", &folder.file(&name), std::io::Error::other(reason))
+            })?;
             files.push(folder.write(&name, &png)?);
         }
     }

@@ -1,18 +1,18 @@
 //! Observes one run of a replay for its expectations, its tables and its recording.
 
-use super::spool::Spool;
-use crate::ReportError;
-use crate::recording::{IncidentRecorder, RunRecorder, RunRecording};
-use crate::table::{CsvFile, RunResults, RunTable};
 use isrlab_runner::layout::Layout;
-use isrlab_runner::{RunObserver, RunOutcome, RunOutput};
+use isrlab_runner::{RunError, RunObserver, RunOutcome, RunOutput};
 use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::cluster::{
-    LocalRoleChange, BrokerChange, IsrChange, LagSample, LeaderChange, Observer, RunSummary, Sample, TimestampCheck, Step,
-    Truncation, Unavailable,
+    BrokerChange, IsrChange, LagSample, LeaderChange, LocalRoleChange, Observer, RunSummary,
+    Sample, Step, TimestampCheck, Truncation, Unavailable,
 };
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::controller::kraft::ControllerError;
+
+use super::spool::Spool;
+use crate::recording::{IncidentRecorder, RunRecorder, RunRecording};
+use crate::table::{CsvFile, RunResults, RunTable};
 
 /// A table moves its rows to its spool when they reach this size.
 const BYTES_MAX: usize = 32 * 1024;
@@ -38,10 +38,15 @@ pub struct ReplayObserver<'a, O> {
 
 impl<O: AsMut<[CsvFile]>> ReplayObserver<'_, O> {
     fn flush_if_due(&mut self) {
-        let is_full = self.tables.iter_mut().any(|table| table.rows().buffered_bytes() >= BYTES_MAX);
+        let is_full = self
+            .tables
+            .iter_mut()
+            .any(|table| table.rows().buffered_bytes() >= BYTES_MAX);
         if is_full || self.output.take_flush_request() {
             match spool(&mut self.tables, &mut self.spools) {
-                Ok(()) => self.output.write_if_next(&mut |output| drain(&mut self.spools, output.as_mut())),
+                Ok(()) => self
+                    .output
+                    .write_if_next(&mut |output| drain(&mut self.spools, output.as_mut())),
                 Err(error) => self.output.fail(error),
             }
         }
@@ -49,13 +54,19 @@ impl<O: AsMut<[CsvFile]>> ReplayObserver<'_, O> {
 }
 
 /// Moves the rows of each table to its spool.
-fn spool(tables: &mut [Box<dyn RunTable>], spools: &mut [Spool]) -> Result<(), ReportError> {
-    tables.iter_mut().zip(spools).try_for_each(|(table, spool)| spool.push(&table.rows().take()))
+fn spool(tables: &mut [Box<dyn RunTable>], spools: &mut [Spool]) -> Result<(), RunError> {
+    tables
+        .iter_mut()
+        .zip(spools)
+        .try_for_each(|(table, spool)| spool.push(&table.rows().take()))
 }
 
 /// Appends each spool to the file of its table.
-pub fn drain(spools: &mut [Spool], files: &mut [CsvFile]) -> Result<(), ReportError> {
-    spools.iter_mut().zip(files).try_for_each(|(spool, file)| spool.drain_to(file))
+pub fn drain(spools: &mut [Spool], files: &mut [CsvFile]) -> Result<(), RunError> {
+    spools
+        .iter_mut()
+        .zip(files)
+        .try_for_each(|(spool, file)| spool.drain_to(file))
 }
 
 impl<O: AsMut<[CsvFile]>> RunObserver<RunData> for ReplayObserver<'_, O> {
@@ -63,15 +74,30 @@ impl<O: AsMut<[CsvFile]>> RunObserver<RunData> for ReplayObserver<'_, O> {
         &self.expectations
     }
 
-    fn finish(mut self: Box<Self>, summary: RunSummary, outcome: &RunOutcome) -> Result<RunData, ReportError> {
+    fn finish(
+        mut self: Box<Self>,
+        summary: RunSummary,
+        outcome: &RunOutcome,
+    ) -> Result<RunData, RunError> {
         let incidents = self.incidents.finish(self.layout, &summary.history);
         if let RunOutcome::Finished { violations, .. } = outcome {
-            let results = RunResults { summary: &summary, violations, incidents: &incidents.incidents };
-            self.tables.iter_mut().for_each(|table| table.at_end(&results));
+            let results = RunResults {
+                summary: &summary,
+                violations,
+                incidents: &incidents.incidents,
+            };
+            self.tables
+                .iter_mut()
+                .for_each(|table| table.at_end(&results));
         }
         spool(&mut self.tables, &mut self.spools)?;
-        let recording = self.recorder.map(|recorder| recorder.finish(summary, incidents));
-        Ok(RunData { spools: self.spools, recording })
+        let recording = self
+            .recorder
+            .map(|recorder| recorder.finish(summary, incidents));
+        Ok(RunData {
+            spools: self.spools,
+            recording,
+        })
     }
 }
 
@@ -142,7 +168,9 @@ impl<O: AsMut<[CsvFile]>> Observer for ReplayObserver<'_, O> {
     }
 
     fn wants_idle_steps(&self) -> bool {
-        self.recorder.as_ref().is_some_and(RunRecorder::wants_idle_steps)
+        self.recorder
+            .as_ref()
+            .is_some_and(RunRecorder::wants_idle_steps)
     }
 
     fn stepped(&mut self, step: &Step<'_>) {

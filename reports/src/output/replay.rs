@@ -1,15 +1,22 @@
 //! Replays: all tables, figures and the page in one pass.
 
+use std::path::Path;
+
+use isrlab_runner::folder::{
+    FileEntry, Folder, FolderKind, Manifest, REPORT_FILE, RunState, Source,
+};
+use isrlab_runner::{
+    Cell, ClusterSimulator, Control, ExitCode, Output, Plan, RunError, RunOutcome, RunRecord,
+    Simulator, VERSION, run_all,
+};
+
 use super::observer::{ReplayObserver, RunData, drain};
 use super::spool::Spool;
 use super::write_figures;
-use crate::folder::{FileEntry, Folder, FolderKind, Manifest, REPORT_FILE, RunState, Source};
 use crate::recording::{IncidentRecorder, Recording, RunRecorder, RunRecording, SEEDS_MAX};
 use crate::results::{CellResult, MissingRun, Report};
 use crate::table::{CsvFile, EVENT_TABLES, EventTable, Summary, TableFile, identity_fields};
-use crate::{ExitCode, ReportError, VERSION, document, figure};
-use isrlab_runner::{Cell, ClusterSimulator, Control, Output, Plan, RunOutcome, RunRecord, Simulator, run_all};
-use std::path::Path;
+use crate::{document, figure};
 
 /// How many missing runs are reported in full.
 const REPORTED_MAX: usize = 10;
@@ -18,21 +25,39 @@ const REPORTED_MAX: usize = 10;
 ///
 /// # Errors
 /// If the plan is invalid, or the folder cannot be claimed or written.
-pub fn replay(plan: &Plan, simulator: &dyn Simulator, control: Control<'_>) -> Result<Report, ReportError> {
-    let Some(out) = &plan.out else { return Ok(record(plan, simulator, control)?.0) };
+pub fn replay(
+    plan: &Plan,
+    simulator: &dyn Simulator,
+    control: Control<'_>,
+) -> Result<Report, RunError> {
+    let Some(out) = &plan.out else {
+        return Ok(record(plan, simulator, control)?.0);
+    };
     let cells = prepare(plan)?;
     let folder = Folder::claim(out, FolderKind::Replay, plan.scenario.name(), plan.replace)?;
     let tables = event_tables(&cells);
-    let names = tables.iter().map(|table| table.name).chain(["summary"]).map(|name| format!("{name}.csv"));
-    let planned = names.chain([REPORT_FILE.to_owned()]).map(|name| FileEntry::planned(&name));
+    let names = tables
+        .iter()
+        .map(|table| table.name)
+        .chain(["summary"])
+        .map(|name| format!("{name}.csv"));
+    let planned = names
+        .chain([REPORT_FILE.to_owned()])
+        .map(|name| FileEntry::planned(&name));
     // The manifest comes first, so that the folder is recognised as isrlab's from then on.
     plan.manifest(planned.collect()).write(&folder)?;
     let (mut report, recording) = run(plan, &cells, simulator, control, Some(&folder), &tables)?;
-    report.manifest.files.extend(write_figures(&folder, figure::replay(&report, &recording))?);
+    report
+        .manifest
+        .files
+        .extend(write_figures(&folder, figure::replay(&report, &recording))?);
     report.folder = Some(out.clone());
     report.replaced = folder.replaced;
     let page = document::replay_page(&report, &recording, Vec::new());
-    report.manifest.files.push(folder.write(REPORT_FILE, page.as_bytes())?);
+    report
+        .manifest
+        .files
+        .push(folder.write(REPORT_FILE, page.as_bytes())?);
     report.manifest.write(&folder)?;
     Ok(report)
 }
@@ -45,7 +70,7 @@ pub fn record(
     plan: &Plan,
     simulator: &dyn Simulator,
     control: Control<'_>,
-) -> Result<(Report, Recording), ReportError> {
+) -> Result<(Report, Recording), RunError> {
     run(plan, &prepare(plan)?, simulator, control, None, &[])
 }
 
@@ -53,38 +78,58 @@ pub fn record(
 ///
 /// # Errors
 /// If the folder holds no results with a page, a file was changed, or the replay is interrupted.
-pub fn folder_page(folder: &Path, control: Control<'_>) -> Result<(FolderKind, String), ReportError> {
+pub fn folder_page(folder: &Path, control: Control<'_>) -> Result<(FolderKind, String), RunError> {
     let source = Source::open(folder)?;
     let page = match source.kind {
         FolderKind::Replay => rerun_page(folder, source.manifest()?, control)?,
         FolderKind::Sweep => document::sweep_page(&source)?,
         FolderKind::Check => document::check_page(&source)?,
         FolderKind::Logs => {
-            let problem = "holds results of isrlab logs, and their page; run isrlab logs again for a new one";
-            return Err(ReportError::input(folder, None, problem));
+            let problem =
+                "holds results of isrlab logs, and their page; run isrlab logs again for a new one";
+            return Err(RunError::input(folder, None, problem));
         }
     };
     Ok((source.kind, page))
 }
 
 /// Runs the replay of a manifest again without writing files, and returns its page.
-fn rerun_page(path: &Path, manifest: Manifest, control: Control<'_>) -> Result<String, ReportError> {
-    let plan = Plan { out: None, ..Plan::from_manifest(&manifest, path, isrlab_runner::cores())? };
+fn rerun_page(path: &Path, manifest: Manifest, control: Control<'_>) -> Result<String, RunError> {
+    let plan = Plan {
+        out: None,
+        ..Plan::from_manifest(&manifest, path, isrlab_runner::cores())?
+    };
     let cells = prepare(&plan)?;
-    let (mut report, recording) = run(&plan, &cells, &ClusterSimulator, control, None, &event_tables(&cells))?;
+    let (mut report, recording) = run(
+        &plan,
+        &cells,
+        &ClusterSimulator,
+        control,
+        None,
+        &event_tables(&cells),
+    )?;
     if report.missing_total > 0 {
-        return Err(ReportError::Interrupted);
+        return Err(RunError::Interrupted);
     }
     let mut notes = Vec::new();
     // The page lists the files that existed when the replay wrote its own page.
-    let files = manifest.files.iter().filter(|entry| entry.file != REPORT_FILE).cloned().collect();
+    let files = manifest
+        .files
+        .iter()
+        .filter(|entry| entry.file != REPORT_FILE)
+        .cloned()
+        .collect();
     let again = std::mem::replace(&mut report.manifest.files, files);
     let differs = |known: &FileEntry| {
         let again = again.iter().find(|entry| entry.file == known.file);
         known.sha256.is_some() && again.is_some_and(|again| again.sha256 != known.sha256)
     };
-    let changed: Vec<&str> =
-        manifest.files.iter().filter(|known| differs(known)).map(|known| known.file.as_str()).collect();
+    let changed: Vec<&str> = manifest
+        .files
+        .iter()
+        .filter(|known| differs(known))
+        .map(|known| known.file.as_str())
+        .collect();
     if manifest.version != VERSION || !changed.is_empty() {
         let differs = if changed.is_empty() {
             String::new()
@@ -101,7 +146,7 @@ fn rerun_page(path: &Path, manifest: Manifest, control: Control<'_>) -> Result<S
 }
 
 /// The cluster of every profile.
-fn prepare(plan: &Plan) -> Result<Vec<Cell>, ReportError> {
+fn prepare(plan: &Plan) -> Result<Vec<Cell>, RunError> {
     plan.check()?;
     (0..plan.cells()).map(|cell| plan.prepare(cell)).collect()
 }
@@ -119,8 +164,10 @@ fn run(
     control: Control<'_>,
     folder: Option<&Folder>,
     tables: &[&EventTable],
-) -> Result<(Report, Recording), ReportError> {
-    let files = tables.iter().map(|table| CsvFile::create(folder, table.name, &(table.columns)()));
+) -> Result<(Report, Recording), RunError> {
+    let files = tables
+        .iter()
+        .map(|table| CsvFile::create(folder, table.name, &(table.columns)()));
     let output = ReplayOutput {
         plan,
         events: files.collect::<Result<_, _>>()?,
@@ -132,16 +179,28 @@ fn run(
     };
     let recorded_seeds = (plan.seeds.count as usize).min(SEEDS_MAX);
     let output = run_all(plan, simulator, control, output, &|run| {
-        let Cell { number, spec, layout, .. } = run.cell;
+        let Cell {
+            number,
+            spec,
+            layout,
+            ..
+        } = run.cell;
         let identity = identity_fields(plan, *number, Some(run.seed));
         let is_recorded = run.seed - plan.seeds.first < recorded_seeds as u64;
         Box::new(ReplayObserver {
             expectations: run.expectations,
             layout,
-            tables: tables.iter().map(|table| (table.start)(&identity, layout)).collect(),
+            tables: tables
+                .iter()
+                .map(|table| (table.start)(&identity, layout))
+                .collect(),
             incidents: IncidentRecorder::new(spec, layout),
-            recorder: is_recorded.then(|| RunRecorder::new(spec, layout, recorded_seeds * plan.profiles.len())),
-            spools: tables.iter().map(|_| Spool::new(plan.out.clone())).collect(),
+            recorder: is_recorded
+                .then(|| RunRecorder::new(spec, layout, recorded_seeds * plan.profiles.len())),
+            spools: tables
+                .iter()
+                .map(|_| Spool::new(plan.out.clone()))
+                .collect(),
             output: run.output,
         })
     })?;
@@ -167,7 +226,7 @@ impl AsMut<[CsvFile]> for ReplayOutput<'_> {
 impl Output for ReplayOutput<'_> {
     type Data = RunData;
 
-    fn add(&mut self, record: RunRecord, mut data: RunData) -> Result<(), ReportError> {
+    fn add(&mut self, record: RunRecord, mut data: RunData) -> Result<(), RunError> {
         let record = &record;
         let (cell, seed) = self.plan.run(record.run);
         let criterion = || self.plan.profile(cell).name.to_owned();
@@ -176,12 +235,17 @@ impl Output for ReplayOutput<'_> {
         self.recordings.extend(data.recording);
         match &record.outcome {
             RunOutcome::Finished { .. } => {
-                self.summary.push(&identity_fields(self.plan, cell, Some(seed)), &record)?;
+                self.summary
+                    .push(&identity_fields(self.plan, cell, Some(seed)), &record)?;
                 self.cells[cell].add(self.plan, record);
             }
             RunOutcome::Interrupted { reached_ns } => {
                 let reached_ns = Some(*reached_ns);
-                self.interrupted.push(MissingRun { criterion: criterion(), seed, reached_ns });
+                self.interrupted.push(MissingRun {
+                    criterion: criterion(),
+                    seed,
+                    reached_ns,
+                });
             }
         }
         Ok(())
@@ -189,7 +253,7 @@ impl Output for ReplayOutput<'_> {
 }
 
 impl ReplayOutput<'_> {
-    fn report(mut self, cells: &[Cell]) -> Result<(Report, Recording), ReportError> {
+    fn report(mut self, cells: &[Cell]) -> Result<(Report, Recording), RunError> {
         self.summary.flush()?;
         let plan = self.plan;
         let never_started = (0..plan.runs()).filter(|&run| !self.has_ended[run]);
@@ -197,13 +261,25 @@ impl ReplayOutput<'_> {
         let mut missing = self.interrupted;
         missing.extend(never_started.take(REPORTED_MAX).map(|run| {
             let (cell, seed) = plan.run(run);
-            MissingRun { criterion: plan.profile(cell).name.to_owned(), seed, reached_ns: None }
+            MissingRun {
+                criterion: plan.profile(cell).name.to_owned(),
+                seed,
+                reached_ns: None,
+            }
         }));
         missing.truncate(REPORTED_MAX);
-        let files = self.events.iter().map(CsvFile::entry).chain([self.summary.entry()]);
+        let files = self
+            .events
+            .iter()
+            .map(CsvFile::entry)
+            .chain([self.summary.entry()]);
         let mut manifest = plan.manifest(files.collect());
         manifest.client_differences = document::clients::differences(&plan.specs());
-        manifest.runs_finished = self.cells.iter().map(|cell| cell.runs_finished as usize).sum();
+        manifest.runs_finished = self
+            .cells
+            .iter()
+            .map(|cell| cell.runs_finished as usize)
+            .sum();
         let mut violations = self.cells.iter().flat_map(|cell| &cell.violations);
         manifest.state = match () {
             () if violations.any(|found| found.first.exit_code(plan.strict) != ExitCode::Held) => {
@@ -215,7 +291,9 @@ impl ReplayOutput<'_> {
         let mut recording = Recording {
             duration_ns: manifest.duration_ns,
             profiles: manifest.profiles.clone(),
-            seeds: (0..plan.seeds.count.min(SEEDS_MAX as u64)).map(|seed| plan.seeds.first + seed).collect(),
+            seeds: (0..plan.seeds.count.min(SEEDS_MAX as u64))
+                .map(|seed| plan.seeds.first + seed)
+                .collect(),
             seeds_total: plan.seeds.count as usize,
             runs: self.recordings,
             ..Recording::default()
@@ -223,8 +301,10 @@ impl ReplayOutput<'_> {
         if let Some(cell) = cells.first() {
             recording.choose_partitions(&cell.layout.partitions);
         }
-        for (cell, run) in
-            self.cells.iter_mut().zip(recording.runs.iter().step_by(recording.seeds.len().max(1)))
+        for (cell, run) in self
+            .cells
+            .iter_mut()
+            .zip(recording.runs.iter().step_by(recording.seeds.len().max(1)))
         {
             cell.incidents.clone_from(&run.incidents);
             cell.broker_events.clone_from(&run.broker_events);

@@ -1,10 +1,12 @@
 //! Buffers the rows of one run and one table until all earlier runs are written.
 
-use crate::ReportError;
-use crate::table::{Chunk, CsvFile};
 use std::io::{Read, Seek, Write};
 use std::path::PathBuf;
+
+use isrlab_runner::RunError;
 use tempfile::SpooledTempFile;
+
+use crate::table::{Chunk, CsvFile};
 
 /// Larger spools move to disk, to an anonymous file.
 const MEMORY_MAX: usize = 256 * 1024;
@@ -18,25 +20,33 @@ pub struct Spool {
 
 impl Spool {
     pub fn new(folder: Option<PathBuf>) -> Self {
-        Spool { folder, buffer: None, rows: 0 }
+        Spool {
+            folder,
+            buffer: None,
+            rows: 0,
+        }
     }
 
-    pub fn push(&mut self, chunk: &Chunk) -> Result<(), ReportError> {
+    pub fn push(&mut self, chunk: &Chunk) -> Result<(), RunError> {
         if chunk.rows == 0 {
             return Ok(());
         }
         let folder = &*self.folder.get_or_insert_with(std::env::temp_dir);
-        let buffer = self.buffer.get_or_insert_with(|| tempfile::spooled_tempfile_in(MEMORY_MAX, folder));
+        let buffer = self
+            .buffer
+            .get_or_insert_with(|| tempfile::spooled_tempfile_in(MEMORY_MAX, folder));
         self.rows += chunk.rows;
         buffer
             .write_all(&chunk.bytes)
-            .map_err(|source| ReportError::results("write a temporary file in", folder, source))
+            .map_err(|source| RunError::results("write a temporary file in", folder, source))
     }
 
     /// Moves all rows to the end of a file.
-    pub fn drain_to(&mut self, target: &mut CsvFile) -> Result<(), ReportError> {
-        let Some(mut buffer) = self.buffer.take() else { return Ok(()) };
-        let failed = |source| ReportError::io("read back temporary rows for", target.path(), source);
+    pub fn drain_to(&mut self, target: &mut CsvFile) -> Result<(), RunError> {
+        let Some(mut buffer) = self.buffer.take() else {
+            return Ok(());
+        };
+        let failed = |source| RunError::io("read back temporary rows for", target.path(), source);
         buffer.rewind().map_err(failed)?;
         target.append_from(&mut buffer as &mut dyn Read, std::mem::take(&mut self.rows))
     }

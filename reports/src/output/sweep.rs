@@ -3,18 +3,22 @@
 //! Figures and Parquet files are made from the CSV files. So a sweep, a resumed sweep and a merge of
 //! shards give the same bytes.
 
-use super::{dataset, write_figures};
-use crate::SweepReport;
-use crate::folder::{FileEntry, Folder, Manifest, RunState, open_member};
-use crate::evaluate::{ExitCode, RunViolation, VerdictKind};
-use crate::results::{CellResult, violation_facts};
-use crate::table::{
-    CellRow, Cells, Column, CsvFile, Expectations, FailureRow, Failures, Rows, Runs, Table, TableFile, identity_fields, plan_columns, used_metrics,
-};
-use crate::{ReportError, figure};
-use isrlab_runner::{Plan, RunRecord, SHARES, SweepReporter, SweepWriter, VisitRecord};
 use std::ops::Range;
 use std::path::Path;
+
+use isrlab_runner::evaluate::{RunViolation, VerdictKind};
+use isrlab_runner::folder::{FileEntry, Folder, Manifest, RunState, open_member};
+use isrlab_runner::{
+    ExitCode, Plan, RunError, RunRecord, SHARES, SweepReporter, SweepWriter, VisitRecord,
+};
+
+use super::{dataset, write_figures};
+use crate::results::{CellResult, violation_facts};
+use crate::table::{
+    CellRow, Cells, Column, CsvFile, Expectations, FailureRow, Failures, Rows, Runs, Table,
+    TableFile, identity_fields, plan_columns, used_metrics,
+};
+use crate::{SweepReport, figure};
 
 /// Writes the tables and figures of a sweep. [`SweepReport::read`] reads them back.
 pub struct SweepFiles;
@@ -33,7 +37,11 @@ impl SweepReporter for SweepFiles {
         files
     }
 
-    fn writer<'a>(&self, plan: &'a Plan, folder: &Folder) -> Result<Box<dyn SweepWriter + 'a>, ReportError> {
+    fn writer<'a>(
+        &self,
+        plan: &'a Plan,
+        folder: &Folder,
+    ) -> Result<Box<dyn SweepWriter + 'a>, RunError> {
         Ok(Box::new(Tables {
             plan,
             runs: TableFile::create(Some(folder), plan, true)?,
@@ -44,21 +52,44 @@ impl SweepReporter for SweepFiles {
         }))
     }
 
-    fn merge(&self, plan: &Plan, shards: &[&Path], out: &Folder) -> Result<Vec<FileEntry>, ReportError> {
-        tables(plan).iter().map(|(name, columns)| merge_table(plan, name, columns, shards, out)).collect()
+    fn merge(
+        &self,
+        plan: &Plan,
+        shards: &[&Path],
+        out: &Folder,
+    ) -> Result<Vec<FileEntry>, RunError> {
+        tables(plan)
+            .iter()
+            .map(|(name, columns)| merge_table(plan, name, columns, shards, out))
+            .collect()
     }
 
-    fn finish(&self, plan: &Plan, folder: &Folder, manifest: &mut Manifest) -> Result<(), ReportError> {
+    fn finish(
+        &self,
+        plan: &Plan,
+        folder: &Folder,
+        manifest: &mut Manifest,
+    ) -> Result<(), RunError> {
         let report = SweepReport::read(folder.path(), manifest, Vec::new())?;
         #[cfg(feature = "parquet")]
         {
             use rayon::prelude::*;
             let copies = tables(plan).into_par_iter();
-            let copies = copies.map(|(name, columns)| crate::table::write_parquet(folder, name, &columns));
-            manifest.files.extend(copies.collect::<Result<Vec<_>, _>>()?);
+            let copies =
+                copies.map(|(name, columns)| crate::table::write_parquet(folder, name, &columns));
+            manifest
+                .files
+                .extend(copies.collect::<Result<Vec<_>, _>>()?);
         }
-        manifest.files.extend(write_figures(folder, figure::sweep(&report, draws_regions(plan)))?);
-        manifest.state = if report.runs_violated > 0 { RunState::Violated } else { RunState::Complete };
+        manifest.files.extend(write_figures(
+            folder,
+            figure::sweep(&report, draws_regions(plan)),
+        )?);
+        manifest.state = if report.runs_violated > 0 {
+            RunState::Violated
+        } else {
+            RunState::Complete
+        };
         Ok(())
     }
 
@@ -66,25 +97,29 @@ impl SweepReporter for SweepFiles {
         &self,
         plan: &Plan,
         runs: Range<usize>,
-        records: &dyn Fn(&mut VisitRecord<'_>) -> Result<(), ReportError>,
+        records: &dyn Fn(&mut VisitRecord<'_>) -> Result<(), RunError>,
         target: &Path,
-    ) -> Result<(), ReportError> {
+    ) -> Result<(), RunError> {
         dataset::write_records(plan, runs, records, target)
     }
 
-    fn export_dataset(&self, plan: &Plan, sweep: &Folder, target: &Path) -> Result<(), ReportError> {
+    fn export_dataset(&self, plan: &Plan, sweep: &Folder, target: &Path) -> Result<(), RunError> {
         let table = sweep.file("runs.csv");
-        let rows = csv::Reader::from_path(&table).map_err(|error| ReportError::io("read", &table, error.into()))?;
+        let rows = csv::Reader::from_path(&table)
+            .map_err(|error| RunError::io("read", &table, error.into()))?;
         dataset::write_rows(plan, 0..plan.runs(), rows, target)
     }
 }
 
 impl TryFrom<isrlab_runner::SweepResult> for SweepReport {
-    type Error = ReportError;
+    type Error = RunError;
 
-    fn try_from(result: isrlab_runner::SweepResult) -> Result<Self, ReportError> {
+    fn try_from(result: isrlab_runner::SweepResult) -> Result<Self, RunError> {
         let report = SweepReport::read(&result.folder, &result.manifest, result.notes)?;
-        Ok(SweepReport { replaced: result.replaced, ..report })
+        Ok(SweepReport {
+            replaced: result.replaced,
+            ..report
+        })
     }
 }
 
@@ -101,7 +136,10 @@ fn tables(plan: &Plan) -> [(&'static str, Vec<Column>); 4] {
     [
         (Runs::NAME, plan_columns::<Runs>(plan, true)),
         (Cells::NAME, plan_columns::<Cells>(plan, false)),
-        (Expectations::NAME, plan_columns::<Expectations>(plan, false)),
+        (
+            Expectations::NAME,
+            plan_columns::<Expectations>(plan, false),
+        ),
         (Failures::NAME, plan_columns::<Failures>(plan, true)),
     ]
 }
@@ -113,12 +151,15 @@ fn merge_table(
     columns: &[Column],
     shards: &[&Path],
     out: &Folder,
-) -> Result<FileEntry, ReportError> {
+) -> Result<FileEntry, RunError> {
     let mut sources = Vec::new();
     for folder in shards {
         let path = folder.join(format!("{name}.csv"));
-        let file = open_member(&path)?.ok_or_else(|| ReportError::input(&path, None, "is missing"))?;
-        sources.push((csv::Reader::from_reader(file).into_records().peekable(), path));
+        let file = open_member(&path)?.ok_or_else(|| RunError::input(&path, None, "is missing"))?;
+        sources.push((
+            csv::Reader::from_reader(file).into_records().peekable(),
+            path,
+        ));
     }
     let mut file = CsvFile::create(Some(out), name, columns)?;
     let mut rows = Rows::default();
@@ -126,10 +167,12 @@ fn merge_table(
         let (records, path) = &mut sources[cell % shards.len()];
         let cell = cell.to_string();
         let is_of_cell = |record: &Result<csv::StringRecord, csv::Error>| {
-            record.as_ref().map_or(true, |record| record.get(0) == Some(&cell))
+            record
+                .as_ref()
+                .map_or(true, |record| record.get(0) == Some(&cell))
         };
         while let Some(record) = records.next_if(is_of_cell) {
-            let record = record.map_err(|error| ReportError::input(path, None, error.to_string()))?;
+            let record = record.map_err(|error| RunError::input(path, None, error.to_string()))?;
             record.iter().for_each(|field| rows.text(field));
             rows.end();
         }
@@ -153,7 +196,7 @@ struct Tables<'a> {
 }
 
 impl Tables<'_> {
-    fn flush(&mut self) -> Result<(), ReportError> {
+    fn flush(&mut self) -> Result<(), RunError> {
         self.runs.flush()?;
         self.cells.flush()?;
         self.expectations.flush()?;
@@ -165,7 +208,7 @@ impl Tables<'_> {
         identity: &[String],
         record: &RunRecord,
         command: impl Fn() -> String,
-    ) -> Result<(), ReportError> {
+    ) -> Result<(), RunError> {
         let fails = |found: &&_| RunViolation::exit_code(found, self.plan.strict) != ExitCode::Held;
         for found in record.outcome.violations().iter().filter(fails) {
             let (kind, what, at_ns) = (found.kind.name(), &found.property, Some(found.at_ns));
@@ -181,37 +224,58 @@ impl Tables<'_> {
         }
         let verdicts = record.outcome.verdicts().iter();
         for verdict in verdicts.filter(|verdict| verdict.kind == VerdictKind::Violated) {
-            let known = self.plan.scenario.expectations().iter().find(|known| known.index() == verdict.index);
+            let known = self
+                .plan
+                .scenario
+                .expectations()
+                .iter()
+                .find(|known| known.index() == verdict.index);
             // An expectation about a share of the runs tolerates some in which it does not hold.
             if let Some(known) = known.filter(|known| known.share().is_none()) {
                 let (what, got, wanted) = (known.that(), &verdict.got, &verdict.wanted);
-                let row =
-                    FailureRow { kind: "expectation", what, at_ns: None, got, wanted, command: &command() };
+                let row = FailureRow {
+                    kind: "expectation",
+                    what,
+                    at_ns: None,
+                    got,
+                    wanted,
+                    command: &command(),
+                };
                 self.failures.push(identity, &row)?;
             }
         }
         Ok(())
     }
 
-    fn end_cell(&mut self, number: usize) -> Result<(), ReportError> {
+    fn end_cell(&mut self, number: usize) -> Result<(), RunError> {
         let cell = std::mem::replace(&mut self.cell, CellResult::new("", 0));
         let identity = identity_fields(self.plan, number, None);
         let runs = cell.runs_finished;
         for (share, &hits) in SHARES.iter().zip(&cell.hits).filter(|_| runs > 0) {
-            self.cells.push(&identity, &CellRow::Share { name: share.name, runs, hits })?;
+            self.cells.push(
+                &identity,
+                &CellRow::Share {
+                    name: share.name,
+                    runs,
+                    hits,
+                },
+            )?;
         }
         for (index, metric) in used_metrics(self.plan) {
             let (name, unit, stats) = (metric.name, metric.unit.name(), &cell.metrics[index]);
             if stats.moments.count() > 0 {
-                self.cells.push(&identity, &CellRow::Metric { name, unit, stats })?;
+                self.cells
+                    .push(&identity, &CellRow::Metric { name, unit, stats })?;
             }
         }
-        cell.expectations.iter().try_for_each(|known| self.expectations.push(&identity, &known))
+        cell.expectations
+            .iter()
+            .try_for_each(|known| self.expectations.push(&identity, &known))
     }
 }
 
 impl SweepWriter for Tables<'_> {
-    fn write(&mut self, record: &RunRecord) -> Result<(), ReportError> {
+    fn write(&mut self, record: &RunRecord) -> Result<(), RunError> {
         let (cell, seed) = self.plan.run(record.run);
         let identity = identity_fields(self.plan, cell, Some(seed));
         self.runs.push(&identity, &record)?;
@@ -222,11 +286,20 @@ impl SweepWriter for Tables<'_> {
             self.end_cell(cell)?;
         }
         // Users can watch the files grow.
-        if record.run.is_multiple_of(64) { self.flush() } else { Ok(()) }
+        if record.run.is_multiple_of(64) {
+            self.flush()
+        } else {
+            Ok(())
+        }
     }
 
-    fn close(mut self: Box<Self>) -> Result<Vec<FileEntry>, ReportError> {
+    fn close(mut self: Box<Self>) -> Result<Vec<FileEntry>, RunError> {
         self.flush()?;
-        Ok(vec![self.runs.entry(), self.cells.entry(), self.expectations.entry(), self.failures.entry()])
+        Ok(vec![
+            self.runs.entry(),
+            self.cells.entry(),
+            self.expectations.entry(),
+            self.failures.entry(),
+        ])
     }
 }

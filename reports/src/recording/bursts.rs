@@ -33,6 +33,13 @@ pub(super) fn add_error(
         (burst.until_ns, burst.count) = (at, burst.count + 1);
     } else if bursts.len() < BURSTS_MAX {
         let created_ns = at.saturating_sub(age_ns);
-        bursts.push(Burst { error, from_ns: at, until_ns: at, count: 1, partition, created_ns });
+        bursts.push(Burst {
+            error,
+            from_ns: at,
+            until_ns: at,
+            count: 1,
+            partition,
+            created_ns,
+        });
     }
 }

@@ -20,7 +20,12 @@ struct Bucket<const SCORES: usize> {
 
 impl<const SCORES: usize> Bucket<SCORES> {
     fn keeps(&self, number: u64) -> bool {
-        self.first == number || self.highest.iter().flatten().any(|(_, highest)| *highest == number)
+        self.first == number
+            || self
+                .highest
+                .iter()
+                .flatten()
+                .any(|(_, highest)| *highest == number)
     }
     fn offer(&mut self, candidates: [Option<(f64, u64)>; SCORES]) {
         for (highest, candidate) in self.highest.iter_mut().zip(candidates) {
@@ -33,7 +38,13 @@ impl<const SCORES: usize> Bucket<SCORES> {
 
 impl<T, const SCORES: usize> Downsampler<T, SCORES> {
     pub fn new(capacity: usize) -> Self {
-        Downsampler { capacity, bucket_length: 1, seen: 0, buckets: Vec::new(), points: Vec::new() }
+        Downsampler {
+            capacity,
+            bucket_length: 1,
+            seen: 0,
+            buckets: Vec::new(),
+            points: Vec::new(),
+        }
     }
 
     /// Adds a point. `point` is called only if it is kept. A score of `None` is never the highest.
@@ -41,19 +52,35 @@ impl<T, const SCORES: usize> Downsampler<T, SCORES> {
         let number = self.seen;
         self.seen += 1;
         let buckets_max = (self.capacity / (1 + SCORES)).max(2);
-        if self.buckets.len() >= if self.bucket_length == 1 { self.capacity } else { buckets_max } {
+        if self.buckets.len()
+            >= if self.bucket_length == 1 {
+                self.capacity
+            } else {
+                buckets_max
+            }
+        {
             while self.buckets.len() >= buckets_max {
                 self.halve();
             }
         }
         if number.is_multiple_of(self.bucket_length) {
-            self.buckets.push(Bucket { first: number, highest: [None; SCORES] });
+            self.buckets.push(Bucket {
+                first: number,
+                highest: [None; SCORES],
+            });
         }
-        let bucket = self.buckets.last_mut().expect("the first point opened a bucket");
+        let bucket = self
+            .buckets
+            .last_mut()
+            .expect("the first point opened a bucket");
         bucket.offer(scores.map(|score| Some((score?, number))));
         if bucket.keeps(number) {
-            let start = self.points.partition_point(|(other, _)| *other < bucket.first);
-            self.points.extract_if(start.., |(other, _)| !bucket.keeps(*other)).for_each(drop);
+            let start = self
+                .points
+                .partition_point(|(other, _)| *other < bucket.first);
+            self.points
+                .extract_if(start.., |(other, _)| !bucket.keeps(*other))
+                .for_each(drop);
             self.points.push((number, point()));
         }
     }
@@ -63,13 +90,18 @@ impl<T, const SCORES: usize> Downsampler<T, SCORES> {
         self.bucket_length *= 2;
         let merged = self.buckets.chunks(2).map(|pair| {
             let mut bucket = pair[0];
-            pair[1..].iter().for_each(|second| bucket.offer(second.highest));
+            pair[1..]
+                .iter()
+                .for_each(|second| bucket.offer(second.highest));
             bucket
         });
         self.buckets = merged.collect();
         let mut buckets = self.buckets.iter().peekable();
         self.points.retain(|(number, _)| {
-            while buckets.peek().is_some_and(|bucket| bucket.first + self.bucket_length <= *number) {
+            while buckets
+                .peek()
+                .is_some_and(|bucket| bucket.first + self.bucket_length <= *number)
+            {
                 buckets.next();
             }
             buckets.peek().is_some_and(|bucket| bucket.keeps(*number))
@@ -78,7 +110,10 @@ impl<T, const SCORES: usize> Downsampler<T, SCORES> {
 
     /// Returns the kept points and the length of the series.
     pub fn finish(self) -> (Vec<T>, u64) {
-        (self.points.into_iter().map(|(_, point)| point).collect(), self.seen)
+        (
+            self.points.into_iter().map(|(_, point)| point).collect(),
+            self.seen,
+        )
     }
 }
 
@@ -104,7 +139,10 @@ mod tests {
             }
             let (kept, seen) = downsampler.finish();
             assert_eq!(seen, length);
-            assert!(kept.contains(&777) && kept.contains(&123) && kept.contains(&0), "{kept:?}");
+            assert!(
+                kept.contains(&777) && kept.contains(&123) && kept.contains(&0),
+                "{kept:?}"
+            );
             assert!(kept.len() <= 31 && kept.is_sorted(), "{kept:?}");
         }
     }

@@ -2,14 +2,16 @@
 //!
 //! The history checker finds waits and losses. The brokers report the reasons.
 
-use crate::layout::{Layout, PartitionName};
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use isrlab_runner::layout::{Layout, PartitionName};
 use isrlab_sim::cluster::{
-    BrokerChange, BrokerChangeKind, ClusterSpec, LeaderChange, Observer, Unavailability, Unavailable,
+    BrokerChange, BrokerChangeKind, ClusterSpec, LeaderChange, Observer, Unavailability,
+    Unavailable,
 };
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{DELAY_THRESHOLD, Findings};
-use std::collections::BTreeMap;
-use std::ops::Range;
 
 /// Episodes that are closer together than this form one incident.
 const INCIDENT_GAP_NS: u64 = 10_000_000_000;
@@ -62,16 +64,28 @@ pub struct Impact {
 
 impl Impact {
     fn during(from: SimTime, until: SimTime) -> Self {
-        Impact { time: from.as_nanos()..until.as_nanos(), ..Impact::default() }
+        Impact {
+            time: from.as_nanos()..until.as_nanos(),
+            ..Impact::default()
+        }
     }
 
     fn add(&mut self, other: &Impact) {
         self.time = self.time.start.min(other.time.start)..self.time.end.max(other.time.end);
         self.unavailable_ns = self.unavailable_ns.max(other.unavailable_ns);
         self.wait_ns = self.wait_ns.max(other.wait_ns);
-        other.reasons.iter().for_each(|reason| self.add_reason(reason));
-        other.errors.iter().for_each(|(name, count)| *self.errors.entry(name).or_default() += count);
-        other.lost.iter().for_each(|(cause, count)| *self.lost.entry(cause).or_default() += count);
+        other
+            .reasons
+            .iter()
+            .for_each(|reason| self.add_reason(reason));
+        other
+            .errors
+            .iter()
+            .for_each(|(name, count)| *self.errors.entry(name).or_default() += count);
+        other
+            .lost
+            .iter()
+            .for_each(|(cause, count)| *self.lost.entry(cause).or_default() += count);
         self.duplicated += other.duplicated;
     }
 
@@ -125,7 +139,9 @@ impl Observer for IncidentRecorder {
         let leaders = &mut self.timelines[change.partition].leaders;
         match leaders.last_mut() {
             // The first election of a run is not a change.
-            Some(last) if last.0 == at || change.from.is_none() && last.0 == 0 && last.1 == change.to => {
+            Some(last)
+                if last.0 == at || change.from.is_none() && last.0 == 0 && last.1 == change.to =>
+            {
                 last.1 = change.to
             }
             _ => leaders.push((at, change.to)),
@@ -142,7 +158,10 @@ impl Observer for IncidentRecorder {
 
     fn produce_error(&mut self, at: SimTime, partition: usize, kind: &'static str, _: u64) {
         let bursts = &mut self.errors[partition];
-        if bursts.last().is_none_or(|last| at.as_nanos() > last.time.end + EPISODE_GAP_NS) {
+        if bursts
+            .last()
+            .is_none_or(|last| at.as_nanos() > last.time.end + EPISODE_GAP_NS)
+        {
             bursts.push(Impact::during(at, at));
         }
         let last = bursts.last_mut().expect("there is one now");
@@ -154,9 +173,14 @@ impl Observer for IncidentRecorder {
         use BrokerChangeKind::{Fenced, Paused, ShuttingDown, Stopped};
         let is_trouble = matches!(change.kind, Fenced | Paused | ShuttingDown | Stopped);
         // A broker's first start is not part of an incident.
-        let is_relevant = is_trouble || self.events.iter().any(|(_, broker, _)| *broker == change.broker);
+        let is_relevant = is_trouble
+            || self
+                .events
+                .iter()
+                .any(|(_, broker, _)| *broker == change.broker);
         if is_relevant && self.events.len() < EVENTS_MAX {
-            self.events.push((change.at.as_nanos(), change.broker, change.kind.name()));
+            self.events
+                .push((change.at.as_nanos(), change.broker, change.kind.name()));
         }
     }
 
@@ -179,7 +203,11 @@ impl IncidentRecorder {
             timelines: layout.partitions.iter().map(timeline).collect(),
             errors: vec![Vec::new(); layout.partitions.len()],
             events: Vec::new(),
-            faults: spec.faults.iter().map(|fault| (fault.name.clone(), Vec::new())).collect(),
+            faults: spec
+                .faults
+                .iter()
+                .map(|fault| (fault.name.clone(), Vec::new()))
+                .collect(),
         }
     }
 
@@ -187,7 +215,11 @@ impl IncidentRecorder {
     pub fn finish(mut self, layout: &Layout, findings: &Findings) -> Incidents {
         let mut impacts = std::mem::take(&mut self.errors);
         for stall in &findings.stalls {
-            let reasons = stall.was_blocked.then(|| BUFFER_FULL.to_owned()).into_iter().collect();
+            let reasons = stall
+                .was_blocked
+                .then(|| BUFFER_FULL.to_owned())
+                .into_iter()
+                .collect();
             let wait_ns = stall.wait_max.as_nanos();
             impacts[stall.partition].push(Impact {
                 wait_ns,
@@ -197,25 +229,38 @@ impl IncidentRecorder {
         }
         for loss in &findings.losses {
             let lost = [(loss.cause.name(), loss.records)].into();
-            impacts[loss.partition].push(Impact { lost, ..Impact::during(loss.at, loss.at) });
+            impacts[loss.partition].push(Impact {
+                lost,
+                ..Impact::during(loss.at, loss.at)
+            });
         }
         for found in &findings.duplicates {
-            impacts[found.partition]
-                .push(Impact { duplicated: found.records, ..Impact::during(found.at, found.at) });
+            impacts[found.partition].push(Impact {
+                duplicated: found.records,
+                ..Impact::during(found.at, found.at)
+            });
         }
-        let partitions = impacts.into_iter().zip(&self.timelines).zip(&layout.partitions);
-        let mut episodes: Vec<Episode> =
-            partitions.flat_map(|((impacts, timeline), name)| self.episodes(name, timeline, impacts)).collect();
+        let partitions = impacts
+            .into_iter()
+            .zip(&self.timelines)
+            .zip(&layout.partitions);
+        let mut episodes: Vec<Episode> = partitions
+            .flat_map(|((impacts, timeline), name)| self.episodes(name, timeline, impacts))
+            .collect();
         episodes.sort_by_key(|episode| episode.impact.time.start);
         let (mut incidents, mut until): (Vec<Incident>, u64) = (Vec::new(), 0);
         for episode in episodes {
-            let is_new =
-                episode.impact.time.start > until + INCIDENT_GAP_NS && incidents.len() < INCIDENTS_MAX;
+            let is_new = episode.impact.time.start > until + INCIDENT_GAP_NS
+                && incidents.len() < INCIDENTS_MAX;
             if is_new || incidents.is_empty() {
                 incidents.push(Incident::default());
             }
             until = until.max(episode.impact.time.end);
-            incidents.last_mut().expect("there is one now").episodes.push(episode);
+            incidents
+                .last_mut()
+                .expect("there is one now")
+                .episodes
+                .push(episode);
         }
         let mut after = 0;
         for incident in &mut incidents {
@@ -223,18 +268,29 @@ impl IncidentRecorder {
             incident.events = self.events_of(&time, after);
             after = time.end;
         }
-        Incidents { timelines: self.timelines, incidents, broker_events: self.events }
+        Incidents {
+            timelines: self.timelines,
+            incidents,
+            broker_events: self.events,
+        }
     }
 
     /// Returns the first event of each kind for each broker involved in an incident. The previous incident ended at `after`.
     fn events_of(&self, time: &Range<u64>, after: u64) -> Vec<BrokerEvent> {
         let begin = time.start.saturating_sub(LOOKBACK_NS).max(after);
         let mut events: Vec<BrokerEvent> = Vec::new();
-        for &(at, broker, change) in self.events.iter().filter(|(at, ..)| (begin..=time.end).contains(at)) {
+        for &(at, broker, change) in self
+            .events
+            .iter()
+            .filter(|(at, ..)| (begin..=time.end).contains(at))
+        {
             // A broker that recovered before the incident is not involved.
             if at < time.start && matches!(change, "unfenced" | "resumed") {
                 events.retain(|other| other.1 != broker);
-            } else if !events.iter().any(|other| (other.1, other.2) == (broker, change)) {
+            } else if !events
+                .iter()
+                .any(|other| (other.1, other.2) == (broker, change))
+            {
                 events.push((at, broker, change));
             }
         }
@@ -242,18 +298,31 @@ impl IncidentRecorder {
     }
 
     /// Merges the impacts on one partition with its outages and elections.
-    fn episodes(&self, name: &PartitionName, timeline: &PartitionTimeline, mut impacts: Vec<Impact>) -> Vec<Episode> {
+    fn episodes(
+        &self,
+        name: &PartitionName,
+        timeline: &PartitionTimeline,
+        mut impacts: Vec<Impact>,
+    ) -> Vec<Episode> {
         for outage in timeline.unwritable.chunk_by(|one, next| one.1 == next.0) {
             let time = outage[0].0..outage[outage.len() - 1].1;
             let unavailable_ns = time.end - time.start;
             // Ignore reasons that lasted less than 1 % of the outage, such as a new leader learning of its election.
-            let long = outage.iter().filter(|(from, to, _)| (to - from) * 100 >= unavailable_ns);
-            let mut impact = Impact { time, unavailable_ns, ..Impact::default() };
+            let long = outage
+                .iter()
+                .filter(|(from, to, _)| (to - from) * 100 >= unavailable_ns);
+            let mut impact = Impact {
+                time,
+                unavailable_ns,
+                ..Impact::default()
+            };
             long.for_each(|(.., reason)| impact.add_reason(&reason.to_string()));
             impacts.push(impact);
         }
-        impacts
-            .extend(timeline.leaders[1..].iter().map(|&(at, _)| Impact { time: at..at, ..Impact::default() }));
+        impacts.extend(timeline.leaders[1..].iter().map(|&(at, _)| Impact {
+            time: at..at,
+            ..Impact::default()
+        }));
         impacts.sort_by_key(|impact| (impact.time.start, impact.wait_ns));
         impacts.dedup_by(|next, impact| {
             let is_close = next.time.start <= impact.time.end + EPISODE_GAP_NS;
@@ -263,12 +332,22 @@ impl IncidentRecorder {
             is_close
         });
         let episode = |mut impact: Impact| {
-            let first = timeline.leaders.partition_point(|(at, _)| *at < impact.time.start).max(1) - 1;
-            let leaders = timeline.leaders[first..].iter().take_while(|(at, _)| *at <= impact.time.end);
+            let first = timeline
+                .leaders
+                .partition_point(|(at, _)| *at < impact.time.start)
+                .max(1)
+                - 1;
+            let leaders = timeline.leaders[first..]
+                .iter()
+                .take_while(|(at, _)| *at <= impact.time.end);
             let mut leaders: Vec<_> = leaders.map(|(_, leader)| *leader).collect();
             leaders.dedup();
             self.explain(&mut impact, leaders.len() > 1);
-            Episode { partition: name.to_string(), leaders, impact }
+            Episode {
+                partition: name.to_string(),
+                leaders,
+                impact,
+            }
         };
         impacts.into_iter().map(episode).collect()
     }
@@ -277,23 +356,31 @@ impl IncidentRecorder {
     fn explain(&self, impact: &mut Impact, has_new_leader: bool) {
         let threshold = DELAY_THRESHOLD.as_nanos();
         let has_long_wait = impact.wait_ns > impact.unavailable_ns + threshold;
-        let has_only_loss = !impact.lost.is_empty() && impact.wait_ns.max(impact.unavailable_ns) < threshold;
+        let has_only_loss =
+            !impact.lost.is_empty() && impact.wait_ns.max(impact.unavailable_ns) < threshold;
         if has_long_wait && has_new_leader {
             impact.add_reason("producer waited for the old leader");
-        } else if has_only_loss || has_long_wait && impact.reasons.iter().all(|reason| reason == BUFFER_FULL)
+        } else if has_only_loss
+            || has_long_wait && impact.reasons.iter().all(|reason| reason == BUFFER_FULL)
         {
-            let overlaps =
-                |window: &Range<u64>| window.start <= impact.time.end && impact.time.start <= window.end;
-            let faults = self.faults.iter().filter(|(_, windows)| windows.iter().any(overlaps));
-            let faults: Vec<_> = faults.map(|(name, _)| format!("during fault {name}")).collect();
+            let overlaps = |window: &Range<u64>| {
+                window.start <= impact.time.end && impact.time.start <= window.end
+            };
+            let faults = self
+                .faults
+                .iter()
+                .filter(|(_, windows)| windows.iter().any(overlaps));
+            let faults: Vec<_> = faults
+                .map(|(name, _)| format!("during fault {name}"))
+                .collect();
             // A full buffer is a consequence, and so are the milliseconds of an election.
             if has_only_loss && !faults.is_empty() {
                 impact.reasons.clear();
             }
             impact.reasons.splice(0..0, faults);
-            impact
-                .reasons
-                .extend((has_long_wait && impact.reasons.is_empty()).then(|| "reason unknown".to_owned()));
+            impact.reasons.extend(
+                (has_long_wait && impact.reasons.is_empty()).then(|| "reason unknown".to_owned()),
+            );
         }
     }
 }

@@ -1,7 +1,8 @@
 //! Records the true lag of a mirror or share group, and the lag that each rule reports.
 
-use super::downsampler::Downsampler;
 use isrlab_sim::cluster::LagSample;
+
+use super::downsampler::Downsampler;
 
 /// The lag of one mirror or share group over time.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -44,39 +45,74 @@ pub struct LagRecorder {
 
 impl LagRecorder {
     pub fn new(actor: &str, partition: String, points_max: usize) -> Self {
-        let series = LagSeries { actor: actor.into(), partition, ..LagSeries::default() };
-        LagRecorder { series, current: None, points: Downsampler::new(points_max) }
+        let series = LagSeries {
+            actor: actor.into(),
+            partition,
+            ..LagSeries::default()
+        };
+        LagRecorder {
+            series,
+            current: None,
+            points: Downsampler::new(points_max),
+        }
     }
 
     pub fn sampled(&mut self, sample: &LagSample<'_>) {
         let at_ns = sample.at.as_nanos();
-        if self.current.as_ref().is_some_and(|point| point.at_ns != at_ns) {
+        if self
+            .current
+            .as_ref()
+            .is_some_and(|point| point.at_ns != at_ns)
+        {
             self.complete_point();
         }
         let rules = &mut self.series.rules;
-        let index = rules.iter().position(|rule| rule.name == sample.rule).unwrap_or_else(|| {
-            rules.push(LagRule { name: sample.rule.into(), ..LagRule::default() });
-            rules.len() - 1
-        });
+        let index = rules
+            .iter()
+            .position(|rule| rule.name == sample.rule)
+            .unwrap_or_else(|| {
+                rules.push(LagRule {
+                    name: sample.rule.into(),
+                    ..LagRule::default()
+                });
+                rules.len() - 1
+            });
         match sample.reported {
             None => rules[index].unknown += 1,
             Some(reported) => rules[index].wrong += u64::from(reported != sample.truth),
         }
-        let point = self.current.get_or_insert(LagPoint { at_ns, truth: sample.truth, reported: Vec::new() });
+        let point = self.current.get_or_insert(LagPoint {
+            at_ns,
+            truth: sample.truth,
+            reported: Vec::new(),
+        });
         point.reported.resize(rules.len(), None);
         point.reported[index] = sample.reported;
     }
 
     fn complete_point(&mut self) {
-        let Some(point) = self.current.take() else { return };
-        let errors = point.reported.iter().flatten().map(|reported| (reported - point.truth) as f64);
-        let scores = [errors.clone().reduce(f64::max), errors.map(|error| -error).reduce(f64::max)];
+        let Some(point) = self.current.take() else {
+            return;
+        };
+        let errors = point
+            .reported
+            .iter()
+            .flatten()
+            .map(|reported| (reported - point.truth) as f64);
+        let scores = [
+            errors.clone().reduce(f64::max),
+            errors.map(|error| -error).reduce(f64::max),
+        ];
         self.points.push(scores, || point);
     }
 
     pub fn finish(mut self) -> LagSeries {
         self.complete_point();
         let (points, total) = self.points.finish();
-        LagSeries { points, total, ..self.series }
+        LagSeries {
+            points,
+            total,
+            ..self.series
+        }
     }
 }

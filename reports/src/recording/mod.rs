@@ -11,16 +11,17 @@ mod steps;
 pub(crate) mod timestamps;
 
 pub use bursts::Burst;
-pub use incidents::{BrokerEvent, Episode, Impact, Incident, IncidentRecorder, Incidents, PartitionTimeline};
+pub use incidents::{
+    BrokerEvent, Episode, Impact, Incident, IncidentRecorder, Incidents, PartitionTimeline,
+};
+use isrlab_runner::layout::PartitionName;
+use isrlab_sim::cluster::Truncation;
+use isrlab_sim::history::{Loss, Overview};
+use isrlab_sim::protocol::controller::kraft::ControllerError;
 pub use lag::{LagRule, LagSeries};
 pub use recorder::RunRecorder;
 pub use steps::{StepRecord, Steps};
 pub use timestamps::TimestampSeries;
-
-use crate::layout::PartitionName;
-use isrlab_sim::cluster::Truncation;
-use isrlab_sim::history::{Loss, Overview};
-use isrlab_sim::protocol::controller::kraft::ControllerError;
 
 /// The maximum number of seeds that are recorded.
 pub const SEEDS_MAX: usize = 5;
@@ -198,12 +199,18 @@ impl Recording {
         order.truncate(PARTITIONS_MAX);
         for run in &mut self.runs {
             let mut all = std::mem::take(&mut run.partitions);
-            let chosen = order.iter().map(|&at| all.get_mut(at).map(std::mem::take).unwrap_or_default());
+            let chosen = order
+                .iter()
+                .map(|&at| all.get_mut(at).map(std::mem::take).unwrap_or_default());
             run.partitions = chosen.collect();
-            all.iter_mut().for_each(|other| other.steps = Steps::default());
+            all.iter_mut()
+                .for_each(|other| other.steps = Steps::default());
             run.others = all;
         }
-        self.partitions = order.iter().map(|&partition| names[partition].clone()).collect();
+        self.partitions = order
+            .iter()
+            .map(|&partition| names[partition].clone())
+            .collect();
         self.numbers = order;
         self.partitions_total = names.len();
         self.partitions_changed = changes.iter().filter(|&&total| total > 0).count();

@@ -1,8 +1,11 @@
 //! Records the samples, ISR membership and stale leaders of one partition.
 
+use isrlab_sim::cluster::{
+    IsrChange, IsrChangeKind, LeaderChange, LocalRoleChange, ReplicaSample, Sample,
+};
+
 use super::downsampler::Downsampler;
 use super::{PartitionRecording, ReplicaSeries, Samples, Steps};
-use isrlab_sim::cluster::{IsrChange, IsrChangeKind, LeaderChange, LocalRoleChange, ReplicaSample, Sample};
 
 /// A leader that learns of its successor within this time is not reported as stale.
 const STALE_NS: u64 = 100_000_000;
@@ -69,25 +72,37 @@ impl PartitionRecorder {
     pub fn role_changed(&mut self, change: &LocalRoleChange) {
         let elected = self.elected;
         let still_leads = |broker| change.leads || broker != change.broker;
-        if self.acting_leaders.iter().all(|&(broker, _)| broker != change.broker) {
+        if self
+            .acting_leaders
+            .iter()
+            .all(|&(broker, _)| broker != change.broker)
+        {
             self.acting_leaders.push((change.broker, None));
         }
-        self.update_stale_leaders(change.at.as_nanos(), |broker| still_leads(broker) && Some(broker) != elected);
-        self.acting_leaders.retain(|&(broker, _)| still_leads(broker));
+        self.update_stale_leaders(change.at.as_nanos(), |broker| {
+            still_leads(broker) && Some(broker) != elected
+        });
+        self.acting_leaders
+            .retain(|&(broker, _)| still_leads(broker));
     }
 
     fn update_stale_leaders(&mut self, at: u64, is_stale: impl Fn(i32) -> bool) {
         for (broker, since) in &mut self.acting_leaders {
             if is_stale(*broker) {
                 since.get_or_insert(at);
-            } else if let Some(from) = since.take().filter(|&from| at.saturating_sub(from) >= STALE_NS) {
+            } else if let Some(from) = since
+                .take()
+                .filter(|&from| at.saturating_sub(from) >= STALE_NS)
+            {
                 self.recording.stale_leaders.push((from, at, *broker));
             }
         }
     }
 
     fn set_membership(&mut self, slot: usize, at: u64, is_in: Option<bool>) {
-        let Some(isr) = self.isr.get_mut(slot) else { return };
+        let Some(isr) = self.isr.get_mut(slot) else {
+            return;
+        };
         match isr.last_mut() {
             Some((_, current)) if *current == is_in => {}
             // A change at the very start replaces the assumption that every replica is in sync.
@@ -100,34 +115,63 @@ impl PartitionRecorder {
         let at = sample.at.as_nanos();
         // An election can change the ISR without an `IsrChange` event.
         for (slot, replica) in sample.replicas.iter().enumerate() {
-            self.set_membership(slot, at, (replica.is_assigned || replica.in_isr).then_some(replica.in_isr));
+            self.set_membership(
+                slot,
+                at,
+                (replica.is_assigned || replica.in_isr).then_some(replica.in_isr),
+            );
         }
         let before = self.leader.replace(sample.leader);
         self.recording.elections += u64::from(before.is_some_and(|before| before != sample.leader));
-        let max_ms = sample.replicas.iter().filter_map(|replica| replica.lag_ms).max();
-        let max_messages = sample.replicas.iter().map(|replica| replica.lag_messages).max();
-        self.samples.push([max_ms, max_messages].map(|lag| lag.map(|lag| lag as f64)), || SampleState {
-            at,
-            leader: sample.leader,
-            leo: sample.leo,
-            hw: sample.high_watermark,
-            replicas: sample.replicas.to_vec(),
-        });
+        let max_ms = sample
+            .replicas
+            .iter()
+            .filter_map(|replica| replica.lag_ms)
+            .max();
+        let max_messages = sample
+            .replicas
+            .iter()
+            .map(|replica| replica.lag_messages)
+            .max();
+        self.samples.push(
+            [max_ms, max_messages].map(|lag| lag.map(|lag| lag as f64)),
+            || SampleState {
+                at,
+                leader: sample.leader,
+                leo: sample.leo,
+                hw: sample.high_watermark,
+                replicas: sample.replicas.to_vec(),
+            },
+        );
     }
 
     pub fn finish(mut self, end_ns: u64, steps: Steps, keeps_samples: bool) -> PartitionRecording {
         self.update_stale_leaders(end_ns, |_| false);
-        let (samples, total) = if keeps_samples { self.samples.finish() } else { Default::default() };
-        let replicas = self.brokers.into_iter().zip(self.isr).enumerate().map(|(slot, (broker, isr))| {
-            let states = samples.iter().filter_map(|sample| sample.replicas.get(slot));
-            ReplicaSeries {
-                broker,
-                log: states.clone().map(|replica| (replica.leo, replica.high_watermark)).collect(),
-                lag_messages: states.clone().map(|replica| replica.lag_messages).collect(),
-                lag_ms: states.map(|replica| replica.lag_ms).collect(),
-                isr,
-            }
-        });
+        let (samples, total) = if keeps_samples {
+            self.samples.finish()
+        } else {
+            Default::default()
+        };
+        let replicas =
+            self.brokers
+                .into_iter()
+                .zip(self.isr)
+                .enumerate()
+                .map(|(slot, (broker, isr))| {
+                    let states = samples
+                        .iter()
+                        .filter_map(|sample| sample.replicas.get(slot));
+                    ReplicaSeries {
+                        broker,
+                        log: states
+                            .clone()
+                            .map(|replica| (replica.leo, replica.high_watermark))
+                            .collect(),
+                        lag_messages: states.clone().map(|replica| replica.lag_messages).collect(),
+                        lag_ms: states.map(|replica| replica.lag_ms).collect(),
+                        isr,
+                    }
+                });
         let samples = Samples {
             replicas: replicas.collect(),
             at: samples.iter().map(|sample| sample.at).collect(),
@@ -136,6 +180,10 @@ impl PartitionRecorder {
             hw: samples.iter().map(|sample| sample.hw).collect(),
             total,
         };
-        PartitionRecording { samples, steps, ..self.recording }
+        PartitionRecording {
+            samples,
+            steps,
+            ..self.recording
+        }
     }
 }

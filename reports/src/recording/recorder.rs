@@ -1,19 +1,23 @@
 //! Records one run.
 
-use super::bursts::add_error;
-use super::{lag::LagRecorder, partition::PartitionRecorder, timestamps::TimestampRecorder};
-use super::steps::{StepRecorder, Steps};
-use super::{Change, FaultRecording, Incidents, LagLimit, PartitionRecording, RunRecording};
-use crate::layout::Layout;
+use std::sync::Arc;
+
+use isrlab_runner::layout::Layout;
 use isrlab_sim::cluster::spec::{FaultKind, MirrorStep, ShareStep};
 use isrlab_sim::cluster::{
-    LocalRoleChange, ClusterSpec, IsrChange, IsrChangeKind, LagSample, LeaderChange, Observer, RunSummary, Sample,
-    TimestampCheck, Step, Truncation,
+    ClusterSpec, IsrChange, IsrChangeKind, LagSample, LeaderChange, LocalRoleChange, Observer,
+    RunSummary, Sample, Step, TimestampCheck, Truncation,
 };
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::IsrCriterion;
 use isrlab_sim::protocol::controller::kraft::ControllerError;
-use std::sync::Arc;
+
+use super::bursts::add_error;
+use super::lag::LagRecorder;
+use super::partition::PartitionRecorder;
+use super::steps::{StepRecorder, Steps};
+use super::timestamps::TimestampRecorder;
+use super::{Change, FaultRecording, Incidents, LagLimit, PartitionRecording, RunRecording};
 
 const CHANGES_MAX: usize = 5_000;
 /// The maximum number of recorded truncations, and of rejected ISR changes.
@@ -43,7 +47,8 @@ impl RunRecorder {
     /// `runs` is the total number of recorded runs. They share one memory budget.
     pub fn new(spec: &ClusterSpec, layout: &Arc<Layout>, runs: usize) -> Self {
         let count = layout.partitions.len().max(1);
-        let share = |budget: usize, min: usize, max: usize| (budget / runs.max(1) / count).clamp(min, max);
+        let share =
+            |budget: usize, min: usize, max: usize| (budget / runs.max(1) / count).clamp(min, max);
         let samples_max = share(600_000, 100, 6_000);
         let steps_max = share(300_000, 500, 24_000);
         let partitions = layout.partitions.iter();
@@ -52,33 +57,61 @@ impl RunRecorder {
         let name = |partition: usize| layout.partitions[partition].to_string();
         let series_max = (150_000 / runs.max(1)).clamp(600, 6_000);
         let lag = |actor: &str, (topic, partition): (usize, usize)| {
-            let before: usize = spec.topics[..topic].iter().map(|topic| topic.partitions.len()).sum();
+            let before: usize = spec.topics[..topic]
+                .iter()
+                .map(|topic| topic.partitions.len())
+                .sum();
             LagRecorder::new(actor, name(before + partition), series_max)
         };
-        let mirrors = spec.lag.mirrors.iter().map(|mirror| lag(&mirror.name, mirror.source));
-        let groups = spec.lag.share_groups.iter().map(|group| lag(&group.name, group.partition));
-        let policies =
-            spec.topics.iter().flat_map(|topic| topic.partitions.iter().map(|_| &topic.timestamps));
-        let stamped = || policies.clone().enumerate().filter_map(|(at, policy)| Some((at, policy.as_ref()?)));
+        let mirrors = spec
+            .lag
+            .mirrors
+            .iter()
+            .map(|mirror| lag(&mirror.name, mirror.source));
+        let groups = spec
+            .lag
+            .share_groups
+            .iter()
+            .map(|group| lag(&group.name, group.partition));
+        let policies = spec
+            .topics
+            .iter()
+            .flat_map(|topic| topic.partitions.iter().map(|_| &topic.timestamps));
+        let stamped = || {
+            policies
+                .clone()
+                .enumerate()
+                .filter_map(|(at, policy)| Some((at, policy.as_ref()?)))
+        };
         let faults = spec.faults.iter().map(|fault| FaultRecording {
             name: fault.name.clone(),
             actor: match fault.kind {
-                FaultKind::ShareWrites { group, .. } => Some(spec.lag.share_groups[group].name.clone()),
+                FaultKind::ShareWrites { group, .. } => {
+                    Some(spec.lag.share_groups[group].name.clone())
+                }
                 _ => None,
             },
             ..FaultRecording::default()
         });
         let limit = match spec.profile.criterion {
-            IsrCriterion::MaxMessages => LagLimit::Records(spec.replication.replica_lag_max_messages),
-            _ => LagLimit::Milliseconds(spec.replication.replica_lag_time_max.as_nanos() as f64 / 1e6),
+            IsrCriterion::MaxMessages => {
+                LagLimit::Records(spec.replication.replica_lag_max_messages)
+            }
+            _ => LagLimit::Milliseconds(
+                spec.replication.replica_lag_time_max.as_nanos() as f64 / 1e6,
+            ),
         };
         RunRecorder {
             partitions: partitions.collect(),
-            steps: (0..if has_steps { count } else { 0 }).map(|_| StepRecorder::new(steps_max)).collect(),
+            steps: (0..if has_steps { count } else { 0 })
+                .map(|_| StepRecorder::new(steps_max))
+                .collect(),
             lags: mirrors.chain(groups).take(LAGS_MAX).collect(),
             timestamps: stamped()
                 .take(TIMESTAMP_SERIES_MAX)
-                .map(|(partition, policy)| TimestampRecorder::new(partition, name(partition), policy, series_max))
+                .map(|(partition, policy)| {
+                    TimestampRecorder::new(partition, name(partition), policy, series_max)
+                })
                 .collect(),
             open_faults: vec![None; spec.faults.len()],
             recording: RunRecording {
@@ -109,14 +142,26 @@ impl RunRecorder {
         let mut order: Vec<usize> = (0..self.partitions.len()).collect();
         order.sort_by_key(|&partition| std::cmp::Reverse(self.partitions[partition].changes()));
         let mut is_kept = vec![false; order.len()];
-        order.iter().take(PARTITIONS_KEPT).for_each(|&partition| is_kept[partition] = true);
+        order
+            .iter()
+            .take(PARTITIONS_KEPT)
+            .for_each(|&partition| is_kept[partition] = true);
         let mut steps = self.steps.into_iter();
-        let Incidents { timelines, incidents, broker_events } = incidents;
+        let Incidents {
+            timelines,
+            incidents,
+            broker_events,
+        } = incidents;
         let partitions = self.partitions.into_iter().zip(is_kept).zip(timelines);
         let partitions = partitions.map(|((partition, is_kept), timeline)| {
-            let steps = steps.next().map_or_else(Steps::default, |steps| steps.finish(end_ns));
+            let steps = steps
+                .next()
+                .map_or_else(Steps::default, |steps| steps.finish(end_ns));
             match is_kept || partition.changes() > 0 || !timeline.unwritable.is_empty() {
-                true => PartitionRecording { timeline, ..partition.finish(end_ns, steps, is_kept) },
+                true => PartitionRecording {
+                    timeline,
+                    ..partition.finish(end_ns, steps, is_kept)
+                },
                 false => PartitionRecording::default(),
             }
         });
@@ -128,7 +173,11 @@ impl RunRecorder {
             overview: summary.history.overview,
             losses: summary.history.losses,
             lags: self.lags.into_iter().map(LagRecorder::finish).collect(),
-            timestamps: self.timestamps.into_iter().map(TimestampRecorder::finish).collect(),
+            timestamps: self
+                .timestamps
+                .into_iter()
+                .map(TimestampRecorder::finish)
+                .collect(),
             ..self.recording
         }
     }
@@ -170,7 +219,10 @@ impl Observer for RunRecorder {
     }
 
     fn isr_refused(&mut self, at: SimTime, partition: usize, leader: i32, error: ControllerError) {
-        push_if_room(&mut self.recording.refusals, (at.as_nanos(), partition, leader, error));
+        push_if_room(
+            &mut self.recording.refusals,
+            (at.as_nanos(), partition, leader, error),
+        );
     }
 
     fn truncated(&mut self, truncation: &Truncation) {
@@ -182,7 +234,13 @@ impl Observer for RunRecorder {
     }
 
     fn produce_error(&mut self, at: SimTime, partition: usize, kind: &'static str, age_ns: u64) {
-        add_error(&mut self.recording.bursts, at, partition, Some(kind), age_ns);
+        add_error(
+            &mut self.recording.bursts,
+            at,
+            partition,
+            Some(kind),
+            age_ns,
+        );
     }
 
     fn wants_idle_steps(&self) -> bool {
@@ -200,13 +258,21 @@ impl Observer for RunRecorder {
     }
 
     fn lag_sampled(&mut self, sample: &LagSample<'_>) {
-        if let Some(lag) = self.lags.iter_mut().find(|lag| lag.series.actor == sample.actor) {
+        if let Some(lag) = self
+            .lags
+            .iter_mut()
+            .find(|lag| lag.series.actor == sample.actor)
+        {
             lag.sampled(sample);
         }
     }
 
     fn timestamps_checked(&mut self, batch: &TimestampCheck<'_>) {
-        if let Some(timestamps) = self.timestamps.iter_mut().find(|timestamps| timestamps.partition == batch.partition) {
+        if let Some(timestamps) = self
+            .timestamps
+            .iter_mut()
+            .find(|timestamps| timestamps.partition == batch.partition)
+        {
             timestamps.timestamps_checked(batch);
         }
     }
@@ -240,33 +306,69 @@ fn scripted(spec: &ClusterSpec) -> Vec<FaultRecording> {
         times.sort_unstable();
         if !times.is_empty() {
             events.push(FaultRecording {
-                name: if several { format!("{actor}: {event_name}") } else { event_name.to_owned() },
+                name: if several {
+                    format!("{actor}: {event_name}")
+                } else {
+                    event_name.to_owned()
+                },
                 actor: Some(actor.to_owned()),
                 count: 0,
-                windows: times.iter().map(|at| (at.as_nanos(), at.as_nanos())).collect(),
+                windows: times
+                    .iter()
+                    .map(|at| (at.as_nanos(), at.as_nanos()))
+                    .collect(),
             });
         }
     };
     for mirror in &spec.lag.mirrors {
         let steps = |matches: fn(&MirrorStep) -> bool| {
-            mirror.script.iter().filter(move |(_, step)| matches(step)).map(|(at, _)| *at)
+            mirror
+                .script
+                .iter()
+                .filter(move |(_, step)| matches(step))
+                .map(|(at, _)| *at)
         };
         let restarts = steps(|step| matches!(step, MirrorStep::Restart { .. }));
-        event(&mirror.name, "task restarts", restarts.chain(mirror.restarts.iter().copied()).collect());
+        event(
+            &mirror.name,
+            "task restarts",
+            restarts.chain(mirror.restarts.iter().copied()).collect(),
+        );
         let recreated = steps(|step| *step == MirrorStep::Recreate);
-        event(&mirror.name, "source recreated", recreated.chain(mirror.source_recreated).collect());
+        event(
+            &mirror.name,
+            "source recreated",
+            recreated.chain(mirror.source_recreated).collect(),
+        );
     }
     for group in &spec.lag.share_groups {
         let steps = |matches: fn(&ShareStep) -> bool| {
-            group.script.iter().filter(move |(_, step)| matches(step)).map(|(at, _)| *at)
+            group
+                .script
+                .iter()
+                .filter(move |(_, step)| matches(step))
+                .map(|(at, _)| *at)
         };
-        let listed = |times: &[(SimTime, i64)]| times.iter().map(|(at, _)| *at).collect::<Vec<SimTime>>();
+        let listed =
+            |times: &[(SimTime, i64)]| times.iter().map(|(at, _)| *at).collect::<Vec<SimTime>>();
         let fail_overs = steps(|step| *step == ShareStep::FailOver);
-        event(&group.name, "fail-over", fail_overs.chain(group.fail_overs.iter().copied()).collect());
+        event(
+            &group.name,
+            "fail-over",
+            fail_overs.chain(group.fail_overs.iter().copied()).collect(),
+        );
         let moves = steps(|step| matches!(step, ShareStep::MoveLogStart(_)));
-        event(&group.name, "log start moves", moves.chain(listed(&group.log_starts)).collect());
+        event(
+            &group.name,
+            "log start moves",
+            moves.chain(listed(&group.log_starts)).collect(),
+        );
         let alterations = steps(|step| matches!(step, ShareStep::Alter(_)));
-        event(&group.name, "offset altered", alterations.chain(listed(&group.alterations)).collect());
+        event(
+            &group.name,
+            "offset altered",
+            alterations.chain(listed(&group.alterations)).collect(),
+        );
         let lost = steps(|step| matches!(step, ShareStep::WriteLost | ShareStep::ResponseLost));
         event(&group.name, "write fails", lost.collect());
     }

@@ -1,8 +1,9 @@
 //! Records the steps of a leader. A short run is kept completely; a long one only around ISR changes and faults.
 
+use std::collections::VecDeque;
+
 use isrlab_sim::cluster::{Step, StepKind};
 use itertools::Itertools;
-use std::collections::VecDeque;
 
 /// The number of steps that are kept before an ISR change or a fault.
 const BEFORE: usize = 150;
@@ -47,7 +48,10 @@ impl StepRecorder {
             all: Some(Vec::with_capacity(capacity + 1)),
             recent: VecDeque::new(),
             // The first steps of a run are kept too.
-            in_spans: Steps { spans: vec![(0, 0)], ..Steps::default() },
+            in_spans: Steps {
+                spans: vec![(0, 0)],
+                ..Steps::default()
+            },
             remaining: AFTER,
             capacity,
         }
@@ -110,11 +114,24 @@ impl StepRecorder {
 
     pub fn finish(self, end_ns: u64) -> Steps {
         if let Some(kept) = self.all {
-            return Steps { kept, spans: vec![(0, end_ns)], ..self.in_spans };
+            return Steps {
+                kept,
+                spans: vec![(0, end_ns)],
+                ..self.in_spans
+            };
         }
         let spans = self.in_spans.spans.into_iter();
-        let merged = spans.coalesce(|a, b| if b.0 <= a.1 { Ok((a.0, a.1.max(b.1))) } else { Err((a, b)) });
-        Steps { spans: merged.collect(), ..self.in_spans }
+        let merged = spans.coalesce(|a, b| {
+            if b.0 <= a.1 {
+                Ok((a.0, a.1.max(b.1)))
+            } else {
+                Err((a, b))
+            }
+        });
+        Steps {
+            spans: merged.collect(),
+            ..self.in_spans
+        }
     }
 }
 
@@ -128,7 +145,13 @@ mod tests {
             if marks(at) {
                 recorder.mark(at);
             }
-            recorder.add(StepRecord { at_ns: at, kind: StepKind::Checked, leo: at as i64, hw: 0, since_caught_up_ms: None });
+            recorder.add(StepRecord {
+                at_ns: at,
+                kind: StepKind::Checked,
+                leo: at as i64,
+                hw: 0,
+                since_caught_up_ms: None,
+            });
         }
         recorder.finish(steps)
     }
@@ -136,7 +159,10 @@ mod tests {
     #[test]
     fn a_short_run_is_kept_whole() {
         let steps = recorded(1_000, |_| false);
-        assert_eq!((steps.kept.len(), steps.spans.as_slice()), (1_000, &[(0, 1_000)][..]));
+        assert_eq!(
+            (steps.kept.len(), steps.spans.as_slice()),
+            (1_000, &[(0, 1_000)][..])
+        );
     }
 
     #[test]

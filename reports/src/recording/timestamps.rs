@@ -1,10 +1,13 @@
 //! Records how far the timestamps of records are from their true creation times.
 
-use super::downsampler::Downsampler;
 use isrlab_sim::cluster::clock::ClockSpec;
 use isrlab_sim::cluster::{BatchOutcome, TimestampCheck};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, RecordFault, TimestampError, TimestampPolicy, TimestampType};
+use isrlab_sim::protocol::timestamp::{
+    NO_TIMESTAMP, RecordFault, TimestampError, TimestampPolicy, TimestampType,
+};
+
+use super::downsampler::Downsampler;
 
 /// The record timestamps of one partition.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -39,42 +42,66 @@ pub struct TimestampRecorder {
 }
 
 impl TimestampRecorder {
-    pub fn new(partition: usize, name: String, policy: &TimestampPolicy, points_max: usize) -> Self {
+    pub fn new(
+        partition: usize,
+        name: String,
+        policy: &TimestampPolicy,
+        points_max: usize,
+    ) -> Self {
         let limits = [(policy.limits.before_max, -1), (policy.limits.after_max, 1)];
         let has_limits = policy.timestamp_type == TimestampType::CreateTime;
-        let limits = limits.into_iter().filter(|(limit, _)| has_limits && *limit < i64::MAX);
+        let limits = limits
+            .into_iter()
+            .filter(|(limit, _)| has_limits && *limit < i64::MAX);
         let series = TimestampSeries {
             partition: name,
             policy: policy.to_string(),
             limits: limits.map(|(limit, sign)| sign * limit).collect(),
             ..TimestampSeries::default()
         };
-        TimestampRecorder { partition, series, points: Downsampler::new(points_max) }
+        TimestampRecorder {
+            partition,
+            series,
+            points: Downsampler::new(points_max),
+        }
     }
 
     pub fn timestamps_checked(&mut self, batch: &TimestampCheck<'_>) {
         for (index, record) in batch.batch.records.iter().enumerate() {
             let created = created_at(batch, index);
             let error = |timestamp: i64| {
-                (timestamp != NO_TIMESTAMP).then(|| timestamp.saturating_sub(ClockSpec::default().read_ms(created)))
+                (timestamp != NO_TIMESTAMP)
+                    .then(|| timestamp.saturating_sub(ClockSpec::default().read_ms(created)))
             };
             let (error_ms, rejection) = match batch.outcome {
                 BatchOutcome::Appended(stored) => (error(stored.timestamp(record)), None),
                 BatchOutcome::Rejected(rejection) => {
-                    let fault = record_fault(rejection, index).unwrap_or("another record of its batch");
-                    (error(record.timestamp), Some(format!("{}: {fault}", rejection.produce_error().name())))
+                    let fault =
+                        record_fault(rejection, index).unwrap_or("another record of its batch");
+                    (
+                        error(record.timestamp),
+                        Some(format!("{}: {fault}", rejection.produce_error().name())),
+                    )
                 }
             };
             self.series.rejected += u64::from(rejection.is_some());
             let score = error_ms.or(error(record.timestamp)).map(|ms| ms as f64);
             let scores = [score, score.map(|ms| -ms), rejection.as_ref().map(|_| 1.0)];
-            self.points.push(scores, || TimestampPoint { created_ns: created.as_nanos(), error_ms, rejection });
+            self.points.push(scores, || TimestampPoint {
+                created_ns: created.as_nanos(),
+                error_ms,
+                rejection,
+            });
         }
     }
 
     pub fn finish(self) -> TimestampSeries {
         let (points, total) = self.points.finish();
-        TimestampSeries { points, total, ..self.series }
+        TimestampSeries {
+            points,
+            total,
+            ..self.series
+        }
     }
 }
 

@@ -2,19 +2,19 @@
 
 mod quantity;
 
-pub use quantity::Quantity;
-
-use crate::ReportError;
-use crate::folder::{Manifest, RunState};
-use crate::human;
-use crate::evaluate::{ExitCode, VerdictKind, ViolationKind};
-use isrlab_runner::{SHARES, point_of};
-use crate::table::read_rows;
-use isrlab_sim::cluster::Metric;
-use itertools::Itertools;
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+
+use isrlab_runner::evaluate::{VerdictKind, ViolationKind};
+use isrlab_runner::folder::{Manifest, RunState};
+use isrlab_runner::{ExitCode, RunError, SHARES, point_of};
+use isrlab_sim::cluster::Metric;
+use itertools::Itertools;
+pub use quantity::Quantity;
+use serde::{Deserialize, Serialize};
+
+use crate::human;
+use crate::table::read_rows;
 
 /// Above this many cells, only the main and the plotted metrics are kept in memory.
 const CELLS_MAX: usize = 20_000;
@@ -140,11 +140,16 @@ impl CellVerdict {
     /// Rewrites `got` and `wanted` if the expectation must hold only in a share of the runs.
     fn describe_share(mut self) -> Self {
         use human::{count, counted, share};
-        if let (Some(wanted), Some(low), Some(high)) = (self.share_wanted, self.share_low, self.share_high) {
+        if let (Some(wanted), Some(low), Some(high)) =
+            (self.share_wanted, self.share_low, self.share_high)
+        {
             let held = count(self.runs - self.violated);
             let runs = counted(self.runs, "run");
-            self.got =
-                format!("it held in {held} of {runs}, a share between {} and {}", share(low), share(high));
+            self.got = format!(
+                "it held in {held} of {runs}, a share between {} and {}",
+                share(low),
+                share(high)
+            );
             self.wanted = format!("{} in at least {} of the runs", self.wanted, share(wanted));
         }
         self
@@ -156,7 +161,7 @@ impl SweepReport {
     ///
     /// # Errors
     /// Fails if a table is missing or malformed.
-    pub fn read(folder: &Path, manifest: &Manifest, notes: Vec<String>) -> Result<Self, ReportError> {
+    pub fn read(folder: &Path, manifest: &Manifest, notes: Vec<String>) -> Result<Self, RunError> {
         let mut report = SweepReport {
             keys: manifest.vary.iter().map(Quantity::new).collect(),
             manifest: manifest.clone(),
@@ -178,16 +183,22 @@ impl SweepReport {
         Ok(report)
     }
 
-    fn read_failures(&mut self) -> Result<(), ReportError> {
+    fn read_failures(&mut self) -> Result<(), RunError> {
         // The rows of one run are consecutive, so remembering the last run is enough to count each run once.
         let (mut last_run, mut last_run_by_guarantee) = (None, BTreeMap::new());
         read_rows(&self.folder.join("failures.csv"), |failure: Failure| {
             let run = (failure.cell, failure.seed);
             self.failures_total += 1;
-            self.runs_violated += u64::from(failure.kind != "expectation" && last_run.replace(run) != Some(run));
+            self.runs_violated +=
+                u64::from(failure.kind != "expectation" && last_run.replace(run) != Some(run));
             self.has_failed_self_check |= failure.kind == ViolationKind::SelfCheck.name();
-            if failure.kind == ViolationKind::Guarantee.name() && last_run_by_guarantee.insert(failure.what.clone(), run) != Some(run) {
-                *self.failed_guarantees.entry(failure.what.clone()).or_default() += 1;
+            if failure.kind == ViolationKind::Guarantee.name()
+                && last_run_by_guarantee.insert(failure.what.clone(), run) != Some(run)
+            {
+                *self
+                    .failed_guarantees
+                    .entry(failure.what.clone())
+                    .or_default() += 1;
             }
             if self.failures.len() < FAILURES_MAX {
                 self.failures.push(failure);
@@ -195,9 +206,10 @@ impl SweepReport {
         })
     }
 
-    fn read_cells(&mut self) -> Result<(), ReportError> {
+    fn read_cells(&mut self) -> Result<(), RunError> {
         let (cells, metrics, plots) = (&mut self.cells, &mut self.metrics, &self.manifest.plots);
-        let is_asked = |name: &str| MAIN_METRICS.contains(&name) || plots.iter().any(|plot| plot == name);
+        let is_asked =
+            |name: &str| MAIN_METRICS.contains(&name) || plots.iter().any(|plot| plot == name);
         read_rows(&self.folder.join("cells.csv"), |row: CellRow| {
             if cells.last() != Some(&row.cell) {
                 cells.push(row.cell);
@@ -205,13 +217,26 @@ impl SweepReport {
             if cells.len() > CELLS_MAX && !is_asked(&row.metric) {
                 return;
             }
-            let index = metrics.iter().position(|metric| metric.name == row.metric).unwrap_or_else(|| {
-                metrics.push(MetricColumns { name: row.metric, unit: row.unit, ..MetricColumns::default() });
-                metrics.len() - 1
-            });
+            let index = metrics
+                .iter()
+                .position(|metric| metric.name == row.metric)
+                .unwrap_or_else(|| {
+                    metrics.push(MetricColumns {
+                        name: row.metric,
+                        unit: row.unit,
+                        ..MetricColumns::default()
+                    });
+                    metrics.len() - 1
+                });
             let metric = &mut metrics[index];
             metric.pad_to(cells.len() - 1);
-            let values = [row.mean, row.interval_low, row.interval_high, row.min, row.max];
+            let values = [
+                row.mean,
+                row.interval_low,
+                row.interval_high,
+                row.min,
+                row.max,
+            ];
             for (column, value) in metric.columns().into_iter().zip(values) {
                 column.push(value.unwrap_or(f64::NAN));
             }
@@ -220,16 +245,24 @@ impl SweepReport {
         if cells.len() > CELLS_MAX {
             metrics.retain(|metric| is_asked(&metric.name));
         }
-        metrics.iter_mut().for_each(|metric| metric.pad_to(cells.len()));
+        metrics
+            .iter_mut()
+            .for_each(|metric| metric.pad_to(cells.len()));
         Ok(())
     }
 
-    fn read_expectations(&mut self) -> Result<(), ReportError> {
+    fn read_expectations(&mut self) -> Result<(), RunError> {
         let mut all: Vec<SweptExpectation> = Vec::new();
         self.for_each_verdict(|row| {
-            let is_same = |other: &SweptExpectation| other.place == row.place && other.expectation == row.expectation;
+            let is_same = |other: &SweptExpectation| {
+                other.place == row.place && other.expectation == row.expectation
+            };
             let index = all.iter().position(is_same).unwrap_or_else(|| {
-                all.push(SweptExpectation { expectation: row.expectation.clone(), place: row.place.clone(), ..Default::default() });
+                all.push(SweptExpectation {
+                    expectation: row.expectation.clone(),
+                    place: row.place.clone(),
+                    ..Default::default()
+                });
                 all.len() - 1
             });
             let totals = &mut all[index];
@@ -243,31 +276,46 @@ impl SweepReport {
                 totals.failures.push(row);
             }
         })?;
-        all.sort_by_key(|expectation| expectation.place.rsplit(':').next().and_then(|line| line.parse::<u64>().ok()));
+        all.sort_by_key(|expectation| {
+            expectation
+                .place
+                .rsplit(':')
+                .next()
+                .and_then(|line| line.parse::<u64>().ok())
+        });
         self.expectations = all;
         Ok(())
     }
 
-    pub(crate) fn for_each_verdict(&self, mut visit: impl FnMut(CellVerdict)) -> Result<(), ReportError> {
-        read_rows(&self.folder.join("expectations.csv"), |row: CellVerdict| visit(row.describe_share()))
+    pub(crate) fn for_each_verdict(
+        &self,
+        mut visit: impl FnMut(CellVerdict),
+    ) -> Result<(), RunError> {
+        read_rows(&self.folder.join("expectations.csv"), |row: CellVerdict| {
+            visit(row.describe_share())
+        })
     }
 
-    pub(crate) fn for_each_failure(&self, visit: impl FnMut(Failure)) -> Result<(), ReportError> {
+    pub(crate) fn for_each_failure(&self, visit: impl FnMut(Failure)) -> Result<(), RunError> {
         read_rows(&self.folder.join("failures.csv"), visit)
     }
 
     pub fn exit_code(&self) -> ExitCode {
         let strict = self.manifest.strict;
         let is_incomplete = !self.is_finished() || strict && !self.manifest.skipped.is_empty();
-        let codes = (self.expectations.iter().map(|known| known.kind().exit_code(strict)))
-            .chain(self.has_failed_self_check.then_some(ExitCode::Bug))
-            .chain((self.failures_total > 0).then_some(ExitCode::Violated))
-            .chain(is_incomplete.then_some(ExitCode::Inconclusive));
+        let codes = (self
+            .expectations
+            .iter()
+            .map(|known| known.kind().exit_code(strict)))
+        .chain(self.has_failed_self_check.then_some(ExitCode::Bug))
+        .chain((self.failures_total > 0).then_some(ExitCode::Violated))
+        .chain(is_incomplete.then_some(ExitCode::Inconclusive));
         ExitCode::worst(codes)
     }
 
     pub fn is_finished(&self) -> bool {
-        self.manifest.runs_finished == self.manifest.runs && self.manifest.state != RunState::Unfinished
+        self.manifest.runs_finished == self.manifest.runs
+            && self.manifest.state != RunState::Unfinished
     }
 
     pub fn metric(&self, name: &str) -> Option<&MetricColumns> {
@@ -286,33 +334,53 @@ impl SweepReport {
 
     /// Returns each varied key with its value in a cell.
     pub(crate) fn settings(&self, cell: usize) -> impl Iterator<Item = (&str, &str)> {
-        self.manifest.vary.iter().zip(self.point(cell)).map(|(key, value)| (key.key.as_str(), key.values[value].as_str()))
+        self.manifest
+            .vary
+            .iter()
+            .zip(self.point(cell))
+            .map(|(key, value)| (key.key.as_str(), key.values[value].as_str()))
     }
 
     /// Returns `KEY=VALUE, KEY=VALUE`; empty if no key is varied.
     pub(crate) fn describe_settings(&self, cell: usize) -> String {
-        self.settings(cell).map(|(key, value)| format!("{key}={value}")).join(", ")
+        self.settings(cell)
+            .map(|(key, value)| format!("{key}={value}"))
+            .join(", ")
     }
 
     pub(crate) fn describe_cell(&self, cell: usize) -> String {
         let (profile, settings) = (self.profile_name(cell), self.describe_settings(cell));
-        if settings.is_empty() { profile.to_owned() } else { format!("{profile}, {settings}") }
+        if settings.is_empty() {
+            profile.to_owned()
+        } else {
+            format!("{profile}, {settings}")
+        }
     }
 
     /// Returns the indexes of the finished cells of the profile at position `profile` in the manifest.
     pub(crate) fn indexes_of(&self, profile: usize) -> impl Iterator<Item = usize> {
-        self.cells.iter().positions(move |cell| cell % self.manifest.profiles.len() == profile)
+        self.cells
+            .iter()
+            .positions(move |cell| cell % self.manifest.profiles.len() == profile)
     }
 }
 
 impl MetricColumns {
     fn columns(&mut self) -> [&mut Vec<f64>; 5] {
-        [&mut self.mean, &mut self.low, &mut self.high, &mut self.min, &mut self.max]
+        [
+            &mut self.mean,
+            &mut self.low,
+            &mut self.high,
+            &mut self.min,
+            &mut self.max,
+        ]
     }
 
     /// Fills in "no value" for the cells that had no row for this metric.
     fn pad_to(&mut self, cells: usize) {
-        self.columns().into_iter().for_each(|column| column.resize(cells, f64::NAN));
+        self.columns()
+            .into_iter()
+            .for_each(|column| column.resize(cells, f64::NAN));
         self.runs.resize(cells, 0);
     }
 
@@ -332,17 +400,35 @@ impl MetricColumns {
     /// Describes the metric in a phrase: the first clause of its documentation.
     pub(crate) fn meaning(&self) -> String {
         if let Some(share) = SHARES.iter().find(|share| share.name == self.name) {
-            return format!("share of runs in which {}", share.doc.trim_end_matches('.').replace('`', ""));
+            return format!(
+                "share of runs in which {}",
+                share.doc.trim_end_matches('.').replace('`', "")
+            );
         }
-        let Some(metric) = Metric::find(&self.name) else { return self.name.clone() };
-        let doc = metric.doc.split(". ").next().and_then(|sentence| sentence.split([';', '(', ':']).next());
-        let unit = if metric.unit.name() == "1/s" { " (1/s)" } else { "" };
-        doc.unwrap_or_default().trim_end_matches([' ', '.']).replace('`', "") + unit
+        let Some(metric) = Metric::find(&self.name) else {
+            return self.name.clone();
+        };
+        let doc = metric
+            .doc
+            .split(". ")
+            .next()
+            .and_then(|sentence| sentence.split([';', '(', ':']).next());
+        let unit = if metric.unit.name() == "1/s" {
+            " (1/s)"
+        } else {
+            ""
+        };
+        doc.unwrap_or_default()
+            .trim_end_matches([' ', '.'])
+            .replace('`', "")
+            + unit
     }
 
     /// Returns whether the mean differs between cells.
     pub fn differs(&self) -> bool {
-        self.mean.windows(2).any(|pair| pair[0] != pair[1] && !(pair[0].is_nan() && pair[1].is_nan()))
+        self.mean
+            .windows(2)
+            .any(|pair| pair[0] != pair[1] && !(pair[0].is_nan() && pair[1].is_nan()))
     }
 
     /// Returns the value if it is the same in every run of every cell.

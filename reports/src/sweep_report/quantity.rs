@@ -1,8 +1,9 @@
 //! Presents a varied key of a sweep as the quantity that a reader thinks in, such as a request rate.
 
-use crate::human;
-use crate::folder::VariedKey;
+use isrlab_runner::folder::VariedKey;
 use isrlab_scenarios::Axis;
+
+use crate::human;
 
 /// A varied key as it is shown on an axis.
 pub struct Quantity {
@@ -22,25 +23,39 @@ impl Quantity {
         let parts: Vec<&str> = key.key.split('.').collect();
         let text = || key.values.clone();
         let formatted = |numbers: &Option<Vec<f64>>, format: fn(f64) -> String| {
-            numbers.as_ref().map_or_else(text, |numbers| numbers.iter().copied().map(format).collect())
+            numbers.as_ref().map_or_else(text, |numbers| {
+                numbers.iter().copied().map(format).collect()
+            })
         };
         let title = match parts.as_slice() {
             // The scenario has the time between requests, but people compare rates.
-            ["producer", name, "arrivals", "mean" | "interval"] if key.unit.as_deref() == Some("ms") => {
+            ["producer", name, "arrivals", "mean" | "interval"]
+                if key.unit.as_deref() == Some("ms") =>
+            {
                 let rates: Option<Vec<f64>> = numbers
                     .filter(|all| all.iter().all(|ms| *ms > 0.0))
                     .map(|all| all.iter().map(|ms| 1e3 / ms).collect());
                 let title = format!("request rate of {name} (requests/s)");
-                return Quantity { title, values: formatted(&rates, human::count), numbers: rates };
+                return Quantity {
+                    title,
+                    values: formatted(&rates, human::count),
+                    numbers: rates,
+                };
             }
             // The scenario has the one-way latency, but the ISR rules depend on the round trip.
             ["link", "follower", "latency", "median"] if key.unit.as_deref() == Some("ms") => {
                 let trips = numbers.map(|all| all.iter().map(|ms| 2.0 * ms).collect());
                 let title = "round trip of a fetch".to_owned();
-                return Quantity { title, values: formatted(&trips, human::duration), numbers: trips };
+                return Quantity {
+                    title,
+                    values: formatted(&trips, human::duration),
+                    numbers: trips,
+                };
             }
             ["link", name, "latency", rest @ ..] => {
-                let kind = rest.first().map_or(String::new(), |kind| format!("{kind} "));
+                let kind = rest
+                    .first()
+                    .map_or(String::new(), |kind| format!("{kind} "));
                 format!("{kind}latency of link {name}")
             }
             ["fault", name, "for"] => format!("length of fault {name}"),
@@ -56,7 +71,11 @@ impl Quantity {
             Some(_) => formatted(&numbers, human::count),
             None => text(),
         };
-        Quantity { title, values, numbers }
+        Quantity {
+            title,
+            values,
+            numbers,
+        }
     }
 
     /// Returns the indexes of the values in ascending order. Values that are not numbers keep their order.
@@ -77,7 +96,11 @@ mod tests {
     fn keys_are_shown_as_quantities() {
         let of = |given: &str| {
             let axis: Axis = given.parse().unwrap();
-            let values = axis.values().iter().map(|value| value.text().to_owned()).collect();
+            let values = axis
+                .values()
+                .iter()
+                .map(|value| value.text().to_owned())
+                .collect();
             Quantity::new(&VariedKey {
                 key: axis.key().to_owned(),
                 given: given.to_owned(),
@@ -97,7 +120,10 @@ mod tests {
             (lag.title.as_str(), lag.values.join(" ")),
             ("replica.lag.time.max.ms", "30 s 10 s".into())
         );
-        assert_eq!(of("link.far.latency.median=1ms").title, "median latency of link far");
+        assert_eq!(
+            of("link.far.latency.median=1ms").title,
+            "median latency of link far"
+        );
         assert_eq!(of("producer.p.acks=all,1").values, ["all", "1"]);
     }
 }

@@ -1,7 +1,8 @@
 //! `brokers.csv`: when brokers stopped, were fenced and came back.
 
-use super::{Columns, Table, Writer, has_faults};
 use isrlab_sim::cluster::{BrokerChange, ClusterSpec, Observer};
+
+use super::{Columns, Table, Writer, has_faults};
 
 pub struct Brokers;
 
@@ -15,11 +16,14 @@ impl Table for Brokers {
     fn columns() -> Columns<Self> {
         let states = "stopped, started, registration-refused, registered, fenced, unfenced, shutting-down, paused, resumed";
         Columns::<Self>::new()
-                .time("Virtual time of the change.", |change| change.at)
+            .time("Virtual time of the change.", |change| change.at)
             .value("broker", "broker id", "The broker.", |change| change.broker)
-                .text("change", states, "`fenced`: the controller moves its leaderships to other brokers.", |change| {
-                change.kind.name()
-            })
+            .text(
+                "change",
+                states,
+                "`fenced`: the controller moves its leaderships to other brokers.",
+                |change| change.kind.name(),
+            )
     }
 }
 

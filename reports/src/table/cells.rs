@@ -2,15 +2,23 @@
 
 use super::rows::Digits;
 use super::{Columns, Table};
-use crate::results::{MetricStats};
+use crate::results::MetricStats;
 use crate::stats::{Interval, wilson_interval};
 
 pub struct Cells;
 
 /// The statistics of a metric, or the share of runs in which an event occurred.
 pub enum CellRow<'a> {
-    Metric { name: &'a str, unit: &'a str, stats: &'a MetricStats },
-    Share { name: &'a str, runs: u64, hits: u64 },
+    Metric {
+        name: &'a str,
+        unit: &'a str,
+        stats: &'a MetricStats,
+    },
+    Share {
+        name: &'a str,
+        runs: u64,
+        hits: u64,
+    },
 }
 
 impl CellRow<'_> {
@@ -44,10 +52,15 @@ impl Table for Cells {
                     CellRow::Metric { name, .. } | CellRow::Share { name, .. } => name,
                 },
             )
-            .text("unit", "count, ms, 1/s, share", "The unit of the following numbers.", |row| match row {
-                CellRow::Metric { unit, .. } => unit,
-                CellRow::Share { .. } => "share",
-            })
+            .text(
+                "unit",
+                "count, ms, 1/s, share",
+                "The unit of the following numbers.",
+                |row| match row {
+                    CellRow::Metric { unit, .. } => unit,
+                    CellRow::Share { .. } => "share",
+                },
+            )
             .value(
                 "runs",
                 "runs",
@@ -57,35 +70,55 @@ impl Table for Cells {
                     CellRow::Share { runs, .. } => *runs,
                 },
             )
-                .value("hits", "runs", "For a share: runs in which the event occurred.", |row| match row {
-                CellRow::Share { hits, .. } => Some(*hits),
-                CellRow::Metric { .. } => None,
-            })
-            .value("mean", "as in unit", "The arithmetic mean; for a share, hits ÷ runs.", |row| match row {
-                CellRow::Share { runs, hits, .. } => Some(Digits(*hits as f64 / *runs as f64)),
-                CellRow::Metric { stats, .. } => stats.moments.mean().map(Digits),
-            })
+            .value(
+                "hits",
+                "runs",
+                "For a share: runs in which the event occurred.",
+                |row| match row {
+                    CellRow::Share { hits, .. } => Some(*hits),
+                    CellRow::Metric { .. } => None,
+                },
+            )
+            .value(
+                "mean",
+                "as in unit",
+                "The arithmetic mean; for a share, hits ÷ runs.",
+                |row| match row {
+                    CellRow::Share { runs, hits, .. } => Some(Digits(*hits as f64 / *runs as f64)),
+                    CellRow::Metric { stats, .. } => stats.moments.mean().map(Digits),
+                },
+            )
             .value(
                 "standard_deviation",
                 "as in unit",
                 "The standard deviation (n − 1). Empty with fewer than two runs.",
                 |row| row.stats()?.moments.standard_deviation().map(Digits),
             )
-            .value("min", "as in unit", "The smallest value.", |row| row.stats()?.moments.min().map(Digits));
+            .value("min", "as in unit", "The smallest value.", |row| {
+                row.stats()?.moments.min().map(Digits)
+            });
         let quantiles = [
-            ("p05", "The 5 % quantile, interpolated as in NumPy and R (type 7).", 0.05),
+            (
+                "p05",
+                "The 5 % quantile, interpolated as in NumPy and R (type 7).",
+                0.05,
+            ),
             ("p25", "The first quartile.", 0.25),
             ("p50", "The median.", 0.5),
             ("p75", "The third quartile.", 0.75),
             ("p95", "The 95 % quantile.", 0.95),
         ];
-        let columns = quantiles.into_iter().fold(columns, |columns, (name, doc, share)| {
-            columns.value(name, "as in unit", doc, move |row| {
-                let MetricStats { moments, quantiles } = row.stats()?;
-                // The midpoint of a bin may lie outside the measured range.
-                Some(Digits(quantiles.at(share)?.clamp(moments.min()?, moments.max()?)))
-            })
-        });
+        let columns = quantiles
+            .into_iter()
+            .fold(columns, |columns, (name, doc, share)| {
+                columns.value(name, "as in unit", doc, move |row| {
+                    let MetricStats { moments, quantiles } = row.stats()?;
+                    // The midpoint of a bin may lie outside the measured range.
+                    Some(Digits(
+                        quantiles.at(share)?.clamp(moments.min()?, moments.max()?),
+                    ))
+                })
+            });
         columns
             .value("max", "as in unit", "The largest value.", |row| row.stats()?.moments.max().map(Digits))
             .value("interval_low", "as in unit", "Lower end of the 95 % interval of the mean or share.", |row| {

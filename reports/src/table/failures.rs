@@ -26,19 +26,35 @@ impl Table for Failures {
                 "The kind of violation. An allowed loss fails only with `--strict`.",
                 |row| row.kind,
             )
-            .text("what", "text", "The name of the property, or the expectation.", |row| row.what)
-            .value("time_ms", "ms", "Virtual time of the violation. Empty for an expectation.", |row| {
-                row.at_ns.map(Millis)
-            })
+            .text(
+                "what",
+                "text",
+                "The name of the property, or the expectation.",
+                |row| row.what,
+            )
+            .value(
+                "time_ms",
+                "ms",
+                "Virtual time of the violation. Empty for an expectation.",
+                |row| row.at_ns.map(Millis),
+            )
             .text(
                 "got",
                 "text",
                 "The result, or the records, partitions and cause of the violation.",
                 |row| row.got,
             )
-            .text("wanted", "text", "The expected result, or the statement of the property.", |row| {
-                row.wanted
-            })
-                .text("command", "text", "The command that repeats the run.", |row| row.command)
+            .text(
+                "wanted",
+                "text",
+                "The expected result, or the statement of the property.",
+                |row| row.wanted,
+            )
+            .text(
+                "command",
+                "text",
+                "The command that repeats the run.",
+                |row| row.command,
+            )
     }
 }

@@ -1,9 +1,10 @@
 //! `incidents.csv`: when clients were affected or leaders changed, and why.
 
-use super::{Columns, Millis, RunResults, Table, Writer};
-use crate::recording::{Impact, Incident};
 use isrlab_sim::cluster::Observer;
 use itertools::Itertools;
+
+use super::{Columns, Millis, RunResults, Table, Writer};
+use crate::recording::{Impact, Incident};
 
 pub struct Incidents;
 
@@ -15,20 +16,45 @@ pub struct Row<'a> {
 impl Table for Incidents {
     type Row<'a> = Row<'a>;
     const NAME: &'static str = "incidents";
-    const ROW: &'static str = "one incident: a period in which records waited, failed or were lost, or leaders changed";
-    const NOTE: &'static str =
-    "Written at the end of the run. An incident ends after 10 quiet seconds. The 20th includes all later ones.";
+    const ROW: &'static str =
+        "one incident: a period in which records waited, failed or were lost, or leaders changed";
+    const NOTE: &'static str = "Written at the end of the run. An incident ends after 10 quiet seconds. The 20th includes all later ones.";
 
     fn columns() -> Columns<Self> {
         Columns::<Self>::new()
-            .value("from_ms", "ms", "Virtual time at which it began.", |row| Millis(row.impact.time.start))
-            .value("until_ms", "ms", "Virtual time at which it ended.", |row| Millis(row.impact.time.end))
-            .value("brokers", "broker ids", "Brokers that stopped, paused or were fenced.", |row| {
-                row.incident.events.iter().map(|(_, broker, _)| broker).sorted().dedup().join(";")
+            .value("from_ms", "ms", "Virtual time at which it began.", |row| {
+                Millis(row.impact.time.start)
             })
-            .value("partitions", "partitions", "Partitions that it affected.", |row| {
-                row.incident.episodes.iter().map(|episode| &episode.partition).unique().count()
+            .value("until_ms", "ms", "Virtual time at which it ended.", |row| {
+                Millis(row.impact.time.end)
             })
+            .value(
+                "brokers",
+                "broker ids",
+                "Brokers that stopped, paused or were fenced.",
+                |row| {
+                    row.incident
+                        .events
+                        .iter()
+                        .map(|(_, broker, _)| broker)
+                        .sorted()
+                        .dedup()
+                        .join(";")
+                },
+            )
+            .value(
+                "partitions",
+                "partitions",
+                "Partitions that it affected.",
+                |row| {
+                    row.incident
+                        .episodes
+                        .iter()
+                        .map(|episode| &episode.partition)
+                        .unique()
+                        .count()
+                },
+            )
             .value(
                 "unavailable_max_ms",
                 "ms",
@@ -41,30 +67,50 @@ impl Table for Incidents {
                 "The longest wait of a record; 0 if none waited for more than a second.",
                 |row| Millis(row.impact.wait_ns),
             )
-                .value("reasons", "text", "The reasons for the unavailability and the waits.", |row| row.impact.reasons.join(";"))
-                .value("produce_errors", "attempts", "Failed attempts to send a batch to these partitions.", |row| {
-                    row.impact.errors.values().sum::<u64>()
-                })
-                .value("produce_error_names", "names", "Kafka's names for these errors.", |row| {
-                    row.impact.errors.keys().join(";")
-            })
-            .value("records_lost", "records", "Acknowledged records that are not in the final log.", |row| {
-                row.impact.lost.values().sum::<u64>()
-            })
+            .value(
+                "reasons",
+                "text",
+                "The reasons for the unavailability and the waits.",
+                |row| row.impact.reasons.join(";"),
+            )
+            .value(
+                "produce_errors",
+                "attempts",
+                "Failed attempts to send a batch to these partitions.",
+                |row| row.impact.errors.values().sum::<u64>(),
+            )
+            .value(
+                "produce_error_names",
+                "names",
+                "Kafka's names for these errors.",
+                |row| row.impact.errors.keys().join(";"),
+            )
+            .value(
+                "records_lost",
+                "records",
+                "Acknowledged records that are not in the final log.",
+                |row| row.impact.lost.values().sum::<u64>(),
+            )
             .value(
                 "loss_causes",
                 "names",
                 "The causes of the losses, such as `unclean-election` or a defect of Kafka.",
                 |row| row.impact.lost.keys().join(";"),
             )
-            .value("records_duplicated", "records", "Records that were appended twice.", |row| {
-                row.impact.duplicated
-            })
+            .value(
+                "records_duplicated",
+                "records",
+                "Records that were appended twice.",
+                |row| row.impact.duplicated,
+            )
     }
 
     fn at_end(writer: &mut Writer<Self>, results: &RunResults<'_>) {
         for incident in results.incidents {
-            writer.push(&Row { incident, impact: Impact::of(&incident.episodes) });
+            writer.push(&Row {
+                incident,
+                impact: Impact::of(&incident.episodes),
+            });
         }
     }
 }

@@ -1,8 +1,9 @@
 //! `isr_changes.csv`: each replica that left or joined an ISR, with the time and cause.
 
-use super::{Columns, Table, Writer, author, known_offset};
-use crate::layout::PartitionName;
+use isrlab_runner::layout::PartitionName;
 use isrlab_sim::cluster::{IsrChange, IsrChangeReplica, Observer};
+
+use super::{Columns, Table, Writer, author, known_offset};
 
 pub struct IsrChanges;
 
@@ -16,7 +17,8 @@ impl Table for IsrChanges {
     type Row<'a> = Row<'a>;
     const NAME: &'static str = "isr_changes";
     const ROW: &'static str = "one replica that left an ISR or joined it";
-    const NOTE: &'static str = "A check that removes two replicas writes two rows. Written during the run.";
+    const NOTE: &'static str =
+        "A check that removes two replicas writes two rows. Written during the run.";
 
     fn columns() -> Columns<Self> {
         Columns::<Self>::new()
@@ -72,7 +74,11 @@ impl Observer for Writer<IsrChanges> {
     fn isr_changed(&mut self, change: &IsrChange) {
         let layout = self.layout.clone();
         for replica in &change.replicas {
-            self.push(&Row { name: &layout.partitions[change.partition], change, replica });
+            self.push(&Row {
+                name: &layout.partitions[change.partition],
+                change,
+                replica,
+            });
         }
     }
 }

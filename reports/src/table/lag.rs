@@ -1,8 +1,9 @@
 //! `lag.csv`: the lag that each rule reports, and the true one.
 
-use super::{Columns, Table, Writer};
-use crate::layout::PartitionName;
+use isrlab_runner::layout::PartitionName;
 use isrlab_sim::cluster::{ClusterSpec, LagSample, Observer};
+
+use super::{Columns, Table, Writer};
 
 pub struct Lag;
 
@@ -50,6 +51,9 @@ impl Table for Lag {
 impl Observer for Writer<Lag> {
     fn lag_sampled(&mut self, sample: &LagSample<'_>) {
         let layout = self.layout.clone();
-        self.push(&Row { name: &layout.partitions[sample.partition], sample });
+        self.push(&Row {
+            name: &layout.partitions[sample.partition],
+            sample,
+        });
     }
 }

@@ -1,8 +1,9 @@
 //! `leadership.csv`: each leader change that the controller decided.
 
-use super::{Columns, Table, Writer, author, has_faults};
-use crate::layout::PartitionName;
+use isrlab_runner::layout::PartitionName;
 use isrlab_sim::cluster::{ClusterSpec, LeaderChange, Observer};
+
+use super::{Columns, Table, Writer, author, has_faults};
 
 pub struct Leadership;
 
@@ -22,24 +23,37 @@ impl Table for Leadership {
 
     fn columns() -> Columns<Self> {
         Columns::<Self>::new()
-                .time("Virtual time of the controller's decision.", |row| row.change.at)
-                .partition(|row| row.name)
-                .value("old_leader", "broker id", "The previous leader. Empty if there was none.", |row| {
-                row.change.from
+            .time("Virtual time of the controller's decision.", |row| {
+                row.change.at
             })
+            .partition(|row| row.name)
+            .value(
+                "old_leader",
+                "broker id",
+                "The previous leader. Empty if there was none.",
+                |row| row.change.from,
+            )
             .value(
                 "new_leader",
                 "broker id",
                 "The new leader. Empty if the partition is offline.",
                 |row| row.change.to,
             )
-            .value("leader_epoch", "number", "The new leader epoch.", |row| row.change.leader_epoch)
-            .value("partition_epoch", "number", "The new partition epoch.", |row| {
-                (!row.is_observed).then_some(row.change.partition_epoch)
+            .value("leader_epoch", "number", "The new leader epoch.", |row| {
+                row.change.leader_epoch
             })
-            .value("unclean", "true, false", "Whether the new leader may lack committed records.", |row| {
-                (!row.is_observed).then_some(row.change.unclean)
-            })
+            .value(
+                "partition_epoch",
+                "number",
+                "The new partition epoch.",
+                |row| (!row.is_observed).then_some(row.change.partition_epoch),
+            )
+            .value(
+                "unclean",
+                "true, false",
+                "Whether the new leader may lack committed records.",
+                |row| (!row.is_observed).then_some(row.change.unclean),
+            )
             .text(
                 "by",
                 "fence, unfence, register, shutdown, reassign",
@@ -52,6 +66,10 @@ impl Table for Leadership {
 impl Observer for Writer<Leadership> {
     fn leader_changed(&mut self, change: &LeaderChange) {
         let layout = self.layout.clone();
-        self.push(&Row { name: &layout.partitions[change.partition], change, is_observed: false });
+        self.push(&Row {
+            name: &layout.partitions[change.partition],
+            change,
+            is_observed: false,
+        });
     }
 }

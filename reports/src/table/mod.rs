@@ -28,27 +28,30 @@ mod timestamps;
 mod truncations;
 mod violations;
 
+use std::sync::Arc;
+
 pub(crate) use cells::{CellRow, Cells};
 pub(crate) use csv_file::{CsvFile, TableFile};
 pub(crate) use expectations::Expectations;
 pub(crate) use failures::{FailureRow, Failures};
-pub(crate) use observed::observed;
-#[cfg(feature = "parquet")]
-pub(crate) use parquet::{write_parquet, write_parquet_rows};
-pub(crate) use read::read_rows;
-pub use reference::{csv_reference, sweep_reference};
-pub use rows::{Chunk, Millis, Rows};
-pub(crate) use plan::{identity_fields, omitted_columns, plan_columns, used_metrics};
-pub(crate) use runs::{Runs, Summary, is_unused};
-
-use crate::evaluate::RunViolation;
-use crate::layout::{Layout, PartitionName};
-use crate::recording::Incident;
+use isrlab_runner::evaluate::RunViolation;
+use isrlab_runner::layout::{Layout, PartitionName};
 use isrlab_scenarios::Axis;
 use isrlab_sim::cluster::{ClusterSpec, IsrAuthor, Observer, RunSummary};
 use isrlab_sim::engine::SimTime;
+pub(crate) use observed::observed;
+#[cfg(feature = "parquet")]
+pub(crate) use parquet::write_parquet;
+#[cfg(feature = "parquet")]
+pub(crate) use parquet::write_parquet_rows;
+pub(crate) use plan::{identity_fields, omitted_columns, plan_columns, used_metrics};
+pub(crate) use read::read_rows;
+pub use reference::{csv_reference, sweep_reference};
 use rows::Digits;
-use std::sync::Arc;
+pub use rows::{Chunk, Millis, Rows};
+pub(crate) use runs::{Runs, Summary, is_unused};
+
+use crate::recording::Incident;
 
 /// The definition of a table.
 pub trait Table: Sized + Send + 'static {
@@ -101,7 +104,13 @@ pub struct Column {
 impl Column {
     pub fn new(name: &str, unit: &str, doc: &str, kind: Kind) -> Self {
         let [name, unit, doc] = [name, unit, doc].map(str::to_owned);
-        Column { name, unit, doc, kind, optional: false }
+        Column {
+            name,
+            unit,
+            doc,
+            kind,
+            optional: false,
+        }
     }
 }
 
@@ -163,7 +172,10 @@ impl<T: Table> Columns<T> {
         doc: &str,
         value: impl Fn(&T::Row<'_>) -> V + Send + Sync + 'static,
     ) -> Self {
-        let column = Column { optional: V::OPTIONAL, ..Column::new(name, unit, doc, V::KIND) };
+        let column = Column {
+            optional: V::OPTIONAL,
+            ..Column::new(name, unit, doc, V::KIND)
+        };
         self.push(column, move |row, rows| value(row).write(rows))
     }
 
@@ -175,18 +187,28 @@ impl<T: Table> Columns<T> {
         doc: &str,
         text: impl for<'a> Fn(&'a T::Row<'_>) -> &'a str + Send + Sync + 'static,
     ) -> Self {
-        self.push(Column::new(name, unit, doc, Kind::Text), move |row, rows| rows.text(text(row)))
+        self.push(
+            Column::new(name, unit, doc, Kind::Text),
+            move |row, rows| rows.text(text(row)),
+        )
     }
 
     /// Adds the column `time_ms`.
     fn time(self, doc: &str, time: fn(&T::Row<'_>) -> SimTime) -> Self {
-        self.value("time_ms", "ms", doc, move |row| Millis(time(row).as_nanos()))
+        self.value("time_ms", "ms", doc, move |row| {
+            Millis(time(row).as_nanos())
+        })
     }
 
     /// Adds the columns `topic` and `partition`.
     fn partition(self, name: for<'a> fn(&'a T::Row<'_>) -> &'a PartitionName) -> Self {
         let columns = self.text("topic", "name", "The topic.", move |row| &name(row).topic);
-        columns.value("partition", "number", "The partition of the topic, from 0.", move |row| name(row).number)
+        columns.value(
+            "partition",
+            "number",
+            "The partition of the topic, from 0.",
+            move |row| name(row).number,
+        )
     }
 }
 
@@ -198,13 +220,23 @@ pub fn identity_columns(sweep: Option<&[Axis]>, has_seed: bool) -> Vec<Column> {
         Column::new("criterion", "name", criterion, Kind::Text),
     ];
     if has_seed {
-        columns.push(Column::new("seed", "number", "The seed of the run.", Kind::Unsigned));
+        columns.push(Column::new(
+            "seed",
+            "number",
+            "The seed of the run.",
+            Kind::Unsigned,
+        ));
     }
     if let Some(axes) = sweep {
-        let cell = "The cell, counted from 0. The ISR rule varies fastest, then the last varied key.";
+        let cell =
+            "The cell, counted from 0. The ISR rule varies fastest, then the last varied key.";
         columns.insert(0, Column::new("cell", "number", cell, Kind::Unsigned));
         columns.extend(axes.iter().map(|axis| {
-            let kind = if axis.is_numeric() { Kind::Real } else { Kind::Text };
+            let kind = if axis.is_numeric() {
+                Kind::Real
+            } else {
+                Kind::Text
+            };
             let doc = format!("The value of `{}`.", axis.key());
             Column::new(axis.column(), axis.unit().unwrap_or("value"), &doc, kind)
         }));
@@ -231,7 +263,12 @@ impl<T: Table> Writer<T> {
     pub fn new(omit: &[String]) -> Self {
         let mut columns = T::columns();
         columns.0.retain(|(column, _)| !omit.contains(&column.name));
-        Writer { columns, identity: Vec::new(), layout: Arc::default(), rows: Rows::default() }
+        Writer {
+            columns,
+            identity: Vec::new(),
+            layout: Arc::default(),
+            rows: Rows::default(),
+        }
     }
 
     /// Adds a row that begins with the fields of [`identity_columns`].
@@ -298,7 +335,11 @@ impl EventTable {
             applies: T::APPLIES,
             start: |identity, layout| {
                 let (identity, layout) = (identity.to_vec(), layout.clone());
-                Box::new(Writer::<T> { identity, layout, ..Writer::new(&[]) })
+                Box::new(Writer::<T> {
+                    identity,
+                    layout,
+                    ..Writer::new(&[])
+                })
             },
         }
     }

@@ -1,13 +1,16 @@
 //! `isr_changes.csv` and `leadership.csv` of a real cluster, from its logs.
 
+use isrlab_kafka::logs::{Author, Change, History, Logs};
+use isrlab_runner::layout::PartitionName;
+use isrlab_sim::cluster::{
+    IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, LeaderChange,
+};
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::protocol::{ReplicaSet, UNKNOWN_OFFSET};
+
 use super::isr_changes::{IsrChanges, Row as ChangeRow};
 use super::leadership::{Leadership, Row as LeaderRow};
 use super::{Rows, Table, Writer, columns_of, identity_columns};
-use crate::layout::PartitionName;
-use isrlab_kafka::logs::{Author, Change, History, Logs};
-use isrlab_sim::cluster::{IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, LeaderChange};
-use isrlab_sim::engine::SimTime;
-use isrlab_sim::protocol::{ReplicaSet, UNKNOWN_OFFSET};
 
 /// Returns the name and content of both files. Times are relative to the start of the logs.
 pub fn observed(logs: &Logs) -> Vec<(String, Vec<u8>)> {
@@ -16,8 +19,14 @@ pub fn observed(logs: &Logs) -> Vec<(String, Vec<u8>)> {
     let changes = file::<IsrChanges>(|writer, identity| {
         for change in &history.changes {
             let (name, change) = as_simulated(logs, change, at(change.at));
-            writer
-                .push_of(identity, &ChangeRow { name: &name, change: &change, replica: &change.replicas[0] });
+            writer.push_of(
+                identity,
+                &ChangeRow {
+                    name: &name,
+                    change: &change,
+                    replica: &change.replicas[0],
+                },
+            );
         }
     });
     let leaders = file::<Leadership>(|writer, identity| {
@@ -33,7 +42,14 @@ pub fn observed(logs: &Logs) -> Vec<(String, Vec<u8>)> {
                 by: IsrAuthor::Controller(""),
             };
             let name = name_of(history, election.partition, Vec::new());
-            writer.push_of(identity, &LeaderRow { name: &name, change: &change, is_observed: true });
+            writer.push_of(
+                identity,
+                &LeaderRow {
+                    name: &name,
+                    change: &change,
+                    is_observed: true,
+                },
+            );
         }
     });
     vec![changes, leaders]
@@ -42,23 +58,39 @@ pub fn observed(logs: &Logs) -> Vec<(String, Vec<u8>)> {
 fn file<T: Table>(fill: impl FnOnce(&mut Writer<T>, &[String])) -> (String, Vec<u8>) {
     let mut bytes = Rows::header(&columns_of::<T>(identity_columns(None, true), &[]));
     let mut writer = Writer::<T>::new(&[]);
-    fill(&mut writer, &["logs".to_owned(), "observed".to_owned(), String::new()]);
+    fill(
+        &mut writer,
+        &["logs".to_owned(), "observed".to_owned(), String::new()],
+    );
     bytes.extend(writer.rows().take().bytes);
     (format!("{}.csv", T::NAME), bytes)
 }
 
 fn name_of(history: &History, partition: usize, brokers: Vec<i32>) -> PartitionName {
     let known = &history.partitions[partition];
-    PartitionName { topic: known.topic.clone(), number: known.number as usize, brokers }
+    PartitionName {
+        topic: known.topic.clone(),
+        number: known.number as usize,
+        brokers,
+    }
 }
 
 /// Converts a logged ISR change to the simulator's type.
 fn as_simulated(logs: &Logs, change: &Change, at: SimTime) -> (PartitionName, IsrChange) {
     let mut brokers = change.old_isr.clone();
-    brokers.extend(change.new_isr.iter().filter(|id| !change.old_isr.contains(id)));
+    brokers.extend(
+        change
+            .new_isr
+            .iter()
+            .filter(|id| !change.old_isr.contains(id)),
+    );
     brokers.sort_unstable();
     brokers.truncate(ReplicaSet::CAPACITY);
-    let slots = |ids: &[i32]| (0..brokers.len()).filter(|&slot| ids.contains(&brokers[slot])).collect();
+    let slots = |ids: &[i32]| {
+        (0..brokers.len())
+            .filter(|&slot| ids.contains(&brokers[slot]))
+            .collect()
+    };
     let by = match change.by {
         Author::Leader(_) => IsrAuthor::Leader,
         Author::Controller => IsrAuthor::Controller("controller"),
@@ -74,20 +106,33 @@ fn as_simulated(logs: &Logs, change: &Change, at: SimTime) -> (PartitionName, Is
     let simulated = IsrChange {
         at,
         partition: change.partition,
-        kind: if change.joined { IsrChangeKind::Expand } else { IsrChangeKind::Shrink },
+        kind: if change.joined {
+            IsrChangeKind::Expand
+        } else {
+            IsrChangeKind::Shrink
+        },
         old_isr: slots(&change.old_isr),
         new_isr: slots(&change.new_isr),
         leo: end_offset.unwrap_or(UNKNOWN_OFFSET),
         high_watermark: high_watermark.unwrap_or(UNKNOWN_OFFSET),
         by,
         replicas: vec![IsrChangeReplica {
-            slot: brokers.iter().position(|&id| id == change.replica).unwrap_or(0),
+            slot: brokers
+                .iter()
+                .position(|&id| id == change.replica)
+                .unwrap_or(0),
             broker: change.replica,
             cause,
-            known_leo: event.out_of_sync(change.replica).and_then(|late| late.end_offset).unwrap_or(UNKNOWN_OFFSET),
+            known_leo: event
+                .out_of_sync(change.replica)
+                .and_then(|late| late.end_offset)
+                .unwrap_or(UNKNOWN_OFFSET),
             // Kafka logs the last caught-up time in UTC, but the time zone of the log line is unknown.
             since_caught_up_ms: None,
         }],
     };
-    (name_of(&logs.history, change.partition, brokers.clone()), simulated)
+    (
+        name_of(&logs.history, change.partition, brokers.clone()),
+        simulated,
+    )
 }

@@ -1,9 +1,11 @@
 //! `overview.csv`: the whole cluster over time.
 
-use super::{Columns, Millis, RunResults, Table, Writer};
+use std::ops::Range;
+
 use isrlab_sim::cluster::Observer;
 use isrlab_sim::history::Interval;
-use std::ops::Range;
+
+use super::{Columns, Millis, RunResults, Table, Writer};
 
 pub struct Overview;
 
@@ -65,7 +67,12 @@ impl Table for Overview {
     }
 
     fn at_end(writer: &mut Writer<Self>, results: &RunResults<'_>) {
-        results.summary.history.overview.iter().for_each(|(time_ns, interval)| writer.push(&Row { time_ns, interval }));
+        results
+            .summary
+            .history
+            .overview
+            .iter()
+            .for_each(|(time_ns, interval)| writer.push(&Row { time_ns, interval }));
     }
 }
 

@@ -1,11 +1,12 @@
 //! The reference of all columns in `docs/`, generated from the tables.
 
+use isrlab_runner::SHARES;
+use isrlab_sim::cluster::Metric;
+
 use super::{
     Cells, Column, EVENT_TABLES, Expectations, Failures, Kind, Runs, Summary, Table, columns_of,
     identity_columns,
 };
-use isrlab_runner::SHARES;
-use isrlab_sim::cluster::Metric;
 
 const INTRODUCTION: &str = "\
 # CSV files of a replay
@@ -29,16 +30,26 @@ pub fn csv_reference() -> String {
     let identity = identity_columns(None, true);
     let mut page = INTRODUCTION.to_owned() + &markdown_table(&identity);
     let summary = columns_of::<Summary>(identity.clone(), &[]);
-    let events = EVENT_TABLES.iter().map(|table| (table.name, table.row, table.note, (table.columns)()));
-    for (name, row, note, columns) in events.chain([(Summary::NAME, Summary::ROW, Summary::NOTE, summary)]) {
-        page += &format!("\n## {name}.csv\n\nOne row is {row}. {note}\n\n{}", markdown_table(&columns[identity.len()..]));
+    let events = EVENT_TABLES
+        .iter()
+        .map(|table| (table.name, table.row, table.note, (table.columns)()));
+    for (name, row, note, columns) in
+        events.chain([(Summary::NAME, Summary::ROW, Summary::NOTE, summary)])
+    {
+        page += &format!(
+            "\n## {name}.csv\n\nOne row is {row}. {note}\n\n{}",
+            markdown_table(&columns[identity.len()..])
+        );
     }
     page
 }
 
 /// Generates the section about columns in `docs/guides/sweep.md`.
 pub fn sweep_reference() -> String {
-    let shares: String = SHARES.iter().map(|share| format!("- `{}`: {}\n", share.name, share.doc)).collect();
+    let shares: String = SHARES
+        .iter()
+        .map(|share| format!("- `{}`: {}\n", share.name, share.doc))
+        .collect();
     [
         sweep_table::<Runs>(true),
         sweep_table::<Cells>(false),
@@ -46,20 +57,35 @@ pub fn sweep_reference() -> String {
         sweep_table::<Expectations>(false),
         sweep_table::<Failures>(true),
     ]
-        .concat()
+    .concat()
 }
 
 fn sweep_table<T: Table>(has_seed: bool) -> String {
     let mut identity = identity_columns(Some(&[]), has_seed);
-    let doc = "One column for each varied key. Durations are in ms and sizes in bytes, as the name says.";
+    let doc =
+        "One column for each varied key. Durations are in ms and sizes in bytes, as the name says.";
     identity.push(Column::new("KEY", "value", doc, Kind::Real));
-    let (metrics, columns): (Vec<_>, Vec<_>) =
-    columns_of::<T>(identity, &[]).into_iter().partition(|column| Metric::find(&column.name).is_some());
-    let metrics = if metrics.is_empty() { "" } else { "| *metrics* | | As in `summary.csv`, see [csv.md](../reference/csv.md#summarycsv). |\n" };
-    format!("### `{0}.csv` and `{0}.parquet`\n\nOne row is {1}.\n\n{2}{metrics}\n", T::NAME, T::ROW, markdown_table(&columns))
+    let (metrics, columns): (Vec<_>, Vec<_>) = columns_of::<T>(identity, &[])
+        .into_iter()
+        .partition(|column| Metric::find(&column.name).is_some());
+    let metrics = if metrics.is_empty() {
+        ""
+    } else {
+        "| *metrics* | | As in `summary.csv`, see [csv.md](../reference/csv.md#summarycsv). |\n"
+    };
+    format!(
+        "### `{0}.csv` and `{0}.parquet`\n\nOne row is {1}.\n\n{2}{metrics}\n",
+        T::NAME,
+        T::ROW,
+        markdown_table(&columns)
+    )
 }
 
 fn markdown_table(columns: &[Column]) -> String {
-    let rows = columns.iter().map(|Column { name, unit, doc, .. }| format!("| `{name}` | {unit} | {doc} |\n"));
+    let rows = columns.iter().map(
+        |Column {
+             name, unit, doc, ..
+         }| format!("| `{name}` | {unit} | {doc} |\n"),
+    );
     "| column | unit or values | meaning |\n|---|---|---|\n".to_owned() + &rows.collect::<String>()
 }

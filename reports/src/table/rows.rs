@@ -1,7 +1,10 @@
 //! Buffers CSV rows, so that only complete rows reach a file.
 
+use std::fmt::{
+    Display, Write, {self},
+};
+
 use super::Column;
-use std::fmt::{self, Display, Write};
 
 /// Nanoseconds, written as milliseconds with six decimals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,7 +48,12 @@ pub struct Rows {
 
 impl Default for Rows {
     fn default() -> Self {
-        Rows { writer: new_writer(), scratch: String::new(), rows: 0, bytes: 0 }
+        Rows {
+            writer: new_writer(),
+            scratch: String::new(),
+            rows: 0,
+            bytes: 0,
+        }
     }
 }
 
@@ -69,7 +77,9 @@ impl Rows {
     /// Adds a field of text.
     pub fn text(&mut self, text: &str) {
         self.bytes += text.len() + 1;
-        self.writer.write_field(text).expect("writing to a Vec cannot fail");
+        self.writer
+            .write_field(text)
+            .expect("writing to a Vec cannot fail");
     }
 
     /// Formats a value and adds it as a field.
@@ -83,7 +93,9 @@ impl Rows {
 
     /// Ends the row.
     pub fn end(&mut self) {
-        self.writer.write_record(None::<&[u8]>).expect("every row of a table has the same number of fields");
+        self.writer
+            .write_record(None::<&[u8]>)
+            .expect("every row of a table has the same number of fields");
         self.rows += 1;
     }
 
@@ -100,7 +112,10 @@ impl Rows {
             return Chunk::default();
         }
         let writer = std::mem::replace(&mut self.writer, new_writer());
-        Chunk { bytes: writer.into_inner().expect("writing to a Vec cannot fail"), rows }
+        Chunk {
+            bytes: writer.into_inner().expect("writing to a Vec cannot fail"),
+            rows,
+        }
     }
 }
 

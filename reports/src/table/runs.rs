@@ -1,10 +1,11 @@
 //! `summary.csv` of a replay and `runs.csv` of a sweep: the metrics of each run.
 
-use super::{Column, Columns, Kind, Millis, Rows, Table};
-use crate::evaluate::{ExitCode, VerdictKind};
-use isrlab_runner::{RunRecord};
+use isrlab_runner::evaluate::VerdictKind;
+use isrlab_runner::{ExitCode, RunRecord};
 use isrlab_sim::cluster::metric::Unit;
 use isrlab_sim::cluster::{ClusterSpec, METRICS, Metric, MetricValue};
+
+use super::{Column, Columns, Kind, Millis, Rows, Table};
 
 pub struct Summary;
 
@@ -19,10 +20,12 @@ impl Table for Summary {
                                 share groups and timestamps are left out if the scenario has none of these.";
 
     fn columns() -> Columns<Self> {
-        metrics(
-            Columns::<Self>::new()
-                .value("duration_ms", "ms", "Virtual length of the run.", |run| duration(run)),
-        )
+        metrics(Columns::<Self>::new().value(
+            "duration_ms",
+            "ms",
+            "Virtual length of the run.",
+            |run| duration(run),
+        ))
     }
 }
 
@@ -32,27 +35,37 @@ impl Table for Runs {
     const ROW: &'static str = "one run";
 
     fn columns() -> Columns<Self> {
-        let outcome =
-            "`violated`: the run violated a guarantee or a self-check that the scenario does not expect.";
+        let outcome = "`violated`: the run violated a guarantee or a self-check that the scenario does not expect.";
         let columns = Columns::<Self>::new()
             .text("outcome", "finished, violated", outcome, |run| {
-                let fails =
-                    run.outcome.violations().iter().any(|found| found.exit_code(false) != ExitCode::Held);
+                let fails = run
+                    .outcome
+                    .violations()
+                    .iter()
+                    .any(|found| found.exit_code(false) != ExitCode::Held);
                 if fails { "violated" } else { "finished" }
             })
-            .value("duration_ms", "ms", "Virtual length of the run.", |run| duration(run))
-            .value("expectations_held", "expectations", "Expectations that held.", |run| {
-                count(run, VerdictKind::Held)
+            .value("duration_ms", "ms", "Virtual length of the run.", |run| {
+                duration(run)
             })
+            .value(
+                "expectations_held",
+                "expectations",
+                "Expectations that held.",
+                |run| count(run, VerdictKind::Held),
+            )
             .value(
                 "expectations_premise_never_met",
                 "expectations",
                 "Expectations that were not tested, because their premise was never met.",
                 |run| count(run, VerdictKind::PremiseNeverMet),
             )
-            .value("expectations_violated", "expectations", "Expectations that did not hold.", |run| {
-                count(run, VerdictKind::Violated)
-            });
+            .value(
+                "expectations_violated",
+                "expectations",
+                "Expectations that did not hold.",
+                |run| count(run, VerdictKind::Violated),
+            );
         metrics(columns)
     }
 }
@@ -62,28 +75,45 @@ fn duration(run: &RunRecord) -> Option<Millis> {
 }
 
 fn count(run: &RunRecord, kind: VerdictKind) -> usize {
-    run.outcome.verdicts().iter().filter(|verdict| verdict.kind == kind).count()
+    run.outcome
+        .verdicts()
+        .iter()
+        .filter(|verdict| verdict.kind == kind)
+        .count()
 }
 
 /// Adds a column for each metric.
 fn metrics<T: for<'a> Table<Row<'a> = &'a RunRecord>>(columns: Columns<T>) -> Columns<T> {
-    METRICS.iter().enumerate().fold(columns, |columns, (index, metric)| {
-        let kind = if metric.unit == Unit::Count { Kind::Signed } else { Kind::Real };
-        let column = Column::new(metric.name, metric.unit.name(), metric.doc, kind);
-        columns.push(Column { optional: true, ..column }, move |run: &&RunRecord, rows: &mut Rows| match run
-            .outcome
-            .metric(index)
-        {
-            Some(MetricValue::Nanos(nanos)) => rows.value(Millis(nanos)),
-            Some(value) => rows.value(value),
-            None => rows.text(""),
+    METRICS
+        .iter()
+        .enumerate()
+        .fold(columns, |columns, (index, metric)| {
+            let kind = if metric.unit == Unit::Count {
+                Kind::Signed
+            } else {
+                Kind::Real
+            };
+            let column = Column::new(metric.name, metric.unit.name(), metric.doc, kind);
+            columns.push(
+                Column {
+                    optional: true,
+                    ..column
+                },
+                move |run: &&RunRecord, rows: &mut Rows| match run.outcome.metric(index) {
+                    Some(MetricValue::Nanos(nanos)) => rows.value(Millis(nanos)),
+                    Some(value) => rows.value(value),
+                    None => rows.text(""),
+                },
+            )
         })
-    })
 }
 
 /// Returns whether a metric is about a component that the cluster does not have.
 pub fn is_unused(metric: &Metric, spec: &ClusterSpec) -> bool {
-    let (mirrors, groups) = (!spec.lag.mirrors.is_empty(), !spec.lag.share_groups.is_empty());
+    let (mirrors, groups) = (
+        !spec.lag.mirrors.is_empty(),
+        !spec.lag.share_groups.is_empty(),
+    );
     let stamps = spec.topics.iter().any(|topic| topic.timestamps.is_some());
     let consumers = !spec.consumers.is_empty();
     let parts = [
@@ -96,5 +126,7 @@ pub fn is_unused(metric: &Metric, spec: &ClusterSpec) -> bool {
         ("timestamp_", stamps),
         ("log_append_time_", stamps),
     ];
-    parts.iter().any(|(prefix, exists)| !exists && metric.name.starts_with(prefix))
+    parts
+        .iter()
+        .any(|(prefix, exists)| !exists && metric.name.starts_with(prefix))
 }

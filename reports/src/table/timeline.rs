@@ -1,8 +1,9 @@
 //! `timeline.csv`: the state of every replica at each sampling time.
 
-use super::{Columns, Table, Writer, known_offset};
-use crate::layout::PartitionName;
+use isrlab_runner::layout::PartitionName;
 use isrlab_sim::cluster::{Observer, ReplicaSample, Sample};
+
+use super::{Columns, Table, Writer, known_offset};
 
 pub struct Timeline;
 
@@ -15,7 +16,8 @@ pub struct Row<'a> {
 impl Table for Timeline {
     type Row<'a> = Row<'a>;
     const NAME: &'static str = "timeline";
-    const ROW: &'static str = "one replica of one partition, the leader included, at one sampling time";
+    const ROW: &'static str =
+        "one replica of one partition, the leader included, at one sampling time";
     const NOTE: &'static str = "Written during the run, every `sample.every`.";
 
     fn columns() -> Columns<Self> {
@@ -54,7 +56,11 @@ impl Observer for Writer<Timeline> {
     fn sampled(&mut self, sample: &Sample<'_>) {
         let layout = self.layout.clone();
         for replica in sample.replicas.iter().filter(|replica| replica.is_assigned) {
-            self.push(&Row { name: &layout.partitions[sample.partition], sample, replica });
+            self.push(&Row {
+                name: &layout.partitions[sample.partition],
+                sample,
+                replica,
+            });
         }
     }
 }

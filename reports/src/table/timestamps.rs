@@ -1,11 +1,12 @@
 //! `timestamps.csv`: the timestamp of each record, as sent and as stored.
 
-use super::{Columns, Table, Writer};
-use crate::layout::PartitionName;
-use crate::recording::timestamps::{created_at, record_fault};
+use isrlab_runner::layout::PartitionName;
 use isrlab_sim::cluster::clock::ClockSpec;
 use isrlab_sim::cluster::{BatchOutcome, ClusterSpec, Observer, TimestampCheck};
 use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, TimestampError};
+
+use super::{Columns, Table, Writer};
+use crate::recording::timestamps::{created_at, record_fault};
 
 pub struct Timestamps;
 
@@ -30,35 +31,51 @@ impl Table for Timestamps {
     type Row<'a> = Row<'a>;
     const NAME: &'static str = "timestamps";
     const ROW: &'static str = "one record of a batch whose timestamps a leader checked";
-    const NOTE: &'static str =
-        "Written during the run. Only scenarios with a timestamp policy for a topic have this file.";
+    const NOTE: &'static str = "Written during the run. Only scenarios with a timestamp policy for a topic have this file.";
     const APPLIES: fn(&ClusterSpec) -> bool =
         |spec| spec.topics.iter().any(|topic| topic.timestamps.is_some());
 
     fn columns() -> Columns<Self> {
         const SINCE: &str = "ms since 1970";
         Columns::<Self>::new()
-                .time("Virtual time at which the leader handled the batch.", |row| row.batch.at)
-                .partition(|row| row.name)
-            .value("offset", "offset", "The record's offset. Empty if its batch was rejected.", |row| {
-                match row.batch.outcome {
+            .time(
+                "Virtual time at which the leader handled the batch.",
+                |row| row.batch.at,
+            )
+            .partition(|row| row.name)
+            .value(
+                "offset",
+                "offset",
+                "The record's offset. Empty if its batch was rejected.",
+                |row| match row.batch.outcome {
                     BatchOutcome::Appended(stored) => Some(stored.base_offset + row.index as i64),
                     BatchOutcome::Rejected(_) => None,
-                }
-            })
+                },
+            )
             .text(
                 "policy",
                 "text",
                 "The topic's timestamp rules, `message.timestamp.type` and limits.",
                 |row| row.policy,
             )
-            .value("made_ms", SINCE, "When the record was created, by a correct clock.", |row| {
-                ClockSpec::default().read_ms(created_at(row.batch, row.index))
-            })
-            .value("broker_clock_ms", SINCE, "The time on the leader's clock.", |row| row.batch.broker_clock)
-            .value("sent_ms", SINCE, "The timestamp that the producer sent. Empty for none (−1).", |row| {
-                known(row.batch.batch.records[row.index].timestamp)
-            })
+            .value(
+                "made_ms",
+                SINCE,
+                "When the record was created, by a correct clock.",
+                |row| ClockSpec::default().read_ms(created_at(row.batch, row.index)),
+            )
+            .value(
+                "broker_clock_ms",
+                SINCE,
+                "The time on the leader's clock.",
+                |row| row.batch.broker_clock,
+            )
+            .value(
+                "sent_ms",
+                SINCE,
+                "The timestamp that the producer sent. Empty for none (−1).",
+                |row| known(row.batch.batch.records[row.index].timestamp),
+            )
             .value(
                 "stored_ms",
                 SINCE,
@@ -74,7 +91,13 @@ impl Table for Timestamps {
                 "outcome",
                 "appended, rejected",
                 "A batch is appended or rejected as a whole, including its valid records.",
-                |row| if row.error().is_some() { "rejected" } else { "appended" },
+                |row| {
+                    if row.error().is_some() {
+                        "rejected"
+                    } else {
+                        "appended"
+                    }
+                },
             )
             .text(
                 "error",
@@ -86,7 +109,11 @@ impl Table for Timestamps {
                 "fault",
                 "out-of-range, marked-log-append-time, negative",
                 "The reason why this record is invalid. Empty if it is valid.",
-                |row| row.error().and_then(|error| record_fault(error, row.index)).unwrap_or(""),
+                |row| {
+                    row.error()
+                        .and_then(|error| record_fault(error, row.index))
+                        .unwrap_or("")
+                },
             )
     }
 }
@@ -96,7 +123,12 @@ impl Observer for Writer<Timestamps> {
         let (layout, policy) = (self.layout.clone(), batch.policy.to_string());
         let name = &layout.partitions[batch.partition];
         for index in 0..batch.batch.records.len() {
-            self.push(&Row { name, batch, policy: &policy, index });
+            self.push(&Row {
+                name,
+                batch,
+                policy: &policy,
+                index,
+            });
         }
     }
 }

@@ -1,8 +1,9 @@
 //! `truncations.csv`: records that followers removed from their logs.
 
-use super::{Columns, Table, Writer, has_faults};
-use crate::layout::PartitionName;
+use isrlab_runner::layout::PartitionName;
 use isrlab_sim::cluster::{ClusterSpec, Observer, Truncation};
+
+use super::{Columns, Table, Writer, has_faults};
 
 pub struct Truncations;
 
@@ -21,18 +22,35 @@ impl Table for Truncations {
 
     fn columns() -> Columns<Self> {
         Columns::<Self>::new()
-                .time("Virtual time of the truncation.", |row| row.truncation.at)
-                .partition(|row| row.name)
-            .value("broker", "broker id", "The follower.", |row| row.truncation.broker)
-                .value("old_leo", "offset", "Its log end offset before the truncation.", |row| row.truncation.from)
-                .value("new_leo", "offset", "Its log end offset after the truncation.", |row| row.truncation.to)
-            .value("records", "records", "Records removed.", |row| row.truncation.from - row.truncation.to)
+            .time("Virtual time of the truncation.", |row| row.truncation.at)
+            .partition(|row| row.name)
+            .value("broker", "broker id", "The follower.", |row| {
+                row.truncation.broker
+            })
+            .value(
+                "old_leo",
+                "offset",
+                "Its log end offset before the truncation.",
+                |row| row.truncation.from,
+            )
+            .value(
+                "new_leo",
+                "offset",
+                "Its log end offset after the truncation.",
+                |row| row.truncation.to,
+            )
+            .value("records", "records", "Records removed.", |row| {
+                row.truncation.from - row.truncation.to
+            })
     }
 }
 
 impl Observer for Writer<Truncations> {
     fn truncated(&mut self, truncation: &Truncation) {
         let layout = self.layout.clone();
-        self.push(&Row { name: &layout.partitions[truncation.partition], truncation });
+        self.push(&Row {
+            name: &layout.partitions[truncation.partition],
+            truncation,
+        });
     }
 }

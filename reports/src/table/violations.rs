@@ -1,8 +1,9 @@
 //! `violations.csv`: the properties that did not hold.
 
-use super::{Columns, Millis, RunResults, Table, Writer};
-use crate::evaluate::RunViolation;
+use isrlab_runner::evaluate::RunViolation;
 use isrlab_sim::cluster::Observer;
+
+use super::{Columns, Millis, RunResults, Table, Writer};
 
 pub struct Violations;
 
@@ -15,21 +16,59 @@ impl Table for Violations {
 
     fn columns() -> Columns<Self> {
         Columns::<Self>::new()
-                .text("kind", "guarantee, allowed-loss, self-check", "The kind of violation.", |row| row.kind.name())
+            .text(
+                "kind",
+                "guarantee, allowed-loss, self-check",
+                "The kind of violation.",
+                |row| row.kind.name(),
+            )
             .text("property", "name", "The property.", |row| &row.property)
-            .text("cause", "name", "The cause, or `unknown`.", |row| &row.cause)
-            .value("allowed_by", "setting", "The setting that allows it.", |row| row.allowed_by.clone())
-            .value("expected", "true, false", "Whether the scenario expects it.", |row| row.expected)
-            .value("time_ms", "ms", "Virtual time at which it first happened.", |row| Millis(row.at_ns))
-            .text("first_partition", "name", "The partition in which it first happened.", |row| {
-                &row.partition
+            .text("cause", "name", "The cause, or `unknown`.", |row| {
+                &row.cause
             })
-            .value("partitions", "partitions", "Partitions in which it happened.", |row| row.partitions)
-            .value("records", "records", "Affected records; 0 if it is not about records.", |row| row.records)
+            .value(
+                "allowed_by",
+                "setting",
+                "The setting that allows it.",
+                |row| row.allowed_by.clone(),
+            )
+            .value(
+                "expected",
+                "true, false",
+                "Whether the scenario expects it.",
+                |row| row.expected,
+            )
+            .value(
+                "time_ms",
+                "ms",
+                "Virtual time at which it first happened.",
+                |row| Millis(row.at_ns),
+            )
+            .text(
+                "first_partition",
+                "name",
+                "The partition in which it first happened.",
+                |row| &row.partition,
+            )
+            .value(
+                "partitions",
+                "partitions",
+                "Partitions in which it happened.",
+                |row| row.partitions,
+            )
+            .value(
+                "records",
+                "records",
+                "Affected records; 0 if it is not about records.",
+                |row| row.records,
+            )
     }
 
     fn at_end(writer: &mut Writer<Self>, results: &RunResults<'_>) {
-        results.violations.iter().for_each(|violation| writer.push(&violation));
+        results
+            .violations
+            .iter()
+            .for_each(|violation| writer.push(&violation));
     }
 }
 

@@ -1,12 +1,14 @@
 //! Finds the event on which `--around` centres the window: the anchor.
 
-use super::names::Names;
-use super::{TraceError, TraceRequest};
+use std::cell::RefCell;
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use isrlab_runner::{ClusterSimulator, RunStop, Simulator};
 use isrlab_sim::cluster::{IsrChange, IsrChangeKind, Observer, TraceEvent};
 use isrlab_sim::engine::SimTime;
-use std::cell::RefCell;
-use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::names::Names;
+use super::{TraceError, TraceRequest};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AnchorKind {
@@ -19,7 +21,13 @@ pub enum AnchorKind {
 }
 
 impl AnchorKind {
-    pub const ALL: [Self; 5] = [Self::IsrShrink, Self::IsrExpand, Self::Election, Self::Fault, Self::Violation];
+    pub const ALL: [Self; 5] = [
+        Self::IsrShrink,
+        Self::IsrExpand,
+        Self::Election,
+        Self::Fault,
+        Self::Violation,
+    ];
 
     /// Returns the value of `--around`.
     pub fn name(self) -> &'static str {
@@ -50,27 +58,59 @@ impl AnchorQuery {
     ///
     /// Fails if the run has fewer than `nth` such events, or if `stop` is set first.
     pub fn find(self, request: &TraceRequest, stop: &AtomicBool) -> Result<SimTime, TraceError> {
-        let TraceRequest { spec, filter, seed, .. } = request;
+        let TraceRequest {
+            spec, filter, seed, ..
+        } = request;
         let (names, matches) = (Names::of(spec), RefCell::new(Vec::new()));
-        let mut search = Search { kind: self.kind, request, names: &names, matches: &matches };
-        let mut keep_going = |_| (matches.borrow().len() as u64) < self.nth && !stop.load(Ordering::Relaxed);
+        let mut search = Search {
+            kind: self.kind,
+            request,
+            names: &names,
+            matches: &matches,
+        };
+        let mut keep_going =
+            |_| (matches.borrow().len() as u64) < self.nth && !stop.load(Ordering::Relaxed);
         let run = ClusterSimulator.run(spec, *seed, None, &mut search, &mut keep_going);
         let mut matches = matches.into_inner();
         if let (RunStop::Finished(summary), AnchorKind::Violation) = (&run, self.kind) {
             let violations = summary.history.violations.iter();
-            matches.extend(violations.filter(|v| filter.matches_partitions(&[v.partition])).map(|v| v.at));
+            matches.extend(
+                violations
+                    .filter(|v| filter.matches_partitions(&[v.partition]))
+                    .map(|v| v.at),
+            );
         }
         if let Some(&at) = matches.get(self.nth as usize - 1) {
             return Ok(at);
         }
-        let partitions = filter.partitions.iter().map(|&partition| names.partitions[partition].clone());
-        let scope: Vec<String> = partitions.chain(filter.brokers.iter().map(|id| format!("broker {id}"))).collect();
-        let scope = if scope.is_empty() { String::new() } else { format!(" of {}", scope.join(", ")) };
+        let partitions = filter
+            .partitions
+            .iter()
+            .map(|&partition| names.partitions[partition].clone());
+        let scope: Vec<String> = partitions
+            .chain(filter.brokers.iter().map(|id| format!("broker {id}")))
+            .collect();
+        let scope = if scope.is_empty() {
+            String::new()
+        } else {
+            format!(" of {}", scope.join(", "))
+        };
         let (kind, nth, profile) = (self.kind.name(), self.nth, spec.profile.name);
         Err(match (run, matches.len()) {
             (RunStop::Interrupted(_), _) => TraceError::Interrupted { kind, nth },
-            (_, 0) => TraceError::NoAnchor { kind, scope, profile, seed: *seed, duration: spec.duration },
-            (_, count) => TraceError::TooFewAnchors { kind, scope, nth, count },
+            (_, 0) => TraceError::NoAnchor {
+                kind,
+                scope,
+                profile,
+                seed: *seed,
+                duration: spec.duration,
+            },
+            (_, count) => TraceError::TooFewAnchors {
+                kind,
+                scope,
+                nth,
+                count,
+            },
         })
     }
 }
@@ -101,13 +141,22 @@ impl Observer for Search<'_> {
             IsrChangeKind::Shrink => AnchorKind::IsrShrink,
             IsrChangeKind::Expand => AnchorKind::IsrExpand,
         };
-        let brokers: Vec<i32> = change.replicas.iter().map(|replica| replica.broker).collect();
+        let brokers: Vec<i32> = change
+            .replicas
+            .iter()
+            .map(|replica| replica.broker)
+            .collect();
         self.record(change.at, kind, Some(change.partition), &brokers);
     }
 
     fn fault(&mut self, at: SimTime, fault: usize, started: bool) {
         if started {
-            self.record(at, AnchorKind::Fault, None, self.names.fault_broker(fault).as_slice());
+            self.record(
+                at,
+                AnchorKind::Fault,
+                None,
+                self.names.fault_broker(fault).as_slice(),
+            );
         }
     }
 
@@ -116,7 +165,10 @@ impl Observer for Search<'_> {
     }
 
     fn traced(&mut self, at: SimTime, event: &TraceEvent<'_>) {
-        if let TraceEvent::Elected { partition, leader, .. } = *event {
+        if let TraceEvent::Elected {
+            partition, leader, ..
+        } = *event
+        {
             self.record(at, AnchorKind::Election, Some(partition), &[leader]);
         }
     }

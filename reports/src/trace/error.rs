@@ -1,6 +1,6 @@
 //! Errors in choosing the part of a run to trace.
 
-use crate::ExitCode;
+use isrlab_runner::ExitCode;
 use isrlab_sim::engine::SimDuration;
 
 /// The window, a filter or `--around` does not fit the run. Times count from the start of the run.
@@ -9,21 +9,48 @@ pub enum TraceError {
     #[error(
         "--{option} {time}: is after the end of the run; accepted: up to {duration}, or a longer run with --duration"
     )]
-    AfterEnd { option: &'static str, time: SimDuration, duration: SimDuration },
-    #[error("--from {from} --to {until}: the window ends before it starts; accepted: --from no later than --to")]
-    ReversedWindow { from: SimDuration, until: SimDuration },
+    AfterEnd {
+        option: &'static str,
+        time: SimDuration,
+        duration: SimDuration,
+    },
+    #[error(
+        "--from {from} --to {until}: the window ends before it starts; accepted: --from no later than --to"
+    )]
+    ReversedWindow {
+        from: SimDuration,
+        until: SimDuration,
+    },
     #[error("--{option} {name}: the scenario has no such {option}; accepted: {}", abbreviate(.accepted))]
-    NotInScenario { option: &'static str, name: String, accepted: Vec<String> },
+    NotInScenario {
+        option: &'static str,
+        name: String,
+        accepted: Vec<String>,
+    },
     #[error("--kind {name}: unknown kind of line; accepted: {}", .accepted.join(", "))]
-    UnknownKind { name: String, accepted: Vec<&'static str> },
+    UnknownKind {
+        name: String,
+        accepted: Vec<&'static str>,
+    },
     /// `scope` is empty, or names the filtered partitions and brokers: ` of broker 3`.
     #[error(
         "--around {kind}: no such event{scope} under {profile} with seed {seed} in {duration}; try another \
          --profile, --seed or --duration"
     )]
-    NoAnchor { kind: &'static str, scope: String, profile: &'static str, seed: u64, duration: SimDuration },
+    NoAnchor {
+        kind: &'static str,
+        scope: String,
+        profile: &'static str,
+        seed: u64,
+        duration: SimDuration,
+    },
     #[error("--nth {nth}: {kind}{scope} happens {count} times in the run; accepted: 1 to {count}")]
-    TooFewAnchors { kind: &'static str, scope: String, nth: u64, count: usize },
+    TooFewAnchors {
+        kind: &'static str,
+        scope: String,
+        nth: u64,
+        count: usize,
+    },
     #[error("interrupted before {kind} {nth} was found")]
     Interrupted { kind: &'static str, nth: u64 },
 }

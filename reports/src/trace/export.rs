@@ -1,10 +1,12 @@
 //! The interface of an output format.
 
+use std::io;
+
+use isrlab_sim::cluster::{IsrChange, LagSample, TraceEvent};
+
 use super::TraceSummary;
 use super::line::Line;
 use super::state::State;
-use isrlab_sim::cluster::{IsrChange, LagSample, TraceEvent};
-use std::io;
 
 /// The simulator's data behind a line, for formats that need more than the line.
 #[derive(Clone, Copy)]

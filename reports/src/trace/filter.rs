@@ -1,11 +1,12 @@
 //! Selects the lines of a trace by time, partition, broker and kind.
 
+use isrlab_sim::cluster::ClusterSpec;
+use isrlab_sim::engine::{SimDuration, SimTime};
+
 use super::TraceError;
 use super::kinds::{KINDS, is_frame};
 use super::line::Line;
 use super::names::Names;
-use isrlab_sim::cluster::ClusterSpec;
-use isrlab_sim::engine::{SimDuration, SimTime};
 
 /// An interval of virtual time. Both ends are included.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,18 +29,28 @@ impl Window {
         let (from, until) = (from.unwrap_or(SimDuration::ZERO), until.unwrap_or(duration));
         for (option, time) in [("from", from), ("to", until)] {
             if time > duration {
-                return Err(TraceError::AfterEnd { option, time, duration });
+                return Err(TraceError::AfterEnd {
+                    option,
+                    time,
+                    duration,
+                });
             }
         }
         if from > until {
             return Err(TraceError::ReversedWindow { from, until });
         }
-        Ok(Window { from: SimTime::ZERO + from, until: SimTime::ZERO + until })
+        Ok(Window {
+            from: SimTime::ZERO + from,
+            until: SimTime::ZERO + until,
+        })
     }
 
     /// Returns the window from `margin` before `at` to `margin` after it, clipped to a run of `duration`.
     pub fn around(at: SimTime, margin: SimDuration, duration: SimDuration) -> Self {
-        Window { from: at - margin, until: (at + margin).min(SimTime::ZERO + duration) }
+        Window {
+            from: at - margin,
+            until: (at + margin).min(SimTime::ZERO + duration),
+        }
     }
 
     pub(super) fn contains(&self, at: SimTime) -> bool {
@@ -69,20 +80,41 @@ impl Filter {
     ) -> Result<Self, TraceError> {
         let index_of = |option, name: &String, accepted: &[String]| {
             let index = accepted.iter().position(|accepted| accepted == name);
-            index.ok_or_else(|| TraceError::NotInScenario { option, name: name.clone(), accepted: accepted.to_vec() })
+            index.ok_or_else(|| TraceError::NotInScenario {
+                option,
+                name: name.clone(),
+                accepted: accepted.to_vec(),
+            })
         };
         let names = Names::of(spec);
-        let partitions = partitions.iter().map(|name| index_of("partition", name, &names.partitions));
+        let partitions = partitions
+            .iter()
+            .map(|name| index_of("partition", name, &names.partitions));
         let partitions = partitions.collect::<Result<_, _>>()?;
-        let ids: Vec<String> = spec.brokers.iter().map(|broker| broker.id.to_string()).collect();
+        let ids: Vec<String> = spec
+            .brokers
+            .iter()
+            .map(|broker| broker.id.to_string())
+            .collect();
         for id in brokers {
             index_of("broker", &id.to_string(), &ids)?;
         }
-        let accepted: Vec<&str> = KINDS.iter().map(|kind| kind.name).filter(|name| !is_frame(name)).collect();
+        let accepted: Vec<&str> = KINDS
+            .iter()
+            .map(|kind| kind.name)
+            .filter(|name| !is_frame(name))
+            .collect();
         if let Some(name) = kinds.iter().find(|name| !accepted.contains(&name.as_str())) {
-            return Err(TraceError::UnknownKind { name: name.clone(), accepted });
+            return Err(TraceError::UnknownKind {
+                name: name.clone(),
+                accepted,
+            });
         }
-        Ok(Filter { partitions, brokers: brokers.to_vec(), kinds: kinds.to_vec() })
+        Ok(Filter {
+            partitions,
+            brokers: brokers.to_vec(),
+            kinds: kinds.to_vec(),
+        })
     }
 
     pub(super) fn matches(&self, line: &Line<'_>) -> bool {
@@ -92,7 +124,10 @@ impl Filter {
     }
 
     pub(super) fn matches_partitions(&self, partitions: &[usize]) -> bool {
-        self.partitions.is_empty() || partitions.iter().any(|partition| self.partitions.contains(partition))
+        self.partitions.is_empty()
+            || partitions
+                .iter()
+                .any(|partition| self.partitions.contains(partition))
     }
 
     pub(super) fn matches_brokers(&self, brokers: &[i32]) -> bool {
@@ -112,11 +147,16 @@ mod tests {
         assert!(whole.contains(SimTime::ZERO) && whole.contains(SimTime::from_secs(10)));
         assert!(Window::new(at(10_000), at(10_000), run).is_ok());
         let error = |from, until| Window::new(from, until, run).unwrap_err().to_string();
-        assert!(error(at(3), at(2)).contains("--from 3ms --to 2ms: the window ends before it starts"));
+        assert!(
+            error(at(3), at(2)).contains("--from 3ms --to 2ms: the window ends before it starts")
+        );
         assert!(error(at(10_001), None).starts_with("--from 10.001s: is after the end of the run"));
         assert!(error(None, at(10_001)).contains("accepted: up to 10s"));
         let start = Window::around(SimTime::from_millis(20), SimDuration::from_millis(50), run);
-        assert_eq!((start.from, start.until), (SimTime::ZERO, SimTime::from_millis(70)));
+        assert_eq!(
+            (start.from, start.until),
+            (SimTime::ZERO, SimTime::from_millis(70))
+        );
         let end = Window::around(SimTime::from_secs(10), SimDuration::from_millis(50), run);
         assert_eq!(end.until, SimTime::from_secs(10));
     }

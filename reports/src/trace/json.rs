@@ -1,8 +1,11 @@
 //! JSON objects that keep their keys in order and write times exactly.
 
+use std::fmt::{
+    Display, Write, {self},
+};
+
 use isrlab_sim::engine::{SimDuration, SimTime};
 use serde::Serialize;
-use std::fmt::{self, Display, Write};
 
 /// Builds one JSON object. Keys are not escaped.
 #[derive(Debug, Default)]
@@ -23,7 +26,10 @@ impl JsonObject {
     }
 
     pub fn field(self, key: &str, value: impl Serialize) -> Self {
-        self.raw(key, serde_json::to_string(&value).expect("a number, a string or a list"))
+        self.raw(
+            key,
+            serde_json::to_string(&value).expect("a number, a string or a list"),
+        )
     }
 
     /// Adds a virtual time in milliseconds.
@@ -52,7 +58,12 @@ impl Display for JsonObject {
 /// Formats `number` / 10^`digits` exactly, without trailing zeros.
 pub fn decimal(number: u64, digits: u32) -> String {
     let unit = 10u64.pow(digits);
-    let text = format!("{}.{:0width$}", number / unit, number % unit, width = digits as usize);
+    let text = format!(
+        "{}.{:0width$}",
+        number / unit,
+        number % unit,
+        width = digits as usize
+    );
     text.trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
@@ -63,7 +74,10 @@ mod tests {
     #[test]
     fn decimals_are_exact_and_have_no_trailing_zeros() {
         let texts = [0, 1, 20_030_000_000, 20_030_100_000, u64::MAX].map(|ns| decimal(ns, 6));
-        assert_eq!(texts, ["0", "0.000001", "20030", "20030.1", "18446744073709.551615"]);
+        assert_eq!(
+            texts,
+            ["0", "0.000001", "20030", "20030.1", "18446744073709.551615"]
+        );
         assert_eq!(decimal(1_234_567, 3), "1234.567");
     }
 
@@ -73,6 +87,9 @@ mod tests {
             .field("z", (None::<i32>, -1, true, "a\"\u{1}é"))
             .time("at", SimTime::from_nanos(1_500_000))
             .raw("empty", JsonObject::new());
-        assert_eq!(object.to_string(), r#"{"z":[null,-1,true,"a\"\u0001é"],"at":1.5,"empty":{}}"#);
+        assert_eq!(
+            object.to_string(),
+            r#"{"z":[null,-1,true,"a\"\u0001é"],"at":1.5,"empty":{}}"#
+        );
     }
 }

@@ -1,13 +1,17 @@
 //! The JSON Lines format: one object per line, between a `begin` and an `end` object.
 
+use std::io::{
+    Write, {self},
+};
+
+use isrlab_runner::VERSION;
+use isrlab_sim::engine::SimTime;
+
 use super::export::{Exporter, TraceSource};
 use super::json::JsonObject;
 use super::line::Line;
 use super::state::State;
 use super::{TraceRequest, TraceSummary};
-use crate::VERSION;
-use isrlab_sim::engine::SimTime;
-use std::io::{self, Write};
 
 pub struct JsonLinesExporter<'a> {
     pub request: &'a TraceRequest,
@@ -15,12 +19,21 @@ pub struct JsonLinesExporter<'a> {
 }
 
 fn common_fields(at: SimTime, event: Option<u64>, kind: &str) -> JsonObject {
-    JsonObject::new().time("time_ms", at).field("event", event).field("kind", kind)
+    JsonObject::new()
+        .time("time_ms", at)
+        .field("event", event)
+        .field("kind", kind)
 }
 
 impl Exporter for JsonLinesExporter<'_> {
     fn begin(&mut self) -> io::Result<()> {
-        let TraceRequest { scenario, spec, seed, window, .. } = self.request;
+        let TraceRequest {
+            scenario,
+            spec,
+            seed,
+            window,
+            ..
+        } = self.request;
         let object = common_fields(window.from, None, "begin")
             .field("scenario", scenario)
             .field("criterion", spec.profile.name)
@@ -32,7 +45,11 @@ impl Exporter for JsonLinesExporter<'_> {
     }
 
     fn line(&mut self, line: &Line<'_>, _: TraceSource<'_>, _: &State) -> io::Result<()> {
-        writeln!(self.out, "{}", common_fields(line.at, Some(line.event), line.kind).extend(&line.fields))
+        writeln!(
+            self.out,
+            "{}",
+            common_fields(line.at, Some(line.event), line.kind).extend(&line.fields)
+        )
     }
 
     fn end(&mut self, summary: &TraceSummary, _: &State) -> io::Result<()> {
@@ -40,7 +57,14 @@ impl Exporter for JsonLinesExporter<'_> {
             .field("lines", summary.lines)
             .field("left_out_lines", summary.omitted_lines)
             .field("events_in_window", summary.events)
-            .field("run", if summary.interrupted { "interrupted" } else { "complete" });
+            .field(
+                "run",
+                if summary.interrupted {
+                    "interrupted"
+                } else {
+                    "complete"
+                },
+            );
         writeln!(self.out, "{object}")
     }
 }

@@ -19,11 +19,19 @@ pub struct Field {
 }
 
 const fn kind(name: &'static str, meaning: &'static str, fields: &'static [&'static str]) -> Kind {
-    Kind { name, meaning, fields }
+    Kind {
+        name,
+        meaning,
+        fields,
+    }
 }
 
 const fn field(name: &'static str, unit: &'static str, meaning: &'static str) -> Field {
-    Field { name, unit, meaning }
+    Field {
+        name,
+        unit,
+        meaning,
+    }
 }
 
 /// The fields that every line has.
@@ -34,8 +42,16 @@ pub(super) const COMMON: [Field; 3] = [
     field("kind", "name", "The kind of the line."),
 ];
 
-const REQUEST: &[&str] =
-    &["request", "producer", "partition", "broker", "records", "bytes", "acks", "retries"];
+const REQUEST: &[&str] = &[
+    "request",
+    "producer",
+    "partition",
+    "broker",
+    "records",
+    "bytes",
+    "acks",
+    "retries",
+];
 const FETCH: &[&str] = &["fetch", "follower", "leader", "partitions"];
 
 /// The simulator's events come first, in the simulator's order. Their effects follow.
@@ -213,9 +229,11 @@ pub fn is_frame(name: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use isrlab_sim::cluster::EVENT_KINDS;
     use std::collections::BTreeSet;
+
+    use isrlab_sim::cluster::EVENT_KINDS;
+
+    use super::*;
 
     #[test]
     fn every_field_is_described_and_used() {
@@ -228,6 +246,11 @@ mod tests {
     fn names_are_unique_and_the_events_come_first() {
         let names: BTreeSet<&str> = KINDS.iter().map(|kind| kind.name).collect();
         assert_eq!(names.len(), KINDS.len());
-        assert!(EVENT_KINDS.iter().zip(&KINDS).all(|(event, kind)| *event == kind.name));
+        assert!(
+            EVENT_KINDS
+                .iter()
+                .zip(&KINDS)
+                .all(|(event, kind)| *event == kind.name)
+        );
     }
 }

@@ -1,9 +1,10 @@
 //! One line of a trace, independent of the output format.
 
-use super::json::JsonObject;
-use super::names::{Actor, Names};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use serde::Serialize;
+
+use super::json::JsonObject;
+use super::names::{Actor, Names};
 
 pub struct Line<'a> {
     pub names: &'a Names<'a>,
@@ -29,15 +30,24 @@ pub struct Line<'a> {
 
 impl Line<'_> {
     pub fn field(self, key: &str, value: impl Serialize) -> Self {
-        Line { fields: self.fields.field(key, value), ..self }
+        Line {
+            fields: self.fields.field(key, value),
+            ..self
+        }
     }
 
     pub fn time(self, key: &str, at: SimTime) -> Self {
-        Line { fields: self.fields.time(key, at), ..self }
+        Line {
+            fields: self.fields.time(key, at),
+            ..self
+        }
     }
 
     pub fn duration(self, key: &str, duration: SimDuration) -> Self {
-        Line { fields: self.fields.duration(key, duration), ..self }
+        Line {
+            fields: self.fields.duration(key, duration),
+            ..self
+        }
     }
 
     /// Adds a field with a broker id, and makes `--broker` match it.
@@ -68,11 +78,19 @@ impl Line<'_> {
 
     /// Marks the line as the arrival of a message.
     pub fn received_by(self, receiver: Actor) -> Self {
-        Line { receiver: Some(receiver), ..self }
+        Line {
+            receiver: Some(receiver),
+            ..self
+        }
     }
 
     /// Marks the line as the sending of a message. Adds the arrival time to the fields and the description.
     pub fn sent(self, arrives: SimTime) -> Self {
-        Line { sends: true, ..self }.time("arrives_ms", arrives).describe(format!(", arrives at {arrives}"))
+        Line {
+            sends: true,
+            ..self
+        }
+        .time("arrives_ms", arrives)
+        .describe(format!(", arrives at {arrives}"))
     }
 }

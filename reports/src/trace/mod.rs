@@ -19,26 +19,28 @@ mod state;
 mod text;
 mod tracer;
 
+use std::cell::OnceCell;
+use std::io::{
+    ErrorKind, Write, {self},
+};
+use std::sync::atomic::{AtomicBool, Ordering};
+
 pub use anchor::{AnchorKind, AnchorQuery};
 pub use error::TraceError;
-pub use filter::{Filter, Window};
-pub use reference::trace_reference;
-
-use crate::ExitCode;
-use crate::human;
-use isrlab_runner::{ClusterSimulator, RunStop, Simulator};
 use export::Exporter;
+pub use filter::{Filter, Window};
+use isrlab_runner::{ClusterSimulator, ExitCode, RunStop, Simulator};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{Findings, Violation};
 use isrlab_sim::protocol::Profile;
 use names::Names;
+pub use reference::trace_reference;
 use state::State;
-use std::cell::OnceCell;
-use std::io::{self, ErrorKind, Write};
-use std::sync::atomic::{AtomicBool, Ordering};
 use tracer::Tracer;
+
+use crate::human;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TraceFormat {
@@ -99,8 +101,10 @@ impl TraceSummary {
     /// Finds the violation that decides the exit code: a failed self-check, or else the first violated guarantee
     /// that the scenario does not expect.
     pub fn evaluate(&mut self, scenario: &Scenario, profile: &Profile) {
-        let unexpected =
-            self.history.forbidden().find(|violation| !scenario.expects(profile, violation, &self.history));
+        let unexpected = self
+            .history
+            .forbidden()
+            .find(|violation| !scenario.expects(profile, violation, &self.history));
         self.violation = self.history.self_check_failure().or(unexpected).copied();
     }
 
@@ -119,13 +123,34 @@ impl TraceSummary {
     /// Returns the errors and notes for standard error.
     pub fn notes(&self, request: &TraceRequest) -> Vec<String> {
         let count = |value: u64| human::count(value as f64);
-        let mut notes = Vec::from_iter(self.refusal.as_ref().map(|reason| format!("error: {reason}")));
-        if let Some(Violation { property, cause, at, .. }) = self.violation {
-            let bug = if property.is_self_check() { "; this is a bug in isrlab" } else { "" };
-            notes.push(format!("error: {} is violated at {at} (cause: {}){bug}", property.name(), cause.name()));
+        let mut notes = Vec::from_iter(
+            self.refusal
+                .as_ref()
+                .map(|reason| format!("error: {reason}")),
+        );
+        if let Some(Violation {
+            property,
+            cause,
+            at,
+            ..
+        }) = self.violation
+        {
+            let bug = if property.is_self_check() {
+                "; this is a bug in isrlab"
+            } else {
+                ""
+            };
+            notes.push(format!(
+                "error: {} is violated at {at} (cause: {}){bug}",
+                property.name(),
+                cause.name()
+            ));
         }
         if self.interrupted {
-            notes.push(format!("error: interrupted at {}: later events are missing", self.until));
+            notes.push(format!(
+                "error: interrupted at {}: later events are missing",
+                self.until
+            ));
         }
         if self.omitted_lines > 0 {
             notes.push(format!(
@@ -139,7 +164,11 @@ impl TraceSummary {
         if self.lines == 0 && notes.is_empty() {
             let Window { from, until } = request.window;
             let is_filtered = request.filter != Filter::default();
-            let problem = if is_filtered { "no line matches the filters" } else { "nothing happened" };
+            let problem = if is_filtered {
+                "no line matches the filters"
+            } else {
+                "nothing happened"
+            };
             notes.push(format!(
                 "error: {problem} from {from} to {until} ({} events in the window); choose another window with \
                  --from and --to, or --around",
@@ -157,18 +186,36 @@ impl TraceSummary {
 /// # Errors
 ///
 /// Returns the first write error, except for a broken pipe.
-pub fn trace(request: &TraceRequest, out: &mut dyn Write, stop: &AtomicBool) -> io::Result<TraceSummary> {
+pub fn trace(
+    request: &TraceRequest,
+    out: &mut dyn Write,
+    stop: &AtomicBool,
+) -> io::Result<TraceSummary> {
     let names = &Names::of(&request.spec);
     let exporter: Box<dyn Exporter> = match request.format {
         TraceFormat::Text => Box::new(text::TextExporter::new(request, names, out)),
         TraceFormat::JsonLines => Box::new(jsonl::JsonLinesExporter { request, out }),
         TraceFormat::Chrome => Box::new(chrome::ChromeExporter::new(request, names, out)),
     };
-    let spec = ClusterSpec { duration: request.window.until - SimTime::ZERO, ..request.spec.clone() };
-    let mut summary = TraceSummary { until: request.window.until, ..Default::default() };
+    let spec = ClusterSpec {
+        duration: request.window.until - SimTime::ZERO,
+        ..request.spec.clone()
+    };
+    let mut summary = TraceSummary {
+        until: request.window.until,
+        ..Default::default()
+    };
     let error = OnceCell::new();
     let state = State::new(&spec, names);
-    let mut tracer = Tracer { request, names, state, exporter, error: &error, event: 0, summary: &mut summary };
+    let mut tracer = Tracer {
+        request,
+        names,
+        state,
+        exporter,
+        error: &error,
+        event: 0,
+        summary: &mut summary,
+    };
     let mut reached = SimTime::ZERO;
     let mut keep_going = |now| {
         reached = now;
@@ -176,7 +223,10 @@ pub fn trace(request: &TraceRequest, out: &mut dyn Write, stop: &AtomicBool) -> 
     };
     match ClusterSimulator.run(&spec, request.seed, None, &mut tracer, &mut keep_going) {
         RunStop::Finished(run) => {
-            run.history.violations.iter().for_each(|violation| tracer.violation(violation));
+            run.history
+                .violations
+                .iter()
+                .for_each(|violation| tracer.violation(violation));
             tracer.summary.history = run.history;
         }
         RunStop::Interrupted(_) => {

@@ -1,6 +1,6 @@
 //! Maps the simulator's indexes to the names in the scenario.
 
-use crate::layout::Layout;
+use isrlab_runner::layout::Layout;
 use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::cluster::spec::BrokerRef;
 
@@ -25,7 +25,11 @@ pub struct Names<'a> {
 impl<'a> Names<'a> {
     pub fn of(spec: &'a ClusterSpec) -> Self {
         let layout = Layout::of(spec);
-        Names { spec, partitions: layout.partitions.iter().map(ToString::to_string).collect(), layout }
+        Names {
+            spec,
+            partitions: layout.partitions.iter().map(ToString::to_string).collect(),
+            layout,
+        }
     }
 
     /// Returns all actors in the order of the text format's columns.
@@ -49,7 +53,12 @@ impl<'a> Names<'a> {
         let lag = &self.spec.lag;
         match lag.mirrors.iter().position(|mirror| mirror.name == name) {
             Some(mirror) => Actor::Mirror(mirror),
-            None => Actor::ShareGroup(lag.share_groups.iter().position(|group| group.name == name).unwrap_or(0)),
+            None => Actor::ShareGroup(
+                lag.share_groups
+                    .iter()
+                    .position(|group| group.name == name)
+                    .unwrap_or(0),
+            ),
         }
     }
 

@@ -3,13 +3,15 @@
 //! Lines refer to earlier events, which may lie before the window. The memory used depends on the size of the
 //! cluster and on the requests in flight, not on the length of the run.
 
-use super::names::Names;
+use std::collections::BTreeMap;
+
 use isrlab_sim::cluster::spec::PartitionStart;
 use isrlab_sim::cluster::trace::{RequestView, Subject, TraceEvent};
 use isrlab_sim::cluster::{ClusterSpec, IsrChange};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::{Acks, Offset};
-use std::collections::BTreeMap;
+
+use super::names::Names;
 
 pub struct State {
     requests: BTreeMap<RequestKey, TrackedRequest>,
@@ -31,8 +33,17 @@ struct RequestKey {
 }
 
 fn key(request: &RequestView) -> RequestKey {
-    let &RequestView { producer, partition, first_record, .. } = request;
-    RequestKey { producer, partition, first_record }
+    let &RequestView {
+        producer,
+        partition,
+        first_record,
+        ..
+    } = request;
+    RequestKey {
+        producer,
+        partition,
+        first_record,
+    }
 }
 
 pub struct TrackedRequest {
@@ -77,11 +88,18 @@ pub struct ReplicaState {
 
 impl PartitionState {
     pub fn leader_leo(&self) -> Offset {
-        self.replicas.iter().find(|replica| replica.broker == self.leader).map_or(0, |replica| replica.leo)
+        self.replicas
+            .iter()
+            .find(|replica| replica.broker == self.leader)
+            .map_or(0, |replica| replica.leo)
     }
 
     fn set_leo(&mut self, broker: i32, leo: Offset) {
-        if let Some(replica) = self.replicas.iter_mut().find(|replica| replica.broker == broker) {
+        if let Some(replica) = self
+            .replicas
+            .iter_mut()
+            .find(|replica| replica.broker == broker)
+        {
             replica.leo = leo;
         }
     }
@@ -90,7 +108,11 @@ impl PartitionState {
 impl State {
     /// Returns the state at the start of a run.
     pub fn new(spec: &ClusterSpec, names: &Names<'_>) -> Self {
-        let partitions = spec.topics.iter().flat_map(|topic| &topic.partitions).enumerate();
+        let partitions = spec
+            .topics
+            .iter()
+            .flat_map(|topic| &topic.partitions)
+            .enumerate();
         let partitions = partitions.map(|(index, partition)| {
             let earlier = match &partition.start {
                 PartitionStart::Established | PartitionStart::Elected => None,
@@ -100,13 +122,26 @@ impl State {
             let replicas = brokers.iter().enumerate().map(|(slot, &broker)| {
                 let (leo, is_in_isr) = match earlier {
                     None => (0, slot < partition.replicas.len()),
-                    Some(earlier) if slot == 0 => (earlier.log_end_offset, earlier.isr.contains(slot)),
-                    Some(earlier) => (earlier.followers[slot].log_end_offset, earlier.isr.contains(slot)),
+                    Some(earlier) if slot == 0 => {
+                        (earlier.log_end_offset, earlier.isr.contains(slot))
+                    }
+                    Some(earlier) => (
+                        earlier.followers[slot].log_end_offset,
+                        earlier.isr.contains(slot),
+                    ),
                 };
-                ReplicaState { broker, leo, in_isr_since: is_in_isr.then_some(SimTime::ZERO) }
+                ReplicaState {
+                    broker,
+                    leo,
+                    in_isr_since: is_in_isr.then_some(SimTime::ZERO),
+                }
             });
             let high_watermark = earlier.map_or(0, |earlier| earlier.high_watermark);
-            PartitionState { leader: brokers[0], high_watermark, replicas: replicas.collect() }
+            PartitionState {
+                leader: brokers[0],
+                high_watermark,
+                replicas: replicas.collect(),
+            }
         });
         State {
             requests: BTreeMap::new(),
@@ -128,7 +163,11 @@ impl State {
 
     /// Returns the incomplete requests, oldest first.
     pub fn requests_in_flight(&self) -> Vec<&TrackedRequest> {
-        let mut requests: Vec<_> = self.requests.values().filter(|request| !request.is_complete).collect();
+        let mut requests: Vec<_> = self
+            .requests
+            .values()
+            .filter(|request| !request.is_complete)
+            .collect();
         requests.sort_by_key(|request| request.number);
         requests
     }
@@ -140,18 +179,37 @@ impl State {
                 let tracked = self.requests.entry(key(request)).or_insert_with(|| {
                     self.request_count += 1;
                     let number = self.request_count;
-                    TrackedRequest { number, view: *request, has_timed_out: false, is_complete: false }
+                    TrackedRequest {
+                        number,
+                        view: *request,
+                        has_timed_out: false,
+                        is_complete: false,
+                    }
                 });
                 tracked.is_complete = false;
             }
             TraceEvent::RequestTimedOut { request } => {
-                self.requests.entry(key(request)).and_modify(|tracked| tracked.has_timed_out = true);
+                self.requests
+                    .entry(key(request))
+                    .and_modify(|tracked| tracked.has_timed_out = true);
             }
             TraceEvent::FetchSent { fetch, .. } => {
-                self.fetches.insert(fetch.fetcher, TrackedFetch { number: fetch.number, sent: at, ..Default::default() });
+                self.fetches.insert(
+                    fetch.fetcher,
+                    TrackedFetch {
+                        number: fetch.number,
+                        sent: at,
+                        ..Default::default()
+                    },
+                );
             }
             // A scripted fetch is read without being sent, so it may not be tracked yet.
-            TraceEvent::FetchRead { fetch, partition, offset, .. } => {
+            TraceEvent::FetchRead {
+                fetch,
+                partition,
+                offset,
+                ..
+            } => {
                 let tracked = self.fetches.entry(fetch.fetcher).or_default();
                 tracked.read = Some(at);
                 tracked.offsets.push((*partition, *offset));
@@ -168,26 +226,53 @@ impl State {
     /// Applies the rest of an event: completions and changes to logs.
     pub fn after_line(&mut self, event: &TraceEvent<'_>) {
         match *event {
-            TraceEvent::Handled { kind: "produce-answered", subject: Subject::Request(request) }
-                if request.error.is_none() =>
-            {
+            TraceEvent::Handled {
+                kind: "produce-answered",
+                subject: Subject::Request(request),
+            } if request.error.is_none() => {
                 self.complete(&request);
             }
-            TraceEvent::Handled { kind: "fetch-answered", subject: Subject::Fetch(fetch) } => {
+            TraceEvent::Handled {
+                kind: "fetch-answered",
+                subject: Subject::Fetch(fetch),
+            } => {
                 self.fetches.entry(fetch.fetcher).or_default().is_complete = true;
             }
             TraceEvent::RequestFailed(request) => self.complete(&request),
-            TraceEvent::RequestDropped(request) | TraceEvent::ProduceResponseSent { request, arrives: None }
-                if request.acks == Acks::None =>
-            {
+            TraceEvent::RequestDropped(request)
+            | TraceEvent::ProduceResponseSent {
+                request,
+                arrives: None,
+            } if request.acks == Acks::None => {
                 self.complete(&request);
             }
-            TraceEvent::Appended { partition, broker, to, .. }
-            | TraceEvent::Truncated { partition, broker, to, .. } => self.partitions[partition].set_leo(broker, to),
-            TraceEvent::HighWatermark { partition, leads: true, to, .. } => {
+            TraceEvent::Appended {
+                partition,
+                broker,
+                to,
+                ..
+            }
+            | TraceEvent::Truncated {
+                partition,
+                broker,
+                to,
+                ..
+            } => self.partitions[partition].set_leo(broker, to),
+            TraceEvent::HighWatermark {
+                partition,
+                leads: true,
+                to,
+                ..
+            } => {
                 self.partitions[partition].high_watermark = to;
             }
-            TraceEvent::Elected { partition, leader, high_watermark, leo, .. } => {
+            TraceEvent::Elected {
+                partition,
+                leader,
+                high_watermark,
+                leo,
+                ..
+            } => {
                 let partition = &mut self.partitions[partition];
                 partition.leader = leader;
                 partition.high_watermark = high_watermark;
@@ -198,8 +283,15 @@ impl State {
     }
 
     pub fn apply_isr_change(&mut self, change: &IsrChange) {
-        for (slot, replica) in self.partitions[change.partition].replicas.iter_mut().enumerate() {
-            replica.in_isr_since = change.new_isr.contains(slot).then(|| replica.in_isr_since.unwrap_or(change.at));
+        for (slot, replica) in self.partitions[change.partition]
+            .replicas
+            .iter_mut()
+            .enumerate()
+        {
+            replica.in_isr_since = change
+                .new_isr
+                .contains(slot)
+                .then(|| replica.in_isr_since.unwrap_or(change.at));
         }
     }
 

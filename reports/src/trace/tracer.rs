@@ -1,16 +1,20 @@
 //! The observer that turns the simulator's callbacks into lines and passes them to an exporter.
 
+use std::cell::OnceCell;
+use std::io;
+
+use isrlab_sim::cluster::{
+    BrokerChange, IsrChange, LagSample, LeaderChange, Observer, TimestampCheck, TraceEvent,
+};
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::history::Violation;
+
 use super::describe::TraceFormatter;
 use super::export::{Exporter, TraceSource};
 use super::line::Line;
 use super::names::Names;
 use super::state::State;
 use super::{TraceRequest, TraceSummary};
-use isrlab_sim::cluster::{BrokerChange, IsrChange, LagSample, LeaderChange, Observer, TimestampCheck, TraceEvent};
-use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::Violation;
-use std::cell::OnceCell;
-use std::io;
 
 pub struct Tracer<'a> {
     pub request: &'a TraceRequest,
@@ -28,7 +32,9 @@ impl Tracer<'_> {
     /// Writes a violation that began in the window. It comes last, because it depends on the whole history.
     pub fn violation(&mut self, violation: &Violation) {
         if self.request.window.contains(violation.at) {
-            self.emit(self.request.window.until, TraceSource::Other, |f| Some(f.violation(violation)));
+            self.emit(self.request.window.until, TraceSource::Other, |f| {
+                Some(f.violation(violation))
+            });
         }
     }
 
@@ -49,19 +55,36 @@ impl Tracer<'_> {
         source: TraceSource<'_>,
         build: impl FnOnce(TraceFormatter<'_>) -> Option<Line<'_>>,
     ) {
-        let TraceRequest { window, filter, limit, format, .. } = self.request;
+        let TraceRequest {
+            window,
+            filter,
+            limit,
+            format,
+            ..
+        } = self.request;
         if !window.contains(at) || self.error.get().is_some() {
             return;
         }
-        let formatter = TraceFormatter { names: self.names, state: &self.state, at, event: self.event };
-        let Some(line) = build(formatter).filter(|line| filter.matches(line)) else { return };
+        let formatter = TraceFormatter {
+            names: self.names,
+            state: &self.state,
+            at,
+            event: self.event,
+        };
+        let Some(line) = build(formatter).filter(|line| filter.matches(line)) else {
+            return;
+        };
         if self.summary.lines == limit.unwrap_or(format.default_limit()) {
             self.summary.omitted_lines += 1;
             return;
         }
         self.summary.lines += 1;
         self.summary.last_line_at = at;
-        let begun = if self.summary.lines == 1 { self.exporter.begin() } else { Ok(()) };
+        let begun = if self.summary.lines == 1 {
+            self.exporter.begin()
+        } else {
+            Ok(())
+        };
         if let Err(error) = begun.and_then(|()| self.exporter.line(&line, source, &self.state)) {
             let _ = self.error.set(error);
         }
@@ -80,25 +103,33 @@ impl Observer for Tracer<'_> {
 
     fn traced(&mut self, at: SimTime, event: &TraceEvent<'_>) {
         self.state.before_line(at, event);
-        self.emit(at, TraceSource::Event(event), |f| Some(f.trace_event(event)));
+        self.emit(at, TraceSource::Event(event), |f| {
+            Some(f.trace_event(event))
+        });
         self.emit(at, TraceSource::Other, |f| f.caught_up(event));
         self.state.after_line(event);
     }
 
     fn isr_changed(&mut self, change: &IsrChange) {
-        self.emit(change.at, TraceSource::IsrChange(change), |f| Some(f.isr_change(change)));
+        self.emit(change.at, TraceSource::IsrChange(change), |f| {
+            Some(f.isr_change(change))
+        });
         self.state.apply_isr_change(change);
     }
 
     fn leader_changed(&mut self, change: &LeaderChange) {
-        self.emit(change.at, TraceSource::Other, |f| Some(f.leader_change(change)));
+        self.emit(change.at, TraceSource::Other, |f| {
+            Some(f.leader_change(change))
+        });
         if let Some(leader) = change.to {
             self.state.partitions[change.partition].leader = leader;
         }
     }
 
     fn broker_changed(&mut self, change: &BrokerChange) {
-        self.emit(change.at, TraceSource::Other, |f| Some(f.broker_change(change)));
+        self.emit(change.at, TraceSource::Other, |f| {
+            Some(f.broker_change(change))
+        });
     }
 
     fn lag_sampled(&mut self, sample: &LagSample<'_>) {
@@ -106,7 +137,9 @@ impl Observer for Tracer<'_> {
     }
 
     fn timestamps_checked(&mut self, check: &TimestampCheck<'_>) {
-        self.emit(check.at, TraceSource::Other, |f| f.rejected_timestamps(check));
+        self.emit(check.at, TraceSource::Other, |f| {
+            f.rejected_timestamps(check)
+        });
     }
 
     fn fault(&mut self, at: SimTime, fault: usize, started: bool) {

@@ -1,20 +1,20 @@
 //! What the tests share: small clusters, a simulator that follows a script.
 
-use isrlab_reports::folder::Seeds;
-use isrlab_runner::{Control};
-use isrlab_reports::{Report, ReportError};
-use isrlab_runner::{Plan, RunStop, Simulator};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
+
+use isrlab_reports::Report;
+use isrlab_runner::folder::Seeds;
+use isrlab_runner::{Control, Plan, RunError, RunStop, Simulator};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::cluster::{
-    ClusterSpec, Exercised, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, Observer,
-    ReplicaSample, RunSummary, Sample,
+    ClusterSpec, Exercised, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica,
+    Observer, ReplicaSample, RunSummary, Sample,
 };
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::history::{Cause, Findings, LatencyQuantiles, Violation};
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::{Acks, ReplicaSet};
-use std::path::{Path, PathBuf};
-use std::sync::atomic::AtomicBool;
 
 /// A cluster of three brokers with one topic.
 pub const DEMO: &str = r#"
@@ -54,8 +54,14 @@ pub fn plan_of(
     let scenario = Scenario::parse(text, name).unwrap();
     let overrides = [("replica.lag.time.max.ms".to_owned(), "10s".to_owned())];
     Plan {
-        profiles: profiles.iter().map(|profile| profile.parse().unwrap()).collect(),
-        seeds: Seeds { first: 1, count: seeds },
+        profiles: profiles
+            .iter()
+            .map(|profile| profile.parse().unwrap())
+            .collect(),
+        seeds: Seeds {
+            first: 1,
+            count: seeds,
+        },
         threads,
         out,
         ..Plan::replay(scenario.with_overrides(&overrides).unwrap(), name)
@@ -63,16 +69,26 @@ pub fn plan_of(
 }
 
 /// Runs a replay without an interrupt.
-pub fn run(plan: &Plan, simulator: &dyn Simulator) -> Result<Report, ReportError> {
+pub fn run(plan: &Plan, simulator: &dyn Simulator) -> Result<Report, RunError> {
     isrlab_reports::output::replay(plan, simulator, control(&AtomicBool::new(false)))
 }
 
 pub fn control(stop: &AtomicBool) -> Control<'_> {
-    Control { stop, progress: &|_| {} }
+    Control {
+        stop,
+        progress: &|_| {},
+    }
 }
 
-pub fn sweeps<'a>(simulator: &'a dyn Simulator, stop: &'a AtomicBool) -> isrlab_runner::SweepRunner<'a> {
-    isrlab_runner::SweepRunner { simulator, reporter: &isrlab_reports::output::SweepFiles, control: control(stop) }
+pub fn sweeps<'a>(
+    simulator: &'a dyn Simulator,
+    stop: &'a AtomicBool,
+) -> isrlab_runner::SweepRunner<'a> {
+    isrlab_runner::SweepRunner {
+        simulator,
+        reporter: &isrlab_reports::output::SweepFiles,
+        control: control(stop),
+    }
 }
 
 /// A simulator that follows a script.
@@ -112,7 +128,11 @@ pub fn change(at: SimTime, kind: IsrChangeKind) -> IsrChange {
         replicas: vec![IsrChangeReplica {
             slot: 1,
             broker: 2,
-            cause: if is_shrink { IsrCause::LagTime } else { IsrCause::Fetch },
+            cause: if is_shrink {
+                IsrCause::LagTime
+            } else {
+                IsrCause::Fetch
+            },
             known_leo: if is_shrink { 1_998 } else { -1 },
             since_caught_up_ms: is_shrink.then_some(20_000),
         }],
@@ -154,7 +174,10 @@ pub fn sample(at: SimTime, observer: &mut (impl Observer + ?Sized)) {
 /// A run of few events, the same for every seed.
 pub fn short_run(observer: &mut (impl Observer + ?Sized)) -> RunSummary {
     sample(SimTime::ZERO, observer);
-    observer.isr_changed(&change(SimTime::from_nanos(20_000_000_001), IsrChangeKind::Shrink));
+    observer.isr_changed(&change(
+        SimTime::from_nanos(20_000_000_001),
+        IsrChangeKind::Shrink,
+    ));
     sample(SimTime::from_millis(20_015), observer);
     observer.isr_changed(&change(SimTime::from_millis(20_030), IsrChangeKind::Expand));
     summary()
@@ -203,7 +226,11 @@ pub fn summary() -> RunSummary {
         records_acked: 2_000,
         fetches: 5_000,
         fetches_delayed: 10,
-        history: Findings { latency, latency_by_acks: vec![(Acks::Leader, latency)], ..Findings::default() },
+        history: Findings {
+            latency,
+            latency_by_acks: vec![(Acks::Leader, latency)],
+            ..Findings::default()
+        },
         exercised: Exercised {
             events: vec![("fetch", 5_000), ("produce", 4_000)],
             faults: vec![("broker 3 paused".to_owned(), 0)],
@@ -219,8 +246,14 @@ pub fn summary() -> RunSummary {
 
 /// The rows of a CSV file, the header first.
 pub fn read_csv(path: &Path) -> Vec<Vec<String>> {
-    let mut reader = csv::ReaderBuilder::new().has_headers(false).from_path(path).unwrap();
-    reader.records().map(|row| row.unwrap().iter().map(str::to_owned).collect()).collect()
+    let mut reader = csv::ReaderBuilder::new()
+        .has_headers(false)
+        .from_path(path)
+        .unwrap();
+    reader
+        .records()
+        .map(|row| row.unwrap().iter().map(str::to_owned).collect())
+        .collect()
 }
 
 /// The names and bytes of all files in a folder, in order.
@@ -228,7 +261,12 @@ pub fn contents(folder: &Path) -> Vec<(String, Vec<u8>)> {
     let mut files: Vec<_> = std::fs::read_dir(folder)
         .unwrap()
         .map(|entry| entry.unwrap())
-        .map(|entry| (entry.file_name().into_string().unwrap(), std::fs::read(entry.path()).unwrap()))
+        .map(|entry| {
+            (
+                entry.file_name().into_string().unwrap(),
+                std::fs::read(entry.path()).unwrap(),
+            )
+        })
         .collect();
     files.sort();
     files

@@ -1,10 +1,11 @@
 //! Results as people and programs read them.
 
-use crate::common::{plan, run};
-use isrlab_reports::{Report, VERSION, document};
-use isrlab_runner::{ClusterSimulator, Plan};
+use isrlab_reports::{Report, document};
+use isrlab_runner::{ClusterSimulator, Plan, VERSION};
 use isrlab_scenarios::Scenario;
 use snapbox::{assert_data_eq, file};
+
+use crate::common::{plan, run};
 
 fn library(name: &str) -> Report {
     let scenario = Scenario::from_library(name).unwrap();
@@ -15,20 +16,39 @@ fn library(name: &str) -> Report {
 fn the_library_scenario_reads_as_recorded() {
     let found = document::replay(&library("kafka-4485-stall"));
     assert_data_eq!(found.text(), file!["../golden/kafka-4485-stall.txt"].raw());
-    assert_data_eq!(found.json().replace(VERSION, "VERSION"), file!["../golden/kafka-4485-stall.json"].raw());
+    assert_data_eq!(
+        found.json().replace(VERSION, "VERSION"),
+        file!["../golden/kafka-4485-stall.json"].raw()
+    );
 }
 
 #[test]
 fn many_seeds_read_as_recorded() {
-    let report = run(&plan(&["pre-4485", "kafka-2.5"], 3, 1, None), &ClusterSimulator).unwrap();
-    assert_data_eq!(document::replay(&report).text(), file!["../golden/seeds.txt"].raw());
+    let report = run(
+        &plan(&["pre-4485", "kafka-2.5"], 3, 1, None),
+        &ClusterSimulator,
+    )
+    .unwrap();
+    assert_data_eq!(
+        document::replay(&report).text(),
+        file!["../golden/seeds.txt"].raw()
+    );
 }
 
 #[test]
 fn a_scenario_about_lags_begins_with_lags() {
     let text = document::replay(&library("mirror-lag")).text();
-    assert!(text.contains("reported") && !text.contains("Shrinks"), "{text}");
-    assert!(text.lines().nth(2).unwrap().contains("rong lags were reported by"), "{text}");
+    assert!(
+        text.contains("reported") && !text.contains("Shrinks"),
+        "{text}"
+    );
+    assert!(
+        text.lines()
+            .nth(2)
+            .unwrap()
+            .contains("rong lags were reported by"),
+        "{text}"
+    );
 }
 
 #[test]

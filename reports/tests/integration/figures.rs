@@ -1,15 +1,22 @@
 //! The figures of replays.
 
-use crate::common::{plan_of, run};
-use isrlab_reports::{VERSION};
-use isrlab_runner::{ClusterSimulator, Plan};
+use isrlab_runner::{ClusterSimulator, Plan, VERSION};
 use isrlab_scenarios::Scenario;
 use snapbox::{assert_data_eq, file};
+
+use crate::common::{plan_of, run};
 
 /// Runs a plan and gives back one of its files.
 fn drawn(plan: Plan, file: &str) -> String {
     let folder = tempfile::tempdir().unwrap();
-    run(&Plan { out: Some(folder.path().to_owned()), ..plan }, &ClusterSimulator).unwrap();
+    run(
+        &Plan {
+            out: Some(folder.path().to_owned()),
+            ..plan
+        },
+        &ClusterSimulator,
+    )
+    .unwrap();
     std::fs::read_to_string(folder.path().join(file)).unwrap()
 }
 
@@ -28,14 +35,22 @@ fn assert_well_formed(svg: &str) {
 fn the_timeline_is_drawn_as_recorded() {
     let svg = drawn(library("kafka-4485-stall"), "timeline.svg");
     assert_well_formed(&svg);
-    assert_data_eq!(svg.replace(VERSION, "VERSION"), file!["../golden/timeline.svg"].raw());
+    assert_data_eq!(
+        svg.replace(VERSION, "VERSION"),
+        file!["../golden/timeline.svg"].raw()
+    );
 }
 
 #[test]
 fn lags_and_timestamps_are_drawn() {
     let lags = drawn(library("mirror-lag"), "lag.svg");
     assert_well_formed(&lags);
-    for text in ["jira, records: ", "end-offsets, records: ", ">no lag reported<", ">virtual time<"] {
+    for text in [
+        "jira, records: ",
+        "end-offsets, records: ",
+        ">no lag reported<",
+        ">virtual time<",
+    ] {
         assert!(lags.contains(text), "{text}");
     }
     let stamps = drawn(library("timestamps"), "timestamps.svg");
@@ -52,11 +67,17 @@ fn the_partitions_that_changed_are_drawn_and_the_others_are_counted() {
          [[producer]]\nname = 'p'\ntopic = 'ill'\narrivals = {{ kind = 'constant', interval = '50ms' }}\n\
          [[fault]]\nname = 'pause'\nkind = 'pause'\nbroker = 3\nat = '5s'\nfor = '20s'\n"
     );
-    let svg = drawn(plan_of(&text, "demo", &["post-4485"], 1, 1, None), "timeline.svg");
+    let svg = drawn(
+        plan_of(&text, "demo", &["post-4485"], 1, 1, None),
+        "timeline.svg",
+    );
     assert!(svg.contains("post-4485, ill-0"), "{svg}");
     assert!(svg.contains("of 40 partitions"), "{svg}");
     let first = svg.find("ill-0").unwrap();
-    assert!(svg.find("healthy-").is_none_or(|other| first < other), "the partition that changed comes first");
+    assert!(
+        svg.find("healthy-").is_none_or(|other| first < other),
+        "the partition that changed comes first"
+    );
 }
 
 #[test]

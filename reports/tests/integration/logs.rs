@@ -1,11 +1,12 @@
 //! Logs of real brokers: every form that a line had, and the causes of what happened to recorded clusters.
 
-use flate2::read::GzDecoder;
-use isrlab_reports::ExitCode;
-use isrlab_reports::document;
-use isrlab_kafka::logs::Logs;
 use std::io::Read;
 use std::path::PathBuf;
+
+use flate2::read::GzDecoder;
+use isrlab_kafka::logs::Logs;
+use isrlab_reports::document;
+use isrlab_runner::ExitCode;
 
 fn read(text: &str) -> Logs {
     let folder = tempfile::tempdir().unwrap();
@@ -30,7 +31,11 @@ fn changes(logs: &Logs) -> String {
         if !words.contains(&name) {
             words.push(name);
         }
-        words.push(format!("{}{}", if change.joined { "+" } else { "-" }, change.replica));
+        words.push(format!(
+            "{}{}",
+            if change.joined { "+" } else { "-" },
+            change.replica
+        ));
     }
     words.join(" ")
 }
@@ -83,11 +88,15 @@ fn every_form_of_a_line_is_read() {
 #[test]
 fn recorded_clusters_have_the_causes_that_were_injected() {
     let mut text = String::new();
-    GzDecoder::new(&include_bytes!("../logs/recorded.log.gz")[..]).read_to_string(&mut text).unwrap();
+    GzDecoder::new(&include_bytes!("../logs/recorded.log.gz")[..])
+        .read_to_string(&mut text)
+        .unwrap();
     let mut runs = 0;
     for run in text.split("# ").skip(1) {
         let (head, lines) = run.split_once('\n').unwrap();
-        let (name, expected) = head.split_once(": ").unwrap_or((head.trim_end_matches(':'), ""));
+        let (name, expected) = head
+            .split_once(": ")
+            .unwrap_or((head.trim_end_matches(':'), ""));
         let logs = read(lines);
         assert_eq!(causes(&logs).join(" "), expected, "{name}");
         assert_eq!(logs.entries.unreadable, 0, "{name}");
@@ -98,8 +107,7 @@ fn recorded_clusters_have_the_causes_that_were_injected() {
 
 #[test]
 fn whatever_collectors_put_around_a_line_does_not_matter() {
-    let line =
-        "[2022-03-12 18:10:07,139] INFO [Partition my.topic-a-43 broker=3] Shrinking ISR from 3,1 to 3";
+    let line = "[2022-03-12 18:10:07,139] INFO [Partition my.topic-a-43 broker=3] Shrinking ISR from 3,1 to 3";
     let at = read(line).history.changes[0].at;
     for wrapped in [
         format!("2022-03-12T17:10:07.139999Z stdout F {line} (kafka.cluster.Partition)"),
@@ -113,7 +121,11 @@ fn whatever_collectors_put_around_a_line_does_not_matter() {
         line.replace("[2022-03-12 18:10:07,139]", "2022-03-12T19:10:07.139+0100"),
     ] {
         let logs = read(&wrapped);
-        assert_eq!((changes(&logs).as_str(), logs.entries.unreadable), ("my.topic-a-43: -1", 0), "{wrapped}");
+        assert_eq!(
+            (changes(&logs).as_str(), logs.entries.unreadable),
+            ("my.topic-a-43: -1", 0),
+            "{wrapped}"
+        );
         assert_eq!(logs.history.changes[0].at, at, "{wrapped}");
     }
 }
@@ -124,11 +136,16 @@ fn what_no_kafka_prints_is_counted_and_not_guessed() {
                 [2022-03-12 18:10:08,139] INFO Expanding ISR soon\n\
                 [2022-03-12 18:10:09,139] INFO something else\n";
     let logs = read(text);
-    assert_eq!((logs.entries.unreadable, logs.entries.first_unreadable), (2, Some((0, 1))));
+    assert_eq!(
+        (logs.entries.unreadable, logs.entries.first_unreadable),
+        (2, Some((0, 1)))
+    );
     let (found, code) = document::logs(&logs, None, &[]);
     assert_eq!(code, ExitCode::NothingRan);
     assert!(
-        found.text().contains("2 lines look like one about the ISR but cannot be read"),
+        found
+            .text()
+            .contains("2 lines look like one about the ISR but cannot be read"),
         "{}",
         found.text()
     );
@@ -142,17 +159,29 @@ fn a_refused_change_did_not_happen() {
     let shrink = line(10, "Shrinking ISR from 1,2,3 to 1");
     let logs = read(
         &(shrink.clone()
-            + &line(10, "Cached zkVersion [139] not equal to that in zookeeper, skip updating ISR")),
+            + &line(
+                10,
+                "Cached zkVersion [139] not equal to that in zookeeper, skip updating ISR",
+            )),
     );
     assert_eq!(
-        (changes(&logs).as_str(), logs.history.partitions[0].isr.as_deref()),
+        (
+            changes(&logs).as_str(),
+            logs.history.partitions[0].isr.as_deref()
+        ),
         ("", Some(&[1, 2, 3][..]))
     );
     // Again and again: the leader does not recover.
     let again = (0..5).map(|at| {
-        line(15 + 5 * at, "Cached zkVersion [139] not equal to that in zookeeper, skip updating ISR")
+        line(
+            15 + 5 * at,
+            "Cached zkVersion [139] not equal to that in zookeeper, skip updating ISR",
+        )
     });
-    assert_eq!(causes(&read(&(shrink + &again.collect::<String>()))), ["stale-leader:1"]);
+    assert_eq!(
+        causes(&read(&(shrink + &again.collect::<String>()))),
+        ["stale-leader:1"]
+    );
 }
 
 #[test]
@@ -169,8 +198,16 @@ fn a_follower_that_fails_for_all_leaders_is_one_cause() {
     let logs = read(&text);
     assert_eq!(causes(&logs), ["follower-or-network:2"]);
     let removals = logs.findings[0].removals.as_ref().unwrap();
-    assert_eq!((removals.partitions.len(), &removals.leaders), (6, &[1, 3].into()));
-    assert!(document::logs(&logs, None, &[]).0.json().contains("from the ISR of 6 partitions by brokers 1 and 3"));
+    assert_eq!(
+        (removals.partitions.len(), &removals.leaders),
+        (6, &[1, 3].into())
+    );
+    assert!(
+        document::logs(&logs, None, &[])
+            .0
+            .json()
+            .contains("from the ISR of 6 partitions by brokers 1 and 3")
+    );
 }
 
 #[test]
@@ -179,26 +216,47 @@ fn files_are_put_in_order_of_time_and_compressed_ones_opened() {
     let line = |second: u32, what: &str| {
         format!("[2018-07-10 04:38:{second:02},000] INFO [Partition t-3 broker=1] {what}\n")
     };
-    let (plain, packed) = (folder.path().join("server.log"), folder.path().join("server.log.1.gz"));
+    let (plain, packed) = (
+        folder.path().join("server.log"),
+        folder.path().join("server.log.1.gz"),
+    );
     std::fs::write(&plain, line(20, "Expanding ISR from 1 to 1,2")).unwrap();
     let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
-    std::io::Write::write_all(&mut encoder, line(10, "Shrinking ISR from 1,2 to 1").as_bytes()).unwrap();
+    std::io::Write::write_all(
+        &mut encoder,
+        line(10, "Shrinking ISR from 1,2 to 1").as_bytes(),
+    )
+    .unwrap();
     std::fs::write(&packed, encoder.finish().unwrap()).unwrap();
     let logs = Logs::read(&[plain, packed], Default::default()).unwrap();
     assert_eq!(changes(&logs), "t-3: -2 +2");
-    let missing = Logs::read(&[PathBuf::from("no/such.log")], Default::default()).err().unwrap().to_string();
-    assert!(missing.starts_with("failed to read no/such.log: "), "{missing}");
+    let missing = Logs::read(&[PathBuf::from("no/such.log")], Default::default())
+        .err()
+        .unwrap()
+        .to_string();
+    assert!(
+        missing.starts_with("failed to read no/such.log: "),
+        "{missing}"
+    );
 }
 
 mod any_input {
-    use super::read;
     use isrlab_reports::document;
     use proptest::prelude::*;
 
+    use super::read;
+
     /// Pieces of real lines in any order, and anything else.
     fn piece() -> impl Strategy<Value = String> {
-        let lines: Vec<String> = include_str!("../logs/lines.log").lines().map(str::to_owned).collect();
-        let cut = (prop::sample::select(lines), any::<prop::sample::Index>(), any::<prop::sample::Index>());
+        let lines: Vec<String> = include_str!("../logs/lines.log")
+            .lines()
+            .map(str::to_owned)
+            .collect();
+        let cut = (
+            prop::sample::select(lines),
+            any::<prop::sample::Index>(),
+            any::<prop::sample::Index>(),
+        );
         let cut = cut.prop_map(|(line, a, b)| {
             let (a, b) = (a.index(line.len() + 1), b.index(line.len() + 1));
             line[a.min(b)..a.max(b)].to_owned()
@@ -219,7 +277,10 @@ mod any_input {
 
 #[test]
 fn zstd_needs_its_feature_and_says_so() {
-    let logs = Logs::read(&[PathBuf::from("tests/logs/server.log.zst")], Default::default());
+    let logs = Logs::read(
+        &[PathBuf::from("tests/logs/server.log.zst")],
+        Default::default(),
+    );
     if cfg!(feature = "zstd") {
         assert_eq!(changes(&logs.unwrap()), "t-3: -2");
     } else {

@@ -1,26 +1,38 @@
 //! The bytes of a replay do not depend on threads, and stay whole when it is interrupted.
 
-use crate::common::{contents, control, plan, read_csv, run, sample, script, short_run, summary};
-use isrlab_runner::{Control, Progress};
-use isrlab_reports::{ExitCode};
-use isrlab_runner::{ClusterSimulator, RunStop};
-use isrlab_sim::cluster::RunSummary;
-use isrlab_sim::engine::SimTime;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
+
+use isrlab_runner::{ClusterSimulator, Control, ExitCode, Progress, RunStop};
+use isrlab_sim::cluster::RunSummary;
+use isrlab_sim::engine::SimTime;
+
+use crate::common::{contents, control, plan, read_csv, run, sample, script, short_run, summary};
 
 #[test]
 fn real_runs_give_the_same_bytes_on_any_number_of_threads() {
     let mut all = Vec::new();
     for threads in [1, 2, 7] {
         let folder = tempfile::tempdir().unwrap();
-        let plan = plan(&["pre-4485", "post-4485"], 5, threads, Some(folder.path().to_owned()));
+        let plan = plan(
+            &["pre-4485", "post-4485"],
+            5,
+            threads,
+            Some(folder.path().to_owned()),
+        );
         let report = run(&plan, &ClusterSimulator).unwrap();
-        assert_eq!((report.manifest.runs_finished, report.exit_code()), (10, ExitCode::Held));
+        assert_eq!(
+            (report.manifest.runs_finished, report.exit_code()),
+            (10, ExitCode::Held)
+        );
         all.push(contents(folder.path()));
     }
-    assert!(all[0].iter().any(|(name, bytes)| name == "timeline.csv" && bytes.len() > 100_000));
+    assert!(
+        all[0]
+            .iter()
+            .any(|(name, bytes)| name == "timeline.csv" && bytes.len() > 100_000)
+    );
     assert!(all[0] == all[1] && all[0] == all[2]);
 }
 
@@ -39,13 +51,24 @@ fn runs_that_finish_out_of_order_are_written_in_order() {
         RunStop::Finished(summary())
     });
     let folder = tempfile::tempdir().unwrap();
-    run(&plan(&["pre-4485"], 8, 3, Some(folder.path().to_owned())), &simulator).unwrap();
+    run(
+        &plan(&["pre-4485"], 8, 3, Some(folder.path().to_owned())),
+        &simulator,
+    )
+    .unwrap();
     let parallel = contents(folder.path());
     let folder = tempfile::tempdir().unwrap();
     finished.store(5, Ordering::Relaxed);
-    run(&plan(&["pre-4485"], 8, 1, Some(folder.path().to_owned())), &simulator).unwrap();
+    run(
+        &plan(&["pre-4485"], 8, 1, Some(folder.path().to_owned())),
+        &simulator,
+    )
+    .unwrap();
     assert!(parallel == contents(folder.path()));
-    assert_eq!(read_csv(&folder.path().join("timeline.csv")).len(), 1 + 8 * 3_000 * 3);
+    assert_eq!(
+        read_csv(&folder.path().join("timeline.csv")).len(),
+        1 + 8 * 3_000 * 3
+    );
 }
 
 #[test]
@@ -87,16 +110,32 @@ fn an_interrupted_replay_has_whole_rows_and_says_what_is_missing() {
                     break;
                 }
             }
-            RunStop::Interrupted(RunSummary { duration_ns: 2_000_000_000, ..summary() })
+            RunStop::Interrupted(RunSummary {
+                duration_ns: 2_000_000_000,
+                ..summary()
+            })
         });
         let folder = tempfile::tempdir().unwrap();
         let plan = plan(&["pre-4485"], 9, threads, Some(folder.path().to_owned()));
         let report = isrlab_reports::output::replay(&plan, &simulator, control(&stop)).unwrap();
         assert_eq!(report.exit_code(), ExitCode::Inconclusive);
-        assert_eq!((report.manifest.runs_finished, report.missing_total), (2, 7));
-        let missing: Vec<_> = report.missing.iter().map(|run| (run.seed, run.reached_ns)).collect();
-        assert_eq!((missing[0], missing[6]), ((3, Some(2_000_000_000)), (9, None)));
-        for (name, bytes) in contents(folder.path()).iter().filter(|(name, _)| name.ends_with(".csv")) {
+        assert_eq!(
+            (report.manifest.runs_finished, report.missing_total),
+            (2, 7)
+        );
+        let missing: Vec<_> = report
+            .missing
+            .iter()
+            .map(|run| (run.seed, run.reached_ns))
+            .collect();
+        assert_eq!(
+            (missing[0], missing[6]),
+            ((3, Some(2_000_000_000)), (9, None))
+        );
+        for (name, bytes) in contents(folder.path())
+            .iter()
+            .filter(|(name, _)| name.ends_with(".csv"))
+        {
             assert!(bytes.ends_with(b"\r\n"), "{name}");
             read_csv(&folder.path().join(name));
         }
@@ -118,22 +157,35 @@ fn few_rows_are_handed_over_while_the_run_goes_on() {
         std::thread::sleep(Duration::from_millis(1_100));
         assert!(keep_going(SimTime::from_secs(21)));
         sample(SimTime::from_secs(21), observer);
-        assert_eq!(read_csv(&path).len(), 3, "the rows are in the file before the run ends");
+        assert_eq!(
+            read_csv(&path).len(),
+            3,
+            "the rows are in the file before the run ends"
+        );
         RunStop::Finished(summary())
     });
-    run(&plan(&["pre-4485"], 1, 1, Some(folder.path().to_owned())), &simulator).unwrap();
+    run(
+        &plan(&["pre-4485"], 1, 1, Some(folder.path().to_owned())),
+        &simulator,
+    )
+    .unwrap();
 }
 
 #[test]
 fn progress_comes_to_the_whole() {
     let last = Mutex::new(Progress::default());
-    let control =
-        Control { stop: &AtomicBool::new(false), progress: &|progress| *last.lock().unwrap() = *progress };
+    let control = Control {
+        stop: &AtomicBool::new(false),
+        progress: &|progress| *last.lock().unwrap() = *progress,
+    };
     let plan = plan(&["pre-4485", "post-4485"], 2, 1, None);
     isrlab_reports::output::replay(&plan, &ClusterSimulator, control).unwrap();
     let last = *last.lock().unwrap();
     assert_eq!((last.runs, last.runs_done), (4, 4));
-    assert_eq!((last.virtual_ns, last.virtual_ns_done), (120_000_000_000, 120_000_000_000));
+    assert_eq!(
+        (last.virtual_ns, last.virtual_ns_done),
+        (120_000_000_000, 120_000_000_000)
+    );
 }
 
 #[test]

@@ -1,18 +1,19 @@
 //! A trace reports every event of a run, does not change the run, and matches the table of kinds.
 
-use isrlab_reports::ExitCode;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::AtomicBool;
+
 use isrlab_reports::trace::kinds::{FIELDS, KINDS, is_frame};
 use isrlab_reports::trace::{
     Filter, TraceFormat, TraceRequest, TraceSummary, Window, trace, trace_reference,
 };
+use isrlab_runner::ExitCode;
 use isrlab_scenarios::{Scenario, library};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{EVENT_KINDS, NoObserver, RunOptions, RunSummary};
 use isrlab_sim::engine::SimTime;
 use serde_json::Value;
 use snapbox::{assert_data_eq, file};
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::AtomicBool;
 
 fn scenario(name: &str) -> Scenario {
     Scenario::from_library(name).unwrap_or_else(|error| panic!("{error}"))
@@ -49,7 +50,10 @@ fn parse(text: &str) -> Vec<serde_json::Map<String, Value>> {
 
 fn untraced(request: &TraceRequest) -> RunSummary {
     let mut cluster = Simulation::new(&request.spec, request.seed).unwrap();
-    cluster.run(&RunOptions::default(), &mut NoObserver, &mut |_| true).unwrap().1
+    cluster
+        .run(&RunOptions::default(), &mut NoObserver, &mut |_| true)
+        .unwrap()
+        .1
 }
 
 /// Scenarios that together have every part of the simulator in them.
@@ -82,7 +86,10 @@ fn a_trace_has_every_event_of_the_run_and_changes_none() {
             *handled.entry(kind).or_default() += 1;
         }
         assert_eq!(traced.events, summary.events, "{name}: events counted");
-        assert!(!events.is_empty() && events.len() as u64 <= summary.events, "{name}: events");
+        assert!(
+            !events.is_empty() && events.len() as u64 <= summary.events,
+            "{name}: events"
+        );
         for (kind, count) in &summary.exercised.events {
             let shown = handled.get(kind).copied().unwrap_or(0);
             match *kind {
@@ -96,7 +103,10 @@ fn a_trace_has_every_event_of_the_run_and_changes_none() {
         }
         let of = |kind| handled.get(kind).copied().unwrap_or(0);
         assert_eq!(of("isr-expand"), summary.isr_expands, "{name}");
-        let frame = lines.iter().filter(|line| is_frame(line["kind"].as_str().unwrap())).count() as u64;
+        let frame = lines
+            .iter()
+            .filter(|line| is_frame(line["kind"].as_str().unwrap()))
+            .count() as u64;
         assert_eq!(frame + traced.lines, lines.len() as u64, "{name}: lines");
         assert_eq!(lines.last().unwrap()["run"], "complete");
     }
@@ -113,14 +123,19 @@ fn the_traces_of_the_library_have_every_kind_of_line() {
     let names: Vec<&str> = library().iter().map(|entry| entry.name).collect();
     // The long scenarios only repeat themselves later.
     let met = check_lines(&names, SimTime::from_secs(75));
-    let never: Vec<&str> = KINDS.iter().map(|kind| kind.name).filter(|name| !met.contains(*name)).collect();
+    let never: Vec<&str> = KINDS
+        .iter()
+        .map(|kind| kind.name)
+        .filter(|name| !met.contains(*name))
+        .collect();
     assert_eq!(never, [""; 0]);
 }
 
 /// Checks the fields and times of each line up to `until`, and returns the kinds of the lines.
 fn check_lines(names: &[&str], until: SimTime) -> BTreeSet<String> {
     let mut met = BTreeSet::new();
-    let unusual = Scenario::parse(UNUSUAL, "unusual.toml").unwrap_or_else(|error| panic!("{error}"));
+    let unusual =
+        Scenario::parse(UNUSUAL, "unusual.toml").unwrap_or_else(|error| panic!("{error}"));
     let scenarios = names.iter().copied().map(scenario).chain([unusual]);
     for scenario in scenarios {
         let origin = scenario.name().to_owned();
@@ -130,7 +145,10 @@ fn check_lines(names: &[&str], until: SimTime) -> BTreeSet<String> {
         let mut before = 0.0;
         for line in parse(&text) {
             let name = line["kind"].as_str().unwrap();
-            let kind = KINDS.iter().find(|kind| kind.name == name).expect("a known kind");
+            let kind = KINDS
+                .iter()
+                .find(|kind| kind.name == name)
+                .expect("a known kind");
             let mut fields: Vec<&str> = line.keys().map(String::as_str).collect();
             let mut wanted = ["time_ms", "event", "kind"].to_vec();
             wanted.extend(kind.fields);
@@ -197,15 +215,20 @@ fn a_window_equals_the_same_part_of_the_whole_run() {
         whole.window.until = SimTime::from_secs(25);
         let (_, all) = traced(&whole);
         let (from, until) = (SimTime::from_millis(19_990), SimTime::from_millis(20_055));
-        let part = TraceRequest { window: Window { from, until }, ..whole };
+        let part = TraceRequest {
+            window: Window { from, until },
+            ..whole
+        };
         let (_, some) = traced(&part);
         let wanted: Vec<_> = parse(&all)
             .into_iter()
             .filter(|line| !is_frame(line["kind"].as_str().unwrap()))
             .filter(|line| (19_990.0..=20_055.0).contains(&line["time_ms"].as_f64().unwrap()))
             .collect();
-        let got: Vec<_> =
-            parse(&some).into_iter().filter(|line| !is_frame(line["kind"].as_str().unwrap())).collect();
+        let got: Vec<_> = parse(&some)
+            .into_iter()
+            .filter(|line| !is_frame(line["kind"].as_str().unwrap()))
+            .collect();
         assert!(!wanted.is_empty(), "{name}: there is something to compare");
         assert_eq!(got, wanted, "{name}");
     }
@@ -216,29 +239,69 @@ fn a_window_equals_the_same_part_of_the_whole_run() {
 fn filters_keep_only_matching_lines() {
     let all = request(&scenario("kafka-4485-pauses"), TraceFormat::JsonLines);
     let kept = |partitions: &[&str], brokers: &[i32], kinds: &[&str]| {
-        let owned = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect::<Vec<String>>();
+        let owned = |texts: &[&str]| {
+            texts
+                .iter()
+                .map(|text| (*text).to_owned())
+                .collect::<Vec<String>>()
+        };
         let filter = Filter::new(&all.spec, &owned(partitions), brokers, &owned(kinds)).unwrap();
-        parse(&traced(&TraceRequest { filter, ..all.clone() }).1)
+        parse(
+            &traced(&TraceRequest {
+                filter,
+                ..all.clone()
+            })
+            .1,
+        )
     };
     let whole = kept(&[], &[], &[]);
     let judged = kept(&[], &[], &["isr-judged"]);
-    let wanted: Vec<_> = whole.iter().filter(|line| line["kind"] == "isr-judged").collect();
-    assert_eq!(judged[1..judged.len() - 1].iter().collect::<Vec<_>>(), wanted);
+    let wanted: Vec<_> = whole
+        .iter()
+        .filter(|line| line["kind"] == "isr-judged")
+        .collect();
+    assert_eq!(
+        judged[1..judged.len() - 1].iter().collect::<Vec<_>>(),
+        wanted
+    );
     let of_3 = kept(&[], &[3], &["isr-judged", "fault-starts", "isr-shrink"]);
-    assert!(of_3.iter().filter(|line| line["kind"] == "isr-judged").all(|line| line["follower"] == 3));
-    assert_eq!(of_3.iter().filter(|line| line["kind"] == "fault-starts").count(), 14);
+    assert!(
+        of_3.iter()
+            .filter(|line| line["kind"] == "isr-judged")
+            .all(|line| line["follower"] == 3)
+    );
+    assert_eq!(
+        of_3.iter()
+            .filter(|line| line["kind"] == "fault-starts")
+            .count(),
+        14
+    );
     let shrinks = |lines: &[serde_json::Map<String, Value>]| {
-        lines.iter().filter(|line| line["kind"] == "isr-shrink").count()
+        lines
+            .iter()
+            .filter(|line| line["kind"] == "isr-shrink")
+            .count()
     };
-    assert_eq!((shrinks(&whole), shrinks(&of_3)), (12, 6), "brokers 2 and 3 are removed in turn");
+    assert_eq!(
+        (shrinks(&whole), shrinks(&of_3)),
+        (12, 6),
+        "brokers 2 and 3 are removed in turn"
+    );
     let of_partition = kept(&["orders-0"], &[], &[]);
-    assert!(!of_partition.iter().any(|line| line["kind"] == "isr-check"), "a check belongs to no partition");
+    assert!(
+        !of_partition.iter().any(|line| line["kind"] == "isr-check"),
+        "a check belongs to no partition"
+    );
     assert!(of_partition.len() < whole.len());
 }
 
 #[test]
 fn traces_are_the_same_bytes_every_time() {
-    for format in [TraceFormat::Text, TraceFormat::JsonLines, TraceFormat::Chrome] {
+    for format in [
+        TraceFormat::Text,
+        TraceFormat::JsonLines,
+        TraceFormat::Chrome,
+    ] {
         let request = request(&scenario("timestamps-failover"), format);
         let (first, second) = (traced(&request).1, traced(&request).1);
         assert!(!first.is_empty() && first == second, "{format:?}");
@@ -249,9 +312,15 @@ fn traces_are_the_same_bytes_every_time() {
 fn the_limit_counts_omitted_lines() {
     let all = request(&scenario("kafka-4485-stall"), TraceFormat::JsonLines);
     let (whole, _) = traced(&all);
-    let cut = TraceRequest { limit: Some(7), ..all };
+    let cut = TraceRequest {
+        limit: Some(7),
+        ..all
+    };
     let (some, text) = traced(&cut);
-    assert_eq!((some.lines, some.lines + some.omitted_lines), (7, whole.lines));
+    assert_eq!(
+        (some.lines, some.lines + some.omitted_lines),
+        (7, whole.lines)
+    );
     assert_eq!(some.exit_code(), ExitCode::Inconclusive);
     let lines = parse(&text);
     assert_eq!(lines.len(), 9);
@@ -265,5 +334,9 @@ fn the_limit_counts_omitted_lines() {
 fn documentation_follows_the_table() {
     let wanted = trace_reference();
     assert_data_eq!(&wanted, file!["../../../docs/reference/trace.md"].raw());
-    assert!(FIELDS.iter().all(|field| wanted.contains(&format!("| `{}` |", field.name))));
+    assert!(
+        FIELDS
+            .iter()
+            .all(|field| wanted.contains(&format!("| `{}` |", field.name)))
+    );
 }

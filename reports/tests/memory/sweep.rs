@@ -1,12 +1,13 @@
 //! The memory of a sweep does not grow with the number of its runs.
 
-use crate::common::{sweeps, script, summary};
-use crate::{EXCLUSIVE, allocator};
-use isrlab_reports::folder::{FolderKind, Seeds};
-use isrlab_runner::{default_plots};
-use isrlab_runner::{Plan, RunStop};
-use isrlab_scenarios::Scenario;
 use std::sync::atomic::AtomicBool;
+
+use isrlab_runner::folder::{FolderKind, Seeds};
+use isrlab_runner::{Plan, RunStop, default_plots};
+use isrlab_scenarios::Scenario;
+
+use crate::common::{script, summary, sweeps};
+use crate::{EXCLUSIVE, allocator};
 
 /// The peak of additional memory, in bytes, for one cell with this many runs.
 fn peak(seeds: u64) -> usize {
@@ -15,7 +16,10 @@ fn peak(seeds: u64) -> usize {
     let plan = Plan {
         kind: FolderKind::Sweep,
         profiles: scenario.variants()[..1].to_vec(),
-        seeds: Seeds { first: 1, count: seeds },
+        seeds: Seeds {
+            first: 1,
+            count: seeds,
+        },
         threads: 2,
         out: Some(lab.path().join("s")),
         plots: default_plots(),
@@ -39,5 +43,8 @@ fn ten_times_the_runs_take_the_same_memory() {
     let _lock = EXCLUSIVE.lock();
     // The Parquet writer holds a row group of 16,384 rows; from there on nothing may grow.
     let (few, many) = (peak(20_000), peak(200_000));
-    assert!(many < few + few / 4, "{few} bytes for 20,000 runs, {many} for 200,000");
+    assert!(
+        many < few + few / 4,
+        "{few} bytes for 20,000 runs, {many} for 200,000"
+    );
 }

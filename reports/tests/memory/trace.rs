@@ -1,10 +1,12 @@
 //! The memory of a trace in text, in JSON Lines and for viewers does not grow with its window.
 
-use crate::{EXCLUSIVE, allocator};
+use std::sync::atomic::AtomicBool;
+
 use isrlab_reports::trace::{Filter, TraceFormat, TraceRequest, Window, trace};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::SimTime;
-use std::sync::atomic::AtomicBool;
+
+use crate::{EXCLUSIVE, allocator};
 
 /// The lines of a window of the same run, and the most bytes beyond those at the start.
 fn peak(scenario: &Scenario, format: TraceFormat, from_s: u64) -> (u64, usize) {
@@ -14,7 +16,10 @@ fn peak(scenario: &Scenario, format: TraceFormat, from_s: u64) -> (u64, usize) {
         scenario: scenario.name().to_owned(),
         spec,
         seed: scenario.seed(),
-        window: Window { from: SimTime::from_secs(from_s), until },
+        window: Window {
+            from: SimTime::from_secs(from_s),
+            until,
+        },
         filter: Filter::default(),
         limit: Some(u64::MAX),
         format,
@@ -29,10 +34,17 @@ fn peak(scenario: &Scenario, format: TraceFormat, from_s: u64) -> (u64, usize) {
 fn a_window_ten_times_as_long_takes_no_more() {
     let _lock = EXCLUSIVE.lock();
     let scenario = Scenario::from_library("kafka-4485-stall").unwrap();
-    for format in [TraceFormat::Text, TraceFormat::JsonLines, TraceFormat::Chrome] {
+    for format in [
+        TraceFormat::Text,
+        TraceFormat::JsonLines,
+        TraceFormat::Chrome,
+    ] {
         let (few_lines, short) = peak(&scenario, format, 63);
         let (many_lines, long) = peak(&scenario, format, 0);
-        assert!(many_lines > 9 * few_lines, "{format:?}: {few_lines} and {many_lines} lines");
+        assert!(
+            many_lines > 9 * few_lines,
+            "{format:?}: {few_lines} and {many_lines} lines"
+        );
         assert!(
             long < short + 16 * 1024,
             "{format:?}: {short} bytes for the short window, {long} for the long"

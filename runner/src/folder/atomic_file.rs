@@ -1,11 +1,17 @@
 //! Writes a file atomically.
 
-use super::temporary_file;
-use crate::ReportError;
-use std::fs::{self, File};
-use std::io::{self, BufWriter, Write};
+use std::fs::{
+    File, {self},
+};
+use std::io::{
+    BufWriter, Write, {self},
+};
 use std::path::{Path, PathBuf};
+
 use tempfile::NamedTempFile;
+
+use super::temporary_file;
+use crate::RunError;
 
 /// A temporary file that gets its name in [`commit`](Self::commit). Pipes and devices such as `/dev/null` are written
 /// to directly.
@@ -23,37 +29,50 @@ enum Target {
 
 impl AtomicFile {
     /// Links are followed; the folder must exist.
-    pub fn create(path: &Path) -> Result<Self, ReportError> {
-        let failed = |source| ReportError::io("write", path, source);
+    pub fn create(path: &Path) -> Result<Self, RunError> {
+        let failed = |source| RunError::io("write", path, source);
         if path.is_dir() {
             return Err(failed(io::Error::from(io::ErrorKind::IsADirectory)));
         }
         if fs::metadata(path).is_ok_and(|metadata| !metadata.is_file()) {
             let file = File::options().write(true).open(path).map_err(failed)?;
-            return Ok(AtomicFile { path: path.to_owned(), file: Target::Direct(BufWriter::new(file)) });
+            return Ok(AtomicFile {
+                path: path.to_owned(),
+                file: Target::Direct(BufWriter::new(file)),
+            });
         }
         let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
-        let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        let file = temporary_file(folder).map_err(|source| ReportError::io("write", &path, source))?;
-        Ok(AtomicFile { file: Target::Temporary(BufWriter::new(file)), path })
+        let folder = path
+            .parent()
+            .filter(|folder| !folder.as_os_str().is_empty())
+            .unwrap_or(Path::new("."));
+        let file = temporary_file(folder).map_err(|source| RunError::io("write", &path, source))?;
+        Ok(AtomicFile {
+            file: Target::Temporary(BufWriter::new(file)),
+            path,
+        })
     }
 
     /// Gives the file its name; an earlier file of that name is replaced.
-    pub fn commit(self) -> Result<(), ReportError> {
-        let failed = |source| ReportError::io("write", &self.path, source);
+    pub fn commit(self) -> Result<(), RunError> {
+        let failed = |source| RunError::io("write", &self.path, source);
         match self.file {
             Target::Direct(mut file) => file.flush().map_err(failed),
             Target::Temporary(file) => {
-                let file = file.into_inner().map_err(|error| failed(error.into_error()))?;
-                file.persist(&self.path).map_err(|error| failed(error.error))?;
+                let file = file
+                    .into_inner()
+                    .map_err(|error| failed(error.into_error()))?;
+                file.persist(&self.path)
+                    .map_err(|error| failed(error.error))?;
                 Ok(())
             }
         }
     }
 
-    pub fn write(path: &Path, content: &[u8]) -> Result<(), ReportError> {
+    pub fn write(path: &Path, content: &[u8]) -> Result<(), RunError> {
         let mut file = AtomicFile::create(path)?;
-        file.write_all(content).map_err(|source| ReportError::io("write", path, source))?;
+        file.write_all(content)
+            .map_err(|source| RunError::io("write", path, source))?;
         file.commit()
     }
 }

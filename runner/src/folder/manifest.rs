@@ -1,16 +1,16 @@
 //! `manifest.json`: the files of a folder and the command that reproduces them. It has no date,
 //! host name or wall time, so the same run gives the same bytes.
 
-use super::{Folder, Replace, read_member};
-use crate::ExitCode;
-use crate::VERSION;
-use crate::ReportError;
-use isrlab_scenarios::InputFile;
-use serde::{Deserialize, Deserializer, Serialize};
-use sha2::{Digest, Sha256};
 use std::fmt;
 use std::path::Path;
 use std::str::FromStr;
+
+use isrlab_scenarios::InputFile;
+use serde::{Deserialize, Deserializer, Serialize};
+use sha2::{Digest, Sha256};
+
+use super::{Folder, Replace, read_member};
+use crate::{ExitCode, RunError, VERSION};
 
 pub const MANIFEST: &str = "manifest.json";
 
@@ -68,7 +68,10 @@ pub struct FileEntry {
 impl FileEntry {
     /// A file that is not written yet.
     pub fn planned(file: &str) -> Self {
-        FileEntry { file: file.to_owned(), ..FileEntry::default() }
+        FileEntry {
+            file: file.to_owned(),
+            ..FileEntry::default()
+        }
     }
 }
 
@@ -116,13 +119,19 @@ impl fmt::Display for Shard {
 }
 
 impl FromStr for Shard {
-    type Err = ReportError;
+    type Err = RunError;
 
-    fn from_str(text: &str) -> Result<Self, ReportError> {
-        let numbers = text.split_once('/').map(|(index, count)| (index.trim().parse(), count.trim().parse()));
+    fn from_str(text: &str) -> Result<Self, RunError> {
+        let numbers = text
+            .split_once('/')
+            .map(|(index, count)| (index.trim().parse(), count.trim().parse()));
         match numbers {
-            Some((Ok(index), Ok(count))) if (1..=count).contains(&index) => Ok(Shard { index, count }),
-            _ => Err(ReportError::refused("expected K/N with 1 ≤ K ≤ N, such as 1/4 for the first of four shards")),
+            Some((Ok(index), Ok(count))) if (1..=count).contains(&index) => {
+                Ok(Shard { index, count })
+            }
+            _ => Err(RunError::refused(
+                "expected K/N with 1 ≤ K ≤ N, such as 1/4 for the first of four shards",
+            )),
         }
     }
 }
@@ -203,28 +212,38 @@ impl Manifest {
         matches!(self.state, RunState::Complete | RunState::Violated)
     }
 
-    pub fn write(&self, folder: &Folder) -> Result<(), ReportError> {
+    pub fn write(&self, folder: &Folder) -> Result<(), RunError> {
         write_json(folder, self)
     }
 
     /// The manifest in a folder; `None` if isrlab wrote none.
-    pub fn find(folder: &Path) -> Result<Option<Self>, ReportError> {
-        let Some(text) = read_member(&folder.join(MANIFEST))? else { return Ok(None) };
+    pub fn find(folder: &Path) -> Result<Option<Self>, RunError> {
+        let Some(text) = read_member(&folder.join(MANIFEST))? else {
+            return Ok(None);
+        };
         let manifest = serde_json::from_slice::<Manifest>(&text).ok();
         Ok(manifest.filter(|manifest| manifest.made_by == MADE_BY))
     }
 
     /// The manifest of a sweep.
-    pub fn of_sweep(folder: &Path) -> Result<Self, ReportError> {
+    pub fn of_sweep(folder: &Path) -> Result<Self, RunError> {
         let none = |reason: &str| {
-            ReportError::refused(format!("{} holds no sweep to continue: {reason}", folder.display()))
+            RunError::refused(format!(
+                "{} holds no sweep to continue: {reason}",
+                folder.display()
+            ))
         };
         match read_member(&folder.join(MANIFEST))? {
             None => Err(none(&format!("it has no {MANIFEST}"))),
             Some(text) => match serde_json::from_slice::<Manifest>(&text) {
                 Err(error) => Err(none(&format!("its {MANIFEST} cannot be read: {error}"))),
-                Ok(manifest) if manifest.made_by != MADE_BY || manifest.kind != FolderKind::Sweep => {
-                    Err(none(&format!("its {MANIFEST} is that of a {}", manifest.kind.name())))
+                Ok(manifest)
+                    if manifest.made_by != MADE_BY || manifest.kind != FolderKind::Sweep =>
+                {
+                    Err(none(&format!(
+                        "its {MANIFEST} is that of a {}",
+                        manifest.kind.name()
+                    )))
                 }
                 Ok(manifest) => Ok(manifest),
             },
@@ -238,10 +257,10 @@ impl Manifest {
         kind: FolderKind,
         scenario: &str,
         replace: Replace,
-    ) -> Result<(), ReportError> {
+    ) -> Result<(), RunError> {
         let path = path.display();
         if self.kind == FolderKind::Sweep && !self.is_finished() && replace != Replace::Unfinished {
-            return Err(ReportError::refused(format!(
+            return Err(RunError::refused(format!(
                 "{path} holds an unfinished sweep; nothing was changed: finish it with isrlab sweep --resume {path}, \
                  start again with isrlab sweep … --restart, or choose another folder with --out"
             )));
@@ -250,9 +269,17 @@ impl Manifest {
         if is_same || replace != Replace::Same {
             return Ok(());
         }
-        let force = if kind == FolderKind::Check { "" } else { ", or replace it with --force" };
-        let of = if self.scenario.is_empty() { String::new() } else { format!(" of {}", self.scenario) };
-        Err(ReportError::refused(format!(
+        let force = if kind == FolderKind::Check {
+            ""
+        } else {
+            ", or replace it with --force"
+        };
+        let of = if self.scenario.is_empty() {
+            String::new()
+        } else {
+            format!(" of {}", self.scenario)
+        };
+        Err(RunError::refused(format!(
             "{path} holds a {}{of}; nothing was changed: choose another folder with --out{force}",
             self.kind.name()
         )))
@@ -266,11 +293,14 @@ pub(crate) fn digest(bytes: &[u8]) -> String {
 
 impl From<&Input> for InputFile {
     fn from(input: &Input) -> Self {
-        InputFile { name: input.file.clone(), text: input.text.as_str().into() }
+        InputFile {
+            name: input.file.clone(),
+            text: input.text.as_str().into(),
+        }
     }
 }
 
-fn write_json(folder: &Folder, manifest: &impl Serialize) -> Result<(), ReportError> {
+fn write_json(folder: &Folder, manifest: &impl Serialize) -> Result<(), RunError> {
     let mut text = serde_json::to_string_pretty(manifest).expect("a manifest is plain data");
     text.push('\n');
     folder.write(MANIFEST, text.as_bytes()).map(drop)
@@ -298,7 +328,7 @@ pub fn write_results(
     command: &str,
     exit_code: u8,
     files: Vec<(String, Vec<u8>)>,
-) -> Result<(), ReportError> {
+) -> Result<(), RunError> {
     let mut manifest = CheckManifest {
         made_by: MADE_BY.to_owned(),
         version: VERSION.to_owned(),
@@ -307,11 +337,16 @@ pub fn write_results(
         check: check.to_owned(),
         command: command.to_owned(),
         exit_code,
-        files: files.iter().map(|(name, _)| FileEntry::planned(name)).collect(),
+        files: files
+            .iter()
+            .map(|(name, _)| FileEntry::planned(name))
+            .collect(),
     };
     // The manifest comes first, so that the folder is recognised as isrlab's from then on.
     write_json(folder, &manifest)?;
-    let written = files.iter().map(|(name, content)| folder.write(name, content));
+    let written = files
+        .iter()
+        .map(|(name, content)| folder.write(name, content));
     manifest.files = written.collect::<Result<_, _>>()?;
     manifest.state = match exit_code {
         code if code == ExitCode::Held as u8 => RunState::Complete,

@@ -1,24 +1,29 @@
 //! The folder of a replay, sweep or check: its lock, its manifest and its files.
 //!
-//! Functions that touch the disk fail with [`ReportError::Io`].
+//! Functions that touch the disk fail with [`RunError::Io`].
 
+mod atomic_file;
 mod manifest;
 mod read;
-mod atomic_file;
 
+use std::fs::{
+    File, TryLockError, {self},
+};
+use std::io::{
+    ErrorKind, Write, {self},
+};
+use std::path::{Component, Path, PathBuf};
+
+pub use atomic_file::AtomicFile;
 pub(crate) use manifest::digest;
 pub use manifest::{
-    CheckManifest, FileEntry, FolderKind, Input, MADE_BY, MANIFEST, Manifest, RunState, Seeds, Shard,
-    Skipped, VariedKey, write_results,
+    CheckManifest, FileEntry, FolderKind, Input, MADE_BY, MANIFEST, Manifest, RunState, Seeds,
+    Shard, Skipped, VariedKey, write_results,
 };
 pub use read::{Source, check_files};
-pub use atomic_file::AtomicFile;
-
-use crate::ReportError;
 use sha2::{Digest, Sha256};
-use std::fs::{self, File, TryLockError};
-use std::io::{self, ErrorKind, Write};
-use std::path::{Component, Path, PathBuf};
+
+use crate::RunError;
 
 /// The page that `isrlab replay` and `isrlab report` write.
 pub const REPORT_FILE: &str = "report.html";
@@ -61,10 +66,10 @@ impl Folder {
         kind: FolderKind,
         scenario: &str,
         replace: Replace,
-    ) -> Result<Self, ReportError> {
+    ) -> Result<Self, RunError> {
         match fs::metadata(path) {
             Ok(metadata) if !metadata.is_dir() => {
-                return Err(ReportError::refused(format!(
+                return Err(RunError::refused(format!(
                     "{} is a file, not a folder; choose a folder for the results with --out",
                     path.display()
                 )));
@@ -72,17 +77,18 @@ impl Folder {
             Ok(_) => {}
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 fs::create_dir_all(path)
-                    .map_err(|source| ReportError::results("create folder", path, source))?;
+                    .map_err(|source| RunError::results("create folder", path, source))?;
             }
-            Err(source) => return Err(ReportError::io("access", path, source)),
+            Err(source) => return Err(RunError::io("access", path, source)),
         }
         let mut folder = Folder::open(path)?;
-        let mut entries = fs::read_dir(path).map_err(|source| ReportError::io("list", path, source))?;
+        let mut entries =
+            fs::read_dir(path).map_err(|source| RunError::io("list", path, source))?;
         if entries.next().is_none() {
             return Ok(folder);
         }
         let Some(earlier) = Manifest::find(path)? else {
-            return Err(ReportError::refused(format!(
+            return Err(RunError::refused(format!(
                 "folder {} is not empty and was not written by isrlab (it has no {MANIFEST} by isrlab); nothing was \
                  changed: empty it, or choose another folder with --out",
                 path.display()
@@ -94,7 +100,11 @@ impl Folder {
             folder.remove_tree(DATASET)?;
         }
         // The manifest goes last: until then the folder is recognised as isrlab's.
-        let listed = earlier.files.iter().map(|entry| entry.file.as_str()).filter(|file| is_plain_name(file));
+        let listed = earlier
+            .files
+            .iter()
+            .map(|entry| entry.file.as_str())
+            .filter(|file| is_plain_name(file));
         for name in listed.chain([REPORT_FILE, MANIFEST]) {
             folder.remove(name)?;
         }
@@ -104,16 +114,20 @@ impl Folder {
     }
 
     /// Locks a folder and changes nothing in it.
-    pub fn open(path: &Path) -> Result<Self, ReportError> {
+    pub fn open(path: &Path) -> Result<Self, RunError> {
         // Not every system locks folders. That is no reason not to write to one.
         let lock = File::open(path).ok();
         if let Some(Err(TryLockError::WouldBlock)) = lock.as_ref().map(File::try_lock) {
-            return Err(ReportError::refused(format!(
+            return Err(RunError::refused(format!(
                 "another process is writing to {}; wait for it, or choose another folder with --out",
                 path.display()
             )));
         }
-        Ok(Folder { path: path.to_owned(), replaced: false, _lock: lock })
+        Ok(Folder {
+            path: path.to_owned(),
+            replaced: false,
+            _lock: lock,
+        })
     }
 
     pub fn path(&self) -> &Path {
@@ -125,30 +139,34 @@ impl Folder {
     }
 
     /// Removes a file, if it exists.
-    pub fn remove(&self, name: &str) -> Result<(), ReportError> {
+    pub fn remove(&self, name: &str) -> Result<(), RunError> {
         let file = self.file(name);
         // A read-only file system would also refuse to remove a missing file.
         if fs::symlink_metadata(&file).is_err_and(|error| error.kind() == ErrorKind::NotFound) {
             return Ok(());
         }
-        fs::remove_file(&file).map_err(|source| ReportError::io("remove", &file, source))
+        fs::remove_file(&file).map_err(|source| RunError::io("remove", &file, source))
     }
 
     /// Removes a folder with its content, if it exists. Links are not followed.
-    pub fn remove_tree(&self, name: &str) -> Result<(), ReportError> {
+    pub fn remove_tree(&self, name: &str) -> Result<(), RunError> {
         let tree = self.file(name);
         match fs::remove_dir_all(&tree) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-            removed => removed.map_err(|source| ReportError::io("remove", &tree, source)),
+            removed => removed.map_err(|source| RunError::io("remove", &tree, source)),
         }
     }
 
     /// Removes the temporary files of a process that was killed.
-    pub fn remove_temporary_files(&self) -> Result<(), ReportError> {
+    pub fn remove_temporary_files(&self) -> Result<(), RunError> {
         let entries =
-            fs::read_dir(&self.path).map_err(|source| ReportError::io("list", &self.path, source))?;
+            fs::read_dir(&self.path).map_err(|source| RunError::io("list", &self.path, source))?;
         for entry in entries.flatten() {
-            if let Some(name) = entry.file_name().to_str().filter(|name| name.starts_with(TEMPORARY)) {
+            if let Some(name) = entry
+                .file_name()
+                .to_str()
+                .filter(|name| name.starts_with(TEMPORARY))
+            {
                 self.remove(name)?;
             }
         }
@@ -156,7 +174,7 @@ impl Folder {
     }
 
     /// Creates a file to append to. A link of that name is replaced, not followed.
-    pub fn create(&self, name: &str) -> Result<File, ReportError> {
+    pub fn create(&self, name: &str) -> Result<File, RunError> {
         self.remove(name)?;
         let file = self.file(name);
         File::options()
@@ -164,11 +182,11 @@ impl Folder {
             .write(true)
             .create_new(true)
             .open(&file)
-            .map_err(|source| ReportError::results("create", &file, source))
+            .map_err(|source| RunError::results("create", &file, source))
     }
 
     /// Writes a file atomically.
-    pub fn write(&self, name: &str, content: &[u8]) -> Result<FileEntry, ReportError> {
+    pub fn write(&self, name: &str, content: &[u8]) -> Result<FileEntry, RunError> {
         self.write_by(name, |file| file.write_all(content))
     }
 
@@ -177,15 +195,19 @@ impl Folder {
         &self,
         name: &str,
         write: impl FnOnce(&mut Hashed<&mut File>) -> io::Result<()>,
-    ) -> Result<FileEntry, ReportError> {
+    ) -> Result<FileEntry, RunError> {
         let path = self.file(name);
-        let failed = |source| ReportError::results("write", &path, source);
+        let failed = |source| RunError::results("write", &path, source);
         let mut file = temporary_file(&self.path).map_err(failed)?;
         let mut hashed = Hashed::new(file.as_file_mut());
         write(&mut hashed).map_err(failed)?;
         let sha256 = hashed.digest();
         file.persist(&path).map_err(|error| failed(error.error))?;
-        Ok(FileEntry { file: name.to_owned(), rows: None, sha256: Some(sha256) })
+        Ok(FileEntry {
+            file: name.to_owned(),
+            rows: None,
+            sha256: Some(sha256),
+        })
     }
 }
 
@@ -196,26 +218,34 @@ const JSON_BYTES_MAX: u64 = 256 * 1024 * 1024;
 ///
 /// # Errors
 /// If it is not a regular file: a pipe would block, and a link may lead anywhere.
-pub fn open_member(path: &Path) -> Result<Option<File>, ReportError> {
+pub fn open_member(path: &Path) -> Result<Option<File>, RunError> {
     match fs::symlink_metadata(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(source) => Err(ReportError::io("access", path, source)),
-        Ok(metadata) if !metadata.is_file() => {
-            Err(ReportError::input(path, None, "is not a regular file, and isrlab writes no others"))
-        }
-        Ok(_) => File::open(path).map(Some).map_err(|source| ReportError::io("open", path, source)),
+        Err(source) => Err(RunError::io("access", path, source)),
+        Ok(metadata) if !metadata.is_file() => Err(RunError::input(
+            path,
+            None,
+            "is not a regular file, and isrlab writes no others",
+        )),
+        Ok(_) => File::open(path)
+            .map(Some)
+            .map_err(|source| RunError::io("open", path, source)),
     }
 }
 
 /// The content of a small file in a result folder; `None` if it does not exist.
-fn read_member(path: &Path) -> Result<Option<Vec<u8>>, ReportError> {
-    let Some(file) = open_member(path)? else { return Ok(None) };
+fn read_member(path: &Path) -> Result<Option<Vec<u8>>, RunError> {
+    let Some(file) = open_member(path)? else {
+        return Ok(None);
+    };
     let size = file.metadata().map_or(0, |metadata| metadata.len());
     if size > JSON_BYTES_MAX {
         let problem = format!("has {size} bytes; at most {JSON_BYTES_MAX} are read");
-        return Err(ReportError::input(path, None, problem));
+        return Err(RunError::input(path, None, problem));
     }
-    fs::read(path).map(Some).map_err(|source| ReportError::io("read", path, source))
+    fs::read(path)
+        .map(Some)
+        .map_err(|source| RunError::io("read", path, source))
 }
 
 /// A writer that computes the SHA-256 digest of all bytes that pass through it.
@@ -227,7 +257,10 @@ pub struct Hashed<W> {
 
 impl<W: Write> Hashed<W> {
     pub fn new(inner: W) -> Self {
-        Hashed { inner, hash: Sha256::new() }
+        Hashed {
+            inner,
+            hash: Sha256::new(),
+        }
     }
 
     pub fn inner(&mut self) -> &mut W {
@@ -253,7 +286,10 @@ impl<W: Write> Write for Hashed<W> {
 
 /// A file to rename when it is complete.
 fn temporary_file(folder: &Path) -> io::Result<tempfile::NamedTempFile> {
-    tempfile::Builder::new().prefix(TEMPORARY).permissions(plain_file_permissions()).tempfile_in(folder)
+    tempfile::Builder::new()
+        .prefix(TEMPORARY)
+        .permissions(plain_file_permissions())
+        .tempfile_in(folder)
 }
 
 /// The permissions of a file created by an ordinary program, before the umask. A temporary file
@@ -266,7 +302,9 @@ fn plain_file_permissions() -> fs::Permissions {
 
 #[cfg(not(unix))]
 fn plain_file_permissions() -> fs::Permissions {
-    fs::metadata(std::env::temp_dir()).expect("the folder for temporary files exists").permissions()
+    fs::metadata(std::env::temp_dir())
+        .expect("the folder for temporary files exists")
+        .permissions()
 }
 
 /// Whether a name from a manifest is that of a file in the folder itself. A manifest is only text
@@ -293,7 +331,10 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let first = Folder::open(folder.path()).unwrap();
         let second = Folder::open(folder.path()).unwrap_err().to_string();
-        assert!(second.starts_with("another process is writing to "), "{second}");
+        assert!(
+            second.starts_with("another process is writing to "),
+            "{second}"
+        );
         drop(first);
         // A process that another test starts may hold a copy of the lock for a moment.
         while Folder::open(folder.path()).is_err() {
@@ -304,12 +345,19 @@ mod tests {
     #[cfg(unix)]
     #[test]
     fn links_in_the_folder_are_replaced() {
-        let (lab, precious) = (tempfile::tempdir().unwrap(), tempfile::NamedTempFile::new().unwrap());
+        let (lab, precious) = (
+            tempfile::tempdir().unwrap(),
+            tempfile::NamedTempFile::new().unwrap(),
+        );
         let folder = Folder::open(lab.path()).unwrap();
         for name in ["timeline.csv", REPORT_FILE] {
             std::os::unix::fs::symlink(precious.path(), folder.file(name)).unwrap();
         }
-        folder.create("timeline.csv").unwrap().write_all(b"rows").unwrap();
+        folder
+            .create("timeline.csv")
+            .unwrap()
+            .write_all(b"rows")
+            .unwrap();
         folder.write(REPORT_FILE, b"page").unwrap();
         assert_eq!(fs::read(precious.path()).unwrap(), b"");
     }

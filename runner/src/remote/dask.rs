@@ -1,16 +1,20 @@
 //! Sweeps on Dask. Dask has only a Python client, so `dask_client.py` runs as a child process.
 
-use super::{Coordinator, Sweep, isolated_command, this_program};
-use crate::shards::{self, Workers};
-use crate::{ReportError, SweepResult};
-use serde::Deserialize;
-use serde_json::json;
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Duration;
+
+use serde::Deserialize;
+use serde_json::json;
+
+use super::{Coordinator, Sweep, isolated_command, this_program};
+use crate::shards::{
+    Workers, {self},
+};
+use crate::{RunError, SweepResult};
 
 /// A line that the client prints.
 #[derive(Deserialize)]
@@ -36,21 +40,35 @@ pub struct Options {
 ///
 /// # Errors
 /// If Dask cannot be reached, the sweep is interrupted, or its tasks keep failing.
-pub fn sweep(coordinator: Coordinator<'_>, options: &Options, sweep: Sweep<'_>) -> Result<SweepResult, ReportError> {
+pub fn sweep(
+    coordinator: Coordinator<'_>,
+    options: &Options,
+    sweep: Sweep<'_>,
+) -> Result<SweepResult, RunError> {
     let control = coordinator.runner.control;
     let mut client = Client::start(options)?;
     // A client that is still connecting does not read its input.
-    let count = client.next_count(control.stop).inspect_err(|_| drop(client.child.kill()))?;
+    let count = client
+        .next_count(control.stop)
+        .inspect_err(|_| drop(client.child.kill()))?;
     sweep.run(coordinator.runner, |sweep| {
-        if let Some(round) = sweep.next_round(Workers { count, short_shards: true }, options.dataset)? {
+        if let Some(round) = sweep.next_round(
+            Workers {
+                count,
+                short_shards: true,
+            },
+            options.dataset,
+        )? {
             let before = shards::runs_done(sweep.path())?;
             let mut done = before;
             client.send(&round.folder);
             for _ in 0..round.shards {
-                done += client.next_count(control.stop).map_err(|error| match error {
-                    ReportError::Refused(_) => error,
-                    _ => shards::unfinished(&sweep.plan, &error.to_string()),
-                })?;
+                done += client
+                    .next_count(control.stop)
+                    .map_err(|error| match error {
+                        RunError::Refused(_) => error,
+                        _ => shards::unfinished(&sweep.plan, &error.to_string()),
+                    })?;
                 (control.progress)(&shards::progress(&sweep.plan, before, done));
             }
         }
@@ -67,19 +85,21 @@ struct Client {
 }
 
 impl Client {
-    fn start(options: &Options) -> Result<Self, ReportError> {
+    fn start(options: &Options) -> Result<Self, RunError> {
         let program = this_program()?;
         let python = python(&program);
         let settings = json!({ "scheduler": options.scheduler, "tasks": options.tasks, "program": program.to_string_lossy() });
         let mut command = isolated_command(&python);
         command.args(["-c", include_str!("dask_client.py"), &settings.to_string()]);
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().map_err(|error| {
-            ReportError::refused(format!(
+            RunError::refused(format!(
                 "--on dask: cannot start {}: {error}; set ISRLAB_PYTHON to a Python that has Dask",
                 python.display()
             ))
         })?;
-        let lines = BufReader::new(child.stdout.take().expect("it is piped")).lines().map_while(Result::ok);
+        let lines = BufReader::new(child.stdout.take().expect("it is piped"))
+            .lines()
+            .map_while(Result::ok);
         let (sender, messages) = channel();
         std::thread::spawn(move || {
             lines
@@ -91,18 +111,23 @@ impl Client {
 
     fn send(&mut self, round: &Path) {
         // If the client has ended, `next_count` reports it.
-        let _ =
-            writeln!(self.child.stdin.as_mut().expect("it is piped"), "{}", json!(round.to_string_lossy()));
+        let _ = writeln!(
+            self.child.stdin.as_mut().expect("it is piped"),
+            "{}",
+            json!(round.to_string_lossy())
+        );
     }
 
-    fn next_count(&self, stop: &AtomicBool) -> Result<usize, ReportError> {
-        let failed = |reason: &str| Err(ReportError::Incomplete(reason.to_owned()));
+    fn next_count(&self, stop: &AtomicBool) -> Result<usize, RunError> {
+        let failed = |reason: &str| Err(RunError::Incomplete(reason.to_owned()));
         while !stop.load(Ordering::Relaxed) {
             match self.messages.recv_timeout(Duration::from_millis(100)) {
                 Ok(Message::Count(count)) => return Ok(count),
-                Ok(Message::Refused(reason)) => return Err(ReportError::refused(reason)),
+                Ok(Message::Refused(reason)) => return Err(RunError::refused(reason)),
                 Ok(Message::Failed(reason)) => return failed(&reason),
-                Err(RecvTimeoutError::Disconnected) => return failed("the Dask client ended unexpectedly"),
+                Err(RecvTimeoutError::Disconnected) => {
+                    return failed("the Dask client ended unexpectedly");
+                }
                 Err(RecvTimeoutError::Timeout) => {}
             }
         }
@@ -119,7 +144,14 @@ impl Drop for Client {
 
 /// Prefers the Python of the environment in which this program is installed.
 fn python(program: &Path) -> PathBuf {
-    let name = if cfg!(windows) { "python.exe" } else { "python3" };
+    let name = if cfg!(windows) {
+        "python.exe"
+    } else {
+        "python3"
+    };
     let sibling = Some(program.with_file_name(name)).filter(|python| python.exists());
-    std::env::var_os("ISRLAB_PYTHON").map(PathBuf::from).or(sibling).unwrap_or_else(|| name.into())
+    std::env::var_os("ISRLAB_PYTHON")
+        .map(PathBuf::from)
+        .or(sibling)
+        .unwrap_or_else(|| name.into())
 }

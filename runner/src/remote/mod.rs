@@ -3,10 +3,11 @@
 pub mod dask;
 pub mod slurm;
 
+use std::path::{Path, PathBuf};
+
 use crate::folder::DATASET;
 use crate::shards::{Sharded, Worker};
-use crate::{ExitCode, Plan, ReportError, SweepResult, SweepRunner};
-use std::path::{Path, PathBuf};
+use crate::{ExitCode, Plan, RunError, SweepResult, SweepRunner};
 
 /// A worker writes this file into its round if another attempt would fail in the same way.
 const REFUSAL: &str = "refusal.txt";
@@ -16,7 +17,10 @@ const REFUSAL: &str = "refusal.txt";
 pub enum Sweep<'a> {
     New(&'a Plan),
     /// `threads` is the number of threads for the merge.
-    Resumed { folder: &'a Path, threads: usize },
+    Resumed {
+        folder: &'a Path,
+        threads: usize,
+    },
 }
 
 impl Sweep<'_> {
@@ -24,13 +28,12 @@ impl Sweep<'_> {
     fn run<'r>(
         self,
         runner: SweepRunner<'r>,
-        run: impl FnOnce(Sharded<'r>) -> Result<SweepResult, ReportError>,
-    ) -> Result<SweepResult, ReportError> {
+        run: impl FnOnce(Sharded<'r>) -> Result<SweepResult, RunError>,
+    ) -> Result<SweepResult, RunError> {
         match self {
             Sweep::New(plan) => run(Sharded::start(runner, plan.clone())?),
-            Sweep::Resumed { folder, threads } => {
-                Sharded::open(runner, folder, threads)?.map_or_else(|| runner.resume(folder, threads), run)
-            }
+            Sweep::Resumed { folder, threads } => Sharded::open(runner, folder, threads)?
+                .map_or_else(|| runner.resume(folder, threads), run),
         }
     }
 }
@@ -43,17 +46,20 @@ pub struct Coordinator<'a> {
 }
 
 impl Coordinator<'_> {
-    fn merge(&self, sweep: Sharded<'_>, dataset: bool) -> Result<SweepResult, ReportError> {
+    fn merge(&self, sweep: Sharded<'_>, dataset: bool) -> Result<SweepResult, RunError> {
         if dataset {
             sweep.publish_dataset()?;
-            (self.log)(&format!("{} is ready; the tables follow", sweep.path().join(DATASET).display()));
+            (self.log)(&format!(
+                "{} is ready; the tables follow",
+                sweep.path().join(DATASET).display()
+            ));
         }
         sweep.merge()
     }
 }
 
 /// The body of `isrlab worker`. It fails like [`Worker::work`].
-pub fn work(worker: Worker<'_>, round: &Path) -> Result<(), ReportError> {
+pub fn work(worker: Worker<'_>, round: &Path) -> Result<(), RunError> {
     worker.work(round).inspect_err(|error| {
         if error.exit_code() == ExitCode::BadInput {
             // Without the file, the shard is tried a few more times.
@@ -62,12 +68,13 @@ pub fn work(worker: Worker<'_>, round: &Path) -> Result<(), ReportError> {
     })
 }
 
-fn check_refusal(round: &Path) -> Result<(), ReportError> {
-    std::fs::read_to_string(round.join(REFUSAL)).map_or(Ok(()), |reason| Err(ReportError::refused(reason)))
+fn check_refusal(round: &Path) -> Result<(), RunError> {
+    std::fs::read_to_string(round.join(REFUSAL))
+        .map_or(Ok(()), |reason| Err(RunError::refused(reason)))
 }
 
-fn this_program() -> Result<PathBuf, ReportError> {
-    std::env::current_exe().map_err(|source| ReportError::io("find", Path::new("isrlab"), source))
+fn this_program() -> Result<PathBuf, RunError> {
+    std::env::current_exe().map_err(|source| RunError::io("find", Path::new("isrlab"), source))
 }
 
 /// A command in its own process group. It does not get the terminal's Ctrl-C, so this process can stop it cleanly.

@@ -1,22 +1,32 @@
 //! Merges the folders of `sweep --shard`. The result has the same bytes as a sweep without shards.
 
+use std::path::{Path, PathBuf};
+
 use super::{SweepResult, finish, write_first_manifest};
-use crate::ReportError;
+use crate::RunError;
 use crate::folder::{Folder, FolderKind, MANIFEST, Manifest, Replace, Shard, check_files};
 use crate::journal::Journal;
 use crate::output::SweepReporter;
 use crate::plan::Plan;
-use std::path::{Path, PathBuf};
 
 /// Merges the folders of all shards, in any order, into `out`.
 ///
 /// # Errors
 /// If a shard is missing, repeated, unfinished, changed or from another sweep.
-pub fn merge(folders: &[PathBuf], out: &Path, reporter: &dyn SweepReporter) -> Result<SweepResult, ReportError> {
-    let shards = folders.iter().map(|folder| Ok((Manifest::of_sweep(folder)?, folder.as_path())));
-    let mut shards: Vec<(Manifest, &Path)> = shards.collect::<Result<_, ReportError>>()?;
+pub fn merge(
+    folders: &[PathBuf],
+    out: &Path,
+    reporter: &dyn SweepReporter,
+) -> Result<SweepResult, RunError> {
+    let shards = folders
+        .iter()
+        .map(|folder| Ok((Manifest::of_sweep(folder)?, folder.as_path())));
+    let mut shards: Vec<(Manifest, &Path)> = shards.collect::<Result<_, RunError>>()?;
     let canonical = |folder: &Path| folder.canonicalize().unwrap_or_else(|_| folder.to_owned());
-    if let Some(folder) = folders.iter().find(|folder| canonical(folder) == canonical(out)) {
+    if let Some(folder) = folders
+        .iter()
+        .find(|folder| canonical(folder) == canonical(out))
+    {
         return Err(refuse(format!(
             "{} is one of the shards and would be overwritten; nothing was changed: choose another folder with --out",
             folder.display()
@@ -24,7 +34,9 @@ pub fn merge(folders: &[PathBuf], out: &Path, reporter: &dyn SweepReporter) -> R
     }
     check(&shards)?;
     shards.sort_by_key(|(manifest, _)| manifest.shard.index);
-    let (first, first_folder) = shards.first().ok_or_else(|| refuse("no folder is given".to_owned()))?;
+    let (first, first_folder) = shards
+        .first()
+        .ok_or_else(|| refuse("no folder is given".to_owned()))?;
     Plan::check_version(first, first_folder)?;
     let mut plan = Plan::from_manifest(first, first_folder, 1)?;
     plan.shard = Shard::default();
@@ -35,26 +47,30 @@ pub fn merge(folders: &[PathBuf], out: &Path, reporter: &dyn SweepReporter) -> R
     write_first_manifest(&plan, &folder, reporter)?;
     let paths: Vec<&Path> = shards.iter().map(|(_, path)| *path).collect();
     let files = reporter.merge(&plan, &paths, &folder);
-    files.and_then(|files| finish(&plan, &folder, reporter, plan.runs(), files)).inspect_err(|_| {
-        // Half a merge is useless and must not stand in the way of the next one. If this fails, the
-        // first error is still the one to report.
-        let _ = Manifest::find(out).map(|manifest| {
-            manifest
-                .iter()
-                .flat_map(|manifest| &manifest.files)
-                .for_each(|entry| drop(folder.remove(&entry.file)));
-        });
-        let _ = folder.remove(MANIFEST);
-    })
+    files
+        .and_then(|files| finish(&plan, &folder, reporter, plan.runs(), files))
+        .inspect_err(|_| {
+            // Half a merge is useless and must not stand in the way of the next one. If this fails, the
+            // first error is still the one to report.
+            let _ = Manifest::find(out).map(|manifest| {
+                manifest
+                    .iter()
+                    .flat_map(|manifest| &manifest.files)
+                    .for_each(|entry| drop(folder.remove(&entry.file)));
+            });
+            let _ = folder.remove(MANIFEST);
+        })
 }
 
-fn refuse(reason: String) -> ReportError {
-    ReportError::refused(format!("the folders cannot be merged: {reason}"))
+fn refuse(reason: String) -> RunError {
+    RunError::refused(format!("the folders cannot be merged: {reason}"))
 }
 
 /// Makes sure that the shards belong to one sweep and are complete.
-fn check(shards: &[(Manifest, &Path)]) -> Result<(), ReportError> {
-    let Some((first, first_folder)) = shards.first() else { return Ok(()) };
+fn check(shards: &[(Manifest, &Path)]) -> Result<(), RunError> {
+    let Some((first, first_folder)) = shards.first() else {
+        return Ok(());
+    };
     for (manifest, folder) in shards {
         if !manifest.is_finished() {
             return Err(refuse(format!(
@@ -68,12 +84,16 @@ fn check(shards: &[(Manifest, &Path)]) -> Result<(), ReportError> {
             ("version", manifest.version != first.version),
             (
                 "scenario",
-                manifest.scenario_text != first.scenario_text || manifest.scenario != first.scenario,
+                manifest.scenario_text != first.scenario_text
+                    || manifest.scenario != first.scenario,
             ),
             ("recorded file", manifest.inputs != first.inputs),
             ("command", manifest.command != first.command),
             ("--strict", manifest.strict != first.strict),
-            ("number of shards", manifest.shard.count != first.shard.count),
+            (
+                "number of shards",
+                manifest.shard.count != first.shard.count,
+            ),
         ];
         if let Some((what, _)) = differs.iter().find(|(_, differs)| *differs) {
             return Err(refuse(format!(
@@ -84,14 +104,23 @@ fn check(shards: &[(Manifest, &Path)]) -> Result<(), ReportError> {
         }
     }
     let count = first.shard.count;
-    let with_index = |index: usize| shards.iter().filter(move |(manifest, _)| manifest.shard.index == index);
+    let with_index = |index: usize| {
+        shards
+            .iter()
+            .filter(move |(manifest, _)| manifest.shard.index == index)
+    };
     let missing: Vec<String> = (1..=count)
         .filter(|index| with_index(*index).count() == 0)
         .map(|index| format!("{index}/{count}"))
         .collect();
     if let Some(index) = (1..=count).find(|index| with_index(*index).count() > 1) {
-        let folders: Vec<String> = with_index(index).map(|(_, folder)| folder.display().to_string()).collect();
-        return Err(refuse(format!("shard {index}/{count} is given twice: {}", folders.join(" and "))));
+        let folders: Vec<String> = with_index(index)
+            .map(|(_, folder)| folder.display().to_string())
+            .collect();
+        return Err(refuse(format!(
+            "shard {index}/{count} is given twice: {}",
+            folders.join(" and ")
+        )));
     }
     match missing.as_slice() {
         [] => Ok(()),
@@ -99,4 +128,3 @@ fn check(shards: &[(Manifest, &Path)]) -> Result<(), ReportError> {
         several => Err(refuse(format!("shards {} are missing", several.join(", ")))),
     }
 }
-

@@ -3,20 +3,23 @@
 mod merge;
 pub mod shards;
 
-pub use merge::merge;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::ReportError;
+use isrlab_sim::Simulation;
+pub use merge::merge;
+use rayon::prelude::*;
+use shards::Sharded;
+
+use crate::RunError;
 use crate::drive::{Control, Driver, RunQueue, thread_pool};
-use crate::folder::{FileEntry, Folder, FolderKind, Manifest, REPORT_FILE, RunState, SHARDS, check_files};
+use crate::folder::{
+    FileEntry, Folder, FolderKind, Manifest, REPORT_FILE, RunState, SHARDS, check_files,
+};
 use crate::journal::{JOURNAL, Journal};
 use crate::output::{Output, SweepReporter, SweepWriter};
 use crate::plan::Plan;
 use crate::simulate::Simulator;
-use isrlab_sim::Simulation;
-use rayon::prelude::*;
-use shards::Sharded;
-use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Starts and resumes sweeps.
 #[derive(Clone, Copy)]
@@ -43,7 +46,7 @@ impl SweepRunner<'_> {
     /// # Errors
     /// If a cell is invalid, the folder cannot be claimed, or a file cannot be written. Finished runs
     /// stay in the journal for [`resume`](Self::resume).
-    pub fn start(&self, plan: &Plan) -> Result<SweepResult, ReportError> {
+    pub fn start(&self, plan: &Plan) -> Result<SweepResult, RunError> {
         let (folder, notes) = claim_folder(plan, self.control.stop)?;
         let journal = Journal::create(&folder, &plan.journal_header())?;
         let queue = RunQueue::new(create_files(plan, &folder, self.reporter)?, 0..plan.runs());
@@ -54,13 +57,18 @@ impl SweepRunner<'_> {
     ///
     /// # Errors
     /// If the folder holds no sweep of this version, or its journal or inputs were changed.
-    pub fn resume(&self, path: &Path, threads: usize) -> Result<SweepResult, ReportError> {
+    pub fn resume(&self, path: &Path, threads: usize) -> Result<SweepResult, RunError> {
         let (folder, manifest, plan) = open(path, threads)?;
         if manifest.is_finished() {
             check_files(path, &manifest.files)?;
             remove_journals(&folder)?;
             let notes = vec!["note: nothing was missing".to_owned()];
-            return Ok(SweepResult { folder: path.to_owned(), manifest, notes, replaced: false });
+            return Ok(SweepResult {
+                folder: path.to_owned(),
+                manifest,
+                notes,
+                replaced: false,
+            });
         }
         if folder.file(SHARDS).exists() {
             let sharded = Sharded::new(*self, plan, folder)?;
@@ -69,7 +77,11 @@ impl SweepRunner<'_> {
         }
         let queue = RunQueue::new(create_files(&plan, &folder, self.reporter)?, 0..plan.runs());
         let (journal, queue) = read_journal(&plan, &folder, queue)?;
-        let note = format!("note: {} of {} runs were already finished", queue.runs_finished(), plan.runs());
+        let note = format!(
+            "note: {} of {} runs were already finished",
+            queue.runs_finished(),
+            plan.runs()
+        );
         self.run(&plan, &folder, &journal, queue, vec![note])
     }
 
@@ -80,9 +92,20 @@ impl SweepRunner<'_> {
         journal: &Journal,
         queue: RunQueue<Box<dyn SweepWriter + '_>>,
         notes: Vec<String>,
-    ) -> Result<SweepResult, ReportError> {
-        let SweepRunner { simulator, reporter, control } = *self;
-        let queue = Driver { plan, simulator, control, journal: Some(journal), observe: None }.run(queue)?;
+    ) -> Result<SweepResult, RunError> {
+        let SweepRunner {
+            simulator,
+            reporter,
+            control,
+        } = *self;
+        let queue = Driver {
+            plan,
+            simulator,
+            control,
+            journal: Some(journal),
+            observe: None,
+        }
+        .run(queue)?;
         let runs_finished = queue.runs_finished();
         let result = finish(plan, folder, reporter, runs_finished, queue.output.close()?)?;
         Ok(SweepResult { notes, ..result })
@@ -90,14 +113,17 @@ impl SweepRunner<'_> {
 }
 
 /// Checks a new sweep and claims its folder. Also returns notes for the user.
-fn claim_folder(plan: &Plan, stop: &AtomicBool) -> Result<(Folder, Vec<String>), ReportError> {
+fn claim_folder(plan: &Plan, stop: &AtomicBool) -> Result<(Folder, Vec<String>), RunError> {
     let out = plan.out.as_deref().expect("a sweep has a folder");
     let notes = thread_pool(plan)?.install(|| check(plan, stop))?;
-    Ok((Folder::claim(out, FolderKind::Sweep, plan.scenario.name(), plan.replace)?, notes))
+    Ok((
+        Folder::claim(out, FolderKind::Sweep, plan.scenario.name(), plan.replace)?,
+        notes,
+    ))
 }
 
 /// Locks the folder of a sweep, and makes sure that this program can continue it.
-fn open(path: &Path, threads: usize) -> Result<(Folder, Manifest, Plan), ReportError> {
+fn open(path: &Path, threads: usize) -> Result<(Folder, Manifest, Plan), RunError> {
     Manifest::of_sweep(path)?;
     let folder = Folder::open(path)?;
     // Another process may have finished it before the folder was free.
@@ -116,7 +142,7 @@ fn read_journal<O: Output>(
     plan: &Plan,
     folder: &Folder,
     mut queue: RunQueue<O>,
-) -> Result<(Journal, RunQueue<O>), ReportError> {
+) -> Result<(Journal, RunQueue<O>), RunError> {
     let journal = Journal::resume(folder, &plan.journal_header(), |record| {
         let is_new = record.belongs_to(plan.runs()) && !queue.is_finished(record.run);
         if is_new {
@@ -127,36 +153,50 @@ fn read_journal<O: Output>(
     Ok((journal, queue.into_result()?))
 }
 
-fn remove_journals(folder: &Folder) -> Result<(), ReportError> {
+fn remove_journals(folder: &Folder) -> Result<(), RunError> {
     // NFS cannot remove a folder with an open file, such as the log of the merge job. The result is complete anyway.
     let _ = folder.remove_tree(SHARDS);
     folder.remove(JOURNAL)
 }
 
 /// Checks every cell before the first run. Returns notes about keys that make no difference.
-fn check(plan: &Plan, stop: &AtomicBool) -> Result<Vec<String>, ReportError> {
+fn check(plan: &Plan, stop: &AtomicBool) -> Result<Vec<String>, RunError> {
     plan.check()?;
     // Every shard checks the whole grid, so that all of them are refused.
-    (0..plan.cells_in_all()).into_par_iter().try_for_each(|number| {
-        if stop.load(Ordering::Relaxed) {
-            return Err(ReportError::Interrupted);
-        }
-        let cell = plan.prepare(number)?;
-        match Simulation::new(&cell.spec, plan.seeds.first) {
-            Ok(_) => Ok(()),
-            Err(error) => Err(plan.cannot_run(number, &error.to_string())),
-        }
-    })?;
-    Ok((0..plan.axes.len()).filter_map(|axis| ineffective_axis(plan, axis)).collect())
+    (0..plan.cells_in_all())
+        .into_par_iter()
+        .try_for_each(|number| {
+            if stop.load(Ordering::Relaxed) {
+                return Err(RunError::Interrupted);
+            }
+            let cell = plan.prepare(number)?;
+            match Simulation::new(&cell.spec, plan.seeds.first) {
+                Ok(_) => Ok(()),
+                Err(error) => Err(plan.cannot_run(number, &error.to_string())),
+            }
+        })?;
+    Ok((0..plan.axes.len())
+        .filter_map(|axis| ineffective_axis(plan, axis))
+        .collect())
 }
 
 /// A note if the values of a key make no difference, with the other keys at their first values.
 fn ineffective_axis(plan: &Plan, axis: usize) -> Option<String> {
     let values = plan.axes[axis].values().len();
-    let stride: usize = plan.axes[axis + 1..].iter().map(|axis| axis.values().len()).product();
-    let spec = |value: usize| Some(plan.prepare(value * stride * plan.profiles.len()).ok()?.spec);
+    let stride: usize = plan.axes[axis + 1..]
+        .iter()
+        .map(|axis| axis.values().len())
+        .product();
+    let spec = |value: usize| {
+        Some(
+            plan.prepare(value * stride * plan.profiles.len())
+                .ok()?
+                .spec,
+        )
+    };
     let first = spec(0)?;
-    let is_ineffective = values > 1 && (1..values).all(|value| spec(value).as_ref() == Some(&first));
+    let is_ineffective =
+        values > 1 && (1..values).all(|value| spec(value).as_ref() == Some(&first));
     is_ineffective.then(|| {
         format!(
             "note: {} makes no difference: all its values give the same cluster under {}. A more specific setting, such \
@@ -168,19 +208,24 @@ fn ineffective_axis(plan: &Plan, axis: usize) -> Option<String> {
 }
 
 /// Writes the first manifest, which marks the folder as isrlab's.
-fn write_first_manifest(plan: &Plan, folder: &Folder, reporter: &dyn SweepReporter) -> Result<(), ReportError> {
+fn write_first_manifest(
+    plan: &Plan,
+    folder: &Folder,
+    reporter: &dyn SweepReporter,
+) -> Result<(), RunError> {
     // The page would describe an earlier state.
     folder.remove(REPORT_FILE)?;
     let names = reporter.file_names(plan);
     let names = names.iter().map(String::as_str).chain([JOURNAL]);
-    plan.manifest(names.map(FileEntry::planned).collect()).write(folder)
+    plan.manifest(names.map(FileEntry::planned).collect())
+        .write(folder)
 }
 
 fn create_files<'a>(
     plan: &'a Plan,
     folder: &Folder,
     reporter: &dyn SweepReporter,
-) -> Result<Box<dyn SweepWriter + 'a>, ReportError> {
+) -> Result<Box<dyn SweepWriter + 'a>, RunError> {
     write_first_manifest(plan, folder, reporter)?;
     reporter.writer(plan, folder)
 }
@@ -192,8 +237,12 @@ fn finish(
     reporter: &dyn SweepReporter,
     runs_finished: usize,
     files: Vec<FileEntry>,
-) -> Result<SweepResult, ReportError> {
-    let mut manifest = Manifest { runs_finished, state: RunState::Interrupted, ..plan.manifest(files) };
+) -> Result<SweepResult, RunError> {
+    let mut manifest = Manifest {
+        runs_finished,
+        state: RunState::Interrupted,
+        ..plan.manifest(files)
+    };
     if runs_finished == manifest.runs {
         thread_pool(plan)?.install(|| reporter.finish(plan, folder, &mut manifest))?;
         // The journal is the only record of the finished runs until the manifest is written.
@@ -203,5 +252,10 @@ fn finish(
         manifest.files.push(FileEntry::planned(JOURNAL));
         manifest.write(folder)?;
     }
-    Ok(SweepResult { folder: folder.path().to_owned(), manifest, notes: Vec::new(), replaced: folder.replaced })
+    Ok(SweepResult {
+        folder: folder.path().to_owned(),
+        manifest,
+        notes: Vec::new(),
+        replaced: folder.replaced,
+    })
 }

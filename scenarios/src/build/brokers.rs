@@ -14,25 +14,41 @@ pub(super) fn build(file: &ScenarioFile, root: &Location) -> Result<Vec<BrokerSp
     let mut brokers = BTreeMap::new();
     for (table, at) in root.zip("broker", &file.brokers) {
         let id = table.id;
-        if let Some(count) = file.broker_count.filter(|count| !(1..=*count).contains(&id)) {
-            return at.refuse("id", format!("is {id}"), format!("an id from 1 to {count}, because brokers = {count}"));
+        if let Some(count) = file
+            .broker_count
+            .filter(|count| !(1..=*count).contains(&id))
+        {
+            return at.refuse(
+                "id",
+                format!("is {id}"),
+                format!("an id from 1 to {count}, because brokers = {count}"),
+            );
         }
         if brokers.insert(id, broker(table, at)?).is_some() {
-            return at.refuse("id", format!("is {id}, like that of another broker"), "a unique id");
+            return at.refuse(
+                "id",
+                format!("is {id}, like that of another broker"),
+                "a unique id",
+            );
         }
     }
     for id in 1..=file.broker_count.unwrap_or(0) {
         brokers.entry(id).or_insert_with(|| BrokerSpec::new(id));
     }
     if brokers.is_empty() {
-        let accepted = "the number of brokers, such as brokers = 3, or a [[broker]] table for each of them";
+        let accepted =
+            "the number of brokers, such as brokers = 3, or a [[broker]] table for each of them";
         return root.refuse("brokers", "is missing", accepted);
     }
     Ok(brokers.into_values().collect())
 }
 
 fn broker(table: &Broker, at: &Location) -> Result<BrokerSpec, Problem> {
-    check_order(table.fetches.as_deref().unwrap_or_default(), PartialOrd::lt, at.entry("fetches"))?;
+    check_order(
+        table.fetches.as_deref().unwrap_or_default(),
+        PartialOrd::lt,
+        at.entry("fetches"),
+    )?;
     let mut spec = BrokerSpec {
         isr_check_first: table.isr_check_first.map(Duration::time),
         fetch_arrivals: table.fetches.as_deref().map(Duration::times),

@@ -2,7 +2,9 @@
 
 use std::collections::HashSet;
 
-use isrlab_sim::cluster::spec::{self, ConsumerSpec, ProducerSpec};
+use isrlab_sim::cluster::spec::{
+    ConsumerSpec, ProducerSpec, {self},
+};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::client::ProducerSettings;
 use isrlab_sim::protocol::profile::ClientProfile;
@@ -11,7 +13,10 @@ use isrlab_sim::protocol::{Acks, Profile};
 use super::{Blueprint, Recordings, claim_name, clock, or_millis, set};
 use crate::diagnostic::Problem;
 use crate::document::Location;
-use crate::file::{ArrivalKind, Arrivals, ClientVersion, Duration, INT_MAX, PRODUCERS_MAX, Partitioner, Producer, Rate};
+use crate::file::{
+    ArrivalKind, Arrivals, ClientVersion, Duration, INT_MAX, PRODUCERS_MAX, Partitioner, Producer,
+    Rate,
+};
 
 /// Maximum number of connections from producers to brokers. Each producer has one to each broker.
 const CONNECTIONS_MAX: usize = 1_000_000;
@@ -19,24 +24,40 @@ const CONNECTIONS_MAX: usize = 1_000_000;
 /// Returns the name of the producer, or the names of its clones.
 pub(super) fn producer_names(table: &Producer) -> Vec<String> {
     match table.count {
-        Some(count) => (0..count).map(|clone| format!("{}-{clone}", table.name)).collect(),
+        Some(count) => (0..count)
+            .map(|clone| format!("{}-{clone}", table.name))
+            .collect(),
         None => vec![table.name.clone()],
     }
 }
 
 /// Returns the producers and clones in the order of the file, without their client settings.
-pub(super) fn producers(blueprint: &Blueprint, recordings: &mut Recordings) -> Result<Vec<ProducerSpec>, Problem> {
+pub(super) fn producers(
+    blueprint: &Blueprint,
+    recordings: &mut Recordings,
+) -> Result<Vec<ProducerSpec>, Problem> {
     let (mut producers, mut names) = (Vec::new(), HashSet::new());
     for (table, at) in blueprint.root.zip("producer", &blueprint.file.producers) {
         if producers.len() + table.count.unwrap_or(1) > PRODUCERS_MAX {
-            return at.refuse("count", "makes too many producers", format!("at most {PRODUCERS_MAX} producers in all"));
+            return at.refuse(
+                "count",
+                "makes too many producers",
+                format!("at most {PRODUCERS_MAX} producers in all"),
+            );
         }
         if table.count.is_some() {
             names.insert(table.name.clone());
         }
         let own_names = producer_names(table);
-        if let Some(name) = own_names.iter().find(|name| !names.insert(name.to_string())) {
-            return at.refuse("name", format!("makes a second producer \"{name}\""), "a unique name");
+        if let Some(name) = own_names
+            .iter()
+            .find(|name| !names.insert(name.to_string()))
+        {
+            return at.refuse(
+                "name",
+                format!("makes a second producer \"{name}\""),
+                "a unique name",
+            );
         }
         let template = producer(blueprint, table, at, recordings)?;
         let partitions = blueprint.topics[template.topic].partitions.len();
@@ -46,13 +67,22 @@ pub(super) fn producers(blueprint: &Blueprint, recordings: &mut Recordings) -> R
                 Some(Partitioner::ByClone) => spec::Partitioner::Partition(clone % partitions),
                 Some(Partitioner::RoundRobin) | None => spec::Partitioner::RoundRobin,
             };
-            ProducerSpec { name, partitioner, ..template.clone() }
+            ProducerSpec {
+                name,
+                partitioner,
+                ..template.clone()
+            }
         }));
     }
     let (count, brokers) = (producers.len(), blueprint.brokers.len());
     if count * brokers > CONNECTIONS_MAX {
-        let message = format!("{count} producers and {brokers} brokers make {} connections", count * brokers);
-        return blueprint.root.refuse("producer", message, format!("at most {CONNECTIONS_MAX}"));
+        let message = format!(
+            "{count} producers and {brokers} brokers make {} connections",
+            count * brokers
+        );
+        return blueprint
+            .root
+            .refuse("producer", message, format!("at most {CONNECTIONS_MAX}"));
     }
     for (table, at) in blueprint.root.zip("consumer", &blueprint.file.consumers) {
         claim_name(&mut names, &table.name, "client", at)?;
@@ -72,46 +102,92 @@ fn producer(
     }
     if table.partition == Some(Partitioner::ByClone) && table.count.is_none() {
         let message = "is \"by-clone\", but there is no `count` of clones";
-        return at.refuse("partition", message, "the number of a partition, or \"round-robin\"");
+        return at.refuse(
+            "partition",
+            message,
+            "the number of a partition, or \"round-robin\"",
+        );
     }
-    at.require_one_of(["arrivals", "rate"], "rate = \"100/s\", or a table `arrivals`")?;
+    at.require_one_of(
+        ["arrivals", "rate"],
+        "rate = \"100/s\", or a table `arrivals`",
+    )?;
     let arrivals = match &table.arrivals {
         Some(table) => arrivals(table, at.entry("arrivals"), recordings)?,
         None => {
             let interval = table.rate.map(Rate::interval).unwrap_or_default();
-            spec::Arrivals::Constant { first: Default::default(), interval, until: None }
+            spec::Arrivals::Constant {
+                first: Default::default(),
+                interval,
+                until: None,
+            }
         }
     };
     let mut spec = ProducerSpec::new(&table.name, topic, arrivals);
-    set(&mut spec.records_per_arrival, table.records_per_request.or(table.records));
+    set(
+        &mut spec.records_per_arrival,
+        table.records_per_request.or(table.records),
+    );
     set(&mut spec.record_bytes, table.record_bytes);
-    set(&mut spec.timestamps.unit, table.timestamp_unit.map(|named| named.0));
+    set(
+        &mut spec.timestamps.unit,
+        table.timestamp_unit.map(|named| named.0),
+    );
     set(&mut spec.timestamps.spacing, table.record_spacing);
-    set(&mut spec.timestamps.compression, table.compression_type.map(|named| named.0));
+    set(
+        &mut spec.timestamps.compression,
+        table.compression_type.map(|named| named.0),
+    );
     spec.timestamps.clock = clock(table.clock_offset, table.clock_drift_ppm);
     if let Some(mut records) = table.records_per_request {
         if let spec::Arrivals::Recorded { arrivals } = &spec.arrivals {
-            records = arrivals.iter().filter_map(|arrival| arrival.records).fold(records, u32::max);
+            records = arrivals
+                .iter()
+                .filter_map(|arrival| arrival.records)
+                .fold(records, u32::max);
         }
         let bytes = i64::from(records) * i64::from(spec.record_bytes);
         if bytes > INT_MAX {
             let message = format!("makes requests of {bytes} bytes");
-            return at.refuse("records.per.request", message, format!("at most {INT_MAX} bytes"));
+            return at.refuse(
+                "records.per.request",
+                message,
+                format!("at most {INT_MAX} bytes"),
+            );
         }
     }
     Ok(spec)
 }
 
-fn arrivals(table: &Arrivals, at: &Location, recordings: &mut Recordings) -> Result<spec::Arrivals, Problem> {
+fn arrivals(
+    table: &Arrivals,
+    at: &Location,
+    recordings: &mut Recordings,
+) -> Result<spec::Arrivals, Problem> {
     let gap = |key| {
         at.require_one_of([key, "rate"], &format!("`{key}` or `rate`"))?;
-        Ok::<_, Problem>(table.rate.map_or(or_millis(table.interval.or(table.mean), 0), Rate::interval))
+        Ok::<_, Problem>(
+            table
+                .rate
+                .map_or(or_millis(table.interval.or(table.mean), 0), Rate::interval),
+        )
     };
-    let (first, start) = (table.first.unwrap_or_default(), table.start.unwrap_or_default().time());
+    let (first, start) = (
+        table.first.unwrap_or_default(),
+        table.start.unwrap_or_default().time(),
+    );
     let until = table.until.map(Duration::time);
     Ok(match table.kind.unwrap_or_default() {
-        ArrivalKind::Constant => spec::Arrivals::Constant { first: first.time(), interval: gap("interval")?, until },
-        ArrivalKind::Poisson => spec::Arrivals::Poisson { start, mean: gap("mean")?, until },
+        ArrivalKind::Constant => spec::Arrivals::Constant {
+            first: first.time(),
+            interval: gap("interval")?,
+            until,
+        },
+        ArrivalKind::Poisson => spec::Arrivals::Poisson {
+            start,
+            mean: gap("mean")?,
+            until,
+        },
         ArrivalKind::Paused => spec::Arrivals::Paused {
             start,
             mean: gap("mean")?,
@@ -123,9 +199,19 @@ fn arrivals(table: &Arrivals, at: &Location, recordings: &mut Recordings) -> Res
             let (on, off, first) = (or_millis(table.on, 0), or_millis(table.off, 0), first.0);
             if first >= on {
                 let accepted = "less than `on`; otherwise no request would be sent";
-                return at.refuse("first", format!("is {first}, but `on` is only {on}"), accepted);
+                return at.refuse(
+                    "first",
+                    format!("is {first}, but `on` is only {on}"),
+                    accepted,
+                );
             }
-            spec::Arrivals::OnOff { on, off, first, interval: gap("interval")?, until }
+            spec::Arrivals::OnOff {
+                on,
+                off,
+                first,
+                interval: gap("interval")?,
+                until,
+            }
         }
         ArrivalKind::Ramp => spec::Arrivals::Ramp {
             start,
@@ -134,18 +220,30 @@ fn arrivals(table: &Arrivals, at: &Location, recordings: &mut Recordings) -> Res
             to_per_s: table.to.unwrap_or_default(),
             until,
         },
-        ArrivalKind::Recorded => spec::Arrivals::Recorded { arrivals: recordings.arrivals(table, at)? },
+        ArrivalKind::Recorded => spec::Arrivals::Recorded {
+            arrivals: recordings.arrivals(table, at)?,
+        },
     })
 }
 
 /// Returns the producers with their client settings, whose defaults depend on the profile.
-pub(super) fn producers_under(blueprint: &Blueprint, profile: &Profile) -> Result<Vec<ProducerSpec>, Problem> {
+pub(super) fn producers_under(
+    blueprint: &Blueprint,
+    profile: &Profile,
+) -> Result<Vec<ProducerSpec>, Problem> {
     let mut producers = blueprint.producers.clone();
     let mut remaining = producers.iter_mut();
     for (table, at) in blueprint.root.zip("producer", &blueprint.file.producers) {
         let settings = producer_settings(table, profile);
-        settings.check().map_err(|error| at.problem(format!("has settings that Kafka's producer refuses: {error}")))?;
-        remaining.by_ref().take(table.count.unwrap_or(1)).for_each(|producer| producer.settings = settings);
+        settings.check().map_err(|error| {
+            at.problem(format!(
+                "has settings that Kafka's producer refuses: {error}"
+            ))
+        })?;
+        remaining
+            .by_ref()
+            .take(table.count.unwrap_or(1))
+            .for_each(|producer| producer.settings = settings);
     }
     Ok(producers)
 }
@@ -160,7 +258,10 @@ fn producer_settings(table: &Producer, profile: &Profile) -> ProducerSettings {
     set(&mut settings.linger, table.linger_ms);
     set(&mut settings.batch_size, table.batch_size);
     set(&mut settings.max_request_size, table.max_request_size);
-    set(&mut settings.max_in_flight, table.max_in_flight_requests_per_connection);
+    set(
+        &mut settings.max_in_flight,
+        table.max_in_flight_requests_per_connection,
+    );
     set(&mut settings.request_timeout, table.request_timeout_ms);
     set(&mut settings.retries, table.retries);
     set(&mut settings.retry_backoff, table.retry_backoff_ms);
@@ -170,32 +271,55 @@ fn producer_settings(table: &Producer, profile: &Profile) -> ProducerSettings {
     set(&mut settings.metadata_max_age, table.metadata_max_age_ms);
     settings.arrival_is_request = table.records_per_request.is_some();
     // These two defaults give way to the other settings; explicit values do not.
-    settings.enable_idempotence &= settings.acks == Acks::All && settings.max_in_flight <= 5 && settings.retries > 0;
-    settings.delivery_timeout = settings.delivery_timeout.max(settings.linger + settings.request_timeout);
+    settings.enable_idempotence &=
+        settings.acks == Acks::All && settings.max_in_flight <= 5 && settings.retries > 0;
+    settings.delivery_timeout = settings
+        .delivery_timeout
+        .max(settings.linger + settings.request_timeout);
     set(&mut settings.enable_idempotence, table.enable_idempotence);
     set(&mut settings.delivery_timeout, table.delivery_timeout_ms);
     settings
 }
 
-pub(super) fn consumers(blueprint: &Blueprint, profile: &Profile) -> Result<Vec<ConsumerSpec>, Problem> {
-    let consumers = blueprint.root.zip("consumer", &blueprint.file.consumers).map(|(table, at)| {
-        let mut client = client_profile(table.client_version, profile);
-        set(&mut client.consumer.auto_offset_reset, table.auto_offset_reset.map(|named| named.0));
-        set(&mut client.consumer.fetch_min_bytes, table.fetch_min_bytes);
-        set(&mut client.consumer.fetch_max_wait, table.fetch_max_wait_ms);
-        set(&mut client.consumer.fetch_max_bytes, table.fetch_max_bytes);
-        set(&mut client.consumer.max_partition_fetch_bytes, table.max_partition_fetch_bytes);
-        set(&mut client.consumer.request_timeout, table.request_timeout_ms);
-        // Both kinds of client share these two settings, which are stored with the producer's.
-        set(&mut client.producer.retry_backoff, table.retry_backoff_ms);
-        set(&mut client.producer.metadata_max_age, table.metadata_max_age_ms);
-        Ok(ConsumerSpec {
-            name: table.name.clone(),
-            topic: blueprint.topic_partition(table.topic.as_deref(), table.partition, at)?.0,
-            partition: table.partition,
-            record_time: table.rate.map_or(SimDuration::ZERO, Rate::interval),
-            client,
-        })
-    });
+pub(super) fn consumers(
+    blueprint: &Blueprint,
+    profile: &Profile,
+) -> Result<Vec<ConsumerSpec>, Problem> {
+    let consumers = blueprint
+        .root
+        .zip("consumer", &blueprint.file.consumers)
+        .map(|(table, at)| {
+            let mut client = client_profile(table.client_version, profile);
+            set(
+                &mut client.consumer.auto_offset_reset,
+                table.auto_offset_reset.map(|named| named.0),
+            );
+            set(&mut client.consumer.fetch_min_bytes, table.fetch_min_bytes);
+            set(&mut client.consumer.fetch_max_wait, table.fetch_max_wait_ms);
+            set(&mut client.consumer.fetch_max_bytes, table.fetch_max_bytes);
+            set(
+                &mut client.consumer.max_partition_fetch_bytes,
+                table.max_partition_fetch_bytes,
+            );
+            set(
+                &mut client.consumer.request_timeout,
+                table.request_timeout_ms,
+            );
+            // Both kinds of client share these two settings, which are stored with the producer's.
+            set(&mut client.producer.retry_backoff, table.retry_backoff_ms);
+            set(
+                &mut client.producer.metadata_max_age,
+                table.metadata_max_age_ms,
+            );
+            Ok(ConsumerSpec {
+                name: table.name.clone(),
+                topic: blueprint
+                    .topic_partition(table.topic.as_deref(), table.partition, at)?
+                    .0,
+                partition: table.partition,
+                record_time: table.rate.map_or(SimDuration::ZERO, Rate::interval),
+                client,
+            })
+        });
     consumers.collect()
 }

@@ -2,7 +2,9 @@
 
 use std::collections::HashSet;
 
-use isrlab_sim::cluster::spec::{self, FaultKind as Kind, FaultSpec, LinkEnd, LinkSelector, ScriptedStep, WriteFault};
+use isrlab_sim::cluster::spec::{
+    FaultKind as Kind, FaultSpec, LinkEnd, LinkSelector, ScriptedStep, WriteFault, {self},
+};
 
 use super::{Blueprint, check_replica, claim_name, find_or_only, or_millis};
 use crate::diagnostic::Problem;
@@ -13,7 +15,11 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<Vec<FaultSpec>, Problem> {
     let (mut faults, mut names) = (Vec::new(), HashSet::new());
     for (table, at) in blueprint.root.zip("fault", &blueprint.file.faults) {
         claim_name(&mut names, &table.name, "fault", at)?;
-        let builder = FaultBuilder { blueprint, table, at };
+        let builder = FaultBuilder {
+            blueprint,
+            table,
+            at,
+        };
         let fault = FaultSpec {
             name: table.name.clone(),
             kind: builder.kind()?,
@@ -27,8 +33,18 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<Vec<FaultSpec>, Problem> {
     }
     // A reassignment anywhere in the file can give the new leader its replica.
     for (fault, at) in blueprint.root.zip("fault", &faults) {
-        if let Kind::Election { topic, partition, leader } = fault.kind {
-            check_replica(leader, &blueprint.replicas((topic, partition), &faults), at, "leader")?;
+        if let Kind::Election {
+            topic,
+            partition,
+            leader,
+        } = fault.kind
+        {
+            check_replica(
+                leader,
+                &blueprint.replicas((topic, partition), &faults),
+                at,
+                "leader",
+            )?;
         }
     }
     Ok(faults)
@@ -44,8 +60,16 @@ impl FaultBuilder<'_> {
     /// The schema has checked that the table has the keys that its kind requires. The zeros that
     /// stand in for absent keys here are therefore never used.
     fn kind(&self) -> Result<Kind, Problem> {
-        let FaultBuilder { blueprint, table, at } = *self;
-        for (key, id) in [("leader", table.leader), ("follower", table.follower), ("client.broker", table.client_broker)] {
+        let FaultBuilder {
+            blueprint,
+            table,
+            at,
+        } = *self;
+        for (key, id) in [
+            ("leader", table.leader),
+            ("follower", table.follower),
+            ("client.broker", table.client_broker),
+        ] {
             blueprint.check_brokers(id.as_slice(), at.entry(key))?;
         }
         let broker = self.broker()?.unwrap_or(spec::BrokerRef::Id(0));
@@ -55,49 +79,119 @@ impl FaultBuilder<'_> {
         let partition = || blueprint.topic_partition(table.topic.as_deref(), table.partition, at);
         let step = |step| Kind::Step { broker, step };
         let share_writes = |fault| {
-            let names: Vec<&str> = blueprint.file.share_groups.iter().map(|group| group.name.as_str()).collect();
-            let group = find_or_only("share-group", table.share_group.as_deref(), &names, at, "share-group");
-            group.map(|group| Kind::ShareWrites { group, fault, length })
+            let names: Vec<&str> = blueprint
+                .file
+                .share_groups
+                .iter()
+                .map(|group| group.name.as_str())
+                .collect();
+            let group = find_or_only(
+                "share-group",
+                table.share_group.as_deref(),
+                &names,
+                at,
+                "share-group",
+            );
+            group.map(|group| Kind::ShareWrites {
+                group,
+                fault,
+                length,
+            })
         };
         Ok(match table.kind {
             FaultKind::Pause => Kind::Pause { broker, length },
-            FaultKind::Crash => Kind::Crash { broker, restart_after },
-            FaultKind::PowerLoss => Kind::PowerLoss { broker, restart_after, unflushed: or_millis(table.unflushed, 30_000) },
-            FaultKind::DiskLoss => Kind::DiskLoss { broker, restart_after },
-            FaultKind::Shutdown => Kind::Shutdown { broker, restart_after },
-            FaultKind::SlowDisk => Kind::SlowDisk { broker, extra, length },
-            FaultKind::ControllerFailover => {
-                Kind::ControllerFailover { pauses: table.how == Some(FailoverCause::Pause), length }
-            }
+            FaultKind::Crash => Kind::Crash {
+                broker,
+                restart_after,
+            },
+            FaultKind::PowerLoss => Kind::PowerLoss {
+                broker,
+                restart_after,
+                unflushed: or_millis(table.unflushed, 30_000),
+            },
+            FaultKind::DiskLoss => Kind::DiskLoss {
+                broker,
+                restart_after,
+            },
+            FaultKind::Shutdown => Kind::Shutdown {
+                broker,
+                restart_after,
+            },
+            FaultKind::SlowDisk => Kind::SlowDisk {
+                broker,
+                extra,
+                length,
+            },
+            FaultKind::ControllerFailover => Kind::ControllerFailover {
+                pauses: table.how == Some(FailoverCause::Pause),
+                length,
+            },
             FaultKind::Partition => {
                 let from = self.nodes("from", &table.from)?;
-                let to = if table.to.is_empty() { self.other_nodes(&from) } else { self.nodes("to", &table.to)? };
-                Kind::Partition { from, to, both_ways: table.both_ways.unwrap_or(true), length }
+                let to = if table.to.is_empty() {
+                    self.other_nodes(&from)
+                } else {
+                    self.nodes("to", &table.to)?
+                };
+                Kind::Partition {
+                    from,
+                    to,
+                    both_ways: table.both_ways.unwrap_or(true),
+                    length,
+                }
             }
-            FaultKind::LinkStall => Kind::LinkStall { link: self.link()?, length },
-            FaultKind::LinkDelay => Kind::LinkDelay { link: self.link()?, length, extra },
-            FaultKind::LinkLoss => Kind::LinkLoss { link: self.link()?, length, one_in: table.one_in.unwrap_or(100) },
+            FaultKind::LinkStall => Kind::LinkStall {
+                link: self.link()?,
+                length,
+            },
+            FaultKind::LinkDelay => Kind::LinkDelay {
+                link: self.link()?,
+                length,
+                extra,
+            },
+            FaultKind::LinkLoss => Kind::LinkLoss {
+                link: self.link()?,
+                length,
+                one_in: table.one_in.unwrap_or(100),
+            },
             FaultKind::ShareWriteFails => share_writes(WriteFault::Fails)?,
             FaultKind::ShareWriteResponseLost => share_writes(WriteFault::ResponseLost)?,
             FaultKind::ShareWriteLate => share_writes(WriteFault::Late(extra))?,
             FaultKind::Election => {
                 let (topic, partition) = partition()?;
-                Kind::Election { topic, partition, leader: table.leader.unwrap_or(0) }
+                Kind::Election {
+                    topic,
+                    partition,
+                    leader: table.leader.unwrap_or(0),
+                }
             }
-            FaultKind::DeleteRecords => partition().map(|(topic, partition)| Kind::DeleteRecords { topic, partition })?,
-            FaultKind::OffloadRecords => partition().map(|(topic, partition)| Kind::OffloadRecords { topic, partition })?,
-            FaultKind::EmptyIsrChange => partition().map(|(topic, partition)| Kind::EmptyIsrChange { topic, partition })?,
+            FaultKind::DeleteRecords => {
+                partition().map(|(topic, partition)| Kind::DeleteRecords { topic, partition })?
+            }
+            FaultKind::OffloadRecords => {
+                partition().map(|(topic, partition)| Kind::OffloadRecords { topic, partition })?
+            }
+            FaultKind::EmptyIsrChange => {
+                partition().map(|(topic, partition)| Kind::EmptyIsrChange { topic, partition })?
+            }
             FaultKind::DeleteCheckpoints => Kind::DeleteCheckpoints { broker },
             FaultKind::MetadataDelay => Kind::MetadataDelay { broker, length },
             FaultKind::MetadataRefresh => step(ScriptedStep::MetadataRefresh),
-            FaultKind::Fetch => step(ScriptedStep::Fetch { response_lost: table.response_lost.unwrap_or(false) }),
+            FaultKind::Fetch => step(ScriptedStep::Fetch {
+                response_lost: table.response_lost.unwrap_or(false),
+            }),
             FaultKind::LateFetch => step(ScriptedStep::LateFetch { follower }),
             FaultKind::LagTimeout => step(ScriptedStep::LagTimeout { follower }),
             FaultKind::IsrRemoval => step(ScriptedStep::IsrRemoval),
             FaultKind::Reassignment => {
-                let ((topic, partition), replicas) = (partition()?, table.replicas.clone().unwrap_or_default());
+                let ((topic, partition), replicas) =
+                    (partition()?, table.replicas.clone().unwrap_or_default());
                 blueprint.check_assignment(&replicas, at.entry("replicas"))?;
-                Kind::Reassignment { topic, partition, replicas }
+                Kind::Reassignment {
+                    topic,
+                    partition,
+                    replicas,
+                }
             }
         })
     }
@@ -106,8 +200,14 @@ impl FaultBuilder<'_> {
         let at = self.at.entry("broker");
         match self.table.broker {
             None => Ok(None),
-            Some(BrokerRef::Id(id)) => self.blueprint.check_brokers(&[id], at).map(|()| Some(spec::BrokerRef::Id(id))),
-            Some(BrokerRef::LeaderOf { ref topic, partition }) => {
+            Some(BrokerRef::Id(id)) => self
+                .blueprint
+                .check_brokers(&[id], at)
+                .map(|()| Some(spec::BrokerRef::Id(id))),
+            Some(BrokerRef::LeaderOf {
+                ref topic,
+                partition,
+            }) => {
                 let topic = self.blueprint.topic(Some(topic), self.at, "broker")?;
                 if partition >= self.blueprint.topics[topic].partitions.len() {
                     let message = format!("names partition {partition}, which does not exist");
@@ -119,19 +219,39 @@ impl FaultBuilder<'_> {
     }
 
     fn link(&self) -> Result<LinkSelector, Problem> {
-        let FaultBuilder { blueprint, table, at } = *self;
+        let FaultBuilder {
+            blueprint,
+            table,
+            at,
+        } = *self;
         at.forbid_both(["client.broker", "client.producer"])?;
         if let Some(name) = &table.client_producer
-            && let clones @ [first, _, ..] = &blueprint.producers_named(name, at.entry("client.producer"))?[..]
+            && let clones @ [first, _, ..] =
+                &blueprint.producers_named(name, at.entry("client.producer"))?[..]
         {
             let message = format!("\"{name}\" has {} clones", clones.len());
-            return at.refuse("client.producer", message, format!("one clone, such as \"{first}\""));
+            return at.refuse(
+                "client.producer",
+                message,
+                format!("one clone, such as \"{first}\""),
+            );
         }
-        let client = table.client_broker.map(LinkEnd::Broker).or(table.client_producer.clone().map(LinkEnd::Client));
+        let client = table
+            .client_broker
+            .map(LinkEnd::Broker)
+            .or(table.client_producer.clone().map(LinkEnd::Client));
         match table.broker {
-            None => Ok(LinkSelector { client, broker: None }),
-            Some(BrokerRef::Id(id)) => Ok(LinkSelector { client, broker: Some(id) }),
-            Some(BrokerRef::LeaderOf { .. }) => at.refuse("broker", "names a leader", "the id of a broker"),
+            None => Ok(LinkSelector {
+                client,
+                broker: None,
+            }),
+            Some(BrokerRef::Id(id)) => Ok(LinkSelector {
+                client,
+                broker: Some(id),
+            }),
+            Some(BrokerRef::LeaderOf { .. }) => {
+                at.refuse("broker", "names a leader", "the id of a broker")
+            }
         }
     }
 
@@ -145,11 +265,23 @@ impl FaultBuilder<'_> {
                     self.blueprint.check_brokers(&[*id], at)?;
                     resolved.push(spec::Node::Broker(*id));
                 }
-                Node::Client(name) if self.blueprint.file.consumers.iter().any(|consumer| consumer.name == *name) => {
+                Node::Client(name)
+                    if self
+                        .blueprint
+                        .file
+                        .consumers
+                        .iter()
+                        .any(|consumer| consumer.name == *name) =>
+                {
                     resolved.push(spec::Node::Client(name.clone()));
                 }
                 Node::Client(name) => {
-                    resolved.extend(self.blueprint.producers_named(name, at)?.into_iter().map(spec::Node::Client));
+                    resolved.extend(
+                        self.blueprint
+                            .producers_named(name, at)?
+                            .into_iter()
+                            .map(spec::Node::Client),
+                    );
                 }
             }
         }
@@ -157,27 +289,51 @@ impl FaultBuilder<'_> {
     }
 
     fn other_nodes(&self, excluded: &[spec::Node]) -> Vec<spec::Node> {
-        let Blueprint { brokers, producers, file, .. } = self.blueprint;
+        let Blueprint {
+            brokers,
+            producers,
+            file,
+            ..
+        } = self.blueprint;
         let brokers = brokers.iter().map(|broker| spec::Node::Broker(broker.id));
-        let clients = producers.iter().map(|own| &own.name).chain(file.consumers.iter().map(|own| &own.name));
-        let all = brokers.chain(clients.cloned().map(spec::Node::Client)).chain([spec::Node::Controller]);
+        let clients = producers
+            .iter()
+            .map(|own| &own.name)
+            .chain(file.consumers.iter().map(|own| &own.name));
+        let all = brokers
+            .chain(clients.cloned().map(spec::Node::Client))
+            .chain([spec::Node::Controller]);
         all.filter(|node| !excluded.contains(node)).collect()
     }
 
     fn check_times(&self, fault: &FaultSpec) -> Result<(), Problem> {
         let (start, end) = (self.table.at.0, self.blueprint.end());
         if start >= end {
-            return self.at.refuse("at", format!("is {start}, but the run ends at {end}"), "a time before the end of the run");
+            return self.at.refuse(
+                "at",
+                format!("is {start}, but the run ends at {end}"),
+                "a time before the end of the run",
+            );
         }
         if let Some(Duration(until)) = self.table.until.filter(|until| until.0 <= start) {
             let accepted = "a time after `at`; otherwise the fault would never happen";
-            return self.at.refuse("until", format!("is {until}, but `at` is {start}"), accepted);
+            return self.at.refuse(
+                "until",
+                format!("is {until}, but `at` is {start}"),
+                accepted,
+            );
         }
         let (length, spread) = (fault.kind.length(), fault.spread);
         if let Some(every) = fault.every.filter(|every| *every <= length + spread) {
-            let later = if spread.is_zero() { String::new() } else { format!(" and begins up to {spread} later") };
+            let later = if spread.is_zero() {
+                String::new()
+            } else {
+                format!(" and begins up to {spread} later")
+            };
             let message = format!("is {every}, but the fault lasts {length}{later}");
-            return self.at.refuse("every", message, "longer than `for` and `spread` together");
+            return self
+                .at
+                .refuse("every", message, "longer than `for` and `spread` together");
         }
         Ok(())
     }

@@ -2,7 +2,9 @@
 
 use std::collections::HashSet;
 
-use isrlab_sim::cluster::spec::{self, LagSpec, MirrorSpec, ShareGroupSpec};
+use isrlab_sim::cluster::spec::{
+    LagSpec, MirrorSpec, ShareGroupSpec, {self},
+};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::share::{ShareDefects, ShareSettings};
 
@@ -10,18 +12,26 @@ use super::{Blueprint, check_order, claim_name, or_millis};
 use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::{
-    Duration, Fencing, Mirror, MirrorStep, MirrorStepKind, NonZeroDuration, ShareDefect, ShareGroup, ShareStep, ShareStepKind,
+    Duration, Fencing, Mirror, MirrorStep, MirrorStepKind, NonZeroDuration, ShareDefect,
+    ShareGroup, ShareStep, ShareStepKind,
 };
 
 /// Maximum number of mirrors and share groups together.
 const ACTORS_MAX: usize = 1_000;
 
 pub(super) fn build(blueprint: &Blueprint) -> Result<LagSpec, Problem> {
-    let mut lag = LagSpec { watch_interval: blueprint.sample_every, ..LagSpec::default() };
+    let mut lag = LagSpec {
+        watch_interval: blueprint.sample_every,
+        ..LagSpec::default()
+    };
     let mut names = HashSet::new();
     let mut claim = |name: &str, at: &Location| {
         if names.len() == ACTORS_MAX {
-            return at.refuse("name", "makes too many mirrors and share groups", format!("at most {ACTORS_MAX}"));
+            return at.refuse(
+                "name",
+                "makes too many mirrors and share groups",
+                format!("at most {ACTORS_MAX}"),
+            );
         }
         claim_name(&mut names, name, "mirror or share group", at)
     };
@@ -29,7 +39,10 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<LagSpec, Problem> {
         claim(&table.name, at)?;
         lag.mirrors.push(mirror(blueprint, table, at)?);
     }
-    for (table, at) in blueprint.root.zip("share-group", &blueprint.file.share_groups) {
+    for (table, at) in blueprint
+        .root
+        .zip("share-group", &blueprint.file.share_groups)
+    {
         claim(&table.name, at)?;
         lag.share_groups.push(share_group(blueprint, table, at)?);
     }
@@ -38,11 +51,17 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<LagSpec, Problem> {
 
 fn mirror(blueprint: &Blueprint, table: &Mirror, at: &Location) -> Result<MirrorSpec, Problem> {
     let source_topic = blueprint.topic(Some(&table.source), at, "source")?;
-    let source = blueprint.partition(source_topic, table.source_partition, at, "source.partition")?;
+    let source =
+        blueprint.partition(source_topic, table.source_partition, at, "source.partition")?;
     let target_topic = blueprint.topic(Some(&table.target), at, "target")?;
-    let target = blueprint.partition(target_topic, table.target_partition, at, "target.partition")?;
+    let target =
+        blueprint.partition(target_topic, table.target_partition, at, "target.partition")?;
     if source == target {
-        return at.refuse("target", "is the mirror's source", "another partition than the source");
+        return at.refuse(
+            "target",
+            "is the mirror's source",
+            "another partition than the source",
+        );
     }
     check_order(&table.gaps, PartialOrd::lt, at.entry("gaps"))?;
     Ok(MirrorSpec {
@@ -60,7 +79,14 @@ fn mirror(blueprint: &Blueprint, table: &Mirror, at: &Location) -> Result<Mirror
         gap_every: table.gap_every,
         gaps: table.gaps.clone(),
         record_bytes: table.record_bytes.map_or(100, Into::into),
-        script: script(table.steps.iter().map(|step| (step.at.time(), mirror_step(step))).collect(), at)?,
+        script: script(
+            table
+                .steps
+                .iter()
+                .map(|step| (step.at.time(), mirror_step(step)))
+                .collect(),
+            at,
+        )?,
     })
 }
 
@@ -78,8 +104,15 @@ fn mirror_step(step: &MirrorStep) -> spec::MirrorStep {
     }
 }
 
-fn share_group(blueprint: &Blueprint, table: &ShareGroup, at: &Location) -> Result<ShareGroupSpec, Problem> {
-    let (describe_gap, describe_interval) = (or_millis(table.describe_gap, 0), or_millis(table.describe_interval, 1_000));
+fn share_group(
+    blueprint: &Blueprint,
+    table: &ShareGroup,
+    at: &Location,
+) -> Result<ShareGroupSpec, Problem> {
+    let (describe_gap, describe_interval) = (
+        or_millis(table.describe_gap, 0),
+        or_millis(table.describe_interval, 1_000),
+    );
     if describe_gap >= describe_interval {
         let message = format!("is {describe_gap}, but `describe.interval` is {describe_interval}");
         return at.refuse("describe.gap", message, "less than `describe.interval`");
@@ -101,7 +134,9 @@ fn share_group(blueprint: &Blueprint, table: &ShareGroup, at: &Location) -> Resu
         settings: ShareSettings {
             delivery_count_limit: table.delivery_count_limit.unwrap_or(5),
             max_record_locks: table.max_record_locks.unwrap_or(200),
-            record_lock_duration_ms: table.record_lock_duration_ms.map_or(30_000, |millis| millis.0 as i64),
+            record_lock_duration_ms: table
+                .record_lock_duration_ms
+                .map_or(30_000, |millis| millis.0 as i64),
             defects: ShareDefects {
                 start_offset_moves_back: table.defect == Some(ShareDefect::StartOffsetMovesBack),
                 loses_acquired_at_failover: table.defect == Some(ShareDefect::LosesAcquired),
@@ -113,11 +148,27 @@ fn share_group(blueprint: &Blueprint, table: &ShareGroup, at: &Location) -> Resu
         describe_gap,
         written_before_upgrade: table.state_version == Some(0),
         fail_overs: rising_times(&table.fail_overs, at.entry("fail.overs"))?,
-        log_starts: log_start_times.into_iter().zip(table.log_start_to.clone()).collect(),
-        alterations: alter_times.into_iter().zip(table.alter_to.clone()).collect(),
+        log_starts: log_start_times
+            .into_iter()
+            .zip(table.log_start_to.clone())
+            .collect(),
+        alterations: alter_times
+            .into_iter()
+            .zip(table.alter_to.clone())
+            .collect(),
         fencing: table.fencing != Some(Fencing::Off),
-        first_reading: table.describe_first.map(|named| named.0).unwrap_or_default(),
-        script: script(table.steps.iter().map(|step| (step.at.time(), share_step(step))).collect(), at)?,
+        first_reading: table
+            .describe_first
+            .map(|named| named.0)
+            .unwrap_or_default(),
+        script: script(
+            table
+                .steps
+                .iter()
+                .map(|step| (step.at.time(), share_step(step)))
+                .collect(),
+            at,
+        )?,
     })
 }
 

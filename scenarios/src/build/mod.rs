@@ -14,20 +14,20 @@ mod settings;
 mod sweep;
 mod topics;
 
-pub(crate) use expect::Scope;
-pub use recorded::InputFile;
-pub(crate) use recorded::Recordings;
-pub(crate) use settings::has_effect;
-
 use std::collections::HashSet;
 
+pub(crate) use expect::Scope;
 use isrlab_sim::cluster::clock::ClockSpec;
 use isrlab_sim::cluster::spec::{
-    BrokerSpec, ClusterSpec, FaultSpec, LagSpec, PartitionRef, ProducerSpec, TopicSpec, replicas_ever,
+    BrokerSpec, ClusterSpec, FaultSpec, LagSpec, PartitionRef, ProducerSpec, TopicSpec,
+    replicas_ever,
 };
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
+pub use recorded::InputFile;
+pub(crate) use recorded::Recordings;
+pub(crate) use settings::has_effect;
 
 use crate::diagnostic::Problem;
 use crate::document::Location;
@@ -62,12 +62,23 @@ pub(crate) struct Blueprint {
 
 impl Blueprint {
     /// Checks a file under each of its compared profiles.
-    pub fn new(file: ScenarioFile, root: Location, recordings: &mut Recordings, scope: Scope<'_>) -> Result<Self, Problem> {
+    pub fn new(
+        file: ScenarioFile,
+        root: Location,
+        recordings: &mut Recordings,
+        scope: Scope<'_>,
+    ) -> Result<Self, Problem> {
         // Each step may refer to the results of the steps before it.
         let mut this = Blueprint {
             brokers: brokers::build(&file, &root)?,
-            sweep: file.sweep.as_ref().map(|table| sweep::build(table, root.entry("sweep"))).transpose()?,
-            sample_every: file.sample_every.map_or(round_up(file.duration.0 / 1_000), Into::into),
+            sweep: file
+                .sweep
+                .as_ref()
+                .map(|table| sweep::build(table, root.entry("sweep")))
+                .transpose()?,
+            sample_every: file
+                .sample_every
+                .map_or(round_up(file.duration.0 / 1_000), Into::into),
             file,
             root,
             compare: vec![],
@@ -95,11 +106,20 @@ impl Blueprint {
     /// # Errors
     /// If the file's settings contradict the defaults of the profile.
     pub fn cluster(&self, profile: &Profile) -> Result<ClusterSpec, Problem> {
-        let unwrap = |defects: &[Named<Defect>]| defects.iter().map(|defect| defect.0).collect::<Vec<_>>();
+        let unwrap =
+            |defects: &[Named<Defect>]| defects.iter().map(|defect| defect.0).collect::<Vec<_>>();
         let defects = unwrap(&self.file.defects);
         if let Some(defect) = defects.iter().find(|defect| !defect.occurs_in(profile)) {
-            let accepted = if *defect == Defect::Kip320FirstTry { "a version up to 2.6" } else { "a later version" };
-            return self.root.refuse("defects", format!("{} cannot happen under {}", defect.name(), profile.name), accepted);
+            let accepted = if *defect == Defect::Kip320FirstTry {
+                "a version up to 2.6"
+            } else {
+                "a later version"
+            };
+            return self.root.refuse(
+                "defects",
+                format!("{} cannot happen under {}", defect.name(), profile.name),
+                accepted,
+            );
         }
         let mut profile = profile.with_defects(&defects, &unwrap(&self.file.fixed));
         let settings = self.file.settings.clone().unwrap_or_default();
@@ -115,12 +135,19 @@ impl Blueprint {
             controller_link: links::controller(self),
             faults: self.faults.clone(),
             lag: self.lag.clone(),
-            checks_properties: self.file.expectations.iter().any(|own| own.violates.is_some() && own.when.is_some()),
+            checks_properties: self
+                .file
+                .expectations
+                .iter()
+                .any(|own| own.violates.is_some() && own.when.is_some()),
         };
         spec.check().map_err(|error| {
             let path = error.key();
             let (section, name) = path.split_once('.').unwrap_or_default();
-            let fault = self.root.zip("fault", &self.faults).find(|(fault, _)| section == "fault" && fault.name == name);
+            let fault = self
+                .root
+                .zip("fault", &self.faults)
+                .find(|(fault, _)| section == "fault" && fault.name == name);
             let at = fault.map_or(self.root.entry(section).entry(name), |(_, at)| at);
             Problem::new(at.span, &path, error.message()).accepted(error.accepted())
         })?;
@@ -130,14 +157,21 @@ impl Blueprint {
     fn compared_profiles(&self) -> Result<Vec<Profile>, Problem> {
         let profiles: Vec<Profile> = self.file.compare.iter().map(|profile| profile.0).collect();
         if let Some(name) = first_duplicate(profiles.iter().map(|profile| profile.name)) {
-            return self.root.refuse("compare", format!("names \"{name}\" twice"), "each name once");
+            return self.root.refuse(
+                "compare",
+                format!("names \"{name}\" twice"),
+                "each name once",
+            );
         }
         Ok(if !profiles.is_empty() {
             profiles
         } else if self.faults.iter().any(|fault| fault.kind.stops_a_node()) {
             Profile::VERSIONS.last().copied().into_iter().collect()
         } else {
-            ["pre-4485", "post-4485", "equal-leo"].iter().filter_map(|name| name.parse().ok()).collect()
+            ["pre-4485", "post-4485", "equal-leo"]
+                .iter()
+                .filter_map(|name| name.parse().ok())
+                .collect()
         })
     }
 
@@ -146,13 +180,24 @@ impl Blueprint {
         let (duration, every) = (self.file.duration.0, self.sample_every);
         let partitions = self.global_partition((self.topics.len(), 0)) as u64;
         let samples_max = SAMPLES_MAX / partitions;
-        let checks_state = self.expectations.iter().any(|own| matches!(own.check, Check::State(_)));
+        let checks_state = self
+            .expectations
+            .iter()
+            .any(|own| matches!(own.check, Check::State(_)));
         match self.file.sample_every {
             Some(_) if duration.as_nanos() / every.as_nanos() > samples_max => {
-                let message = format!("is {every}, which makes more than {samples_max} samples in {duration}");
-                self.root.refuse("sample.every", message, format!("{} or longer", round_up(duration / samples_max)))
+                let message = format!(
+                    "is {every}, which makes more than {samples_max} samples in {duration}"
+                );
+                self.root.refuse(
+                    "sample.every",
+                    message,
+                    format!("{} or longer", round_up(duration / samples_max)),
+                )
             }
-            None if !checks_state => Ok(round_up(duration / (DEFAULT_SAMPLES / partitions).clamp(4, 1_000))),
+            None if !checks_state => Ok(round_up(
+                duration / (DEFAULT_SAMPLES / partitions).clamp(4, 1_000),
+            )),
             _ => Ok(every),
         }
     }
@@ -160,56 +205,107 @@ impl Blueprint {
     /// Returns the time that faults and expectations must not exceed. There is no limit if an
     /// override sets the duration, because the file was not written for that length.
     fn end(&self) -> SimDuration {
-        if self.root.entry("duration").span.is_override() { SimDuration::MAX } else { self.file.duration.0 }
+        if self.root.entry("duration").span.is_override() {
+            SimDuration::MAX
+        } else {
+            self.file.duration.0
+        }
     }
 
     /// Checks that brokers exist. `at` is the location of one id or of an array of them.
     fn check_brokers(&self, ids: &[i32], at: &Location) -> Result<(), Problem> {
-        let is_unknown = |id: &i32| self.brokers.binary_search_by_key(id, |broker| broker.id).is_err();
-        let Some(index) = ids.iter().position(is_unknown) else { return Ok(()) };
-        let known: Vec<String> = self.brokers.iter().map(|broker| broker.id.to_string()).collect();
-        let problem = at.element(index).problem(format!("no broker has the id {}", ids[index]));
-        Err(problem.accepted("the id of a broker").help(list_names("broker", &known)))
+        let is_unknown = |id: &i32| {
+            self.brokers
+                .binary_search_by_key(id, |broker| broker.id)
+                .is_err()
+        };
+        let Some(index) = ids.iter().position(is_unknown) else {
+            return Ok(());
+        };
+        let known: Vec<String> = self
+            .brokers
+            .iter()
+            .map(|broker| broker.id.to_string())
+            .collect();
+        let problem = at
+            .element(index)
+            .problem(format!("no broker has the id {}", ids[index]));
+        Err(problem
+            .accepted("the id of a broker")
+            .help(list_names("broker", &known)))
     }
 
     /// Checks the brokers of a replica assignment.
     fn check_assignment(&self, ids: &[i32], at: &Location) -> Result<(), Problem> {
         self.check_brokers(ids, at)?;
         match first_duplicate(ids) {
-            Some(id) => Err(at.problem(format!("names broker {id} twice")).accepted("ids of different brokers")),
+            Some(id) => Err(at
+                .problem(format!("names broker {id} twice"))
+                .accepted("ids of different brokers")),
             None => Ok(()),
         }
     }
 
     /// Returns the index of the topic that `key` names, or of the only topic if the key is absent.
     fn topic(&self, name: Option<&str>, at: &Location, key: &str) -> Result<usize, Problem> {
-        let names: Vec<&str> = self.topics.iter().map(|topic| topic.name.as_str()).collect();
+        let names: Vec<&str> = self
+            .topics
+            .iter()
+            .map(|topic| topic.name.as_str())
+            .collect();
         find_or_only("topic", name, &names, at, key)
     }
 
     /// Checks that a topic has the partition that `key` names; partition 0 if the key is absent.
-    fn partition(&self, topic: usize, number: Option<usize>, at: &Location, key: &str) -> Result<PartitionRef, Problem> {
-        let (TopicSpec { name, partitions, .. }, number) = (&self.topics[topic], number.unwrap_or(0));
+    fn partition(
+        &self,
+        topic: usize,
+        number: Option<usize>,
+        at: &Location,
+        key: &str,
+    ) -> Result<PartitionRef, Problem> {
+        let (
+            TopicSpec {
+                name, partitions, ..
+            },
+            number,
+        ) = (&self.topics[topic], number.unwrap_or(0));
         if number >= partitions.len() {
-            let accepted = format!("0 to {}, the partitions of topic \"{name}\"", partitions.len() - 1);
+            let accepted = format!(
+                "0 to {}, the partitions of topic \"{name}\"",
+                partitions.len() - 1
+            );
             return at.refuse(key, format!("is {number}"), accepted);
         }
         Ok((topic, number))
     }
 
     /// Resolves the keys `topic` and `partition` of a table.
-    fn topic_partition(&self, topic: Option<&str>, number: Option<usize>, at: &Location) -> Result<PartitionRef, Problem> {
+    fn topic_partition(
+        &self,
+        topic: Option<&str>,
+        number: Option<usize>,
+        at: &Location,
+    ) -> Result<PartitionRef, Problem> {
         self.partition(self.topic(topic, at, "topic")?, number, at, "partition")
     }
 
     /// Returns the index of a partition, counted through all topics.
     fn global_partition(&self, (topic, partition): PartitionRef) -> usize {
-        self.topics[..topic].iter().map(|topic| topic.partitions.len()).sum::<usize>() + partition
+        self.topics[..topic]
+            .iter()
+            .map(|topic| topic.partitions.len())
+            .sum::<usize>()
+            + partition
     }
 
     /// Returns the brokers that have a replica of a partition at some time of the run.
     fn replicas(&self, partition: PartitionRef, faults: &[FaultSpec]) -> Vec<i32> {
-        replicas_ever(&self.topics[partition.0].partitions[partition.1], faults, partition)
+        replicas_ever(
+            &self.topics[partition.0].partitions[partition.1],
+            faults,
+            partition,
+        )
     }
 
     /// Returns the producers that a name refers to: one producer, or all clones of a table.
@@ -217,26 +313,49 @@ impl Blueprint {
         if self.producers.iter().any(|producer| producer.name == name) {
             return Ok(vec![name.to_owned()]);
         }
-        let names: Vec<&str> = self.file.producers.iter().map(|producer| producer.name.as_str()).collect();
-        Ok(clients::producer_names(&self.file.producers[find("producer", name, &names, at)?]))
+        let names: Vec<&str> = self
+            .file
+            .producers
+            .iter()
+            .map(|producer| producer.name.as_str())
+            .collect();
+        Ok(clients::producer_names(
+            &self.file.producers[find("producer", name, &names, at)?],
+        ))
     }
 }
 
 /// Returns the index of a name among the `names` of a section's tables.
 fn find(section: &str, name: &str, names: &[&str], at: &Location) -> Result<usize, Problem> {
-    names.iter().position(|known| *known == name).ok_or_else(|| {
-        at.problem(format!("there is no {section} \"{}\"", excerpt(name)))
-            .accepted(format!("the name of a {section}"))
-            .help(did_you_mean(name, names.iter().copied()).unwrap_or_else(|| list_names(section, names)))
-    })
+    names
+        .iter()
+        .position(|known| *known == name)
+        .ok_or_else(|| {
+            at.problem(format!("there is no {section} \"{}\"", excerpt(name)))
+                .accepted(format!("the name of a {section}"))
+                .help(
+                    did_you_mean(name, names.iter().copied())
+                        .unwrap_or_else(|| list_names(section, names)),
+                )
+        })
 }
 
 /// Like [`find`] for the value of `key`, which may be absent if the section has only one table.
-fn find_or_only(section: &str, name: Option<&str>, names: &[&str], at: &Location, key: &str) -> Result<usize, Problem> {
+fn find_or_only(
+    section: &str,
+    name: Option<&str>,
+    names: &[&str],
+    at: &Location,
+    key: &str,
+) -> Result<usize, Problem> {
     match (name, names.len()) {
         (Some(name), _) => find(section, name, names, at.entry(key)),
         (None, 1) => Ok(0),
-        (None, count) => at.refuse(key, format!("is missing, and there are {count} to choose from"), names.join(", ")),
+        (None, count) => at.refuse(
+            key,
+            format!("is missing, and there are {count} to choose from"),
+            names.join(", "),
+        ),
     }
 }
 
@@ -254,25 +373,58 @@ fn check_replica(id: i32, replicas: &[i32], at: &Location, key: &str) -> Result<
         return Ok(());
     }
     let ids: Vec<String> = replicas.iter().map(i32::to_string).collect();
-    at.refuse(key, format!("is {id}"), format!("a broker with a replica of the partition: {}", ids.join(", ")))
+    at.refuse(
+        key,
+        format!("is {id}"),
+        format!(
+            "a broker with a replica of the partition: {}",
+            ids.join(", ")
+        ),
+    )
 }
 
 /// Adds the name of a table to the `names` of its kind, which must not have it yet.
-fn claim_name(names: &mut HashSet<String>, name: &str, kind: &str, at: &Location) -> Result<(), Problem> {
+fn claim_name(
+    names: &mut HashSet<String>,
+    name: &str,
+    kind: &str,
+    at: &Location,
+) -> Result<(), Problem> {
     if names.insert(name.to_owned()) {
         return Ok(());
     }
-    at.refuse("name", format!("is \"{name}\", like that of another {kind}"), "a unique name")
+    at.refuse(
+        "name",
+        format!("is \"{name}\", like that of another {kind}"),
+        "a unique name",
+    )
 }
 
 /// Checks that `in_order` holds for each element of an array and the next.
-fn check_order<T>(values: &[T], in_order: fn(&T, &T) -> bool, at: &Location) -> Result<(), Problem> {
-    let Some(before) = values.windows(2).position(|pair| !in_order(&pair[0], &pair[1])) else { return Ok(()) };
-    let message = format!("element {} is not greater than the one before it", before + 2);
-    Err(at.element(before + 1).problem(message).accepted("values in rising order"))
+fn check_order<T>(
+    values: &[T],
+    in_order: fn(&T, &T) -> bool,
+    at: &Location,
+) -> Result<(), Problem> {
+    let Some(before) = values
+        .windows(2)
+        .position(|pair| !in_order(&pair[0], &pair[1]))
+    else {
+        return Ok(());
+    };
+    let message = format!(
+        "element {} is not greater than the one before it",
+        before + 2
+    );
+    Err(at
+        .element(before + 1)
+        .problem(message)
+        .accepted("values in rising order"))
 }
 
-fn first_duplicate<T: Copy + Eq + std::hash::Hash>(values: impl IntoIterator<Item = T>) -> Option<T> {
+fn first_duplicate<T: Copy + Eq + std::hash::Hash>(
+    values: impl IntoIterator<Item = T>,
+) -> Option<T> {
     let mut seen = HashSet::new();
     values.into_iter().find(|value| !seen.insert(*value))
 }
@@ -290,14 +442,19 @@ fn or_millis(value: Option<impl Into<SimDuration>>, default: u64) -> SimDuration
 }
 
 fn clock(offset: Option<SignedDuration>, drift_ppm: Option<i64>) -> ClockSpec {
-    ClockSpec { offset_ns: offset.unwrap_or_default().nanos, drift_ppm: drift_ppm.unwrap_or(0) }
+    ClockSpec {
+        offset_ns: offset.unwrap_or_default().nanos,
+        drift_ppm: drift_ppm.unwrap_or(0),
+    }
 }
 
 /// Rounds up to 1, 2 or 5 times a power of ten nanoseconds.
 fn round_up(duration: SimDuration) -> SimDuration {
     let powers = std::iter::successors(Some(1u64), |power| power.checked_mul(10));
     let mut steps = powers.flat_map(|power| [1, 2, 5].map(|factor| power.saturating_mul(factor)));
-    steps.find(|step| *step >= duration.as_nanos()).map_or(SimDuration::MAX, SimDuration::from_nanos)
+    steps
+        .find(|step| *step >= duration.as_nanos())
+        .map_or(SimDuration::MAX, SimDuration::from_nanos)
 }
 
 #[cfg(test)]

@@ -3,7 +3,9 @@
 //! Messages name lines of a CSV file but never quote them. A scenario from a stranger must not be
 //! able to print the user's files.
 
-use std::io::{self, Read};
+use std::io::{
+    Read, {self},
+};
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
@@ -63,25 +65,40 @@ enum CsvError {
 impl From<csv::Error> for CsvError {
     fn from(error: csv::Error) -> Self {
         let reason = match error.kind() {
-            csv::ErrorKind::UnequalLengths { expected_len, len, .. } => {
+            csv::ErrorKind::UnequalLengths {
+                expected_len, len, ..
+            } => {
                 format!("has {len} columns, but the header has {expected_len}")
             }
             _ => "is not valid CSV".to_owned(),
         };
-        CsvError::Line { line: error.position().map_or(1, csv::Position::line), reason }
+        CsvError::Line {
+            line: error.position().map_or(1, csv::Position::line),
+            reason,
+        }
     }
 }
 
 impl Recordings {
     /// Returns the arrivals of a table of kind `recorded`.
-    pub(super) fn arrivals(&mut self, table: &Arrivals, at: &Location) -> Result<Vec<RecordedArrival>, Problem> {
+    pub(super) fn arrivals(
+        &mut self,
+        table: &Arrivals,
+        at: &Location,
+    ) -> Result<Vec<RecordedArrival>, Problem> {
         if table.records.is_some() && table.times.is_none() {
-            return at.refuse("records", "is given without `times`", "`records` together with `times`");
+            return at.refuse(
+                "records",
+                "is given without `times`",
+                "`records` together with `times`",
+            );
         }
         at.require_one_of(["file", "times"], "a CSV file, or `times`")?;
         if let Some(name) = &table.file {
             let arrivals = self.text(name).and_then(|text| parse_rows(&text));
-            return arrivals.or_else(|error| at.refuse("file", format!("{}:{error}", excerpt(name)), ACCEPTED));
+            return arrivals.or_else(|error| {
+                at.refuse("file", format!("{}:{error}", excerpt(name)), ACCEPTED)
+            });
         }
         let times = table.times.as_deref().unwrap_or_default();
         check_order(times, PartialOrd::le, at.entry("times"))?;
@@ -89,7 +106,14 @@ impl Recordings {
             at.require_length("records", times.len())?;
         }
         let records = |index: usize| table.records.as_ref().map(|records| records[index]);
-        Ok(times.iter().enumerate().map(|(index, at)| RecordedArrival { at: at.time(), records: records(index) }).collect())
+        Ok(times
+            .iter()
+            .enumerate()
+            .map(|(index, at)| RecordedArrival {
+                at: at.time(),
+                records: records(index),
+            })
+            .collect())
     }
 
     fn text(&mut self, name: &str) -> Result<Arc<str>, CsvError> {
@@ -101,14 +125,24 @@ impl Recordings {
             return Err(CsvError::NotAFile);
         }
         let mut bytes = Vec::new();
-        if std::fs::File::open(path)?.take(BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > BYTES_MAX {
+        if std::fs::File::open(path)?
+            .take(BYTES_MAX + 1)
+            .read_to_end(&mut bytes)? as u64
+            > BYTES_MAX
+        {
             return Err(CsvError::TooLarge);
         }
-        let text: Arc<str> = str::from_utf8(&bytes).map(Arc::from).map_err(|error| CsvError::Line {
-            line: position(&bytes, error.valid_up_to()).line as u64,
-            reason: "is not UTF-8".to_owned(),
-        })?;
-        self.files.push(InputFile { name: name.to_owned(), text: text.clone() });
+        let text: Arc<str> =
+            str::from_utf8(&bytes)
+                .map(Arc::from)
+                .map_err(|error| CsvError::Line {
+                    line: position(&bytes, error.valid_up_to()).line as u64,
+                    reason: "is not UTF-8".to_owned(),
+                })?;
+        self.files.push(InputFile {
+            name: name.to_owned(),
+            text: text.clone(),
+        });
         Ok(text)
     }
 
@@ -116,8 +150,12 @@ impl Recordings {
         let folder = Path::new(".").join(self.folder.as_ref().ok_or(CsvError::NoFolder)?);
         let path = folder.join(name);
         // The name is checked first, so that the error does not reveal whether an outside file exists.
-        let stays_inside = Path::new(name).components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
-        if self.allow_outside || stays_inside && path.canonicalize()?.starts_with(folder.canonicalize()?) {
+        let stays_inside = Path::new(name)
+            .components()
+            .all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
+        if self.allow_outside
+            || stays_inside && path.canonicalize()?.starts_with(folder.canonicalize()?)
+        {
             return Ok(path);
         }
         Err(CsvError::Outside)
@@ -125,20 +163,43 @@ impl Recordings {
 }
 
 fn parse_rows(text: &str) -> Result<Vec<RecordedArrival>, CsvError> {
-    let mut reader = csv::ReaderBuilder::new().trim(csv::Trim::All).from_reader(text.as_bytes());
+    let mut reader = csv::ReaderBuilder::new()
+        .trim(csv::Trim::All)
+        .from_reader(text.as_bytes());
     let columns = Columns::find(reader.headers()?)?;
     let mut arrivals: Vec<RecordedArrival> = Vec::new();
     let mut row = csv::StringRecord::new();
     while reader.read_record(&mut row)? {
-        let error = |reason| CsvError::Line { line: row.position().map_or(1, csv::Position::line), reason };
-        let Ok(since_start) = format!("{}{}", &row[columns.time], columns.unit).parse() else {
-            return Err(error(format!("has no plain decimal number in column time_{}", columns.unit)));
+        let error = |reason| CsvError::Line {
+            line: row.position().map_or(1, csv::Position::line),
+            reason,
         };
-        let records = columns.records.map(|column| &row[column]).filter(|text| !text.is_empty()).map(|text| {
-            let count = text.parse().ok().filter(|count| (1..=i32::MAX as u32).contains(count));
-            count.ok_or_else(|| error(format!("has no integer from 1 to {} in column records", i32::MAX)))
-        });
-        let arrival = RecordedArrival { at: SimTime::ZERO + since_start, records: records.transpose()? };
+        let Ok(since_start) = format!("{}{}", &row[columns.time], columns.unit).parse() else {
+            return Err(error(format!(
+                "has no plain decimal number in column time_{}",
+                columns.unit
+            )));
+        };
+        let records = columns
+            .records
+            .map(|column| &row[column])
+            .filter(|text| !text.is_empty())
+            .map(|text| {
+                let count = text
+                    .parse()
+                    .ok()
+                    .filter(|count| (1..=i32::MAX as u32).contains(count));
+                count.ok_or_else(|| {
+                    error(format!(
+                        "has no integer from 1 to {} in column records",
+                        i32::MAX
+                    ))
+                })
+            });
+        let arrival = RecordedArrival {
+            at: SimTime::ZERO + since_start,
+            records: records.transpose()?,
+        };
         if arrivals.last().is_some_and(|last| last.at > arrival.at) {
             return Err(error("is earlier than the row before".to_owned()));
         }
@@ -147,7 +208,11 @@ fn parse_rows(text: &str) -> Result<Vec<RecordedArrival>, CsvError> {
         }
         arrivals.push(arrival);
     }
-    if arrivals.is_empty() { Err(CsvError::Empty) } else { Ok(arrivals) }
+    if arrivals.is_empty() {
+        Err(CsvError::Empty)
+    } else {
+        Ok(arrivals)
+    }
 }
 
 /// The indexes of the columns, and the unit of the times.
@@ -159,20 +224,34 @@ struct Columns {
 
 impl Columns {
     fn find(header: &csv::StringRecord) -> Result<Columns, CsvError> {
-        let error = |reason: &str| CsvError::Line { line: 1, reason: reason.to_owned() };
+        let error = |reason: &str| CsvError::Line {
+            line: 1,
+            reason: reason.to_owned(),
+        };
         let (mut time, mut records) = (None, None);
         for (index, name) in header.iter().enumerate() {
             // Spreadsheets write a byte order mark.
             let is_duplicate = match name.trim_start_matches('\u{FEFF}') {
-                name @ ("time_ns" | "time_us" | "time_ms" | "time_s") => time.replace((index, name.replace("time_", ""))).is_some(),
+                name @ ("time_ns" | "time_us" | "time_ms" | "time_s") => {
+                    time.replace((index, name.replace("time_", ""))).is_some()
+                }
                 "records" => records.replace(index).is_some(),
-                _ => return Err(error(&format!("has an unknown name for column {}", index + 1))),
+                _ => {
+                    return Err(error(&format!(
+                        "has an unknown name for column {}",
+                        index + 1
+                    )));
+                }
             };
             if is_duplicate {
                 return Err(error("has two columns of the same kind"));
             }
         }
         let (time, unit) = time.ok_or(error("has no column with a time"))?;
-        Ok(Columns { time, unit, records })
+        Ok(Columns {
+            time,
+            unit,
+            records,
+        })
     }
 }

@@ -13,56 +13,121 @@ use crate::file::Settings;
 pub(crate) fn has_effect(key: &str, profile: &Profile) -> bool {
     match key.strip_prefix("settings.").unwrap_or(key) {
         "replica.lag.max.messages" => profile.criterion == IsrCriterion::MaxMessages,
-        "broker.heartbeat.interval.ms" | "broker.session.timeout.ms" => !profile.controller.has_zookeeper(),
+        "broker.heartbeat.interval.ms" | "broker.session.timeout.ms" => {
+            !profile.controller.has_zookeeper()
+        }
         "zookeeper.session.timeout.ms" => profile.controller.has_zookeeper(),
         _ => true,
     }
 }
 
 /// Applies the table to the profile's defaults. The ELR feature level changes `profile` itself.
-pub(super) fn build(table: &Settings, at: &Location, profile: &mut Profile) -> Result<ReplicationSettings, Problem> {
+pub(super) fn build(
+    table: &Settings,
+    at: &Location,
+    profile: &mut Profile,
+) -> Result<ReplicationSettings, Problem> {
     let mut settings = ReplicationSettings::of_profile(profile);
-    set(&mut settings.replica_lag_time_max, table.replica_lag_time_max_ms);
-    set(&mut settings.replica_lag_max_messages, table.replica_lag_max_messages);
-    set(&mut settings.replica_fetch_wait_max, table.replica_fetch_wait_max_ms);
-    set(&mut settings.replica_fetch_min_bytes, table.replica_fetch_min_bytes);
-    set(&mut settings.replica_fetch_max_bytes, table.replica_fetch_max_bytes);
-    set(&mut settings.replica_fetch_response_max_bytes, table.replica_fetch_response_max_bytes);
-    set(&mut settings.replica_fetch_backoff, table.replica_fetch_backoff_ms);
+    set(
+        &mut settings.replica_lag_time_max,
+        table.replica_lag_time_max_ms,
+    );
+    set(
+        &mut settings.replica_lag_max_messages,
+        table.replica_lag_max_messages,
+    );
+    set(
+        &mut settings.replica_fetch_wait_max,
+        table.replica_fetch_wait_max_ms,
+    );
+    set(
+        &mut settings.replica_fetch_min_bytes,
+        table.replica_fetch_min_bytes,
+    );
+    set(
+        &mut settings.replica_fetch_max_bytes,
+        table.replica_fetch_max_bytes,
+    );
+    set(
+        &mut settings.replica_fetch_response_max_bytes,
+        table.replica_fetch_response_max_bytes,
+    );
+    set(
+        &mut settings.replica_fetch_backoff,
+        table.replica_fetch_backoff_ms,
+    );
     set(&mut settings.request_timeout, table.request_timeout_ms);
-    set(&mut settings.num_replica_fetchers, table.num_replica_fetchers);
+    set(
+        &mut settings.num_replica_fetchers,
+        table.num_replica_fetchers,
+    );
     set(&mut settings.min_insync_replicas, table.min_insync_replicas);
-    set(&mut settings.high_watermark_checkpoint_interval, table.replica_high_watermark_checkpoint_interval_ms);
-    set(&mut settings.unclean_leader_election, table.unclean_leader_election_enable);
-    set(&mut settings.broker_heartbeat_interval, table.broker_heartbeat_interval_ms);
-    set(&mut settings.broker_session_timeout, table.broker_session_timeout_ms);
-    set(&mut settings.zookeeper_session_timeout, table.zookeeper_session_timeout_ms);
+    set(
+        &mut settings.high_watermark_checkpoint_interval,
+        table.replica_high_watermark_checkpoint_interval_ms,
+    );
+    set(
+        &mut settings.unclean_leader_election,
+        table.unclean_leader_election_enable,
+    );
+    set(
+        &mut settings.broker_heartbeat_interval,
+        table.broker_heartbeat_interval_ms,
+    );
+    set(
+        &mut settings.broker_session_timeout,
+        table.broker_session_timeout_ms,
+    );
+    set(
+        &mut settings.zookeeper_session_timeout,
+        table.zookeeper_session_timeout_ms,
+    );
     settings.isr_check_period = table.isr_check_period.map(Into::into);
 
     let default = settings.leader_imbalance_check_interval;
-    let interval = table.leader_imbalance_check_interval_seconds.map(|seconds| SimDuration::from_secs(seconds.into()));
-    let rebalances = table.auto_leader_rebalance_enable.unwrap_or(default.is_some());
+    let interval = table
+        .leader_imbalance_check_interval_seconds
+        .map(|seconds| SimDuration::from_secs(seconds.into()));
+    let rebalances = table
+        .auto_leader_rebalance_enable
+        .unwrap_or(default.is_some());
     settings.leader_imbalance_check_interval =
         rebalances.then(|| interval.or(default).unwrap_or(SimDuration::from_secs(300)));
 
     if let Some(version) = table.eligible_leader_replicas_version {
         let Some(changed) = profile.with_elr(version == 1) else {
             let message = format!("is 1, but {} has no eligible leader replicas", profile.name);
-            return at.refuse("eligible.leader.replicas.version", message, "0, or kafka-3.9 and later");
+            return at.refuse(
+                "eligible.leader.replicas.version",
+                message,
+                "0, or kafka-3.9 and later",
+            );
         };
         *profile = changed;
     }
 
-    let (wait, lag) = (settings.replica_fetch_wait_max, settings.replica_lag_time_max);
+    let (wait, lag) = (
+        settings.replica_fetch_wait_max,
+        settings.replica_lag_time_max,
+    );
     if wait > lag {
         let mut keys = at.keys();
         keys.retain(|key| ["replica.fetch.wait.max.ms", "replica.lag.time.max.ms"].contains(key));
-        let under = if keys.len() < 2 { format!(" under {}", profile.name) } else { String::new() };
-        let message =
-            format!("makes replica.fetch.wait.max.ms ({wait}) longer than replica.lag.time.max.ms ({lag}){under}");
+        let under = if keys.len() < 2 {
+            format!(" under {}", profile.name)
+        } else {
+            String::new()
+        };
+        let message = format!(
+            "makes replica.fetch.wait.max.ms ({wait}) longer than replica.lag.time.max.ms ({lag}){under}"
+        );
         // The later key is reported, so a `--set` rather than the file.
         let key = keys.pop().unwrap_or_default();
-        return at.refuse(key, message, "a wait of at most the lag time; Kafka refuses to start with more");
+        return at.refuse(
+            key,
+            message,
+            "a wait of at most the lag time; Kafka refuses to start with more",
+        );
     }
     Ok(settings)
 }

@@ -8,11 +8,18 @@ use crate::sweep::{Axis, SweepSpec, VaryError};
 pub(super) fn build(table: &Sweep, at: &Location) -> Result<SweepSpec, Problem> {
     let mut axes: Vec<Axis> = Vec::new();
     for (text, at) in at.zip("vary", &table.vary) {
-        let axis: Axis = text.parse().map_err(|error: VaryError| at.problem(error.to_string()).accepted(VaryError::ACCEPTED))?;
+        let axis: Axis = text.parse().map_err(|error: VaryError| {
+            at.problem(error.to_string()).accepted(VaryError::ACCEPTED)
+        })?;
         if axes.iter().any(|known| known.key() == axis.key()) {
-            return Err(at.problem(format!("varies {} twice", axis.key())).accepted("each key once"));
+            return Err(at
+                .problem(format!("varies {} twice", axis.key()))
+                .accepted("each key once"));
         }
         axes.push(axis);
     }
-    Ok(SweepSpec { axes, seeds: table.seeds.unwrap_or(1).into() })
+    Ok(SweepSpec {
+        axes,
+        seeds: table.seeds.unwrap_or(1).into(),
+    })
 }

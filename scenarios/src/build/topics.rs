@@ -2,7 +2,9 @@
 
 use std::collections::HashSet;
 
-use isrlab_sim::cluster::spec::{EarlierFollower, EarlierTerms, PartitionSpec, PartitionStart, REPLICAS_MAX, TopicSpec};
+use isrlab_sim::cluster::spec::{
+    EarlierFollower, EarlierTerms, PartitionSpec, PartitionStart, REPLICAS_MAX, TopicSpec,
+};
 use isrlab_sim::protocol::ReplicaSet;
 use isrlab_sim::protocol::timestamp::{TimestampLimits, TimestampPolicy, TimestampRules};
 
@@ -15,7 +17,10 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<Vec<TopicSpec>, Problem> {
     let (mut topics, mut names, mut partition_count) = (Vec::new(), HashSet::new(), 0);
     for (table, at) in blueprint.root.zip("topic", &blueprint.file.topics) {
         claim_name(&mut names, &table.name, "topic", at)?;
-        at.require_one_of(["replication.factor", "replicas"], "replicas = [1, 2, 3] or replication.factor = 3")?;
+        at.require_one_of(
+            ["replication.factor", "replicas"],
+            "replicas = [1, 2, 3] or replication.factor = 3",
+        )?;
         let assignment = match table.replication_factor {
             Some(factor) => round_robin(blueprint, table.partitions.unwrap_or(1), factor, at)?,
             None => explicit(blueprint, table, at)?,
@@ -25,10 +30,17 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<Vec<TopicSpec>, Problem> {
             let accepted = format!("at most {PARTITIONS_MAX} in all topics together");
             return at.refuse("partitions", "makes too many partitions", accepted);
         }
-        blueprint.check_brokers(table.earlier_isr.as_deref().unwrap_or_default(), at.entry("earlier.isr"))?;
+        blueprint.check_brokers(
+            table.earlier_isr.as_deref().unwrap_or_default(),
+            at.entry("earlier.isr"),
+        )?;
         let start = start(table, &assignment, at)?;
         let min_insync_replicas = table.min_insync_replicas;
-        let partition = |replicas| PartitionSpec { replicas, start: start.clone(), min_insync_replicas };
+        let partition = |replicas| PartitionSpec {
+            replicas,
+            start: start.clone(),
+            min_insync_replicas,
+        };
         topics.push(TopicSpec {
             name: table.name.clone(),
             partitions: assignment.into_iter().map(partition).collect(),
@@ -46,19 +58,35 @@ fn explicit(blueprint: &Blueprint, table: &Topic, at: &Location) -> Result<Vec<V
     let partitions = table.partitions.unwrap_or(table.replicas.len());
     match &table.replicas[..] {
         [ids] => {
-            let rotated = |by: usize| ids.iter().copied().cycle().skip(by % ids.len()).take(ids.len()).collect();
+            let rotated = |by: usize| {
+                ids.iter()
+                    .copied()
+                    .cycle()
+                    .skip(by % ids.len())
+                    .take(ids.len())
+                    .collect()
+            };
             Ok((0..partitions).map(rotated).collect())
         }
         lists if lists.len() == partitions => Ok(lists.to_vec()),
         lists => {
             let message = format!("has {} lists for {partitions} partitions", lists.len());
-            at.refuse("replicas", message, "one list for each partition, or one list for all, or no `partitions`")
+            at.refuse(
+                "replicas",
+                message,
+                "one list for each partition, or one list for all, or no `partitions`",
+            )
         }
     }
 }
 
 /// Spreads the partitions over the brokers as Kafka does, beginning with the first broker.
-fn round_robin(blueprint: &Blueprint, partitions: usize, factor: usize, at: &Location) -> Result<Vec<Vec<i32>>, Problem> {
+fn round_robin(
+    blueprint: &Blueprint,
+    partitions: usize,
+    factor: usize,
+    at: &Location,
+) -> Result<Vec<Vec<i32>>, Problem> {
     let brokers = blueprint.brokers.len();
     if factor > brokers {
         let message = format!("is {factor}, but there are {brokers} brokers");
@@ -66,19 +94,34 @@ fn round_robin(blueprint: &Blueprint, partitions: usize, factor: usize, at: &Loc
     }
     let replicas = |partition: usize| {
         let (leader, round) = (partition % brokers, partition / brokers);
-        let followers = (0..factor - 1).map(|follower| (leader + 1 + (round + follower) % (brokers - 1)) % brokers);
-        std::iter::once(leader).chain(followers).map(|index| blueprint.brokers[index].id).collect()
+        let followers = (0..factor - 1)
+            .map(|follower| (leader + 1 + (round + follower) % (brokers - 1)) % brokers);
+        std::iter::once(leader)
+            .chain(followers)
+            .map(|index| blueprint.brokers[index].id)
+            .collect()
     };
     Ok((0..partitions).map(replicas).collect())
 }
 
 fn start(table: &Topic, assignment: &[Vec<i32>], at: &Location) -> Result<PartitionStart, Problem> {
     let is_elected = table.start == Some(TopicStart::Elected);
-    match (at.keys().into_iter().find(|key| key.starts_with("earlier.")), assignment) {
+    match (
+        at.keys()
+            .into_iter()
+            .find(|key| key.starts_with("earlier.")),
+        assignment,
+    ) {
         (None, _) if is_elected => Ok(PartitionStart::Elected),
         (None, _) => Ok(PartitionStart::Established),
-        (Some(_), [replicas]) if is_elected => Ok(PartitionStart::ElectedAfter(earlier_terms(table, replicas, at)?.into())),
-        (Some(key), _) => at.refuse(key, "has no effect here", "`start = \"elected\"` and one partition"),
+        (Some(_), [replicas]) if is_elected => Ok(PartitionStart::ElectedAfter(
+            earlier_terms(table, replicas, at)?.into(),
+        )),
+        (Some(key), _) => at.refuse(
+            key,
+            "has no effect here",
+            "`start = \"elected\"` and one partition",
+        ),
     }
 }
 
@@ -88,42 +131,89 @@ fn earlier_terms(table: &Topic, replicas: &[i32], at: &Location) -> Result<Earli
     for id in table.earlier_isr.as_deref().unwrap_or(replicas) {
         match replicas.iter().position(|replica| replica == id) {
             Some(slot) => isr.insert(slot),
-            None => return at.refuse("earlier.isr", format!("names {id}"), "brokers with a replica"),
+            None => {
+                return at.refuse(
+                    "earlier.isr",
+                    format!("names {id}"),
+                    "brokers with a replica",
+                );
+            }
         }
     }
     if !isr.contains(0) {
-        return at.refuse("earlier.isr", "does not contain the leader", format!("an ISR with the leader, {}", replicas[0]));
+        return at.refuse(
+            "earlier.isr",
+            "does not contain the leader",
+            format!("an ISR with the leader, {}", replicas[0]),
+        );
     }
     let count = replicas.len();
-    for (key, length) in
-        [("earlier.log.ends", count), ("earlier.fetched.at.log.ends", count - 1), ("earlier.caught.up.before", count - 1)]
-    {
+    for (key, length) in [
+        ("earlier.log.ends", count),
+        ("earlier.fetched.at.log.ends", count - 1),
+        ("earlier.caught.up.before", count - 1),
+    ] {
         if at.has(key) {
             at.require_length(key, length)?;
         }
     }
-    let log_ends = table.earlier_log_ends.as_deref().unwrap_or(&[0; REPLICAS_MAX]);
+    let log_ends = table
+        .earlier_log_ends
+        .as_deref()
+        .unwrap_or(&[0; REPLICAS_MAX]);
     if log_ends.iter().any(|&end| end > log_ends[0]) {
         let accepted = "no log end above the first, the leader's";
-        return at.refuse("earlier.log.ends", "has a replica with more than the leader", accepted);
+        return at.refuse(
+            "earlier.log.ends",
+            "has a replica with more than the leader",
+            accepted,
+        );
     }
-    let lowest = isr.iter().map(|slot| log_ends[slot]).fold(log_ends[0], i64::min);
+    let lowest = isr
+        .iter()
+        .map(|slot| log_ends[slot])
+        .fold(log_ends[0], i64::min);
     let high_watermark = table.earlier_high_watermark.unwrap_or(lowest);
     if high_watermark > lowest {
-        let message = format!("is {high_watermark}, but the log of a member of the ISR ends at {lowest}");
-        return at.refuse("earlier.high.watermark", message, "at most the log end offset of each member of the ISR");
+        let message =
+            format!("is {high_watermark}, but the log of a member of the ISR ends at {lowest}");
+        return at.refuse(
+            "earlier.high.watermark",
+            message,
+            "at most the log end offset of each member of the ISR",
+        );
     }
     let mut followers = [EarlierFollower::default(); REPLICAS_MAX];
     for slot in 1..count {
-        let Duration(caught_up_before) = table.earlier_caught_up_before.as_ref().map(|all| all[slot - 1]).unwrap_or_default();
+        let Duration(caught_up_before) = table
+            .earlier_caught_up_before
+            .as_ref()
+            .map(|all| all[slot - 1])
+            .unwrap_or_default();
         if !caught_up_before.as_nanos().is_multiple_of(1_000_000) {
-            return at.refuse("earlier.caught.up.before", format!("has {caught_up_before}"), "whole milliseconds");
+            return at.refuse(
+                "earlier.caught.up.before",
+                format!("has {caught_up_before}"),
+                "whole milliseconds",
+            );
         }
-        let fetched_at = table.earlier_fetched_at_log_ends.as_ref().map(|all| all[slot - 1]);
+        let fetched_at = table
+            .earlier_fetched_at_log_ends
+            .as_ref()
+            .map(|all| all[slot - 1]);
         let fetched_at_log_end = fetched_at.filter(|&offset| offset >= 0);
-        followers[slot] = EarlierFollower { log_end_offset: log_ends[slot], caught_up_before, fetched_at_log_end };
+        followers[slot] = EarlierFollower {
+            log_end_offset: log_ends[slot],
+            caught_up_before,
+            fetched_at_log_end,
+        };
     }
-    Ok(EarlierTerms { isr, log_end_offset: log_ends[0], high_watermark, followers })
+    Ok(EarlierTerms {
+        isr,
+        log_end_offset: log_ends[0],
+        high_watermark,
+        followers,
+    })
 }
 
 /// Returns the timestamp policy, or `None` if the table has no key about timestamps.
@@ -132,27 +222,54 @@ fn timestamps(table: &Topic, at: &Location) -> Result<Option<TimestampPolicy>, P
     const AFTER: &str = "message.timestamp.after.max.ms";
     const DIFFERENCE: &str = "message.timestamp.difference.max.ms";
     const DIFFERENCE_3026: &str = "max.message.time.difference.ms";
-    let limits: Vec<&str> = [BEFORE, AFTER, DIFFERENCE, DIFFERENCE_3026].into_iter().filter(|key| at.has(key)).collect();
-    if table.timestamp_rules.is_none() && table.message_timestamp_type.is_none() && limits.is_empty() {
+    let limits: Vec<&str> = [BEFORE, AFTER, DIFFERENCE, DIFFERENCE_3026]
+        .into_iter()
+        .filter(|key| at.has(key))
+        .collect();
+    if table.timestamp_rules.is_none()
+        && table.message_timestamp_type.is_none()
+        && limits.is_empty()
+    {
         return Ok(None);
     }
-    let rules = table.timestamp_rules.map_or(TimestampRules::V2024, |rules| rules.0);
+    let rules = table
+        .timestamp_rules
+        .map_or(TimestampRules::V2024, |rules| rules.0);
     let known: &[&str] = match rules {
         TimestampRules::Kafka3026 => &[DIFFERENCE_3026],
         TimestampRules::V0_10 => &[DIFFERENCE],
         TimestampRules::V2024 => &[BEFORE, AFTER, DIFFERENCE],
     };
     if let Some(key) = limits.iter().find(|key| !known.contains(key)) {
-        return at.refuse(key, format!("does not exist under the timestamp rules \"{}\"", rules.name()), known.join(", "));
+        return at.refuse(
+            key,
+            format!(
+                "does not exist under the timestamp rules \"{}\"",
+                rules.name()
+            ),
+            known.join(", "),
+        );
     }
     if limits.len() > 1 && limits.contains(&DIFFERENCE) {
         let accepted = "one limit in both directions, or one for each direction";
-        return at.refuse(DIFFERENCE, "cannot be combined with a limit before or after", accepted);
+        return at.refuse(
+            DIFFERENCE,
+            "cannot be combined with a limit before or after",
+            accepted,
+        );
     }
-    let difference = table.message_timestamp_difference_max_ms.or(table.max_message_time_difference_ms);
-    let limit = |own: Option<_>| own.or(difference).map_or(i64::MAX, |Millis(millis)| MILLIS_MAX.min(millis as i64));
+    let difference = table
+        .message_timestamp_difference_max_ms
+        .or(table.max_message_time_difference_ms);
+    let limit = |own: Option<_>| {
+        own.or(difference)
+            .map_or(i64::MAX, |Millis(millis)| MILLIS_MAX.min(millis as i64))
+    };
     let mut policy = TimestampPolicy::new(rules);
-    set(&mut policy.timestamp_type, table.message_timestamp_type.map(|named| named.0));
+    set(
+        &mut policy.timestamp_type,
+        table.message_timestamp_type.map(|named| named.0),
+    );
     policy.compression = table.compression_type.and_then(|named| named.0);
     policy.limits = TimestampLimits {
         before_max: limit(table.message_timestamp_before_max_ms),

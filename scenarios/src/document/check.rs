@@ -22,7 +22,13 @@ pub(super) fn check(
     path: String,
 ) -> Result<(Value, Location), Problem> {
     let span = value.span();
-    let mut at = Location { span: span.clone().into(), path, schema, entries: Default::default(), elements: vec![] };
+    let mut at = Location {
+        span: span.clone().into(),
+        path,
+        schema,
+        entries: Default::default(),
+        elements: vec![],
+    };
     let types = schema.strings("type");
     let value = match value.into_inner() {
         single if schema.is_one_or_many() && !is_many(&single, schema) => {
@@ -37,30 +43,47 @@ pub(super) fn check(
 
 /// Whether a one-or-many value has the array form. If one element is an array, that form is nested.
 fn is_many(value: &DeValue<'_>, schema: SchemaNode) -> bool {
-    match schema.subschema("items").and_then(|element| element.subschema("items")) {
+    match schema
+        .subschema("items")
+        .and_then(|element| element.subschema("items"))
+    {
         Some(_) => value.get(0).is_some_and(|first| first.get_ref().is_array()),
         None => value.is_array(),
     }
 }
 
 fn check_array(array: DeArray<'_>, at: &mut Location) -> Result<Value, Problem> {
-    let min = at.schema.get("minItems").as_u64().unwrap_or(at.schema.is_one_or_many().into());
+    let min = at
+        .schema
+        .get("minItems")
+        .as_u64()
+        .unwrap_or(at.schema.is_one_or_many().into());
     let max = at.schema.get("maxItems").as_u64().unwrap_or(u64::MAX);
     match array.len() {
         0 if min > 0 => return Err(at.invalid("is an empty array")),
         length if length as u64 > max && at.schema.holds_tables() => {
-            return Err(at.problem(format!("has {length} tables")).accepted(format!("at most {max}")));
+            return Err(at
+                .problem(format!("has {length} tables"))
+                .accepted(format!("at most {max}")));
         }
         length if !(min..=max).contains(&(length as u64)) => {
             return Err(at.invalid(format!("has {}", element_count(length))));
         }
         _ => {}
     }
-    let schema = at.schema.subschema("items").expect("arrays have one type of element");
+    let schema = at
+        .schema
+        .subschema("items")
+        .expect("arrays have one type of element");
     let mut values = Vec::new();
     for (number, element) in (1..).zip(array) {
         let path = if schema.holds_tables() {
-            join(&at.path, &label(element.get_ref()).filter(|name| is_name(name)).unwrap_or(number.to_string()))
+            join(
+                &at.path,
+                &label(element.get_ref())
+                    .filter(|name| is_name(name))
+                    .unwrap_or(number.to_string()),
+            )
         } else {
             at.path.clone()
         };
@@ -80,7 +103,11 @@ fn check_table(mut table: DeTable<'_>, at: &mut Location) -> Result<Value, Probl
     for (key, value) in table {
         let (span, name) = (Span::from(key.span()), key.into_inner().into_owned());
         let path = join(&at.path, &excerpt(&name));
-        let key_schema = match (schema.key(&name), schema.subschema("additionalProperties"), kind) {
+        let key_schema = match (
+            schema.key(&name),
+            schema.subschema("additionalProperties"),
+            kind,
+        ) {
             (Some(known), ..) if allowed.contains(&name.as_str()) => known,
             (_, Some(any), _) if is_name(&name) => any,
             (_, Some(_), _) => {
@@ -88,13 +115,26 @@ fn check_table(mut table: DeTable<'_>, at: &mut Location) -> Result<Value, Probl
                 return Err(Problem::new(span, path, "is not a valid name").accepted(accepted));
             }
             (Some(_), _, Some(kind)) => {
-                let owners = schema.kinds().filter(|owner| owner.kind_keys().contains(&name.as_str()));
+                let owners = schema
+                    .kinds()
+                    .filter(|owner| owner.kind_keys().contains(&name.as_str()));
                 let owners: Vec<&str> = owners.map(|owner| owner.text("const")).collect();
-                return Err(Problem::new(span, path, format!("does not belong to kind {}", kind.get("const")))
-                    .accepted(allowed.join(", "))
-                    .help(format!("it belongs to kind {}", quoted_list(&owners))));
+                return Err(Problem::new(
+                    span,
+                    path,
+                    format!("does not belong to kind {}", kind.get("const")),
+                )
+                .accepted(allowed.join(", "))
+                .help(format!("it belongs to kind {}", quoted_list(&owners))));
             }
-            _ => return Err(unknown_key(&full_name(name, value.get_ref()), span, &at.path, &allowed)),
+            _ => {
+                return Err(unknown_key(
+                    &full_name(name, value.get_ref()),
+                    span,
+                    &at.path,
+                    &allowed,
+                ));
+            }
         };
         let (value, location) = check(value, key_schema, path)?;
         values.insert(name.clone(), value);
@@ -103,7 +143,11 @@ fn check_table(mut table: DeTable<'_>, at: &mut Location) -> Result<Value, Probl
     let mut required = schema.strings("required");
     required.extend(kind.iter().flat_map(|kind| kind.strings("x-requires")));
     match required.into_iter().find(|key| !at.has(key)) {
-        Some(key) => at.refuse(key, "is missing", schema.key(key).map(SchemaNode::accepts).unwrap_or_default()),
+        Some(key) => at.refuse(
+            key,
+            "is missing",
+            schema.key(key).map(SchemaNode::accepts).unwrap_or_default(),
+        ),
         None => Ok(Value::Table(values)),
     }
 }
@@ -112,7 +156,9 @@ fn check_table(mut table: DeTable<'_>, at: &mut Location) -> Result<Value, Probl
 fn kind_of(table: &DeTable<'_>, at: &Location) -> Result<Option<SchemaNode>, Problem> {
     let mut kinds = at.schema.kinds();
     let Some((value, schema)) = table.get(KIND).zip(at.schema.key(KIND)) else {
-        return Ok(kinds.next().filter(|_| !at.schema.strings("required").contains(&KIND)));
+        return Ok(kinds
+            .next()
+            .filter(|_| !at.schema.strings("required").contains(&KIND)));
     };
     let (name, _) = check(value.clone(), schema, join(&at.path, KIND))?;
     Ok(kinds.find(|kind| name.as_str() == Some(kind.text("const"))))
@@ -120,16 +166,23 @@ fn kind_of(table: &DeTable<'_>, at: &Location) -> Result<Option<SchemaNode>, Pro
 
 /// Restores an unknown key with dots that TOML has split into nested tables.
 fn full_name(name: String, value: &DeValue<'_>) -> String {
-    match value.as_table().filter(|table| table.len() == 1).and_then(|table| table.iter().next()) {
+    match value
+        .as_table()
+        .filter(|table| table.len() == 1)
+        .and_then(|table| table.iter().next())
+    {
         Some((key, inner)) => full_name(join(&name, key.get_ref()), inner.get_ref()),
         None => name,
     }
 }
 
 fn unknown_key(name: &str, span: Span, table_path: &str, allowed: &[&str]) -> Problem {
-    let problem = |message| Problem::new(span, join(table_path, &excerpt(name)), message).accepted(allowed.join(", "));
+    let problem = |message| {
+        Problem::new(span, join(table_path, &excerpt(name)), message).accepted(allowed.join(", "))
+    };
     if kafka::is_not_simulated(name) {
-        return problem("is a Kafka setting that isrlab does not simulate").help("remove it".to_owned());
+        return problem("is a Kafka setting that isrlab does not simulate")
+            .help("remove it".to_owned());
     }
     let owner = SchemaNode::tables().find(|table| table.key(name).is_some());
     let elsewhere = owner.map(|table| format!("it is a key of {}", table.text("title")));
@@ -155,30 +208,38 @@ fn check_scalar(value: DeValue<'_>, at: &Location) -> Result<Value, Problem> {
         // `acks = 1` needs no quotes.
         Value::Integer(number) if is_choice => check_choice(number.to_string(), at),
         // Kafka's own files have booleans as strings.
-        Value::String(text) if accepts("boolean") => {
-            text.parse().map(Value::Boolean).map_err(|_| at.invalid(format!("is \"{}\"", excerpt(&text))))
-        }
+        Value::String(text) if accepts("boolean") => text
+            .parse()
+            .map(Value::Boolean)
+            .map_err(|_| at.invalid(format!("is \"{}\"", excerpt(&text)))),
         Value::String(text) if accepts("string") => check_string(text, at),
         Value::Boolean(_) if accepts("boolean") => Ok(value),
-        Value::Integer(number) if accepts("integer") || accepts("number") => check_range(number as f64, value, at),
+        Value::Integer(number) if accepts("integer") || accepts("number") => {
+            check_range(number as f64, value, at)
+        }
         Value::Float(number) if accepts("number") => check_range(number, value, at),
         Value::Integer(number) => {
             let help = match at.schema.text("x-type") {
-                "duration" => Some(format!("a duration needs a unit: \"{number}ms\" or \"{number}s\"")),
+                "duration" => Some(format!(
+                    "a duration needs a unit: \"{number}ms\" or \"{number}s\""
+                )),
                 "rate" => Some(format!("a rate needs a unit: \"{number}/s\"")),
                 _ => None,
             };
             Err(at.invalid("is an integer").help(help))
         }
-        Value::Float(_) if at.schema.text("type") == "string" => {
-            Err(at.invalid("is a float").help("a string needs quotes".to_owned()))
-        }
+        Value::Float(_) if at.schema.text("type") == "string" => Err(at
+            .invalid("is a float")
+            .help("a string needs quotes".to_owned())),
         other => Err(at.invalid(format!("is a {}", other.type_str()))),
     }
 }
 
 fn check_choice(name: String, at: &Location) -> Result<Value, Problem> {
-    let renamed = at.schema.variants().find(|variant| *variant.get("x-alias") == name);
+    let renamed = at
+        .schema
+        .variants()
+        .find(|variant| *variant.get("x-alias") == name);
     let name = renamed.map_or(name, |variant| variant.text("const").to_owned());
     let choices = at.schema.choices();
     if choices.contains(&name.as_str()) {
@@ -187,10 +248,18 @@ fn check_choice(name: String, at: &Location) -> Result<Value, Problem> {
     let near = did_you_mean(&name, choices.iter().copied());
     let help = match at.schema.text("x-type") {
         "metric" => Some(similar_metrics(&name, choices.into_iter())),
-        "profile" => near.or(excerpt(&name).parse::<Profile>().err().map(|error| error.to_string())),
+        "profile" => near.or(excerpt(&name)
+            .parse::<Profile>()
+            .err()
+            .map(|error| error.to_string())),
         _ => near,
     };
-    Err(at.invalid(format!("is \"{}\", which is not one of the accepted values", excerpt(&name))).help(help))
+    Err(at
+        .invalid(format!(
+            "is \"{}\", which is not one of the accepted values",
+            excerpt(&name)
+        ))
+        .help(help))
 }
 
 fn check_string(text: String, at: &Location) -> Result<Value, Problem> {
@@ -212,7 +281,11 @@ fn check_range(number: f64, value: Value, at: &Location) -> Result<Value, Proble
     if (min..=max).contains(&number) {
         return Ok(value);
     }
-    Err(at.invalid(value.as_integer().map_or(format!("is {number}"), |integer| format!("is {integer}"))))
+    Err(at.invalid(
+        value
+            .as_integer()
+            .map_or(format!("is {number}"), |integer| format!("is {integer}")),
+    ))
 }
 
 /// Applies Kafka's rule for topic names: [`NAME_PATTERN`], except `.` and `..`.

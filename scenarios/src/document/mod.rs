@@ -39,11 +39,17 @@ pub(crate) struct Location {
 
 impl Document {
     /// Reads `text`, the file in `sources`, and adds the overrides to `sources`.
-    pub fn read(text: &str, overrides: &[(String, String)], sources: &mut Sources) -> Result<Self, Problem> {
-        let mut table = DeTable::parse(text).map(Spanned::into_inner).map_err(|error| {
-            let span = error.span().unwrap_or(text.len()..text.len());
-            Problem::new(span.into(), "", error.message()).accepted("a TOML 1.0 document")
-        })?;
+    pub fn read(
+        text: &str,
+        overrides: &[(String, String)],
+        sources: &mut Sources,
+    ) -> Result<Self, Problem> {
+        let mut table = DeTable::parse(text)
+            .map(Spanned::into_inner)
+            .map_err(|error| {
+                let span = error.span().unwrap_or(text.len()..text.len());
+                Problem::new(span.into(), "", error.message()).accepted("a TOML 1.0 document")
+            })?;
         let mut notes = Vec::new();
         for (key, value) in overrides {
             notes.extend(overrides::apply(&mut table, key.trim(), value, sources)?);
@@ -51,11 +57,14 @@ impl Document {
         let table = Spanned::new(0..0, DeValue::Table(table));
         let (value, root) = check::check(table, SchemaNode::root(), String::new())?;
         let file = serde_path_to_error::deserialize(value).map_err(|error| {
-            let at = error.path().iter().fold(&root, |at, segment| match segment {
-                Segment::Seq { index } => at.element(*index),
-                Segment::Map { key } => at.entry(key),
-                _ => at,
-            });
+            let at = error
+                .path()
+                .iter()
+                .fold(&root, |at, segment| match segment {
+                    Segment::Seq { index } => at.element(*index),
+                    Segment::Map { key } => at.entry(key),
+                    _ => at,
+                });
             at.invalid(error.inner().message())
         })?;
         Ok(Document { file, root, notes })
@@ -65,7 +74,11 @@ impl Document {
 impl Location {
     /// Whether the table has this key.
     pub fn has(&self, key: &str) -> bool {
-        debug_assert!(self.schema.key(key).is_some(), "{} has no key {key}", self.path);
+        debug_assert!(
+            self.schema.key(key).is_some(),
+            "{} has no key {key}",
+            self.path
+        );
         self.entries.contains_key(key)
     }
 
@@ -87,7 +100,11 @@ impl Location {
     }
 
     /// Pairs the elements of the array under `key` with their locations.
-    pub fn zip<'a, T>(&'a self, key: &str, values: &'a [T]) -> impl Iterator<Item = (&'a T, &'a Location)> {
+    pub fn zip<'a, T>(
+        &'a self,
+        key: &str,
+        values: &'a [T],
+    ) -> impl Iterator<Item = (&'a T, &'a Location)> {
         values.iter().zip(&self.entry(key).elements)
     }
 
@@ -102,12 +119,21 @@ impl Location {
     }
 
     /// Fails with a problem about a key of this table, which may be absent.
-    pub fn refuse<T>(&self, key: &str, message: impl Into<String>, accepted: impl Into<String>) -> Result<T, Problem> {
+    pub fn refuse<T>(
+        &self,
+        key: &str,
+        message: impl Into<String>,
+        accepted: impl Into<String>,
+    ) -> Result<T, Problem> {
         Err(Problem::new(self.entry(key).span, join(&self.path, key), message).accepted(accepted))
     }
 
     /// Fails unless the table has exactly one of two keys.
-    pub fn require_one_of(&self, [first, second]: [&str; 2], accepted: &str) -> Result<(), Problem> {
+    pub fn require_one_of(
+        &self,
+        [first, second]: [&str; 2],
+        accepted: &str,
+    ) -> Result<(), Problem> {
         match (self.has(first), self.has(second)) {
             (false, false) => self.refuse(first, "is missing", accepted),
             _ => self.forbid_both([first, second]),
@@ -116,7 +142,11 @@ impl Location {
 
     pub fn forbid_both(&self, [first, second]: [&str; 2]) -> Result<(), Problem> {
         if self.has(first) && self.has(second) {
-            return self.refuse(second, format!("cannot be combined with `{first}`"), "one of the two");
+            return self.refuse(
+                second,
+                format!("cannot be combined with `{first}`"),
+                "one of the two",
+            );
         }
         Ok(())
     }
@@ -125,7 +155,11 @@ impl Location {
     pub fn require_length(&self, key: &str, count: usize) -> Result<(), Problem> {
         match self.entry(key).elements.len() {
             length if length == count => Ok(()),
-            length => self.refuse(key, format!("has {}", element_count(length)), element_count(count)),
+            length => self.refuse(
+                key,
+                format!("has {}", element_count(length)),
+                element_count(count),
+            ),
         }
     }
 }
@@ -136,35 +170,61 @@ fn element_count(count: usize) -> String {
 
 /// Returns `path.key`, or `key` at the top level.
 fn join(path: &str, key: &str) -> String {
-    if path.is_empty() { key.to_owned() } else { format!("{path}.{key}") }
+    if path.is_empty() {
+        key.to_owned()
+    } else {
+        format!("{path}.{key}")
+    }
 }
 
 /// Returns the `name` or `id` of a table in an array.
 fn label(table: &DeValue<'_>) -> Option<String> {
     match table.get("name").or_else(|| table.get("id"))?.get_ref() {
         DeValue::String(name) => Some(name.to_string()),
-        DeValue::Integer(id) => i64::from_str_radix(id.as_str(), id.radix()).ok().map(|id| id.to_string()),
+        DeValue::Integer(id) => i64::from_str_radix(id.as_str(), id.radix())
+            .ok()
+            .map(|id| id.to_string()),
         _ => None,
     }
 }
 
 /// TOML reads an unquoted `min.insync.replicas` as nested tables. Turns those into one key.
-fn join_dotted_keys(table: &mut DeTable<'_>, schema: SchemaNode, path: &str) -> Result<(), Problem> {
+fn join_dotted_keys(
+    table: &mut DeTable<'_>,
+    schema: SchemaNode,
+    path: &str,
+) -> Result<(), Problem> {
     let names = schema.key_names();
     let mut pending: Vec<_> = std::mem::take(table).into_iter().rev().collect();
     while let Some((key, mut value)) = pending.pop() {
         let name: &str = key.get_ref();
-        let is_prefix = |known: &&str| known.strip_prefix(name).is_some_and(|rest| rest.starts_with('.'));
+        let is_prefix = |known: &&str| {
+            known
+                .strip_prefix(name)
+                .is_some_and(|rest| rest.starts_with('.'))
+        };
         if let DeValue::Table(inner) = value.get_mut()
             && !names.contains(&name)
             && names.iter().any(is_prefix)
         {
-            pending.extend(std::mem::take(inner).into_iter().rev().map(|(rest, value)| {
-                (Spanned::new(rest.span(), DeString::Owned(join(name, rest.get_ref()))), value)
-            }));
+            pending.extend(
+                std::mem::take(inner)
+                    .into_iter()
+                    .rev()
+                    .map(|(rest, value)| {
+                        (
+                            Spanned::new(rest.span(), DeString::Owned(join(name, rest.get_ref()))),
+                            value,
+                        )
+                    }),
+            );
         } else if table.insert(key.clone(), value).is_some() {
-            let help = "an unquoted name with dots and the quoted name are the same key: keep one of them";
-            return Err(Problem::new(key.span().into(), join(path, name), "is given twice").help(help.to_owned()));
+            let help =
+                "an unquoted name with dots and the quoted name are the same key: keep one of them";
+            return Err(
+                Problem::new(key.span().into(), join(path, name), "is given twice")
+                    .help(help.to_owned()),
+            );
         }
     }
     Ok(())

@@ -38,23 +38,40 @@ pub(super) fn apply<'a>(
 ) -> Result<Vec<String>, Problem> {
     let start = sources.push_override(format!("{key}={value}"));
     let key_span = start..start + key.len();
-    let value = parse_value(value.trim(), key_span.end + 1 + value.len() - value.trim_start().len());
+    let value = parse_value(
+        value.trim(),
+        key_span.end + 1 + value.len() - value.trim_start().len(),
+    );
     let mut target = find_target(root, key, &key_span).map_err(|help| {
-        Problem::new(key_span.clone().into(), excerpt(key), "cannot be set").accepted(ACCEPTED).help(help)
+        Problem::new(key_span.clone().into(), excerpt(key), "cannot be set")
+            .accepted(ACCEPTED)
+            .help(help)
     })?;
     target = target.innermost()?;
-    let assignment = |name: &str, span: Span| format!("{name} = {}", excerpt(sources.text_of(span)));
+    let assignment =
+        |name: &str, span: Span| format!("{name} = {}", excerpt(sources.text_of(span)));
     let mut notes = Vec::new();
     for other in alternatives(target.key) {
-        let removed = target.table.remove(*other).map(|value| Span::from(value.span()));
+        let removed = target
+            .table
+            .remove(*other)
+            .map(|value| Span::from(value.span()));
         if let Some(span) = removed.filter(|span| !span.is_override()) {
-            notes.push(format!("{key} also replaces {}, which the scenario sets explicitly", assignment(other, span)));
+            notes.push(format!(
+                "{key} also replaces {}, which the scenario sets explicitly",
+                assignment(other, span)
+            ));
         }
     }
-    target.table.insert(Spanned::new(key_span, DeString::Owned(target.key.to_owned())), value);
+    target.table.insert(
+        Spanned::new(key_span, DeString::Owned(target.key.to_owned())),
+        value,
+    );
 
     // A named link takes precedence over the default link, and a topic over the brokers' setting.
-    let link_key = key.strip_prefix("link.follower.").or(key.strip_prefix("link.producer."));
+    let link_key = key
+        .strip_prefix("link.follower.")
+        .or(key.strip_prefix("link.producer."));
     let section = if link_key.is_some() { "link" } else { "topic" };
     let inner_key = link_key.or(key.strip_prefix("settings.")).unwrap_or(key);
     for (name, table) in named_tables(root, section) {
@@ -63,8 +80,12 @@ pub(super) fn apply<'a>(
         }
         join_dotted_keys(table, table_schema(section), section)?;
         for own in alternatives(inner_key).iter().chain([&inner_key]) {
-            let own = table.get(*own).map(|value| assignment(own, value.span().into()));
-            notes.extend(own.map(|own| format!("{key} does not apply to {section}.{name}, which has its own {own}")));
+            let own = table
+                .get(*own)
+                .map(|value| assignment(own, value.span().into()));
+            notes.extend(own.map(|own| {
+                format!("{key} does not apply to {section}.{name}, which has its own {own}")
+            }));
         }
     }
     Ok(notes)
@@ -73,8 +94,13 @@ pub(super) fn apply<'a>(
 /// Parses the value of an override that begins at `offset`. Text that is no TOML value is a string,
 /// so durations and names need no quotes.
 fn parse_value(text: &str, offset: usize) -> Spanned<DeValue<'_>> {
-    let parsed = DeValue::parse(text).ok().filter(|value| !value.get_ref().is_datetime());
-    shift(parsed.unwrap_or(Spanned::new(0..text.len(), DeValue::String(text.into()))), offset)
+    let parsed = DeValue::parse(text)
+        .ok()
+        .filter(|value| !value.get_ref().is_datetime());
+    shift(
+        parsed.unwrap_or(Spanned::new(0..text.len(), DeValue::String(text.into()))),
+        offset,
+    )
 }
 
 /// Adds `offset` to all spans in a value.
@@ -82,11 +108,21 @@ fn shift(value: Spanned<DeValue<'_>>, offset: usize) -> Spanned<DeValue<'_>> {
     let shifted = |span: Range<usize>| span.start + offset..span.end + offset;
     let span = shifted(value.span());
     let value = match value.into_inner() {
-        DeValue::Array(array) => DeValue::Array(array.into_iter().map(|element| shift(element, offset)).collect()),
+        DeValue::Array(array) => DeValue::Array(
+            array
+                .into_iter()
+                .map(|element| shift(element, offset))
+                .collect(),
+        ),
         DeValue::Table(table) => DeValue::Table(
             table
                 .into_iter()
-                .map(|(key, value)| (Spanned::new(shifted(key.span()), key.into_inner()), shift(value, offset)))
+                .map(|(key, value)| {
+                    (
+                        Spanned::new(shifted(key.span()), key.into_inner()),
+                        shift(value, offset),
+                    )
+                })
                 .collect(),
         ),
         scalar => scalar,
@@ -107,12 +143,24 @@ impl Target<'_, '_> {
         let Target { table, schema, key } = self;
         join_dotted_keys(table, schema, "")?;
         let nested = key.rmatch_indices('.').find_map(|(dot, _)| {
-            table.get(&key[..dot]).filter(|value| value.get_ref().is_table())?;
+            table
+                .get(&key[..dot])
+                .filter(|value| value.get_ref().is_table())?;
             Some((dot, schema.key(&key[..dot])?))
         });
-        let Some((dot, schema)) = nested else { return Ok(Target { table, schema, key }) };
-        let table = table.get_mut(&key[..dot]).and_then(as_table).expect("it was just found");
-        Target { table, schema, key: &key[dot + 1..] }.innermost()
+        let Some((dot, schema)) = nested else {
+            return Ok(Target { table, schema, key });
+        };
+        let table = table
+            .get_mut(&key[..dot])
+            .and_then(as_table)
+            .expect("it was just found");
+        Target {
+            table,
+            schema,
+            key: &key[dot + 1..],
+        }
+        .innermost()
     }
 }
 
@@ -129,10 +177,21 @@ fn find_target<'t, 'a>(
     let mut top_keys = top.key_names();
     top_keys.retain(|name| !top.key(name).is_some_and(SchemaNode::holds_tables));
     if top_keys.contains(&key) {
-        return Ok(Target { table: root, schema: top, key });
+        return Ok(Target {
+            table: root,
+            schema: top,
+            key,
+        });
     }
-    if let Some(key) = key.strip_prefix("settings.").or(settings.key(key).map(|_| key)) {
-        return Ok(Target { table: table_or_insert(root, "settings", span).ok_or(None)?, schema: settings, key });
+    if let Some(key) = key
+        .strip_prefix("settings.")
+        .or(settings.key(key).map(|_| key))
+    {
+        return Ok(Target {
+            table: table_or_insert(root, "settings", span).ok_or(None)?,
+            schema: settings,
+            key,
+        });
     }
     let (section, rest) = key.split_once('.').unwrap_or_default();
     match section {
@@ -143,46 +202,84 @@ fn find_target<'t, 'a>(
             }
         }
         "broker" | "topic" | "producer" | "consumer" | "fault" | "mirror" | "share-group" => {}
-        _ => return Err(did_you_mean(key, top_keys.into_iter().chain(settings.key_names()))),
+        _ => {
+            return Err(did_you_mean(
+                key,
+                top_keys.into_iter().chain(settings.key_names()),
+            ));
+        }
     }
     let tables = named_tables(root, section);
     let names: Vec<String> = tables.iter().map(|(name, _)| name.clone()).collect();
     let targets = tables.into_iter().filter_map(|(name, table)| {
-        let key = rest.strip_prefix(&name)?.strip_prefix('.').filter(|key| !key.is_empty())?;
-        Some(Target { table, schema: table_schema(section), key })
+        let key = rest
+            .strip_prefix(&name)?
+            .strip_prefix('.')
+            .filter(|key| !key.is_empty())?;
+        Some(Target {
+            table,
+            schema: table_schema(section),
+            key,
+        })
     });
     // Names may contain dots, so the longest name that fits wins.
-    targets.min_by_key(|target| target.key.len()).ok_or_else(|| {
-        let listed: Vec<String> = names.iter().take(10).map(|name| format!("{section}.{name}")).collect();
-        did_you_mean(rest.split('.').next()?, names.iter().map(String::as_str)).or(Some(match listed.join(", ") {
-            none if none.is_empty() => format!("the scenario has no [[{section}]]"),
-            listed => format!("tables of this scenario: {listed}"),
-        }))
-    })
+    targets
+        .min_by_key(|target| target.key.len())
+        .ok_or_else(|| {
+            let listed: Vec<String> = names
+                .iter()
+                .take(10)
+                .map(|name| format!("{section}.{name}"))
+                .collect();
+            did_you_mean(rest.split('.').next()?, names.iter().map(String::as_str)).or(Some(
+                match listed.join(", ") {
+                    none if none.is_empty() => format!("the scenario has no [[{section}]]"),
+                    listed => format!("tables of this scenario: {listed}"),
+                },
+            ))
+        })
 }
 
 /// Returns the schema of one table of a top-level section.
 fn table_schema(section: &str) -> SchemaNode {
-    let schema = SchemaNode::root().key(section).expect("the section is a top-level key");
-    schema.subschema("items").or(schema.subschema("additionalProperties")).unwrap_or(schema)
+    let schema = SchemaNode::root()
+        .key(section)
+        .expect("the section is a top-level key");
+    schema
+        .subschema("items")
+        .or(schema.subschema("additionalProperties"))
+        .unwrap_or(schema)
 }
 
 /// Returns the tables of a top-level section with their names or ids.
-fn named_tables<'t, 'a>(root: &'t mut DeTable<'a>, section: &str) -> Vec<(String, &'t mut DeTable<'a>)> {
+fn named_tables<'t, 'a>(
+    root: &'t mut DeTable<'a>,
+    section: &str,
+) -> Vec<(String, &'t mut DeTable<'a>)> {
     match root.get_mut(section).map(Spanned::get_mut) {
-        Some(DeValue::Array(tables)) => {
-            tables.iter_mut().filter_map(|table| label(table.get_ref()).zip(as_table(table))).collect()
-        }
-        Some(DeValue::Table(tables)) => {
-            tables.iter_mut().filter_map(|(name, table)| Some((name.get_ref().to_string(), as_table(table)?))).collect()
-        }
+        Some(DeValue::Array(tables)) => tables
+            .iter_mut()
+            .filter_map(|table| label(table.get_ref()).zip(as_table(table)))
+            .collect(),
+        Some(DeValue::Table(tables)) => tables
+            .iter_mut()
+            .filter_map(|(name, table)| Some((name.get_ref().to_string(), as_table(table)?)))
+            .collect(),
         _ => vec![],
     }
 }
 
-fn table_or_insert<'t, 'a>(parent: &'t mut DeTable<'a>, name: &str, span: &Range<usize>) -> Option<&'t mut DeTable<'a>> {
+fn table_or_insert<'t, 'a>(
+    parent: &'t mut DeTable<'a>,
+    name: &str,
+    span: &Range<usize>,
+) -> Option<&'t mut DeTable<'a>> {
     let key = Spanned::new(span.clone(), DeString::Owned(name.to_owned()));
-    as_table(parent.entry(key).or_insert(Spanned::new(span.clone(), DeValue::Table(DeTable::new()))))
+    as_table(
+        parent
+            .entry(key)
+            .or_insert(Spanned::new(span.clone(), DeValue::Table(DeTable::new()))),
+    )
 }
 
 fn as_table<'t, 'a>(value: &'t mut Spanned<DeValue<'a>>) -> Option<&'t mut DeTable<'a>> {
@@ -204,6 +301,9 @@ mod tests {
         }
         assert_eq!((type_of("5000"), type_of("[1, 2]")), ("integer", "array"));
         assert_eq!(parse_value("5000", 4).span(), 4..8);
-        assert_eq!(parse_value("[1, 2]", 4).get_ref().get(1).unwrap().span(), 8..9);
+        assert_eq!(
+            parse_value("[1, 2]", 4).get_ref().get(1).unwrap().span(),
+            8..9
+        );
     }
 }

@@ -9,7 +9,8 @@ use isrlab_sim::history::Cause;
 
 use super::observer::{EventTimes, IsrHistory, LeaderHistory};
 use super::{
-    Check, Expectation, ExpectationObserver, IsrCheck, LeaderCheck, MetricCheck, ShareRule, State, StateCheck, Subject, state,
+    Check, Expectation, ExpectationObserver, IsrCheck, LeaderCheck, MetricCheck, ShareRule, State,
+    StateCheck, Subject, state,
 };
 
 /// The result of one expectation in one run.
@@ -77,7 +78,10 @@ impl RunLength {
     /// Returns the outcome of a mismatch that the changed length may or may not explain.
     fn mismatch(self, is_explained: bool) -> Outcome {
         if is_explained {
-            Outcome::OtherLength(format!("the run lasted {}; it lasted {}", self.written, self.actual))
+            Outcome::OtherLength(format!(
+                "the run lasted {}; it lasted {}",
+                self.written, self.actual
+            ))
         } else {
             Outcome::Failed
         }
@@ -92,7 +96,10 @@ pub(crate) fn evaluate(
 ) -> Verdict {
     let index = expectation.index;
     let of_topic = match &expectation.check {
-        Check::Metric(MetricCheck { topic: Some((_, topic)), .. }) => Some(summary.for_topic(*topic)),
+        Check::Metric(MetricCheck {
+            topic: Some((_, topic)),
+            ..
+        }) => Some(summary.for_topic(*topic)),
         _ => None,
     };
     let summary = of_topic.as_ref().unwrap_or(summary);
@@ -100,24 +107,51 @@ pub(crate) fn evaluate(
         Check::OutOfScope => None,
         Check::Metric(check) => Some(compare_metric(check, summary, length)),
         Check::Violates { property, cause } => {
-            let violations = summary.history.violations.iter().filter(|found| found.property == *property);
+            let violations = summary
+                .history
+                .violations
+                .iter()
+                .filter(|found| found.property == *property);
             let found = violations.max_by_key(|found| expectation.expects(found));
             let describe = |cause: Option<Cause>| {
-                let cause = cause.map_or_else(String::new, |cause| format!(" (cause: {})", cause.name()));
+                let cause =
+                    cause.map_or_else(String::new, |cause| format!(" (cause: {})", cause.name()));
                 format!("{} is violated{cause}", property.name())
             };
             let held = found.is_some_and(|found| expectation.expects(found));
             Some(Comparison {
-                outcome: if held { Outcome::Held } else { length.mismatch(length.is_shorter()) },
-                got: found.map_or_else(|| "no violation of it".to_owned(), |found| describe(Some(found.cause))),
+                outcome: if held {
+                    Outcome::Held
+                } else {
+                    length.mismatch(length.is_shorter())
+                },
+                got: found.map_or_else(
+                    || "no violation of it".to_owned(),
+                    |found| describe(Some(found.cause)),
+                ),
                 wanted: describe(*cause),
             })
         }
-        Check::State(check) => Some(compare_state(check, observer.states.get(&index), summary, length)),
-        Check::Leaders(check) => observer.leader_histories.get(&index).map(|seen| compare_leaders(check, seen, length)),
-        Check::Isr(check) => observer.isr_histories.get(&index).map(|seen| compare_isr(check, seen, length)),
+        Check::State(check) => Some(compare_state(
+            check,
+            observer.states.get(&index),
+            summary,
+            length,
+        )),
+        Check::Leaders(check) => observer
+            .leader_histories
+            .get(&index)
+            .map(|seen| compare_leaders(check, seen, length)),
+        Check::Isr(check) => observer
+            .isr_histories
+            .get(&index)
+            .map(|seen| compare_isr(check, seen, length)),
     };
-    let Comparison { outcome, got, wanted } = comparison.unwrap_or_else(|| Comparison {
+    let Comparison {
+        outcome,
+        got,
+        wanted,
+    } = comparison.unwrap_or_else(|| Comparison {
         outcome: Outcome::Failed,
         got: "nothing, because the run was not observed".to_owned(),
         wanted: String::new(),
@@ -143,7 +177,10 @@ pub(crate) fn evaluate(
 fn premise(expectation: &Expectation, summary: &RunSummary) -> (bool, String) {
     let premises = match &expectation.check {
         Check::Metric(check) => vec![check.metric.premise],
-        Check::State(StateCheck { subject: Subject::Lag { .. }, .. }) => vec![Premise::LAG],
+        Check::State(StateCheck {
+            subject: Subject::Lag { .. },
+            ..
+        }) => vec![Premise::LAG],
         // A replica that never leaves cannot rejoin.
         Check::Isr(check) if check.expands.is_some() && check.shrinks != Some(vec![]) => {
             vec![Premise::ISR_CHECKED, Premise::JOIN_ATTEMPTED]
@@ -151,19 +188,30 @@ fn premise(expectation: &Expectation, summary: &RunSummary) -> (bool, String) {
         Check::Isr(_) => vec![Premise::ISR_CHECKED],
         _ => vec![Premise::RAN],
     };
-    let premises = premises.into_iter().map(|premise| ((premise.holds)(summary), premise.sentence.to_owned()));
+    let premises = premises
+        .into_iter()
+        .map(|premise| ((premise.holds)(summary), premise.sentence.to_owned()));
     let faults = expectation.given_faults.iter().map(|fault| {
-        let happened = summary.exercised.faults.iter().any(|(name, count)| name == fault && *count > 0);
+        let happened = summary
+            .exercised
+            .faults
+            .iter()
+            .any(|(name, count)| name == fault && *count > 0);
         (happened, format!("the fault {fault} happened"))
     });
     let (met, unmet): (Vec<_>, Vec<_>) = premises.chain(faults).partition(|(held, _)| *held);
     let held = unmet.is_empty();
-    let sentences: Vec<String> = if held { met } else { unmet }.into_iter().map(|(_, sentence)| sentence).collect();
+    let sentences: Vec<String> = if held { met } else { unmet }
+        .into_iter()
+        .map(|(_, sentence)| sentence)
+        .collect();
     (held, sentences.join("; "))
 }
 
 fn compare_metric(check: &MetricCheck, summary: &RunSummary, length: RunLength) -> Comparison {
-    let MetricCheck { metric, min, max, .. } = *check;
+    let MetricCheck {
+        metric, min, max, ..
+    } = *check;
     let value = (metric.value)(summary);
     let outcome = match value {
         None => length.mismatch(length.is_shorter()),
@@ -189,9 +237,18 @@ fn compare_metric(check: &MetricCheck, summary: &RunSummary, length: RunLength) 
         Unit::Milliseconds => " ms",
         Unit::PerSecond => " per second",
     };
-    let name = check.topic.as_ref().map_or(metric.name.to_owned(), |(topic, _)| format!("{} of {topic}", metric.name));
+    let name = check
+        .topic
+        .as_ref()
+        .map_or(metric.name.to_owned(), |(topic, _)| {
+            format!("{} of {topic}", metric.name)
+        });
     let got = value.map_or("no value".to_owned(), |value| format!("{value}{unit}"));
-    Comparison { outcome, got: format!("{name} = {got}"), wanted: format!("{name} = {range}{unit}") }
+    Comparison {
+        outcome,
+        got: format!("{name} = {got}"),
+        wanted: format!("{name} = {range}{unit}"),
+    }
 }
 
 /// Compares two values of one metric. Integers are compared exactly.
@@ -202,33 +259,71 @@ fn order(a: MetricValue, b: MetricValue) -> Ordering {
         MetricValue::Millis(millis) => Some(i128::from(millis) * 1_000_000),
         MetricValue::PerSecond(_) => None,
     };
-    exact(a).zip(exact(b)).map_or(a.as_f64().total_cmp(&b.as_f64()), |(a, b)| a.cmp(&b))
+    exact(a)
+        .zip(exact(b))
+        .map_or(a.as_f64().total_cmp(&b.as_f64()), |(a, b)| a.cmp(&b))
 }
 
 fn compare_isr(check: &IsrCheck, seen: &IsrHistory, length: RunLength) -> Comparison {
-    let replica = check.broker.map_or("replicas".to_owned(), |broker| format!("broker {broker}"));
-    let parts = [("left", &check.shrinks, &seen.shrinks), ("joined", &check.expands, &seen.expands)]
-        .map(|(verb, expected, seen)| Some(compare_times(verb, expected.as_ref()?, seen, check.within, length)));
-    combine(&format!("{replica} of {}", check.partition.name), parts, check.within)
+    let replica = check
+        .broker
+        .map_or("replicas".to_owned(), |broker| format!("broker {broker}"));
+    let parts = [
+        ("left", &check.shrinks, &seen.shrinks),
+        ("joined", &check.expands, &seen.expands),
+    ]
+    .map(|(verb, expected, seen)| {
+        Some(compare_times(
+            verb,
+            expected.as_ref()?,
+            seen,
+            check.within,
+            length,
+        ))
+    });
+    combine(
+        &format!("{replica} of {}", check.partition.name),
+        parts,
+        check.within,
+    )
 }
 
 fn compare_leaders(check: &LeaderCheck, seen: &LeaderHistory, length: RunLength) -> Comparison {
     let describe = |leaders: &[Option<i32>]| {
-        let names: Vec<String> = leaders.iter().map(|leader| leader.map_or("none".into(), |id| id.to_string())).collect();
+        let names: Vec<String> = leaders
+            .iter()
+            .map(|leader| leader.map_or("none".into(), |id| id.to_string()))
+            .collect();
         format!("led by {}", names.join(", "))
     };
     let leaders = check.leaders.as_ref().map(|expected| {
         let is_explained = length.is_shorter() && expected.starts_with(&seen.leaders)
             || length.is_longer() && seen.leaders.starts_with(expected);
-        let outcome = if *expected == seen.leaders { Outcome::Held } else { length.mismatch(is_explained) };
-        Comparison { outcome, got: describe(&seen.leaders), wanted: describe(expected) }
+        let outcome = if *expected == seen.leaders {
+            Outcome::Held
+        } else {
+            length.mismatch(is_explained)
+        };
+        Comparison {
+            outcome,
+            got: describe(&seen.leaders),
+            wanted: describe(expected),
+        }
     });
     let changes = check.changes.as_ref().map(|expected| {
         let times = compare_times("changed", expected, &seen.changes, check.within, length);
         let subject = if leaders.is_some() { "" } else { "leader " };
-        Comparison { got: format!("{subject}{}", times.got), wanted: format!("{subject}{}", times.wanted), ..times }
+        Comparison {
+            got: format!("{subject}{}", times.got),
+            wanted: format!("{subject}{}", times.wanted),
+            ..times
+        }
     });
-    let within = if changes.is_some() { check.within } else { SimDuration::ZERO };
+    let within = if changes.is_some() {
+        check.within
+    } else {
+        SimDuration::ZERO
+    };
     combine(&check.partition.name, [leaders, changes], within)
 }
 
@@ -240,7 +335,11 @@ fn combine(subject: &str, parts: [Option<Comparison>; 2], within: SimDuration) -
         got.push(part.got);
         wanted.push(part.wanted);
     }
-    let tolerance = if within.is_zero() { String::new() } else { format!(" (within {within})") };
+    let tolerance = if within.is_zero() {
+        String::new()
+    } else {
+        format!(" (within {within})")
+    };
     Comparison {
         outcome,
         got: format!("{subject}: {}", got.join(", ")),
@@ -248,10 +347,22 @@ fn combine(subject: &str, parts: [Option<Comparison>; 2], within: SimDuration) -
     }
 }
 
-fn compare_times(verb: &str, expected: &[SimTime], seen: &EventTimes, within: SimDuration, length: RunLength) -> Comparison {
+fn compare_times(
+    verb: &str,
+    expected: &[SimTime],
+    seen: &EventTimes,
+    within: SimDuration,
+    length: RunLength,
+) -> Comparison {
     let is_near = |(&a, &b): (&SimTime, &SimTime)| a.max(b) - a.min(b) <= within;
-    let (end, written_end) = (SimTime::ZERO + length.actual, SimTime::ZERO + length.written);
-    let (missing, surplus) = (expected.get(seen.first.len()), seen.first.get(expected.len()));
+    let (end, written_end) = (
+        SimTime::ZERO + length.actual,
+        SimTime::ZERO + length.written,
+    );
+    let (missing, surplus) = (
+        expected.get(seen.first.len()),
+        seen.first.get(expected.len()),
+    );
     let outcome = match (missing, surplus) {
         _ if !expected.iter().zip(&seen.first).all(is_near) => Outcome::Failed,
         (None, None) => Outcome::Held,
@@ -264,7 +375,11 @@ fn compare_times(verb: &str, expected: &[SimTime], seen: &EventTimes, within: Si
         }
         _ => Outcome::Failed,
     };
-    Comparison { outcome, got: describe_times(verb, &seen.first, seen.omitted), wanted: describe_times(verb, expected, 0) }
+    Comparison {
+        outcome,
+        got: describe_times(verb, &seen.first, seen.omitted),
+        wanted: describe_times(verb, expected, 0),
+    }
 }
 
 /// Returns a phrase such as `left at 20.000, 40.000 s` or `never left`.
@@ -272,19 +387,47 @@ fn describe_times(verb: &str, times: &[SimTime], omitted: u64) -> String {
     if times.is_empty() {
         return format!("never {verb}");
     }
-    let seconds: Vec<String> = times.iter().map(|at| at.to_string().trim_end_matches(" s").to_owned()).collect();
-    let tail = if omitted > 0 { format!(" and {omitted} more times") } else { String::new() };
+    let seconds: Vec<String> = times
+        .iter()
+        .map(|at| at.to_string().trim_end_matches(" s").to_owned())
+        .collect();
+    let tail = if omitted > 0 {
+        format!(" and {omitted} more times")
+    } else {
+        String::new()
+    };
     format!("{verb} at {} s{tail}", seconds.join(", "))
 }
 
-fn compare_state(check: &StateCheck, seen: Option<&State>, summary: &RunSummary, length: RunLength) -> Comparison {
-    let StateCheck { subject, at, expected } = check;
+fn compare_state(
+    check: &StateCheck,
+    seen: Option<&State>,
+    summary: &RunSummary,
+    length: RunLength,
+) -> Comparison {
+    let StateCheck {
+        subject,
+        at,
+        expected,
+    } = check;
     let wanted = format!("{subject} at {at}: {}", state::describe(expected));
     let Some(mut seen) = seen.cloned() else {
-        return Comparison { outcome: length.mismatch(length.is_shorter()), got: format!("{subject} at {at}: no sample"), wanted };
+        return Comparison {
+            outcome: length.mismatch(length.is_shorter()),
+            got: format!("{subject} at {at}: no sample"),
+            wanted,
+        };
     };
     seen.extend(state::violated_properties(check, summary));
     seen.retain(|(key, _)| expected.iter().any(|(expected, _)| expected == key));
-    let outcome = if expected.iter().all(|value| seen.contains(value)) { Outcome::Held } else { Outcome::Failed };
-    Comparison { outcome, got: format!("{subject} at {at}: {}", state::describe(&seen)), wanted }
+    let outcome = if expected.iter().all(|value| seen.contains(value)) {
+        Outcome::Held
+    } else {
+        Outcome::Failed
+    };
+    Comparison {
+        outcome,
+        got: format!("{subject} at {at}: {}", state::describe(&seen)),
+        wanted,
+    }
 }

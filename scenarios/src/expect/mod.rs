@@ -7,15 +7,14 @@ mod state;
 
 pub use evaluate::Verdict;
 pub(crate) use evaluate::{RunLength, evaluate};
-pub use observer::ExpectationObserver;
-pub(crate) use state::{State, StateValue, Subject};
-
 use isrlab_sim::cluster::MetricValue;
 use isrlab_sim::cluster::metric::Metric;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::history::{Cause, Violation};
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
+pub use observer::ExpectationObserver;
+pub(crate) use state::{State, StateValue, Subject};
 
 use crate::source::Span;
 use crate::sweep::Cells;
@@ -75,7 +74,9 @@ impl Expectation {
 
     /// Whether `under` includes the profile. Unlike [`Expectation::applies_to`], this ignores `cells`.
     pub fn is_under(&self, profile: &Profile) -> bool {
-        self.under.as_ref().is_none_or(|under| under.iter().any(|own| own.name == profile.name))
+        self.under
+            .as_ref()
+            .is_none_or(|under| under.iter().any(|own| own.name == profile.name))
     }
 
     /// Whether it expects a violation. It must name the property; for a loss that the settings
@@ -83,10 +84,17 @@ impl Expectation {
     pub(crate) fn expects(&self, violation: &Violation) -> bool {
         match &self.check {
             Check::Violates { property, cause } => {
-                *property == violation.property && cause.is_none_or(|cause| cause == violation.cause)
+                *property == violation.property
+                    && cause.is_none_or(|cause| cause == violation.cause)
             }
-            Check::Metric(MetricCheck { metric, min: Some(min), .. }) => {
-                metric.name == "records_lost" && min.as_f64() > 0.0 && violation.allowed_by.is_some()
+            Check::Metric(MetricCheck {
+                metric,
+                min: Some(min),
+                ..
+            }) => {
+                metric.name == "records_lost"
+                    && min.as_f64() > 0.0
+                    && violation.allowed_by.is_some()
             }
             _ => false,
         }
@@ -99,7 +107,14 @@ impl Expectation {
 
     /// Whether the run must sample its partitions for this expectation.
     pub fn needs_samples(&self) -> bool {
-        self.in_scope && matches!(self.check, Check::State(StateCheck { subject: Subject::Partition(_), .. }))
+        self.in_scope
+            && matches!(
+                self.check,
+                Check::State(StateCheck {
+                    subject: Subject::Partition(_),
+                    ..
+                })
+            )
     }
 
     /// Whether it must hold in this replay or sweep cell under the profile.
@@ -113,7 +128,10 @@ pub(crate) enum Check {
     /// The expectation is about other sweep cells, so its check was not resolved.
     OutOfScope,
     Metric(MetricCheck),
-    Violates { property: Property, cause: Option<Cause> },
+    Violates {
+        property: Property,
+        cause: Option<Cause>,
+    },
     Isr(IsrCheck),
     Leaders(LeaderCheck),
     State(StateCheck),

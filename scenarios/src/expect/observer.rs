@@ -49,7 +49,9 @@ pub(super) struct EventTimes {
 impl ExpectationObserver {
     pub(crate) fn for_expectations(expectations: &[Expectation], profile: &Profile) -> Self {
         let mut observer = ExpectationObserver::default();
-        for Expectation { index, check, .. } in expectations.iter().filter(|own| own.applies_to(profile)) {
+        for Expectation { index, check, .. } in
+            expectations.iter().filter(|own| own.applies_to(profile))
+        {
             match check {
                 Check::Isr(check) => {
                     let history = IsrHistory {
@@ -61,7 +63,11 @@ impl ExpectationObserver {
                     observer.isr_histories.insert(*index, history);
                 }
                 Check::Leaders(check) => {
-                    let expected = check.changes.as_ref().map(Vec::len).or(check.leaders.as_ref().map(Vec::len));
+                    let expected = check
+                        .changes
+                        .as_ref()
+                        .map(Vec::len)
+                        .or(check.leaders.as_ref().map(Vec::len));
                     let history = LeaderHistory {
                         partition: check.partition.index,
                         leaders: vec![Some(check.first_leader)],
@@ -69,7 +75,11 @@ impl ExpectationObserver {
                     };
                     observer.leader_histories.insert(*index, history);
                 }
-                Check::State(check) => observer.probes.entry(check.at).or_default().push((*index, check.subject.clone())),
+                Check::State(check) => observer
+                    .probes
+                    .entry(check.at)
+                    .or_default()
+                    .push((*index, check.subject.clone())),
                 Check::OutOfScope | Check::Metric(_) | Check::Violates { .. } => {}
             }
         }
@@ -79,7 +89,11 @@ impl ExpectationObserver {
 
 impl Observer for ExpectationObserver {
     fn isr_changed(&mut self, change: &IsrChange) {
-        for history in self.isr_histories.values_mut().filter(|history| history.partition == change.partition) {
+        for history in self
+            .isr_histories
+            .values_mut()
+            .filter(|history| history.partition == change.partition)
+        {
             let times = match change.kind {
                 IsrChangeKind::Shrink => &mut history.shrinks,
                 IsrChangeKind::Expand => &mut history.expands,
@@ -93,7 +107,11 @@ impl Observer for ExpectationObserver {
     }
 
     fn leader_changed(&mut self, change: &LeaderChange) {
-        for history in self.leader_histories.values_mut().filter(|history| history.partition == change.partition) {
+        for history in self
+            .leader_histories
+            .values_mut()
+            .filter(|history| history.partition == change.partition)
+        {
             history.changes.record(change.at);
             if history.changes.omitted == 0 {
                 history.leaders.push(change.to);
@@ -103,7 +121,8 @@ impl Observer for ExpectationObserver {
 
     fn sampled(&mut self, sample: &Sample<'_>) {
         for (index, subject) in self.probes.get(&sample.at).into_iter().flatten() {
-            if matches!(subject, Subject::Partition(partition) if partition.index == sample.partition) {
+            if matches!(subject, Subject::Partition(partition) if partition.index == sample.partition)
+            {
                 self.states.insert(*index, state::of_partition(sample));
             }
         }
@@ -111,7 +130,9 @@ impl Observer for ExpectationObserver {
 
     fn lag_sampled(&mut self, sample: &LagSample<'_>) {
         for (index, subject) in self.probes.get(&sample.at).into_iter().flatten() {
-            let Subject::Lag { actor, rule } = subject else { continue };
+            let Subject::Lag { actor, rule } = subject else {
+                continue;
+            };
             if *actor == sample.actor && rule.as_ref().is_none_or(|rule| *rule == sample.rule) {
                 self.states.insert(*index, state::of_lag(sample));
             }
@@ -121,7 +142,11 @@ impl Observer for ExpectationObserver {
 
 impl EventTimes {
     fn new(expected_count: Option<usize>) -> Self {
-        EventTimes { capacity: expected_count.unwrap_or(0) + EXTRA_EVENTS, first: Vec::new(), omitted: 0 }
+        EventTimes {
+            capacity: expected_count.unwrap_or(0) + EXTRA_EVENTS,
+            first: Vec::new(),
+            omitted: 0,
+        }
     }
 
     fn record(&mut self, at: SimTime) {

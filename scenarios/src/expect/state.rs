@@ -34,7 +34,10 @@ impl fmt::Display for Subject {
         match self {
             Subject::Partition(partition) => f.write_str(&partition.name),
             Subject::Lag { actor, rule: None } => f.write_str(actor),
-            Subject::Lag { actor, rule: Some(rule) } => write!(f, "{actor} by {rule}"),
+            Subject::Lag {
+                actor,
+                rule: Some(rule),
+            } => write!(f, "{actor} by {rule}"),
         }
     }
 }
@@ -49,26 +52,46 @@ impl StateValue {
 
 pub(super) fn of_partition(sample: &Sample<'_>) -> State {
     let replicas = || sample.replicas.iter().filter(|replica| replica.is_assigned);
-    let per_replica = |offset: fn(&ReplicaSample) -> i64| StateValue::List(replicas().map(offset).collect());
+    let per_replica =
+        |offset: fn(&ReplicaSample) -> i64| StateValue::List(replicas().map(offset).collect());
     let in_isr = sample.replicas.iter().filter(|replica| replica.in_isr);
     vec![
-        ("isr", StateValue::sorted_ids(in_isr.map(|replica| replica.broker))),
-        ("high.watermark", StateValue::Number(Some(sample.high_watermark))),
+        (
+            "isr",
+            StateValue::sorted_ids(in_isr.map(|replica| replica.broker)),
+        ),
+        (
+            "high.watermark",
+            StateValue::Number(Some(sample.high_watermark)),
+        ),
         ("log.ends", per_replica(|replica| replica.leo)),
         ("known.log.ends", per_replica(|replica| replica.known_leo)),
     ]
 }
 
 /// Returns the entry `violates` of a partition. If the expected property is violated, the others are left out.
-pub(super) fn violated_properties(check: &StateCheck, summary: &RunSummary) -> Option<(&'static str, StateValue)> {
-    let Subject::Partition(partition) = &check.subject else { return None };
-    let violated = summary.properties.get(partition.index)?.violated_at(check.at);
+pub(super) fn violated_properties(
+    check: &StateCheck,
+    summary: &RunSummary,
+) -> Option<(&'static str, StateValue)> {
+    let Subject::Partition(partition) = &check.subject else {
+        return None;
+    };
+    let violated = summary
+        .properties
+        .get(partition.index)?
+        .violated_at(check.at);
     let entry = |name: &str| ("violates", StateValue::Name(name.to_owned()));
-    Some(match violated.iter().find(|name| check.expected.contains(&entry(name))) {
-        Some(name) => entry(name),
-        None if violated.is_empty() => entry("nothing"),
-        None => entry(&violated.join(" and ")),
-    })
+    Some(
+        match violated
+            .iter()
+            .find(|name| check.expected.contains(&entry(name)))
+        {
+            Some(name) => entry(name),
+            None if violated.is_empty() => entry("nothing"),
+            None => entry(&violated.join(" and ")),
+        },
+    )
 }
 
 pub(super) fn of_lag(sample: &LagSample<'_>) -> State {
@@ -78,7 +101,11 @@ pub(super) fn of_lag(sample: &LagSample<'_>) -> State {
         ("end.age", StateValue::Number(sample.end_age_ms)),
     ];
     match sample.parts {
-        LagParts::Mirror { leo, lro, truth_at_read } => state.extend([
+        LagParts::Mirror {
+            leo,
+            lro,
+            truth_at_read,
+        } => state.extend([
             ("lag.then", StateValue::Number(truth_at_read)),
             ("leo", StateValue::Number(leo)),
             ("lro", StateValue::Number(lro)),
@@ -92,7 +119,10 @@ pub(super) fn of_lag(sample: &LagSample<'_>) -> State {
                 ("end.offset", StateValue::Number(Some(leader.end_offset()))),
                 (
                     "in.flight",
-                    StateValue::List(runs.flat_map(|(run, _)| run.first.max(from)..=run.last).collect()),
+                    StateValue::List(
+                        runs.flat_map(|(run, _)| run.first.max(from)..=run.last)
+                            .collect(),
+                    ),
                 ),
                 ("persisted.start.offset", known(persisted.start_offset)),
                 ("persisted.count", known(persisted.delivery_complete_count)),

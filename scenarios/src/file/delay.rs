@@ -114,13 +114,20 @@ impl<'de> Visitor<'de> for DelayVisitor {
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Delay, A::Error> {
         let table = DistributionTable::deserialize(MapAccessDeserializer::new(map))?;
-        let required = |key, value: Option<Duration>| value.map(|value| value.0).ok_or_else(|| Error::missing_field(key));
+        let required = |key, value: Option<Duration>| {
+            value
+                .map(|value| value.0)
+                .ok_or_else(|| Error::missing_field(key))
+        };
         let distribution = match table.kind {
             DistributionKind::Constant => Distribution::Constant(required("value", table.value)?),
-            DistributionKind::Uniform => {
-                Distribution::Uniform { min: table.min.unwrap_or_default().0, max: required("max", table.max)? }
-            }
-            DistributionKind::Exponential => Distribution::Exponential { mean: required("mean", table.mean)? },
+            DistributionKind::Uniform => Distribution::Uniform {
+                min: table.min.unwrap_or_default().0,
+                max: required("max", table.max)?,
+            },
+            DistributionKind::Exponential => Distribution::Exponential {
+                mean: required("mean", table.mean)?,
+            },
             DistributionKind::LogNormal => Distribution::LogNormal {
                 median: required("median", table.median)?,
                 sigma: table.sigma.ok_or_else(|| Error::missing_field("sigma"))?,

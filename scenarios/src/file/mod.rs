@@ -43,27 +43,26 @@ mod topic;
 mod value;
 mod write;
 
+use std::collections::BTreeMap;
+
 pub use broker::*;
 pub use consumer::*;
 pub use delay::*;
 pub use expect::*;
 pub use fault::*;
+use indexmap::IndexMap;
+use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::profile::Defect;
 pub use link::*;
 pub use mirror::*;
 pub use producer::*;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 pub use settings::*;
 pub use share_group::*;
 pub use topic::*;
 pub use value::*;
 pub use write::*;
-
-use std::collections::BTreeMap;
-
-use indexmap::IndexMap;
-use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::profile::Defect;
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 const BROKERS_MAX: u32 = 1_000;
 

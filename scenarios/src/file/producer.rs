@@ -6,7 +6,10 @@ use isrlab_sim::protocol::timestamp::Compression;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Bytes, ClientVersion, Duration, Millis, NAME_PATTERN, Named, NonZeroDuration, Partitioner, Rate, SignedDuration};
+use super::{
+    Bytes, ClientVersion, Duration, Millis, NAME_PATTERN, Named, NonZeroDuration, Partitioner,
+    Rate, SignedDuration,
+};
 
 /// Maximum number of producers, clones included.
 pub(crate) const PRODUCERS_MAX: usize = 100_000;

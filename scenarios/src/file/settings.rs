@@ -105,7 +105,9 @@ impl Settings {
         entries: impl IntoIterator<Item = (impl Into<String>, impl AsRef<str>)>,
     ) -> Result<Self, toml::de::Error> {
         let value = |text: &str| text.parse().unwrap_or_else(|_| toml::Value::from(text));
-        let entries = entries.into_iter().map(|(name, text)| (name.into(), value(text.as_ref())));
+        let entries = entries
+            .into_iter()
+            .map(|(name, text)| (name.into(), value(text.as_ref())));
         entries.collect::<toml::Table>().try_into()
     }
 }

@@ -84,11 +84,19 @@ pub struct ShareGroup {
     #[schemars(length(max = TABLES_MAX))]
     pub fail_overs: Vec<NonZeroDuration>,
     /// When the log start offset moves, in rising order. Default: never.
-    #[serde(rename = "log.start.at", default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(
+        rename = "log.start.at",
+        default,
+        skip_serializing_if = "Vec::is_empty"
+    )]
     #[schemars(length(max = TABLES_MAX))]
     pub log_start_at: Vec<NonZeroDuration>,
     /// The new log start offset for each of these times. Default: none.
-    #[serde(rename = "log.start.to", default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(
+        rename = "log.start.to",
+        default,
+        skip_serializing_if = "Vec::is_empty"
+    )]
     #[schemars(length(max = TABLES_MAX))]
     pub log_start_to: Vec<i64>,
     /// When the offset of the group is altered, in rising order. Default: never.

@@ -38,7 +38,10 @@ pub(crate) enum ValueError {
 }
 
 fn invalid(text: &str, reason: &str) -> ValueError {
-    ValueError::Invalid { text: text.to_owned(), reason: reason.to_owned() }
+    ValueError::Invalid {
+        text: text.to_owned(),
+        reason: reason.to_owned(),
+    }
 }
 
 /// Implements `Deserialize`, `Serialize` and `JsonSchema` for a type that is one TOML scalar.
@@ -146,7 +149,12 @@ fn parse_duration(text: &str) -> Result<SimDuration, ValueError> {
         // Only the reason is kept: the `accepted:` line already lists the units.
         let message = error.to_string();
         let problem = message.split(';').next().unwrap_or_default();
-        invalid(text, problem.rsplit_once("\" ").map_or("is not a duration", |(_, reason)| reason))
+        invalid(
+            text,
+            problem
+                .rsplit_once("\" ")
+                .map_or("is not a duration", |(_, reason)| reason),
+        )
     })
 }
 
@@ -214,7 +222,11 @@ scalar! {
 
 /// Checks a range whose `min` is not negative.
 fn in_range(value: i64, min: i64, max: i64) -> Result<u64, ValueError> {
-    if (min..=max).contains(&value) { Ok(value as u64) } else { Err(ValueError::OutOfRange(value)) }
+    if (min..=max).contains(&value) {
+        Ok(value as u64)
+    } else {
+        Err(ValueError::OutOfRange(value))
+    }
 }
 
 /// A size from `MIN` to `MAX` bytes. A file has an integer, or a string such as `"64KiB"`.
@@ -281,9 +293,17 @@ pub(crate) fn parse_size(text: &str) -> Result<i64, ValueError> {
         "MiB" => 1 << 20,
         "GiB" => 1 << 30,
         "TiB" => 1 << 40,
-        _ => return Err(invalid(text, "has no unit of B, kB, MB, GB, KiB, MiB, GiB, TiB")),
+        _ => {
+            return Err(invalid(
+                text,
+                "has no unit of B, kB, MB, GB, KiB, MiB, GiB, TiB",
+            ));
+        }
     };
-    let bytes = number.parse().ok().and_then(|number| unit_bytes.checked_mul(number));
+    let bytes = number
+        .parse()
+        .ok()
+        .and_then(|number| unit_bytes.checked_mul(number));
     bytes.ok_or_else(|| invalid(text, "does not fit into 64 bits"))
 }
 
@@ -294,8 +314,14 @@ pub struct Rate(pub f64);
 impl Rate {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let number = text.strip_suffix("/s")?;
-        let is_plain = number.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
-        number.parse().ok().filter(|rate| is_plain && (1e-9..=1e9).contains(rate)).map(Self)
+        let is_plain = number
+            .bytes()
+            .all(|byte| byte.is_ascii_digit() || byte == b'.');
+        number
+            .parse()
+            .ok()
+            .filter(|rate| is_plain && (1e-9..=1e9).contains(rate))
+            .map(Self)
     }
 
     /// Returns the time between two events, rounded to nanoseconds.
@@ -340,7 +366,10 @@ scalar! {
 pub enum BrokerRef {
     Id(i32),
     /// `"leader of orders-0"`: the broker that leads the partition when the fault begins.
-    LeaderOf { topic: String, partition: usize },
+    LeaderOf {
+        topic: String,
+        partition: usize,
+    },
 }
 
 fn parse_id(id: i64) -> Result<i32, ValueError> {
@@ -524,16 +553,22 @@ impl Choice for MetricName {
     const TYPE: &'static str = "metric";
 
     fn choices() -> Vec<(&'static str, Self)> {
-        METRICS.iter().map(|metric| (metric.name, Self(metric.name))).collect()
+        METRICS
+            .iter()
+            .map(|metric| (metric.name, Self(metric.name)))
+            .collect()
     }
 }
 
 impl Choice for Profile {
-    const SUMMARY: &'static str = "a profile such as \"kafka-2.5\" or an ISR rule such as \"post-4485\"";
+    const SUMMARY: &'static str =
+        "a profile such as \"kafka-2.5\" or an ISR rule such as \"post-4485\"";
     const TYPE: &'static str = "profile";
 
     fn choices() -> Vec<(&'static str, Self)> {
-        Profile::all().map(|profile| (profile.name, profile)).collect()
+        Profile::all()
+            .map(|profile| (profile.name, profile))
+            .collect()
     }
 }
 
@@ -565,14 +600,27 @@ mod tests {
     use super::*;
 
     fn read<T: de::DeserializeOwned>(value: impl Into<Value>) -> Result<T, String> {
-        value.into().try_into().map_err(|error: toml::de::Error| error.message().to_owned())
+        value
+            .into()
+            .try_into()
+            .map_err(|error: toml::de::Error| error.message().to_owned())
     }
 
     #[test]
     fn sizes_have_units() {
         assert_eq!(parse_size("1MiB"), Ok(1 << 20));
         assert_eq!(parse_size("500kB"), Ok(500_000));
-        for bad in ["", "MiB", "1.5MiB", "-1B", "1mib", "1 MiB", "99999999999TiB", "99999999999999999999B", "10"] {
+        for bad in [
+            "",
+            "MiB",
+            "1.5MiB",
+            "-1B",
+            "1mib",
+            "1 MiB",
+            "99999999999TiB",
+            "99999999999999999999B",
+            "10",
+        ] {
             assert!(parse_size(bad).is_err(), "{bad}");
         }
     }
@@ -582,7 +630,10 @@ mod tests {
         assert_eq!(read::<Millis>("10s"), Ok(Millis(10_000)));
         assert_eq!(read::<Millis>(10_000), Ok(Millis(10_000)));
         let error = |text: &str| read::<Millis>(text).unwrap_err();
-        assert_eq!(error("500us"), "is \"500us\", which is not a whole number of milliseconds");
+        assert_eq!(
+            error("500us"),
+            "is \"500us\", which is not a whole number of milliseconds"
+        );
         assert_eq!(error("0s"), "is \"0s\", which is 0 ms");
         assert_eq!(error("10"), "is \"10\", which has no unit");
         assert_eq!(read::<Millis>(-1).unwrap_err(), "is -1");
@@ -596,9 +647,19 @@ mod tests {
     #[test]
     fn a_clock_offset_can_be_negative() {
         let nanos = |text: &str| read::<SignedDuration>(text).map(|duration| duration.nanos);
-        assert_eq!((nanos("1.5s"), nanos("-20ms")), (Ok(1_500_000_000), Ok(-20_000_000)));
-        assert_eq!(nanos("--2s").unwrap_err(), "is \"-2s\", which does not start with a plain decimal number");
+        assert_eq!(
+            (nanos("1.5s"), nanos("-20ms")),
+            (Ok(1_500_000_000), Ok(-20_000_000))
+        );
+        assert_eq!(
+            nanos("--2s").unwrap_err(),
+            "is \"-2s\", which does not start with a plain decimal number"
+        );
         assert!(nanos("-2").unwrap_err().contains("no unit"));
-        assert!(nanos("18446744073s").unwrap_err().contains("longer than 9223372036 s"));
+        assert!(
+            nanos("18446744073s")
+                .unwrap_err()
+                .contains("longer than 9223372036 s")
+        );
     }
 }

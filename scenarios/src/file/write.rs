@@ -21,7 +21,8 @@ impl ScenarioFile {
 
     /// Like [`ScenarioFile::to_toml`], for writers that add comments.
     pub fn to_document(&self) -> TomlDocument {
-        let mut document = toml_edit::ser::to_document(self).expect("TOML can hold every value of a scenario");
+        let mut document =
+            toml_edit::ser::to_document(self).expect("TOML can hold every value of a scenario");
         lay_out(&mut document, true);
         if let Some(links) = document.get_mut("link").and_then(Item::as_table_mut) {
             lay_out(links, true);
@@ -43,8 +44,13 @@ fn lay_out(table: &mut Table, sections: bool) {
             Err(other) if sections => other.into_table().map_or_else(|other| other, Item::Table),
             Err(other) => other,
         };
-        if let Some(lists) = item.as_array_mut().filter(|lists| lists.get(1).is_some_and(Value::is_array)) {
-            lists.iter_mut().for_each(|list| list.decor_mut().set_prefix("\n  "));
+        if let Some(lists) = item
+            .as_array_mut()
+            .filter(|lists| lists.get(1).is_some_and(Value::is_array))
+        {
+            lists
+                .iter_mut()
+                .for_each(|list| list.decor_mut().set_prefix("\n  "));
             lists.set_trailing_comma(true);
             lists.set_trailing("\n");
         }
@@ -58,7 +64,10 @@ impl TomlDocument {
     /// `settings/min.insync.replicas`, `topic/0/replicas/3`. Nothing happens if the path does not exist.
     pub fn comment(&mut self, path: &str, text: &str) {
         let printable = |line: &str| line.replace(char::is_control, " ");
-        let lines: Vec<String> = text.lines().map(|line| format!("# {}\n", printable(line))).collect();
+        let lines: Vec<String> = text
+            .lines()
+            .map(|line| format!("# {}\n", printable(line)))
+            .collect();
         add_comment(self.0.as_item_mut(), path, &lines);
     }
 }
@@ -73,15 +82,22 @@ fn add_comment(parent: &mut Item, path: &str, lines: &[String]) -> Option<()> {
         return add_comment(item, rest, lines);
     }
     if let Some(table) = item.as_table_mut() {
-        table.decor_mut().set_prefix(format!("\n{}", lines.concat()));
+        table
+            .decor_mut()
+            .set_prefix(format!("\n{}", lines.concat()));
     } else if let Some(table) = parent.as_table_mut() {
-        table.key_mut(first)?.leaf_decor_mut().set_prefix(lines.concat());
+        table
+            .key_mut(first)?
+            .leaf_decor_mut()
+            .set_prefix(lines.concat());
     } else {
         let array = parent.as_array_mut()?;
         array.set_trailing_comma(true);
         array.set_trailing("\n");
         let element = array.get_mut(first.parse().ok()?)?;
-        element.decor_mut().set_prefix(format!("\n  {}  ", lines.join("  ")));
+        element
+            .decor_mut()
+            .set_prefix(format!("\n  {}  ", lines.join("  ")));
     }
     Some(())
 }
@@ -98,22 +114,50 @@ mod tests {
 
     #[test]
     fn tables_become_sections_with_comments() {
-        let link = Link { latency: Some(<Duration>::from_millis(2).0.into()), ..Link::default() };
-        let step = MirrorStep { at: Duration::from_millis(1), ..MirrorStep::default() };
-        let arrivals = Arrivals { rate: Some(Rate(0.5)), ..Arrivals::default() };
+        let link = Link {
+            latency: Some(<Duration>::from_millis(2).0.into()),
+            ..Link::default()
+        };
+        let step = MirrorStep {
+            at: Duration::from_millis(1),
+            ..MirrorStep::default()
+        };
+        let arrivals = Arrivals {
+            rate: Some(Rate(0.5)),
+            ..Arrivals::default()
+        };
         let file = ScenarioFile {
             title: "T".into(),
             about: Some("One\ntwo\n".into()),
             duration: Duration::from_millis(1_500),
-            settings: Some(Settings::from_properties([("replica.lag.time.max.ms", "5000")]).unwrap()),
-            topics: vec![Topic { name: "t".into(), replicas: vec![vec![1, 2], vec![2, 1]], ..Topic::default() }],
-            producers: vec![Producer { name: "p".into(), arrivals: Some(arrivals), ..Producer::default() }],
+            settings: Some(
+                Settings::from_properties([("replica.lag.time.max.ms", "5000")]).unwrap(),
+            ),
+            topics: vec![Topic {
+                name: "t".into(),
+                replicas: vec![vec![1, 2], vec![2, 1]],
+                ..Topic::default()
+            }],
+            producers: vec![Producer {
+                name: "p".into(),
+                arrivals: Some(arrivals),
+                ..Producer::default()
+            }],
             links: [("follower".to_owned(), link)].into(),
-            mirrors: vec![Mirror { steps: vec![step], ..Mirror::default() }],
+            mirrors: vec![Mirror {
+                steps: vec![step],
+                ..Mirror::default()
+            }],
             ..ScenarioFile::default()
         };
         let mut document = file.to_document();
-        for path in ["settings/replica.lag.time.max.ms", "topic/0/replicas/1", "producer/0", "link/follower", "fault/0"] {
+        for path in [
+            "settings/replica.lag.time.max.ms",
+            "topic/0/replicas/1",
+            "producer/0",
+            "link/follower",
+            "fault/0",
+        ] {
             document.comment(path, path);
         }
         let expected = r#"title = "T"

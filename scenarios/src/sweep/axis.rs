@@ -3,7 +3,9 @@
 use std::str::FromStr;
 
 use super::quantity::Quantity;
-use super::range::{self, RangeError, VALUES_MAX};
+use super::range::{
+    RangeError, VALUES_MAX, {self},
+};
 use crate::suggest::excerpt;
 
 /// A key and the values that it takes in a sweep.
@@ -68,7 +70,9 @@ impl Axis {
 
     /// Whether its column holds numbers.
     pub fn is_numeric(&self) -> bool {
-        self.values.iter().all(|value| value.quantity != Quantity::Text)
+        self.values
+            .iter()
+            .all(|value| value.quantity != Quantity::Text)
     }
 }
 
@@ -86,7 +90,11 @@ pub enum VaryError {
     #[error("{key} has the value {value} twice")]
     Duplicate { key: String, value: String },
     #[error("{key}: the range \"{}\" {reason}", excerpt(.range))]
-    Range { key: String, range: String, reason: RangeError },
+    Range {
+        key: String,
+        range: String,
+        reason: RangeError,
+    },
 }
 
 impl VaryError {
@@ -99,7 +107,9 @@ impl FromStr for Axis {
     type Err = VaryError;
 
     fn from_str(given: &str) -> Result<Self, VaryError> {
-        let (key, list) = given.split_once('=').ok_or_else(|| VaryError::NoEquals(given.into()))?;
+        let (key, list) = given
+            .split_once('=')
+            .ok_or_else(|| VaryError::NoEquals(given.into()))?;
         let key = key.trim();
         if key.is_empty() {
             return Err(VaryError::NoKey(given.into()));
@@ -109,16 +119,27 @@ impl FromStr for Axis {
             if item.is_empty() {
                 return Err(VaryError::EmptyValue { key: key.into() });
             }
-            let range_error = |reason| VaryError::Range { key: key.into(), range: item.into(), reason };
+            let range_error = |reason| VaryError::Range {
+                key: key.into(),
+                range: item.into(),
+                reason,
+            };
             for (text, quantity) in expand(key, item).map_err(range_error)? {
                 if values.len() == VALUES_MAX {
                     return Err(VaryError::TooManyValues { key: key.into() });
                 }
                 let column_text = quantity.in_column().unwrap_or_else(|| text.clone());
                 if values.iter().any(|known| known.column_text == column_text) {
-                    return Err(VaryError::Duplicate { key: key.into(), value: text });
+                    return Err(VaryError::Duplicate {
+                        key: key.into(),
+                        value: text,
+                    });
                 }
-                values.push(AxisValue { text, column_text, quantity });
+                values.push(AxisValue {
+                    text,
+                    column_text,
+                    quantity,
+                });
             }
         }
         let all = |fits: fn(&Quantity) -> bool| values.iter().all(|value| fits(&value.quantity));
@@ -131,7 +152,9 @@ impl FromStr for Axis {
         } else {
             all(|quantity| matches!(quantity, Quantity::PerSecond(_))).then_some("per_s")
         };
-        if unit.is_none() && !all(|quantity| matches!(quantity, Quantity::Whole(_) | Quantity::Real(_))) {
+        if unit.is_none()
+            && !all(|quantity| matches!(quantity, Quantity::Whole(_) | Quantity::Real(_)))
+        {
             // Values without a common unit are texts in a table.
             for value in &mut values {
                 value.column_text.clone_from(&value.text);
@@ -142,18 +165,31 @@ impl FromStr for Axis {
             Some(unit) if !key.ends_with(&format!(".{unit}")) => format!("{key}_{unit}"),
             _ => key.to_owned(),
         };
-        Ok(Axis { key: key.to_owned(), source_text: given.trim().to_owned(), values, column, unit })
+        Ok(Axis {
+            key: key.to_owned(),
+            source_text: given.trim().to_owned(),
+            values,
+            column,
+            unit,
+        })
     }
 }
 
 /// Returns the value of one item of the list, or the values of a range.
 fn expand(key: &str, item: &str) -> Result<Vec<(String, Quantity)>, RangeError> {
-    let Some((first, rest)) = item.split_once("..").filter(|_| !item.starts_with(['{', '[', '"', '\''])) else {
+    let Some((first, rest)) = item
+        .split_once("..")
+        .filter(|_| !item.starts_with(['{', '[', '"', '\'']))
+    else {
         return Ok(vec![(item.to_owned(), Quantity::of(key, item))]);
     };
     // The slash of a rate, `1000/s`, does not end the value.
     let slash = rest.find('/').ok_or(RangeError::NoCount)?;
-    let (last, options) = rest.split_at(if rest[slash..].starts_with("/s/") { slash + 2 } else { slash });
+    let (last, options) = rest.split_at(if rest[slash..].starts_with("/s/") {
+        slash + 2
+    } else {
+        slash
+    });
     let options: Vec<&str> = options[1..].split('/').map(str::trim).collect();
     let count = options[0].parse().map_err(|_| RangeError::NoCount)?;
     let logarithmic = match options[1..] {
@@ -161,8 +197,16 @@ fn expand(key: &str, item: &str) -> Result<Vec<(String, Quantity)>, RangeError> 
         ["log"] => true,
         _ => return Err(RangeError::UnknownScale),
     };
-    let values = range::values(Quantity::of(key, first.trim()), Quantity::of(key, last.trim()), count, logarithmic)?;
-    Ok(values.into_iter().filter_map(|quantity| Some((quantity.as_override()?, quantity))).collect())
+    let values = range::values(
+        Quantity::of(key, first.trim()),
+        Quantity::of(key, last.trim()),
+        count,
+        logarithmic,
+    )?;
+    Ok(values
+        .into_iter()
+        .filter_map(|quantity| Some((quantity.as_override()?, quantity)))
+        .collect())
 }
 
 /// Splits a list at its commas, except those within brackets, braces and quotes.
@@ -192,30 +236,54 @@ mod tests {
 
     fn columns(given: &str) -> (String, Vec<String>) {
         let axis: Axis = given.parse().unwrap();
-        (axis.column().to_owned(), axis.values().iter().map(|value| value.in_column().to_owned()).collect())
+        (
+            axis.column().to_owned(),
+            axis.values()
+                .iter()
+                .map(|value| value.in_column().to_owned())
+                .collect(),
+        )
     }
 
     #[test]
     fn columns_have_one_unit() {
         assert_eq!(
             columns("replica.lag.time.max.ms=5s,10000,0.5s"),
-            ("replica.lag.time.max.ms".into(), vec!["5000".into(), "10000".into(), "500".into()])
+            (
+                "replica.lag.time.max.ms".into(),
+                vec!["5000".into(), "10000".into(), "500".into()]
+            )
         );
         assert_eq!(
             columns("link.follower.latency=500us,1ms..3ms/3"),
-            ("link.follower.latency_ms".into(), vec!["0.5".into(), "1".into(), "2".into(), "3".into()])
+            (
+                "link.follower.latency_ms".into(),
+                vec!["0.5".into(), "1".into(), "2".into(), "3".into()]
+            )
         );
         assert_eq!(
             columns("replica.fetch.max.bytes=1KiB,4096"),
-            ("replica.fetch.max.bytes".into(), vec!["1024".into(), "4096".into()])
+            (
+                "replica.fetch.max.bytes".into(),
+                vec!["1024".into(), "4096".into()]
+            )
         );
-        assert_eq!(columns("link.follower.bandwidth=1MiB").0, "link.follower.bandwidth_bytes");
+        assert_eq!(
+            columns("link.follower.bandwidth=1MiB").0,
+            "link.follower.bandwidth_bytes"
+        );
         let plain: Axis = "replica.fetch.max.bytes=1,2".parse().unwrap();
-        assert_eq!((plain.column(), plain.unit()), ("replica.fetch.max.bytes", Some("bytes")));
+        assert_eq!(
+            (plain.column(), plain.unit()),
+            ("replica.fetch.max.bytes", Some("bytes"))
+        );
         assert_eq!(columns("min.insync.replicas=1,2").0, "min.insync.replicas");
         assert_eq!(
             columns("producer.p.rate=10/s,100/s..300/s/2"),
-            ("producer.p.rate_per_s".into(), vec!["10".into(), "100".into(), "300".into()])
+            (
+                "producer.p.rate_per_s".into(),
+                vec!["10".into(), "100".into(), "300".into()]
+            )
         );
         assert_eq!(
             columns("producer.p.acks=1,all"),
@@ -225,8 +293,15 @@ mod tests {
 
     #[test]
     fn values_may_hold_commas_in_brackets() {
-        let given = "link.follower.latency={ kind = \"uniform\", min = \"1ms\", max = \"2ms\" },3ms";
-        assert_eq!(columns(given).1, ["{ kind = \"uniform\", min = \"1ms\", max = \"2ms\" }", "3ms"]);
+        let given =
+            "link.follower.latency={ kind = \"uniform\", min = \"1ms\", max = \"2ms\" },3ms";
+        assert_eq!(
+            columns(given).1,
+            [
+                "{ kind = \"uniform\", min = \"1ms\", max = \"2ms\" }",
+                "3ms"
+            ]
+        );
     }
 
     #[test]

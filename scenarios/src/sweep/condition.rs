@@ -1,6 +1,8 @@
 //! The cells of a sweep that an expectation applies to.
 
-use std::cmp::Ordering::{self, Equal, Greater, Less};
+use std::cmp::Ordering::{
+    Equal, Greater, Less, {self},
+};
 use std::str::FromStr;
 
 use super::axis::Axis;
@@ -38,9 +40,15 @@ pub(crate) enum ConditionError {
 impl Condition {
     /// Whether a cell meets it, given each axis with the index of its value. False if the key is not varied.
     pub fn is_met(&self, point: &[(&Axis, usize)]) -> bool {
-        let Some((axis, index)) = point.iter().find(|(axis, _)| axis.key() == self.key) else { return false };
+        let Some((axis, index)) = point.iter().find(|(axis, _)| axis.key() == self.key) else {
+            return false;
+        };
         let found = &axis.values()[*index];
-        let order = if found.text() == self.text { Some(Equal) } else { found.quantity.compare(self.value) };
+        let order = if found.text() == self.text {
+            Some(Equal)
+        } else {
+            found.quantity.compare(self.value)
+        };
         self.operator.contains(&order)
     }
 }
@@ -65,7 +73,12 @@ impl FromStr for Condition {
         if value == Quantity::Text && symbol.starts_with(['<', '>']) {
             return Err(ConditionError::OrderedText);
         }
-        Ok(Condition { key: key.to_owned(), operator, text: text.to_owned(), value })
+        Ok(Condition {
+            key: key.to_owned(),
+            operator,
+            text: text.to_owned(),
+            value,
+        })
     }
 }
 
@@ -74,8 +87,11 @@ mod tests {
     use super::*;
 
     fn met(condition: &str, axis: &str) -> Vec<bool> {
-        let (condition, axis): (Condition, Axis) = (condition.parse().unwrap(), axis.parse().unwrap());
-        (0..axis.values().len()).map(|index| condition.is_met(&[(&axis, index)])).collect()
+        let (condition, axis): (Condition, Axis) =
+            (condition.parse().unwrap(), axis.parse().unwrap());
+        (0..axis.values().len())
+            .map(|index| condition.is_met(&[(&axis, index)]))
+            .collect()
     }
 
     #[test]
@@ -87,7 +103,11 @@ mod tests {
         assert_eq!(met("a.b = all", "a.b=1,all"), [false, true]);
         assert_eq!(met("a.b != all", "a.b=1,all"), [true, false]);
         assert_eq!(met("a.b = 1", "a.b=1,all"), [true, false]);
-        assert_eq!(met("a.c != 1", "a.b=1,2"), [false, false], "a key that is not varied");
+        assert_eq!(
+            met("a.c != 1", "a.b=1,2"),
+            [false, false],
+            "a key that is not varied"
+        );
     }
 
     #[test]

@@ -6,8 +6,8 @@ mod quantity;
 mod range;
 
 pub use axis::{Axis, AxisValue, VaryError};
-pub use range::RangeError;
 pub(crate) use condition::{Cells, Condition};
+pub use range::RangeError;
 
 /// The `[sweep]` table.
 #[derive(Clone, Debug, PartialEq)]

@@ -32,7 +32,11 @@ impl Quantity {
             };
         }
         let starts_plain = text.starts_with(|c: char| c.is_ascii_digit() || c == '-' || c == '+');
-        if let Some(real) = text.parse::<f64>().ok().filter(|real| real.is_finite() && starts_plain) {
+        if let Some(real) = text
+            .parse::<f64>()
+            .ok()
+            .filter(|real| real.is_finite() && starts_plain)
+        {
             return Quantity::Real(real);
         }
         if let Some(Rate(rate)) = Rate::parse(text) {
@@ -95,7 +99,9 @@ impl Quantity {
             (Nanos(a), Nanos(b)) => Some(a.cmp(&b)),
             (Bytes(a) | Whole(a), Bytes(b) | Whole(b)) => Some(a.cmp(&b)),
             (PerSecond(a), PerSecond(b)) => a.partial_cmp(&b),
-            (Real(_) | Whole(_), Real(_) | Whole(_)) => self.number()?.partial_cmp(&other.number()?),
+            (Real(_) | Whole(_), Real(_) | Whole(_)) => {
+                self.number()?.partial_cmp(&other.number()?)
+            }
             _ => None,
         }
     }
@@ -108,11 +114,23 @@ mod tests {
     #[test]
     fn numbers_are_parsed_with_their_units() {
         for (key, text, wanted) in [
-            ("replica.lag.time.max.ms", "5s", Quantity::Nanos(5_000_000_000)),
-            ("replica.lag.time.max.ms", "5000", Quantity::Nanos(5_000_000_000)),
+            (
+                "replica.lag.time.max.ms",
+                "5s",
+                Quantity::Nanos(5_000_000_000),
+            ),
+            (
+                "replica.lag.time.max.ms",
+                "5000",
+                Quantity::Nanos(5_000_000_000),
+            ),
             ("link.follower.latency", "500us", Quantity::Nanos(500_000)),
             ("producer.p.record.bytes", "64KiB", Quantity::Bytes(65_536)),
-            ("link.follower.bandwidth", "10MiB/s", Quantity::Bytes(10 << 20)),
+            (
+                "link.follower.bandwidth",
+                "10MiB/s",
+                Quantity::Bytes(10 << 20),
+            ),
             ("producer.p.rate", "5000/s", Quantity::PerSecond(5_000.0)),
             ("min.insync.replicas", "2", Quantity::Whole(2)),
             ("broker.2.clock.drift", "-0.5", Quantity::Real(-0.5)),

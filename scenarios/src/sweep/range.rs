@@ -14,8 +14,13 @@ pub enum RangeError {
     UnknownScale,
     #[error("asks for {0} values; a range has 2 to {VALUES_MAX}")]
     Count(usize),
-    #[error("goes from {first} to {last}; both ends must be durations, sizes, rates or plain numbers")]
-    Units { first: &'static str, last: &'static str },
+    #[error(
+        "goes from {first} to {last}; both ends must be durations, sizes, rates or plain numbers"
+    )]
+    Units {
+        first: &'static str,
+        last: &'static str,
+    },
     #[error("does not rise: its first value must be below its last")]
     NotRising,
     #[error("has a first value of 0 or less; with /log it must be above 0")]
@@ -23,12 +28,20 @@ pub enum RangeError {
 }
 
 /// Returns `count` values from `first` to `last`, both included.
-pub(super) fn values(first: Quantity, last: Quantity, count: usize, logarithmic: bool) -> Result<Vec<Quantity>, RangeError> {
+pub(super) fn values(
+    first: Quantity,
+    last: Quantity,
+    count: usize,
+    logarithmic: bool,
+) -> Result<Vec<Quantity>, RangeError> {
     use Quantity::{Bytes, Nanos, PerSecond, Real, Whole};
     if !(2..=VALUES_MAX).contains(&count) {
         return Err(RangeError::Count(count));
     }
-    let units = || RangeError::Units { first: first.kind(), last: last.kind() };
+    let units = || RangeError::Units {
+        first: first.kind(),
+        last: last.kind(),
+    };
     let (low, high) = first.number().zip(last.number()).ok_or_else(units)?;
     if first.compare(last).ok_or_else(units)?.is_ge() {
         return Err(RangeError::NotRising);
@@ -40,11 +53,16 @@ pub(super) fn values(first: Quantity, last: Quantity, count: usize, logarithmic:
     let between = |step: i128| {
         let share = step as f64 / steps as f64;
         let real = || {
-            if logarithmic { three_digits(geometric(low, high, share)).clamp(low, high) } else { low + (high - low) * share }
+            if logarithmic {
+                three_digits(geometric(low, high, share)).clamp(low, high)
+            } else {
+                low + (high - low) * share
+            }
         };
         let whole = |low: i128, high: i128| {
             if logarithmic {
-                (three_digits(geometric(low as f64, high as f64, share)).round() as i128).clamp(low, high)
+                (three_digits(geometric(low as f64, high as f64, share)).round() as i128)
+                    .clamp(low, high)
             } else {
                 // Adding half a step makes the division round to the nearest.
                 low + ((high - low) * step * 2 + steps).div_euclid(2 * steps)
@@ -92,8 +110,17 @@ mod tests {
     use super::*;
 
     fn texts(key: &str, first: &str, last: &str, count: usize, logarithmic: bool) -> Vec<String> {
-        let found = values(Quantity::of(key, first), Quantity::of(key, last), count, logarithmic).unwrap();
-        found.into_iter().map(|value| value.as_override().unwrap()).collect()
+        let found = values(
+            Quantity::of(key, first),
+            Quantity::of(key, last),
+            count,
+            logarithmic,
+        )
+        .unwrap();
+        found
+            .into_iter()
+            .map(|value| value.as_override().unwrap())
+            .collect()
     }
 
     #[test]
@@ -109,24 +136,45 @@ mod tests {
 
     #[test]
     fn logarithmic_ranges_have_three_digits_and_exact_ends() {
-        assert_eq!(texts("k", "1ms", "1s", 4, true), ["1ms", "10ms", "100ms", "1s"]);
-        assert_eq!(texts("k", "1ms", "50ms", 5, true), ["1ms", "2.66ms", "7.07ms", "18.8ms", "50ms"]);
+        assert_eq!(
+            texts("k", "1ms", "1s", 4, true),
+            ["1ms", "10ms", "100ms", "1s"]
+        );
+        assert_eq!(
+            texts("k", "1ms", "50ms", 5, true),
+            ["1ms", "2.66ms", "7.07ms", "18.8ms", "50ms"]
+        );
         assert_eq!(texts("k", "1.5", "1000", 3, true), ["1.5", "38.7", "1000"]);
-        assert_eq!(texts("k", "0.001", "0.1", 3, true), ["0.001", "0.01", "0.1"]);
-        assert_eq!(texts("k", "10/s", "1000/s", 3, true), ["10/s", "100/s", "1000/s"]);
+        assert_eq!(
+            texts("k", "0.001", "0.1", 3, true),
+            ["0.001", "0.01", "0.1"]
+        );
+        assert_eq!(
+            texts("k", "10/s", "1000/s", 3, true),
+            ["10/s", "100/s", "1000/s"]
+        );
     }
 
     #[test]
     fn rounding_does_not_leave_the_range() {
-        assert_eq!(texts("k", "1004", "1009", 3, true), ["1004", "1009", "1009"]);
-        assert_eq!(texts("k", "1.004", "1.009", 3, true), ["1.004", "1.009", "1.009"]);
+        assert_eq!(
+            texts("k", "1004", "1009", 3, true),
+            ["1004", "1009", "1009"]
+        );
+        assert_eq!(
+            texts("k", "1.004", "1.009", 3, true),
+            ["1.004", "1.009", "1.009"]
+        );
     }
 
     #[test]
     fn wrong_ranges_say_why() {
         let of = |text| Quantity::of("k", text);
-        let why =
-            |first, last, count, logarithmic| values(of(first), of(last), count, logarithmic).unwrap_err().to_string();
+        let why = |first, last, count, logarithmic| {
+            values(of(first), of(last), count, logarithmic)
+                .unwrap_err()
+                .to_string()
+        };
         assert!(why("5s", "1s", 3, false).contains("does not rise"));
         assert!(why("1s", "1s", 3, false).contains("does not rise"));
         assert!(why("0s", "1s", 3, true).contains("above 0"));

@@ -1,19 +1,31 @@
 //! Regression scenarios, one for each rule of Kafka. A file that must be refused begins with `# refused: REASON`.
 
-use crate::outcome::unmet_expectations;
-use isrlab_scenarios::Scenario;
 use std::path::Path;
+
+use isrlab_scenarios::Scenario;
+
+use crate::outcome::unmet_expectations;
 
 #[test]
 fn every_case_behaves_like_kafka() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases");
-    let mut files: Vec<_> = folder.read_dir().unwrap().map(|entry| entry.unwrap().path()).collect();
+    let mut files: Vec<_> = folder
+        .read_dir()
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .collect();
     files.sort();
     let mut wrong = String::new();
     for file in files {
         let text = std::fs::read_to_string(&file).unwrap();
-        if let Some(reason) = text.lines().next().and_then(|line| line.strip_prefix("# refused: ")) {
-            let refused = Scenario::from_path(&file).err().map(|error| error.to_string());
+        if let Some(reason) = text
+            .lines()
+            .next()
+            .and_then(|line| line.strip_prefix("# refused: "))
+        {
+            let refused = Scenario::from_path(&file)
+                .err()
+                .map(|error| error.to_string());
             if !refused.as_ref().is_some_and(|error| error.contains(reason)) {
                 wrong += &format!("{} was to be refused: {refused:?}\n", file.display());
             }

@@ -13,7 +13,9 @@ fn spec_under(text: &str, profile: &str) -> ClusterSpec {
     let text = format!("title = \"T\"\nduration = \"10s\"\n{text}");
     let scenario = Scenario::parse(&text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
     let profile: Profile = profile.parse().unwrap();
-    scenario.cluster_spec(&profile).unwrap_or_else(|error| panic!("{error}"))
+    scenario
+        .cluster_spec(&profile)
+        .unwrap_or_else(|error| panic!("{error}"))
 }
 
 fn spec(text: &str) -> ClusterSpec {
@@ -21,7 +23,11 @@ fn spec(text: &str) -> ClusterSpec {
 }
 
 fn replicas(spec: &ClusterSpec) -> Vec<Vec<i32>> {
-    spec.topics[0].partitions.iter().map(|partition| partition.replicas.clone()).collect()
+    spec.topics[0]
+        .partitions
+        .iter()
+        .map(|partition| partition.replicas.clone())
+        .collect()
 }
 
 const ARRIVALS: &str = "arrivals = { kind = \"constant\", interval = \"1ms\" }";
@@ -36,14 +42,21 @@ fn defaults_are_those_of_the_simulator_and_of_the_profile() {
         assert_eq!(spec.replication, ReplicationSettings::of_profile(&profile));
         assert_eq!(spec.brokers, [BrokerSpec::new(1), BrokerSpec::new(2)]);
         let interval = SimDuration::from_millis(1);
-        let arrivals = Arrivals::Constant { first: SimTime::ZERO, interval, until: None };
+        let arrivals = Arrivals::Constant {
+            first: SimTime::ZERO,
+            interval,
+            until: None,
+        };
         let mut producer = ProducerSpec::new("p", 0, arrivals);
         producer.settings = ClientProfile::of_brokers(&profile).producer;
         assert_eq!(spec.producers, [producer]);
         let link = LinkSpec::constant(SimDuration::from_micros(500));
         assert_eq!((spec.links.follower, spec.links.producer), (link, link));
         let partition = &spec.topics[0].partitions[0];
-        assert_eq!((&partition.start, partition.min_insync_replicas), (&PartitionStart::Established, None));
+        assert_eq!(
+            (&partition.start, partition.min_insync_replicas),
+            (&PartitionStart::Established, None)
+        );
     }
 }
 
@@ -85,8 +98,17 @@ fn a_client_has_a_version_of_its_own() {
 fn replicas_are_spread_as_kafka_spreads_them() {
     let text = "brokers = 4\n[[topic]]\nname = \"t\"\npartitions = 9\nreplication.factor = 3\n";
     // Kafka's rule with the first broker as the start and no shift, as in its documentation.
-    let wanted =
-        [[1, 2, 3], [2, 3, 4], [3, 4, 1], [4, 1, 2], [1, 3, 4], [2, 4, 1], [3, 1, 2], [4, 2, 3], [1, 4, 2]];
+    let wanted = [
+        [1, 2, 3],
+        [2, 3, 4],
+        [3, 4, 1],
+        [4, 1, 2],
+        [1, 3, 4],
+        [2, 4, 1],
+        [3, 1, 2],
+        [4, 2, 3],
+        [1, 4, 2],
+    ];
     assert_eq!(replicas(&spec(text)), wanted);
 }
 
@@ -94,10 +116,18 @@ fn replicas_are_spread_as_kafka_spreads_them() {
 fn replicas_are_assigned_explicitly() {
     let topic = "brokers = 3\n[[topic]]\nname = \"t\"\n";
     let rotated = spec(&format!("{topic}partitions = 4\nreplicas = [3, 1, 2]"));
-    assert_eq!(replicas(&rotated), [[3, 1, 2], [1, 2, 3], [2, 3, 1], [3, 1, 2]]);
-    let listed = spec(&format!("{topic}replicas = [[2, 1], [3]]\nstart = \"elected\""));
+    assert_eq!(
+        replicas(&rotated),
+        [[3, 1, 2], [1, 2, 3], [2, 3, 1], [3, 1, 2]]
+    );
+    let listed = spec(&format!(
+        "{topic}replicas = [[2, 1], [3]]\nstart = \"elected\""
+    ));
     assert_eq!(replicas(&listed), [vec![2, 1], vec![3]]);
-    assert_eq!(listed.topics[0].partitions[1].start, PartitionStart::Elected);
+    assert_eq!(
+        listed.topics[0].partitions[1].start,
+        PartitionStart::Elected
+    );
 }
 
 #[test]
@@ -113,17 +143,32 @@ fn clones_have_names_partitions_and_links_of_their_own() {
          [[fault]]\nname = \"all\"\nkind = \"link-delay\"\nat = \"1s\"\nfor = \"1s\"\nextra = \"1ms\"\n"
     );
     let spec = spec(&text);
-    let names: Vec<&str> = spec.producers.iter().map(|producer| producer.name.as_str()).collect();
+    let names: Vec<&str> = spec
+        .producers
+        .iter()
+        .map(|producer| producer.name.as_str())
+        .collect();
     assert_eq!(names, ["p-0", "p-1", "p-2"]);
-    let partitions: Vec<Partitioner> = spec.producers.iter().map(|producer| producer.partitioner).collect();
+    let partitions: Vec<Partitioner> = spec
+        .producers
+        .iter()
+        .map(|producer| producer.partitioner)
+        .collect();
     assert_eq!(partitions, [0, 1, 0].map(Partitioner::Partition));
     assert_eq!(spec.producers[0].settings.acks, Acks::All);
 
     let constant = |millis| Distribution::Constant(SimDuration::from_millis(millis));
-    let slow =
-        LinkSpec { request_latency: constant(1), response_latency: constant(9), bandwidth: Some(10 << 20) };
-    let overrides: Vec<(&str, &LinkEnd)> =
-        spec.links.overrides.iter().map(|link| (link.name.as_str(), &link.client)).collect();
+    let slow = LinkSpec {
+        request_latency: constant(1),
+        response_latency: constant(9),
+        bandwidth: Some(10 << 20),
+    };
+    let overrides: Vec<(&str, &LinkEnd)> = spec
+        .links
+        .overrides
+        .iter()
+        .map(|link| (link.name.as_str(), &link.client))
+        .collect();
     let clone = |name: &str| LinkEnd::Client(name.to_owned());
     let wanted = [
         ("slow", &clone("p-0")),
@@ -133,26 +178,57 @@ fn clones_have_names_partitions_and_links_of_their_own() {
         ("back", &LinkEnd::Broker(2)),
     ];
     assert_eq!(overrides, wanted, "in the order of the file");
-    assert_eq!((spec.links.overrides[0].link, spec.links.overrides[0].broker), (slow, Some(2)));
-    let uniform = Distribution::Uniform { min: SimDuration::ZERO, max: SimDuration::from_millis(1) };
+    assert_eq!(
+        (spec.links.overrides[0].link, spec.links.overrides[0].broker),
+        (slow, Some(2))
+    );
+    let uniform = Distribution::Uniform {
+        min: SimDuration::ZERO,
+        max: SimDuration::from_millis(1),
+    };
     assert_eq!(spec.links.overrides[3].link.request_latency, uniform);
-    assert_eq!(spec.links.overrides[4].link, LinkSpec::constant(SimDuration::from_micros(500)));
+    assert_eq!(
+        spec.links.overrides[4].link,
+        LinkSpec::constant(SimDuration::from_micros(500))
+    );
 
-    let cut = LinkSelector { client: Some(clone("p-2")), broker: None };
-    assert_eq!(spec.faults[0].kind, FaultKind::LinkStall { link: cut, length: SimDuration::from_secs(1) });
-    let all = LinkSelector { client: None, broker: None };
+    let cut = LinkSelector {
+        client: Some(clone("p-2")),
+        broker: None,
+    };
+    assert_eq!(
+        spec.faults[0].kind,
+        FaultKind::LinkStall {
+            link: cut,
+            length: SimDuration::from_secs(1)
+        }
+    );
+    let all = LinkSelector {
+        client: None,
+        broker: None,
+    };
     let (length, extra) = (SimDuration::from_secs(1), SimDuration::from_millis(1));
-    assert_eq!(spec.faults[1].kind, FaultKind::LinkDelay { link: all, length, extra });
+    assert_eq!(
+        spec.faults[1].kind,
+        FaultKind::LinkDelay {
+            link: all,
+            length,
+            extra
+        }
+    );
 }
 
 #[test]
 fn a_producer_can_have_a_plain_rate() {
-    let text =
-        "brokers = 1\n[[topic]]\nname = \"t\"\nreplicas = [1]\n[[producer]]\nname = \"p\"\nrate = \"5000/s\"";
+    let text = "brokers = 1\n[[topic]]\nname = \"t\"\nreplicas = [1]\n[[producer]]\nname = \"p\"\nrate = \"5000/s\"";
     let interval = SimDuration::from_micros(200);
     assert_eq!(
         spec(text).producers[0].arrivals,
-        Arrivals::Constant { first: SimTime::ZERO, interval, until: None }
+        Arrivals::Constant {
+            first: SimTime::ZERO,
+            interval,
+            until: None
+        }
     );
 }
 
@@ -165,23 +241,47 @@ fn every_kind_of_arrivals_is_read() {
         spec(&text).producers[0].arrivals.clone()
     };
     let (ms, at) = (SimDuration::from_millis, SimTime::from_millis);
-    let constant = Arrivals::Constant { first: at(0), interval: SimDuration::from_micros(200), until: None };
+    let constant = Arrivals::Constant {
+        first: at(0),
+        interval: SimDuration::from_micros(200),
+        until: None,
+    };
     assert_eq!(arrivals("rate = \"5000/s\""), constant);
     assert_eq!(
         arrivals("kind = \"poisson\"\nrate = \"0.5/s\""),
-        Arrivals::Poisson { start: at(0), mean: ms(2_000), until: None }
+        Arrivals::Poisson {
+            start: at(0),
+            mean: ms(2_000),
+            until: None
+        }
     );
     assert_eq!(
         arrivals("kind = \"poisson\"\nmean = \"2ms\"\nstart = \"1s\"\nuntil = \"2s\""),
-        Arrivals::Poisson { start: at(1_000), mean: ms(2), until: Some(at(2_000)) }
+        Arrivals::Poisson {
+            start: at(1_000),
+            mean: ms(2),
+            until: Some(at(2_000))
+        }
     );
     assert_eq!(
         arrivals("kind = \"on-off\"\non = \"2ms\"\noff = \"0s\"\ninterval = \"1ms\""),
-        Arrivals::OnOff { on: ms(2), off: ms(0), first: ms(0), interval: ms(1), until: None }
+        Arrivals::OnOff {
+            on: ms(2),
+            off: ms(0),
+            first: ms(0),
+            interval: ms(1),
+            until: None
+        }
     );
     assert_eq!(
         arrivals("kind = \"ramp\"\nfrom = 1\nto = 2.5\nover = \"1s\""),
-        Arrivals::Ramp { start: at(0), over: ms(1_000), from_per_s: 1.0, to_per_s: 2.5, until: None }
+        Arrivals::Ramp {
+            start: at(0),
+            over: ms(1_000),
+            from_per_s: 1.0,
+            to_per_s: 2.5,
+            until: None
+        }
     );
 }
 
@@ -191,11 +291,21 @@ fn a_scenario_adds_and_fixes_defects() {
     let text = "title = \"t\"\nduration = \"1s\"\ncompare = \"kafka-3.5\"\nbrokers = 1\n\
                 defects = \"KAFKA-13141\"\nfixed = [\"KAFKA-15021\"]\n[[topic]]\nname = \"t\"\nreplicas = [1]\n";
     let scenario = Scenario::parse(text, "t.toml").unwrap();
-    let profile = scenario.cluster_spec(&scenario.variants()[0]).unwrap().profile;
+    let profile = scenario
+        .cluster_spec(&scenario.variants()[0])
+        .unwrap()
+        .profile;
     assert!(profile.defects.contains(Defect::Kafka13141));
     assert!(!profile.defects.contains(Defect::Kafka15021));
-    let wrong = Scenario::parse(&text.replace("13141", "1"), "t.toml").unwrap_err().to_string();
+    let wrong = Scenario::parse(&text.replace("13141", "1"), "t.toml")
+        .unwrap_err()
+        .to_string();
     assert!(wrong.contains("KAFKA-13141"), "{wrong}");
-    let old = Scenario::parse(&text.replace("kafka-3.5", "kafka-2.5"), "t.toml").unwrap_err().to_string();
-    assert!(old.contains("KAFKA-13141 cannot happen under kafka-2.5"), "{old}");
+    let old = Scenario::parse(&text.replace("kafka-3.5", "kafka-2.5"), "t.toml")
+        .unwrap_err()
+        .to_string();
+    assert!(
+        old.contains("KAFKA-13141 cannot happen under kafka-2.5"),
+        "{old}"
+    );
 }

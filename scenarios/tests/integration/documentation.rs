@@ -7,12 +7,18 @@ use snapbox::{assert_data_eq, file};
 
 #[test]
 fn the_reference_is_up_to_date() {
-    assert_data_eq!(isrlab_scenarios::reference(), file!["../../../docs/reference/scenarios.md"].raw());
+    assert_data_eq!(
+        isrlab_scenarios::reference(),
+        file!["../../../docs/reference/scenarios.md"].raw()
+    );
 }
 
 #[test]
 fn the_page_about_versions_is_up_to_date() {
-    assert_data_eq!(isrlab_scenarios::versions() + &failures(), file!["../../../docs/reference/versions.md"].raw());
+    assert_data_eq!(
+        isrlab_scenarios::versions() + &failures(),
+        file!["../../../docs/reference/versions.md"].raw()
+    );
 }
 
 const FAILURES: &str = "
@@ -40,43 +46,74 @@ const REMARKS: &str = "
 
 #[test]
 fn every_property_and_cause_is_documented() {
-    use isrlab_sim::{history::Cause, properties::Property};
+    use isrlab_sim::history::Cause;
+    use isrlab_sim::properties::Property;
     let page = include_str!("../../../docs/reference/verdicts.md");
     let mut text = page[..page.find("-->").unwrap()].to_owned()
         + "-->\n\n| property | kind | statement |\n|---|---|---|\n";
     for property in Property::ALL {
-        let kind = if property.is_self_check() { "self-check" } else { "guarantee" };
+        let kind = if property.is_self_check() {
+            "self-check"
+        } else {
+            "guarantee"
+        };
         text += &format!("| `{}` | {kind} | {property} |\n", property.name());
     }
     text += "\n| cause | explanation |\n|---|---|\n";
-    text.extend(Cause::GENERAL.map(Cause::describe).map(|(name, words)| format!("| `{name}` | {words} |\n")));
+    text.extend(
+        Cause::GENERAL
+            .map(Cause::describe)
+            .map(|(name, words)| format!("| `{name}` | {words} |\n")),
+    );
     assert_data_eq!(text, file!["../../../docs/reference/verdicts.md"].raw());
 }
 
 /// Returns a table of lost records and downtime for each failure and generation of Kafka.
 fn failures() -> String {
-    const VERSIONS: [&str; 8] = ["0.8.2", "0.10.1", "0.11.0", "1.1", "2.1", "2.6", "3.9", "4.4"];
+    const VERSIONS: [&str; 8] = [
+        "0.8.2", "0.10.1", "0.11.0", "1.1", "2.1", "2.6", "3.9", "4.4",
+    ];
     const UNCLEAN: &str = "\"unclean.leader.election.enable\" = true\n";
     // The failure, the scenario, and a change to its text.
     const ROWS: [(&str, &str, (&str, &str)); 7] = [
         ("a leader is killed", "broker-killed", ("", "")),
         ("all brokers lose power", "power-loss", ("", "")),
-        ("the last in-sync replica dies, default settings", "unclean-election", (UNCLEAN, "")),
-        ("the same with unclean elections", "unclean-election", ("", "")),
+        (
+            "the last in-sync replica dies, default settings",
+            "unclean-election",
+            (UNCLEAN, ""),
+        ),
+        (
+            "the same with unclean elections",
+            "unclean-election",
+            ("", ""),
+        ),
         ("rolling restart", "rolling-restart", ("", "")),
         ("zombie leader", "zombie-leader", ("", "")),
-        ("the same with `acks=1`", "zombie-leader", ("acks = \"all\"", "acks = 1")),
+        (
+            "the same with `acks=1`",
+            "zombie-leader",
+            ("acks = \"all\"", "acks = 1"),
+        ),
     ];
     let rule = " --- |".repeat(VERSIONS.len() + 2);
-    let mut page = format!("{FAILURES}| failure | scenario | {} |\n|{rule}\n", VERSIONS.join(" | "));
+    let mut page = format!(
+        "{FAILURES}| failure | scenario | {} |\n|{rule}\n",
+        VERSIONS.join(" | ")
+    );
     for (failure, name, (from, to)) in ROWS {
-        let entry = isrlab_scenarios::library().iter().find(|entry| entry.name == name).unwrap();
+        let entry = isrlab_scenarios::library()
+            .iter()
+            .find(|entry| entry.name == name)
+            .unwrap();
         assert!(entry.text.contains(from), "{name} has no {from}");
         let scenario = Scenario::parse(&entry.text.replace(from, to), name).unwrap();
         page += &format!("| {failure} | `{name}` |");
         for version in VERSIONS {
             let profile = format!("kafka-{version}").parse().unwrap();
-            let spec = scenario.cluster_spec(&profile).unwrap_or_else(|error| panic!("{error}"));
+            let spec = scenario
+                .cluster_spec(&profile)
+                .unwrap_or_else(|error| panic!("{error}"));
             let mut cluster = Simulation::new(&spec, scenario.seed()).unwrap();
             let run = cluster.run(&RunOptions::default(), &mut NoObserver, &mut |_| true);
             let (_, summary) = run.unwrap_or_else(|violation| panic!("{name}: {violation}"));
@@ -91,7 +128,10 @@ fn failures() -> String {
 #[test]
 fn the_schema_is_up_to_date() {
     let text = serde_json::to_string_pretty(&isrlab_scenarios::schema()).unwrap() + "\n";
-    assert_data_eq!(text, file!["../../../docs/reference/scenario.schema.json"].raw());
+    assert_data_eq!(
+        text,
+        file!["../../../docs/reference/scenario.schema.json"].raw()
+    );
 }
 
 #[test]
@@ -106,7 +146,9 @@ fn the_page_about_the_library_is_up_to_date() {
     for entry in isrlab_scenarios::library() {
         let scenario = isrlab_scenarios::Scenario::from_library(entry.name).unwrap();
         let title = scenario.title();
-        let title = title.strip_prefix(entry.name).map_or(title, |rest| rest.trim_start_matches([':', ' ']));
+        let title = title
+            .strip_prefix(entry.name)
+            .map_or(title, |rest| rest.trim_start_matches([':', ' ']));
         page += &format!("| `{}` | {title} |\n", entry.name);
     }
     assert_data_eq!(page, file!["../../../docs/reference/library.md"].raw());

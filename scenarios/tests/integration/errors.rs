@@ -32,7 +32,9 @@ equals = 0
 "#;
 
 fn error_in(text: &str) -> LoadError {
-    Scenario::parse(text, "s.toml").err().unwrap_or_else(|| panic!("accepted:\n{text}"))
+    Scenario::parse(text, "s.toml")
+        .err()
+        .unwrap_or_else(|| panic!("accepted:\n{text}"))
 }
 
 /// Returns the error of the valid scenario after a replacement.
@@ -44,7 +46,10 @@ fn error(from: &str, to: &str) -> Diagnostic {
 #[test]
 fn the_valid_scenario_loads() {
     let scenario = Scenario::parse(VALID, "s.toml").unwrap_or_else(|error| panic!("{error}"));
-    assert_eq!((scenario.title(), scenario.name(), scenario.seed()), ("T", "s", 1));
+    assert_eq!(
+        (scenario.title(), scenario.name(), scenario.seed()),
+        ("T", "s", 1)
+    );
     assert_eq!(scenario.sample_every().to_string(), "10ms");
     assert_eq!(scenario.variants().len(), 3);
 }
@@ -67,18 +72,43 @@ fn every_wrong_value_is_named() {
         ("title = \"T\"\n", "", "title", "is missing"),
         ("\"T\"", "\" \"", "title", "is an empty string"),
         ("\"T\"", "7", "title", "is an integer"),
-        ("duration = \"10s\"", "duration = 10", "duration", "is an integer"),
-        ("duration = \"10s\"", "duration = \"0s\"", "duration", "is 0"),
+        (
+            "duration = \"10s\"",
+            "duration = 10",
+            "duration",
+            "is an integer",
+        ),
+        (
+            "duration = \"10s\"",
+            "duration = \"0s\"",
+            "duration",
+            "is 0",
+        ),
         (
             "duration = \"10s\"",
             "duration = \"-10s\"",
             "duration",
             "does not start with a plain decimal number",
         ),
-        ("duration = \"10s\"", "duration = \"10sec\"", "duration", "has an unknown unit"),
-        ("duration = \"10s\"", "duration = 1979-05-27", "duration", "is a date or time"),
+        (
+            "duration = \"10s\"",
+            "duration = \"10sec\"",
+            "duration",
+            "has an unknown unit",
+        ),
+        (
+            "duration = \"10s\"",
+            "duration = 1979-05-27",
+            "duration",
+            "is a date or time",
+        ),
         ("brokers = 3", "brokers = 0", "brokers", "is 0"),
-        ("brokers = 3", "brokers = 99999999999999999999", "brokers", "does not fit into 64 bits"),
+        (
+            "brokers = 3",
+            "brokers = 99999999999999999999",
+            "brokers",
+            "does not fit into 64 bits",
+        ),
         ("brokers = 3", "brokers = 3.0", "brokers", "is a float"),
         (
             "max.ms\" = \"10s\"",
@@ -86,25 +116,90 @@ fn every_wrong_value_is_named() {
             "settings.replica.lag.time.max.ms",
             "not a whole number of milliseconds",
         ),
-        ("max.ms\" = \"10s\"", "max.ms\" = -1", "settings.replica.lag.time.max.ms", "is -1"),
-        ("replicas = [1, 2, 3]", "replicas = []", "topic.orders.replicas", "is an empty array"),
-        ("replicas = [1, 2, 3]", "replicas = [1, 2, 7]", "topic.orders.replicas", "no broker has the id 7"),
-        ("replicas = [1, 2, 3]", "replicas = [1, 2, 3, 2]", "topic.orders.replicas", "names broker 2 twice"),
-        ("replicas = [1, 2, 3]", "replicas = [1,2,3,4,5,6,7,8,9]", "topic.orders.replicas", "has 9 elements"),
+        (
+            "max.ms\" = \"10s\"",
+            "max.ms\" = -1",
+            "settings.replica.lag.time.max.ms",
+            "is -1",
+        ),
+        (
+            "replicas = [1, 2, 3]",
+            "replicas = []",
+            "topic.orders.replicas",
+            "is an empty array",
+        ),
+        (
+            "replicas = [1, 2, 3]",
+            "replicas = [1, 2, 7]",
+            "topic.orders.replicas",
+            "no broker has the id 7",
+        ),
+        (
+            "replicas = [1, 2, 3]",
+            "replicas = [1, 2, 3, 2]",
+            "topic.orders.replicas",
+            "names broker 2 twice",
+        ),
+        (
+            "replicas = [1, 2, 3]",
+            "replicas = [1,2,3,4,5,6,7,8,9]",
+            "topic.orders.replicas",
+            "has 9 elements",
+        ),
         (
             "replicas = [1, 2, 3]",
             "replication.factor = 4",
             "topic.orders.replication.factor",
             "there are 3 brokers",
         ),
-        ("replicas = [1, 2, 3]", "", "topic.orders.replication.factor", "is missing"),
-        ("topic = \"orders\"", "topic = \"order\"", "producer.p.topic", "there is no topic \"order\""),
-        ("topic = \"orders\"", "partition = 1", "producer.p.partition", "is 1"),
-        ("topic = \"orders\"", "partition = \"by-clone\"", "producer.p.partition", "no `count`"),
-        ("topic = \"orders\"", "acks = 2", "producer.p.acks", "is \"2\""),
-        ("topic = \"orders\"", "clock.offset = \"2\"", "producer.p.clock.offset", "has no unit"),
-        ("topic = \"orders\"", "clock.drift.ppm = -1000000", "producer.p.clock.drift.ppm", "is -1000000"),
-        ("topic = \"orders\"", "timestamp.unit = \"min\"", "producer.p.timestamp.unit", "is \"min\""),
+        (
+            "replicas = [1, 2, 3]",
+            "",
+            "topic.orders.replication.factor",
+            "is missing",
+        ),
+        (
+            "topic = \"orders\"",
+            "topic = \"order\"",
+            "producer.p.topic",
+            "there is no topic \"order\"",
+        ),
+        (
+            "topic = \"orders\"",
+            "partition = 1",
+            "producer.p.partition",
+            "is 1",
+        ),
+        (
+            "topic = \"orders\"",
+            "partition = \"by-clone\"",
+            "producer.p.partition",
+            "no `count`",
+        ),
+        (
+            "topic = \"orders\"",
+            "acks = 2",
+            "producer.p.acks",
+            "is \"2\"",
+        ),
+        (
+            "topic = \"orders\"",
+            "clock.offset = \"2\"",
+            "producer.p.clock.offset",
+            "has no unit",
+        ),
+        (
+            "topic = \"orders\"",
+            "clock.drift.ppm = -1000000",
+            "producer.p.clock.drift.ppm",
+            "is -1000000",
+        ),
+        (
+            "topic = \"orders\"",
+            "timestamp.unit = \"min\"",
+            "producer.p.timestamp.unit",
+            "is \"min\"",
+        ),
         (
             "replicas = [1, 2, 3]",
             "replicas = [1, 2, 3]\n'message.timestamp.type' = 'Create'",
@@ -135,9 +230,24 @@ fn every_wrong_value_is_named() {
             "expect.1.topic",
             "a metric of the whole cluster",
         ),
-        ("topic = \"orders\"", "record.bytes = \"1 MiB\"", "producer.p.record.bytes", "has no unit"),
-        ("interval = \"10ms\"", "interval = \"0ms\"", "producer.p.arrivals.interval", "is 0"),
-        ("kind = \"constant\"", "kind = \"constnt\"", "producer.p.arrivals.kind", "is \"constnt\""),
+        (
+            "topic = \"orders\"",
+            "record.bytes = \"1 MiB\"",
+            "producer.p.record.bytes",
+            "has no unit",
+        ),
+        (
+            "interval = \"10ms\"",
+            "interval = \"0ms\"",
+            "producer.p.arrivals.interval",
+            "is 0",
+        ),
+        (
+            "kind = \"constant\"",
+            "kind = \"constnt\"",
+            "producer.p.arrivals.kind",
+            "is \"constnt\"",
+        ),
         (
             "kind = \"constant\", interval = \"10ms\"",
             "kind = \"ramp\", from = nan, to = 3, over = \"1s\"",
@@ -150,24 +260,79 @@ fn every_wrong_value_is_named() {
             "producer.p.arrivals.file",
             "not in a folder",
         ),
-        ("broker = 3", "broker = 4", "fault.gc.broker", "no broker has the id 4"),
-        ("at = \"1s\"", "at = \"10s\"", "fault.gc.at", "the run ends at 10s"),
-        ("for = \"2s\"", "for = \"2s\"\nevery = \"2s\"", "fault.gc.every", "the fault lasts 2s"),
-        ("for = \"2s\"", "for = \"2s\"\nuntil = \"1s\"", "fault.gc.until", "`at` is 1s"),
+        (
+            "broker = 3",
+            "broker = 4",
+            "fault.gc.broker",
+            "no broker has the id 4",
+        ),
+        (
+            "at = \"1s\"",
+            "at = \"10s\"",
+            "fault.gc.at",
+            "the run ends at 10s",
+        ),
+        (
+            "for = \"2s\"",
+            "for = \"2s\"\nevery = \"2s\"",
+            "fault.gc.every",
+            "the fault lasts 2s",
+        ),
+        (
+            "for = \"2s\"",
+            "for = \"2s\"\nuntil = \"1s\"",
+            "fault.gc.until",
+            "`at` is 1s",
+        ),
         (
             "for = \"2s\"",
             "for = \"2s\"\nextra = \"2s\"",
             "fault.gc.extra",
             "does not belong to kind \"pause\"",
         ),
-        ("equals = 0", "equals = \"0s\"", "expect.1.equals", "has the wrong unit for the metric"),
+        (
+            "equals = 0",
+            "equals = \"0s\"",
+            "expect.1.equals",
+            "has the wrong unit for the metric",
+        ),
         ("equals = 0", "equals = inf", "expect.1.equals", "is inf"),
-        ("equals = 0", "between = [2, 1]", "expect.1.between", "requires 2 or more and 1 or less"),
-        ("equals = 0", "between = [2]", "expect.1.between", "has 1 element"),
-        ("equals = 0", "", "expect.1.metric", "is compared with nothing"),
-        ("equals = 0", "shrinks = []", "expect.1.shrinks", "cannot be combined with `metric`"),
-        ("equals = 0", "equals = 0\nunder = \"kafka-2.5\"", "expect.1.under", "is not compared"),
-        ("equals = 0", "equals = 0\ngiven.fault = \"cg\"", "expect.1.given.fault", "there is no fault"),
+        (
+            "equals = 0",
+            "between = [2, 1]",
+            "expect.1.between",
+            "requires 2 or more and 1 or less",
+        ),
+        (
+            "equals = 0",
+            "between = [2]",
+            "expect.1.between",
+            "has 1 element",
+        ),
+        (
+            "equals = 0",
+            "",
+            "expect.1.metric",
+            "is compared with nothing",
+        ),
+        (
+            "equals = 0",
+            "shrinks = []",
+            "expect.1.shrinks",
+            "cannot be combined with `metric`",
+        ),
+        (
+            "equals = 0",
+            "equals = 0\nunder = \"kafka-2.5\"",
+            "expect.1.under",
+            "is not compared",
+        ),
+        (
+            "equals = 0",
+            "equals = 0\ngiven.fault = \"cg\"",
+            "expect.1.given.fault",
+            "there is no fault",
+        ),
         (
             "metric = \"isr_shrinks\"\nequals = 0",
             "shrinks = [\"11s\"]",
@@ -186,54 +351,100 @@ fn every_wrong_value_is_named() {
             "expect.1.broker",
             "no broker has the id 4",
         ),
-        ("metric = \"isr_shrinks\"", "metric = \"isr_shrink\"", "expect.1.metric", "is \"isr_shrink\""),
+        (
+            "metric = \"isr_shrinks\"",
+            "metric = \"isr_shrink\"",
+            "expect.1.metric",
+            "is \"isr_shrink\"",
+        ),
     ];
     for (from, to, key, message) in cases {
         let error = error(from, to);
         assert_eq!(error.key, key, "{from} -> {to}: {error}");
         assert!(error.message.contains(message), "{from} -> {to}: {error}");
         assert!(error.accepted.is_some(), "{from} -> {to}: {error}");
-        assert!(error.position.is_some() && error.snippet.is_some(), "{from} -> {to}: {error}");
+        assert!(
+            error.position.is_some() && error.snippet.is_some(),
+            "{from} -> {to}: {error}"
+        );
     }
 }
 
 #[test]
 fn unknown_keys_suggest_the_nearest_or_their_table() {
     let help = |from: &str, to: &str| error(from, to).help.unwrap_or_default();
-    assert_eq!(help("brokers = 3", "brokers = 3\nsed = 3"), "did you mean \"seed\"?");
     assert_eq!(
-        help("\"replica.lag.time.max.ms\" = \"10s\"", "replica.lag.tme.max.ms = \"10s\""),
+        help("brokers = 3", "brokers = 3\nsed = 3"),
+        "did you mean \"seed\"?"
+    );
+    assert_eq!(
+        help(
+            "\"replica.lag.time.max.ms\" = \"10s\"",
+            "replica.lag.tme.max.ms = \"10s\""
+        ),
         "did you mean \"replica.lag.time.max.ms\"?"
     );
-    assert_eq!(help("brokers = 3", "brokers = 3\nmin.insync.replicas = 2"), "it is a key of [settings]");
-    assert_eq!(help("topic = \"orders\"", "topic = \"oders\""), "did you mean \"orders\"?");
-    assert_eq!(help("brokers = 3", "brokers = 3\ncompare = [\"post-4458\"]"), "did you mean \"post-4485\"?");
+    assert_eq!(
+        help("brokers = 3", "brokers = 3\nmin.insync.replicas = 2"),
+        "it is a key of [settings]"
+    );
+    assert_eq!(
+        help("topic = \"orders\"", "topic = \"oders\""),
+        "did you mean \"orders\"?"
+    );
+    assert_eq!(
+        help("brokers = 3", "brokers = 3\ncompare = [\"post-4458\"]"),
+        "did you mean \"post-4485\"?"
+    );
 }
 
 #[test]
 fn the_same_key_in_both_forms_is_given_twice() {
     let error = error("[[topic]]", "replica.lag.time.max.ms = 5000\n[[topic]]");
     assert!(error.message.contains("is given twice"), "{error}");
-    assert_eq!(error.position, Some(Position { line: 8, column: 22 }));
+    assert_eq!(
+        error.position,
+        Some(Position {
+            line: 8,
+            column: 22
+        })
+    );
 }
 
 #[test]
 fn the_first_wrong_value_is_reported() {
-    let text = VALID.replace("name = \"p\"\ntopic", "name = \"p\"\nacks = 7\ntopic").replace("isr_shrinks", "shrinks");
+    let text = VALID
+        .replace("name = \"p\"\ntopic", "name = \"p\"\nacks = 7\ntopic")
+        .replace("isr_shrinks", "shrinks");
     assert_eq!(error_in(&text).key, "producer.p.acks");
 }
 
 #[test]
 fn an_error_inside_a_distribution_names_its_key() {
-    let error = error("[[topic]]", "[link.follower]\nlatency = { kind = 'exponential', mean = '3' }\n[[topic]]");
-    assert_eq!((error.key.as_str(), error.position), ("link.follower.latency.mean", Some(Position { line: 9, column: 42 })));
+    let error = error(
+        "[[topic]]",
+        "[link.follower]\nlatency = { kind = 'exponential', mean = '3' }\n[[topic]]",
+    );
+    assert_eq!(
+        (error.key.as_str(), error.position),
+        (
+            "link.follower.latency.mean",
+            Some(Position {
+                line: 9,
+                column: 42
+            })
+        )
+    );
 }
 
 #[test]
 fn duplicated_names_and_ids_are_refused() {
     let twice = |table: &str| error_in(&format!("{VALID}\n{table}"));
     let cases = [
-        ("[[topic]]\nname = \"orders\"\nreplicas = [1]", "like that of another topic"),
+        (
+            "[[topic]]\nname = \"orders\"\nreplicas = [1]",
+            "like that of another topic",
+        ),
         (
             "[[producer]]\nname = \"p\"\narrivals = { kind = \"poisson\", mean = \"1s\" }",
             "makes a second producer",
@@ -242,7 +453,10 @@ fn duplicated_names_and_ids_are_refused() {
             "[[fault]]\nname = \"gc\"\nkind = \"pause\"\nbroker = 1\nat = \"1s\"\nfor = \"1s\"",
             "like that of another fault",
         ),
-        ("[[broker]]\nid = 1\n[[broker]]\nid = 1", "like that of another broker"),
+        (
+            "[[broker]]\nid = 1\n[[broker]]\nid = 1",
+            "like that of another broker",
+        ),
         ("[[broker]]\nid = 4", "is 4"),
     ];
     for (table, message) in cases {
@@ -253,16 +467,33 @@ fn duplicated_names_and_ids_are_refused() {
 
 #[test]
 fn kafka_refuses_a_fetch_wait_above_the_lag_time() {
-    let error = error_in(&VALID.replace("[[topic]]", "\"replica.fetch.wait.max.ms\" = \"20s\"\n[[topic]]"));
+    let error = error_in(&VALID.replace(
+        "[[topic]]",
+        "\"replica.fetch.wait.max.ms\" = \"20s\"\n[[topic]]",
+    ));
     assert_eq!(error.key, "settings.replica.fetch.wait.max.ms");
-    assert!(error.message.ends_with("(20s) longer than replica.lag.time.max.ms (10s)"), "{}", error);
+    assert!(
+        error
+            .message
+            .ends_with("(20s) longer than replica.lag.time.max.ms (10s)"),
+        "{}",
+        error
+    );
     // It depends on the profile's own default where the lag time is not given.
-    let wait_only =
-        VALID.replace("\"replica.lag.time.max.ms\" = \"10s\"", "\"replica.fetch.wait.max.ms\" = \"20s\"");
+    let wait_only = VALID.replace(
+        "\"replica.lag.time.max.ms\" = \"10s\"",
+        "\"replica.fetch.wait.max.ms\" = \"20s\"",
+    );
     let compared = format!("compare = \"kafka-2.5\"\n{wait_only}");
     let scenario = Scenario::parse(&compared, "s.toml").unwrap_or_else(|error| panic!("{error}"));
     let old = "kafka-2.4".parse().unwrap();
-    assert!(scenario.cluster_spec(&old).unwrap_err().to_string().contains("under kafka-2.4"));
+    assert!(
+        scenario
+            .cluster_spec(&old)
+            .unwrap_err()
+            .to_string()
+            .contains("under kafka-2.4")
+    );
     assert!(scenario.cluster_spec(&scenario.variants()[0]).is_ok());
 }
 
@@ -287,25 +518,43 @@ fn limits_are_checked_before_the_cluster_is_built() {
     assert!(error_in(&more).message.contains("too many partitions"));
     let clones = VALID.replace("name = \"p\"", "name = \"p\"\ncount = 100001");
     assert_eq!(error_in(&clones).message, "is 100001");
-    let connections =
-        VALID.replace("name = \"p\"", "name = \"p\"\ncount = 100000").replace("brokers = 3", "brokers = 11");
-    assert_eq!(error_in(&connections).message, "100000 producers and 11 brokers make 1100000 connections");
+    let connections = VALID
+        .replace("name = \"p\"", "name = \"p\"\ncount = 100000")
+        .replace("brokers = 3", "brokers = 11");
+    assert_eq!(
+        error_in(&connections).message,
+        "100000 producers and 11 brokers make 1100000 connections"
+    );
 }
 
 #[test]
 fn too_many_samples_are_refused() {
-    let error = error("duration = \"10s\"", "duration = \"10s\"\nsample.every = \"1ns\"");
-    assert!(error.message.contains("more than 10000000 samples"), "{error}");
+    let error = error(
+        "duration = \"10s\"",
+        "duration = \"10s\"\nsample.every = \"1ns\"",
+    );
+    assert!(
+        error.message.contains("more than 10000000 samples"),
+        "{error}"
+    );
     assert_eq!(error.accepted.as_deref(), Some("1us or longer"));
 }
 
 #[test]
 fn settings_that_are_not_simulated_are_named_as_such() {
-    let message = |setting: &str| error("[[topic]]", &format!("{setting} = 1\n\n[[topic]]")).message;
-    for setting in
-        ["socket.send.buffer.bytes", "\"log.retention.hours\"", "ssl.protocol", "zookeeper.connect"]
-    {
-        assert_eq!(message(setting), "is a Kafka setting that isrlab does not simulate", "{setting}");
+    let message =
+        |setting: &str| error("[[topic]]", &format!("{setting} = 1\n\n[[topic]]")).message;
+    for setting in [
+        "socket.send.buffer.bytes",
+        "\"log.retention.hours\"",
+        "ssl.protocol",
+        "zookeeper.connect",
+    ] {
+        assert_eq!(
+            message(setting),
+            "is a Kafka setting that isrlab does not simulate",
+            "{setting}"
+        );
     }
     assert_eq!(message("colour"), "unknown key");
 }
@@ -317,19 +566,38 @@ fn a_rate_and_arrivals_exclude_each_other() {
         (both.key.as_str(), both.message.as_str()),
         ("producer.p.rate", "cannot be combined with `arrivals`")
     );
-    let neither = error("arrivals = { kind = \"constant\", interval = \"10ms\" }", "");
+    let neither = error(
+        "arrivals = { kind = \"constant\", interval = \"10ms\" }",
+        "",
+    );
     assert_eq!(neither.message, "is missing");
-    let unit = error("arrivals = { kind = \"constant\", interval = \"10ms\" }", "rate = 5000");
-    assert_eq!(unit.help.as_deref(), Some("a rate needs a unit: \"5000/s\""));
+    let unit = error(
+        "arrivals = { kind = \"constant\", interval = \"10ms\" }",
+        "rate = 5000",
+    );
+    assert_eq!(
+        unit.help.as_deref(),
+        Some("a rate needs a unit: \"5000/s\"")
+    );
 }
 
 #[test]
 fn syntax_errors_have_a_position() {
-    for text in
-        ["title = ", "= 1", "[a\n", "title = \"x\ny = 1", "a = 1\na = 2", "\u{0}", "a = [[[[", "\"\\x\" = 1"]
-    {
+    for text in [
+        "title = ",
+        "= 1",
+        "[a\n",
+        "title = \"x\ny = 1",
+        "a = 1\na = 2",
+        "\u{0}",
+        "a = [[[[",
+        "\"\\x\" = 1",
+    ] {
         let error = error_in(text);
-        assert!(error.position.is_some() && !error.message.is_empty(), "{text:?}");
+        assert!(
+            error.position.is_some() && !error.message.is_empty(),
+            "{text:?}"
+        );
     }
     let deep = format!("a = {}{}", "[".repeat(100_000), "]".repeat(100_000));
     assert!(error_in(&deep).position.is_some());

@@ -1,12 +1,15 @@
 //! Expectations under other seeds. The tests of the command line replay the whole library.
 
-use crate::outcome::unmet_expectations;
 use isrlab_scenarios::Scenario;
+
+use crate::outcome::unmet_expectations;
 
 #[test]
 fn a_healthy_cluster_does_not_depend_on_its_seed() {
     let scenario = Scenario::from_library("healthy").unwrap_or_else(|error| panic!("{error}"));
     let profile = scenario.variants().last().unwrap();
-    let wrong: String = (1..=20).map(|seed| unmet_expectations(&scenario, profile, seed)).collect();
+    let wrong: String = (1..=20)
+        .map(|seed| unmet_expectations(&scenario, profile, seed))
+        .collect();
     assert!(wrong.is_empty(), "\n{wrong}");
 }

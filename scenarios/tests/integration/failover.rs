@@ -61,10 +61,17 @@ fn verdict_under(text: &str, profile: Option<&str>) -> Verdict {
 fn expectations_name_the_leaders() {
     let right = verdict(KILLED);
     assert!(right.held && right.premise_held, "{right:?}");
-    assert!(right.got.starts_with("orders-0: led by 1, 2, changed at 1"), "{}", right.got);
-    for (from, to) in
-        [("[1, 2]", "[1, 3]"), ("[1, 2]", "[1]"), ("[1, 2]", "[1, \"none\", 2]"), ("15.5s", "20s")]
-    {
+    assert!(
+        right.got.starts_with("orders-0: led by 1, 2, changed at 1"),
+        "{}",
+        right.got
+    );
+    for (from, to) in [
+        ("[1, 2]", "[1, 3]"),
+        ("[1, 2]", "[1]"),
+        ("[1, 2]", "[1, \"none\", 2]"),
+        ("15.5s", "20s"),
+    ] {
         assert!(!verdict(&KILLED.replace(from, to)).held, "{to}");
     }
 }
@@ -75,8 +82,17 @@ fn settings_of_brokers_and_controller_are_read() {
     let spec = scenario.cluster_spec(&scenario.variants()[0]).unwrap();
     let settings = spec.replication;
     assert_eq!(settings.broker_session_timeout, SimDuration::from_secs(6));
-    assert_eq!((settings.unclean_leader_election, settings.leader_imbalance_check_interval), (true, None));
-    assert_eq!(spec.controller_link, LinkSpec::constant(SimDuration::from_millis(2)));
+    assert_eq!(
+        (
+            settings.unclean_leader_election,
+            settings.leader_imbalance_check_interval
+        ),
+        (true, None)
+    );
+    assert_eq!(
+        spec.controller_link,
+        LinkSpec::constant(SimDuration::from_millis(2))
+    );
 }
 
 #[test]
@@ -89,7 +105,8 @@ fn brokers_fail_under_every_version() {
         .replace("within = \"1.5s\"", "within = \"2.5s\"");
     let old = verdict(&old);
     assert!(old.held && old.premise_held, "{old:?}");
-    let newest = Scenario::parse(&KILLED.replace("compare = \"kafka-3.9\"\n", ""), "s.toml").unwrap();
+    let newest =
+        Scenario::parse(&KILLED.replace("compare = \"kafka-3.9\"\n", ""), "s.toml").unwrap();
     assert!(newest.variants()[0].name.starts_with("kafka-"));
 }
 
@@ -97,56 +114,89 @@ fn brokers_fail_under_every_version() {
 fn eligible_leader_replicas_are_a_setting() {
     let with = |version: &str, level: u8| {
         let setting = format!("[settings]\neligible.leader.replicas.version = {level}");
-        let text = KILLED.replace("kafka-3.9", version).replace("[settings]", &setting);
+        let text = KILLED
+            .replace("kafka-3.9", version)
+            .replace("[settings]", &setting);
         let scenario = Scenario::parse(&text, "s.toml").map_err(|error| error.to_string())?;
-        let spec = scenario.cluster_spec(&scenario.variants()[0]).map_err(|error| error.to_string())?;
-        let ControllerRules::Kraft(rules) = spec.profile.controller else { panic!("{version} has KRaft") };
+        let spec = scenario
+            .cluster_spec(&scenario.variants()[0])
+            .map_err(|error| error.to_string())?;
+        let ControllerRules::Kraft(rules) = spec.profile.controller else {
+            panic!("{version} has KRaft")
+        };
         Ok::<bool, String>(rules.eligible_leader_replicas)
     };
     for version in ["kafka-3.9", "kafka-4.0", "kafka-4.4"] {
-        assert_eq!((with(version, 0), with(version, 1)), (Ok(false), Ok(true)), "{version}");
+        assert_eq!(
+            (with(version, 0), with(version, 1)),
+            (Ok(false), Ok(true)),
+            "{version}"
+        );
     }
     let refused = with("kafka-3.8", 1).unwrap_err();
-    assert!(refused.contains("kafka-3.8 has no eligible leader replicas"), "{refused}");
+    assert!(
+        refused.contains("kafka-3.8 has no eligible leader replicas"),
+        "{refused}"
+    );
     assert!(refused.contains("kafka-3.9 and later"), "{refused}");
 }
 
 #[test]
 fn defects_are_added_and_fixed() {
-    let changed =
-        KILLED.replace("brokers = 3", "brokers = 3\ndefects = \"KAFKA-13141\"\nfixed = [\"KAFKA-8733\"]");
+    let changed = KILLED.replace(
+        "brokers = 3",
+        "brokers = 3\ndefects = \"KAFKA-13141\"\nfixed = [\"KAFKA-8733\"]",
+    );
     let scenario = Scenario::parse(&changed, "s.toml").unwrap();
     let plain = scenario.variants()[0];
     let spec = scenario.cluster_spec(&plain).unwrap();
     let names = |profile: &isrlab_sim::protocol::Profile| -> Vec<&str> {
         let all = isrlab_sim::protocol::profile::Defect::ALL.into_iter();
-        all.filter(|defect| profile.defects.contains(*defect)).map(|defect| defect.name()).collect()
+        all.filter(|defect| profile.defects.contains(*defect))
+            .map(|defect| defect.name())
+            .collect()
     };
     assert!(names(&plain).contains(&"KAFKA-8733") && !names(&spec.profile).contains(&"KAFKA-8733"));
     assert!(names(&spec.profile).contains(&"KAFKA-13141"));
-    let unknown = Scenario::parse(&changed.replace("8733", "1"), "s.toml").unwrap_err().to_string();
+    let unknown = Scenario::parse(&changed.replace("8733", "1"), "s.toml")
+        .unwrap_err()
+        .to_string();
     assert!(unknown.contains("\"KAFKA-8733\""), "{unknown}");
 }
 
 /// These scenarios add a defect that no profile has. Without it their first expectation fails.
 #[test]
 fn added_defects_cause_the_expected_results() {
-    let added = isrlab_scenarios::library().iter().filter(|entry| entry.text.contains("\ndefects = "));
+    let added = isrlab_scenarios::library()
+        .iter()
+        .filter(|entry| entry.text.contains("\ndefects = "));
     let names: Vec<&str> = added.clone().map(|entry| entry.name).collect();
     assert!(names.len() >= 5, "{names:?}");
     for entry in added {
         assert!(verdict(entry.text).held, "{}", entry.name);
-        assert!(!verdict(&entry.text.replace("\ndefects = ", "\nfixed = ")).held, "{}", entry.name);
+        assert!(
+            !verdict(&entry.text.replace("\ndefects = ", "\nfixed = ")).held,
+            "{}",
+            entry.name
+        );
     }
 }
 
 #[test]
 fn defects_of_profiles_cause_the_expected_results() {
-    for (defect, profile) in [("KAFKA-16452", "kafka-3.7"), ("produce-stall", "kafka-0.10.2")] {
-        let entry = isrlab_scenarios::library().iter().find(|entry| entry.name == defect.to_lowercase());
+    for (defect, profile) in [
+        ("KAFKA-16452", "kafka-3.7"),
+        ("produce-stall", "kafka-0.10.2"),
+    ] {
+        let entry = isrlab_scenarios::library()
+            .iter()
+            .find(|entry| entry.name == defect.to_lowercase());
         let text = entry.unwrap().text;
         assert!(verdict_under(text, Some(profile)).held, "{defect}");
-        assert!(!verdict_under(&format!("fixed = \"{defect}\"\n{text}"), Some(profile)).held, "{defect}");
+        assert!(
+            !verdict_under(&format!("fixed = \"{defect}\"\n{text}"), Some(profile)).held,
+            "{defect}"
+        );
     }
 }
 
@@ -155,37 +205,83 @@ fn fault(text: &str) -> Result<FaultKind, String> {
     let after = rest.replace("restart.after = \"10s\"\n", "");
     let scenario = Scenario::parse(&format!("{before}{text}\n{after}"), "s.toml");
     let scenario = scenario.map_err(|error| error.to_string())?;
-    Ok(scenario.cluster_spec(&scenario.variants()[0]).unwrap().faults[0].kind.clone())
+    Ok(scenario
+        .cluster_spec(&scenario.variants()[0])
+        .unwrap()
+        .faults[0]
+        .kind
+        .clone())
 }
 
 #[test]
 fn faults_name_brokers_leaders_and_groups_of_nodes() {
-    let leader = BrokerRef::LeaderOf { topic: 0, partition: 0 };
+    let leader = BrokerRef::LeaderOf {
+        topic: 0,
+        partition: 0,
+    };
     let (length, unflushed) = (SimDuration::from_secs(5), SimDuration::from_secs(30));
     assert_eq!(
         fault("kind = \"power-loss\"\nbroker = \"leader of orders-0\""),
-        Ok(FaultKind::PowerLoss { broker: leader, restart_after: None, unflushed })
+        Ok(FaultKind::PowerLoss {
+            broker: leader,
+            restart_after: None,
+            unflushed
+        })
     );
     let isolated = fault("kind = \"partition\"\nfrom = 3\nfor = \"5s\"").unwrap();
-    let others = vec![Node::Broker(1), Node::Broker(2), Node::Client("app".into()), Node::Controller];
+    let others = vec![
+        Node::Broker(1),
+        Node::Broker(2),
+        Node::Client("app".into()),
+        Node::Controller,
+    ];
     assert_eq!(
         isolated,
-        FaultKind::Partition { from: vec![Node::Broker(3)], to: others, both_ways: true, length }
+        FaultKind::Partition {
+            from: vec![Node::Broker(3)],
+            to: others,
+            both_ways: true,
+            length
+        }
     );
     assert_eq!(
         fault("kind = \"controller-failover\"\nhow = \"pause\"\nfor = \"5s\""),
-        Ok(FaultKind::ControllerFailover { pauses: true, length })
+        Ok(FaultKind::ControllerFailover {
+            pauses: true,
+            length
+        })
     );
     for (text, wanted) in [
-        ("kind = \"crash\"\nbroker = \"leader of order-0\"", "did you mean \"orders\"?"),
-        ("kind = \"crash\"\nbroker = \"orders-0\"", "leader of orders-0"),
-        ("kind = \"crash\"\nbroker = \"leader of orders-9\"", "names partition 9, which does not exist"),
+        (
+            "kind = \"crash\"\nbroker = \"leader of order-0\"",
+            "did you mean \"orders\"?",
+        ),
+        (
+            "kind = \"crash\"\nbroker = \"orders-0\"",
+            "leader of orders-0",
+        ),
+        (
+            "kind = \"crash\"\nbroker = \"leader of orders-9\"",
+            "names partition 9, which does not exist",
+        ),
         ("kind = \"crash\"\nbroker = 9", "no broker has the id 9"),
-        ("kind = \"partition\"\nfrom = [1, \"ap\"]\nfor = \"5s\"", "there is no producer \"ap\""),
+        (
+            "kind = \"partition\"\nfrom = [1, \"ap\"]\nfor = \"5s\"",
+            "there is no producer \"ap\"",
+        ),
         ("kind = \"partition\"\nfor = \"5s\"", "from: is missing"),
-        ("kind = \"reassignment\"\nreplicas = [1, 1]", "names broker 1 twice"),
-        ("kind = \"reassignment\"\nreplicas = [1, 9]", "no broker has the id 9"),
-        ("kind = \"reassignment\"\npartition = 1\nreplicas = [1]", "0 to 0, the partitions of topic"),
+        (
+            "kind = \"reassignment\"\nreplicas = [1, 1]",
+            "names broker 1 twice",
+        ),
+        (
+            "kind = \"reassignment\"\nreplicas = [1, 9]",
+            "no broker has the id 9",
+        ),
+        (
+            "kind = \"reassignment\"\npartition = 1\nreplicas = [1]",
+            "0 to 0, the partitions of topic",
+        ),
     ] {
         let error = fault(text).unwrap_err();
         assert!(error.contains(wanted), "{text}: {error}");
@@ -196,8 +292,7 @@ fn faults_name_brokers_leaders_and_groups_of_nodes() {
 #[test]
 fn a_late_isr_change_notification_delays_the_preferred_election() {
     // Broker 3 leaves and rejoins the ISR every 4 s, so the leader notifies only once a minute.
-    let flapping =
-        "{ name = 'flap', kind = 'link-stall', 'client.broker' = 3, at = '30s', for = '3s', every = '4s' }";
+    let flapping = "{ name = 'flap', kind = 'link-stall', 'client.broker' = 3, at = '30s', for = '3s', every = '4s' }";
     for (version, restart_s, other_fault, elected_s) in [
         ("2.6", 34, "", 47),
         ("2.6", 40, "", 97),

@@ -14,11 +14,20 @@ fn message(path: &Path) -> String {
 #[test]
 fn a_missing_file_suggests_the_library() {
     let text = message(Path::new("nowhere/kafka-4458.toml"));
-    assert_eq!(text, "nowhere/kafka-4458.toml: does not exist\n  help: did you mean \"kafka-4485\"?");
+    assert_eq!(
+        text,
+        "nowhere/kafka-4458.toml: does not exist\n  help: did you mean \"kafka-4485\"?"
+    );
     let unknown = Scenario::from_library("helthy").unwrap_err().to_string();
-    assert_eq!(unknown, "helthy: no scenario has this name\n  help: did you mean \"healthy\"?");
+    assert_eq!(
+        unknown,
+        "helthy: no scenario has this name\n  help: did you mean \"healthy\"?"
+    );
     assert!(
-        Scenario::from_library("").unwrap_err().to_string().contains("`isrlab list` shows all scenarios")
+        Scenario::from_library("")
+            .unwrap_err()
+            .to_string()
+            .contains("`isrlab list` shows all scenarios")
     );
 }
 
@@ -32,8 +41,18 @@ fn folders_large_files_and_other_encodings_are_refused() {
     let latin = folder.path().join("latin.toml");
     fs::write(&latin, b"title = \"t\"\nabout = \"caf\xe9\"\n").unwrap();
     let error = Scenario::from_path(&latin).unwrap_err();
-    assert_eq!(error.position, Some(Position { line: 2, column: 13 }));
-    assert!(error.to_string().contains("latin.toml:2:13: is not UTF-8 here"));
+    assert_eq!(
+        error.position,
+        Some(Position {
+            line: 2,
+            column: 13
+        })
+    );
+    assert!(
+        error
+            .to_string()
+            .contains("latin.toml:2:13: is not UTF-8 here")
+    );
 }
 
 const RECORDED: &str = "title = 'T'\nduration = '1s'\nbrokers = 1\n[[topic]]\nname = 't'\nreplicas = [1]\n[[producer]]\n\
@@ -51,30 +70,62 @@ fn recorded(csv: &[u8]) -> Result<Scenario, String> {
 fn recorded_arrivals_are_read_from_beside_the_scenario() {
     let csv = "\u{FEFF}records, time_ms\r\n,0.5\r\n3,0.5\r\n1,20\r\n";
     let scenario = recorded(csv.as_bytes()).unwrap_or_else(|error| panic!("{error}"));
-    let spec = scenario.cluster_spec(&scenario.variants()[0]).unwrap_or_else(|error| panic!("{error}"));
-    let at = |us, records| RecordedArrival { at: SimTime::from_micros(us), records };
+    let spec = scenario
+        .cluster_spec(&scenario.variants()[0])
+        .unwrap_or_else(|error| panic!("{error}"));
+    let at = |us, records| RecordedArrival {
+        at: SimTime::from_micros(us),
+        records,
+    };
     let wanted = vec![at(500, None), at(500, Some(3)), at(20_000, Some(1))];
-    assert_eq!(spec.producers[0].arrivals, Arrivals::Recorded { arrivals: wanted });
+    assert_eq!(
+        spec.producers[0].arrivals,
+        Arrivals::Recorded { arrivals: wanted }
+    );
 }
 
 #[test]
 fn wrong_recordings_are_named_with_their_line() {
     let cases: [(&[u8], &str); 10] = [
-        (b"time_ms\n1\n0\n", "arrivals.csv:3: is earlier than the row before"),
-        (b"time_ms\n1\n-2\n", "arrivals.csv:3: has no plain decimal number in column time_ms"),
-        (b"time_ms\n1e3\n", "arrivals.csv:2: has no plain decimal number in column time_ms"),
-        (b"time_ms,records\n1,0\n", "arrivals.csv:2: has no integer from 1 to 2147483647 in column records"),
-        (b"time_ms,records\n1\n", "arrivals.csv:2: has 1 columns, but the header has 2"),
-        (b"time\n1\n", "arrivals.csv:1: has an unknown name for column 1"),
+        (
+            b"time_ms\n1\n0\n",
+            "arrivals.csv:3: is earlier than the row before",
+        ),
+        (
+            b"time_ms\n1\n-2\n",
+            "arrivals.csv:3: has no plain decimal number in column time_ms",
+        ),
+        (
+            b"time_ms\n1e3\n",
+            "arrivals.csv:2: has no plain decimal number in column time_ms",
+        ),
+        (
+            b"time_ms,records\n1,0\n",
+            "arrivals.csv:2: has no integer from 1 to 2147483647 in column records",
+        ),
+        (
+            b"time_ms,records\n1\n",
+            "arrivals.csv:2: has 1 columns, but the header has 2",
+        ),
+        (
+            b"time\n1\n",
+            "arrivals.csv:1: has an unknown name for column 1",
+        ),
         (b"records\n1\n", "arrivals.csv:1: has no column with a time"),
-        (b"time_ms,time_s\n1,1\n", "arrivals.csv:1: has two columns of the same kind"),
+        (
+            b"time_ms,time_s\n1,1\n",
+            "arrivals.csv:1: has two columns of the same kind",
+        ),
         (b"time_ms\n", "arrivals.csv: has no rows"),
         (b"time_ms\n\xff\n", "is not UTF-8"),
     ];
     for (csv, wanted) in cases {
         let error = recorded(csv).unwrap_err();
         assert!(error.contains(wanted), "{wanted}: {error}");
-        assert!(error.contains("s.toml:9:") && error.contains("producer.p.arrivals.file"), "{error}");
+        assert!(
+            error.contains("s.toml:9:") && error.contains("producer.p.arrivals.file"),
+            "{error}"
+        );
     }
 }
 
@@ -106,10 +157,21 @@ fn recordings_outside_the_folder_need_permission() {
     for name in names {
         fs::write(&file, RECORDED.replace("arrivals.csv", &name)).unwrap();
         let refused = message(&file);
-        assert!(refused.contains("outside the scenario's folder"), "{refused}");
-        let wrong = Scenario::from_path_with_outside_files(&file).unwrap_err().to_string();
-        assert!(wrong.contains("secret.csv:1:") || wrong.contains("link.csv:1:"), "{wrong}");
-        assert!(!wrong.contains("password") && !wrong.contains("hunter2"), "{wrong}");
+        assert!(
+            refused.contains("outside the scenario's folder"),
+            "{refused}"
+        );
+        let wrong = Scenario::from_path_with_outside_files(&file)
+            .unwrap_err()
+            .to_string();
+        assert!(
+            wrong.contains("secret.csv:1:") || wrong.contains("link.csv:1:"),
+            "{wrong}"
+        );
+        assert!(
+            !wrong.contains("password") && !wrong.contains("hunter2"),
+            "{wrong}"
+        );
     }
     fs::write(&secret, "time_ms\n1\n").unwrap();
     assert!(Scenario::from_path_with_outside_files(&file).is_ok());
@@ -119,9 +181,16 @@ fn recordings_outside_the_folder_need_permission() {
 fn a_recording_is_read_once() {
     let scenario = recorded(b"time_ms\n1\n").unwrap();
     let input = &scenario.inputs()[0];
-    assert_eq!((input.name.as_str(), &*input.text), ("arrivals.csv", "time_ms\n1\n"));
+    assert_eq!(
+        (input.name.as_str(), &*input.text),
+        ("arrivals.csv", "time_ms\n1\n")
+    );
     // The folder is gone by now.
-    assert!(scenario.with_overrides(&[("seed".to_owned(), "2".to_owned())]).is_ok());
+    assert!(
+        scenario
+            .with_overrides(&[("seed".to_owned(), "2".to_owned())])
+            .is_ok()
+    );
     let inputs = scenario.inputs().to_vec();
     let again = Scenario::parse_with(scenario.source_text(), "s.toml", inputs).unwrap();
     let spec = |scenario: &Scenario| scenario.cluster_spec(&scenario.variants()[0]).unwrap();

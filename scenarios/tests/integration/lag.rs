@@ -5,17 +5,26 @@ use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{LagSample, NoObserver, Observer, RunOptions, RunSummary};
 
 fn summary(scenario: &Scenario, observer: &mut impl Observer) -> RunSummary {
-    let spec = scenario.cluster_spec(&scenario.variants()[0]).unwrap_or_else(|error| panic!("{error}"));
+    let spec = scenario
+        .cluster_spec(&scenario.variants()[0])
+        .unwrap_or_else(|error| panic!("{error}"));
     let mut cluster = Simulation::new(&spec, 1).unwrap_or_else(|error| panic!("{error}"));
     let options = RunOptions::default();
-    cluster.run(&options, observer, &mut |_| true).unwrap_or_else(|violation| panic!("{violation}")).1
+    cluster
+        .run(&options, observer, &mut |_| true)
+        .unwrap_or_else(|violation| panic!("{violation}"))
+        .1
 }
 
 /// A library scenario with one text replaced by another.
 fn changed(name: &str, from: &str, to: &str) -> Result<Scenario, String> {
-    let entry = isrlab_scenarios::library().iter().find(|entry| entry.name == name).expect("in the library");
+    let entry = isrlab_scenarios::library()
+        .iter()
+        .find(|entry| entry.name == name)
+        .expect("in the library");
     assert!(entry.text.contains(from), "{name} has no {from}");
-    Scenario::parse(&entry.text.replace(from, to), "changed.toml").map_err(|error| error.to_string())
+    Scenario::parse(&entry.text.replace(from, to), "changed.toml")
+        .map_err(|error| error.to_string())
 }
 
 #[test]
@@ -25,18 +34,29 @@ fn without_its_defect_each_share_group_ends_at_0() {
         ("share-lag-moves-back", "start-offset-moves-back", 2),
     ] {
         let defective = Scenario::from_library(name).unwrap();
-        assert_eq!(summary(&defective, &mut NoObserver).lag.share.last, Some(with), "{name}");
+        assert_eq!(
+            summary(&defective, &mut NoObserver).lag.share.last,
+            Some(with),
+            "{name}"
+        );
         let line = format!("defect = \"{defect}\"");
         let plain = changed(name, &line, "defect = \"none\"").unwrap();
-        assert_eq!(summary(&plain, &mut NoObserver).lag.share.last, Some(0), "{name} without it");
+        assert_eq!(
+            summary(&plain, &mut NoObserver).lag.share.last,
+            Some(0),
+            "{name} without it"
+        );
     }
 }
 
 /// State written before the upgrade: unknown until the first write.
 #[test]
 fn a_share_group_from_before_the_upgrade_has_no_lag_until_it_writes() {
-    let old =
-        changed("share-lag", "name = \"workers\"", "name = \"workers\"\n\"state.version\" = 0\nfoo = 1");
+    let old = changed(
+        "share-lag",
+        "name = \"workers\"",
+        "name = \"workers\"\n\"state.version\" = 0\nfoo = 1",
+    );
     assert!(old.unwrap_err().contains("foo"));
     let old = "name = \"workers\"\n\"state.version\" = 0";
     let old = changed("share-lag", "name = \"workers\"", old).unwrap();
@@ -52,7 +72,12 @@ fn a_mirror_is_sampled_once_for_each_rule() {
     impl Observer for Samples {
         fn lag_sampled(&mut self, sample: &LagSample<'_>) {
             if sample.at.as_millis() == 1_050 {
-                self.0.push((sample.rule.to_owned(), sample.reported, sample.truth, sample.end_age_ms));
+                self.0.push((
+                    sample.rule.to_owned(),
+                    sample.reported,
+                    sample.truth,
+                    sample.end_age_ms,
+                ));
             }
         }
     }
@@ -67,27 +92,65 @@ fn a_mirror_is_sampled_once_for_each_rule() {
         ("last-polled", Some(5), Some(50)),
         ("end-offsets", None, Some(1_050)),
     ];
-    let got: Vec<_> =
-        samples.0.iter().map(|(rule, reported, _, age)| (rule.as_str(), *reported, *age)).collect();
+    let got: Vec<_> = samples
+        .0
+        .iter()
+        .map(|(rule, reported, _, age)| (rule.as_str(), *reported, *age))
+        .collect();
     assert_eq!(got, expected);
 }
 
 #[test]
 fn errors_list_the_accepted_values() {
     let cases = [
-        ("mirror-lag", "target = \"us.orders\"", "target = \"orders\"", "another partition than the source"),
-        ("mirror-lag", "target = \"us.orders\"", "target = \"us.order\"", "us.orders"),
-        ("mirror-lag-restart", "[\"29.97s\"]", "[\"29s\", \"28s\"]", "values in rising order"),
+        (
+            "mirror-lag",
+            "target = \"us.orders\"",
+            "target = \"orders\"",
+            "another partition than the source",
+        ),
+        (
+            "mirror-lag",
+            "target = \"us.orders\"",
+            "target = \"us.order\"",
+            "us.orders",
+        ),
+        (
+            "mirror-lag-restart",
+            "[\"29.97s\"]",
+            "[\"29s\", \"28s\"]",
+            "values in rising order",
+        ),
         (
             "share-lag",
             "\"describe.gap\" = \"20ms\"",
             "\"describe.gap\" = \"1s\"",
             "less than `describe.interval`",
         ),
-        ("share-lag-moves-back", "\"log.start.to\" = [13]", "\"log.start.to\" = []", "accepted: 1 element"),
-        ("share-lag-moves-back", "start-offset-moves-back\"\n\n", "nothing\"\n\n", "loses-acquired"),
-        ("mirror-lag", "name = \"us\"", "name = \"us\"\n\"source.partition\" = 1", "0 to 0"),
-        ("mirror-lag", "name = \"us\"", "name = \"us\"\ngaps = [4, 4]", "values in rising order"),
+        (
+            "share-lag-moves-back",
+            "\"log.start.to\" = [13]",
+            "\"log.start.to\" = []",
+            "accepted: 1 element",
+        ),
+        (
+            "share-lag-moves-back",
+            "start-offset-moves-back\"\n\n",
+            "nothing\"\n\n",
+            "loses-acquired",
+        ),
+        (
+            "mirror-lag",
+            "name = \"us\"",
+            "name = \"us\"\n\"source.partition\" = 1",
+            "0 to 0",
+        ),
+        (
+            "mirror-lag",
+            "name = \"us\"",
+            "name = \"us\"\ngaps = [4, 4]",
+            "values in rising order",
+        ),
         (
             "mirror-lag",
             "name = \"us\"",
@@ -112,16 +175,36 @@ fn errors_list_the_accepted_values() {
             "share-group = \"x\"\nat",
             "write-fails, answers-lost",
         ),
-        ("share-lag-failed-writes", "share-group = \"write-fails\"\nat", "at", "write-fails, answers-lost"),
+        (
+            "share-lag-failed-writes",
+            "share-group = \"write-fails\"\nat",
+            "at",
+            "write-fails, answers-lost",
+        ),
         (
             "share-lag-failed-writes",
             "share-group = \"write-fails\"\n\"reported.lag\" = 0",
             "\"reported.lag\" = 0",
             "one of the two",
         ),
-        ("share-lag-failed-writes", "\"in.flight\" = [18, 19]", "lro = 3", "start.offset"),
-        ("share-lag-failed-writes", "\"in.flight\" = [18, 19]", "topic = \"jobs\"", "reported.lag"),
-        ("share-lag-failed-writes", "\"in.flight\" = [18, 19]", "mirror = \"us\"", "one of the two"),
+        (
+            "share-lag-failed-writes",
+            "\"in.flight\" = [18, 19]",
+            "lro = 3",
+            "start.offset",
+        ),
+        (
+            "share-lag-failed-writes",
+            "\"in.flight\" = [18, 19]",
+            "topic = \"jobs\"",
+            "reported.lag",
+        ),
+        (
+            "share-lag-failed-writes",
+            "\"in.flight\" = [18, 19]",
+            "mirror = \"us\"",
+            "one of the two",
+        ),
         (
             "share-lag-failed-writes",
             "when = \"5.05s\"",
@@ -164,13 +247,37 @@ fn a_lag_is_compared_with_the_sample_at_that_time() {
         scenario.evaluate(&profile, &observer, &summary)
     };
     let unchanged = verdicts(&Scenario::from_library(name).unwrap());
-    assert!(unchanged.iter().all(|verdict| verdict.held && verdict.premise_held));
+    assert!(
+        unchanged
+            .iter()
+            .all(|verdict| verdict.held && verdict.premise_held)
+    );
     for (from, to, got) in [
-        ("\"reported.lag\" = 0", "\"reported.lag\" = \"unknown\"", "reported lag 0, true lag 1"),
-        ("= 5\n\"true.lag\" = 7", "= 5\n\"true.lag\" = 6", "reported lag 5, true lag 7"),
-        ("\"in.flight\" = [18, 19]", "\"in.flight\" = [19]", "in flight [18, 19]"),
-        ("\"persisted.count\" = 2", "\"persisted.count\" = 1", "persisted count 2"),
-        ("\"persisted.start.offset\" = 18", "\"start.offset\" = 19", "start offset 18"),
+        (
+            "\"reported.lag\" = 0",
+            "\"reported.lag\" = \"unknown\"",
+            "reported lag 0, true lag 1",
+        ),
+        (
+            "= 5\n\"true.lag\" = 7",
+            "= 5\n\"true.lag\" = 6",
+            "reported lag 5, true lag 7",
+        ),
+        (
+            "\"in.flight\" = [18, 19]",
+            "\"in.flight\" = [19]",
+            "in flight [18, 19]",
+        ),
+        (
+            "\"persisted.count\" = 2",
+            "\"persisted.count\" = 1",
+            "persisted count 2",
+        ),
+        (
+            "\"persisted.start.offset\" = 18",
+            "\"start.offset\" = 19",
+            "start offset 18",
+        ),
     ] {
         let verdicts = verdicts(&changed(name, from, to).unwrap());
         let failed: Vec<_> = verdicts.iter().filter(|verdict| !verdict.held).collect();
@@ -189,11 +296,17 @@ fn late_writes_make_the_lag_too_high() {
                      at = \"1s\"\nfor = \"1s\"\nextra = \"2s\"\n";
         format!("{}{fault}{}", &text[..faults], &text[expects..expects])
     };
-    let entry = isrlab_scenarios::library().iter().find(|entry| entry.name == "share-lag-failed-writes");
+    let entry = isrlab_scenarios::library()
+        .iter()
+        .find(|entry| entry.name == "share-lag-failed-writes");
     let scenario = Scenario::parse(&late(entry.unwrap().text), "late.toml").unwrap();
     let late = summary(&scenario, &mut NoObserver).lag;
     // Without faults the lag is at most 4 in either group.
-    assert!(late.share.max > Some(4) && late.share.last == Some(0), "{:?}", late.share);
+    assert!(
+        late.share.max > Some(4) && late.share.last == Some(0),
+        "{:?}",
+        late.share
+    );
     assert_eq!((late.groups.writes_failed, late.groups.quiet_rises), (0, 0));
     assert!(late.groups.writes_late >= 9, "{:?}", late.groups);
 }
@@ -248,6 +361,10 @@ share-group = "workers"
     let summary = summary(&scenario, &mut observer);
     assert_eq!(summary.lag.groups.writes, 2);
     for verdict in scenario.evaluate(&profile, &observer, &summary) {
-        assert!(verdict.held, "{}: {} instead of {}", verdict.expectation, verdict.got, verdict.wanted);
+        assert!(
+            verdict.held,
+            "{}: {} instead of {}",
+            verdict.expectation, verdict.got, verdict.wanted
+        );
     }
 }

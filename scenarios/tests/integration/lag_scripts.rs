@@ -3,7 +3,9 @@
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
-use isrlab_sim::cluster::spec::{FaultKind, FaultSpec, FirstReading, MirrorStep, ShareStep, WriteFault};
+use isrlab_sim::cluster::spec::{
+    FaultKind, FaultSpec, FirstReading, MirrorStep, ShareStep, WriteFault,
+};
 use isrlab_sim::cluster::{ClusterSpec, NoObserver, RunOptions, RunSummary};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use proptest::prelude::*;
@@ -22,7 +24,11 @@ fn run(spec: &ClusterSpec) -> RunSummary {
 /// Schedules the steps 20 ms apart, from 1 s on. Meanwhile ten records per second are produced.
 fn timed<S: Copy>(steps: &[S]) -> Vec<(SimTime, S)> {
     let time = |number: usize| SimTime::from_millis(1_000 + 20 * number as u64);
-    steps.iter().enumerate().map(|(number, step)| (time(number), *step)).collect()
+    steps
+        .iter()
+        .enumerate()
+        .map(|(number, step)| (time(number), *step))
+        .collect()
 }
 
 fn mirror_step() -> impl Strategy<Value = MirrorStep> {

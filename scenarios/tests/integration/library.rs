@@ -9,11 +9,16 @@ fn every_library_scenario_reads_and_makes_a_cluster() {
         assert!(!scenario.about().is_empty(), "{}", entry.name);
         assert!(!scenario.expectations().is_empty(), "{}", entry.name);
         for profile in scenario.variants() {
-            let spec = scenario.cluster_spec(profile).unwrap_or_else(|error| panic!("{error}"));
+            let spec = scenario
+                .cluster_spec(profile)
+                .unwrap_or_else(|error| panic!("{error}"));
             // A scenario may add and remove defects.
             assert_eq!(spec.profile.name, profile.name);
             assert!(
-                scenario.expectations().iter().any(|expectation| expectation.applies_to(profile)),
+                scenario
+                    .expectations()
+                    .iter()
+                    .any(|expectation| expectation.applies_to(profile)),
                 "{}: nothing is expected under {}",
                 entry.name,
                 profile.name

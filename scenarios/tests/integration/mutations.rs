@@ -1,6 +1,6 @@
 //! A mutated library scenario either runs or is refused with a position. Nothing panics.
 
-use isrlab_scenarios::{LoadError, ExpectationObserver, Scenario, library};
+use isrlab_scenarios::{ExpectationObserver, LoadError, Scenario, library};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::ClusterSpec;
 use isrlab_sim::cluster::{NoObserver, RunOptions, RunSummary};
@@ -98,10 +98,15 @@ fn mutate(text: &str, mutation: &Mutation) -> String {
             return chars.into_iter().collect();
         }
         Mutation::Value(at, piece) => {
-            let with_value: Vec<usize> =
-                (0..lines.len()).filter(|&line| lines[line].contains(" = ")).collect();
+            let with_value: Vec<usize> = (0..lines.len())
+                .filter(|&line| lines[line].contains(" = "))
+                .collect();
             if let Some(&line) = with_value.get(at.index(with_value.len().max(1))) {
-                let key = lines[line].split(" = ").next().unwrap_or_default().to_owned();
+                let key = lines[line]
+                    .split(" = ")
+                    .next()
+                    .unwrap_or_default()
+                    .to_owned();
                 lines[line] = format!("{key} = {piece}");
             }
         }
@@ -129,7 +134,10 @@ fn run_briefly(spec: &ClusterSpec, seed: u64) -> Result<(), TestCaseError> {
     cluster
         .run(&RunOptions::default(), &mut NoObserver, &mut keep_going)
         .map_err(|violation| invalid(violation.to_string()))?;
-    prop_assert!(check_times.windows(2).all(|pair| pair[0] < pair[1]), "time stands still: {check_times:?}");
+    prop_assert!(
+        check_times.windows(2).all(|pair| pair[0] < pair[1]),
+        "time stands still: {check_times:?}"
+    );
     Ok(())
 }
 
@@ -140,12 +148,16 @@ fn runs_or_is_refused(outcome: Result<Scenario, LoadError>) -> Result<(), TestCa
     match outcome {
         Ok(scenario) => {
             for profile in scenario.variants() {
-                let spec =
-                    scenario.cluster_spec(profile).map_err(|error| TestCaseError::fail(error.to_string()))?;
-                prop_assert!(!scenario.sample_every().is_zero() && spec.duration > SimDuration::ZERO);
+                let spec = scenario
+                    .cluster_spec(profile)
+                    .map_err(|error| TestCaseError::fail(error.to_string()))?;
+                prop_assert!(
+                    !scenario.sample_every().is_zero() && spec.duration > SimDuration::ZERO
+                );
                 // Large clusters take long to build and add no coverage.
                 let connections = spec.producers.len() * spec.brokers.len();
-                let partitions: usize = spec.topics.iter().map(|topic| topic.partitions.len()).sum();
+                let partitions: usize =
+                    spec.topics.iter().map(|topic| topic.partitions.len()).sum();
                 if connections + partitions < 10_000 {
                     run_briefly(&spec, scenario.seed())?;
                 }
@@ -157,7 +169,10 @@ fn runs_or_is_refused(outcome: Result<Scenario, LoadError>) -> Result<(), TestCa
             let has_position = error.position.is_some() || error.file == "--set";
             prop_assert!(has_position && !error.message.is_empty(), "{error}");
             let shown = error.to_string();
-            prop_assert!(!shown.chars().any(|c| c.is_control() && c != '\n'), "{shown:?}");
+            prop_assert!(
+                !shown.chars().any(|c| c.is_control() && c != '\n'),
+                "{shown:?}"
+            );
         }
     }
     Ok(())

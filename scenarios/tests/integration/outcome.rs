@@ -7,19 +7,38 @@ use isrlab_sim::protocol::Profile;
 
 /// Expectations that do not hold, or whose premise does not; empty if there are none.
 pub fn unmet_expectations(scenario: &Scenario, profile: &Profile, seed: u64) -> String {
-    let spec = scenario.cluster_spec(profile).unwrap_or_else(|error| panic!("{error}"));
+    let spec = scenario
+        .cluster_spec(profile)
+        .unwrap_or_else(|error| panic!("{error}"));
     let mut cluster = Simulation::new(&spec, seed).unwrap_or_else(|error| panic!("{error}"));
     let mut observer = ExpectationObserver::new(scenario, profile);
-    let options = RunOptions { sample_every: Some(scenario.sample_every()) };
+    let options = RunOptions {
+        sample_every: Some(scenario.sample_every()),
+    };
     let (_, summary) = cluster
         .run(&options, &mut observer, &mut |_| true)
         .unwrap_or_else(|violation| panic!("{}: {violation}", scenario.name()));
     let verdicts = scenario.evaluate(profile, &observer, &summary);
-    assert!(!verdicts.is_empty(), "{} expects nothing under {}", scenario.name(), profile.name);
-    let unexpected =
-        summary.history.forbidden().find(|found| !scenario.expects(profile, found, &summary.history));
-    assert_eq!(unexpected, None, "{} under {}", scenario.name(), profile.name);
-    let wrong = verdicts.into_iter().filter(|verdict| !verdict.held || !verdict.premise_held);
+    assert!(
+        !verdicts.is_empty(),
+        "{} expects nothing under {}",
+        scenario.name(),
+        profile.name
+    );
+    let unexpected = summary
+        .history
+        .forbidden()
+        .find(|found| !scenario.expects(profile, found, &summary.history));
+    assert_eq!(
+        unexpected,
+        None,
+        "{} under {}",
+        scenario.name(),
+        profile.name
+    );
+    let wrong = verdicts
+        .into_iter()
+        .filter(|verdict| !verdict.held || !verdict.premise_held);
     let lines = wrong.map(|verdict| {
         format!(
             "{} under {}, seed {seed}: {}\n  got:    {}\n  wanted: {}\n  premise ({}): {}\n",
@@ -28,7 +47,11 @@ pub fn unmet_expectations(scenario: &Scenario, profile: &Profile, seed: u64) -> 
             verdict.expectation,
             verdict.got,
             verdict.wanted,
-            if verdict.premise_held { "held" } else { "did not hold" },
+            if verdict.premise_held {
+                "held"
+            } else {
+                "did not hold"
+            },
             verdict.premise,
         )
     });

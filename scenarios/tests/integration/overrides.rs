@@ -6,13 +6,19 @@ use isrlab_sim::engine::{Distribution, SimDuration};
 use isrlab_sim::protocol::Profile;
 
 fn set(scenario: &Scenario, edits: &[(&str, &str)]) -> Result<Scenario, String> {
-    let edits: Vec<(String, String)> =
-        edits.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-    scenario.with_overrides(&edits).map_err(|error| error.to_string())
+    let edits: Vec<(String, String)> = edits
+        .iter()
+        .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
+        .collect();
+    scenario
+        .with_overrides(&edits)
+        .map_err(|error| error.to_string())
 }
 
 fn spec(scenario: &Scenario) -> ClusterSpec {
-    scenario.cluster_spec(&scenario.variants()[0]).unwrap_or_else(|error| panic!("{error}"))
+    scenario
+        .cluster_spec(&scenario.variants()[0])
+        .unwrap_or_else(|error| panic!("{error}"))
 }
 
 fn flapping() -> Scenario {
@@ -28,7 +34,10 @@ fn values_of_every_section_can_be_set() {
         ("settings.min.insync.replicas", "2"),
         ("num.replica.fetchers", " 2 "),
         ("link.follower.response.latency", "1ms"),
-        ("link.far.response.latency", "{ kind = \"log-normal\", median = \"2ms\", sigma = 0.4 }"),
+        (
+            "link.far.response.latency",
+            "{ kind = \"log-normal\", median = \"2ms\", sigma = 0.4 }",
+        ),
         ("link.far.response.latency.sigma", "0.5"),
         ("link.producer.bandwidth", "1MiB"),
         ("broker.2.num.io.threads", "1"),
@@ -40,20 +49,46 @@ fn values_of_every_section_can_be_set() {
         ("fault.f3-stall.for", "2s"),
     ];
     let scenario = set(&flapping(), &edits).unwrap_or_else(|error| panic!("{error}"));
-    assert_eq!((scenario.seed(), scenario.duration()), (7, SimDuration::from_secs(80)));
+    assert_eq!(
+        (scenario.seed(), scenario.duration()),
+        (7, SimDuration::from_secs(80))
+    );
     assert_eq!(scenario.overrides().len(), edits.len());
     let spec = spec(&scenario);
-    assert_eq!(spec.replication.replica_lag_time_max, SimDuration::from_secs(5));
-    assert_eq!((spec.replication.min_insync_replicas, spec.replication.num_replica_fetchers), (2, 2));
-    assert_eq!(spec.links.follower.response_latency, Distribution::Constant(SimDuration::from_millis(1)));
-    let far = Distribution::LogNormal { median: SimDuration::from_millis(2), sigma: 0.5 };
+    assert_eq!(
+        spec.replication.replica_lag_time_max,
+        SimDuration::from_secs(5)
+    );
+    assert_eq!(
+        (
+            spec.replication.min_insync_replicas,
+            spec.replication.num_replica_fetchers
+        ),
+        (2, 2)
+    );
+    assert_eq!(
+        spec.links.follower.response_latency,
+        Distribution::Constant(SimDuration::from_millis(1))
+    );
+    let far = Distribution::LogNormal {
+        median: SimDuration::from_millis(2),
+        sigma: 0.5,
+    };
     assert_eq!(spec.links.overrides[0].link.response_latency, far);
     assert_eq!(spec.links.producer.bandwidth, Some(1 << 20));
     assert_eq!(spec.brokers[1].io_threads, 1);
     assert_eq!(spec.topics[0].partitions[0].min_insync_replicas, Some(3));
     assert_eq!(spec.producers[0].record_bytes, 1024);
-    let Arrivals::Constant { interval, until, .. } = spec.producers[0].arrivals else { panic!("constant") };
-    assert_eq!((interval, until.is_some()), (SimDuration::from_millis(20), true));
+    let Arrivals::Constant {
+        interval, until, ..
+    } = spec.producers[0].arrivals
+    else {
+        panic!("constant")
+    };
+    assert_eq!(
+        (interval, until.is_some()),
+        (SimDuration::from_millis(20), true)
+    );
     assert!(
         matches!(spec.faults[0].kind, FaultKind::LinkStall { length, .. } if length == SimDuration::from_secs(2))
     );
@@ -61,9 +96,16 @@ fn values_of_every_section_can_be_set() {
 
 #[test]
 fn later_overrides_win_and_earlier_ones_stay() {
-    let once = set(&flapping(), &[("replica.lag.time.max.ms", "5s"), ("seed", "2")]).unwrap();
+    let once = set(
+        &flapping(),
+        &[("replica.lag.time.max.ms", "5s"), ("seed", "2")],
+    )
+    .unwrap();
     let twice = set(&once, &[("replica.lag.time.max.ms", "6s")]).unwrap();
-    assert_eq!(spec(&twice).replication.replica_lag_time_max, SimDuration::from_secs(6));
+    assert_eq!(
+        spec(&twice).replication.replica_lag_time_max,
+        SimDuration::from_secs(6)
+    );
     assert_eq!(twice.seed(), 2);
 }
 
@@ -86,7 +128,11 @@ fn wrong_overrides_are_named_as_such() {
          retry.backoff.max.ms, retry.backoff.ms, timestamp.unit, topic"
     );
     let cases = [
-        ("producer.q.acks", "1", "tables of this scenario: producer.p"),
+        (
+            "producer.q.acks",
+            "1",
+            "tables of this scenario: producer.p",
+        ),
         ("fault.f3-satll.for", "1s", "did you mean \"f3-stall\"?"),
         ("link.close.latency", "1s", "cannot be set"),
         ("duratoin", "1s", "did you mean \"duration\"?"),
@@ -101,28 +147,35 @@ fn wrong_overrides_are_named_as_such() {
     ];
     for (key, value, wanted) in cases {
         let text = error(key, value);
-        assert!(text.contains("--set:") && text.contains(wanted), "{key}={value}: {text}");
+        assert!(
+            text.contains("--set:") && text.contains(wanted),
+            "{key}={value}: {text}"
+        );
     }
 }
 
 #[test]
 fn an_override_may_exclude_faults_and_profiles_of_the_file() {
-    let short =
-        set(&flapping(), &[("duration", "4s"), ("compare", "kafka-2.5")]).unwrap_or_else(|e| panic!("{e}"));
+    let short = set(&flapping(), &[("duration", "4s"), ("compare", "kafka-2.5")])
+        .unwrap_or_else(|e| panic!("{e}"));
     assert_eq!(short.variants(), ["kafka-2.5".parse().unwrap()]);
-    let applying =
-        short.expectations().iter().filter(|expectation| expectation.applies_to(&short.variants()[0]));
+    let applying = short
+        .expectations()
+        .iter()
+        .filter(|expectation| expectation.applies_to(&short.variants()[0]));
     // The library's expectations are for the profiles in the file.
     assert_eq!(applying.count(), 0);
 }
 
 #[test]
 fn more_partitions_leave_the_expectations_to_the_first_one() {
-    let scenario =
-        set(&flapping(), &[("topic.orders.partitions", "1000")]).unwrap_or_else(|error| panic!("{error}"));
+    let scenario = set(&flapping(), &[("topic.orders.partitions", "1000")])
+        .unwrap_or_else(|error| panic!("{error}"));
     assert_eq!(spec(&scenario).topics[0].partitions.len(), 1000);
     // A file that has them itself must say which one it means.
-    let text = flapping().source_text().replace("name = \"orders\"", "name = \"orders\"\npartitions = 2");
+    let text = flapping()
+        .source_text()
+        .replace("name = \"orders\"", "name = \"orders\"\npartitions = 2");
     let error = Scenario::parse(&text, "s.toml").unwrap_err().to_string();
     assert!(
         error.contains("expect.1.partition: is missing, and the topic has several partitions"),
@@ -138,14 +191,27 @@ fn the_latency_of_a_link_replaces_that_of_each_way() {
         let links = spec(&changed).links;
         (links.follower, links.overrides[0].link)
     };
-    let constant = |ms: u64| isrlab_sim::engine::Distribution::Constant(SimDuration::from_millis(ms));
+    let constant =
+        |ms: u64| isrlab_sim::engine::Distribution::Constant(SimDuration::from_millis(ms));
     let (follower, far) = text("follower.latency");
-    assert_eq!((follower.request_latency, follower.response_latency), (constant(7), constant(7)));
+    assert_eq!(
+        (follower.request_latency, follower.response_latency),
+        (constant(7), constant(7))
+    );
     // The link of broker 2 has its own response latency.
-    assert_eq!((far.request_latency, far.response_latency), (constant(7), constant(25)));
+    assert_eq!(
+        (far.request_latency, far.response_latency),
+        (constant(7), constant(25))
+    );
     let (follower, far) = text("far.latency");
-    assert_eq!((follower.request_latency, follower.response_latency), (constant(0), constant(3)));
-    assert_eq!((far.request_latency, far.response_latency), (constant(7), constant(7)));
+    assert_eq!(
+        (follower.request_latency, follower.response_latency),
+        (constant(0), constant(3))
+    );
+    assert_eq!(
+        (far.request_latency, far.response_latency),
+        (constant(7), constant(7))
+    );
 }
 
 #[test]
@@ -159,24 +225,40 @@ fn notes_name_the_keys_that_interact_with_an_override() {
     ];
     assert_eq!(latency, wanted);
     let rate = notes("producer.p.rate", "100/s");
-    assert!(rate.len() == 1 && rate[0].starts_with("producer.p.rate also replaces arrivals = "), "{rate:?}");
-    assert_eq!(notes("link.far.response.latency", "1ms"), Vec::<String>::new());
+    assert!(
+        rate.len() == 1 && rate[0].starts_with("producer.p.rate also replaces arrivals = "),
+        "{rate:?}"
+    );
+    assert_eq!(
+        notes("link.far.response.latency", "1ms"),
+        Vec::<String>::new()
+    );
     assert_eq!(notes("replica.lag.time.max.ms", "5s"), Vec::<String>::new());
-    let own =
-        flapping().source_text().replace("name = \"orders\"", "name = \"orders\"\nmin.insync.replicas = 2");
+    let own = flapping().source_text().replace(
+        "name = \"orders\"",
+        "name = \"orders\"\nmin.insync.replicas = 2",
+    );
     let own = Scenario::parse(&own, "s.toml").unwrap();
     let kept = set(&own, &[("min.insync.replicas", "3")]).unwrap();
     assert_eq!(
         kept.notes(&[], &[]),
-        ["min.insync.replicas does not apply to topic.orders, which has its own min.insync.replicas = 2"]
+        [
+            "min.insync.replicas does not apply to topic.orders, which has its own min.insync.replicas = 2"
+        ]
     );
 }
 
 #[test]
 fn an_override_without_effect_says_so() {
     let scenario = Scenario::from_library("gc-pause").unwrap();
-    let profiles: Vec<Profile> = ["kafka-0.8.2", "kafka-3.7"].map(|name| name.parse().unwrap()).into();
-    let notes = |key: &str, value: &str| set(&scenario, &[(key, value)]).unwrap().notes(&[], &profiles);
+    let profiles: Vec<Profile> = ["kafka-0.8.2", "kafka-3.7"]
+        .map(|name| name.parse().unwrap())
+        .into();
+    let notes = |key: &str, value: &str| {
+        set(&scenario, &[(key, value)])
+            .unwrap()
+            .notes(&[], &profiles)
+    };
     assert_eq!(
         notes("broker.session.timeout.ms", "5s"),
         ["broker.session.timeout.ms has no effect under kafka-0.8.2"]
@@ -189,8 +271,11 @@ fn an_override_without_effect_says_so() {
     let same = format!("duration={duration} changes nothing: the scenario already has this value");
     assert_eq!(notes("duration", &duration), [same]);
     assert_eq!(notes("duration", "61s"), Vec::<String>::new());
-    let axes: [Axis; 2] = ["broker.session.timeout.ms=5s,9s", "link.follower.latency=1ms,2ms"]
-        .map(|axis| axis.parse().unwrap());
+    let axes: [Axis; 2] = [
+        "broker.session.timeout.ms=5s,9s",
+        "link.follower.latency=1ms,2ms",
+    ]
+    .map(|axis| axis.parse().unwrap());
     assert_eq!(
         scenario.notes(&axes, &profiles),
         ["broker.session.timeout.ms has no effect under kafka-0.8.2"]
@@ -202,6 +287,11 @@ fn the_sweeps_of_the_library_vary_only_keys_with_an_effect() {
     for entry in library() {
         let scenario = Scenario::from_library(entry.name).unwrap();
         let axes = scenario.sweep().map_or(&[][..], |sweep| &sweep.axes);
-        assert_eq!(scenario.notes(axes, scenario.variants()), Vec::<String>::new(), "{}", entry.name);
+        assert_eq!(
+            scenario.notes(axes, scenario.variants()),
+            Vec::<String>::new(),
+            "{}",
+            entry.name
+        );
     }
 }

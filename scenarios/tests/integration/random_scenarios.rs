@@ -2,19 +2,20 @@
 //!
 //! A failure prints a scenario file, which `isrlab replay` and `isrlab trace` can run.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use isrlab_scenarios::file::*;
 use isrlab_scenarios::{Scenario, schema};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{NoObserver, RunEnd, RunOptions};
 use isrlab_sim::engine::{Distribution, SimDuration};
 use isrlab_sim::history::{Cause, Findings};
-use isrlab_sim::protocol::{Acks, Profile};
 use isrlab_sim::protocol::profile::ClientProfile;
+use isrlab_sim::protocol::{Acks, Profile};
 use proptest::prelude::*;
 use proptest::sample::{Index, select, subsequence};
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
-use std::collections::{BTreeMap, BTreeSet};
 
 const MILLISECONDS: &[u64] = &[3, 50, 400, 900, 5_000, 12_000, 25_000, 40_000];
 
@@ -35,47 +36,129 @@ struct FaultValues {
 /// Returns one or more faults of each kind, without name and time.
 fn fault_choices(values: FaultValues) -> Vec<Fault> {
     use FaultKind::*;
-    let FaultValues { broker, id, length_ms, extra_ms, flag, replicas } = values;
-    let (length, extra) = (Some(Duration::from_millis(length_ms)), Some(Duration::from_millis(extra_ms)));
+    let FaultValues {
+        broker,
+        id,
+        length_ms,
+        extra_ms,
+        flag,
+        replicas,
+    } = values;
+    let (length, extra) = (
+        Some(Duration::from_millis(length_ms)),
+        Some(Duration::from_millis(extra_ms)),
+    );
     let member = Some(id % 3 + 1);
-    let lasting = |kind| Fault { kind, length, ..Fault::default() };
-    let of_broker = |kind| Fault { kind, broker: Some(broker.clone()), ..Fault::default() };
-    let restarting = |kind| Fault { restart_after: length, ..of_broker(kind) };
-    let of_partition = |kind| Fault { kind, topic: Some("a".into()), partition: Some(0), ..Fault::default() };
-    let cut = |from, to| Fault { from: vec![from], to, both_ways: Some(flag), ..lasting(Partition) };
+    let lasting = |kind| Fault {
+        kind,
+        length,
+        ..Fault::default()
+    };
+    let of_broker = |kind| Fault {
+        kind,
+        broker: Some(broker.clone()),
+        ..Fault::default()
+    };
+    let restarting = |kind| Fault {
+        restart_after: length,
+        ..of_broker(kind)
+    };
+    let of_partition = |kind| Fault {
+        kind,
+        topic: Some("a".into()),
+        partition: Some(0),
+        ..Fault::default()
+    };
+    let cut = |from, to| Fault {
+        from: vec![from],
+        to,
+        both_ways: Some(flag),
+        ..lasting(Partition)
+    };
     vec![
-        Fault { length, ..of_broker(Pause) },
+        Fault {
+            length,
+            ..of_broker(Pause)
+        },
         restarting(Crash),
         of_broker(Crash),
-        Fault { unflushed: Some(Duration::from_millis(extra_ms)), ..restarting(PowerLoss) },
+        Fault {
+            unflushed: Some(Duration::from_millis(extra_ms)),
+            ..restarting(PowerLoss)
+        },
         restarting(DiskLoss),
         restarting(Shutdown),
-        Fault { length, extra, ..of_broker(SlowDisk) },
+        Fault {
+            length,
+            extra,
+            ..of_broker(SlowDisk)
+        },
         lasting(ControllerFailover),
-        Fault { how: Some(FailoverCause::Pause), ..lasting(ControllerFailover) },
+        Fault {
+            how: Some(FailoverCause::Pause),
+            ..lasting(ControllerFailover)
+        },
         cut(Node::Broker(id), vec![]),
-        Fault { from: vec![Node::Broker(id), Node::Client("p0".into())], ..lasting(Partition) },
+        Fault {
+            from: vec![Node::Broker(id), Node::Client("p0".into())],
+            ..lasting(Partition)
+        },
         cut(Node::Broker(id), vec![Node::Controller]),
         cut(Node::Controller, vec![Node::Broker(id)]),
-        Fault { client_broker: Some(id), ..lasting(LinkStall) },
-        Fault { client_producer: Some("p0".into()), ..lasting(LinkStall) },
-        Fault { broker: Some(BrokerRef::Id(id)), extra, ..lasting(LinkDelay) },
-        Fault { broker: Some(BrokerRef::Id(id)), one_in: Some(3), ..lasting(LinkLoss) },
+        Fault {
+            client_broker: Some(id),
+            ..lasting(LinkStall)
+        },
+        Fault {
+            client_producer: Some("p0".into()),
+            ..lasting(LinkStall)
+        },
+        Fault {
+            broker: Some(BrokerRef::Id(id)),
+            extra,
+            ..lasting(LinkDelay)
+        },
+        Fault {
+            broker: Some(BrokerRef::Id(id)),
+            one_in: Some(3),
+            ..lasting(LinkLoss)
+        },
         lasting(ShareWriteFails),
         lasting(ShareWriteResponseLost),
-        Fault { extra, ..lasting(ShareWriteLate) },
-        Fault { leader: member, ..of_partition(Election) },
+        Fault {
+            extra,
+            ..lasting(ShareWriteLate)
+        },
+        Fault {
+            leader: member,
+            ..of_partition(Election)
+        },
         of_partition(DeleteRecords),
         of_partition(OffloadRecords),
         of_broker(DeleteCheckpoints),
         of_partition(EmptyIsrChange),
-        Fault { length, ..of_broker(MetadataDelay) },
+        Fault {
+            length,
+            ..of_broker(MetadataDelay)
+        },
         of_broker(MetadataRefresh),
-        Fault { response_lost: Some(flag), ..of_broker(Fetch) },
-        Fault { follower: member, ..of_broker(LateFetch) },
-        Fault { follower: member, ..of_broker(LagTimeout) },
+        Fault {
+            response_lost: Some(flag),
+            ..of_broker(Fetch)
+        },
+        Fault {
+            follower: member,
+            ..of_broker(LateFetch)
+        },
+        Fault {
+            follower: member,
+            ..of_broker(LagTimeout)
+        },
         of_broker(IsrRemoval),
-        Fault { replicas: Some(replicas), ..of_partition(Reassignment) },
+        Fault {
+            replicas: Some(replicas),
+            ..of_partition(Reassignment)
+        },
     ]
 }
 
@@ -84,8 +167,22 @@ fn fault() -> impl Strategy<Value = Fault> {
     let times = prop::array::uniform4(select(MILLISECONDS));
     (any::<Index>(), times, 1..=4, replicas(), any::<[bool; 3]>()).prop_map(
         |(choice, [gap, length_ms, extra, pause], id, replicas, [flag, hits_leader, repeats])| {
-            let broker = if hits_leader { BrokerRef::LeaderOf { topic: "a".into(), partition: 0 } } else { BrokerRef::Id(id) };
-            let values = FaultValues { broker, id, length_ms, extra_ms: extra.div_ceil(8), flag, replicas };
+            let broker = if hits_leader {
+                BrokerRef::LeaderOf {
+                    topic: "a".into(),
+                    partition: 0,
+                }
+            } else {
+                BrokerRef::Id(id)
+            };
+            let values = FaultValues {
+                broker,
+                id,
+                length_ms,
+                extra_ms: extra.div_ceil(8),
+                flag,
+                replicas,
+            };
             Fault {
                 at: Duration::from_millis(gap / 2),
                 every: repeats.then(|| Duration::from_millis(length_ms + pause + 500)),
@@ -111,23 +208,47 @@ fn producer() -> impl Strategy<Value = Producer> {
         with(Acks::None, false),
         with(Acks::Leader, false),
         with(Acks::All, false),
-        Producer { retries: Some(1_000_000), ..with(Acks::All, true) },
-        Producer { retries: Some(2), max_in_flight_requests_per_connection: Some(1), ..with(Acks::All, true) },
+        Producer {
+            retries: Some(1_000_000),
+            ..with(Acks::All, true)
+        },
+        Producer {
+            retries: Some(2),
+            max_in_flight_requests_per_connection: Some(1),
+            ..with(Acks::All, true)
+        },
     ]);
     let tunings: [fn(&mut Producer); 4] = [
         |_| {},
         |producer| producer.request_timeout_ms = Some(Millis(2_000)),
-        |producer| (producer.buffer_memory, producer.max_block_ms) = (Some(Bytes(40_000)), Some(Millis(3_000))),
+        |producer| {
+            (producer.buffer_memory, producer.max_block_ms) =
+                (Some(Bytes(40_000)), Some(Millis(3_000)))
+        },
         |producer| producer.linger_ms = Some(Millis(300)),
     ];
     let kinds = select(&[ArrivalKind::Constant, ArrivalKind::Poisson]);
-    (client_version(), guarantees, select(tunings.to_vec()), kinds, select(&[1.0, 4.0, 20.0])).prop_map(
-        |(client_version, mut producer, tune, kind, rate)| {
-            tune(&mut producer);
-            let arrivals = Arrivals { kind: Some(kind), rate: Some(Rate(rate)), ..Arrivals::default() };
-            Producer { topic: Some("a".into()), client_version, arrivals: Some(arrivals), ..producer }
-        },
+    (
+        client_version(),
+        guarantees,
+        select(tunings.to_vec()),
+        kinds,
+        select(&[1.0, 4.0, 20.0]),
     )
+        .prop_map(|(client_version, mut producer, tune, kind, rate)| {
+            tune(&mut producer);
+            let arrivals = Arrivals {
+                kind: Some(kind),
+                rate: Some(Rate(rate)),
+                ..Arrivals::default()
+            };
+            Producer {
+                topic: Some("a".into()),
+                client_version,
+                arrivals: Some(arrivals),
+                ..producer
+            }
+        })
 }
 
 fn settings() -> impl Strategy<Value = Settings> {
@@ -145,20 +266,49 @@ fn settings() -> impl Strategy<Value = Settings> {
 /// Each function adds one table to a scenario.
 const OPTIONAL_TABLES: [fn(&mut ScenarioFile); 4] = [
     |file| {
-        let service_time = Some(Delay(Distribution::Exponential { mean: SimDuration::from_millis(3) }));
-        file.brokers.push(Broker { id: 1, num_io_threads: Some(2), service_time, ..Broker::default() });
+        let service_time = Some(Delay(Distribution::Exponential {
+            mean: SimDuration::from_millis(3),
+        }));
+        file.brokers.push(Broker {
+            id: 1,
+            num_io_threads: Some(2),
+            service_time,
+            ..Broker::default()
+        });
     },
     |file| {
-        let latency = Some(Delay(Distribution::LogNormal { median: SimDuration::from_millis(5), sigma: 1.0 }));
-        file.links.insert("follower".into(), Link { latency, ..Link::default() });
+        let latency = Some(Delay(Distribution::LogNormal {
+            median: SimDuration::from_millis(5),
+            sigma: 1.0,
+        }));
+        file.links.insert(
+            "follower".into(),
+            Link {
+                latency,
+                ..Link::default()
+            },
+        );
     },
     |file| {
         let latency = Some(SimDuration::from_millis(20).into());
-        file.links.insert("producer".into(), Link { latency, bandwidth: Some(Bandwidth(100_000)), ..Link::default() });
+        file.links.insert(
+            "producer".into(),
+            Link {
+                latency,
+                bandwidth: Some(Bandwidth(100_000)),
+                ..Link::default()
+            },
+        );
     },
     |file| {
         let poll_interval = Some(Duration::from_millis(500));
-        file.mirrors.push(Mirror { name: "m".into(), source: "a".into(), target: "b".into(), poll_interval, ..Mirror::default() });
+        file.mirrors.push(Mirror {
+            name: "m".into(),
+            source: "a".into(),
+            target: "b".into(),
+            poll_interval,
+            ..Mirror::default()
+        });
     },
 ];
 
@@ -209,8 +359,11 @@ prop_compose! {
 /// Fails if the scenario is refused, does not finish, or fails a self-check.
 fn run(text: &str) -> Result<Findings, String> {
     let scenario = Scenario::parse(text, "random.toml").map_err(|errors| errors.to_string())?;
-    let spec = scenario.cluster_spec(&scenario.variants()[0]).map_err(|errors| errors.to_string())?;
-    let mut simulation = Simulation::new(&spec, scenario.seed()).map_err(|error| error.to_string())?;
+    let spec = scenario
+        .cluster_spec(&scenario.variants()[0])
+        .map_err(|errors| errors.to_string())?;
+    let mut simulation =
+        Simulation::new(&spec, scenario.seed()).map_err(|error| error.to_string())?;
     match simulation.run(&RunOptions::default(), &mut NoObserver, &mut |_| true) {
         Ok((RunEnd::Finished, summary)) => Ok(summary.history),
         Ok((end, _)) => Err(format!("{end:?}")),
@@ -220,10 +373,22 @@ fn run(text: &str) -> Result<Findings, String> {
 
 #[test]
 fn every_fault_kind_is_drawn() {
-    let values = FaultValues { broker: BrokerRef::Id(1), id: 1, length_ms: 1, extra_ms: 1, flag: true, replicas: vec![1] };
-    let drawn = fault_choices(values).into_iter().map(|fault| serde_json::to_string(&fault.kind).unwrap());
+    let values = FaultValues {
+        broker: BrokerRef::Id(1),
+        id: 1,
+        length_ms: 1,
+        extra_ms: 1,
+        flag: true,
+        replicas: vec![1],
+    };
+    let drawn = fault_choices(values)
+        .into_iter()
+        .map(|fault| serde_json::to_string(&fault.kind).unwrap());
     let schema = schema();
-    let all = schema["$defs"]["FaultKind"]["oneOf"].as_array().unwrap().iter();
+    let all = schema["$defs"]["FaultKind"]["oneOf"]
+        .as_array()
+        .unwrap()
+        .iter();
     // A kind with an alias has its name first in `enum`.
     let all = all.map(|kind| kind.get("const").unwrap_or(&kind["enum"][0]).to_string());
     assert_eq!(drawn.collect::<BTreeSet<_>>(), all.collect());
@@ -247,25 +412,36 @@ fn no_self_check_fails_in_many_runs() {
     let (mut tally, mut failed) = (BTreeMap::<String, Vec<u32>>::new(), 0);
     for number in 0..20_000 {
         let text = strategy.new_tree(&mut runner).unwrap().current();
-        let result = std::panic::catch_unwind(|| run(&text)).unwrap_or_else(|_| Err("panic".to_owned()));
+        let result =
+            std::panic::catch_unwind(|| run(&text)).unwrap_or_else(|_| Err("panic".to_owned()));
         let mut rows = BTreeSet::new();
         match &result {
             Ok(found) => rows.extend(
-                found.forbidden().map(|own| format!("{}: {}", own.property.name(), own.cause.name())),
+                found
+                    .forbidden()
+                    .map(|own| format!("{}: {}", own.property.name(), own.cause.name())),
             ),
             Err(error) => rows.extend([format!("FAILED {error}")]),
         }
         if rows.is_empty() {
             rows.insert("no guarantee is violated".to_owned());
         }
-        rows.into_iter().for_each(|row| tally.entry(row).or_default().push(number));
+        rows.into_iter()
+            .for_each(|row| tally.entry(row).or_default().push(number));
         failed += u32::from(result.is_err());
-        if result.ok().is_none_or(|found| found.forbidden().any(|own| own.cause == Cause::Unknown)) {
+        if result
+            .ok()
+            .is_none_or(|found| found.forbidden().any(|own| own.cause == Cause::Unknown))
+        {
             std::fs::write(folder.join(format!("{number}.toml")), text).unwrap();
         }
     }
     for (row, runs) in tally {
-        println!("{:6} {row}; first in {:?}", runs.len(), &runs[..runs.len().min(5)]);
+        println!(
+            "{:6} {row}; first in {:?}",
+            runs.len(),
+            &runs[..runs.len().min(5)]
+        );
     }
     assert_eq!(failed, 0, "see {}", folder.display());
 }

@@ -72,11 +72,18 @@ fn verdicts(text: &str) -> Vec<(bool, String)> {
     let profile = scenario.variants()[0];
     let spec = scenario.cluster_spec(&profile).unwrap();
     let mut observer = ExpectationObserver::new(&scenario, &profile);
-    let options = RunOptions { sample_every: Some(scenario.sample_every()) };
-    let (_, summary) =
-        Simulation::new(&spec, 1).unwrap().run(&options, &mut observer, &mut |_| true).unwrap();
+    let options = RunOptions {
+        sample_every: Some(scenario.sample_every()),
+    };
+    let (_, summary) = Simulation::new(&spec, 1)
+        .unwrap()
+        .run(&options, &mut observer, &mut |_| true)
+        .unwrap();
     let verdicts = scenario.evaluate(&profile, &observer, &summary);
-    verdicts.into_iter().map(|verdict| (verdict.held, verdict.got)).collect()
+    verdicts
+        .into_iter()
+        .map(|verdict| (verdict.held, verdict.got))
+        .collect()
 }
 
 #[test]
@@ -98,54 +105,149 @@ fn a_different_state_is_reported() {
 fn everything_reaches_the_specification() {
     let scenario = Scenario::parse(TEXT, "s.toml").unwrap();
     let spec = scenario.cluster_spec(&scenario.variants()[0]).unwrap();
-    assert_eq!(spec.brokers[0].isr_check_first, Some(SimTime::from_nanos(500_000)));
+    assert_eq!(
+        spec.brokers[0].isr_check_first,
+        Some(SimTime::from_nanos(500_000))
+    );
     let fetches = spec.brokers[1].fetch_arrivals.as_deref();
     assert_eq!(fetches, Some([2, 5].map(SimTime::from_millis).as_slice()));
-    let Arrivals::Recorded { arrivals } = &spec.producers[0].arrivals else { panic!("recorded") };
+    let Arrivals::Recorded { arrivals } = &spec.producers[0].arrivals else {
+        panic!("recorded")
+    };
     let records: Vec<Option<u32>> = arrivals.iter().map(|arrival| arrival.records).collect();
     assert_eq!(records, [Some(2), Some(1)]);
     let PartitionStart::ElectedAfter(earlier) = &spec.topics[0].partitions[0].start else {
         panic!("elected")
     };
     let follower = earlier.followers[1];
-    assert_eq!((earlier.log_end_offset, earlier.high_watermark, follower.log_end_offset), (5, 2, 3));
-    assert_eq!((follower.caught_up_before.as_millis(), follower.fetched_at_log_end), (7, Some(4)));
+    assert_eq!(
+        (
+            earlier.log_end_offset,
+            earlier.high_watermark,
+            follower.log_end_offset
+        ),
+        (5, 2, 3)
+    );
+    assert_eq!(
+        (
+            follower.caught_up_before.as_millis(),
+            follower.fetched_at_log_end
+        ),
+        (7, Some(4))
+    );
 }
 
 #[test]
 fn errors_name_their_key() {
     for (from, to, key, message) in [
-        ("[\"2ms\", \"5ms\"]", "[\"5ms\", \"5ms\"]", "broker.2.fetches", "is not greater"),
-        ("records = [2, 1]", "records = [2]", "arrivals.records", "has 1 element"),
-        ("times = [\"3ms\", \"3ms\"], ", "", "arrivals.records", "is given without `times`"),
-        ("times =", "file = \"x.csv\", times =", "arrivals.times", "cannot be combined with `file`"),
-        (", times = [\"3ms\", \"3ms\"], records = [2, 1]", "", "arrivals.file", "is missing"),
-        ("start = \"elected\"", "", "topic.t.earlier.isr", "has no effect here"),
-        ("earlier.isr = [1, 2]", "earlier.isr = [2]", "topic.t.earlier.isr", "does not contain the leader"),
-        ("earlier.isr = [1, 2]", "earlier.isr = [1, 9]", "topic.t.earlier.isr", "no broker has the id 9"),
-        ("ends = [5, 3]", "ends = [5, 6]", "topic.t.earlier.log.ends", "more than the leader"),
-        ("ends = [5, 3]", "ends = [5]", "topic.t.earlier.log.ends", "has 1 element"),
+        (
+            "[\"2ms\", \"5ms\"]",
+            "[\"5ms\", \"5ms\"]",
+            "broker.2.fetches",
+            "is not greater",
+        ),
+        (
+            "records = [2, 1]",
+            "records = [2]",
+            "arrivals.records",
+            "has 1 element",
+        ),
+        (
+            "times = [\"3ms\", \"3ms\"], ",
+            "",
+            "arrivals.records",
+            "is given without `times`",
+        ),
+        (
+            "times =",
+            "file = \"x.csv\", times =",
+            "arrivals.times",
+            "cannot be combined with `file`",
+        ),
+        (
+            ", times = [\"3ms\", \"3ms\"], records = [2, 1]",
+            "",
+            "arrivals.file",
+            "is missing",
+        ),
+        (
+            "start = \"elected\"",
+            "",
+            "topic.t.earlier.isr",
+            "has no effect here",
+        ),
+        (
+            "earlier.isr = [1, 2]",
+            "earlier.isr = [2]",
+            "topic.t.earlier.isr",
+            "does not contain the leader",
+        ),
+        (
+            "earlier.isr = [1, 2]",
+            "earlier.isr = [1, 9]",
+            "topic.t.earlier.isr",
+            "no broker has the id 9",
+        ),
+        (
+            "ends = [5, 3]",
+            "ends = [5, 6]",
+            "topic.t.earlier.log.ends",
+            "more than the leader",
+        ),
+        (
+            "ends = [5, 3]",
+            "ends = [5]",
+            "topic.t.earlier.log.ends",
+            "has 1 element",
+        ),
         (
             "earlier.high.watermark = 2",
             "earlier.high.watermark = 4",
             "topic.t.earlier.high.watermark",
             "ends at 3",
         ),
-        ("[\"7ms\"]", "[\"7us\"]", "topic.t.earlier.caught.up.before", "has 7us"),
-        ("when = \"2ms\"", "when = \"2.5ms\"", "expect.1.when", "there is no sample"),
-        ("when = \"10ms\"", "when = \"11ms\"", "expect.3.when", "after the end of the run"),
-        ("when = \"2ms\"\n", "", "expect.1.isr", "is given without `when`"),
+        (
+            "[\"7ms\"]",
+            "[\"7us\"]",
+            "topic.t.earlier.caught.up.before",
+            "has 7us",
+        ),
+        (
+            "when = \"2ms\"",
+            "when = \"2.5ms\"",
+            "expect.1.when",
+            "there is no sample",
+        ),
+        (
+            "when = \"10ms\"",
+            "when = \"11ms\"",
+            "expect.3.when",
+            "after the end of the run",
+        ),
+        (
+            "when = \"2ms\"\n",
+            "",
+            "expect.1.isr",
+            "is given without `when`",
+        ),
         (
             "when = \"2ms\"",
             "when = \"2ms\"\nshrinks = []",
             "expect.1.shrinks",
             "cannot be combined with `when`",
         ),
-        ("known.log.ends = [5, -1]", "known.log.ends = [5]", "expect.1.known.log.ends", "has 1 element"),
+        (
+            "known.log.ends = [5, -1]",
+            "known.log.ends = [5]",
+            "expect.1.known.log.ends",
+            "has 1 element",
+        ),
     ] {
         let changed = TEXT.replacen(from, to, 1);
         assert_ne!(changed, TEXT, "{from}");
-        let error = Scenario::parse(&changed, "s.toml").err().unwrap_or_else(|| panic!("accepted: {to}"));
+        let error = Scenario::parse(&changed, "s.toml")
+            .err()
+            .unwrap_or_else(|| panic!("accepted: {to}"));
         let found = error.key.ends_with(key) && error.message.contains(message);
         assert!(found, "{to}: wanted {key}: {message}, got\n{error}");
     }

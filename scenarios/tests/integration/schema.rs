@@ -1,19 +1,29 @@
 //! The published schema agrees with the loader on names, types and ranges.
 
+use std::sync::LazyLock;
+
 use isrlab_scenarios::{Scenario, library, schema};
 use serde_json::Value;
-use std::sync::LazyLock;
 
 fn problems(text: &str) -> Vec<String> {
     static COMPILED: LazyLock<(boon::Schemas, boon::SchemaIndex)> = LazyLock::new(|| {
         let (mut compiler, mut schemas) = (boon::Compiler::new(), boon::Schemas::new());
-        compiler.add_resource("scenario.json", schema()).expect("a valid location");
-        let index = compiler.compile("scenario.json", &mut schemas).expect("a valid JSON Schema");
+        compiler
+            .add_resource("scenario.json", schema())
+            .expect("a valid location");
+        let index = compiler
+            .compile("scenario.json", &mut schemas)
+            .expect("a valid JSON Schema");
         (schemas, index)
     });
     let document: Value = toml::from_str(text).unwrap_or_else(|error| panic!("{error}"));
     let (schemas, index) = &*COMPILED;
-    schemas.validate(&document, *index).err().map(|error| format!("{error:#}")).into_iter().collect()
+    schemas
+        .validate(&document, *index)
+        .err()
+        .map(|error| format!("{error:#}"))
+        .into_iter()
+        .collect()
 }
 
 #[test]
@@ -27,8 +37,15 @@ fn every_library_scenario_is_valid() {
 #[test]
 fn quoted_and_unquoted_names_are_valid() {
     let rest = "title = 'T'\nduration = '1s'\nbrokers = 1\n[[topic]]\nname = 't'\nreplication.factor = 1\n[settings]\n";
-    for setting in ["\"replica.lag.time.max.ms\" = 5000", "replica.lag.time.max.ms = '5s'"] {
-        assert_eq!(problems(&format!("{rest}{setting}\n")), Vec::<String>::new(), "{setting}");
+    for setting in [
+        "\"replica.lag.time.max.ms\" = 5000",
+        "replica.lag.time.max.ms = '5s'",
+    ] {
+        assert_eq!(
+            problems(&format!("{rest}{setting}\n")),
+            Vec::<String>::new(),
+            "{setting}"
+        );
     }
     assert!(!problems(&format!("{rest}replica.lag.time.max.msec = 5\n")).is_empty());
 }
@@ -46,9 +63,18 @@ fn wrong_keys_and_values_are_not_valid() {
         ("name = 't'", "name = ''"),
         ("replication.factor = 1", "replication.factor = 9"),
         ("replication.factor = 1", "replicas = []"),
-        ("[[topic]]", "[[fault]]\nname = 'f'\nkind = 'crash'\nat = '0s'\n[[topic]]"),
-        ("[[topic]]", "[[fault]]\nname = 'f'\nkind = 'crash'\nat = '0s'\nbroker = 1\nfor = '1s'\n[[topic]]"),
-        ("[[topic]]", "[[fault]]\nname = 'f'\nkind = 'pauze'\nat = '0s'\n[[topic]]"),
+        (
+            "[[topic]]",
+            "[[fault]]\nname = 'f'\nkind = 'crash'\nat = '0s'\n[[topic]]",
+        ),
+        (
+            "[[topic]]",
+            "[[fault]]\nname = 'f'\nkind = 'crash'\nat = '0s'\nbroker = 1\nfor = '1s'\n[[topic]]",
+        ),
+        (
+            "[[topic]]",
+            "[[fault]]\nname = 'f'\nkind = 'pauze'\nat = '0s'\n[[topic]]",
+        ),
     ] {
         let changed = valid.replace(from, to);
         assert_ne!(changed, valid);
@@ -62,7 +88,10 @@ fn every_reference_resolves_and_every_key_is_described() {
     let mut references = Vec::new();
     collect(&schema, &mut references);
     for reference in references {
-        assert!(schema.pointer(reference.trim_start_matches('#')).is_some(), "{reference}");
+        assert!(
+            schema.pointer(reference.trim_start_matches('#')).is_some(),
+            "{reference}"
+        );
     }
     for (key, value) in schema["properties"].as_object().unwrap() {
         assert!(value["description"].is_string(), "{key}");
@@ -85,7 +114,8 @@ fn collect(value: &Value, into: &mut Vec<String>) {
 /// The defaults in the schema come from doc comments, and the loader has its own.
 #[test]
 fn setting_a_documented_default_changes_nothing() {
-    let text = "title = 'T'\nduration = '1s'\nbrokers = 1\ncompare = 'kafka-4.4'\nbroker = [{ id = 1 }]
+    let text =
+        "title = 'T'\nduration = '1s'\nbrokers = 1\ncompare = 'kafka-4.4'\nbroker = [{ id = 1 }]
         topic = [{ name = 'a', replicas = [1] }, { name = 'b', replicas = [1] }]
         producer = [{ name = 'p', topic = 'a', arrivals = { kind = 'paused', rate = '1/s' } }]
         consumer = [{ name = 'c', topic = 'a' }]
@@ -115,11 +145,19 @@ fn setting_a_documented_default_changes_nothing() {
     let spec = |scenario: &Scenario| scenario.cluster_spec(&scenario.variants()[0]).unwrap();
     let mut compared = 0;
     for (definition, table) in tables {
-        for (key, value) in schema["$defs"][definition]["properties"].as_object().unwrap() {
-            let Some(default) = value.get("default").filter(|_| key != "kind") else { continue };
+        for (key, value) in schema["$defs"][definition]["properties"]
+            .as_object()
+            .unwrap()
+        {
+            let Some(default) = value.get("default").filter(|_| key != "kind") else {
+                continue;
+            };
             match scenario.with_overrides(&[(format!("{table}.{key}"), default.to_string())]) {
                 Ok(changed) => assert_eq!(spec(&changed), spec(&scenario), "{table}.{key}"),
-                Err(error) => assert!(error.message.starts_with("does not belong to kind"), "{error}"),
+                Err(error) => assert!(
+                    error.message.starts_with("does not belong to kind"),
+                    "{error}"
+                ),
             }
             compared += 1;
         }
@@ -129,10 +167,16 @@ fn setting_a_documented_default_changes_nothing() {
 
 #[test]
 fn former_names_of_kinds_are_still_accepted() {
-    let entry = library().iter().find(|entry| entry.name == "share-lag-failed-writes").unwrap();
+    let entry = library()
+        .iter()
+        .find(|entry| entry.name == "share-lag-failed-writes")
+        .unwrap();
     let step = "[[share-group]]\nname = 'x'\nstep = [{ at = '1s', kind = 'write-response-lost' }]";
     let text = format!("{}\n{step}", entry.text);
     let former = text.replace("write-response-lost", "write-answer-lost");
     assert_eq!(problems(&former), Vec::<String>::new());
-    assert_eq!(Scenario::parse(&former, "s.toml").unwrap().file(), Scenario::parse(&text, "s.toml").unwrap().file());
+    assert_eq!(
+        Scenario::parse(&former, "s.toml").unwrap().file(),
+        Scenario::parse(&text, "s.toml").unwrap().file()
+    );
 }

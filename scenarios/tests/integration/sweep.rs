@@ -45,7 +45,10 @@ fn axes(scenario: &Scenario) -> Vec<Axis> {
 
 fn applying(scenario: &Scenario) -> Vec<&str> {
     let profile = scenario.variants()[0];
-    let expectations = scenario.expectations().iter().filter(|expectation| expectation.applies_to(&profile));
+    let expectations = scenario
+        .expectations()
+        .iter()
+        .filter(|expectation| expectation.applies_to(&profile));
     expectations.map(|expectation| expectation.that()).collect()
 }
 
@@ -54,8 +57,11 @@ fn the_table_gives_axes_and_seeds() {
     let scenario = Scenario::parse(TEXT, "t.toml").unwrap();
     let sweep = scenario.sweep().unwrap();
     assert_eq!(sweep.seeds, 3);
-    let values: Vec<Vec<&str>> =
-        sweep.axes.iter().map(|axis| axis.values().iter().map(|value| value.text()).collect()).collect();
+    let values: Vec<Vec<&str>> = sweep
+        .axes
+        .iter()
+        .map(|axis| axis.values().iter().map(|value| value.text()).collect())
+        .collect();
     assert_eq!(values, [vec!["1ms", "5ms", "9ms"], vec!["5s", "10s"]]);
 }
 
@@ -63,11 +69,23 @@ fn the_table_gives_axes_and_seeds() {
 fn expectations_apply_to_their_cells() {
     let scenario = Scenario::parse(TEXT, "t.toml").unwrap();
     let axes = axes(&scenario);
-    assert_eq!(applying(&scenario), ["as written", "everywhere"], "a replay");
-    let at = |latency, lag| scenario.at(&[(&axes[0], latency), (&axes[1], lag)]).unwrap();
+    assert_eq!(
+        applying(&scenario),
+        ["as written", "everywhere"],
+        "a replay"
+    );
+    let at = |latency, lag| {
+        scenario
+            .at(&[(&axes[0], latency), (&axes[1], lag)])
+            .unwrap()
+    };
     assert_eq!(applying(&at(0, 0)), ["everywhere"]);
     assert_eq!(applying(&at(0, 1)), ["everywhere", "where it is near"]);
-    assert_eq!(applying(&at(1, 1)), ["as written", "everywhere", "where it is near"], "10 s is the default");
+    assert_eq!(
+        applying(&at(1, 1)),
+        ["as written", "everywhere", "where it is near"],
+        "10 s is the default"
+    );
     assert_eq!(applying(&at(2, 1)), ["everywhere"]);
     let rule = at(0, 1).expectations()[2].share().unwrap();
     assert_eq!((rule.share, rule.confidence), (0.9, 0.99));
@@ -76,21 +94,38 @@ fn expectations_apply_to_their_cells() {
 #[test]
 fn expectations_about_other_cells_are_not_checked() {
     // Broker 3 has no replica in the second cell, and an expectation about it would be wrong there.
-    let text = TEXT.replace("brokers = 2", "brokers = 3").replace("[1, 2]", "[1, 2, 3]").replace(
-        "\"as-written\"\nmetric = \"isr_shrinks\"\nequals = 0",
-        "\"as-written\"\nbroker = 3\nshrinks = []",
-    );
+    let text = TEXT
+        .replace("brokers = 2", "brokers = 3")
+        .replace("[1, 2]", "[1, 2, 3]")
+        .replace(
+            "\"as-written\"\nmetric = \"isr_shrinks\"\nequals = 0",
+            "\"as-written\"\nbroker = 3\nshrinks = []",
+        );
     let scenario = Scenario::parse(&text, "t.toml").unwrap();
     let axis: Axis = "topic.t.replicas=[1,2,3],[1,2]".parse().unwrap();
-    assert_eq!(applying(&scenario.at(&[(&axis, 0)]).unwrap()), ["as written", "everywhere"]);
-    assert_eq!(applying(&scenario.at(&[(&axis, 1)]).unwrap()), ["everywhere"]);
+    assert_eq!(
+        applying(&scenario.at(&[(&axis, 0)]).unwrap()),
+        ["as written", "everywhere"]
+    );
+    assert_eq!(
+        applying(&scenario.at(&[(&axis, 1)]).unwrap()),
+        ["everywhere"]
+    );
 }
 
 #[test]
 fn errors_in_a_sweep_give_the_reason() {
     for (from, to, wanted) in [
-        ("1ms,5ms,9ms", "1ms,,9ms", "t.toml:15:9: sweep.vary: link.follower.latency has an empty value"),
-        ("link.follower.latency=1ms", "link.follower.latency 1ms", "has no `=`"),
+        (
+            "1ms,5ms,9ms",
+            "1ms,,9ms",
+            "t.toml:15:9: sweep.vary: link.follower.latency has an empty value",
+        ),
+        (
+            "link.follower.latency=1ms",
+            "link.follower.latency 1ms",
+            "has no `=`",
+        ),
         (
             "replica.lag.time.max.ms=5s..10s/2",
             "link.follower.latency=1ms",
@@ -106,8 +141,16 @@ fn errors_in_a_sweep_give_the_reason() {
             "did you mean \"link.follower.latency\"?",
         ),
         ("share = 0.9\n", "", "is given without `share`"),
-        ("latency <= 5ms", "latency < 1ms", "is met by no value of the sweep"),
-        ("latency <= 5ms", "latency <= 5", "is met by no value of the sweep"),
+        (
+            "latency <= 5ms",
+            "latency < 1ms",
+            "is met by no value of the sweep",
+        ),
+        (
+            "latency <= 5ms",
+            "latency <= 5",
+            "is met by no value of the sweep",
+        ),
         ("share = 0.9", "share = 1", "expect.3.share: is 1"),
         ("share = 0.9", "share = 1.1", "expect.3.share: is 1.1"),
     ] {
@@ -122,12 +165,22 @@ fn errors_in_a_sweep_give_the_reason() {
 fn only_a_change_of_the_cluster_leaves_the_scope_as_written() {
     let text = format!("expectations.scope = 'as-written'{TEXT}");
     let set = |key: &str, value: &str| {
-        Scenario::parse(&text, "t.toml").unwrap().with_overrides(&[(key.into(), value.into())]).unwrap()
+        Scenario::parse(&text, "t.toml")
+            .unwrap()
+            .with_overrides(&[(key.into(), value.into())])
+            .unwrap()
     };
-    for (key, value) in
-        [("seed", "9"), ("duration", "9s"), ("sample.every", "5ms"), ("link.follower.latency", "5ms")]
-    {
-        assert_eq!(applying(&set(key, value)), ["as written", "everywhere"], "{key}");
+    for (key, value) in [
+        ("seed", "9"),
+        ("duration", "9s"),
+        ("sample.every", "5ms"),
+        ("link.follower.latency", "5ms"),
+    ] {
+        assert_eq!(
+            applying(&set(key, value)),
+            ["as written", "everywhere"],
+            "{key}"
+        );
     }
     assert!(applying(&set("link.follower.latency", "6ms")).is_empty());
     assert!(applying(&set("compare", "kafka-2.5")).is_empty());
@@ -141,7 +194,11 @@ fn wrong_values_are_found_in_their_cell() {
         let axis: Axis = given.parse().unwrap();
         scenario.at(&[(&axis, 0)]).unwrap_err().to_string()
     };
-    assert!(at("link.folower.latency=1ms").contains("cannot be set"), "{}", at("link.folower.latency=1ms"));
+    assert!(
+        at("link.folower.latency=1ms").contains("cannot be set"),
+        "{}",
+        at("link.folower.latency=1ms")
+    );
     assert!(
         at("link.follower.latency=fast").contains("link.follower.latency"),
         "{}",

@@ -43,7 +43,9 @@ fn evaluate(expect: &str, changes: &[IsrChange], summary: &RunSummary) -> Verdic
     let scenario = scenario(expect);
     let profile = scenario.variants()[0];
     let mut observer = ExpectationObserver::new(&scenario, &profile);
-    changes.iter().for_each(|change| observer.isr_changed(change));
+    changes
+        .iter()
+        .for_each(|change| observer.isr_changed(change));
     let mut verdicts = scenario.evaluate(&profile, &observer, summary);
     assert_eq!(verdicts.len(), 1);
     verdicts.remove(0)
@@ -66,18 +68,35 @@ fn times_are_of_one_replica_of_one_partition() {
         change(Expand, 20_030, 2, &[2]),
         change(Shrink, 40_001, 2, &[2]),
     ];
-    let verdict_of = |times: &str| evaluate(&format!("topic = \"b\"\nbroker = 2\n{times}"), &changes, &checked());
+    let verdict_of = |times: &str| {
+        evaluate(
+            &format!("topic = \"b\"\nbroker = 2\n{times}"),
+            &changes,
+            &checked(),
+        )
+    };
     let exact = verdict_of("shrinks = [\"20s\", \"40.001s\"]\nexpands = [\"20.03s\"]");
     assert!(exact.held && exact.premise_held);
-    assert_eq!(exact.got, "broker 2 of b-0: left at 20.000, 40.001 s, joined at 20.030 s");
+    assert_eq!(
+        exact.got,
+        "broker 2 of b-0: left at 20.000, 40.001 s, joined at 20.030 s"
+    );
     assert_eq!(exact.wanted, exact.got);
     assert!(!verdict_of("shrinks = [\"20s\", \"40s\"]").held);
     assert!(verdict_of("shrinks = [\"20s\", \"40s\"]\nwithin = \"1ms\"").held);
     assert!(!verdict_of("shrinks = [\"20s\"]").held, "one too many");
     assert!(!verdict_of("shrinks = []").held);
-    let both = evaluate("topic = \"a\"\npartition = 0\nshrinks = [\"20s\", \"20s\"]", &changes, &checked());
+    let both = evaluate(
+        "topic = \"a\"\npartition = 0\nshrinks = [\"20s\", \"20s\"]",
+        &changes,
+        &checked(),
+    );
     assert!(both.held, "{both:?}");
-    let other = evaluate("topic = \"a\"\npartition = 1\nshrinks = []", &changes, &checked());
+    let other = evaluate(
+        "topic = \"a\"\npartition = 1\nshrinks = []",
+        &changes,
+        &checked(),
+    );
     assert!(other.held && other.got == "replicas of a-1: never left");
 }
 
@@ -85,7 +104,11 @@ fn times_are_of_one_replica_of_one_partition() {
 fn many_times_are_counted_and_not_all_kept() {
     let changes: Vec<IsrChange> = (0..1_000).map(|at| change(Shrink, at, 2, &[2])).collect();
     let verdict = evaluate("topic = \"b\"\nshrinks = []", &changes, &checked());
-    assert!(!verdict.held && verdict.got.ends_with("0.007 s and 992 more times"), "{}", verdict.got);
+    assert!(
+        !verdict.held && verdict.got.ends_with("0.007 s and 992 more times"),
+        "{}",
+        verdict.got
+    );
 }
 
 #[test]
@@ -110,7 +133,10 @@ fn metrics_are_compared_in_their_unit() {
     let verdict = verdict_of("metric = \"under_replicated_ms\"\nbetween = [1, \"2s\"]");
     assert_eq!(
         (verdict.got.as_str(), verdict.wanted.as_str()),
-        ("under_replicated_ms = 40000 ms", "under_replicated_ms = 1 to 2000 ms")
+        (
+            "under_replicated_ms = 40000 ms",
+            "under_replicated_ms = 1 to 2000 ms"
+        )
     );
     assert_eq!(
         verdict_of("metric = \"isr_shrink_first_ms\"\nat.least = 0").got,
@@ -123,11 +149,17 @@ fn a_premise_that_did_not_hold_is_named() {
     let idle = RunSummary::default();
     let verdict = evaluate("metric = \"isr_shrinks\"\nequals = 0", &[], &idle);
     assert!(verdict.held && !verdict.premise_held);
-    assert_eq!(verdict.premise, "at least one ISR check had a follower to check");
+    assert_eq!(
+        verdict.premise,
+        "at least one ISR check had a follower to check"
+    );
 
     let fault = "metric = \"isr_shrinks\"\nequals = 0\ngiven.fault = \"gc\"";
     let verdict = evaluate(fault, &[], &checked());
-    assert_eq!((verdict.premise_held, verdict.premise.as_str()), (false, "the fault gc happened"));
+    assert_eq!(
+        (verdict.premise_held, verdict.premise.as_str()),
+        (false, "the fault gc happened")
+    );
     let mut summary = checked();
     summary.exercised.faults = vec![("gc".to_owned(), 1)];
     assert!(evaluate(fault, &[], &summary).premise_held);
@@ -148,16 +180,28 @@ fn expectations_apply_only_under_their_profiles() {
         scenario.evaluate(&profile, &observer, &checked()).len()
     };
     assert_eq!((verdict_of(pre), verdict_of(post)), (0, 1));
-    assert_eq!(scenario.location_of(&scenario.expectations()[0]), "s.toml:18");
+    assert_eq!(
+        scenario.location_of(&scenario.expectations()[0]),
+        "s.toml:18"
+    );
 }
 
 /// The verdict of a run of another length than the 60 s of the file.
-fn evaluate_with_duration(duration: &str, expect: &str, changes: &[IsrChange], summary: &RunSummary) -> Verdict {
+fn evaluate_with_duration(
+    duration: &str,
+    expect: &str,
+    changes: &[IsrChange],
+    summary: &RunSummary,
+) -> Verdict {
     let overrides = [("duration".to_owned(), duration.to_owned())];
-    let scenario = scenario(expect).with_overrides(&overrides).unwrap_or_else(|error| panic!("{error}"));
+    let scenario = scenario(expect)
+        .with_overrides(&overrides)
+        .unwrap_or_else(|error| panic!("{error}"));
     let profile = scenario.variants()[0];
     let mut observer = ExpectationObserver::new(&scenario, &profile);
-    changes.iter().for_each(|change| observer.isr_changed(change));
+    changes
+        .iter()
+        .for_each(|change| observer.isr_changed(change));
     scenario.evaluate(&profile, &observer, summary).remove(0)
 }
 
@@ -170,7 +214,10 @@ fn a_shorter_run_is_checked_only_up_to_its_end() {
     };
     let verdict = verdict_of("30s", "shrinks = [\"20s\", \"40s\"]");
     assert!(verdict.held && !verdict.premise_held, "{verdict:?}");
-    assert_eq!(verdict.premise, "the run reached 40.000 s; it ended at 30.000 s");
+    assert_eq!(
+        verdict.premise,
+        "the run reached 40.000 s; it ended at 30.000 s"
+    );
     // A wrong time within the run, or one that is missing, stays wrong.
     assert!(!verdict_of("30s", "shrinks = [\"21s\", \"40s\"]").held);
     assert!(!verdict_of("30s", "shrinks = [\"20s\", \"30s\", \"40s\"]").held);
@@ -184,17 +231,31 @@ fn a_shorter_run_is_checked_only_up_to_its_end() {
 
 #[test]
 fn a_longer_run_may_have_more_events_after_the_written_end() {
-    let changes = [change(Shrink, 20_000, 2, &[2]), change(Shrink, 70_000, 2, &[2])];
+    let changes = [
+        change(Shrink, 20_000, 2, &[2]),
+        change(Shrink, 70_000, 2, &[2]),
+    ];
     let verdict_of = |times: &str, changes: &[IsrChange]| {
-        evaluate_with_duration("90s", &format!("topic = \"b\"\nbroker = 2\n{times}"), changes, &checked())
+        evaluate_with_duration(
+            "90s",
+            &format!("topic = \"b\"\nbroker = 2\n{times}"),
+            changes,
+            &checked(),
+        )
     };
     let verdict = verdict_of("shrinks = [\"20s\"]", &changes);
     assert!(verdict.held && !verdict.premise_held, "{verdict:?}");
     let wanted = "the run ended at 60.000 s; it ended at 90.000 s";
     assert_eq!(verdict.premise, wanted);
-    let early = [change(Shrink, 20_000, 2, &[2]), change(Shrink, 50_000, 2, &[2])];
+    let early = [
+        change(Shrink, 20_000, 2, &[2]),
+        change(Shrink, 50_000, 2, &[2]),
+    ];
     assert!(!verdict_of("shrinks = [\"20s\"]", &early).held);
-    assert!(!verdict_of("shrinks = []", &changes[1..]).held, "a longer run does not excuse it");
+    assert!(
+        !verdict_of("shrinks = []", &changes[1..]).held,
+        "a longer run does not excuse it"
+    );
 }
 
 #[test]
@@ -205,13 +266,38 @@ fn a_bound_on_a_metric_assumes_the_written_duration() {
         let verdict = evaluate_with_duration(duration, &format!("metric = {bound}"), &[], &summary);
         (verdict.held, verdict.premise_held)
     };
-    assert_eq!(verdict_of("30s", "\"isr_shrinks\"\nequals = 5"), (true, false), "more could have come");
-    assert_eq!(verdict_of("30s", "\"isr_shrinks\"\nat.most = 2"), (false, true), "a count cannot fall");
-    assert_eq!(verdict_of("90s", "\"isr_shrinks\"\nequals = 2"), (true, false));
-    assert_eq!(verdict_of("90s", "\"isr_shrinks\"\nat.least = 4"), (false, true));
-    assert_eq!(verdict_of("90s", "\"isr_shrinks\"\nequals = 0"), (false, true), "a longer run does not excuse it");
-    assert_eq!(verdict_of("30s", "\"isr_shrink_first_ms\"\nequals = \"20s\""), (true, false));
-    assert_eq!(verdict_of("60s", "\"isr_shrink_first_ms\"\nequals = \"20s\""), (false, true));
-    let verdict = evaluate_with_duration("30s", "metric = \"isr_shrinks\"\nequals = 5", &[], &summary);
+    assert_eq!(
+        verdict_of("30s", "\"isr_shrinks\"\nequals = 5"),
+        (true, false),
+        "more could have come"
+    );
+    assert_eq!(
+        verdict_of("30s", "\"isr_shrinks\"\nat.most = 2"),
+        (false, true),
+        "a count cannot fall"
+    );
+    assert_eq!(
+        verdict_of("90s", "\"isr_shrinks\"\nequals = 2"),
+        (true, false)
+    );
+    assert_eq!(
+        verdict_of("90s", "\"isr_shrinks\"\nat.least = 4"),
+        (false, true)
+    );
+    assert_eq!(
+        verdict_of("90s", "\"isr_shrinks\"\nequals = 0"),
+        (false, true),
+        "a longer run does not excuse it"
+    );
+    assert_eq!(
+        verdict_of("30s", "\"isr_shrink_first_ms\"\nequals = \"20s\""),
+        (true, false)
+    );
+    assert_eq!(
+        verdict_of("60s", "\"isr_shrink_first_ms\"\nequals = \"20s\""),
+        (false, true)
+    );
+    let verdict =
+        evaluate_with_duration("30s", "metric = \"isr_shrinks\"\nequals = 5", &[], &summary);
     assert_eq!(verdict.premise, "the run lasted 60s; it lasted 30s");
 }

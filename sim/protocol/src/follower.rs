@@ -36,13 +36,25 @@ mod tests {
     fn high_watermark_is_capped_by_the_log_and_follows_the_leader_down() {
         let mut log = FollowerLog::default();
         log.append(5, 9);
-        assert_eq!(log, FollowerLog { log_end_offset: 5, high_watermark: 5 });
+        assert_eq!(
+            log,
+            FollowerLog {
+                log_end_offset: 5,
+                high_watermark: 5
+            }
+        );
         log.append(0, 3);
         assert_eq!(log.high_watermark, 3);
         log.append(4, 6);
         log.truncate_to(20);
         assert_eq!(log.log_end_offset, 9);
         log.truncate_to(4);
-        assert_eq!(log, FollowerLog { log_end_offset: 4, high_watermark: 4 });
+        assert_eq!(
+            log,
+            FollowerLog {
+                log_end_offset: 4,
+                high_watermark: 4
+            }
+        );
     }
 }

@@ -31,7 +31,10 @@ impl FollowerState {
     /// Returns the state of a follower that the broker starts to track at `now`. Before KAFKA-4485
     /// the lag time counted from that moment.
     pub fn created(now: TimeMs) -> Self {
-        FollowerState { last_caught_up: now, ..FollowerState::UNKNOWN }
+        FollowerState {
+            last_caught_up: now,
+            ..FollowerState::UNKNOWN
+        }
     }
 
     /// Returns the time since the follower was last caught up, in the unit of `now`. The
@@ -66,8 +69,15 @@ mod tests {
 
     #[test]
     fn lag_and_age_treat_an_unknown_offset_as_zero() {
-        let follower = FollowerState { log_end_offset: 4, last_caught_up: 7, ..FollowerState::UNKNOWN };
-        assert_eq!((follower.lag_messages(10), follower.caught_up_age(20)), (6, 13));
+        let follower = FollowerState {
+            log_end_offset: 4,
+            last_caught_up: 7,
+            ..FollowerState::UNKNOWN
+        };
+        assert_eq!(
+            (follower.lag_messages(10), follower.caught_up_age(20)),
+            (6, 13)
+        );
         assert_eq!(FollowerState::UNKNOWN.lag_messages(10), 10);
         assert_eq!(FollowerState::created(5).caught_up_age(5), 0);
     }

@@ -1,6 +1,8 @@
 //! The leader of one partition.
 
-use super::criterion::{HighWatermarkRule, IsrRules, JoinRule, JoinView, LagLimits, NewLeaderReset};
+use super::criterion::{
+    HighWatermarkRule, IsrRules, JoinRule, JoinView, LagLimits, NewLeaderReset,
+};
 use super::follower::FollowerLog;
 use super::follower_state::{FetchObservation, FollowerState};
 use super::produce::{Acks, ProduceError};
@@ -73,7 +75,8 @@ impl LeaderSettings {
                 && !defects.contains(Defect::NoMinIsrGuard),
             uses_alter_partition: controller.alter_partition_version().is_some(),
             approval_keeps_high_watermark: defects.contains(Defect::Kafka13091),
-            waits_for_ineligible: defects.contains(Defect::Kafka15021) || !controller.checks_members(),
+            waits_for_ineligible: defects.contains(Defect::Kafka15021)
+                || !controller.checks_members(),
             joins_caught_up_below_min_isr: !defects.contains(Defect::Kafka19996),
             ..LeaderSettings::of_profile(profile)
         }
@@ -125,7 +128,10 @@ impl<const R: usize> PartitionLeader<R> {
     /// # Panics
     /// If `replicas` is above `R`, or `slot` is not below `replicas`.
     pub fn new(replicas: usize, slot: ReplicaSlot, now: TimeMs) -> Self {
-        assert!(replicas <= R && slot < replicas, "slot {slot} of {replicas} replicas, at most {R}");
+        assert!(
+            replicas <= R && slot < replicas,
+            "slot {slot} of {replicas} replicas, at most {R}"
+        );
         PartitionLeader {
             log_end_offset: 0,
             high_watermark: 0,
@@ -300,7 +306,9 @@ impl<const R: usize> PartitionLeader<R> {
         for slot in self.follower_slots() {
             let in_isr = isr.contains(slot);
             let follower = &mut self.followers[slot];
-            settings.new_leader_reset.apply(follower, new_leader, in_isr, self.log_end_offset, now);
+            settings
+                .new_leader_reset
+                .apply(follower, new_leader, in_isr, self.log_end_offset, now);
         }
         self.evaluate_high_watermark(settings, now);
     }
@@ -319,7 +327,10 @@ impl<const R: usize> PartitionLeader<R> {
     }
 
     pub fn log(&self) -> FollowerLog {
-        FollowerLog { log_end_offset: self.log_end_offset, high_watermark: self.high_watermark }
+        FollowerLog {
+            log_end_offset: self.log_end_offset,
+            high_watermark: self.high_watermark,
+        }
     }
 
     /// Appends `records` and returns whether the high watermark rose
@@ -343,7 +354,11 @@ impl<const R: usize> PartitionLeader<R> {
 
     /// Returns the error that [`Self::append`] would have.
     #[inline]
-    pub(crate) fn check_append(&self, settings: &LeaderSettings, acks: Acks) -> Result<(), ProduceError> {
+    pub(crate) fn check_append(
+        &self,
+        settings: &LeaderSettings,
+        acks: Acks,
+    ) -> Result<(), ProduceError> {
         match self.leading {
             false => Err(ProduceError::NotLeaderOrFollower),
             true if acks == Acks::All && self.is_under_min_isr(settings) => {
@@ -372,7 +387,10 @@ impl<const R: usize> PartitionLeader<R> {
             high_watermark: self.high_watermark,
             now,
         };
-        let caught_up = settings.rules.caught_up.observe(&mut self.followers[slot], observation);
+        let caught_up = settings
+            .rules
+            .caught_up
+            .observe(&mut self.followers[slot], observation);
         let (joined, proposed) = match self.isr.contains(slot) {
             true => (false, false),
             false => self.try_to_join(settings, slot, caught_up, now),
@@ -382,7 +400,12 @@ impl<const R: usize> PartitionLeader<R> {
             HighWatermarkOnFetch::WhenChanged => joined || previous_offset != offset,
         };
         let high_watermark_rose = evaluate && self.maybe_raise_high_watermark(settings, now);
-        FetchEffect { caught_up, joined, proposed, high_watermark_rose }
+        FetchEffect {
+            caught_up,
+            joined,
+            proposed,
+            high_watermark_rose,
+        }
     }
 
     /// Handles the fetch of a follower outside the ISR. Returns whether it joined, and whether that was proposed.
@@ -432,7 +455,12 @@ impl<const R: usize> PartitionLeader<R> {
     }
 
     /// Removes members from the ISR, and then evaluates the high watermark.
-    pub(crate) fn remove_from_isr(&mut self, settings: &LeaderSettings, members: ReplicaSet, now: TimeMs) {
+    pub(crate) fn remove_from_isr(
+        &mut self,
+        settings: &LeaderSettings,
+        members: ReplicaSet,
+        now: TimeMs,
+    ) {
         if !members.is_empty() {
             self.isr = self.isr.without(members);
             self.evaluate_high_watermark(settings, now);
@@ -471,7 +499,11 @@ impl<const R: usize> PartitionLeader<R> {
     #[inline]
     fn min_isr(&self, settings: &LeaderSettings) -> u32 {
         let wanted = settings.min_insync_replicas;
-        if settings.min_isr_capped_by_replicas { wanted.min(self.replicas.len() as u32) } else { wanted }
+        if settings.min_isr_capped_by_replicas {
+            wanted.min(self.replicas.len() as u32)
+        } else {
+            wanted
+        }
     }
 
     /// [`Self::maybe_raise_high_watermark`] without inlining, for rare callers.
@@ -487,7 +519,11 @@ impl<const R: usize> PartitionLeader<R> {
         if settings.high_watermark_frozen_below_min_isr && self.is_under_min_isr(settings) {
             return false;
         }
-        let awaited = if self.isr == self.replicas { self.replicas } else { self.awaited(settings, now) };
+        let awaited = if self.isr == self.replicas {
+            self.replicas
+        } else {
+            self.awaited(settings, now)
+        };
         let mut lowest = self.log_end_offset;
         for slot in awaited.without(ReplicaSet::only(self.slot())).iter() {
             // `% R` has no effect except to remove the bounds check.
@@ -510,7 +546,12 @@ impl<const R: usize> PartitionLeader<R> {
         for slot in self.replicas.without(self.isr).iter() {
             let (follower, joins) = (&self.followers[slot], self.joining.contains(slot));
             if (joins || settings.waits_for_ineligible || self.eligible.contains(slot))
-                && settings.rules.high_watermark.waits_for(follower, joins, now, settings.lag.time_max)
+                && settings.rules.high_watermark.waits_for(
+                    follower,
+                    joins,
+                    now,
+                    settings.lag.time_max,
+                )
             {
                 awaited.insert(slot);
             }
@@ -560,14 +601,23 @@ mod tests {
         assert_eq!(leader.epoch_start_offset(), UNKNOWN_OFFSET);
         let refused = leader.append(&settings, 1, Acks::Leader, NOW);
         assert_eq!(refused, Err(ProduceError::NotLeaderOrFollower));
-        leader.set_log(FollowerLog { log_end_offset: 7, high_watermark: 4 });
+        leader.set_log(FollowerLog {
+            log_end_offset: 7,
+            high_watermark: 4,
+        });
         leader.become_leader(&settings, ReplicaSet::first(3), NOW);
         assert!(leader.is_leading());
         assert_eq!((leader.epoch_start_offset(), leader.slot()), (7, 1));
         assert_eq!(leader.follower_slots().collect::<Vec<_>>(), [0, 2]);
         leader.become_follower();
         assert!(!leader.is_leading() && leader.isr().is_empty());
-        assert_eq!(leader.log(), FollowerLog { log_end_offset: 7, high_watermark: 4 });
+        assert_eq!(
+            leader.log(),
+            FollowerLog {
+                log_end_offset: 7,
+                high_watermark: 4
+            }
+        );
     }
 
     #[test]
@@ -576,56 +626,95 @@ mod tests {
         let mut leader = leader(&settings, 1);
         assert_eq!(leader.append(&settings, 5, Acks::All, NOW), Ok(true));
         assert_eq!(leader.high_watermark(), 5);
-        assert!(!leader.commit_isr(&settings, leader.isr(), NOW), "it rises once");
+        assert!(
+            !leader.commit_isr(&settings, leader.isr(), NOW),
+            "it rises once"
+        );
     }
 
     #[test]
     fn only_old_versions_update_the_high_watermark_at_every_fetch() {
         // A follower outside the ISR holds the high watermark back while it counts as caught up.
         // After that, the high watermark moves at its next update.
-        for (criterion, rises) in [(IsrCriterion::Post4485, true), (IsrCriterion::EqualLeo, false)] {
+        for (criterion, rises) in [
+            (IsrCriterion::Post4485, true),
+            (IsrCriterion::EqualLeo, false),
+        ] {
             let settings = settings(criterion, 1);
             let mut leader = leader(&settings, 2);
             leader.append(&settings, 3, Acks::Leader, NOW).unwrap();
             leader.fetch(&settings, 1, 3, NOW);
-            let outsider = FollowerState { log_end_offset: 0, last_caught_up: NOW, ..FollowerState::UNKNOWN };
+            let outsider = FollowerState {
+                log_end_offset: 0,
+                last_caught_up: NOW,
+                ..FollowerState::UNKNOWN
+            };
             leader.set_follower(2, outsider);
             leader.append(&settings, 1, Acks::Leader, NOW).unwrap();
             leader.fetch(&settings, 1, 4, NOW);
             assert_eq!(leader.high_watermark(), 3);
             let later = NOW + settings.lag.time_max + 1;
             let effect = leader.fetch(&settings, 1, 4, later);
-            assert_eq!((effect.high_watermark_rose, effect.joined), (rises, false), "{criterion}");
+            assert_eq!(
+                (effect.high_watermark_rose, effect.joined),
+                (rises, false),
+                "{criterion}"
+            );
             assert_eq!(leader.high_watermark(), if rises { 4 } else { 3 });
-            assert!(!leader.fetch(&settings, 1, 4, later).high_watermark_rose, "it rises once");
+            assert!(
+                !leader.fetch(&settings, 1, 4, later).high_watermark_rose,
+                "it rises once"
+            );
         }
     }
 
     /// Kafka 4.1 with a controller, and with these defects added and fixed.
     fn kraft(min_insync_replicas: u32, added: &[Defect], fixed: &[Defect]) -> LeaderSettings {
-        let profile = "kafka-4.1".parse::<Profile>().unwrap().with_defects(added, fixed);
-        LeaderSettings { min_insync_replicas, ..LeaderSettings::with_controller(&profile) }
+        let profile = "kafka-4.1"
+            .parse::<Profile>()
+            .unwrap()
+            .with_defects(added, fixed);
+        LeaderSettings {
+            min_insync_replicas,
+            ..LeaderSettings::with_controller(&profile)
+        }
     }
 
     #[test]
     fn below_min_isr_the_high_watermark_moves_only_without_its_guard() {
         for (added, rises) in [(&[][..], false), (&[Defect::NoMinIsrGuard], true)] {
             let settings = kraft(2, added, &[]);
-            assert_eq!(leader(&settings, 1).append(&settings, 1, Acks::Leader, NOW), Ok(rises));
+            assert_eq!(
+                leader(&settings, 1).append(&settings, 1, Acks::Leader, NOW),
+                Ok(rises)
+            );
         }
     }
 
     #[test]
     fn with_kafka_19996_fixed_only_a_caught_up_follower_joins_below_min_isr() {
         let fix = &[Defect::Kafka19996][..];
-        for case @ (fixed, min_isr, lag_ms, joins) in
-            [(fix, 3, 30_000, true), (fix, 3, 30_001, false), (fix, 2, 30_001, true), (&[], 3, 30_001, true)]
-        {
+        for case @ (fixed, min_isr, lag_ms, joins) in [
+            (fix, 3, 30_000, true),
+            (fix, 3, 30_001, false),
+            (fix, 2, 30_001, true),
+            (&[], 3, 30_001, true),
+        ] {
             let settings = kraft(min_isr, &[], fixed);
             let mut leader = leader(&settings, 2);
             leader.append(&settings, 5, Acks::Leader, NOW).unwrap();
-            leader.set_follower(2, FollowerState { last_caught_up: NOW, ..FollowerState::UNKNOWN });
-            assert_eq!(leader.fetch(&settings, 2, 4, NOW + lag_ms).proposed, joins, "{case:?}");
+            leader.set_follower(
+                2,
+                FollowerState {
+                    last_caught_up: NOW,
+                    ..FollowerState::UNKNOWN
+                },
+            );
+            assert_eq!(
+                leader.fetch(&settings, 2, 4, NOW + lag_ms).proposed,
+                joins,
+                "{case:?}"
+            );
         }
     }
 

@@ -74,7 +74,8 @@ impl Span {
     }
 
     pub fn intersect(self, other: Span) -> Option<Span> {
-        self.clip(other.start, other.end).filter(|_| self.term == other.term)
+        self.clip(other.start, other.end)
+            .filter(|_| self.term == other.term)
     }
 
     /// Returns the parts that are in none of `others`. Those of the same term must be in ascending
@@ -98,8 +99,12 @@ pub struct History {
 
 impl Default for History {
     fn default() -> Self {
-        let empty =
-            Term { before: TermId::EMPTY, written_as: TermId::EMPTY, epoch: NO_EPOCH, start: Offset::MIN };
+        let empty = Term {
+            before: TermId::EMPTY,
+            written_as: TermId::EMPTY,
+            epoch: NO_EPOCH,
+            start: Offset::MIN,
+        };
         History { terms: vec![empty] }
     }
 }
@@ -119,7 +124,12 @@ impl History {
     pub fn begin(&mut self, log: TermId, end: Offset, epoch: i32) -> TermId {
         let before = self.at(log, end);
         let written_as = TermId(self.terms.len() as u32);
-        self.add(Term { before, written_as, epoch, start: end })
+        self.add(Term {
+            before,
+            written_as,
+            epoch,
+            start: end,
+        })
     }
 
     #[inline]
@@ -176,7 +186,11 @@ impl History {
         for term in added.into_iter().rev() {
             let copied = *self.term(term);
             if copied.written_as != self.written_as(before) {
-                before = self.add(Term { before, start: copied.start.max(end), ..copied });
+                before = self.add(Term {
+                    before,
+                    start: copied.start.max(end),
+                    ..copied
+                });
             }
         }
         before
@@ -186,22 +200,44 @@ impl History {
     pub fn runs(&self, log: TermId, end: Offset) -> impl Iterator<Item = Run> + '_ {
         let (mut term, mut end) = (self.at(log, end), end);
         std::iter::from_fn(move || {
-            let &Term { before, written_as, epoch, start } = self.term(term);
+            let &Term {
+                before,
+                written_as,
+                epoch,
+                start,
+            } = self.term(term);
             if term == TermId::EMPTY {
                 return None;
             }
-            let run = Run { term: written_as, epoch, start, end };
+            let run = Run {
+                term: written_as,
+                epoch,
+                start,
+                end,
+            };
             (term, end) = (before, start);
             Some(run)
         })
     }
 
     /// The records of a log at some offsets, in order, one term at a time.
-    pub fn spans(&self, log: TermId, offsets: std::ops::Range<Offset>) -> impl Iterator<Item = Span> + use<> {
-        let runs = self.runs(log, offsets.end).take_while(|run| run.end > offsets.start);
-        let spans =
-            runs.map(|run| Span { term: run.term, start: run.start.max(offsets.start), end: run.end });
-        spans.collect::<smallvec::SmallVec<[Span; 1]>>().into_iter().rev()
+    pub fn spans(
+        &self,
+        log: TermId,
+        offsets: std::ops::Range<Offset>,
+    ) -> impl Iterator<Item = Span> + use<> {
+        let runs = self
+            .runs(log, offsets.end)
+            .take_while(|run| run.end > offsets.start);
+        let spans = runs.map(|run| Span {
+            term: run.term,
+            start: run.start.max(offsets.start),
+            end: run.end,
+        });
+        spans
+            .collect::<smallvec::SmallVec<[Span; 1]>>()
+            .into_iter()
+            .rev()
     }
 
     /// Whether a log that ends at `end` has the record at `offset` of the original term
@@ -218,7 +254,10 @@ impl History {
             end = self.start(term);
             term = self.term(term).before;
         }
-        EndOfEpoch { epoch: self.epoch(term), end }
+        EndOfEpoch {
+            epoch: self.epoch(term),
+            end,
+        }
     }
 
     /// Returns the lowest offset below `end` at which two logs have different records.
@@ -248,15 +287,21 @@ mod tests {
         let first = history.begin(EMPTY, 0, 0);
         let second = history.begin(first, 5, 1);
         assert_eq!(
-            (history.at(second, 5), history.at(second, 6), history.at(second, 0)),
+            (
+                history.at(second, 5),
+                history.at(second, 6),
+                history.at(second, 0)
+            ),
             (first, second, EMPTY)
         );
         assert_eq!(history.copy(EMPTY, 0, second, 3), first);
         assert_eq!(history.copy(first, 3, second, 5), first);
         assert_eq!(history.copy(first, 3, second, 8), second);
         assert_eq!(history.copy(second, 8, second, 8), second);
-        let runs: Vec<(i32, Offset, Offset)> =
-            history.runs(second, 8).map(|run| (run.epoch, run.start, run.end)).collect();
+        let runs: Vec<(i32, Offset, Offset)> = history
+            .runs(second, 8)
+            .map(|run| (run.epoch, run.start, run.end))
+            .collect();
         assert_eq!(runs, [(1, 5, 8), (0, 0, 5)]);
     }
 
@@ -266,8 +311,17 @@ mod tests {
         let first = history.begin(EMPTY, 0, 0);
         let nothing = history.begin(first, 5, 1);
         let third = history.begin(nothing, 5, 2);
-        assert_eq!(history.runs(third, 6).map(|run| run.epoch).collect::<Vec<_>>(), [2, 0]);
-        assert_eq!(history.end_of_epoch(third, 6, 1), EndOfEpoch { epoch: 0, end: 5 });
+        assert_eq!(
+            history
+                .runs(third, 6)
+                .map(|run| run.epoch)
+                .collect::<Vec<_>>(),
+            [2, 0]
+        );
+        assert_eq!(
+            history.end_of_epoch(third, 6, 1),
+            EndOfEpoch { epoch: 0, end: 5 }
+        );
     }
 
     #[test]
@@ -303,10 +357,17 @@ mod tests {
         let kept = history.begin(first, 3, 2);
         // The follower keeps record 3 of the lost leader, and then copies from the other one.
         let mixed = history.copy(lost, 4, kept, 6);
-        let runs: Vec<(i32, Offset)> = history.runs(mixed, 6).map(|run| (run.epoch, run.start)).collect();
+        let runs: Vec<(i32, Offset)> = history
+            .runs(mixed, 6)
+            .map(|run| (run.epoch, run.start))
+            .collect();
         assert_eq!(runs, [(2, 4), (1, 3), (0, 0)]);
         assert_eq!(history.first_difference(mixed, kept, 6), Some(3));
         assert!(history.contains(mixed, 6, kept, 5) && !history.contains(mixed, 6, kept, 3));
-        assert_eq!(history.copy(mixed, 6, kept, 7), mixed, "no further term is added");
+        assert_eq!(
+            history.copy(mixed, 6, kept, 7),
+            mixed,
+            "no further term is added"
+        );
     }
 }

@@ -4,12 +4,13 @@
 //! They are pure functions of plain values. So the simulated broker and the model `as-released` can
 //! share them, although they store their state differently.
 
+use std::cmp::Ordering;
+use std::ops::RangeInclusive;
+
 use crate::controller::kraft::{BrokerEpoch, ControllerError};
 use crate::profile::Defect;
 use crate::truncation::{EndOfEpoch, EpochLog, divergence};
 use crate::{FollowerTruncation, Offset, Profile};
-use std::cmp::Ordering;
-use std::ops::RangeInclusive;
 
 /// Why a broker refuses a fetch or an offset query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,7 +29,11 @@ pub enum FetchError {
 ///
 /// # Errors
 /// An epoch error takes precedence over `NotLeaderOrFollower`, as in `Partition.getLocalLog`.
-pub fn check_leader(is_leading: bool, leader_epoch: i32, requested: Option<i32>) -> Result<(), FetchError> {
+pub fn check_leader(
+    is_leading: bool,
+    leader_epoch: i32,
+    requested: Option<i32>,
+) -> Result<(), FetchError> {
     match requested.map(|epoch| epoch.cmp(&leader_epoch)) {
         Some(Ordering::Less) => Err(FetchError::FencedLeaderEpoch),
         Some(Ordering::Greater) => Err(FetchError::UnknownLeaderEpoch),
@@ -53,13 +58,16 @@ pub fn check_position(
     offset: Offset,
 ) -> Result<Option<EndOfEpoch>, FetchError> {
     let compares_epochs = profile.follower_truncation >= FollowerTruncation::InFetch;
-    let diverging =
-        compares_epochs.then(|| divergence(log, leader_epoch, last_fetched_epoch, offset)).flatten();
+    let diverging = compares_epochs
+        .then(|| divergence(log, leader_epoch, last_fetched_epoch, offset))
+        .flatten();
     let start = *offsets.start();
     match diverging {
         // The leader has dropped the epochs that end before its log start offset.
         Some(known)
-            if offset < start && known.end > start && profile.defects.contains(Defect::Kafka12996) =>
+            if offset < start
+                && known.end > start
+                && profile.defects.contains(Defect::Kafka12996) =>
         {
             Err(FetchError::Unusable)
         }
@@ -143,12 +151,25 @@ pub enum ProposalOutcome {
 
 impl ProposalOutcome {
     /// Follows `Partition.handleAlterPartitionUpdate` and `handleAlterPartitionError`.
-    pub fn of(profile: &Profile, proposed: Epochs, response: Result<Epochs, ControllerError>) -> Self {
+    pub fn of(
+        profile: &Profile,
+        proposed: Epochs,
+        response: Result<Epochs, ControllerError>,
+    ) -> Self {
         use ControllerError::*;
-        let stalls = |defect| profile.defects.contains(defect).then_some(Self::Stall(defect));
+        let stalls = |defect| {
+            profile
+                .defects
+                .contains(defect)
+                .then_some(Self::Stall(defect))
+        };
         match response {
             Ok(altered) => {
-                let usual = if altered.leader == proposed.leader { Self::Commit } else { Self::Keep };
+                let usual = if altered.leader == proposed.leader {
+                    Self::Commit
+                } else {
+                    Self::Keep
+                };
                 stalls(Defect::Kafka12751)
                     .filter(|_| altered.partition == proposed.partition)
                     .unwrap_or(usual)
@@ -156,8 +177,12 @@ impl ProposalOutcome {
             Err(IneligibleReplica | OperationNotAttempted) => Self::Drop,
             Err(InvalidUpdateVersion) => stalls(Defect::Kafka14144).unwrap_or(Self::Keep),
             Err(FencedLeaderEpoch) => stalls(Defect::Kafka14154).unwrap_or(Self::Keep),
-            Err(UnknownTopicOrPartition | UnknownTopicId | NewLeaderElected | InvalidRequest) => Self::Keep,
-            Err(error) => Self::Retry { backs_off: matches!(error, StaleBrokerEpoch | NotController) },
+            Err(UnknownTopicOrPartition | UnknownTopicId | NewLeaderElected | InvalidRequest) => {
+                Self::Keep
+            }
+            Err(error) => Self::Retry {
+                backs_off: matches!(error, StaleBrokerEpoch | NotController),
+            },
         }
     }
 }

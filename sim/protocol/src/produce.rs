@@ -59,7 +59,10 @@ impl ProduceError {
     pub(crate) fn is_retriable(self) -> bool {
         use ProduceError::{NotEnoughReplicas, NotEnoughReplicasAfterAppend, RequestTimedOut};
         self.means_stale_metadata()
-            || matches!(self, NotEnoughReplicas | NotEnoughReplicasAfterAppend | RequestTimedOut)
+            || matches!(
+                self,
+                NotEnoughReplicas | NotEnoughReplicasAfterAppend | RequestTimedOut
+            )
     }
 
     /// Whether it is an `InvalidMetadataException`, after which a client refreshes its metadata.
@@ -100,6 +103,9 @@ mod tests {
         }
         assert_eq!("-1".parse(), Ok(Acks::All));
         let error = "2".parse::<Acks>().unwrap_err();
-        assert_eq!(error.to_string(), "unknown value of acks '2'; expected one of 0, 1, all");
+        assert_eq!(
+            error.to_string(),
+            "unknown value of acks '2'; expected one of 0, 1, all"
+        );
     }
 }

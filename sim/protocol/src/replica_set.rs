@@ -18,7 +18,11 @@ impl ReplicaSet {
     /// If `count` is above [`ReplicaSet::CAPACITY`].
     pub fn first(count: usize) -> Self {
         assert!(count <= Self::CAPACITY, "at most 32 replicas, not {count}");
-        ReplicaSet(if count == Self::CAPACITY { u32::MAX } else { (1 << count) - 1 })
+        ReplicaSet(if count == Self::CAPACITY {
+            u32::MAX
+        } else {
+            (1 << count) - 1
+        })
     }
 
     #[inline]

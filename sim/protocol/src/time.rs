@@ -244,12 +244,17 @@ impl FromStr for SimDuration {
     fn from_str(text: &str) -> Result<SimDuration, ParseDurationError> {
         parse_nanos(text)
             .map(SimDuration)
-            .map_err(|problem| ParseDurationError { text: text.to_owned(), problem })
+            .map_err(|problem| ParseDurationError {
+                text: text.to_owned(),
+                problem,
+            })
     }
 }
 
 fn parse_nanos(text: &str) -> Result<u64, Problem> {
-    let unit_start = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
+    let unit_start = text
+        .find(|c: char| !c.is_ascii_digit() && c != '.')
+        .unwrap_or(text.len());
     let (number, unit) = text.split_at(unit_start);
     let (whole, decimals) = match number.split_once('.') {
         Some((_, "")) => return Err(Problem::NotANumber),
@@ -282,7 +287,9 @@ fn decimal_part(decimals: &str, nanos_per_unit: u64) -> Result<u64, Problem> {
     if decimals.len() > 14 {
         return Err(Problem::TooFine);
     }
-    let numerator = decimals.bytes().fold(0, |n, digit| n * 10 + u128::from(digit - b'0'));
+    let numerator = decimals
+        .bytes()
+        .fold(0, |n, digit| n * 10 + u128::from(digit - b'0'));
     let denominator = 10u128.pow(decimals.len() as u32);
     let scaled = numerator * u128::from(nanos_per_unit);
     if scaled % denominator != 0 {
@@ -300,13 +307,26 @@ mod tests {
         assert_eq!(SimTime::from_millis(20_030).to_string(), "20.030 s");
         assert_eq!(SimTime::ZERO.to_string(), "0.000 s");
         assert_eq!(SimTime::from_micros(500).to_string(), "0.000500 s");
-        assert_eq!(SimTime::from_nanos(1_000_000_001).to_string(), "1.000000001 s");
+        assert_eq!(
+            SimTime::from_nanos(1_000_000_001).to_string(),
+            "1.000000001 s"
+        );
         assert_eq!(format!("{:>10}", SimTime::from_secs(3)), "   3.000 s");
     }
 
     #[test]
     fn durations_are_shown_as_they_are_written() {
-        for text in ["0s", "10ns", "500us", "25ms", "1.5s", "10s", "3600s", "1.000000001s", "2.5us"] {
+        for text in [
+            "0s",
+            "10ns",
+            "500us",
+            "25ms",
+            "1.5s",
+            "10s",
+            "3600s",
+            "1.000000001s",
+            "2.5us",
+        ] {
             assert_eq!(text.parse::<SimDuration>().unwrap().to_string(), text);
         }
     }
@@ -327,7 +347,9 @@ mod tests {
     #[test]
     fn invalid_durations_are_rejected_with_a_reason() {
         let problem = |text: &str| text.parse::<SimDuration>().unwrap_err().problem;
-        for text in ["", "ms", "-1ms", "+1ms", ".5s", "1.s", "1.2.3s", " 1s", "٣s"] {
+        for text in [
+            "", "ms", "-1ms", "+1ms", ".5s", "1.s", "1.2.3s", " 1s", "٣s",
+        ] {
             assert_eq!(problem(text), Problem::NotANumber, "{text:?}");
         }
         for text in ["10", "1.5"] {
@@ -339,7 +361,11 @@ mod tests {
         for text in ["0.5ns", "1.0000000001s", "0.000000000000000000001h"] {
             assert_eq!(problem(text), Problem::TooFine, "{text:?}");
         }
-        for text in ["18446744073.709551616s", "99999999999999999999999ns", "5124096h"] {
+        for text in [
+            "18446744073.709551616s",
+            "99999999999999999999999ns",
+            "5124096h",
+        ] {
             assert_eq!(problem(text), Problem::TooLong, "{text:?}");
         }
         assert_eq!(

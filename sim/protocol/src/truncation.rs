@@ -6,11 +6,10 @@
 //! Sources: KIP-101 (leader epochs instead of the high watermark), KIP-279 (a second request after
 //! quick elections) and KIP-320 (leader epochs in fetches).
 
+pub use super::log::EndOfEpoch;
 use super::log::{History, NO_EPOCH, TermId};
 use super::profile::FollowerTruncation;
 use super::types::Offset;
-
-pub use super::log::EndOfEpoch;
 
 /// The leader epoch cache of a log.
 pub trait EpochLog {
@@ -45,7 +44,11 @@ impl EpochLog for LogView<'_> {
 /// `current_epoch` is the leader's epoch, or [`NO_EPOCH`] if an epoch only counts from its first
 /// record.
 #[inline]
-pub fn offset_for_leader_epoch<L: EpochLog>(leader: &L, current_epoch: i32, epoch: i32) -> Option<EndOfEpoch> {
+pub fn offset_for_leader_epoch<L: EpochLog>(
+    leader: &L,
+    current_epoch: i32,
+    epoch: i32,
+) -> Option<EndOfEpoch> {
     let is_known = epoch != NO_EPOCH && (epoch <= current_epoch || epoch <= leader.latest_epoch());
     is_known.then(|| leader.end_of_epoch(epoch))
 }
@@ -81,7 +84,10 @@ pub fn truncation_step<F: EpochLog>(
     high_watermark: Offset,
     response: Option<EndOfEpoch>,
 ) -> TruncationStep {
-    let done = |to| TruncationStep { to, next_epoch: None };
+    let done = |to| TruncationStep {
+        to,
+        next_epoch: None,
+    };
     match (rule, response) {
         (FollowerTruncation::ToHighWatermark, _) | (_, None) => done(high_watermark),
         (FollowerTruncation::EpochEnd, Some(leader)) => done(leader.end),
@@ -90,7 +96,10 @@ pub fn truncation_step<F: EpochLog>(
             if local.epoch == leader.epoch {
                 done(local.end.min(leader.end))
             } else {
-                TruncationStep { to: local.end, next_epoch: Some(local.epoch) }
+                TruncationStep {
+                    to: local.end,
+                    next_epoch: Some(local.epoch),
+                }
             }
         }
     }
@@ -128,8 +137,15 @@ mod tests {
 
     impl EpochLog for Log {
         fn end_of_epoch(&self, epoch: i32) -> EndOfEpoch {
-            let end = self.0.iter().position(|&later| later > epoch).unwrap_or(self.0.len());
-            EndOfEpoch { epoch: self.0[..end].last().copied().unwrap_or(NO_EPOCH), end: end as Offset }
+            let end = self
+                .0
+                .iter()
+                .position(|&later| later > epoch)
+                .unwrap_or(self.0.len());
+            EndOfEpoch {
+                epoch: self.0[..end].last().copied().unwrap_or(NO_EPOCH),
+                end: end as Offset,
+            }
         }
     }
 
@@ -141,8 +157,14 @@ mod tests {
     #[test]
     fn each_generation_finds_another_offset_after_quick_elections() {
         let (follower, leader) = (&[0, 1, 3, 3, 3], &[0, 1, 2, 2, 4]);
-        let found = [ToHighWatermark, EpochEnd, SharedEpochEnd, SharedEpochEndFenced, InFetch]
-            .map(|rule| to(rule, follower, leader));
+        let found = [
+            ToHighWatermark,
+            EpochEnd,
+            SharedEpochEnd,
+            SharedEpochEndFenced,
+            InFetch,
+        ]
+        .map(|rule| to(rule, follower, leader));
         assert_eq!(found, [1, 4, 2, 2, 2]);
     }
 
@@ -159,10 +181,19 @@ mod tests {
     fn an_epoch_that_the_leader_does_not_know_leads_to_the_high_watermark() {
         let leader = Log(&[0, 2]);
         assert_eq!(offset_for_leader_epoch(&leader, NO_EPOCH, 3), None);
-        assert_eq!(offset_for_leader_epoch(&leader, 4, 3), Some(EndOfEpoch { epoch: 2, end: 2 }));
+        assert_eq!(
+            offset_for_leader_epoch(&leader, 4, 3),
+            Some(EndOfEpoch { epoch: 2, end: 2 })
+        );
         assert_eq!(offset_for_leader_epoch(&leader, 4, NO_EPOCH), None);
         for rule in [EpochEnd, SharedEpochEnd] {
-            assert_eq!(truncation_step(rule, &Log(&[0, 3]), 1, None), TruncationStep { to: 1, next_epoch: None });
+            assert_eq!(
+                truncation_step(rule, &Log(&[0, 3]), 1, None),
+                TruncationStep {
+                    to: 1,
+                    next_epoch: None
+                }
+            );
         }
     }
 
@@ -171,6 +202,9 @@ mod tests {
         let leader = Log(&[0, 0, 2]);
         let diverges = |epoch, offset| divergence(&leader, 4, epoch, offset).map(|known| known.end);
         assert_eq!([diverges(0, 1), diverges(0, 2), diverges(2, 3)], [None; 3]);
-        assert_eq!([diverges(0, 3), diverges(1, 2), diverges(2, 4)], [Some(2), Some(2), Some(3)]);
+        assert_eq!(
+            [diverges(0, 3), diverges(1, 2), diverges(2, 4)],
+            [Some(2), Some(2), Some(3)]
+        );
     }
 }

@@ -8,7 +8,10 @@ use crate::engine::{Distribution, SimDuration, SimTime, Streams};
 /// the cache.
 #[derive(Clone, Debug)]
 enum Process {
-    Constant { next: SimTime, interval: SimDuration },
+    Constant {
+        next: SimTime,
+        interval: SimDuration,
+    },
     Poisson(Box<Poisson>),
     Paused(Box<Paused>),
     OnOff(Box<OnOff>),
@@ -62,17 +65,40 @@ pub(crate) struct ArrivalSchedule {
 
 impl ArrivalSchedule {
     pub(crate) fn new(arrivals: &Arrivals, streams: &Streams, producer: &str) -> Self {
-        let exponential =
-            |mean, purpose| Sampler::new(Distribution::Exponential { mean }, streams, producer, purpose);
-        let poisson = |last, mean| Poisson { last, gaps: exponential(mean, "arrivals") };
+        let exponential = |mean, purpose| {
+            Sampler::new(
+                Distribution::Exponential { mean },
+                streams,
+                producer,
+                purpose,
+            )
+        };
+        let poisson = |last, mean| Poisson {
+            last,
+            gaps: exponential(mean, "arrivals"),
+        };
         let (process, until) = match *arrivals {
-            Arrivals::Constant { first, interval, until } => {
-                (Process::Constant { next: first, interval }, until)
-            }
+            Arrivals::Constant {
+                first,
+                interval,
+                until,
+            } => (
+                Process::Constant {
+                    next: first,
+                    interval,
+                },
+                until,
+            ),
             Arrivals::Poisson { start, mean, until } => {
                 (Process::Poisson(Box::new(poisson(start, mean))), until)
             }
-            Arrivals::Paused { start, mean, pause_every, pause_mean, until } => {
+            Arrivals::Paused {
+                start,
+                mean,
+                pause_every,
+                pause_mean,
+                until,
+            } => {
                 let paused = Paused {
                     poisson: poisson(start, mean),
                     every: exponential(pause_every, "time to the next pause"),
@@ -82,20 +108,48 @@ impl ArrivalSchedule {
                 };
                 (Process::Paused(Box::new(paused)), until)
             }
-            Arrivals::OnOff { on, off, first, interval, until } => {
-                let bursts =
-                    OnOff { on, cycle: on + off, first, interval, cycle_start: SimTime::ZERO, within: first };
+            Arrivals::OnOff {
+                on,
+                off,
+                first,
+                interval,
+                until,
+            } => {
+                let bursts = OnOff {
+                    on,
+                    cycle: on + off,
+                    first,
+                    interval,
+                    cycle_start: SimTime::ZERO,
+                    within: first,
+                };
                 (Process::OnOff(Box::new(bursts)), until)
             }
-            Arrivals::Ramp { start, over, from_per_s, to_per_s, until } => {
-                let ramp = Ramp { start, over_s: over.as_nanos() as f64 / 1e9, from_per_s, to_per_s, count: 0 };
+            Arrivals::Ramp {
+                start,
+                over,
+                from_per_s,
+                to_per_s,
+                until,
+            } => {
+                let ramp = Ramp {
+                    start,
+                    over_s: over.as_nanos() as f64 / 1e9,
+                    from_per_s,
+                    to_per_s,
+                    count: 0,
+                };
                 (Process::Ramp(Box::new(ramp)), until)
             }
-            Arrivals::Recorded { ref arrivals } => {
-                (Process::Recorded(Box::new(arrivals.clone().into_iter())), None)
-            }
+            Arrivals::Recorded { ref arrivals } => (
+                Process::Recorded(Box::new(arrivals.clone().into_iter())),
+                None,
+            ),
         };
-        ArrivalSchedule { process, until: until.unwrap_or(SimTime::MAX) }
+        ArrivalSchedule {
+            process,
+            until: until.unwrap_or(SimTime::MAX),
+        }
     }
 
     #[inline]
@@ -166,7 +220,10 @@ mod tests {
 
     fn millis(arrivals: &Arrivals, count: usize) -> Vec<u64> {
         let mut process = ArrivalSchedule::new(arrivals, &Streams::new(7), "producer");
-        std::iter::from_fn(|| process.next()).take(count).map(|arrival| arrival.at.as_millis()).collect()
+        std::iter::from_fn(|| process.next())
+            .take(count)
+            .map(|arrival| arrival.at.as_millis())
+            .collect()
     }
 
     #[test]
@@ -221,21 +278,44 @@ mod tests {
         };
         let times = millis(&paused, 500_000);
         let last = *times.last().unwrap();
-        assert!((990_000..1_010_000).contains(&last), "500,000 arrivals took {last} ms");
-        let longer = |than: u64| times.windows(2).filter(|pair| pair[1] - pair[0] > than).count();
+        assert!(
+            (990_000..1_010_000).contains(&last),
+            "500,000 arrivals took {last} ms"
+        );
+        let longer = |than: u64| {
+            times
+                .windows(2)
+                .filter(|pair| pair[1] - pair[0] > than)
+                .count()
+        };
         let (long, longest) = (longer(40), longer(80));
         assert!((800..1_200).contains(&long), "{long} pauses in 1000 s");
-        assert!((long / 5..long / 3).contains(&longest), "{longest} of {long}");
+        assert!(
+            (long / 5..long / 3).contains(&longest),
+            "{longest} of {long}"
+        );
     }
 
     #[test]
     fn poisson_arrivals_have_their_mean_and_recorded_ones_their_times() {
         let mean = SimDuration::from_millis(10);
-        let poisson = Arrivals::Poisson { start: SimTime::ZERO, mean, until: None };
+        let poisson = Arrivals::Poisson {
+            start: SimTime::ZERO,
+            mean,
+            until: None,
+        };
         let last = *millis(&poisson, 10_000).last().unwrap();
-        assert!((97_000..103_000).contains(&last), "10,000 arrivals took {last} ms");
-        let at = |ms, records| RecordedArrival { at: SimTime::from_millis(ms), records };
-        let recorded = Arrivals::Recorded { arrivals: vec![at(3, None), at(3, Some(2)), at(9, None)] };
+        assert!(
+            (97_000..103_000).contains(&last),
+            "10,000 arrivals took {last} ms"
+        );
+        let at = |ms, records| RecordedArrival {
+            at: SimTime::from_millis(ms),
+            records,
+        };
+        let recorded = Arrivals::Recorded {
+            arrivals: vec![at(3, None), at(3, Some(2)), at(9, None)],
+        };
         assert_eq!(millis(&recorded, 9), [3, 3, 9]);
     }
 }

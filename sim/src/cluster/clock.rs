@@ -88,7 +88,10 @@ mod tests {
 
     #[test]
     fn clocks_have_an_offset_and_drift() {
-        let clock = |offset_ns, drift_ppm| ClockSpec { offset_ns, drift_ppm };
+        let clock = |offset_ns, drift_ppm| ClockSpec {
+            offset_ns,
+            drift_ppm,
+        };
         let read = |clock: ClockSpec, s| clock.read_ms(SimTime::from_secs(s)) - CLOCK_AT_START_MS;
         assert_eq!(read(clock(0, 0), 7), 7_000);
         assert_eq!(read(clock(-2_500_000_000, 0), 7), 4_500);
@@ -98,7 +101,9 @@ mod tests {
         assert_eq!(read(clock(-500_000, 0), 1), 999);
         let slowest = clock(0, ClockSpec::DRIFT_PPM_MIN);
         assert!(slowest.read_ns(SimTime::MAX) > slowest.read_ns(SimTime::ZERO));
-        assert!(clock(i64::MAX, ClockSpec::DRIFT_PPM_MAX).read_ms(SimTime::MAX) > CLOCK_AT_START_MS);
+        assert!(
+            clock(i64::MAX, ClockSpec::DRIFT_PPM_MAX).read_ms(SimTime::MAX) > CLOCK_AT_START_MS
+        );
     }
 
     #[test]
@@ -106,7 +111,13 @@ mod tests {
         let times = TimestampUnit::ALL.map(|unit| unit.timestamp(1_600_000_000_123_456_789));
         assert_eq!(
             times,
-            [-1, 1_600_000_000, 1_600_000_000_123, 1_600_000_000_123_456, 1_600_000_000_123_456_789]
+            [
+                -1,
+                1_600_000_000,
+                1_600_000_000_123,
+                1_600_000_000_123_456,
+                1_600_000_000_123_456_789
+            ]
         );
         assert_eq!(TimestampUnit::Nanoseconds.timestamp(i128::MAX), i64::MAX);
     }

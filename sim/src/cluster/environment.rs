@@ -1,5 +1,7 @@
 //! Everything outside the nodes, and how their [`Effects`] change it.
 
+use std::collections::VecDeque;
+
 use super::event::{Event, NodeId};
 use super::machine::Machine;
 use super::monitor::{Monitor, Reporter};
@@ -10,11 +12,10 @@ use crate::engine::{Scheduler, SimDuration, SimTime, Stream};
 use crate::protocol::controller::BrokerId;
 use crate::protocol::controller::kraft::ControllerError;
 use crate::protocol::node::{
-    self, AlteredPartition, AppendSource, Body, BrokerChangeKind, Config, ConnectionId, ControllerNode,
-    Delay, Effects, Generation, Message, ProduceBatch, Proposal, Timer,
+    AlteredPartition, AppendSource, Body, BrokerChangeKind, Config, ConnectionId, ControllerNode,
+    Delay, Effects, Generation, Message, ProduceBatch, Proposal, Timer, {self},
 };
 use crate::protocol::{Offset, ProduceError};
-use std::collections::VecDeque;
 
 /// The event queue, the network, the machines and the monitor.
 #[derive(Clone)]
@@ -35,33 +36,60 @@ pub(super) struct Environment {
 impl Environment {
     pub fn send(&mut self, envelope: Envelope, at: SimTime, observer: &mut dyn Observer) {
         let arrives = self.network.arrival(&envelope, at);
-        self.monitor.on_sent(&envelope, &self.network, at, arrives, observer);
-        self.scheduler.schedule(arrives, Event::Deliver(self.network.store(envelope)));
+        self.monitor
+            .on_sent(&envelope, &self.network, at, arrives, observer);
+        self.scheduler
+            .schedule(arrives, Event::Deliver(self.network.store(envelope)));
     }
 
     pub fn notify(&mut self, connection: ConnectionId, message: Message) {
-        self.notifications.push_back(Envelope { connection, is_request: true, message });
+        self.notifications.push_back(Envelope {
+            connection,
+            is_request: true,
+            message,
+        });
     }
 
     /// Closes the connection of a fetcher. The leader is notified immediately, and the follower
     /// over the network if `notifies_client`.
-    pub fn reset(&mut self, connection: ConnectionId, notifies_client: bool, observer: &mut dyn Observer) {
-        let Some(generation) = self.network.reset(connection) else { return };
-        let message = Message { generation, body: Body::Closed };
+    pub fn reset(
+        &mut self,
+        connection: ConnectionId,
+        notifies_client: bool,
+        observer: &mut dyn Observer,
+    ) {
+        let Some(generation) = self.network.reset(connection) else {
+            return;
+        };
+        let message = Message {
+            generation,
+            body: Body::Closed,
+        };
         self.notify(connection, message.clone());
         if notifies_client {
-            self.send(Envelope { connection, is_request: false, message }, self.scheduler.now(), observer);
+            self.send(
+                Envelope {
+                    connection,
+                    is_request: false,
+                    message,
+                },
+                self.scheduler.now(),
+                observer,
+            );
         }
     }
 
     /// The operating system closes the connections of a process that has ended.
     fn on_stopped(&mut self, broker: BrokerId, observer: &mut dyn Observer) {
-        let fetchers = self.network.links().filter_map(|(connection, link)| match link.peer {
-            Peer::Fetcher(follower, _) if follower == broker || link.broker == broker => {
-                Some((connection, follower != broker))
-            }
-            _ => None,
-        });
+        let fetchers = self
+            .network
+            .links()
+            .filter_map(|(connection, link)| match link.peer {
+                Peer::Fetcher(follower, _) if follower == broker || link.broker == broker => {
+                    Some((connection, follower != broker))
+                }
+                _ => None,
+            });
         for (connection, notifies_client) in fetchers.collect::<Vec<_>>() {
             self.reset(connection, notifies_client, observer);
         }
@@ -88,7 +116,12 @@ impl NodeEffects<'_> {
         arena: &mut node::Arena,
         handler: impl FnOnce(&mut node::Context<'_>) -> T,
     ) -> T {
-        handler(&mut node::Context { now: self.now(), config: self.config, arena, effects: &mut self })
+        handler(&mut node::Context {
+            now: self.now(),
+            config: self.config,
+            arena,
+            effects: &mut self,
+        })
     }
 
     fn now(&self) -> SimTime {
@@ -96,7 +129,9 @@ impl NodeEffects<'_> {
     }
 
     fn broker(&self) -> BrokerId {
-        let NodeId::Broker(broker) = self.node else { unreachable!("only brokers have machines") };
+        let NodeId::Broker(broker) = self.node else {
+            unreachable!("only brokers have machines")
+        };
         broker
     }
 
@@ -108,11 +143,27 @@ impl NodeEffects<'_> {
 
 impl Effects for NodeEffects<'_> {
     fn request(&mut self, connection: ConnectionId, message: Message) {
-        self.environment.send(Envelope { connection, is_request: true, message }, self.now(), self.observer);
+        self.environment.send(
+            Envelope {
+                connection,
+                is_request: true,
+                message,
+            },
+            self.now(),
+            self.observer,
+        );
     }
 
     fn respond(&mut self, connection: ConnectionId, message: Message, at: SimTime) {
-        self.environment.send(Envelope { connection, is_request: false, message }, at, self.observer);
+        self.environment.send(
+            Envelope {
+                connection,
+                is_request: false,
+                message,
+            },
+            at,
+            self.observer,
+        );
     }
 
     fn notify(&mut self, connection: ConnectionId, message: Message) {
@@ -120,13 +171,36 @@ impl Effects for NodeEffects<'_> {
     }
 
     fn set_timer(&mut self, at: SimTime, timer: Timer) {
-        self.environment.scheduler.schedule(at, Event::Timer(self.node, timer));
+        self.environment
+            .scheduler
+            .schedule(at, Event::Timer(self.node, timer));
     }
 
     fn emit(&mut self, event: node::Event<'_>) {
-        let (now, Environment { monitor, timestamps, network, .. }) = (self.now(), &mut *self.environment);
-        let broker = if let NodeId::Broker(broker) = self.node { broker } else { BrokerId(0) };
-        monitor.on_event(event, broker, network, &mut Reporter { config: self.config, now, observer: self.observer });
+        let (
+            now,
+            Environment {
+                monitor,
+                timestamps,
+                network,
+                ..
+            },
+        ) = (self.now(), &mut *self.environment);
+        let broker = if let NodeId::Broker(broker) = self.node {
+            broker
+        } else {
+            BrokerId(0)
+        };
+        monitor.on_event(
+            event,
+            broker,
+            network,
+            &mut Reporter {
+                config: self.config,
+                now,
+                observer: self.observer,
+            },
+        );
         match (event, timestamps) {
             (node::Event::Process(broker, BrokerChangeKind::Stopped), _) => {
                 self.environment.on_stopped(broker, self.observer)
@@ -134,7 +208,14 @@ impl Effects for NodeEffects<'_> {
             (node::Event::BecameLeader(replica), Some(timestamps)) => {
                 timestamps.elected(replica.partition().index(), replica.log().log_end_offset);
             }
-            (node::Event::Appended { replica, source: AppendSource::Batch(batch), .. }, Some(timestamps)) => {
+            (
+                node::Event::Appended {
+                    replica,
+                    source: AppendSource::Batch(batch),
+                    ..
+                },
+                Some(timestamps),
+            ) => {
                 timestamps.appended(
                     batch,
                     replica.log().high_watermark,
@@ -152,7 +233,9 @@ impl Effects for NodeEffects<'_> {
     }
 
     fn connect(&mut self, leader: BrokerId, number: u32) -> (ConnectionId, Generation) {
-        self.environment.network.connect(self.broker(), leader, number)
+        self.environment
+            .network
+            .connect(self.broker(), leader, number)
     }
 
     fn fetch_time(&mut self, connection: ConnectionId) -> Option<SimTime> {
@@ -166,7 +249,10 @@ impl Effects for NodeEffects<'_> {
 
     fn zookeeper_blocks_until(&mut self) -> Option<SimTime> {
         let (broker, now) = (self.broker(), self.now());
-        self.environment.network.stalled_until(broker).filter(|&until| until > now)
+        self.environment
+            .network
+            .stalled_until(broker)
+            .filter(|&until| until > now)
     }
 
     fn race(&mut self, count: usize) -> usize {
@@ -182,22 +268,37 @@ impl Effects for NodeEffects<'_> {
         self.machine().draw(delay)
     }
 
-    fn write_zookeeper(&mut self, proposal: &Proposal) -> Result<AlteredPartition, ControllerError> {
+    fn write_zookeeper(
+        &mut self,
+        proposal: &Proposal,
+    ) -> Result<AlteredPartition, ControllerError> {
         let (broker, now) = (self.broker(), self.now());
         let is_reachable = self.environment.network.zookeeper_arrival(broker, now)
             <= now + self.config.heartbeat_interval();
-        let zookeeper =
-            self.zookeeper.as_mut().filter(|_| is_reachable).ok_or(ControllerError::NotController)?;
+        let zookeeper = self
+            .zookeeper
+            .as_mut()
+            .filter(|_| is_reachable)
+            .ok_or(ControllerError::NotController)?;
         let (written, needs_timer) = zookeeper.write_isr(broker, proposal, now, self.config);
         if needs_timer {
-            self.environment.scheduler.schedule(now, Event::Timer(NodeId::Controller, Timer::Controller));
+            self.environment
+                .scheduler
+                .schedule(now, Event::Timer(NodeId::Controller, Timer::Controller));
         }
         written
     }
 
     fn check_timestamps(&mut self, batch: &ProduceBatch, base: Offset) -> Result<(), ProduceError> {
         let (broker, now) = (self.broker(), self.now());
-        let Environment { timestamps: Some(timestamps), monitor, .. } = self.environment else { return Ok(()) };
+        let Environment {
+            timestamps: Some(timestamps),
+            monitor,
+            ..
+        } = self.environment
+        else {
+            return Ok(());
+        };
         timestamps.check(batch, base, broker, now, &mut monitor.stats, self.observer)
     }
 }

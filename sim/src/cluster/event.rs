@@ -89,7 +89,9 @@ impl Event {
                 match (link.peer, envelope.is_request) {
                     _ if matches!(envelope.message.body, Body::Connect) => None,
                     (Peer::Fetcher(follower, _), false) => Some(follower),
-                    (peer, is_request) => (is_request != (peer == Peer::Controller)).then_some(link.broker),
+                    (peer, is_request) => {
+                        (is_request != (peer == Peer::Controller)).then_some(link.broker)
+                    }
                 }
             }
             _ => None,
@@ -103,7 +105,10 @@ impl EventKind {
         match event {
             Event::Deliver(id) => {
                 let envelope = network.peek(id);
-                match (network.link(envelope.connection).peer, &envelope.message.body) {
+                match (
+                    network.link(envelope.connection).peer,
+                    &envelope.message.body,
+                ) {
                     (Peer::Consumer(_), _) => Self::ConsumerStep,
                     (Peer::Controller, _) if envelope.is_request => Self::ControllerReceives,
                     (Peer::Controller, _) => Self::BrokerReceives,

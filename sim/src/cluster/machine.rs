@@ -1,15 +1,18 @@
 //! The machine of a broker: request handlers, pauses, and the clock of the ISR check.
 
+use std::collections::VecDeque;
+
 use super::event::Event;
 use super::sampler::Sampler;
 use super::spec::BrokerSpec;
 use crate::engine::{Distribution, SimDuration, SimTime, Streams};
 use crate::protocol::node::Delay;
-use std::collections::VecDeque;
 
 /// The time to reconnect to ZooKeeper. Recorded brokers took 1 to 2 s.
-const ZOOKEEPER_RECONNECT: Distribution =
-    Distribution::Uniform { min: SimDuration::from_secs(1), max: SimDuration::from_secs(2) };
+const ZOOKEEPER_RECONNECT: Distribution = Distribution::Uniform {
+    min: SimDuration::from_secs(1),
+    max: SimDuration::from_secs(2),
+};
 
 #[derive(Clone, Debug)]
 pub(super) struct Machine {
@@ -30,7 +33,8 @@ pub(super) struct Machine {
 
 impl Machine {
     pub fn new(spec: &BrokerSpec, check_period: SimDuration, streams: &Streams) -> Self {
-        let sampler = |time, purpose| Sampler::new(time, streams, &format!("broker {}", spec.id), purpose);
+        let sampler =
+            |time, purpose| Sampler::new(time, streams, &format!("broker {}", spec.id), purpose);
         Machine {
             pauses: Vec::new(),
             deferred: VecDeque::new(),
@@ -43,7 +47,9 @@ impl Machine {
                 sampler(ZOOKEEPER_RECONNECT, "time to reconnect"),
             ],
             check_period,
-            next_check: spec.isr_check_first.unwrap_or(SimTime::ZERO + spec.isr_check_phase + check_period),
+            next_check: spec
+                .isr_check_first
+                .unwrap_or(SimTime::ZERO + spec.isr_check_phase + check_period),
         }
     }
 
@@ -94,7 +100,9 @@ impl Machine {
 
     /// Returns when the first free handler is done with a request; `None` if requests take no time.
     pub fn occupy_handler(&mut self, now: SimTime) -> Option<SimTime> {
-        if matches!(self.service_time, Sampler::Constant(SimDuration::ZERO)) && self.disk_delay.is_zero() {
+        if matches!(self.service_time, Sampler::Constant(SimDuration::ZERO))
+            && self.disk_delay.is_zero()
+        {
             return None;
         }
         let handler = self.handlers.iter_mut().min()?;
@@ -109,15 +117,22 @@ mod tests {
 
     fn machine(service_ms: u64) -> Machine {
         let service_time = Distribution::Constant(SimDuration::from_millis(service_ms));
-        let spec = BrokerSpec { service_time, io_threads: 2, ..BrokerSpec::new(1) };
+        let spec = BrokerSpec {
+            service_time,
+            io_threads: 2,
+            ..BrokerSpec::new(1)
+        };
         Machine::new(&spec, SimDuration::from_secs(10), &Streams::new(1))
     }
 
     #[test]
     fn requests_wait_for_a_free_handler() {
         let mut busy = machine(10);
-        let done =
-            [0, 1, 2, 3, 4].map(|at| busy.occupy_handler(SimTime::from_millis(at)).unwrap().as_millis());
+        let done = [0, 1, 2, 3, 4].map(|at| {
+            busy.occupy_handler(SimTime::from_millis(at))
+                .unwrap()
+                .as_millis()
+        });
         assert_eq!(done, [10, 11, 20, 21, 30]);
         assert_eq!(machine(0).occupy_handler(SimTime::ZERO), None);
     }

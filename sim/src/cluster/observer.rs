@@ -1,7 +1,7 @@
 //! Callbacks for the events of a run.
 
-use crate::cluster::trace::TraceEvent;
 use crate::cluster::spec::REPLICAS_MAX;
+use crate::cluster::trace::TraceEvent;
 use crate::engine::{SimDuration, SimTime};
 use crate::history::{HistoryChecker, HistoryEvent};
 use crate::protocol::controller::kraft::ControllerError;
@@ -359,9 +359,7 @@ pub struct IsrChange {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StepKind {
     /// It appended records.
-    Appended {
-        records: Offset,
-    },
+    Appended { records: Offset },
     /// It updated its state of a follower from a fetch.
     Fetched {
         slot: ReplicaSlot,

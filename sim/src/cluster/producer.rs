@@ -1,19 +1,24 @@
 //! A producer: it generates records, and connects the protocol's client to the network.
 
+use std::ops::Range;
+
 use super::arrivals::ArrivalSchedule;
 use super::environment::Environment;
 use super::event::Event;
 use super::network::Envelope;
-use super::trace::{ArrivalView, TraceEvent, RequestView};
 use super::observer::Observer;
 use super::spec::ClusterSpec;
+use super::trace::{ArrivalView, RequestView, TraceEvent};
 use crate::engine::{SimTime, Streams};
 use crate::history::{Batch, HistoryEvent, Stream};
-use crate::protocol::client::{self, Leader, NONE, ProducerEffects, ProducerBatch, RequestKind, Timer};
+use crate::protocol::client::{
+    Leader, NONE, ProducerBatch, ProducerEffects, RequestKind, Timer, {self},
+};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
-use crate::protocol::node::{Arena, Body, ConnectionId, Generation, Message, ProduceBatch, ProduceRequest};
+use crate::protocol::node::{
+    Arena, Body, ConnectionId, Generation, Message, ProduceBatch, ProduceRequest,
+};
 use crate::protocol::{Acks, ProduceError};
-use std::ops::Range;
 
 #[derive(Clone, Debug)]
 pub(super) struct Producer {
@@ -48,7 +53,13 @@ pub(super) struct ProducerContext<'a> {
 
 impl Producer {
     /// Builds the producer with index `producer`. `metadata` is the version of its first metadata.
-    pub fn new(cluster: &ClusterSpec, producer: u32, first_link: ConnectionId, metadata: u32, streams: &Streams) -> Self {
+    pub fn new(
+        cluster: &ClusterSpec,
+        producer: u32,
+        first_link: ConnectionId,
+        metadata: u32,
+        streams: &Streams,
+    ) -> Self {
         let spec = &cluster.producers[producer as usize];
         let (partitions, brokers) = (cluster.partitions_written_by(spec), cluster.brokers.len());
         let (acks, is_idempotent) = (spec.settings.acks, spec.settings.enable_idempotence);
@@ -85,34 +96,70 @@ impl Producer {
     }
 
     pub fn next_arrival(&self) -> ArrivalView {
-        let (producer, partition, records) =
-            (self.sockets.producer as usize, self.next_partition as usize, self.next_records);
-        ArrivalView { producer, partition, records, bytes: u64::from(records) * u64::from(self.record_bytes) }
+        let (producer, partition, records) = (
+            self.sockets.producer as usize,
+            self.next_partition as usize,
+            self.next_records,
+        );
+        ArrivalView {
+            producer,
+            partition,
+            records,
+            bytes: u64::from(records) * u64::from(self.record_bytes),
+        }
     }
 
     fn schedule_arrival(&mut self, cx: &mut ProducerContext<'_>) {
         if let Some(arrival) = self.arrivals.next() {
             self.next_records = arrival.records.unwrap_or(self.records_per_arrival);
-            cx.environment.scheduler.schedule(arrival.at, Event::Arrival(self.sockets.producer));
+            cx.environment
+                .scheduler
+                .schedule(arrival.at, Event::Arrival(self.sockets.producer));
         }
     }
 
     pub fn start(&mut self, cx: &mut ProducerContext<'_>) {
         self.schedule_arrival(cx);
-        self.client.start(&mut ClientEffects { sockets: &mut self.sockets, now: SimTime::ZERO, cx });
+        self.client.start(&mut ClientEffects {
+            sockets: &mut self.sockets,
+            now: SimTime::ZERO,
+            cx,
+        });
     }
 
     pub fn on_arrival(&mut self, now: SimTime, cx: &mut ProducerContext<'_>) {
         let partition = self.next_partition;
-        self.next_partition =
-            if partition + 1 == self.partitions.end { self.partitions.start } else { partition + 1 };
-        let effects = &mut ClientEffects { sockets: &mut self.sockets, now, cx };
-        self.client.append(partition, self.next_records, self.record_bytes, effects);
+        self.next_partition = if partition + 1 == self.partitions.end {
+            self.partitions.start
+        } else {
+            partition + 1
+        };
+        let effects = &mut ClientEffects {
+            sockets: &mut self.sockets,
+            now,
+            cx,
+        };
+        self.client
+            .append(partition, self.next_records, self.record_bytes, effects);
         self.schedule_arrival(cx);
     }
 
-    pub fn on_timer(&mut self, broker: BrokerId, timer: Timer, now: SimTime, cx: &mut ProducerContext<'_>) {
-        self.client.on_timer(timer, broker.index(), &mut ClientEffects { sockets: &mut self.sockets, now, cx });
+    pub fn on_timer(
+        &mut self,
+        broker: BrokerId,
+        timer: Timer,
+        now: SimTime,
+        cx: &mut ProducerContext<'_>,
+    ) {
+        self.client.on_timer(
+            timer,
+            broker.index(),
+            &mut ClientEffects {
+                sockets: &mut self.sockets,
+                now,
+                cx,
+            },
+        );
     }
 
     pub fn on_message(
@@ -125,12 +172,25 @@ impl Producer {
         if !self.is_connected(broker, message.generation) {
             return;
         }
-        let (broker, effects) = (broker.index(), &mut ClientEffects { sockets: &mut self.sockets, now, cx });
+        let (broker, effects) = (
+            broker.index(),
+            &mut ClientEffects {
+                sockets: &mut self.sockets,
+                now,
+                cx,
+            },
+        );
         match message.body {
             Body::Connected => self.client.on_connected(broker, effects),
             Body::ProduceResponse(response) => {
                 let errors = response.batches.iter().map(|batch| batch.error);
-                self.client.on_response(broker, response.correlation, response.metadata, errors, effects);
+                self.client.on_response(
+                    broker,
+                    response.correlation,
+                    response.metadata,
+                    errors,
+                    effects,
+                );
                 cx.arena.batches.put(response.batches);
             }
             _ => self.client.on_disconnected(broker, effects),
@@ -147,8 +207,15 @@ struct ClientEffects<'a, 'b> {
 
 impl ClientEffects<'_, '_> {
     fn envelope(&self, broker: usize, body: Body) -> Envelope {
-        let message = Message { generation: self.sockets.generations[broker], body };
-        Envelope { connection: ConnectionId(self.sockets.first_link.0 + broker as u32), is_request: true, message }
+        let message = Message {
+            generation: self.sockets.generations[broker],
+            body,
+        };
+        Envelope {
+            connection: ConnectionId(self.sockets.first_link.0 + broker as u32),
+            is_request: true,
+            message,
+        }
     }
 
     fn batch(&self, batch: &ProducerBatch) -> ProduceBatch {
@@ -168,21 +235,40 @@ impl ClientEffects<'_, '_> {
     }
 
     fn stream(&self, partition: u32) -> Stream {
-        Stream { producer: self.sockets.producer, partition }
+        Stream {
+            producer: self.sockets.producer,
+            partition,
+        }
     }
 
     fn records(&self, batch: &ProducerBatch) -> Batch {
-        Batch { stream: self.stream(batch.partition), first: batch.first_record, records: batch.records }
+        Batch {
+            stream: self.stream(batch.partition),
+            first: batch.first_record,
+            records: batch.records,
+        }
     }
 
     /// Traces an event of a batch, with the broker that it was sent to, or will be.
-    fn trace(&mut self, batch: &ProducerBatch, event: impl FnOnce(RequestView) -> TraceEvent<'static>) {
+    fn trace(
+        &mut self,
+        batch: &ProducerBatch,
+        event: impl FnOnce(RequestView) -> TraceEvent<'static>,
+    ) {
         let (monitor, metadata) = (&self.cx.environment.monitor, &self.cx.arena.metadata);
         if monitor.is_traced {
-            let leader = || metadata.leader(metadata.newest(), batch.partition).map(|leader| leader.broker);
-            let broker = Some(batch.broker).filter(|&broker| broker != NONE).or_else(leader);
-            let view =
-                monitor.request_view(&self.batch(batch), broker.map(|broker| BrokerId(broker as u16)));
+            let leader = || {
+                metadata
+                    .leader(metadata.newest(), batch.partition)
+                    .map(|leader| leader.broker)
+            };
+            let broker = Some(batch.broker)
+                .filter(|&broker| broker != NONE)
+                .or_else(leader);
+            let view = monitor.request_view(
+                &self.batch(batch),
+                broker.map(|broker| BrokerId(broker as u16)),
+            );
             self.cx.observer.traced(self.now, &event(view));
         }
     }
@@ -206,12 +292,23 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     ) {
         let mut batches = self.cx.arena.batches.take();
         batches.extend(sent.map(|batch| self.batch(batch)));
-        let body = Body::Produce(ProduceRequest { kind, correlation, batches, metadata: 0 });
-        self.cx.environment.send(self.envelope(broker, body), self.now, self.cx.observer);
+        let body = Body::Produce(ProduceRequest {
+            kind,
+            correlation,
+            batches,
+            metadata: 0,
+        });
+        self.cx
+            .environment
+            .send(self.envelope(broker, body), self.now, self.cx.observer);
     }
 
     fn connect(&mut self, broker: usize) {
-        self.cx.environment.send(self.envelope(broker, Body::Connect), self.now, self.cx.observer);
+        self.cx.environment.send(
+            self.envelope(broker, Body::Connect),
+            self.now,
+            self.cx.observer,
+        );
     }
 
     fn abandoned(&mut self, batch: &ProducerBatch) {
@@ -225,10 +322,10 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     }
 
     fn schedule(&mut self, timer: Timer, broker: usize, at: SimTime) {
-        self.cx
-            .environment
-            .scheduler
-            .schedule(at, Event::ProducerTimer(self.sockets.producer, BrokerId(broker as u16), timer));
+        self.cx.environment.scheduler.schedule(
+            at,
+            Event::ProducerTimer(self.sockets.producer, BrokerId(broker as u16), timer),
+        );
     }
 
     fn leader(&self, metadata: u32, partition: u32) -> Option<Leader> {
@@ -246,7 +343,13 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     }
 
     fn blocked(&mut self, partition: u32, records: u32) {
-        self.cx.observer.history(self.now, &HistoryEvent::Blocked { stream: self.stream(partition), records });
+        self.cx.observer.history(
+            self.now,
+            &HistoryEvent::Blocked {
+                stream: self.stream(partition),
+                records,
+            },
+        );
     }
 
     fn created(&mut self) {
@@ -260,7 +363,12 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     fn acknowledged(&mut self, batch: &ProducerBatch) {
         self.stats().requests_acked += 1;
         self.stats().records_acked += u64::from(batch.records);
-        self.cx.observer.history(self.now, &HistoryEvent::Acknowledged { batch: self.records(batch) });
+        self.cx.observer.history(
+            self.now,
+            &HistoryEvent::Acknowledged {
+                batch: self.records(batch),
+            },
+        );
     }
 
     fn attempt_failed(&mut self, batch: &ProducerBatch, error: ProduceError) {
@@ -270,8 +378,10 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         let stats = self.stats();
         stats.produce_errors.count(error);
         stats.request_timeouts += u64::from(error == RequestTimedOut);
-        stats.not_enough_replicas +=
-            u64::from(matches!(error, NotEnoughReplicas | NotEnoughReplicasAfterAppend));
+        stats.not_enough_replicas += u64::from(matches!(
+            error,
+            NotEnoughReplicas | NotEnoughReplicasAfterAppend
+        ));
         self.cx.observer.produce_error(
             self.now,
             batch.partition as usize,
@@ -279,9 +389,13 @@ impl ProducerEffects for ClientEffects<'_, '_> {
             (self.now - batch.created).as_nanos(),
         );
         let is_uncertain = matches!(error, RequestTimedOut | NetworkException);
-        self.cx
-            .observer
-            .history(self.now, &HistoryEvent::AttemptFailed { batch: self.records(batch), is_uncertain });
+        self.cx.observer.history(
+            self.now,
+            &HistoryEvent::AttemptFailed {
+                batch: self.records(batch),
+                is_uncertain,
+            },
+        );
     }
 
     fn retries(&mut self, batch: &ProducerBatch, due: SimTime) {
@@ -291,10 +405,17 @@ impl ProducerEffects for ClientEffects<'_, '_> {
 
     fn failed(&mut self, batch: &ProducerBatch, _: ProduceError) {
         self.stats().requests_failed += 1;
-        self.cx.observer.produce_failed(self.now, batch.partition as usize, (self.now - batch.created).as_nanos());
+        self.cx.observer.produce_failed(
+            self.now,
+            batch.partition as usize,
+            (self.now - batch.created).as_nanos(),
+        );
         self.cx.observer.history(
             self.now,
-            &HistoryEvent::Failed { batch: self.records(batch), is_uncertain: batch.expired_in_flight },
+            &HistoryEvent::Failed {
+                batch: self.records(batch),
+                is_uncertain: batch.expired_in_flight,
+            },
         );
         self.trace(batch, TraceEvent::RequestFailed);
     }
@@ -302,7 +423,13 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     fn refused(&mut self, partition: u32, records: u32, bytes: u64) {
         self.stats().requests += 1;
         self.stats().requests_failed += 1;
-        self.cx.observer.history(self.now, &HistoryEvent::Refused { stream: self.stream(partition), records });
+        self.cx.observer.history(
+            self.now,
+            &HistoryEvent::Refused {
+                stream: self.stream(partition),
+                records,
+            },
+        );
         if self.cx.environment.monitor.is_traced {
             let arrival = ArrivalView {
                 producer: self.sockets.producer as usize,
@@ -310,7 +437,9 @@ impl ProducerEffects for ClientEffects<'_, '_> {
                 records,
                 bytes,
             };
-            self.cx.observer.traced(self.now, &TraceEvent::RequestRefused { arrival });
+            self.cx
+                .observer
+                .traced(self.now, &TraceEvent::RequestRefused { arrival });
         }
     }
 }

@@ -9,20 +9,40 @@ use crate::protocol::{History, Offset, PartitionLeader, ReplicaSet, TermId};
 type IsViolated = fn(&PartitionState<'_>) -> bool;
 
 const PROPERTIES: [(&str, IsViolated); 11] = [
-    ("weak-isr", |state| state.leaders().any(|(replica, leader)| state.any_lacks(leader.isr(), replica.committed()))),
+    ("weak-isr", |state| {
+        state
+            .leaders()
+            .any(|(replica, leader)| state.any_lacks(leader.isr(), replica.committed()))
+    }),
     ("strong-isr", |state| state.isr_is_incomplete()),
     ("valid-high-watermark", |state| state.isr_is_incomplete()),
     ("no-divergence", |state| state.diverge()),
     ("log-match", |state| state.diverge()),
-    ("committed-is-forever", |state| state.any_incomplete(state.true_leader)),
-    ("read-consistent", |state| state.any_incomplete(state.true_leader)),
-    ("leader-complete", |state| state.any_incomplete(state.elected)),
-    ("candidates-complete", |state| state.any_incomplete(state.candidates)),
+    ("committed-is-forever", |state| {
+        state.any_incomplete(state.true_leader)
+    }),
+    ("read-consistent", |state| {
+        state.any_incomplete(state.true_leader)
+    }),
+    ("leader-complete", |state| {
+        state.any_incomplete(state.elected)
+    }),
+    ("candidates-complete", |state| {
+        state.any_incomplete(state.candidates)
+    }),
     ("not-lost-globally", |state| {
-        state.committed.iter().any(|&record| state.replicas.iter().all(|replica| state.lacks(replica, record)))
+        state.committed.iter().any(|&record| {
+            state
+                .replicas
+                .iter()
+                .all(|replica| state.lacks(replica, record))
+        })
     }),
     ("quorum-superset", |state| {
-        let mut leaders = state.true_leader.iter().filter_map(|slot| state.replicas[slot].leader);
+        let mut leaders = state
+            .true_leader
+            .iter()
+            .filter_map(|slot| state.replicas[slot].leader);
         leaders.any(|leader| !state.isr.is_subset_of(leader.maximal_isr()))
     }),
 ];
@@ -52,12 +72,18 @@ impl PropertyHistory {
 
     /// Returns the names of the properties that were violated at the last sampling time up to `at`.
     pub fn violated_at(&self, at: SimTime) -> &[&'static str] {
-        self.changes.iter().rfind(|change| change.0 <= at).map_or(&[], |change| &change.1)
+        self.changes
+            .iter()
+            .rfind(|change| change.0 <= at)
+            .map_or(&[], |change| &change.1)
     }
 
     /// Evaluates every property at a sampling time.
     pub(super) fn record(&mut self, at: SimTime, mut state: PartitionState<'_>) {
-        for (replica, _) in state.leaders().filter(|(replica, _)| replica.high_watermark > 0) {
+        for (replica, _) in state
+            .leaders()
+            .filter(|(replica, _)| replica.high_watermark > 0)
+        {
             let end = replica.high_watermark;
             let term = state.history.at(replica.log.0, end);
             match self.committed.iter_mut().find(|known| known.0 == term) {
@@ -66,7 +92,9 @@ impl PropertyHistory {
             }
         }
         state.committed.clone_from(&self.committed);
-        let violated = PROPERTIES.iter().filter(|(_, is_violated)| is_violated(&state));
+        let violated = PROPERTIES
+            .iter()
+            .filter(|(_, is_violated)| is_violated(&state));
         let violated: Vec<_> = violated.map(|&(name, _)| name).collect();
         if violated != self.violated_at(at) {
             self.changes.push((at, violated));
@@ -105,29 +133,45 @@ pub(super) struct PartitionState<'a> {
 
 impl PartitionState<'_> {
     fn leaders(&self) -> impl Iterator<Item = (&ReplicaState<'_>, &PartitionLeader<REPLICAS_MAX>)> {
-        self.replicas.iter().filter_map(|replica| Some((replica, replica.leader?)))
+        self.replicas
+            .iter()
+            .filter_map(|replica| Some((replica, replica.leader?)))
     }
 
     fn lacks(&self, replica: &ReplicaState<'_>, (log, end): Prefix) -> bool {
         let written_as = || self.history.written_as(self.history.at(log, end));
-        end > 0 && !self.history.contains(replica.log.0, replica.log.1, written_as(), end - 1)
+        end > 0
+            && !self
+                .history
+                .contains(replica.log.0, replica.log.1, written_as(), end - 1)
     }
 
     fn any_lacks(&self, members: ReplicaSet, record: Prefix) -> bool {
-        members.iter().any(|slot| self.lacks(&self.replicas[slot], record))
+        members
+            .iter()
+            .any(|slot| self.lacks(&self.replicas[slot], record))
     }
 
     fn any_incomplete(&self, members: ReplicaSet) -> bool {
-        let running = members.iter().filter(|&slot| self.replicas[slot].is_serving).collect();
-        self.committed.iter().any(|&record| self.any_lacks(running, record))
+        let running = members
+            .iter()
+            .filter(|&slot| self.replicas[slot].is_serving)
+            .collect();
+        self.committed
+            .iter()
+            .any(|&record| self.any_lacks(running, record))
     }
 
     fn isr_is_incomplete(&self) -> bool {
-        self.leaders().any(|(replica, _)| self.any_lacks(self.isr, replica.committed()))
+        self.leaders()
+            .any(|(replica, _)| self.any_lacks(self.isr, replica.committed()))
     }
 
     fn diverge(&self) -> bool {
-        let mut pairs = self.replicas.iter().flat_map(|one| self.replicas.iter().map(move |other| (one, other)));
+        let mut pairs = self
+            .replicas
+            .iter()
+            .flat_map(|one| self.replicas.iter().map(move |other| (one, other)));
         pairs.any(|(one, other)| {
             let mut end = one.high_watermark.min(other.high_watermark);
             // A follower can append its leader's records after others, so each term is compared.

@@ -16,10 +16,18 @@ pub(crate) struct Random {
 }
 
 impl Sampler {
-    pub(crate) fn new(distribution: Distribution, streams: &Streams, actor: &str, purpose: &str) -> Self {
+    pub(crate) fn new(
+        distribution: Distribution,
+        streams: &Streams,
+        actor: &str,
+        purpose: &str,
+    ) -> Self {
         match distribution {
             Distribution::Constant(duration) => Sampler::Constant(duration),
-            _ => Sampler::Random(Box::new(Random { distribution, stream: streams.stream(actor, purpose) })),
+            _ => Sampler::Random(Box::new(Random {
+                distribution,
+                stream: streams.stream(actor, purpose),
+            })),
         }
     }
 

@@ -1,10 +1,12 @@
 //! Timestamps in the produce path: producers write them, leaders validate them, and this module
 //! counts the results.
 
-use crate::cluster::summary::{RunSummary, TimestampStats};
-use crate::cluster::observer::{BatchOutcome, Observer, TimestampCheck};
+use std::collections::VecDeque;
+
 use crate::cluster::clock::ClockSpec;
+use crate::cluster::observer::{BatchOutcome, Observer, TimestampCheck};
 use crate::cluster::spec::{ClusterSpec, ProducerTimestamps};
+use crate::cluster::summary::{RunSummary, TimestampStats};
 use crate::engine::{SimDuration, SimTime};
 use crate::history::{Cause, HistoryEvent};
 use crate::properties::Property;
@@ -15,7 +17,6 @@ use crate::protocol::timestamp::{
     NO_TIMESTAMP, SentBatch, SentRecord, StoredBatch, TimestampPolicy, TimestampType, validate,
 };
 use crate::protocol::{Offset, ProduceError, TimeMs};
-use std::collections::VecDeque;
 
 /// The timestamps at the end of the log after one batch.
 #[derive(Clone, Copy, Debug)]
@@ -42,7 +43,11 @@ struct PartitionTimestamps {
 impl PartitionTimestamps {
     fn push(&mut self, mark: Mark, high_watermark: Offset) {
         self.marks.push_back(mark);
-        while self.marks.get(1).is_some_and(|second| second.end_offset <= high_watermark) {
+        while self
+            .marks
+            .get(1)
+            .is_some_and(|second| second.end_offset <= high_watermark)
+        {
             self.marks.pop_front();
         }
     }
@@ -50,7 +55,11 @@ impl PartitionTimestamps {
     /// A leader is elected whose log ends at `end_offset`.
     fn elect(&mut self, end_offset: Offset) {
         self.epoch += 1;
-        while self.marks.back().is_some_and(|last| last.end_offset > end_offset) {
+        while self
+            .marks
+            .back()
+            .is_some_and(|last| last.end_offset > end_offset)
+        {
             self.marks.pop_back();
         }
     }
@@ -86,10 +95,17 @@ impl Timestamps {
             Box::new(Timestamps {
                 policies,
                 broker_clocks: spec.brokers.iter().map(|broker| broker.clock).collect(),
-                producers: spec.producers.iter().map(|producer| producer.timestamps).collect(),
+                producers: spec
+                    .producers
+                    .iter()
+                    .map(|producer| producer.timestamps)
+                    .collect(),
                 partitions: (0..spec.topics.len())
                     .flat_map(|topic| {
-                        spec.partitions_of(topic).map(move |_| PartitionTimestamps { topic, ..Default::default() })
+                        spec.partitions_of(topic).map(move |_| PartitionTimestamps {
+                            topic,
+                            ..Default::default()
+                        })
                     })
                     .collect(),
                 sent: Vec::new(),
@@ -105,7 +121,12 @@ impl Timestamps {
 
     /// Fills `self.sent` with the records of a batch, as its producer wrote them.
     fn write_records(&mut self, producer: u32, records: u32, created: SimTime) {
-        let ProducerTimestamps { clock, unit, spacing, .. } = self.producers[producer as usize];
+        let ProducerTimestamps {
+            clock,
+            unit,
+            spacing,
+            ..
+        } = self.producers[producer as usize];
         self.sent.clear();
         self.sent.extend((0..records).map(|index| {
             let created_at = record_created_at(created, spacing, records, index as usize);
@@ -117,8 +138,15 @@ impl Timestamps {
 /// Returns when record `index` of a batch was created, but no time before the start of the run.
 ///
 /// The last record is created with the batch, and the others `spacing` apart before it.
-fn record_created_at(created: SimTime, spacing: SimDuration, records: u32, index: usize) -> SimTime {
-    let before = spacing.as_nanos().saturating_mul(u64::from(records) - 1 - index as u64);
+fn record_created_at(
+    created: SimTime,
+    spacing: SimDuration,
+    records: u32,
+    index: usize,
+) -> SimTime {
+    let before = spacing
+        .as_nanos()
+        .saturating_mul(u64::from(records) - 1 - index as u64);
     SimTime::from_nanos(created.as_nanos().saturating_sub(before))
 }
 
@@ -138,21 +166,38 @@ impl Timestamps {
     ) -> Result<(), ProduceError> {
         let (index, producer) = (request.partition.index(), request.producer);
         let topic = self.partitions[index].topic;
-        let Some(policy) = self.policies[topic] else { return Ok(()) };
+        let Some(policy) = self.policies[topic] else {
+            return Ok(());
+        };
         let clock = self.broker_clocks[broker].read_ms(now);
         self.write_records(producer, request.records, request.created);
         let producer = self.producers[producer as usize];
         let batch = SentBatch::new(producer.compression, &self.sent);
         match validate(&policy, &batch, base, clock) {
             Ok(stored) => {
-                self.accepted = Some(Accepted { stored, policy, clock });
+                self.accepted = Some(Accepted {
+                    stored,
+                    policy,
+                    clock,
+                });
                 Ok(())
             }
             Err(error) => {
                 let records_rejected = request.records.into();
-                let stats = TimestampStats { batches_rejected: 1, records_rejected, ..TimestampStats::default() };
+                let stats = TimestampStats {
+                    batches_rejected: 1,
+                    records_rejected,
+                    ..TimestampStats::default()
+                };
                 summary.add_timestamps(topic, &stats);
-                self.report(request, &policy, clock, BatchOutcome::Rejected(&error), now, observer);
+                self.report(
+                    request,
+                    &policy,
+                    clock,
+                    BatchOutcome::Rejected(&error),
+                    now,
+                    observer,
+                );
                 Err(error.produce_error())
             }
         }
@@ -168,20 +213,39 @@ impl Timestamps {
         summary: &mut RunSummary,
         observer: &mut dyn Observer,
     ) {
-        let Some(Accepted { stored, policy, clock }) = &self.accepted.take() else { return };
+        let Some(Accepted {
+            stored,
+            policy,
+            clock,
+        }) = &self.accepted.take()
+        else {
+            return;
+        };
         let (index, producer) = (request.partition.index(), request.producer);
         let producer = self.producers[producer as usize];
         let times = &mut self.partitions[index];
         let before = times.marks.back().copied();
         let mut running_max = before.map_or(NO_TIMESTAMP, |mark| mark.running_max);
-        let mut stats = TimestampStats { batches_accepted: 1, ..TimestampStats::default() };
+        let mut stats = TimestampStats {
+            batches_accepted: 1,
+            ..TimestampStats::default()
+        };
         let mut within_limits = true;
         for (record_index, record) in self.sent.iter().enumerate() {
             let timestamp = stored.timestamp(record);
             within_limits &= stored.timestamp_type(record) == TimestampType::LogAppendTime
                 || create_time_within_limits(policy, timestamp, *clock);
-            let created_at = record_created_at(request.created, producer.spacing, request.records, record_index);
-            stats.add_record(timestamp, ClockSpec::default().read_ms(created_at), running_max);
+            let created_at = record_created_at(
+                request.created,
+                producer.spacing,
+                request.records,
+                record_index,
+            );
+            stats.add_record(
+                timestamp,
+                ClockSpec::default().read_ms(created_at),
+                running_max,
+            );
             running_max = running_max.max(timestamp);
         }
         let mut is_monotonic = true;
@@ -190,8 +254,19 @@ impl Timestamps {
             is_monotonic = epoch != times.epoch || log_append_time_is_monotonic(last, *clock);
             stats.add_step(last, *clock, epoch == times.epoch);
         }
-        let appended = if appends { Some((*clock, times.epoch)) } else { None };
-        times.push(Mark { end_offset: stored.end_offset, running_max, appended }, high_watermark);
+        let appended = if appends {
+            Some((*clock, times.epoch))
+        } else {
+            None
+        };
+        times.push(
+            Mark {
+                end_offset: stored.end_offset,
+                running_max,
+                appended,
+            },
+            high_watermark,
+        );
         let violated = match (within_limits, is_monotonic) {
             (false, _) => Some(Property::CreateTimeWithinLimits),
             (_, false) => Some(Property::LogAppendTimeMonotonic),
@@ -199,10 +274,24 @@ impl Timestamps {
         };
         if let Some(property) = violated {
             let (partition, cause) = (request.partition.0, Cause::Unknown);
-            observer.history(now, &HistoryEvent::Violated { partition, property, cause });
+            observer.history(
+                now,
+                &HistoryEvent::Violated {
+                    partition,
+                    property,
+                    cause,
+                },
+            );
         }
         summary.add_timestamps(times.topic, &stats);
-        self.report(request, policy, *clock, BatchOutcome::Appended(stored), now, observer);
+        self.report(
+            request,
+            policy,
+            *clock,
+            BatchOutcome::Appended(stored),
+            now,
+            observer,
+        );
     }
 
     fn report(
@@ -214,7 +303,11 @@ impl Timestamps {
         at: SimTime,
         observer: &mut dyn Observer,
     ) {
-        let ProducerTimestamps { spacing, compression, .. } = self.producers[request.producer as usize];
+        let ProducerTimestamps {
+            spacing,
+            compression,
+            ..
+        } = self.producers[request.producer as usize];
         observer.timestamps_checked(&TimestampCheck {
             at,
             partition: request.partition.index(),
@@ -233,7 +326,11 @@ mod tests {
     use super::*;
 
     fn mark(end_offset: Offset, running_max: TimeMs) -> Mark {
-        Mark { end_offset, running_max, appended: None }
+        Mark {
+            end_offset,
+            running_max,
+            appended: None,
+        }
     }
 
     #[test]
@@ -253,8 +350,18 @@ mod tests {
 
     #[test]
     fn the_last_record_is_created_with_its_batch() {
-        let created_at =
-            |index| record_created_at(SimTime::from_millis(25), SimDuration::from_millis(10), 4, index).as_millis();
-        assert_eq!([created_at(0), created_at(1), created_at(2), created_at(3)], [0, 5, 15, 25]);
+        let created_at = |index| {
+            record_created_at(
+                SimTime::from_millis(25),
+                SimDuration::from_millis(10),
+                4,
+                index,
+            )
+            .as_millis()
+        };
+        assert_eq!(
+            [created_at(0), created_at(1), created_at(2), created_at(3)],
+            [0, 5, 15, 25]
+        );
     }
 }

@@ -38,9 +38,7 @@ pub enum TraceEvent<'a> {
         broker: i32,
     },
     /// The producer rejected records because `buffer.memory` is full.
-    RequestRefused {
-        arrival: ArrivalView,
-    },
+    RequestRefused { arrival: ArrivalView },
     /// A request waits in its producer, for a free slot on its connection or for an earlier retry.
     RequestWaits(RequestView),
     /// A request is sent to the leader.
@@ -61,9 +59,7 @@ pub enum TraceEvent<'a> {
         arrives: Option<SimTime>,
     },
     /// A request got no response within `request.timeout.ms`. The producer closes the connection.
-    RequestTimedOut {
-        request: RequestView,
-    },
+    RequestTimedOut { request: RequestView },
     /// A request will be retried.
     RequestRetries {
         request: RequestView,
@@ -155,10 +151,7 @@ pub enum TraceEvent<'a> {
         high_watermark: Offset,
     },
     /// An election failed because the candidate is not in the ISR or is paused.
-    ElectionRefused {
-        partition: usize,
-        candidate: i32,
-    },
+    ElectionRefused { partition: usize, candidate: i32 },
     /// A log was truncated from end offset `from` to `to`.
     Truncated {
         partition: usize,

@@ -47,7 +47,9 @@ impl Distribution {
     /// If a range is empty, or if sigma is negative or not finite.
     pub fn validate(&self) -> Result<(), DistributionError> {
         match *self {
-            Self::Uniform { min, max } if max < min => Err(DistributionError::EmptyRange { min, max }),
+            Self::Uniform { min, max } if max < min => {
+                Err(DistributionError::EmptyRange { min, max })
+            }
             Self::LogNormal { sigma, .. } if !(sigma.is_finite() && sigma >= 0.0) => {
                 Err(DistributionError::BadSigma(sigma))
             }
@@ -64,7 +66,9 @@ impl Distribution {
                 min + SimDuration::from_nanos(up_to(stream, (max - min).as_nanos()))
             }
             Self::Exponential { mean } => scaled(mean, -libm::log(stream.unit_open())),
-            Self::LogNormal { median, sigma } => scaled(median, libm::exp(sigma * standard_normal(stream))),
+            Self::LogNormal { median, sigma } => {
+                scaled(median, libm::exp(sigma * standard_normal(stream)))
+            }
         }
     }
 }

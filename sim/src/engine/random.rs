@@ -39,7 +39,9 @@ impl Streams {
     ///
     /// Each call starts at the beginning, so two calls give the same draws.
     pub fn stream(&self, actor: &str, purpose: &str) -> Stream {
-        Stream { generator: ChaCha8Rng::from_seed(key(self.seed, actor, purpose)) }
+        Stream {
+            generator: ChaCha8Rng::from_seed(key(self.seed, actor, purpose)),
+        }
     }
 }
 
@@ -134,7 +136,10 @@ mod tests {
         fnv1a(&mut hash, b"foobar");
         assert_eq!(hash, 0x8594_4171_f739_67e8);
         // The first output of SplitMix64 with state 0.
-        assert_eq!(splitmix64_finalizer(0x9e37_79b9_7f4a_7c15), 0xe220_a839_7b1d_cdaf);
+        assert_eq!(
+            splitmix64_finalizer(0x9e37_79b9_7f4a_7c15),
+            0xe220_a839_7b1d_cdaf
+        );
     }
 
     #[test]
@@ -159,11 +164,16 @@ mod tests {
             counts[stream.below(6) as usize] += 1;
         }
         // Five standard deviations of a binomial(60000, 1/6) are 456.
-        assert!(counts.iter().all(|count| count.abs_diff(10_000) < 456), "{counts:?}");
+        assert!(
+            counts.iter().all(|count| count.abs_diff(10_000) < 456),
+            "{counts:?}"
+        );
         // With n = 3 · 2⁶² a quarter of the draws must be thrown away, else the
         // multiples of 3 are twice as likely as others.
         let n = 3 << 62;
-        let multiples = (0..30_000).filter(|_| stream.below(n).is_multiple_of(3)).count();
+        let multiples = (0..30_000)
+            .filter(|_| stream.below(n).is_multiple_of(3))
+            .count();
         assert!(multiples.abs_diff(10_000) < 409, "{multiples}");
         assert_eq!(stream.below(1), 0);
     }

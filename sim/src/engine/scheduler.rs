@@ -1,8 +1,9 @@
 //! The virtual clock and the queue of future events.
 
-use super::SimTime;
 use std::cmp::Ordering;
 use std::collections::BinaryHeap;
+
+use super::SimTime;
 
 /// A virtual clock and a queue of pending events.
 ///
@@ -59,7 +60,11 @@ impl<E> Default for Scheduler<E> {
 impl<E> Scheduler<E> {
     /// Starts at time 0, without events.
     pub fn new() -> Self {
-        Scheduler { now: SimTime::ZERO, scheduled: 0, queue: BinaryHeap::new() }
+        Scheduler {
+            now: SimTime::ZERO,
+            scheduled: 0,
+            queue: BinaryHeap::new(),
+        }
     }
 
     /// The time of the last event that was popped.
@@ -75,9 +80,17 @@ impl<E> Scheduler<E> {
     /// # Panics
     /// If `at` is before now.
     pub fn schedule(&mut self, at: SimTime, event: E) {
-        assert!(at >= self.now, "an event was scheduled at {at}, but it is already {}", self.now);
+        assert!(
+            at >= self.now,
+            "an event was scheduled at {at}, but it is already {}",
+            self.now
+        );
         self.scheduled += 1;
-        self.queue.push(Entry { at, sequence: self.scheduled, event });
+        self.queue.push(Entry {
+            at,
+            sequence: self.scheduled,
+            event,
+        });
     }
 
     /// Takes the next event and moves the clock to its time.

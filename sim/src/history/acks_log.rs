@@ -26,7 +26,12 @@ impl AcksLog {
     #[inline]
     pub fn add(&mut self, span: Span, acks: Acks) {
         // An old leader and a new one can write alternately.
-        let last = self.ranges.iter_mut().rev().take(4).find(|range| range.span.term == span.term);
+        let last = self
+            .ranges
+            .iter_mut()
+            .rev()
+            .take(4)
+            .find(|range| range.span.term == span.term);
         match last.filter(|last| last.span.end == span.start) {
             Some(last) => {
                 if last.acks != acks {
@@ -34,7 +39,11 @@ impl AcksLog {
                 }
                 (last.span.end, last.acks) = (span.end, acks);
             }
-            None => self.ranges.push(Range { span, acks, changes: Vec::new() }),
+            None => self.ranges.push(Range {
+                span,
+                acks,
+                changes: Vec::new(),
+            }),
         }
     }
 
@@ -46,7 +55,9 @@ impl AcksLog {
     pub fn count(&self, span: Span) -> impl Iterator<Item = (Acks, u64)> + use<> {
         let mut counts = [0; ACKS.len()];
         for range in &self.ranges {
-            let Some(Span { mut start, end, .. }) = range.span.intersect(span) else { continue };
+            let Some(Span { mut start, end, .. }) = range.span.intersect(span) else {
+                continue;
+            };
             let first = range.changes.partition_point(|&(until, _)| until <= start);
             for &(until, acks) in range.changes[first..].iter().chain([&(end, range.acks)]) {
                 counts[acks as usize] += (until.min(end) - start) as u64;

@@ -32,7 +32,9 @@ impl Cause {
     ];
 
     pub fn all() -> impl Iterator<Item = Cause> {
-        Cause::GENERAL.into_iter().chain(Defect::ALL.map(Cause::Defect))
+        Cause::GENERAL
+            .into_iter()
+            .chain(Defect::ALL.map(Cause::Defect))
     }
 
     /// Its name in scenarios and reports.
@@ -60,9 +62,10 @@ impl Cause {
                 "power-loss",
                 "A broker lost power before the records were on its disk, and it led without them.",
             ),
-            Cause::DiskLoss => {
-                ("disk-loss", "A broker lost its disk with the records, and it led without them.")
-            }
+            Cause::DiskLoss => (
+                "disk-loss",
+                "A broker lost its disk with the records, and it led without them.",
+            ),
             Cause::JoinedEarly => (
                 "KAFKA-7128",
                 "A follower joined the ISR of a new leader before it had the records that the former leader committed \

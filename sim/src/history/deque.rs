@@ -15,7 +15,11 @@ pub(super) struct InlineDeque<T> {
 
 impl<T> Default for InlineDeque<T> {
     fn default() -> Self {
-        InlineDeque { first: None, len: 0, rest: None }
+        InlineDeque {
+            first: None,
+            len: 0,
+            rest: None,
+        }
     }
 }
 
@@ -25,17 +29,34 @@ impl<T> InlineDeque<T> {
     }
 
     pub fn get_mut(&mut self, index: usize) -> Option<&mut T> {
-        if index == 0 { self.first.as_mut() } else { self.rest.as_mut()?.get_mut(index - 1) }
+        if index == 0 {
+            self.first.as_mut()
+        } else {
+            self.rest.as_mut()?.get_mut(index - 1)
+        }
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &T> {
-        self.first.iter().chain(self.rest.iter().filter(|_| self.len > 1).flat_map(|rest| rest.iter()))
+        self.first.iter().chain(
+            self.rest
+                .iter()
+                .filter(|_| self.len > 1)
+                .flat_map(|rest| rest.iter()),
+        )
     }
 
     /// The number of items at the front that satisfy `is_before`. No later item may satisfy it.
     pub fn partition_point(&self, is_before: impl Fn(&T) -> bool) -> usize {
-        let later = |_| 1 + self.rest.as_ref().map_or(0, |rest| rest.partition_point(&is_before));
-        self.first.as_ref().filter(|first| is_before(first)).map_or(0, later)
+        let later = |_| {
+            1 + self
+                .rest
+                .as_ref()
+                .map_or(0, |rest| rest.partition_point(&is_before))
+        };
+        self.first
+            .as_ref()
+            .filter(|first| is_before(first))
+            .map_or(0, later)
     }
 
     pub fn insert(&mut self, index: usize, item: T) {
@@ -56,15 +77,20 @@ impl<T> InlineDeque<T> {
         if index > 0 {
             return self.rest.as_mut()?.remove(index - 1);
         }
-        let second = self.rest.as_mut().filter(|_| self.len > 0).and_then(|rest| rest.pop_front());
+        let second = self
+            .rest
+            .as_mut()
+            .filter(|_| self.len > 0)
+            .and_then(|rest| rest.pop_front());
         std::mem::replace(&mut self.first, second)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use proptest::prelude::*;
+
+    use super::*;
 
     proptest! {
         #[test]

@@ -84,13 +84,26 @@ pub struct Violation {
 impl Violation {
     /// Returns a violation that no setting allows and that affects no records.
     pub(super) fn new(property: Property, cause: Cause, at: SimTime, partition: usize) -> Self {
-        Violation { property, cause, allowed_by: None, at, partition, records: 0 }
+        Violation {
+            property,
+            cause,
+            allowed_by: None,
+            at,
+            partition,
+            records: 0,
+        }
     }
 }
 
 impl std::fmt::Display for Violation {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Violation { property, cause, at, partition, .. } = self;
+        let Violation {
+            property,
+            cause,
+            at,
+            partition,
+            ..
+        } = self;
         write!(
             f,
             "{} is violated at {at} in partition {partition} (cause: {})",
@@ -125,20 +138,38 @@ pub struct Duplicate {
 impl Findings {
     /// The first violation that shows a bug in isrlab.
     pub fn self_check_failure(&self) -> Option<&Violation> {
-        self.violations.iter().find(|violation| violation.property.is_self_check())
+        self.violations
+            .iter()
+            .find(|violation| violation.property.is_self_check())
     }
 
     /// The violations that no setting allows.
     pub fn forbidden(&self) -> impl Iterator<Item = &Violation> {
-        self.violations.iter().filter(|violation| violation.allowed_by.is_none())
+        self.violations
+            .iter()
+            .filter(|violation| violation.allowed_by.is_none())
     }
 
     /// Adds a violation, or its records to an equal one of the same partition.
     pub(super) fn add(&mut self, violation: Violation) {
-        let key = |violation: &Violation| (violation.partition, violation.property, violation.cause, violation.allowed_by);
-        match self.violations.iter_mut().rfind(|known| key(known) == key(&violation)) {
+        let key = |violation: &Violation| {
+            (
+                violation.partition,
+                violation.property,
+                violation.cause,
+                violation.allowed_by,
+            )
+        };
+        match self
+            .violations
+            .iter_mut()
+            .rfind(|known| key(known) == key(&violation))
+        {
             Some(known) => {
-                (known.at, known.records) = (known.at.min(violation.at), known.records + violation.records)
+                (known.at, known.records) = (
+                    known.at.min(violation.at),
+                    known.records + violation.records,
+                )
             }
             None => self.violations.push(violation),
         }

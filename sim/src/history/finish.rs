@@ -1,9 +1,9 @@
 //! The checks that need the final logs.
 
+use super::acks_log::ACKS;
 use super::latency::LatencyRecorder;
 use super::replicas::Explanation;
 use super::stream::{Copies, Outcome};
-use super::acks_log::ACKS;
 use super::{Cause, Findings, HistoryChecker, Loss, PartitionHistory, Span, Violation};
 use crate::engine::SimTime;
 use crate::properties::Property;
@@ -20,18 +20,30 @@ impl HistoryChecker {
         let mut findings = std::mem::take(&mut self.findings);
         findings.health = health;
         for (partition, cause) in stuck {
-            findings.add(Violation::new(Property::Recovers, cause, self.now, partition));
+            findings.add(Violation::new(
+                Property::Recovers,
+                cause,
+                self.now,
+                partition,
+            ));
         }
         let mut batches = vec![Vec::new(); self.partitions.len()];
         for producer in &self.producers {
             for (partition, stream) in producer.info.partitions.clone().zip(&producer.streams) {
-                let irregular = stream.irregular_batches().map(|batch| (producer.info.acks, batch));
+                let irregular = stream
+                    .irregular_batches()
+                    .map(|batch| (producer.info.acks, batch));
                 batches[partition as usize].extend(irregular);
             }
         }
         for (partition, (history, batches)) in self.partitions.iter_mut().zip(batches).enumerate() {
             history.replicas.compare_logs(self.now);
-            let mut check = FinalCheck { partition, history, end: self.now, findings: &mut findings };
+            let mut check = FinalCheck {
+                partition,
+                history,
+                end: self.now,
+                findings: &mut findings,
+            };
             check.check_writes(&batches);
             check.check_reads();
             check.check_logs();
@@ -43,11 +55,20 @@ impl HistoryChecker {
             findings.records.lost += loss.records;
             findings.overview.at(loss.at).lost += loss.records;
         }
-        findings.records.duplicated = findings.duplicates.iter().map(|duplicate| duplicate.records).sum();
-        findings.records.kept = self.acknowledged.saturating_sub(self.in_transit + findings.records.lost);
+        findings.records.duplicated = findings
+            .duplicates
+            .iter()
+            .map(|duplicate| duplicate.records)
+            .sum();
+        findings.records.kept = self
+            .acknowledged
+            .saturating_sub(self.in_transit + findings.records.lost);
         let counts = findings.records;
         self.findings = findings;
-        self.check_consistent(counts.offered == counts.kept + counts.lost + counts.failed + counts.pending, 0);
+        self.check_consistent(
+            counts.offered == counts.kept + counts.lost + counts.failed + counts.pending,
+            0,
+        );
         self.findings
     }
 
@@ -59,7 +80,9 @@ impl HistoryChecker {
             for (partition, stream) in producer.info.partitions.clone().zip(&producer.streams) {
                 for offer in stream.pending() {
                     findings.records.pending += u64::from(offer.records);
-                    findings.overview.add_wait(offer.at, self.now - offer.at, offer.records);
+                    findings
+                        .overview
+                        .add_wait(offer.at, self.now - offer.at, offer.records);
                     waits.add(partition as usize, producer.info.linger, offer, self.now);
                 }
             }
@@ -67,8 +90,14 @@ impl HistoryChecker {
         findings.records.delayed = waits.delayed;
         findings.wait_max = waits.longest;
         findings.stalls = waits.stalls.concat();
-        findings.stalled = waits.cluster.iter().map(|stall| stall.until - stall.from).sum();
-        let by_acks = ACKS.into_iter().zip(waits.latency.iter().map(LatencyRecorder::quantiles));
+        findings.stalled = waits
+            .cluster
+            .iter()
+            .map(|stall| stall.until - stall.from)
+            .sum();
+        let by_acks = ACKS
+            .into_iter()
+            .zip(waits.latency.iter().map(LatencyRecorder::quantiles));
         findings.latency_by_acks = by_acks.filter(|(_, latency)| latency.count > 0).collect();
         findings.latency = LatencyRecorder::sum(&waits.latency).quantiles();
     }
@@ -84,16 +113,45 @@ struct FinalCheck<'a> {
 
 impl FinalCheck<'_> {
     fn add(&mut self, property: Property, explanation: Explanation, records: u64) {
-        let Explanation { at, cause, allowed_by, .. } = explanation;
-        self.findings.add(Violation { property, cause, allowed_by, at, partition: self.partition, records });
+        let Explanation {
+            at,
+            cause,
+            allowed_by,
+            ..
+        } = explanation;
+        self.findings.add(Violation {
+            property,
+            cause,
+            allowed_by,
+            at,
+            partition: self.partition,
+            records,
+        });
     }
 
     fn add_loss(&mut self, explanation: Explanation, acks: Acks, records: u64) {
         self.add(Property::AcknowledgedIsKept, explanation, records);
-        let Explanation { at, leader, cause, allowed_by } = explanation;
-        let loss = Loss { at, partition: self.partition, leader, records, acks, cause, allowed_by };
-        let mut recent =
-            self.findings.losses.iter_mut().rev().take_while(|known| known.partition == loss.partition);
+        let Explanation {
+            at,
+            leader,
+            cause,
+            allowed_by,
+        } = explanation;
+        let loss = Loss {
+            at,
+            partition: self.partition,
+            leader,
+            records,
+            acks,
+            cause,
+            allowed_by,
+        };
+        let mut recent = self
+            .findings
+            .losses
+            .iter_mut()
+            .rev()
+            .take_while(|known| known.partition == loss.partition);
         match recent.find(|known| Loss { records, ..**known } == loss) {
             Some(known) => known.records += records,
             None => self.findings.losses.push(loss),
@@ -102,7 +160,9 @@ impl FinalCheck<'_> {
 
     /// Explains the records of a span that is lost, grouped by `acks`.
     fn explain(&self, span: Span) -> Vec<(Explanation, Acks, u64)> {
-        let PartitionHistory { replicas, written, .. } = self.history;
+        let PartitionHistory {
+            replicas, written, ..
+        } = self.history;
         let parts = replicas.uniform_parts(span).into_iter().flat_map(|part| {
             written
                 .count(part)
@@ -115,9 +175,16 @@ impl FinalCheck<'_> {
     /// were appended several times.
     fn check_writes(&mut self, irregular: &[(Acks, &Copies)]) {
         let history = self.history;
-        let mut excluded: Vec<Span> = irregular.iter().flat_map(|(_, batch)| batch.spans.clone()).collect();
+        let mut excluded: Vec<Span> = irregular
+            .iter()
+            .flat_map(|(_, batch)| batch.spans.clone())
+            .collect();
         excluded.sort_unstable();
-        for lost in history.written.spans().flat_map(|span| history.replicas.lost(span)) {
+        for lost in history
+            .written
+            .spans()
+            .flat_map(|span| history.replicas.lost(span))
+        {
             for span in lost.without(excluded.iter().copied()) {
                 for (explanation, acks, records) in self.explain(span) {
                     self.add_loss(explanation, acks, records);
@@ -127,8 +194,26 @@ impl FinalCheck<'_> {
         for &(acks, batch) in irregular {
             self.check_irregular_batch(acks, batch);
         }
-        for &Loss { at, leader, cause, allowed_by, acks, records, .. } in &history.discarded {
-            self.add_loss(Explanation { at, leader, cause, allowed_by }, acks, records);
+        for &Loss {
+            at,
+            leader,
+            cause,
+            allowed_by,
+            acks,
+            records,
+            ..
+        } in &history.discarded
+        {
+            self.add_loss(
+                Explanation {
+                    at,
+                    leader,
+                    cause,
+                    allowed_by,
+                },
+                acks,
+                records,
+            );
         }
         self.findings.duplicates.extend(&history.duplicates);
     }
@@ -138,7 +223,12 @@ impl FinalCheck<'_> {
         let replicas = &self.history.replicas;
         let Some((&last, earlier)) = batch.spans.split_last() else {
             if batch.outcome == Outcome::Acknowledged {
-                let explanation = Explanation { at: self.end, leader: None, cause: Cause::Unknown, allowed_by: None };
+                let explanation = Explanation {
+                    at: self.end,
+                    leader: None,
+                    cause: Cause::Unknown,
+                    allowed_by: None,
+                };
                 self.add_loss(explanation, acks, batch.records.into());
             }
             return;
@@ -147,9 +237,15 @@ impl FinalCheck<'_> {
         for &copy in earlier {
             let shift = last.start - copy.start;
             let kept = copy.without(replicas.lost(copy));
-            let kept =
-                kept.iter().map(|kept| Span { start: kept.start + shift, end: kept.end + shift, ..last });
-            lost = lost.into_iter().flat_map(|span| span.without(kept.clone())).collect();
+            let kept = kept.iter().map(|kept| Span {
+                start: kept.start + shift,
+                end: kept.end + shift,
+                ..last
+            });
+            lost = lost
+                .into_iter()
+                .flat_map(|span| span.without(kept.clone()))
+                .collect();
         }
         match batch.outcome {
             Outcome::Pending => {}
@@ -158,15 +254,25 @@ impl FinalCheck<'_> {
                 self.findings.records.failed_but_written += u64::from(batch.records) - lost;
             }
             Outcome::Acknowledged => {
-                for part in lost.into_iter().flat_map(|span| replicas.uniform_parts(span)) {
+                for part in lost
+                    .into_iter()
+                    .flat_map(|span| replicas.uniform_parts(span))
+                {
                     // The copy that survived for longest explains the loss.
                     let copies = batch.spans.iter().map(|copy| {
                         let shift = copy.start - last.start;
-                        let span = Span { start: part.start + shift, end: part.end + shift, ..*copy };
+                        let span = Span {
+                            start: part.start + shift,
+                            end: part.end + shift,
+                            ..*copy
+                        };
                         replicas.explain(span, acks, self.end)
                     });
-                    let explanation =
-                        copies.max_by_key(|explanation| (explanation.at, explanation.allowed_by.is_some())).expect("there is a copy");
+                    let explanation = copies
+                        .max_by_key(|explanation| {
+                            (explanation.at, explanation.allowed_by.is_some())
+                        })
+                        .expect("there is a copy");
                     self.add_loss(explanation, acks, part.records());
                 }
             }
@@ -183,14 +289,22 @@ impl FinalCheck<'_> {
                 }
             }
             let passed = history.replicas.surviving(reader.start, reader.position);
-            self.findings.reads.missed +=
-                passed.flat_map(|span| span.without(reader.spans())).map(Span::records).sum::<u64>();
+            self.findings.reads.missed += passed
+                .flat_map(|span| span.without(reader.spans()))
+                .map(Span::records)
+                .sum::<u64>();
         }
     }
 
     fn check_logs(&mut self) {
         let history = self.history;
-        let acks_of = |record| history.written.count(record).next().map_or(Acks::All, |(acks, _)| acks);
+        let acks_of = |record| {
+            history
+                .written
+                .count(record)
+                .next()
+                .map_or(Acks::All, |(acks, _)| acks)
+        };
         for explanation in history.replicas.divergences(acks_of) {
             self.add(Property::LogsAgree, explanation, 0);
         }

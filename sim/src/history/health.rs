@@ -1,9 +1,10 @@
 //! The health of the cluster over time, and whether it recovers after the last fault.
 
+use std::collections::BTreeSet;
+
 use super::{Cause, Status};
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::profile::Defect;
-use std::collections::BTreeSet;
 
 /// Outages shorter than this do not count for the recovery time, because every election causes one.
 const OUTAGE_MIN: SimDuration = SimDuration::from_millis(100);
@@ -82,7 +83,10 @@ pub(super) struct HealthTracker {
 
 impl HealthTracker {
     pub fn new(partitions: usize) -> Self {
-        HealthTracker { partitions: vec![PartitionHealth::default(); partitions], ..HealthTracker::default() }
+        HealthTracker {
+            partitions: vec![PartitionHealth::default(); partitions],
+            ..HealthTracker::default()
+        }
     }
 
     pub fn set_status(&mut self, at: SimTime, partition: usize, status: Status) {
@@ -93,13 +97,19 @@ impl HealthTracker {
         let update = |count: &mut u32, has: fn(Status) -> bool| {
             *count = *count + u32::from(has(status)) - u32::from(has(old));
         };
-        update(&mut self.counts.under_replicated, |status| status.missing_replicas > 0);
-        update(&mut self.counts.under_min_isr, |status| status.is_under_min_isr);
+        update(&mut self.counts.under_replicated, |status| {
+            status.missing_replicas > 0
+        });
+        update(&mut self.counts.under_min_isr, |status| {
+            status.is_under_min_isr
+        });
         update(&mut self.counts.offline, |status| status.is_offline);
         update(&mut self.counts.unavailable, |status| status.is_unavailable);
-        let is_unhealthy = status.missing_replicas > 0 || status.is_offline || status.is_unavailable;
+        let is_unhealthy =
+            status.missing_replicas > 0 || status.is_offline || status.is_unavailable;
         let before = self.unhealthy;
-        self.unhealthy = before + u32::from(is_unhealthy) - u32::from(health.unhealthy_since.is_some());
+        self.unhealthy =
+            before + u32::from(is_unhealthy) - u32::from(health.unhealthy_since.is_some());
         match (before, self.unhealthy) {
             (0, 1..) => self.unhealthy_since = at,
             (1.., 0) if at - self.unhealthy_since >= OUTAGE_MIN => self.healed_at = at,
@@ -108,8 +118,9 @@ impl HealthTracker {
         health.unhealthy_since = health.unhealthy_since.or(Some(at)).filter(|_| is_unhealthy);
         health.caught_up_at = None;
         // A halted broker stays down, although its partitions look healthy until its session ends.
-        health.stalled_by =
-            health.stalled_by.filter(|&cause| is_unhealthy || cause == Cause::Defect(Defect::Kafka3410));
+        health.stalled_by = health
+            .stalled_by
+            .filter(|&cause| is_unhealthy || cause == Cause::Defect(Defect::Kafka3410));
     }
 
     /// The times with any under-replicated partition, and with any below `min.insync.replicas`.
@@ -158,14 +169,19 @@ impl HealthTracker {
     ///
     /// A partition did not recover if it was unhealthy for all of the last `quiet_time`, with no
     /// fault in that time.
-    pub fn finish(&self, end: SimTime, quiet_time: SimDuration) -> (HealthSummary, Vec<(usize, Cause)>) {
+    pub fn finish(
+        &self,
+        end: SimTime,
+        quiet_time: SimDuration,
+    ) -> (HealthSummary, Vec<(usize, Cause)>) {
         let is_active = self.faults > 0 || !self.stopped.is_empty();
         let quiet_since = self.last_fault_end.filter(|_| !is_active);
         let is_older = |at: Option<SimTime>, age| at.is_some_and(|at| end - at >= age);
         let (mut stuck, mut is_catching_up) = (Vec::new(), false);
         for (partition, health) in self.partitions.iter().enumerate() {
             if is_older(quiet_since, quiet_time) && is_older(health.unhealthy_since, quiet_time) {
-                let is_fetching = health.behind_at.is_some() && !is_older(health.behind_at, quiet_time);
+                let is_fetching =
+                    health.behind_at.is_some() && !is_older(health.behind_at, quiet_time);
                 if is_fetching && !is_older(health.caught_up_at, quiet_time / 2) {
                     is_catching_up = true;
                 } else {

@@ -27,14 +27,21 @@ pub(super) struct LatencyRecorder {
 impl Default for LatencyRecorder {
     fn default() -> Self {
         let histogram = Histogram::new(3).expect("three digits are a valid precision");
-        LatencyRecorder { histogram, sum_ns: 0, min_ns: u64::MAX, max_ns: 0 }
+        LatencyRecorder {
+            histogram,
+            sum_ns: 0,
+            min_ns: u64::MAX,
+            max_ns: 0,
+        }
     }
 }
 
 impl LatencyRecorder {
     #[inline]
     pub fn record(&mut self, latency_ns: u64, records: u64) {
-        self.histogram.record_n(latency_ns, records).expect("the histogram grows as needed");
+        self.histogram
+            .record_n(latency_ns, records)
+            .expect("the histogram grows as needed");
         self.sum_ns += u128::from(latency_ns) * u128::from(records);
         self.min_ns = self.min_ns.min(latency_ns);
         self.max_ns = self.max_ns.max(latency_ns);
@@ -55,9 +62,22 @@ impl LatencyRecorder {
         if count == 0 {
             return LatencyQuantiles::default();
         }
-        let quantile = |share| self.histogram.value_at_quantile(share).clamp(min_ns, max_ns);
+        let quantile = |share| {
+            self.histogram
+                .value_at_quantile(share)
+                .clamp(min_ns, max_ns)
+        };
         let [p50_ns, p90_ns, p99_ns, p999_ns] = [0.5, 0.9, 0.99, 0.999].map(quantile);
         let mean_ns = ((self.sum_ns + u128::from(count / 2)) / u128::from(count)) as u64;
-        LatencyQuantiles { count, min_ns, mean_ns, p50_ns, p90_ns, p99_ns, p999_ns, max_ns }
+        LatencyQuantiles {
+            count,
+            min_ns,
+            mean_ns,
+            p50_ns,
+            p90_ns,
+            p99_ns,
+            p999_ns,
+            max_ns,
+        }
     }
 }

@@ -51,16 +51,35 @@ impl Log {
 
     /// Whether it has any record of `span`.
     pub fn overlaps(&self, span: Span) -> bool {
-        self.between(span.start, span.end).any(|ours| ours.term == span.term)
+        self.between(span.start, span.end)
+            .any(|ours| ours.term == span.term)
     }
 
     /// Pairs of different records that both logs have at the same offsets below `end`: own ones first.
-    pub fn differences<'a>(&'a self, other: &'a Log, end: Offset) -> impl Iterator<Item = [Span; 2]> + 'a {
-        let common = self.earlier.iter().zip(&other.earlier).take_while(|(ours, theirs)| ours == theirs);
+    pub fn differences<'a>(
+        &'a self,
+        other: &'a Log,
+        end: Offset,
+    ) -> impl Iterator<Item = [Span; 2]> + 'a {
+        let common = self
+            .earlier
+            .iter()
+            .zip(&other.earlier)
+            .take_while(|(ours, theirs)| ours == theirs);
         let start = common.last().map_or(0, |(ours, _)| ours.end);
         self.between(start, end).flat_map(|ours| {
-            let others = other.between(ours.start, ours.end).filter(move |theirs| theirs.term != ours.term);
-            others.map(move |theirs| [Span { term: ours.term, ..theirs }, theirs])
+            let others = other
+                .between(ours.start, ours.end)
+                .filter(move |theirs| theirs.term != ours.term);
+            others.map(move |theirs| {
+                [
+                    Span {
+                        term: ours.term,
+                        ..theirs
+                    },
+                    theirs,
+                ]
+            })
         })
     }
 }

@@ -22,25 +22,26 @@ mod replicas;
 mod stream;
 mod waits;
 
+use std::ops::Range;
+
+use acks_log::AcksLog;
 pub use cause::{Allowance, Cause};
 pub use event::{Batch, HistoryEvent, Removal, Replica, Status, Stream};
 pub use findings::{Duplicate, Findings, Loss, ReadCounts, RecordCounts, Violation};
+use health::HealthTracker;
 pub use health::{HealthSummary, PartitionCounts, Recovery};
 pub use latency::LatencyQuantiles;
 pub use log::Span;
 pub use overview::{Interval, Overview};
+use reader::Reader;
+use replicas::Replicas;
+use stream::{Offer, Outcome, StreamHistory};
+use waits::WaitTracker;
 pub use waits::{DELAY_THRESHOLD, Stall};
 
 use crate::engine::{SimDuration, SimTime};
 use crate::properties::Property;
 use crate::protocol::Acks;
-use health::HealthTracker;
-use reader::Reader;
-use replicas::Replicas;
-use std::ops::Range;
-use stream::{Offer, Outcome, StreamHistory};
-use waits::WaitTracker;
-use acks_log::AcksLog;
 
 /// Discarded batches and duplicates of one partition that are closer together than this are reported as one.
 const MERGE_WINDOW: SimDuration = SimDuration::from_secs(10);
@@ -134,9 +135,15 @@ impl HistoryChecker {
             producers: producers.collect(),
             acknowledged: 0,
             in_transit: 0,
-            waits: WaitTracker { stalls: vec![Vec::new(); count], ..WaitTracker::default() },
+            waits: WaitTracker {
+                stalls: vec![Vec::new(); count],
+                ..WaitTracker::default()
+            },
             health: HealthTracker::new(count),
-            findings: Findings { overview: Overview::new(config.duration), ..Findings::default() },
+            findings: Findings {
+                overview: Overview::new(config.duration),
+                ..Findings::default()
+            },
         }
     }
 
@@ -167,40 +174,73 @@ impl HistoryChecker {
                 self.check_consistent(result.is_ok(), stream.partition);
             }
             HistoryEvent::Refused { stream, records } => self.refuse(stream, records),
-            HistoryEvent::AttemptFailed { batch, is_uncertain } => {
+            HistoryEvent::AttemptFailed {
+                batch,
+                is_uncertain,
+            } => {
                 self.findings.overview.current().errors += 1;
                 if is_uncertain {
                     self.stream(batch.stream).mark_uncertain(batch);
                 }
             }
             HistoryEvent::Acknowledged { batch } => self.complete(batch, Outcome::Acknowledged),
-            HistoryEvent::Failed { batch, is_uncertain } => {
+            HistoryEvent::Failed {
+                batch,
+                is_uncertain,
+            } => {
                 if is_uncertain {
                     self.stream(batch.stream).mark_uncertain(batch);
                 }
                 self.complete(batch, Outcome::Failed);
             }
             HistoryEvent::Discarded { batch } => self.discard(batch),
-            HistoryEvent::Read { consumer, partition, span } => self.read(consumer, partition, span),
-            HistoryEvent::Appended { replica, span, batch: Some(batch) } => self.append(replica, span, batch),
-            HistoryEvent::Appended { replica, span, batch: None }
+            HistoryEvent::Read {
+                consumer,
+                partition,
+                span,
+            } => self.read(consumer, partition, span),
+            HistoryEvent::Appended {
+                replica,
+                span,
+                batch: Some(batch),
+            } => self.append(replica, span, batch),
+            HistoryEvent::Appended {
+                replica,
+                span,
+                batch: None,
+            }
             | HistoryEvent::Replicated { replica, span } => {
                 self.findings.records.diverged += self.replicas(replica).fetch_past(replica.broker);
                 let follows = self.replicas(replica).append(replica.broker, span);
                 self.check_consistent(follows, replica.partition);
             }
             HistoryEvent::HighWatermark { replica, offset } => {
-                self.replicas(replica).set_high_watermark(now, replica.broker, offset);
+                self.replicas(replica)
+                    .set_high_watermark(now, replica.broker, offset);
             }
-            HistoryEvent::Truncated { replica, to, reason } => {
-                self.replicas(replica).truncate(now, replica.broker, to, reason);
+            HistoryEvent::Truncated {
+                replica,
+                to,
+                reason,
+            } => {
+                self.replicas(replica)
+                    .truncate(now, replica.broker, to, reason);
             }
-            HistoryEvent::Reconciled { replica, leader, rule } => {
+            HistoryEvent::Reconciled {
+                replica,
+                leader,
+                rule,
+            } => {
                 self.findings.records.diverged +=
-                    self.replicas(replica).reconcile(replica.broker, leader, rule);
+                    self.replicas(replica)
+                        .reconcile(replica.broker, leader, rule);
             }
-            HistoryEvent::FetchedOutsideIsr { partition, is_behind } => {
-                self.health.fetched_outside_isr(now, partition as usize, is_behind);
+            HistoryEvent::FetchedOutsideIsr {
+                partition,
+                is_behind,
+            } => {
+                self.health
+                    .fetched_outside_isr(now, partition as usize, is_behind);
             }
             HistoryEvent::BecameLeader { replica, epoch } => {
                 self.replicas(replica).lead(now, replica.broker, epoch)
@@ -210,21 +250,38 @@ impl HistoryChecker {
                 let is_same = self.replicas(replica).log(replica.broker).last() == last;
                 self.check_consistent(is_same, replica.partition);
             }
-            HistoryEvent::Elected { replica, is_unclean } => {
-                self.replicas(replica).elect(now, replica.broker, is_unclean);
+            HistoryEvent::Elected {
+                replica,
+                is_unclean,
+            } => {
+                self.replicas(replica)
+                    .elect(now, replica.broker, is_unclean);
             }
             HistoryEvent::StatusChanged { partition, status } => {
-                self.partitions[partition as usize].replicas.replication_factor =
-                    status.replication_factor.into();
+                self.partitions[partition as usize]
+                    .replicas
+                    .replication_factor = status.replication_factor.into();
                 self.health.set_status(now, partition as usize, status);
                 self.findings.overview.add_counts(self.health.counts);
             }
-            HistoryEvent::AssumedReplicated { replica, span, cause } => {
-                self.replicas(replica).assume_replicated(replica.broker, span, cause);
+            HistoryEvent::AssumedReplicated {
+                replica,
+                span,
+                cause,
+            } => {
+                self.replicas(replica)
+                    .assume_replicated(replica.broker, span, cause);
             }
-            HistoryEvent::Stalled { partition, cause } => self.health.set_stalled(partition as usize, cause),
-            HistoryEvent::Violated { partition, property, cause } => {
-                self.findings.add(Violation::new(property, cause, now, partition as usize));
+            HistoryEvent::Stalled { partition, cause } => {
+                self.health.set_stalled(partition as usize, cause)
+            }
+            HistoryEvent::Violated {
+                partition,
+                property,
+                cause,
+            } => {
+                self.findings
+                    .add(Violation::new(property, cause, now, partition as usize));
             }
             HistoryEvent::FaultStarted => self.health.fault_started(),
             HistoryEvent::FaultEnded => self.health.fault_ended(now),
@@ -246,7 +303,10 @@ impl HistoryChecker {
     #[cold]
     fn record_violation(&mut self, property: Property, partition: u32, records: u64) {
         let violation = Violation::new(property, Cause::Unknown, self.now, partition as usize);
-        self.findings.add(Violation { records, ..violation });
+        self.findings.add(Violation {
+            records,
+            ..violation
+        });
     }
 
     #[inline]
@@ -260,7 +320,11 @@ impl HistoryChecker {
     fn offer(&mut self, records: u32, was_blocked: bool) -> Offer {
         self.findings.records.offered += u64::from(records);
         self.findings.overview.current().offered += u64::from(records);
-        Offer { at: self.now, records, was_blocked }
+        Offer {
+            at: self.now,
+            records,
+            was_blocked,
+        }
     }
 
     fn refuse(&mut self, stream: Stream, records: u32) {
@@ -268,21 +332,37 @@ impl HistoryChecker {
         let Ok(offer) = producer.stream(stream.partition).unblock(records) else {
             return self.check_consistent(false, stream.partition);
         };
-        self.waits.add(stream.partition as usize, producer.info.linger, offer, self.now);
-        self.findings.overview.add_wait(offer.at, self.now - offer.at, records);
+        self.waits.add(
+            stream.partition as usize,
+            producer.info.linger,
+            offer,
+            self.now,
+        );
+        self.findings
+            .overview
+            .add_wait(offer.at, self.now - offer.at, records);
         self.findings.overview.current().failed += u64::from(records);
         self.findings.records.failed += u64::from(records);
     }
 
     #[inline]
     fn complete(&mut self, batch: Batch, outcome: Outcome) {
-        let Stream { producer, partition } = batch.stream;
+        let Stream {
+            producer,
+            partition,
+        } = batch.stream;
         let producer = &mut self.producers[producer as usize];
         let ProducerInfo { acks, linger, .. } = producer.info;
-        let (stream, now, records) = (producer.stream(partition), self.now, u64::from(batch.records));
+        let (stream, now, records) = (
+            producer.stream(partition),
+            self.now,
+            u64::from(batch.records),
+        );
         let result = stream.complete(batch, |offer| {
             self.waits.add(partition as usize, linger, offer, now);
-            self.findings.overview.add_wait(offer.at, now - offer.at, offer.records);
+            self.findings
+                .overview
+                .add_wait(offer.at, now - offer.at, offer.records);
             if outcome == Outcome::Acknowledged {
                 self.waits.add_latency(acks, offer, now);
             }
@@ -312,7 +392,10 @@ impl HistoryChecker {
         self.end_transit(batch);
         let (partition, records) = (batch.stream.partition as usize, batch.records.into());
         let discarded = &mut self.partitions[partition].discarded;
-        match discarded.last_mut().filter(|last| self.now - last.at < MERGE_WINDOW) {
+        match discarded
+            .last_mut()
+            .filter(|last| self.now - last.at < MERGE_WINDOW)
+        {
             Some(last) => last.records += records,
             None => discarded.push(Loss {
                 at: self.now,
@@ -329,26 +412,50 @@ impl HistoryChecker {
     #[inline]
     fn append(&mut self, replica: Replica, span: Span, batch: Batch) {
         let producer = &mut self.producers[batch.stream.producer as usize];
-        let ProducerInfo { acks, is_idempotent, .. } = producer.info;
+        let ProducerInfo {
+            acks,
+            is_idempotent,
+            ..
+        } = producer.info;
         let history = &mut self.partitions[replica.partition as usize];
         let found = (acks != Acks::None).then(|| {
-            producer.stream(replica.partition).append(batch, span, history.replicas.log(replica.broker))
+            producer.stream(replica.partition).append(
+                batch,
+                span,
+                history.replicas.log(replica.broker),
+            )
         });
         history.written.add(span, acks);
         let follows = history.replicas.append(replica.broker, span);
-        self.check_consistent(follows && span.records() == u64::from(batch.records), replica.partition);
+        self.check_consistent(
+            follows && span.records() == u64::from(batch.records),
+            replica.partition,
+        );
         self.findings.has_idempotence |= is_idempotent;
-        let Some(found) = found else { return self.end_transit(batch) };
+        let Some(found) = found else {
+            return self.end_transit(batch);
+        };
         let (partition, records) = (replica.partition as usize, span.records());
         if found.is_duplicate {
             let duplicates = &mut self.partitions[partition].duplicates;
-            match duplicates.last_mut().filter(|last| self.now - last.at < MERGE_WINDOW) {
+            match duplicates
+                .last_mut()
+                .filter(|last| self.now - last.at < MERGE_WINDOW)
+            {
                 Some(last) => last.records += records,
-                None => duplicates.push(Duplicate { at: self.now, partition, records }),
+                None => duplicates.push(Duplicate {
+                    at: self.now,
+                    partition,
+                    records,
+                }),
             }
         }
         if is_idempotent && (found.is_duplicate || found.is_out_of_order) {
-            let property = if found.is_duplicate { Property::NoDuplicates } else { Property::NoReordering };
+            let property = if found.is_duplicate {
+                Property::NoDuplicates
+            } else {
+                Property::NoReordering
+            };
             self.record_violation(property, replica.partition, records);
         }
     }
@@ -356,10 +463,12 @@ impl HistoryChecker {
     #[inline]
     fn read(&mut self, consumer: u32, partition: u32, span: Span) {
         let readers = &mut self.partitions[partition as usize].readers;
-        let index = readers.binary_search_by_key(&consumer, |(id, _)| *id).unwrap_or_else(|index| {
-            readers.insert(index, (consumer, Reader::default()));
-            index
-        });
+        let index = readers
+            .binary_search_by_key(&consumer, |(id, _)| *id)
+            .unwrap_or_else(|index| {
+                readers.insert(index, (consumer, Reader::default()));
+                index
+            });
         self.findings.reads.again += readers[index].1.read(span);
         self.findings.reads.read += span.records();
         self.findings.overview.current().read += span.records();

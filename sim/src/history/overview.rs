@@ -47,20 +47,28 @@ impl Interval {
 
 impl Overview {
     pub(super) fn new(duration: SimDuration) -> Self {
-        let mut lengths = (0..18).flat_map(|power| [1, 2, 5].map(|digit| digit * 10_u64.pow(power)));
+        let mut lengths =
+            (0..18).flat_map(|power| [1, 2, 5].map(|digit| digit * 10_u64.pow(power)));
         let length = lengths.find(|&length| duration.as_nanos().div_ceil(length) <= INTERVALS_MAX);
         let interval =
             SimDuration::from_nanos(length.expect("the longest run has 300 intervals of 10^17 ns"));
         let count = duration.as_nanos().div_ceil(interval.as_nanos()).max(1) as usize;
         let intervals = vec![Interval::default(); count];
-        Overview { interval, intervals, next_begins: SimTime::ZERO + interval, ..Overview::default() }
+        Overview {
+            interval,
+            intervals,
+            next_begins: SimTime::ZERO + interval,
+            ..Overview::default()
+        }
     }
 
     /// Each interval with its times in nanoseconds: at most 300, from time 0 to the end of the run.
     pub fn iter(&self) -> impl Iterator<Item = (std::ops::Range<u64>, Interval)> + '_ {
         let (length, end) = (self.interval.as_nanos(), self.end.as_nanos());
         let times = (0..).map(move |index| index * length..end.min((index + 1) * length));
-        times.take_while(|time| !time.is_empty()).zip(self.intervals.iter().copied())
+        times
+            .take_while(|time| !time.is_empty())
+            .zip(self.intervals.iter().copied())
     }
 
     /// Moves to the interval of `now`. The numbers of partitions were `counts` until now.
@@ -82,8 +90,11 @@ impl Overview {
     #[inline]
     pub(super) fn at(&mut self, at: SimTime) -> &mut Interval {
         let is_current = at + self.interval >= self.next_begins;
-        let index =
-            if is_current { self.current } else { (at.as_nanos() / self.interval.as_nanos()) as usize };
+        let index = if is_current {
+            self.current
+        } else {
+            (at.as_nanos() / self.interval.as_nanos()) as usize
+        };
         &mut self.intervals[index]
     }
 

@@ -16,9 +16,15 @@ impl Reader {
     /// Returns how many of the records it had read before.
     #[inline]
     pub fn read(&mut self, span: Span) -> u64 {
-        self.start = if self.spans.is_empty() { span.start } else { self.start };
+        self.start = if self.spans.is_empty() {
+            span.start
+        } else {
+            self.start
+        };
         self.position = span.end;
-        let first = self.spans.partition_point(|known| (known.term, known.end) < (span.term, span.start));
+        let first = self
+            .spans
+            .partition_point(|known| (known.term, known.end) < (span.term, span.start));
         let touches = |known: &&Span| known.term == span.term && known.start <= span.end;
         let (mut joined, mut again, mut count) = (span, 0, 0);
         for &known in self.spans[first..].iter().take_while(touches) {

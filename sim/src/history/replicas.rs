@@ -1,12 +1,13 @@
 //! The logs of one partition: which records survive, and why the others do not.
 
+use std::collections::BTreeMap;
+
 use super::event::Removal;
 use super::log::{Log, Span};
 use super::{Allowance, Cause};
 use crate::engine::SimTime;
 use crate::protocol::profile::Defect;
 use crate::protocol::{Acks, Offset, TermId};
-use std::collections::BTreeMap;
 
 /// Orders the elections and removals of one partition. Several can happen at the same time.
 type Step = u32;
@@ -104,7 +105,11 @@ pub(super) struct Replicas {
 
 impl Replicas {
     pub fn new(brokers: &[i32], min_insync_replicas: u32) -> Self {
-        let empty = |&broker| ReplicaLog { broker, log: Log::default(), high_watermark: 0 };
+        let empty = |&broker| ReplicaLog {
+            broker,
+            log: Log::default(),
+            high_watermark: 0,
+        };
         Replicas {
             logs: brokers.iter().map(empty).collect(),
             min_insync_replicas,
@@ -115,7 +120,10 @@ impl Replicas {
 
     #[inline]
     fn index(&self, broker: i32) -> usize {
-        self.logs.iter().position(|replica| replica.broker == broker).expect("events name only replicas")
+        self.logs
+            .iter()
+            .position(|replica| replica.broker == broker)
+            .expect("events name only replicas")
     }
 
     #[inline]
@@ -132,7 +140,11 @@ impl Replicas {
     #[inline]
     pub fn fetch_past(&mut self, broker: i32) -> u64 {
         let mut records = 0;
-        while let Some(index) = self.kept_ahead.iter().position(|kept| kept.broker == broker) {
+        while let Some(index) = self
+            .kept_ahead
+            .iter()
+            .position(|kept| kept.broker == broker)
+        {
             let kept = self.kept_ahead.remove(index);
             for span in self.lost(kept.span) {
                 records += span.records();
@@ -182,38 +194,93 @@ impl Replicas {
     /// Returns how many records the follower kept although its leader has others at their offsets.
     pub fn reconcile(&mut self, broker: i32, leader: i32, rule: Defect) -> u64 {
         let (step, cause) = (self.step, Cause::Defect(rule));
-        let kept: Vec<_> = self.log(broker).differences(self.log(leader), Offset::MAX).collect();
-        self.kept_wrongly.extend(kept.iter().map(|&[span, _]| Evidence { step, broker, span, cause }));
-        let ahead: Vec<_> = self.log(broker).between(self.log(leader).end(), Offset::MAX).collect();
+        let kept: Vec<_> = self
+            .log(broker)
+            .differences(self.log(leader), Offset::MAX)
+            .collect();
+        self.kept_wrongly
+            .extend(kept.iter().map(|&[span, _]| Evidence {
+                step,
+                broker,
+                span,
+                cause,
+            }));
+        let ahead: Vec<_> = self
+            .log(broker)
+            .between(self.log(leader).end(), Offset::MAX)
+            .collect();
         self.kept_ahead.retain(|kept| kept.broker != broker);
-        self.kept_ahead.extend(ahead.into_iter().map(|span| Evidence { step, broker, span, cause }));
+        self.kept_ahead
+            .extend(ahead.into_iter().map(|span| Evidence {
+                step,
+                broker,
+                span,
+                cause,
+            }));
         kept.iter().map(|[span, _]| span.records()).sum()
     }
 
     pub fn assume_replicated(&mut self, broker: i32, span: Span, cause: Cause) {
-        self.assumed_replicated.push(Evidence { step: self.step, broker, span, cause });
+        self.assumed_replicated.push(Evidence {
+            step: self.step,
+            broker,
+            span,
+            cause,
+        });
     }
 
     pub fn elect(&mut self, at: SimTime, broker: i32, is_unclean: bool) {
-        let kind = if is_unclean { TenureKind::ElectedUncleanly } else { TenureKind::Elected };
+        let kind = if is_unclean {
+            TenureKind::ElectedUncleanly
+        } else {
+            TenureKind::Elected
+        };
         let step = self.next_step();
-        self.tenures.push(Tenure { step, at, broker, kind });
+        self.tenures.push(Tenure {
+            step,
+            at,
+            broker,
+            kind,
+        });
     }
 
     pub fn lead(&mut self, at: SimTime, broker: i32, epoch: i32) {
-        if self.leader.as_ref().is_none_or(|latest| latest.epoch <= epoch) {
-            self.leader = Some(LatestLeader { broker, epoch, final_log: None });
+        if self
+            .leader
+            .as_ref()
+            .is_none_or(|latest| latest.epoch <= epoch)
+        {
+            self.leader = Some(LatestLeader {
+                broker,
+                epoch,
+                final_log: None,
+            });
         }
-        if self.tenures.last().is_some_and(|elected| elected.broker == broker) {
+        if self
+            .tenures
+            .last()
+            .is_some_and(|elected| elected.broker == broker)
+        {
             let step = self.next_step();
-            self.tenures.push(Tenure { step, at, broker, kind: TenureKind::Led });
+            self.tenures.push(Tenure {
+                step,
+                at,
+                broker,
+                kind: TenureKind::Led,
+            });
         }
     }
 
     pub fn resign(&mut self, broker: i32) {
         let index = self.index(broker);
-        if let Some(latest) = self.leader.as_mut().filter(|latest| latest.broker == broker) {
-            latest.final_log.get_or_insert_with(|| self.logs[index].log.clone());
+        if let Some(latest) = self
+            .leader
+            .as_mut()
+            .filter(|latest| latest.broker == broker)
+        {
+            latest
+                .final_log
+                .get_or_insert_with(|| self.logs[index].log.clone());
         }
     }
 
@@ -222,14 +289,21 @@ impl Replicas {
     /// A record survives if the elected leader has it. Before that broker leads, a record also survives if the
     /// leader before had it and any replica still has it.
     pub fn lost(&self, span: Span) -> Vec<Span> {
-        let (Some(elected), Some(latest)) = (self.tenures.last(), &self.leader) else { return Vec::new() };
+        let (Some(elected), Some(latest)) = (self.tenures.last(), &self.leader) else {
+            return Vec::new();
+        };
         let latest_log = latest.final_log.as_ref().unwrap_or(self.log(latest.broker));
         let mut lost = Vec::new();
         for part in self.log(elected.broker).missing(span) {
             let mut dropped = latest_log.missing(part);
-            let destroyed = self.logs.iter().fold(part.without(dropped.clone()), |rest, replica| {
-                rest.into_iter().flat_map(|rest| replica.log.missing(rest)).collect()
-            });
+            let destroyed =
+                self.logs
+                    .iter()
+                    .fold(part.without(dropped.clone()), |rest, replica| {
+                        rest.into_iter()
+                            .flat_map(|rest| replica.log.missing(rest))
+                            .collect()
+                    });
             dropped.extend(destroyed);
             dropped.sort_unstable();
             lost.extend(dropped);
@@ -239,7 +313,10 @@ impl Replicas {
 
     /// The records of the elected leader from offset `start` up to `end`.
     pub fn surviving(&self, start: Offset, end: Offset) -> impl Iterator<Item = Span> + '_ {
-        self.tenures.last().into_iter().flat_map(move |elected| self.log(elected.broker).between(start, end))
+        self.tenures
+            .last()
+            .into_iter()
+            .flat_map(move |elected| self.log(elected.broker).between(start, end))
     }
 
     fn removals(&self, span: Span) -> impl DoubleEndedIterator<Item = &Removed> + Clone {
@@ -249,14 +326,24 @@ impl Replicas {
 
     /// Splits `span` into parts whose records all have the same history.
     pub fn uniform_parts(&self, span: Span) -> Vec<Span> {
-        let held = self.logs.iter().flat_map(|replica| replica.log.between(span.start, span.end));
+        let held = self
+            .logs
+            .iter()
+            .flat_map(|replica| replica.log.between(span.start, span.end));
         let others = self.removals(span).map(|removed| removed.span);
         let evidence = self.assumed_replicated.iter().chain(&self.kept_wrongly);
-        let others = others.chain(held).chain(evidence.map(|evidence| evidence.span));
-        let mut bounds: Vec<Offset> =
-            others.chain([span]).flat_map(|other| [other.start, other.end]).collect();
+        let others = others
+            .chain(held)
+            .chain(evidence.map(|evidence| evidence.span));
+        let mut bounds: Vec<Offset> = others
+            .chain([span])
+            .flat_map(|other| [other.start, other.end])
+            .collect();
         bounds.sort_unstable();
-        bounds.windows(2).filter_map(|pair| span.clip(pair[0], pair[1])).collect()
+        bounds
+            .windows(2)
+            .filter_map(|pair| span.clip(pair[0], pair[1]))
+            .collect()
     }
 
     /// The last step at which a broker had the records; `None` if it never had them.
@@ -264,29 +351,46 @@ impl Replicas {
         if self.log(broker).overlaps(span) {
             return Some(Step::MAX);
         }
-        self.removals(span).rfind(|removed| removed.broker == broker).map(|removed| removed.step)
+        self.removals(span)
+            .rfind(|removed| removed.broker == broker)
+            .map(|removed| removed.step)
     }
 
     /// Explains the loss of records with the same history, which were sent with `acks`.
     pub fn explain(&self, span: Span, acks: Acks, end: SimTime) -> Explanation {
-        let held: Vec<_> = self.logs.iter().map(|replica| self.held_until(replica.broker, span)).collect();
+        let held: Vec<_> = self
+            .logs
+            .iter()
+            .map(|replica| self.held_until(replica.broker, span))
+            .collect();
         let survived = |step: Step| held.iter().any(|until| *until > Some(step));
         // The elections from the last leader that had the records to the first one that led without them.
-        let had_them = self.tenures.iter().rposition(|tenure| held[self.index(tenure.broker)] > Some(tenure.step));
+        let had_them = self
+            .tenures
+            .iter()
+            .rposition(|tenure| held[self.index(tenure.broker)] > Some(tenure.step));
         let later = &self.tenures[had_them.map_or(self.tenures.len(), |index| index + 1)..];
-        let led = later.iter().position(|tenure| tenure.kind == TenureKind::Led);
+        let led = later
+            .iter()
+            .position(|tenure| tenure.kind == TenureKind::Led);
         let elections = &later[..led.map_or(later.len(), |index| index + 1)];
         let until = led.map_or(Step::MAX, |index| later[index].step);
         let leader = elections.last().map(|tenure| tenure.broker);
 
         let removals = self.removals(span).filter(|removed| removed.step < until);
-        let is_fault = |removed: &&Removed| matches!(removed.reason, Removal::PowerLoss | Removal::DiskLoss);
+        let is_fault =
+            |removed: &&Removed| matches!(removed.reason, Removal::PowerLoss | Removal::DiskLoss);
         let destroyed = removals.clone().filter(is_fault);
-        let was_destroyed = |replica: &&ReplicaLog| destroyed.clone().any(|removed| removed.broker == replica.broker);
+        let was_destroyed = |replica: &&ReplicaLog| {
+            destroyed
+                .clone()
+                .any(|removed| removed.broker == replica.broker)
+        };
         let copies = self.logs.iter().filter(was_destroyed).count() as u32;
         let promised = destroyed.clone().map(|removed| removed.copies).min();
-        let unclean =
-            elections.iter().find(|tenure| tenure.kind == TenureKind::ElectedUncleanly && survived(tenure.step));
+        let unclean = elections
+            .iter()
+            .find(|tenure| tenure.kind == TenureKind::ElectedUncleanly && survived(tenure.step));
 
         let by_acks = match acks {
             Acks::None => Some((Cause::AcksZero, Allowance::AcksZero)),
@@ -298,19 +402,53 @@ impl Replicas {
                 && evidence.step < until
                 && span.clip(evidence.span.start, evidence.span.end).is_some()
         };
-        let assumed_replicated = self.assumed_replicated.iter().filter(|evidence| span.term <= evidence.span.term);
+        let assumed_replicated = self
+            .assumed_replicated
+            .iter()
+            .filter(|evidence| span.term <= evidence.span.term);
         let cause = (unclean.map(|_| Cause::UncleanElection))
-            .or_else(|| removals.clone().rfind(|removed| Some(removed.broker) == leader)?.cause())
+            .or_else(|| {
+                removals
+                    .clone()
+                    .rfind(|removed| Some(removed.broker) == leader)?
+                    .cause()
+            })
             .or(by_acks.map(|(cause, _)| cause).filter(|_| leader.is_some()))
-            .or_else(|| Some(self.kept_wrongly.iter().chain(assumed_replicated).rfind(applies)?.cause))
-            .or_else(|| destroyed.clone().next_back().filter(|last| !survived(last.step))?.cause());
+            .or_else(|| {
+                Some(
+                    self.kept_wrongly
+                        .iter()
+                        .chain(assumed_replicated)
+                        .rfind(applies)?
+                        .cause,
+                )
+            })
+            .or_else(|| {
+                destroyed
+                    .clone()
+                    .next_back()
+                    .filter(|last| !survived(last.step))?
+                    .cause()
+            });
         let allowed_by = (unclean.map(|_| Allowance::UncleanElection))
             .or(by_acks.map(|(_, allowance)| allowance))
-            .or(promised.filter(|&promised| copies >= promised).map(Allowance::DestroyedCopies));
-        let election =
-            unclean.or(elections.iter().rfind(|tenure| tenure.kind != TenureKind::Led)).or(elections.last());
-        let at = election.map(|tenure| tenure.at).or(removals.clone().next_back().map(|removed| removed.at));
-        Explanation { at: at.unwrap_or(end), leader, cause: cause.unwrap_or(Cause::Unknown), allowed_by }
+            .or(promised
+                .filter(|&promised| copies >= promised)
+                .map(Allowance::DestroyedCopies));
+        let election = unclean
+            .or(elections
+                .iter()
+                .rfind(|tenure| tenure.kind != TenureKind::Led))
+            .or(elections.last());
+        let at = election
+            .map(|tenure| tenure.at)
+            .or(removals.clone().next_back().map(|removed| removed.at));
+        Explanation {
+            at: at.unwrap_or(end),
+            leader,
+            cause: cause.unwrap_or(Cause::Unknown),
+            allowed_by,
+        }
     }
 
     /// Records where two logs differ below both high watermarks.
@@ -318,13 +456,25 @@ impl Replicas {
         for (index, one) in self.logs.iter().enumerate() {
             for other in &self.logs[..index] {
                 let end = one.high_watermark.min(other.high_watermark);
-                let Some(spans) = one.log.differences(&other.log, end).next() else { continue };
-                let is_permanent =
-                    one.log.between(spans[0].end, Offset::MAX).any(|span| other.log.overlaps(span));
+                let Some(spans) = one.log.differences(&other.log, end).next() else {
+                    continue;
+                };
+                let is_permanent = one
+                    .log
+                    .between(spans[0].end, Offset::MAX)
+                    .any(|span| other.log.overlaps(span));
                 let key = |spans: [Span; 2]| (spans[0].start, spans.map(|span| span.term));
-                match self.divergences.iter_mut().find(|known| key(known.spans) == key(spans)) {
+                match self
+                    .divergences
+                    .iter_mut()
+                    .find(|known| key(known.spans) == key(spans))
+                {
                     Some(known) => known.is_permanent |= is_permanent,
-                    None => self.divergences.push(Divergence { at, spans, is_permanent }),
+                    None => self.divergences.push(Divergence {
+                        at,
+                        spans,
+                        is_permanent,
+                    }),
                 }
             }
         }
@@ -334,23 +484,36 @@ impl Replicas {
     ///
     /// After an allowed loss, a replica has the lost records until it follows the new leader. That is no divergence.
     pub fn divergences(&self, acks_of: impl Fn(Span) -> Acks) -> impl Iterator<Item = Explanation> {
-        self.divergences.iter().filter_map(move |&Divergence { at, spans, is_permanent }| {
-            let older = spans[0].min(spans[1]);
-            let dropped = spans.into_iter().find(|&span| !self.lost(span).is_empty()).unwrap_or(older);
-            let first = Span { end: dropped.start + 1, ..dropped };
-            let loss = self.explain(first, acks_of(first), at);
-            let is_kept = |kept: &&Evidence| spans.iter().any(|span| span.intersect(kept.span).is_some());
-            let cause = match self.kept_wrongly.iter().find(is_kept) {
-                None if !is_permanent && loss.allowed_by.is_some() => return None,
-                Some(kept) if kept.cause == Cause::Defect(Defect::Kafka1211) => kept.cause,
-                // A leader that lost its records can write others in the same epoch, which no later rule notices.
-                _ if matches!(loss.cause, Cause::PowerLoss | Cause::DiskLoss) => loss.cause,
-                Some(kept) => kept.cause,
-                None if is_permanent => Cause::Unknown,
-                None => loss.cause,
-            };
-            Some(Explanation { at, cause, ..loss })
-        })
+        self.divergences.iter().filter_map(
+            move |&Divergence {
+                      at,
+                      spans,
+                      is_permanent,
+                  }| {
+                let older = spans[0].min(spans[1]);
+                let dropped = spans
+                    .into_iter()
+                    .find(|&span| !self.lost(span).is_empty())
+                    .unwrap_or(older);
+                let first = Span {
+                    end: dropped.start + 1,
+                    ..dropped
+                };
+                let loss = self.explain(first, acks_of(first), at);
+                let is_kept =
+                    |kept: &&Evidence| spans.iter().any(|span| span.intersect(kept.span).is_some());
+                let cause = match self.kept_wrongly.iter().find(is_kept) {
+                    None if !is_permanent && loss.allowed_by.is_some() => return None,
+                    Some(kept) if kept.cause == Cause::Defect(Defect::Kafka1211) => kept.cause,
+                    // A leader that lost its records can write others in the same epoch, which no later rule notices.
+                    _ if matches!(loss.cause, Cause::PowerLoss | Cause::DiskLoss) => loss.cause,
+                    Some(kept) => kept.cause,
+                    None if is_permanent => Cause::Unknown,
+                    None => loss.cause,
+                };
+                Some(Explanation { at, cause, ..loss })
+            },
+        )
     }
 }
 

@@ -1,11 +1,13 @@
 //! The records of one producer for one partition, from `send` to their outcome.
 
+use std::collections::{BTreeMap, VecDeque};
+
+use smallvec::SmallVec;
+
 use super::deque::InlineDeque;
 use super::log::{Log, Span};
 use super::{Batch, Contradiction};
 use crate::engine::SimTime;
-use smallvec::SmallVec;
-use std::collections::{BTreeMap, VecDeque};
 
 /// Records that the application passed to the producer together.
 #[derive(Clone, Copy, Debug)]
@@ -74,13 +76,19 @@ impl StreamHistory {
     }
 
     pub fn block(&mut self, offer: Offer) {
-        self.irregularities.get_or_insert_default().blocked.push_back(offer);
+        self.irregularities
+            .get_or_insert_default()
+            .blocked
+            .push_back(offer);
     }
 
     /// Removes records from the oldest blocked offer.
     pub fn unblock(&mut self, records: u32) -> Result<Offer, Contradiction> {
         let blocked = &mut self.irregularities.as_mut().ok_or(Contradiction)?.blocked;
-        let oldest = blocked.front_mut().filter(|oldest| oldest.records >= records).ok_or(Contradiction)?;
+        let oldest = blocked
+            .front_mut()
+            .filter(|oldest| oldest.records >= records)
+            .ok_or(Contradiction)?;
         oldest.records -= records;
         let offer = Offer { records, ..*oldest };
         blocked.pop_front_if(|oldest| oldest.records == 0);
@@ -89,23 +97,52 @@ impl StreamHistory {
 
     /// Removes the records of a batch from the buffer, and calls `each` for the offers that they are part of.
     #[inline]
-    pub fn complete(&mut self, batch: Batch, mut each: impl FnMut(Offer)) -> Result<(), Contradiction> {
+    pub fn complete(
+        &mut self,
+        batch: Batch,
+        mut each: impl FnMut(Offer),
+    ) -> Result<(), Contradiction> {
         let (mut next, end) = (batch.first, batch.first + u64::from(batch.records));
-        let is_before = |(first, offer): &(u64, Offer)| first + u64::from(offer.records) <= batch.first;
+        let is_before =
+            |(first, offer): &(u64, Offer)| first + u64::from(offer.records) <= batch.first;
         let mut index = self.buffered.partition_point(is_before);
         while next < end {
-            let (first, offer) =
-                *self.buffered.get_mut(index).filter(|(first, _)| *first <= next).ok_or(Contradiction)?;
+            let (first, offer) = *self
+                .buffered
+                .get_mut(index)
+                .filter(|(first, _)| *first <= next)
+                .ok_or(Contradiction)?;
             let (before, offer_end) = ((next - first) as u32, first + u64::from(offer.records));
             let until = end.min(offer_end);
-            each(Offer { records: (until - next) as u32, ..offer });
+            each(Offer {
+                records: (until - next) as u32,
+                ..offer
+            });
             // An offer can be spread over several batches.
             self.buffered.remove(index);
             if until < offer_end {
-                self.buffered.insert(index, (until, Offer { records: (offer_end - until) as u32, ..offer }));
+                self.buffered.insert(
+                    index,
+                    (
+                        until,
+                        Offer {
+                            records: (offer_end - until) as u32,
+                            ..offer
+                        },
+                    ),
+                );
             }
             if before > 0 {
-                self.buffered.insert(index, (first, Offer { records: before, ..offer }));
+                self.buffered.insert(
+                    index,
+                    (
+                        first,
+                        Offer {
+                            records: before,
+                            ..offer
+                        },
+                    ),
+                );
                 index += 1;
             }
             next = until;
@@ -115,8 +152,12 @@ impl StreamHistory {
 
     #[inline]
     fn copies(&mut self, batch: Batch) -> &mut Copies {
-        let irregularities = self.irregularities.as_mut().filter(|_| batch.first < self.irregular_end);
-        if let Some(known) = irregularities.and_then(|state| state.irregular.get_mut(&batch.first)) {
+        let irregularities = self
+            .irregularities
+            .as_mut()
+            .filter(|_| batch.first < self.irregular_end);
+        if let Some(known) = irregularities.and_then(|state| state.irregular.get_mut(&batch.first))
+        {
             return known;
         }
         let known = self.open.iter().position(|open| open.first == batch.first);
@@ -138,42 +179,68 @@ impl StreamHistory {
         let is_duplicate = copies.spans.iter().any(|&earlier| log.overlaps(earlier));
         copies.spans.push(span);
         let is_out_of_order = self.newest.is_some_and(|(first, newest)| {
-            let later = self.open.iter().filter(|open| open.first > batch.first).flat_map(|open| &open.spans);
+            let later = self
+                .open
+                .iter()
+                .filter(|open| open.first > batch.first)
+                .flat_map(|open| &open.spans);
             first > batch.first && later.chain([&newest]).any(|&span| log.overlaps(span))
         });
         if !is_out_of_order {
             self.newest = Some((batch.first, span));
         }
-        AppendAnomalies { is_duplicate, is_out_of_order: is_out_of_order && !is_duplicate }
+        AppendAnomalies {
+            is_duplicate,
+            is_out_of_order: is_out_of_order && !is_duplicate,
+        }
     }
 
     /// Records the outcome of a batch that waited for a response.
     #[inline]
     pub fn settle(&mut self, batch: Batch, outcome: Outcome) {
         let index = self.open.iter().position(|open| open.first == batch.first);
-        let copies = index.and_then(|index| self.open.remove(index)).unwrap_or_else(|| Copies::of(batch));
-        if copies.is_uncertain || copies.spans.len() != usize::from(outcome == Outcome::Acknowledged) {
+        let copies = index
+            .and_then(|index| self.open.remove(index))
+            .unwrap_or_else(|| Copies::of(batch));
+        if copies.is_uncertain
+            || copies.spans.len() != usize::from(outcome == Outcome::Acknowledged)
+        {
             self.irregular_end = self.irregular_end.max(batch.first + 1);
-            self.irregularities.get_or_insert_default().irregular.insert(batch.first, Copies { outcome, ..copies });
+            self.irregularities
+                .get_or_insert_default()
+                .irregular
+                .insert(batch.first, Copies { outcome, ..copies });
         }
     }
 
     /// Returns the batches that were not simply appended once and acknowledged.
     pub fn irregular_batches(&self) -> impl Iterator<Item = &Copies> {
-        self.open.iter().chain(self.irregularities.iter().flat_map(|state| state.irregular.values()))
+        self.open.iter().chain(
+            self.irregularities
+                .iter()
+                .flat_map(|state| state.irregular.values()),
+        )
     }
 
     /// The records without an outcome.
     pub fn pending(&self) -> impl Iterator<Item = Offer> + '_ {
-        self.buffered
-            .iter()
-            .map(|(_, offer)| *offer)
-            .chain(self.irregularities.iter().flat_map(|state| &state.blocked).copied())
+        self.buffered.iter().map(|(_, offer)| *offer).chain(
+            self.irregularities
+                .iter()
+                .flat_map(|state| &state.blocked)
+                .copied(),
+        )
     }
 }
 
 impl Copies {
     fn of(Batch { first, records, .. }: Batch) -> Self {
-        Copies { first, records, outcome: Outcome::Pending, is_uncertain: false, spans: SmallVec::new() }
+        Copies {
+            first,
+            records,
+            outcome: Outcome::Pending,
+            is_uncertain: false,
+            spans: SmallVec::new(),
+        }
     }
 }

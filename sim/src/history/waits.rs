@@ -1,8 +1,8 @@
 //! The time from `send` to the outcome, for each record.
 
+use super::acks_log::ACKS;
 use super::latency::LatencyRecorder;
 use super::stream::Offer;
-use super::acks_log::ACKS;
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::Acks;
 
@@ -49,8 +49,13 @@ impl WaitTracker {
         self.longest = self.longest.max(wait_max);
         if wait_max > DELAY_THRESHOLD + linger {
             self.delayed += u64::from(offer.records);
-            let stall =
-                Stall { partition, from: offer.at, until: now, wait_max, was_blocked: offer.was_blocked };
+            let stall = Stall {
+                partition,
+                from: offer.at,
+                until: now,
+                wait_max,
+                was_blocked: offer.was_blocked,
+            };
             add_stall(&mut self.stalls[partition], stall, STALLS_MAX);
             add_stall(&mut self.cluster, stall, usize::MAX);
         }
@@ -59,7 +64,9 @@ impl WaitTracker {
 
 /// Adds a stall that ends last, and merges it with those that it overlaps.
 fn add_stall(stalls: &mut Vec<Stall>, mut stall: Stall, count_max: usize) {
-    while let Some(&last) = stalls.last().filter(|last| last.until >= stall.from || stalls.len() == count_max)
+    while let Some(&last) = stalls
+        .last()
+        .filter(|last| last.until >= stall.from || stalls.len() == count_max)
     {
         stall.from = stall.from.min(last.from);
         stall.wait_max = stall.wait_max.max(last.wait_max);

@@ -4,16 +4,19 @@
 //! the warm-up and the summary. If any kind of event allocated, the longer run would have thousands
 //! of allocations more.
 
-use crate::common::*;
 use allocation_counter::{AllocationInfo, measure};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{ClusterSpec, IsrChange, Observer, RunOptions, Sample, TimestampCheck, Step};
+use isrlab_sim::cluster::{
+    ClusterSpec, IsrChange, Observer, RunOptions, Sample, Step, TimestampCheck,
+};
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use isrlab_sim::history::HistoryEvent;
 use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::profile::ClientProfile;
 use isrlab_sim::protocol::timestamp::{TimestampPolicy, TimestampRules};
+
+use crate::common::*;
 
 /// Reads every callback's data and stores nothing, so that the data is really built.
 #[derive(Default)]
@@ -49,13 +52,20 @@ impl Observer for Counts {
 
 /// Returns the allocations of a run, the observer's counts and the number of events.
 fn run_for(spec: &ClusterSpec, seconds: u64) -> (AllocationInfo, Counts, u64) {
-    let spec = ClusterSpec { duration: SimDuration::from_secs(seconds), ..spec.clone() };
+    let spec = ClusterSpec {
+        duration: SimDuration::from_secs(seconds),
+        ..spec.clone()
+    };
     let mut cluster = Simulation::new(&spec, 1).expect("a sound specification");
-    let options = RunOptions { sample_every: Some(SimDuration::from_millis(100)) };
+    let options = RunOptions {
+        sample_every: Some(SimDuration::from_millis(100)),
+    };
     let mut counts = Counts::default();
     let mut events = 0;
     let memory = measure(|| {
-        let (_, summary) = cluster.run(&options, &mut counts, &mut |_| true).expect("no violation");
+        let (_, summary) = cluster
+            .run(&options, &mut counts, &mut |_| true)
+            .expect("no violation");
         events = summary.events;
     });
     (memory, counts, events)
@@ -72,11 +82,20 @@ fn assert_steady_but_for(late: u64, name: &str, spec: &ClusterSpec, seconds: u64
     let (short, _, _) = run_for(spec, seconds);
     let (long, counts, events) = run_for(spec, 10 * seconds);
     assert!(events > 20_000, "{name}: {events} events show little");
-    assert!(short.count_total > 0, "{name}: the allocator is not counted");
+    assert!(
+        short.count_total > 0,
+        "{name}: the allocator is not counted"
+    );
     let more = long.count_total.saturating_sub(short.count_total);
-    assert!(more <= late, "{name}: {more} allocations more, over {events} events");
+    assert!(
+        more <= late,
+        "{name}: {more} allocations more, over {events} events"
+    );
     if late == 0 {
-        assert!(long.bytes_max <= short.bytes_max, "{name}: {long:?} after {short:?}");
+        assert!(
+            long.bytes_max <= short.bytes_max,
+            "{name}: {long:?} after {short:?}"
+        );
     }
     counts
 }
@@ -98,12 +117,22 @@ fn busy(profile: &str, acks: Acks) -> ClusterSpec {
 }
 
 fn jitter(min: u64, max: u64) -> Distribution {
-    Distribution::Uniform { min: SimDuration::from_micros(min), max: SimDuration::from_micros(max) }
+    Distribution::Uniform {
+        min: SimDuration::from_micros(min),
+        max: SimDuration::from_micros(max),
+    }
 }
 
 #[test]
 fn constant_latencies() {
-    for profile in ["max-messages", "pre-4485", "proposed-4485", "post-4485", "equal-leo", "kafka-3.9"] {
+    for profile in [
+        "max-messages",
+        "pre-4485",
+        "proposed-4485",
+        "post-4485",
+        "equal-leo",
+        "kafka-3.9",
+    ] {
         for acks in [Acks::None, Acks::Leader, Acks::All] {
             let counts = assert_steady(profile, &busy(profile, acks), 20);
             assert!(counts.steps > 10_000 && counts.samples > 1_000 && counts.produced > 10_000);
@@ -115,13 +144,21 @@ fn constant_latencies() {
 fn random_latencies_service_times_and_arrivals() {
     let mut spec = busy("post-4485", Acks::All);
     spec.links.producer.request_latency = jitter(500, 1_500);
-    spec.links.producer.response_latency =
-        Distribution::LogNormal { median: SimDuration::from_micros(800), sigma: 0.3 };
+    spec.links.producer.response_latency = Distribution::LogNormal {
+        median: SimDuration::from_micros(800),
+        sigma: 0.3,
+    };
     spec.links.follower.response_latency = jitter(2_000, 6_000);
     for broker in &mut spec.brokers {
-        broker.service_time = Distribution::Exponential { mean: SimDuration::from_micros(20) };
+        broker.service_time = Distribution::Exponential {
+            mean: SimDuration::from_micros(20),
+        };
     }
-    spec.producers[0].arrivals = Arrivals::Poisson { start: SimTime::ZERO, mean: ms(2), until: None };
+    spec.producers[0].arrivals = Arrivals::Poisson {
+        start: SimTime::ZERO,
+        mean: ms(2),
+        until: None,
+    };
     assert_steady_but_for(8, "drawn", &spec, 300);
 }
 
@@ -143,7 +180,13 @@ fn consumers() {
     let mut spec = busy("kafka-3.9", Acks::All);
     let client = ClientProfile::NEWEST;
     let (name, topic, partition, record_time) = ("c".to_owned(), 0, None, SimDuration::ZERO);
-    spec.consumers = vec![ConsumerSpec { name, topic, partition, record_time, client }];
+    spec.consumers = vec![ConsumerSpec {
+        name,
+        topic,
+        partition,
+        record_time,
+        client,
+    }];
     assert_steady("a consumer", &spec, 20);
 }
 
@@ -161,12 +204,25 @@ fn an_isr_change_allocates_only_its_list_of_replicas() {
     // One follower pauses for longer than the lag time, again and again.
     let mut spec = busy("post-4485", Acks::Leader);
     spec.replication.zookeeper_session_timeout = ms(60_000);
-    spec.faults.push(FaultSpec { every: Some(ms(60_000)), ..pause(3, 5_000, 20_000) });
+    spec.faults.push(FaultSpec {
+        every: Some(ms(60_000)),
+        ..pause(3, 5_000, 20_000)
+    });
     let (short, few, _) = run_for(&spec, 600);
     let (long, many, events) = run_for(&spec, 6_000);
-    assert!(many.isr_changes > few.isr_changes + 100, "{} changes", many.isr_changes);
+    assert!(
+        many.isr_changes > few.isr_changes + 100,
+        "{} changes",
+        many.isr_changes
+    );
     let more = long.count_total - short.count_total;
-    assert!(more <= 2 * (many.isr_changes - few.isr_changes), "{more} allocations over {events} events");
+    assert!(
+        more <= 2 * (many.isr_changes - few.isr_changes),
+        "{more} allocations over {events} events"
+    );
     // The history checker keeps each episode of under-replication.
-    assert!(long.bytes_max <= short.bytes_max + 200 * many.isr_changes, "{long:?} after {short:?}");
+    assert!(
+        long.bytes_max <= short.bytes_max + 200 * many.isr_changes,
+        "{long:?} after {short:?}"
+    );
 }

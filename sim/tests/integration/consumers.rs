@@ -1,12 +1,13 @@
 //! Consumers on healthy and on failing clusters.
 
-use crate::common::*;
 use isrlab_sim::cluster::spec::*;
 use isrlab_sim::cluster::{ClusterSpec, Observer, RunSummary};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::history::HistoryEvent;
 use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::profile::{ClientProfile, OffsetReset};
+
+use crate::common::*;
 
 /// The latest time and the longest gap in milliseconds, of acknowledgements and of reads.
 #[derive(Default)]
@@ -31,7 +32,13 @@ impl Observer for Gaps {
 
 fn consumer(version: &str) -> ConsumerSpec {
     let client: ClientProfile = version.parse().unwrap();
-    ConsumerSpec { name: "c".into(), topic: 0, partition: None, record_time: SimDuration::ZERO, client }
+    ConsumerSpec {
+        name: "c".into(),
+        topic: 0,
+        partition: None,
+        record_time: SimDuration::ZERO,
+        client,
+    }
 }
 
 /// One partition on three brokers, 100 records/s with acks=all, and a consumer.
@@ -48,7 +55,13 @@ fn fault(kind: FaultKind, at: u64) -> FaultSpec {
 }
 
 fn crash(broker: i32, at: u64, restart_after: Option<u64>) -> FaultSpec {
-    fault(FaultKind::Crash { broker: broker.into(), restart_after: restart_after.map(ms) }, at)
+    fault(
+        FaultKind::Crash {
+            broker: broker.into(),
+            restart_after: restart_after.map(ms),
+        },
+        at,
+    )
 }
 
 fn simulate(spec: &ClusterSpec) -> (Gaps, RunSummary) {
@@ -58,19 +71,38 @@ fn simulate(spec: &ClusterSpec) -> (Gaps, RunSummary) {
 /// Records read again, missed, and lost after they were read; and how often an offset went back.
 fn irregular(summary: &RunSummary) -> [u64; 4] {
     let reads = summary.history.reads;
-    [reads.again, reads.missed, reads.lost, summary.consumers.rewinds]
+    [
+        reads.again,
+        reads.missed,
+        reads.lost,
+        summary.consumers.rewinds,
+    ]
 }
 
 #[test]
 fn a_healthy_cluster_is_read_once_and_in_order() {
-    for profile in ["kafka-0.8.2", "post-4485", "kafka-2.5", "kafka-3.9", "kafka-4.4"] {
+    for profile in [
+        "kafka-0.8.2",
+        "post-4485",
+        "kafka-2.5",
+        "kafka-3.9",
+        "kafka-4.4",
+    ] {
         let mut spec = cluster(profile, 20);
         let partition = spec.topics[0].partitions[0].clone();
         spec.topics[0].partitions = vec![partition; 3];
         let (gaps, summary) = simulate(&spec);
-        assert!((1_990..=2_000).contains(&summary.history.reads.read), "{profile}: {:?}", summary.consumers);
+        assert!(
+            (1_990..=2_000).contains(&summary.history.reads.read),
+            "{profile}: {:?}",
+            summary.consumers
+        );
         assert_eq!(irregular(&summary), [0; 4], "{profile}");
-        assert!(summary.consumers.gap_max_ns < 60_000_000, "{profile}: {:?}", summary.consumers);
+        assert!(
+            summary.consumers.gap_max_ns < 60_000_000,
+            "{profile}: {:?}",
+            summary.consumers
+        );
         assert!(gaps.consumed.1 < 20, "{profile}: {} ms", gaps.consumed.1);
     }
 }
@@ -78,8 +110,11 @@ fn a_healthy_cluster_is_read_once_and_in_order() {
 #[test]
 fn a_slow_consumer_falls_behind_and_catches_up() {
     let mut spec = cluster("kafka-3.9", 30);
-    spec.producers[0].arrivals =
-        Arrivals::Constant { first: at_ms(0), interval: ms(10), until: Some(at_ms(10_000)) };
+    spec.producers[0].arrivals = Arrivals::Constant {
+        first: at_ms(0),
+        interval: ms(10),
+        until: Some(at_ms(10_000)),
+    };
     spec.consumers[0].record_time = ms(20);
     let (_, summary) = simulate(&spec);
     assert_eq!(summary.history.reads.read, 1_000);
@@ -91,7 +126,11 @@ fn a_consumer_waits_as_long_as_the_producer_when_the_leader_dies() {
     let mut spec = cluster("kafka-3.9", 60);
     spec.faults = vec![crash(1, 30_000, Some(20_000))];
     let (gaps, summary) = simulate(&spec);
-    assert!((7_000..10_500).contains(&gaps.produced.1), "{} ms", gaps.produced.1);
+    assert!(
+        (7_000..10_500).contains(&gaps.produced.1),
+        "{} ms",
+        gaps.produced.1
+    );
     assert!(
         gaps.consumed.1.abs_diff(gaps.produced.1) < 500,
         "{} and {} ms",
@@ -107,7 +146,11 @@ fn a_paused_leader_holds_the_fetch_until_it_times_out() {
     let mut spec = cluster("kafka-3.9", 80);
     spec.faults = vec![pause(1, 20_000, 50_000)];
     let (gaps, _) = simulate(&spec);
-    assert!((30_000..30_500).contains(&gaps.consumed.1), "{} ms", gaps.consumed.1);
+    assert!(
+        (30_000..30_500).contains(&gaps.consumed.1),
+        "{} ms",
+        gaps.consumed.1
+    );
 }
 
 /// Broker 2 returns with an old log and leads, because broker 1 is dead.
@@ -121,17 +164,35 @@ fn unclean(version: &str, reset: OffsetReset) -> RunSummary {
     // It finds the new leader later than the producer does.
     spec.consumers[0].client.producer.retry_backoff = ms(3_000);
     let summary = simulate(&spec).1;
-    assert!(summary.history.records.lost > 1_000, "{}", summary.history.records.lost);
-    assert!(summary.history.reads.lost > 1_000, "{:?}", summary.consumers);
+    assert!(
+        summary.history.records.lost > 1_000,
+        "{}",
+        summary.history.records.lost
+    );
+    assert!(
+        summary.history.reads.lost > 1_000,
+        "{:?}",
+        summary.consumers
+    );
     summary
 }
 
 #[test]
 fn an_unclean_election_takes_back_records_that_were_read() {
     let [again, missed, _, rewinds] = irregular(&unclean("2.3", OffsetReset::Latest));
-    assert_eq!((again, missed, rewinds), (0, 0, 1), "it goes on where the logs part");
+    assert_eq!(
+        (again, missed, rewinds),
+        (0, 0, 1),
+        "it goes on where the logs part"
+    );
     let [again, missed, _, rewinds] = irregular(&unclean("2.2", OffsetReset::Latest));
-    assert!(again == 0 && missed > 0 && rewinds == 1, "it goes to the end: {missed} missed");
+    assert!(
+        again == 0 && missed > 0 && rewinds == 1,
+        "it goes to the end: {missed} missed"
+    );
     let [again, missed, _, rewinds] = irregular(&unclean("2.2", OffsetReset::Earliest));
-    assert!(again > 900 && missed == 0 && rewinds == 1, "it begins again: {again} read twice");
+    assert!(
+        again > 900 && missed == 0 && rewinds == 1,
+        "it begins again: {again} read twice"
+    );
 }

@@ -24,15 +24,21 @@ fn allocations_depend_only_on_the_changes() {
     let rules = ControllerRules::of(4, 4).unwrap();
     let mut controller = Controller::new(rules, ControllerSettings::default());
     for broker in 0..BROKERS {
-        let registration =
-            BrokerRegistration { broker: BrokerId(broker), incarnation: 1, previous_epoch: None };
+        let registration = BrokerRegistration {
+            broker: BrokerId(broker),
+            incarnation: 1,
+            previous_epoch: None,
+        };
         controller.register_broker(0, &registration).unwrap();
         heartbeat(&mut controller, 0, broker);
     }
-    let assignments: Vec<[BrokerId; 3]> =
-        (0..PARTITIONS).map(|first| [0, 1, 2].map(|next| BrokerId((first + next) % BROKERS))).collect();
+    let assignments: Vec<[BrokerId; 3]> = (0..PARTITIONS)
+        .map(|first| [0, 1, 2].map(|next| BrokerId((first + next) % BROKERS)))
+        .collect();
     let assignments: Vec<&[BrokerId]> = assignments.iter().map(|replicas| &replicas[..]).collect();
-    controller.create_topic(&assignments, TopicSettings::default()).unwrap();
+    controller
+        .create_topic(&assignments, TopicSettings::default())
+        .unwrap();
     controller.take_records();
 
     let allocations = measure(|| {
@@ -49,5 +55,8 @@ fn allocations_depend_only_on_the_changes() {
     assert!(allocations.count_total < 10, "{allocations:?}");
 
     let allocations = measure(|| _ = controller.clone());
-    assert!(allocations.count_total < 500, "a copy needs no memory per partition: {allocations:?}");
+    assert!(
+        allocations.count_total < 500,
+        "a copy needs no memory per partition: {allocations:?}"
+    );
 }

@@ -4,14 +4,16 @@
 //! separated as in `PATH`. Most come from Kafka's trunk of October 2024 and are replayed with the
 //! rules of that code, which no release has. Those whose variant is `released` name their version.
 
-use crate::common::vectors;
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::path::Path;
+
 use isrlab_sim::protocol::controller::kraft::*;
 use isrlab_sim::protocol::controller::{BrokerId, PartitionIndex, TopicIndex};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
-use std::fmt::Display;
-use std::path::Path;
+
+use crate::common::vectors;
 
 #[derive(Deserialize)]
 struct Sequence {
@@ -48,19 +50,46 @@ struct State {
 #[serde(tag = "op", content = "args", rename_all = "snake_case")]
 enum Op {
     Advance {},
-    RegisterBroker { broker: i32, incarnation: u32, previous_broker_epoch: i64 },
-    UnregisterBroker { broker: i32 },
+    RegisterBroker {
+        broker: i32,
+        incarnation: u32,
+        previous_broker_epoch: i64,
+    },
+    UnregisterBroker {
+        broker: i32,
+    },
     Heartbeat(Heartbeat),
     HeartbeatTimedOutInQueue(Heartbeat),
     MaybeFenceStale {},
     ControllerFailover {},
-    CreateTopic { topic: String, assignments: Vec<Vec<i32>>, configs: BTreeMap<String, String> },
-    CreatePartitions { topic: String, count: usize, assignments: Vec<Vec<i32>> },
-    DeleteTopic { topic: String },
-    AlterConfig { name: String, key: String, value: Option<String> },
+    CreateTopic {
+        topic: String,
+        assignments: Vec<Vec<i32>>,
+        configs: BTreeMap<String, String>,
+    },
+    CreatePartitions {
+        topic: String,
+        count: usize,
+        assignments: Vec<Vec<i32>>,
+    },
+    DeleteTopic {
+        topic: String,
+    },
+    AlterConfig {
+        name: String,
+        key: String,
+        value: Option<String>,
+    },
     AlterPartition(AlterPartition),
-    ElectLeaders { r#type: String, partitions: Option<Vec<(String, usize)>> },
-    AlterPartitionReassignments { topic: String, partition: usize, replicas: Option<Vec<i32>> },
+    ElectLeaders {
+        r#type: String,
+        partitions: Option<Vec<(String, usize)>>,
+    },
+    AlterPartitionReassignments {
+        topic: String,
+        partition: usize,
+        replicas: Option<Vec<i32>>,
+    },
     ListPartitionReassignments {},
     MaybeBalancePartitionLeaders {},
     MaybeElectUncleanLeaders {},
@@ -97,9 +126,15 @@ fn recorded_rules(sequence: &Sequence) -> ControllerRules {
         ControllerRules::of(major.parse().unwrap(), minor.parse().unwrap()).unwrap()
     } else {
         // 3.9 with the preview of ELR.
-        ControllerRules { restart: RestartRule::AlwaysUnclean, ..ControllerRules::of(3, 9).unwrap() }
+        ControllerRules {
+            restart: RestartRule::AlwaysUnclean,
+            ..ControllerRules::of(3, 9).unwrap()
+        }
     };
-    let rules = ControllerRules { eligible_leader_replicas: sequence.elr, ..code };
+    let rules = ControllerRules {
+        eligible_leader_replicas: sequence.elr,
+        ..code
+    };
     match version {
         _ if sequence.variant == "released" => rules,
         _ if sequence.variant == "later-rules" => ControllerRules {
@@ -108,10 +143,15 @@ fn recorded_rules(sequence: &Sequence) -> ControllerRules {
             ..rules
         },
         "4.0-IV1" | "4.0-IV2" | "4.0-IV3" => rules,
-        version if version < "3.6" => {
-            ControllerRules { restart: RestartRule::KeepsMembership, shrink: ShrinkRule::RaisesEpoch, ..rules }
-        }
-        _ => ControllerRules { restart: RestartRule::KeepsMembership, ..rules },
+        version if version < "3.6" => ControllerRules {
+            restart: RestartRule::KeepsMembership,
+            shrink: ShrinkRule::RaisesEpoch,
+            ..rules
+        },
+        _ => ControllerRules {
+            restart: RestartRule::KeepsMembership,
+            ..rules
+        },
     }
 }
 
@@ -126,14 +166,20 @@ const NO_PARTITION: PartitionIndex = PartitionIndex(u32::MAX);
 
 impl Harness {
     fn new(sequence: &Sequence) -> Harness {
-        let settings =
-            ControllerSettings { session_timeout_ms: sequence.session_timeout_ms, ..Default::default() };
-        Harness { controller: Controller::new(recorded_rules(sequence), settings), topics: Vec::new() }
+        let settings = ControllerSettings {
+            session_timeout_ms: sequence.session_timeout_ms,
+            ..Default::default()
+        };
+        Harness {
+            controller: Controller::new(recorded_rules(sequence), settings),
+            topics: Vec::new(),
+        }
     }
 
     fn topic(&self, name: &str) -> TopicIndex {
         let known = (0..self.topics.len() as u32).map(TopicIndex).find(|topic| {
-            self.topics[topic.0 as usize] == name && !self.controller.partitions_of(*topic).is_empty()
+            self.topics[topic.0 as usize] == name
+                && !self.controller.partitions_of(*topic).is_empty()
         });
         known.unwrap_or(NO_TOPIC)
     }
@@ -157,18 +203,25 @@ impl Harness {
         let controller = &mut self.controller;
         match op {
             Op::Advance {} => success(),
-            Op::RegisterBroker { broker, incarnation, previous_broker_epoch } => {
+            Op::RegisterBroker {
+                broker,
+                incarnation,
+                previous_broker_epoch,
+            } => {
                 let registration = BrokerRegistration {
                     broker: broker_id(*broker),
                     incarnation: *incarnation,
-                    previous_epoch: (*previous_broker_epoch != -1).then_some(*previous_broker_epoch),
+                    previous_epoch: (*previous_broker_epoch != -1)
+                        .then_some(*previous_broker_epoch),
                 };
                 match controller.register_broker(now_ms, &registration) {
                     Ok(epoch) => json!({ "error": "NONE", "broker_epoch": epoch }),
                     Err(error) => failure(error),
                 }
             }
-            Op::UnregisterBroker { broker } => response(controller.unregister_broker(broker_id(*broker))),
+            Op::UnregisterBroker { broker } => {
+                response(controller.unregister_broker(broker_id(*broker)))
+            }
             Op::Heartbeat(args) => match controller.heartbeat(now_ms, &args.request()) {
                 Ok(response) => json!({
                     "error": "NONE",
@@ -183,8 +236,9 @@ impl Harness {
                 response(controller.heartbeat_timed_out(now_ms, &args.request()))
             }
             Op::MaybeFenceStale {} => {
-                let fenced: Vec<u16> =
-                    std::iter::from_fn(|| controller.fence_stale_broker(now_ms)).map(|b| b.0).collect();
+                let fenced: Vec<u16> = std::iter::from_fn(|| controller.fence_stale_broker(now_ms))
+                    .map(|b| b.0)
+                    .collect();
                 let mut response = json!({ "error": "NONE", "fenced": fenced });
                 if controller.rules().sessions == SessionRule::Unfenced {
                     response["next_check_ms"] = json!(controller.session_end_ms().unwrap_or(-1));
@@ -195,8 +249,16 @@ impl Harness {
                 controller.fail_over(now_ms);
                 success()
             }
-            Op::CreateTopic { topic, assignments, configs } => self.create_topic(topic, assignments, configs),
-            Op::CreatePartitions { topic, count, assignments } => {
+            Op::CreateTopic {
+                topic,
+                assignments,
+                configs,
+            } => self.create_topic(topic, assignments, configs),
+            Op::CreatePartitions {
+                topic,
+                count,
+                assignments,
+            } => {
                 let topic = self.topic(topic);
                 with_slices(assignments, |slices| {
                     response(self.controller.create_partitions(topic, *count, slices))
@@ -208,12 +270,19 @@ impl Harness {
             }
             Op::AlterConfig { name, key, value } => {
                 let topic = (!name.is_empty()).then(|| self.topic(name));
-                self.controller.change_setting(topic, setting(key, value.as_deref()));
+                self.controller
+                    .change_setting(topic, setting(key, value.as_deref()));
                 success()
             }
             Op::AlterPartition(args) => self.alter_partition(args),
-            Op::ElectLeaders { r#type, partitions } => self.elect_leaders(r#type, partitions.as_deref()),
-            Op::AlterPartitionReassignments { topic, partition, replicas } => {
+            Op::ElectLeaders { r#type, partitions } => {
+                self.elect_leaders(r#type, partitions.as_deref())
+            }
+            Op::AlterPartitionReassignments {
+                topic,
+                partition,
+                replicas,
+            } => {
                 let partition = self.partition(topic, *partition);
                 response(match replicas {
                     Some(replicas) => self.controller.reassign(partition, &brokers(replicas)),
@@ -257,10 +326,14 @@ impl Harness {
         for (key, value) in configs {
             match setting(key, Some(value)) {
                 TopicSetting::MinInsyncReplicas(value) => settings.min_insync_replicas = value,
-                TopicSetting::UncleanLeaderElection(value) => settings.unclean_leader_election = value,
+                TopicSetting::UncleanLeaderElection(value) => {
+                    settings.unclean_leader_election = value
+                }
             }
         }
-        let created = with_slices(assignments, |slices| self.controller.create_topic(slices, settings));
+        let created = with_slices(assignments, |slices| {
+            self.controller.create_topic(slices, settings)
+        });
         if created.is_ok() {
             self.topics.push(name.to_string());
         }
@@ -306,12 +379,22 @@ impl Harness {
     }
 
     fn elect_leaders(&mut self, kind: &str, partitions: Option<&[(String, usize)]>) -> Value {
-        let election = if kind == "PREFERRED" { ManualElection::Preferred } else { ManualElection::Unclean };
+        let election = if kind == "PREFERRED" {
+            ManualElection::Preferred
+        } else {
+            ManualElection::Unclean
+        };
         let named: Vec<(String, PartitionIndex)> = match partitions {
             Some(partitions) => (partitions.iter())
-                .map(|(topic, number)| (format!("{topic}-{number}"), self.partition(topic, *number)))
+                .map(|(topic, number)| {
+                    (format!("{topic}-{number}"), self.partition(topic, *number))
+                })
                 .collect(),
-            None => self.partitions().into_iter().map(|(partition, name)| (name, partition)).collect(),
+            None => self
+                .partitions()
+                .into_iter()
+                .map(|(partition, name)| (name, partition))
+                .collect(),
         };
         let mut results = BTreeMap::new();
         for (name, partition) in named {
@@ -320,7 +403,10 @@ impl Harness {
                 results.insert(name, error_name(result));
             }
         }
-        let only = results.values().next().filter(|_| partitions.is_some_and(|named| named.len() == 1));
+        let only = results
+            .values()
+            .next()
+            .filter(|_| partitions.is_some_and(|named| named.len() == 1));
         json!({ "error": only.map_or("NONE", String::as_str), "results": results })
     }
 
@@ -346,7 +432,9 @@ impl Harness {
                 format!("config {} {key}", of.map_or("", topic))
             }
             MetadataChange::ElrCleared(of) => format!("clear_elr {}", of.map_or("", topic)),
-            MetadataChange::PartitionCreated(partition, _) => format!("partition {}", names[&partition]),
+            MetadataChange::PartitionCreated(partition, _) => {
+                format!("partition {}", names[&partition])
+            }
             MetadataChange::PartitionChanged(partition, _) => {
                 format!("partition_change {}", names[&partition])
             }
@@ -356,7 +444,9 @@ impl Harness {
         records.dedup_by_key(|record| record.offset);
         let mut labels: Vec<String> = records.into_iter().map(label).collect();
         let is_change = |label: &String| label.starts_with("partition_change");
-        labels.chunk_by_mut(|one, next| is_change(one) && is_change(next)).for_each(|run| run.sort());
+        labels
+            .chunk_by_mut(|one, next| is_change(one) && is_change(next))
+            .for_each(|run| run.sort());
         labels
     }
 
@@ -422,7 +512,9 @@ impl Heartbeat {
 
 fn setting(key: &str, value: Option<&str>) -> TopicSetting {
     match key {
-        "min.insync.replicas" => TopicSetting::MinInsyncReplicas(value.map(|value| value.parse().unwrap())),
+        "min.insync.replicas" => {
+            TopicSetting::MinInsyncReplicas(value.map(|value| value.parse().unwrap()))
+        }
         "unclean.leader.election.enable" => {
             TopicSetting::UncleanLeaderElection(value.map(|value| value.parse().unwrap()))
         }
@@ -492,19 +584,46 @@ fn replay(file: &Path, sequence: &Sequence) -> usize {
         expected.remove("level");
         expected.remove("message");
         assert_eq!(got, json!(expected), "answer; {}", context());
-        assert_eq!(harness.take_labels(), step.records, "records; {}", context());
-        assert_eq!(harness.controller.next_offset(), step.next_offset, "next offset; {}", context());
+        assert_eq!(
+            harness.take_labels(),
+            step.records,
+            "records; {}",
+            context()
+        );
+        assert_eq!(
+            harness.controller.next_offset(),
+            step.next_offset,
+            "next offset; {}",
+            context()
+        );
         // The recordings do not list the partitions of a deleted topic.
         if let Op::DeleteTopic { topic } = &step.op {
             partitions.retain(|name: &String, _| name.rsplit_once('-').unwrap().0 != topic);
         }
         update(&mut partitions, &step.changed.partitions);
         update(&mut brokers, &step.changed.brokers);
-        assert_eq!(harness.partition_states(), partitions, "partitions; {}", context());
+        assert_eq!(
+            harness.partition_states(),
+            partitions,
+            "partitions; {}",
+            context()
+        );
         assert_eq!(harness.broker_states(), brokers, "brokers; {}", context());
     }
-    assert_eq!(partitions, sequence.r#final.partitions, "{}: {}", file.display(), sequence.name);
-    assert_eq!(brokers, sequence.r#final.brokers, "{}: {}", file.display(), sequence.name);
+    assert_eq!(
+        partitions,
+        sequence.r#final.partitions,
+        "{}: {}",
+        file.display(),
+        sequence.name
+    );
+    assert_eq!(
+        brokers,
+        sequence.r#final.brokers,
+        "{}: {}",
+        file.display(),
+        sequence.name
+    );
     sequence.steps.len()
 }
 
@@ -538,7 +657,11 @@ fn follows_further_recordings() {
     let folders = std::env::var_os("CONTROLLER_VECTORS").expect("CONTROLLER_VECTORS is not set");
     for folder in std::env::split_paths(&folders) {
         let (sequences, steps) = replay_folder(&folder);
-        assert!(sequences > 0, "CONTROLLER_VECTORS: no recordings in {}", folder.display());
+        assert!(
+            sequences > 0,
+            "CONTROLLER_VECTORS: no recordings in {}",
+            folder.display()
+        );
         eprintln!("{}: {sequences} sequences, {steps} steps", folder.display());
     }
 }

@@ -1,14 +1,18 @@
 //! Each defect of Kafka that scenarios can switch on or off changes a run.
 
-use crate::common::*;
 use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{TraceEvent, Observer};
+use isrlab_sim::cluster::{Observer, TraceEvent};
 use isrlab_sim::engine::{Distribution, SimTime};
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
 
+use crate::common::*;
+
 fn with(spec: &ClusterSpec, added: &[Defect], fixed: &[Defect]) -> ClusterSpec {
-    ClusterSpec { profile: spec.profile.with_defects(added, fixed), ..spec.clone() }
+    ClusterSpec {
+        profile: spec.profile.with_defects(added, fixed),
+        ..spec.clone()
+    }
 }
 
 #[test]
@@ -20,10 +24,21 @@ fn kafka_8733_a_busy_leader_removes_followers_that_fetch_in_time() {
         spec.brokers[0].service_time = Distribution::Constant(ms(3_000));
         spec.brokers[0].io_threads = 1_000;
         assert!(!run(&spec, 1, 0).0.shrinks.is_empty(), "{profile}");
-        assert_eq!(run(&with(&spec, &[], &[Defect::Kafka8733]), 1, 0).0.shrinks, [], "{profile}");
+        assert_eq!(
+            run(&with(&spec, &[], &[Defect::Kafka8733]), 1, 0).0.shrinks,
+            [],
+            "{profile}"
+        );
         // A follower that stops fetching is still removed.
         spec.faults = vec![pause(2, 10_000, 15_000)];
-        assert_eq!(run(&with(&spec, &[], &[Defect::Kafka8733]), 1, 0).0.shrinks.len(), 1, "{profile}");
+        assert_eq!(
+            run(&with(&spec, &[], &[Defect::Kafka8733]), 1, 0)
+                .0
+                .shrinks
+                .len(),
+            1,
+            "{profile}"
+        );
     }
 }
 
@@ -32,7 +47,15 @@ fn move_leader(profile: &str) -> ClusterSpec {
     let profile: Profile = profile.parse().unwrap();
     let mut spec = one_partition(profile.name, 2, 3_000);
     spec.links.follower = LinkSpec::constant(ms(40));
-    spec.faults = vec![named_fault("election", 1_000, FaultKind::Election { topic: 0, partition: 0, leader: 2 })];
+    spec.faults = vec![named_fault(
+        "election",
+        1_000,
+        FaultKind::Election {
+            topic: 0,
+            partition: 0,
+            leader: 2,
+        },
+    )];
     spec
 }
 
@@ -43,7 +66,13 @@ fn kafka_13141_the_high_watermark_covers_records_that_the_follower_must_truncate
         let (log, _) = run(spec, 1, 1);
         log.samples
             .iter()
-            .filter(|Snapshot { high_watermark, held, .. }| held.iter().any(|end| end < high_watermark))
+            .filter(
+                |Snapshot {
+                     high_watermark,
+                     held,
+                     ..
+                 }| held.iter().any(|end| end < high_watermark),
+            )
             .count()
     };
     assert_eq!(uncovered(&spec), 0);
@@ -65,7 +94,13 @@ impl Observer for TraceTimes {
     fn traced(&mut self, at: SimTime, event: &TraceEvent<'_>) {
         match *event {
             TraceEvent::Truncated { broker: 1, .. } => self.truncations.push(at),
-            TraceEvent::HighWatermark { broker: 1, leads: false, from, to, .. } if to < from => {
+            TraceEvent::HighWatermark {
+                broker: 1,
+                leads: false,
+                from,
+                to,
+                ..
+            } if to < from => {
                 self.falls.push(at);
             }
             _ => {}

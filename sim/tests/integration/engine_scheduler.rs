@@ -20,7 +20,10 @@ fn an_event_at_the_limit_runs_and_one_after_it_stays() {
     scheduler.schedule(SimTime::from_nanos(5_000_001), 'b');
     assert_eq!(scheduler.pop_before(SimTime::from_millis(5)), Some('a'));
     assert_eq!(scheduler.pop_before(SimTime::from_millis(5)), None);
-    assert_eq!((scheduler.now(), scheduler.pending()), (SimTime::from_millis(5), 1));
+    assert_eq!(
+        (scheduler.now(), scheduler.pending()),
+        (SimTime::from_millis(5), 1)
+    );
     assert_eq!(scheduler.pop(), Some('b'));
 }
 

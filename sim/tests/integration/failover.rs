@@ -1,16 +1,18 @@
 //! Brokers that pause, die, stop and come back under a controller.
 
-use crate::common::*;
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::*;
 use isrlab_sim::cluster::{
-    LocalRoleChange, BrokerChange, BrokerChangeKind, ClusterSpec, IsrAuthor, IsrChange, LeaderChange, NoObserver,
-    Observer, RunEnd, RunOptions, RunSummary, Truncation, Unavailability, Unavailable,
+    BrokerChange, BrokerChangeKind, ClusterSpec, IsrAuthor, IsrChange, LeaderChange,
+    LocalRoleChange, NoObserver, Observer, RunEnd, RunOptions, RunSummary, Truncation,
+    Unavailability, Unavailable,
 };
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::history::HistoryEvent;
 use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::controller::kraft::ControllerError;
+
+use crate::common::*;
 
 /// Three brokers and six partitions with three replicas each. Every broker leads two. Each
 /// partition gets one record every 20 ms, with acks=all.
@@ -31,7 +33,10 @@ fn six_partitions(profile: &str, seconds: u64) -> ClusterSpec {
         .map(|number| {
             let mut producer = ProducerSpec::new(&format!("p{number}"), 0, every_ms(5, 20));
             producer.settings.acks = Acks::All;
-            ProducerSpec { partitioner: Partitioner::Partition(number), ..producer }
+            ProducerSpec {
+                partitioner: Partitioner::Partition(number),
+                ..producer
+            }
         })
         .collect();
     spec
@@ -52,8 +57,14 @@ struct Recorder {
 
 impl Observer for Recorder {
     fn broker_changed(&mut self, change: &BrokerChange) {
-        self.lines.push(format!("{} broker {} {}", change.at, change.broker, change.kind.name()));
-        self.brokers.push((change.at.as_millis(), change.broker, change.kind));
+        self.lines.push(format!(
+            "{} broker {} {}",
+            change.at,
+            change.broker,
+            change.kind.name()
+        ));
+        self.brokers
+            .push((change.at.as_millis(), change.broker, change.kind));
     }
 
     fn leader_changed(&mut self, change: &LeaderChange) {
@@ -66,13 +77,16 @@ impl Observer for Recorder {
     }
 
     fn isr_changed(&mut self, change: &IsrChange) {
-        self.lines
-            .push(format!("{} isr of {} {:?} {:?}", change.at, change.partition, change.new_isr, change.by));
+        self.lines.push(format!(
+            "{} isr of {} {:?} {:?}",
+            change.at, change.partition, change.new_isr, change.by
+        ));
         self.isr.push(change.clone());
     }
 
     fn isr_refused(&mut self, at: SimTime, partition: usize, leader: i32, error: ControllerError) {
-        self.lines.push(format!("{at} refused: {partition} of {leader}: {error}"));
+        self.lines
+            .push(format!("{at} refused: {partition} of {leader}: {error}"));
         self.refused.push((at.as_millis(), error));
     }
 
@@ -86,7 +100,9 @@ impl Observer for Recorder {
     }
 
     fn history(&mut self, at: SimTime, event: &HistoryEvent) {
-        let HistoryEvent::Acknowledged { batch } = event else { return };
+        let HistoryEvent::Acknowledged { batch } = event else {
+            return;
+        };
         let (last, longest) = &mut self.gaps[batch.stream.partition as usize];
         *longest = (*longest).max(at.as_millis() - *last);
         *last = at.as_millis();
@@ -111,12 +127,21 @@ fn fault(kind: FaultKind) -> FaultSpec {
 
 impl Recorder {
     fn when(&self, broker: i32, kind: BrokerChangeKind) -> u64 {
-        let found = self.brokers.iter().find(|change| (change.1, change.2) == (broker, kind));
-        found.unwrap_or_else(|| panic!("broker {broker} was never {}", kind.name())).0
+        let found = self
+            .brokers
+            .iter()
+            .find(|change| (change.1, change.2) == (broker, kind));
+        found
+            .unwrap_or_else(|| panic!("broker {broker} was never {}", kind.name()))
+            .0
     }
 
     fn gap(&self, partitions: &[usize]) -> u64 {
-        partitions.iter().map(|&partition| self.gaps[partition].1).max().unwrap()
+        partitions
+            .iter()
+            .map(|&partition| self.gaps[partition].1)
+            .max()
+            .unwrap()
     }
 }
 
@@ -133,21 +158,48 @@ fn a_healthy_cluster_changes_nothing() {
 #[test]
 fn a_paused_leader_is_fenced_and_comes_back_as_a_follower() {
     let mut spec = six_partitions("kafka-3.9", 90);
-    spec.faults = vec![fault(FaultKind::Pause { broker: BrokerRef::Id(1), length: ms(25_000) })];
+    spec.faults = vec![fault(FaultKind::Pause {
+        broker: BrokerRef::Id(1),
+        length: ms(25_000),
+    })];
     let (recorder, _) = simulate(&spec, 1);
     let fenced = recorder.when(1, BrokerChangeKind::Fenced);
     assert!((37_000..=39_010).contains(&fenced), "fenced at {fenced}");
     // Partitions that others lead wait for the fencing; those of broker 1 need its producers to move.
-    assert!((7_000..9_100).contains(&recorder.gap(&[1, 2, 4, 5])), "{:?}", recorder.gaps);
-    let shrinks = recorder.isr.iter().filter(|change| change.old_isr.len() > change.new_isr.len());
+    assert!(
+        (7_000..9_100).contains(&recorder.gap(&[1, 2, 4, 5])),
+        "{:?}",
+        recorder.gaps
+    );
+    let shrinks = recorder
+        .isr
+        .iter()
+        .filter(|change| change.old_isr.len() > change.new_isr.len());
     assert!(
         shrinks.clone().count() == 6
-            && shrinks.clone().all(|change| change.by == IsrAuthor::Controller("fence"))
+            && shrinks
+                .clone()
+                .all(|change| change.by == IsrAuthor::Controller("fence"))
     );
-    assert!(recorder.isr.iter().filter(|change| change.by == IsrAuthor::Leader).count() == 6);
+    assert!(
+        recorder
+            .isr
+            .iter()
+            .filter(|change| change.by == IsrAuthor::Leader)
+            .count()
+            == 6
+    );
     let unfenced = recorder.when(1, BrokerChangeKind::Unfenced);
-    assert!((55_000..56_000).contains(&unfenced), "unfenced at {unfenced}");
-    assert!(recorder.isr.iter().all(|change| change.at.as_millis() < unfenced + 1_000));
+    assert!(
+        (55_000..56_000).contains(&unfenced),
+        "unfenced at {unfenced}"
+    );
+    assert!(
+        recorder
+            .isr
+            .iter()
+            .all(|change| change.at.as_millis() < unfenced + 1_000)
+    );
     assert_eq!(recorder.leaders.len(), 2);
 }
 
@@ -155,22 +207,41 @@ fn a_paused_leader_is_fenced_and_comes_back_as_a_follower() {
 fn a_killed_broker_loses_its_leaderships_when_its_session_ends() {
     let mut spec = six_partitions("kafka-3.9", 400);
     let restart_after = Some(ms(20_000));
-    spec.faults = vec![fault(FaultKind::Crash { broker: BrokerRef::Id(1), restart_after })];
+    spec.faults = vec![fault(FaultKind::Crash {
+        broker: BrokerRef::Id(1),
+        restart_after,
+    })];
     let (recorder, summary) = simulate(&spec, 1);
     let fenced = recorder.when(1, BrokerChangeKind::Fenced);
     assert!((37_000..=39_010).contains(&fenced), "fenced at {fenced}");
-    assert!((7_000..10_000).contains(&recorder.gap(&[0, 1, 2, 3, 4, 5])), "{:?}", recorder.gaps);
+    assert!(
+        (7_000..10_000).contains(&recorder.gap(&[0, 1, 2, 3, 4, 5])),
+        "{:?}",
+        recorder.gaps
+    );
     assert_eq!(summary.requests_failed, 0);
     // The controller gives the leaderships back 300 s after they left.
-    let back: Vec<(Option<i32>, u64)> =
-        recorder.leaders.iter().map(|change| (change.to, (change.at.as_millis() - fenced) / 1000)).collect();
-    assert_eq!(back, [(Some(2), 0), (Some(2), 0), (Some(1), 300), (Some(1), 300)]);
+    let back: Vec<(Option<i32>, u64)> = recorder
+        .leaders
+        .iter()
+        .map(|change| (change.to, (change.at.as_millis() - fenced) / 1000))
+        .collect();
+    assert_eq!(
+        back,
+        [(Some(2), 0), (Some(2), 0), (Some(1), 300), (Some(1), 300)]
+    );
 }
 
 #[test]
 fn leaders_wait_for_a_silent_follower_until_it_leaves_the_isr() {
-    let crash = |after| FaultKind::Crash { broker: BrokerRef::Id(1), restart_after: Some(ms(after)) };
-    let pause = |length| FaultKind::Pause { broker: BrokerRef::Id(1), length: ms(length) };
+    let crash = |after| FaultKind::Crash {
+        broker: BrokerRef::Id(1),
+        restart_after: Some(ms(after)),
+    };
+    let pause = |length| FaultKind::Pause {
+        broker: BrokerRef::Id(1),
+        length: ms(length),
+    };
     // Kafka 3.3 waits for a fenced follower as long as it counts as caught up (KAFKA-15021).
     let cases = [
         ("kafka-3.9", crash(20_000), 7_000..9_010),
@@ -178,7 +249,10 @@ fn leaders_wait_for_a_silent_follower_until_it_leaves_the_isr() {
         ("kafka-3.9", pause(2_000), 2_000..2_001),
         (
             "kafka-3.3",
-            FaultKind::Shutdown { broker: BrokerRef::Id(1), restart_after: Some(ms(60_000)) },
+            FaultKind::Shutdown {
+                broker: BrokerRef::Id(1),
+                restart_after: Some(ms(60_000)),
+            },
             29_000..30_010,
         ),
     ];
@@ -187,16 +261,29 @@ fn leaders_wait_for_a_silent_follower_until_it_leaves_the_isr() {
         spec.faults = vec![fault(kind.clone())];
         let (recorder, _) = simulate(&spec, 1);
         for partition in [1, 2, 4, 5] {
-            let outages = recorder.outages.iter().filter(|outage| outage.partition == partition);
+            let outages = recorder
+                .outages
+                .iter()
+                .filter(|outage| outage.partition == partition);
             let waits = outages.map(|outage| {
-                assert_eq!(outage.reason, Unavailability::WaitsForFollower(1), "{profile} {kind:?}");
+                assert_eq!(
+                    outage.reason,
+                    Unavailability::WaitsForFollower(1),
+                    "{profile} {kind:?}"
+                );
                 (outage.until - outage.from).as_millis()
             });
             let (wait, gap) = (waits.sum::<u64>(), recorder.gap(&[partition]));
-            assert!(expected.contains(&wait), "{profile} {kind:?}: {wait} ms; no response for {gap} ms");
+            assert!(
+                expected.contains(&wait),
+                "{profile} {kind:?}: {wait} ms; no response for {gap} ms"
+            );
             // A record comes every 20 ms. A shutdown begins before the process ends.
             let slack = if profile == "kafka-3.3" { 150 } else { 30 };
-            assert!(gap.abs_diff(wait) <= slack, "{profile} {kind:?}: no response for {gap} ms, not {wait} ms");
+            assert!(
+                gap.abs_diff(wait) <= slack,
+                "{profile} {kind:?}: no response for {gap} ms, not {wait} ms"
+            );
         }
     }
 }
@@ -206,38 +293,76 @@ fn a_run_ends_before_requests_to_a_frozen_broker_fill_the_memory() {
     let mut spec = six_partitions("kafka-3.9", 1_000);
     spec.producers.truncate(1);
     spec.producers[0].settings.acks = Acks::None;
-    spec.producers[0].arrivals =
-        Arrivals::Constant { first: Default::default(), interval: SimDuration::from_micros(1), until: None };
+    spec.producers[0].arrivals = Arrivals::Constant {
+        first: Default::default(),
+        interval: SimDuration::from_micros(1),
+        until: None,
+    };
     spec.faults = vec![FaultSpec {
         at: SimTime::ZERO,
-        ..fault(FaultKind::Pause { broker: 1.into(), length: ms(900_000) })
+        ..fault(FaultKind::Pause {
+            broker: 1.into(),
+            length: ms(900_000),
+        })
     }];
     let mut cluster = Simulation::new(&spec, 1).unwrap();
-    let (end, _) = cluster.run(&RunOptions::default(), &mut NoObserver, &mut |_| true).unwrap();
-    let RunEnd::Overloaded(reason) = end else { panic!("{end:?}") };
+    let (end, _) = cluster
+        .run(&RunOptions::default(), &mut NoObserver, &mut |_| true)
+        .unwrap();
+    let RunEnd::Overloaded(reason) = end else {
+        panic!("{end:?}")
+    };
     let reason = reason.to_string();
-    assert!(reason.contains("paused broker 1") && reason.contains("accepted: a lower rate"), "{reason}");
+    assert!(
+        reason.contains("paused broker 1") && reason.contains("accepted: a lower rate"),
+        "{reason}"
+    );
 }
 
 #[test]
 fn a_broker_that_restarts_immediately_waits_for_its_old_session() {
     let mut spec = six_partitions("kafka-3.9", 90);
-    spec.faults = vec![fault(FaultKind::Crash { broker: BrokerRef::Id(1), restart_after: Some(ms(0)) })];
+    spec.faults = vec![fault(FaultKind::Crash {
+        broker: BrokerRef::Id(1),
+        restart_after: Some(ms(0)),
+    })];
     let (recorder, _) = simulate(&spec, 1);
-    assert!(recorder.when(1, BrokerChangeKind::RegistrationRefused) < recorder.when(1, BrokerChangeKind::Fenced));
+    assert!(
+        recorder.when(1, BrokerChangeKind::RegistrationRefused)
+            < recorder.when(1, BrokerChangeKind::Fenced)
+    );
     // It fetches before it may register, so partitions with other leaders continue.
-    assert!((3_000..5_000).contains(&recorder.gap(&[1, 2, 4, 5])), "{:?}", recorder.gaps);
-    assert!((7_000..10_000).contains(&recorder.gap(&[0, 3])), "{:?}", recorder.gaps);
+    assert!(
+        (3_000..5_000).contains(&recorder.gap(&[1, 2, 4, 5])),
+        "{:?}",
+        recorder.gaps
+    );
+    assert!(
+        (7_000..10_000).contains(&recorder.gap(&[0, 3])),
+        "{:?}",
+        recorder.gaps
+    );
 }
 
 #[test]
 fn a_controlled_shutdown_moves_leaders_first() {
     let mut spec = six_partitions("kafka-3.9", 90);
-    spec.faults =
-        vec![fault(FaultKind::Shutdown { broker: BrokerRef::Id(1), restart_after: Some(ms(5_000)) })];
+    spec.faults = vec![fault(FaultKind::Shutdown {
+        broker: BrokerRef::Id(1),
+        restart_after: Some(ms(5_000)),
+    })];
     let (recorder, summary) = simulate(&spec, 1);
-    assert!(recorder.gap(&[0, 1, 2, 3, 4, 5]) < 2_000, "{:?}", recorder.gaps);
-    assert!(recorder.leaders.iter().all(|change| change.at < SimTime::from_secs(31)));
+    assert!(
+        recorder.gap(&[0, 1, 2, 3, 4, 5]) < 2_000,
+        "{:?}",
+        recorder.gaps
+    );
+    assert!(
+        recorder
+            .leaders
+            .iter()
+            .all(|change| change.at < SimTime::from_secs(31))
+    );
     assert!(recorder.when(1, BrokerChangeKind::Stopped) < 36_000);
     assert!(recorder.isr.last().unwrap().new_isr.len() == 3 && summary.requests_failed == 0);
 }
@@ -248,13 +373,25 @@ fn the_last_member_stays_in_the_isr() {
     spec.faults = (1..=3)
         .map(|broker| FaultSpec {
             name: format!("{broker}"),
-            ..fault(FaultKind::Crash { broker: broker.into(), restart_after: Some(ms(20_000)) })
+            ..fault(FaultKind::Crash {
+                broker: broker.into(),
+                restart_after: Some(ms(20_000)),
+            })
         })
         .collect();
     let (recorder, summary) = simulate(&spec, 1);
     assert!(recorder.leaders.iter().any(|change| change.to.is_none()));
     assert!(recorder.isr.iter().all(|change| !change.new_isr.is_empty()));
-    assert_eq!(recorder.isr.iter().rev().take(6).map(|change| change.new_isr.len()).min(), Some(3));
+    assert_eq!(
+        recorder
+            .isr
+            .iter()
+            .rev()
+            .take(6)
+            .map(|change| change.new_isr.len())
+            .min(),
+        Some(3)
+    );
     assert_eq!(summary.requests_failed, 0);
 }
 
@@ -262,23 +399,46 @@ fn the_last_member_stays_in_the_isr() {
 fn a_power_loss_drops_the_end_of_the_log() {
     let mut spec = six_partitions("kafka-3.9", 90);
     let unflushed = ms(2_000);
-    let power_loss =
-        FaultKind::PowerLoss { broker: BrokerRef::Id(1), restart_after: Some(ms(20_000)), unflushed };
+    let power_loss = FaultKind::PowerLoss {
+        broker: BrokerRef::Id(1),
+        restart_after: Some(ms(20_000)),
+        unflushed,
+    };
     spec.faults = vec![fault(power_loss)];
     let (recorder, summary) = simulate(&spec, 1);
     // A record each 20 ms to each partition.
-    let lost: Vec<i64> = recorder.truncated.iter().take(6).map(|cut| cut.from - cut.to).collect();
+    let lost: Vec<i64> = recorder
+        .truncated
+        .iter()
+        .take(6)
+        .map(|cut| cut.from - cut.to)
+        .collect();
     assert_eq!(lost, [100; 6]);
-    assert_eq!((recorder.isr.last().unwrap().new_isr.len(), summary.requests_failed), (3, 0));
+    assert_eq!(
+        (
+            recorder.isr.last().unwrap().new_isr.len(),
+            summary.requests_failed
+        ),
+        (3, 0)
+    );
 }
 
 #[test]
 fn a_broker_with_an_empty_disk_copies_everything() {
     let mut spec = six_partitions("kafka-3.9", 90);
-    let disk_loss = FaultKind::DiskLoss { broker: BrokerRef::Id(1), restart_after: Some(ms(20_000)) };
+    let disk_loss = FaultKind::DiskLoss {
+        broker: BrokerRef::Id(1),
+        restart_after: Some(ms(20_000)),
+    };
     spec.faults = vec![fault(disk_loss)];
     let (recorder, _) = simulate(&spec, 1);
-    assert!(recorder.truncated.iter().take(6).all(|cut| cut.to == 0 && cut.from >= 1_499));
+    assert!(
+        recorder
+            .truncated
+            .iter()
+            .take(6)
+            .all(|cut| cut.to == 0 && cut.from >= 1_499)
+    );
     assert_eq!(recorder.isr.last().unwrap().new_isr.len(), 3);
 }
 
@@ -303,27 +463,61 @@ fn a_leader_behind_a_partition_is_replaced() {
 fn without_a_controller_nobody_is_fenced() {
     for pauses in [false, true] {
         let mut spec = six_partitions("kafka-3.9", 150);
-        let crash = FaultKind::Crash { broker: BrokerRef::Id(1), restart_after: Some(ms(60_000)) };
-        let controller = FaultKind::ControllerFailover { pauses, length: ms(15_000) };
-        spec.faults = vec![fault(crash), FaultSpec { name: "controller".into(), ..fault(controller) }];
+        let crash = FaultKind::Crash {
+            broker: BrokerRef::Id(1),
+            restart_after: Some(ms(60_000)),
+        };
+        let controller = FaultKind::ControllerFailover {
+            pauses,
+            length: ms(15_000),
+        };
+        spec.faults = vec![
+            fault(crash),
+            FaultSpec {
+                name: "controller".into(),
+                ..fault(controller)
+            },
+        ];
         let (recorder, summary) = simulate(&spec, 1);
         let fenced = recorder.when(1, BrokerChangeKind::Fenced);
         // A new controller gives every broker a new session; one that wakes finds them ended.
-        let expected = if pauses { 45_000..=45_010 } else { 54_000..=54_010 };
-        assert!(expected.contains(&fenced), "pauses: {pauses}, fenced at {fenced}");
-        assert_eq!((recorder.isr.last().unwrap().new_isr.len(), summary.requests_failed), (3, 0));
+        let expected = if pauses {
+            45_000..=45_010
+        } else {
+            54_000..=54_010
+        };
+        assert!(
+            expected.contains(&fenced),
+            "pauses: {pauses}, fenced at {fenced}"
+        );
+        assert_eq!(
+            (
+                recorder.isr.last().unwrap().new_isr.len(),
+                summary.requests_failed
+            ),
+            (3, 0)
+        );
     }
 }
 
 #[test]
 fn a_fault_can_target_the_current_leader() {
     let mut spec = six_partitions("kafka-3.9", 60);
-    let broker = BrokerRef::LeaderOf { topic: 0, partition: 2 };
-    spec.faults = vec![fault(FaultKind::Pause { broker, length: ms(2_000) })];
+    let broker = BrokerRef::LeaderOf {
+        topic: 0,
+        partition: 2,
+    };
+    spec.faults = vec![fault(FaultKind::Pause {
+        broker,
+        length: ms(2_000),
+    })];
     let (recorder, summary) = simulate(&spec, 1);
     assert_eq!(recorder.brokers[0], (30_000, 3, BrokerChangeKind::Paused));
     // It leads two partitions, and the leaders of four wait for it.
-    assert_eq!((summary.unavailable_ns, summary.unavailable_max_ns), (12_000_000_000, 2_000_000_000));
+    assert_eq!(
+        (summary.unavailable_ns, summary.unavailable_max_ns),
+        (12_000_000_000, 2_000_000_000)
+    );
 }
 
 #[test]
@@ -334,19 +528,40 @@ fn a_rolling_restart_of_a_hundred_brokers() {
     let partition = spec.topics[0].partitions[0].clone();
     spec.topics[0].partitions = (0..10_000)
         .map(|number| {
-            let replicas = [0, 1, 2].map(|step| (number + step * (1 + number / 100 % 30)) % 100 + 1);
-            PartitionSpec { replicas: replicas.into(), ..partition.clone() }
+            let replicas =
+                [0, 1, 2].map(|step| (number + step * (1 + number / 100 % 30)) % 100 + 1);
+            PartitionSpec {
+                replicas: replicas.into(),
+                ..partition.clone()
+            }
         })
         .collect();
     spec.producers = vec![ProducerSpec::new("p", 0, every_ms(1, 1))];
     spec.producers[0].settings.acks = Acks::All;
     spec.faults = (0..100)
-        .map(|number| named_fault(&format!("restart {number}"), 2_000 + 5_850 * number as u64, FaultKind::Shutdown { broker: BrokerRef::Id(number + 1), restart_after: Some(ms(2_000)) }))
+        .map(|number| {
+            named_fault(
+                &format!("restart {number}"),
+                2_000 + 5_850 * number as u64,
+                FaultKind::Shutdown {
+                    broker: BrokerRef::Id(number + 1),
+                    restart_after: Some(ms(2_000)),
+                },
+            )
+        })
         .collect();
     let mut cluster = Simulation::new(&spec, 1).unwrap();
-    let (_, summary) =
-        cluster.run(&RunOptions::default(), &mut isrlab_sim::cluster::NoObserver, &mut |_| true).unwrap();
-    println!("{} events, {} leader changes", summary.events, summary.leader_changes);
+    let (_, summary) = cluster
+        .run(
+            &RunOptions::default(),
+            &mut isrlab_sim::cluster::NoObserver,
+            &mut |_| true,
+        )
+        .unwrap();
+    println!(
+        "{} events, {} leader changes",
+        summary.events, summary.leader_changes
+    );
     assert!(summary.leader_changes >= 10_000);
     assert_eq!(summary.requests_failed, 0);
 }
@@ -379,18 +594,32 @@ fn with_zookeeper_a_killed_leader_is_replaced_when_its_session_ends() {
         let mut spec = six_partitions(profile, 90);
         let session = spec.replication.zookeeper_session_timeout.as_millis();
         let restart_after = Some(ms(30_000));
-        spec.faults = vec![fault(FaultKind::Crash { broker: BrokerRef::Id(1), restart_after })];
+        spec.faults = vec![fault(FaultKind::Crash {
+            broker: BrokerRef::Id(1),
+            restart_after,
+        })];
         let (recorder, summary) = simulate(&spec, 1);
         let fenced = recorder.when(1, BrokerChangeKind::Fenced);
         // The last ping was up to a third of a session before, and sessions end at ticks of 3 s.
         let expected = 30_000 + session * 2 / 3..=33_000 + session;
         assert!(expected.contains(&fenced), "{profile}: fenced at {fenced}");
-        let leaders: Vec<_> = recorder.leaders.iter().map(|change| (change.from, change.to)).collect();
+        let leaders: Vec<_> = recorder
+            .leaders
+            .iter()
+            .map(|change| (change.from, change.to))
+            .collect();
         assert_eq!(leaders, [(Some(1), Some(2)); 2], "{profile}");
         assert_eq!(recorder.isr.last().unwrap().new_isr.len(), 3, "{profile}");
         let back = recorder.isr.last().unwrap().at.as_millis();
-        assert!((63_000..66_000).contains(&back), "{profile}: back at {back}");
-        assert_eq!((summary.requests_failed, summary.history.records.lost), (0, 0), "{profile}");
+        assert!(
+            (63_000..66_000).contains(&back),
+            "{profile}: back at {back}"
+        );
+        assert_eq!(
+            (summary.requests_failed, summary.history.records.lost),
+            (0, 0),
+            "{profile}"
+        );
     }
 }
 
@@ -407,43 +636,88 @@ fn with_zookeeper_every_fault_heals() {
     };
     let others = [Node::Broker(2), Node::Broker(3)];
     let kinds = [
-        FaultKind::Pause { broker, length: ms(2_000) },
-        FaultKind::Pause { broker, length: ms(30_000) },
-        FaultKind::Crash { broker, restart_after: Some(ms(0)) },
-        FaultKind::PowerLoss { broker, restart_after, unflushed },
-        FaultKind::DiskLoss { broker, restart_after },
-        FaultKind::Shutdown { broker, restart_after },
-        cut_off(vec![Node::Broker(1)], others.iter().cloned().chain([Node::Controller]).collect()),
+        FaultKind::Pause {
+            broker,
+            length: ms(2_000),
+        },
+        FaultKind::Pause {
+            broker,
+            length: ms(30_000),
+        },
+        FaultKind::Crash {
+            broker,
+            restart_after: Some(ms(0)),
+        },
+        FaultKind::PowerLoss {
+            broker,
+            restart_after,
+            unflushed,
+        },
+        FaultKind::DiskLoss {
+            broker,
+            restart_after,
+        },
+        FaultKind::Shutdown {
+            broker,
+            restart_after,
+        },
+        cut_off(
+            vec![Node::Broker(1)],
+            others.iter().cloned().chain([Node::Controller]).collect(),
+        ),
         cut_off(vec![Node::Broker(1)], vec![Node::Controller]),
         cut_off(vec![Node::Broker(1)], others.into()),
     ];
-    for (profile, kind) in
-        WITH_ZOOKEEPER.iter().flat_map(|profile| kinds.iter().map(move |kind| (profile, kind)))
+    for (profile, kind) in WITH_ZOOKEEPER
+        .iter()
+        .flat_map(|profile| kinds.iter().map(move |kind| (profile, kind)))
     {
         let mut spec = six_partitions(profile, 120);
         spec.faults = vec![fault(kind.clone())];
         let (recorder, summary) = simulate(&spec, 1);
-        assert!(recorder.isr.last().is_none_or(|change| change.new_isr.len() == 3), "{profile} {kind:?}");
-        assert_eq!((summary.requests_failed, summary.history.records.lost), (0, 0), "{profile} {kind:?}");
+        assert!(
+            recorder
+                .isr
+                .last()
+                .is_none_or(|change| change.new_isr.len() == 3),
+            "{profile} {kind:?}"
+        );
+        assert_eq!(
+            (summary.requests_failed, summary.history.records.lost),
+            (0, 0),
+            "{profile} {kind:?}"
+        );
     }
 }
 
 #[test]
 fn with_zookeeper_sessions_end_without_a_controller_and_the_next_one_acts_on_it() {
     // A new controller replaces one that pauses when its session of 6 s has ended.
-    for (pauses, length, acts_at) in [(false, 25_000, 58_000), (true, 25_000, 39_000), (true, 4_000, 37_000)]
-    {
+    for (pauses, length, acts_at) in [
+        (false, 25_000, 58_000),
+        (true, 25_000, 39_000),
+        (true, 4_000, 37_000),
+    ] {
         let mut spec = six_partitions("kafka-1.0", 450);
-        let crash = FaultKind::Crash { broker: BrokerRef::Id(1), restart_after: Some(ms(60_000)) };
+        let crash = FaultKind::Crash {
+            broker: BrokerRef::Id(1),
+            restart_after: Some(ms(60_000)),
+        };
         let controller = FaultSpec {
             name: "controller".into(),
             at: at_ms(33_000),
-            ..fault(FaultKind::ControllerFailover { pauses, length: ms(length) })
+            ..fault(FaultKind::ControllerFailover {
+                pauses,
+                length: ms(length),
+            })
         };
         spec.faults = vec![fault(crash), controller];
         let (recorder, summary) = simulate(&spec, 1);
         let fenced = recorder.when(1, BrokerChangeKind::Fenced);
-        assert!((acts_at..acts_at + 3_010).contains(&fenced), "{pauses} {length}: fenced at {fenced}");
+        assert!(
+            (acts_at..acts_at + 3_010).contains(&fenced),
+            "{pauses} {length}: fenced at {fenced}"
+        );
         // The preferred leader returns later.
         let leaders: Vec<_> = recorder.leaders.iter().map(|change| change.to).collect();
         assert_eq!(leaders, [Some(2), Some(2), Some(1), Some(1)]);
@@ -453,18 +727,33 @@ fn with_zookeeper_sessions_end_without_a_controller_and_the_next_one_acts_on_it(
 
 #[test]
 fn unclean_elections_are_on_by_default_up_to_0_10_2() {
-    for (profile, is_unclean) in [("kafka-0.10.2", true), ("kafka-0.11.0", false), ("kafka-3.9-zk", false)] {
+    for (profile, is_unclean) in [
+        ("kafka-0.10.2", true),
+        ("kafka-0.11.0", false),
+        ("kafka-3.9-zk", false),
+    ] {
         let mut spec = six_partitions(profile, 200);
         spec.replication.min_insync_replicas = 1;
         let crash = |broker: i32, at, restart| FaultSpec {
             name: format!("{broker}"),
             at: at_ms(at),
-            ..fault(FaultKind::Crash { broker: broker.into(), restart_after: Some(ms(restart)) })
+            ..fault(FaultKind::Crash {
+                broker: broker.into(),
+                restart_after: Some(ms(restart)),
+            })
         };
         // Broker 1 leads alone, dies, and returns after the others.
-        spec.faults = vec![crash(2, 30_000, 60_000), crash(3, 30_000, 60_000), crash(1, 60_000, 60_000)];
+        spec.faults = vec![
+            crash(2, 30_000, 60_000),
+            crash(3, 30_000, 60_000),
+            crash(1, 60_000, 60_000),
+        ];
         let (recorder, summary) = simulate(&spec, 1);
-        assert_eq!(recorder.leaders.iter().any(|change| change.unclean), is_unclean, "{profile}");
+        assert_eq!(
+            recorder.leaders.iter().any(|change| change.unclean),
+            is_unclean,
+            "{profile}"
+        );
         assert_eq!(
             summary.history.records.lost > 0,
             is_unclean,
@@ -477,14 +766,21 @@ fn unclean_elections_are_on_by_default_up_to_0_10_2() {
 #[test]
 fn a_clone_continues_like_the_original() {
     let mut spec = six_partitions("kafka-3.9", 90);
-    spec.faults = vec![fault(FaultKind::Crash { broker: BrokerRef::Id(1), restart_after: Some(ms(20_000)) })];
+    spec.faults = vec![fault(FaultKind::Crash {
+        broker: BrokerRef::Id(1),
+        restart_after: Some(ms(20_000)),
+    })];
     let mut cluster = Simulation::new(&spec, 1).unwrap();
     let mut first = Recorder::default();
-    let stopped = cluster.run(&RunOptions::default(), &mut first, &mut |now| now < SimTime::from_secs(35));
+    let stopped = cluster.run(&RunOptions::default(), &mut first, &mut |now| {
+        now < SimTime::from_secs(35)
+    });
     stopped.unwrap();
     let resume = |mut cluster: Simulation| {
         let mut recorder = Recorder::default();
-        let (_, summary) = cluster.run(&RunOptions::default(), &mut recorder, &mut |_| true).unwrap();
+        let (_, summary) = cluster
+            .run(&RunOptions::default(), &mut recorder, &mut |_| true)
+            .unwrap();
         (recorder.lines, summary)
     };
     assert!(resume(cluster.clone()) == resume(cluster));
@@ -495,7 +791,12 @@ fn cut(one: i32, other: i32) -> FaultSpec {
     let [from, to] = [one, other].map(|id| vec![Node::Broker(id)]);
     FaultSpec {
         name: "cut".into(),
-        ..fault(FaultKind::Partition { from, to, both_ways: true, length: ms(5_000) })
+        ..fault(FaultKind::Partition {
+            from,
+            to,
+            both_ways: true,
+            length: ms(5_000),
+        })
     }
 }
 
@@ -504,11 +805,26 @@ fn a_follower_that_is_cut_off_stops_writes() {
     let mut spec = six_partitions("kafka-3.9", 40);
     spec.faults = vec![cut(1, 2)];
     let (recorder, _) = simulate(&spec, 1);
-    let outages =
-        recorder.outages.iter().map(|outage| (outage.partition, outage.until - outage.from, outage.reason));
-    let waits = |(partition, follower)| (partition, ms(5_000), Unavailability::WaitsForFollower(follower));
-    assert_eq!(outages.collect::<Vec<_>>(), [(0, 2), (1, 1), (3, 2), (4, 1)].map(waits));
-    assert!(recorder.gap(&[0]) > 4_900 && recorder.gap(&[2, 5]) < 100, "{:?}", recorder.gaps);
+    let outages = recorder
+        .outages
+        .iter()
+        .map(|outage| (outage.partition, outage.until - outage.from, outage.reason));
+    let waits = |(partition, follower)| {
+        (
+            partition,
+            ms(5_000),
+            Unavailability::WaitsForFollower(follower),
+        )
+    };
+    assert_eq!(
+        outages.collect::<Vec<_>>(),
+        [(0, 2), (1, 1), (3, 2), (4, 1)].map(waits)
+    );
+    assert!(
+        recorder.gap(&[0]) > 4_900 && recorder.gap(&[2, 5]) < 100,
+        "{:?}",
+        recorder.gaps
+    );
 }
 
 #[test]
@@ -516,8 +832,22 @@ fn a_new_fetcher_does_not_cross_a_network_partition() {
     let mut spec = six_partitions("kafka-3.9", 40);
     spec.topics[0].partitions.truncate(1);
     spec.producers.truncate(1);
-    let election = fault(FaultKind::Election { topic: 0, partition: 0, leader: 2 });
-    spec.faults = vec![cut(2, 3), FaultSpec { at: at_ms(31_000), ..election }];
+    let election = fault(FaultKind::Election {
+        topic: 0,
+        partition: 0,
+        leader: 2,
+    });
+    spec.faults = vec![
+        cut(2, 3),
+        FaultSpec {
+            at: at_ms(31_000),
+            ..election
+        },
+    ];
     let (recorder, _) = simulate(&spec, 1);
-    assert!((3_900..4_200).contains(&recorder.gap(&[0])), "{:?}", recorder.gaps);
+    assert!(
+        (3_900..4_200).contains(&recorder.gap(&[0])),
+        "{:?}",
+        recorder.gaps
+    );
 }

@@ -1,16 +1,24 @@
 //! Faults: pauses, slow and silent links, elections.
 
-use crate::common::*;
 use isrlab_sim::cluster::spec::*;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Acks;
+
+use crate::common::*;
 
 fn fault(kind: FaultKind, at: u64) -> FaultSpec {
     named_fault("fault", at, kind)
 }
 
 fn election(leader: i32, at: u64) -> FaultSpec {
-    fault(FaultKind::Election { topic: 0, partition: 0, leader }, at)
+    fault(
+        FaultKind::Election {
+            topic: 0,
+            partition: 0,
+            leader,
+        },
+        at,
+    )
 }
 
 #[test]
@@ -21,7 +29,13 @@ fn a_paused_leader_checks_the_isr_when_it_resumes() {
     let (log, summary) = run(&spec, 1, 0);
     // The check of 20 s is made at the end of the leader's pause.
     assert_eq!(log.shrinks, [(2, 23_000)]);
-    let checks = summary.exercised.events.iter().find(|event| event.0 == "isr-check").unwrap().1;
+    let checks = summary
+        .exercised
+        .events
+        .iter()
+        .find(|event| event.0 == "isr-check")
+        .unwrap()
+        .1;
     // At 39 s the follower's broker runs the checks that were due at 10, 20 and 30 s.
     assert_eq!(checks, 8);
 }
@@ -29,9 +43,21 @@ fn a_paused_leader_checks_the_isr_when_it_resumes() {
 #[test]
 fn overlapping_pauses_merge() {
     let mut spec = one_partition("post-4485", 2, 10_000);
-    spec.faults = vec![pause(2, 1_000, 1_000), FaultSpec { name: "second".into(), ..pause(2, 1_500, 2_000) }];
+    spec.faults = vec![
+        pause(2, 1_000, 1_000),
+        FaultSpec {
+            name: "second".into(),
+            ..pause(2, 1_500, 2_000)
+        },
+    ];
     let (log, _) = run(&spec, 1, 100);
-    let held = |at: u64| log.samples.iter().find(|sample| sample.at_ms == at).unwrap().held[1];
+    let held = |at: u64| {
+        log.samples
+            .iter()
+            .find(|sample| sample.at_ms == at)
+            .unwrap()
+            .held[1]
+    };
     assert_eq!(held(1_100), held(3_500));
     assert!(held(3_700) > held(3_500));
 }
@@ -40,41 +66,102 @@ fn overlapping_pauses_merge() {
 fn the_start_of_a_fault_depends_on_the_seed() {
     let mut spec = one_partition("post-4485", 2, 60_000);
     let every = Some(ms(10_000));
-    spec.faults = vec![FaultSpec { spread: ms(4_000), every, ..pause(1, 1_000, 1_000) }];
+    spec.faults = vec![FaultSpec {
+        spread: ms(4_000),
+        every,
+        ..pause(1, 1_000, 1_000)
+    }];
     let starts = |seed| {
         let (log, _) = run(&spec, seed, 10);
         // While the leader pauses, its log does not grow.
-        let stood =
-            log.samples.windows(50).filter(|some| some[0].leo == some[49].leo).map(|some| some[0].at_ms / 10_000);
-        let first = log.samples.windows(50).find(|some| some[0].leo == some[49].leo).unwrap()[0].at_ms;
-        (first, stood.collect::<std::collections::BTreeSet<u64>>().len())
+        let stood = log
+            .samples
+            .windows(50)
+            .filter(|some| some[0].leo == some[49].leo)
+            .map(|some| some[0].at_ms / 10_000);
+        let first = log
+            .samples
+            .windows(50)
+            .find(|some| some[0].leo == some[49].leo)
+            .unwrap()[0]
+            .at_ms;
+        (
+            first,
+            stood.collect::<std::collections::BTreeSet<u64>>().len(),
+        )
     };
     let drawn: Vec<(u64, usize)> = (1..5).map(starts).collect();
-    assert!(drawn.iter().all(|&(first, turns)| (1_000..5_100).contains(&first) && turns == 6), "{drawn:?}");
-    assert!(drawn.iter().any(|other| other.0.abs_diff(drawn[0].0) > 100), "{drawn:?}");
+    assert!(
+        drawn
+            .iter()
+            .all(|&(first, turns)| (1_000..5_100).contains(&first) && turns == 6),
+        "{drawn:?}"
+    );
+    assert!(
+        drawn.iter().any(|other| other.0.abs_diff(drawn[0].0) > 100),
+        "{drawn:?}"
+    );
 }
 
 #[test]
 fn a_stalled_link_delivers_all_at_its_end() {
     let mut spec = one_partition("post-4485", 2, 30_000);
-    let link = LinkSelector { client: Some(LinkEnd::Broker(2)), broker: None };
-    spec.faults = vec![fault(FaultKind::LinkStall { link, length: ms(18_000) }, 2_000)];
+    let link = LinkSelector {
+        client: Some(LinkEnd::Broker(2)),
+        broker: None,
+    };
+    spec.faults = vec![fault(
+        FaultKind::LinkStall {
+            link,
+            length: ms(18_000),
+        },
+        2_000,
+    )];
     let (log, summary) = run(&spec, 1, 0);
     assert_eq!((log.shrinks, log.expands.len()), (vec![(2, 15_000)], 1));
     assert_eq!(summary.exercised.faults, [("fault".to_owned(), 1)]);
-    let nothing = LinkSelector { client: Some(LinkEnd::Broker(1)), broker: None };
-    spec.faults = vec![fault(FaultKind::LinkStall { link: nothing, length: ms(18_000) }, 2_000)];
+    let nothing = LinkSelector {
+        client: Some(LinkEnd::Broker(1)),
+        broker: None,
+    };
+    spec.faults = vec![fault(
+        FaultKind::LinkStall {
+            link: nothing,
+            length: ms(18_000),
+        },
+        2_000,
+    )];
     let (_, summary) = run(&spec, 1, 0);
-    assert_eq!(summary.exercised.faults, [("fault".to_owned(), 0)], "no link was touched");
+    assert_eq!(
+        summary.exercised.faults,
+        [("fault".to_owned(), 0)],
+        "no link was touched"
+    );
 }
 
 #[test]
 fn a_delayed_link_is_slower_for_a_while() {
     let mut spec = one_partition("post-4485", 1, 3_000);
-    let link = LinkSelector { client: Some(LinkEnd::Client("p".into())), broker: Some(1) };
-    spec.faults = vec![fault(FaultKind::LinkDelay { link, length: ms(1_000), extra: ms(20) }, 1_000)];
+    let link = LinkSelector {
+        client: Some(LinkEnd::Client("p".into())),
+        broker: Some(1),
+    };
+    spec.faults = vec![fault(
+        FaultKind::LinkDelay {
+            link,
+            length: ms(1_000),
+            extra: ms(20),
+        },
+        1_000,
+    )];
     let (log, summary) = run(&spec, 1, 0);
-    let latency = |at: u64| log.produced.iter().find(|produced| produced.0 >= at).unwrap().1;
+    let latency = |at: u64| {
+        log.produced
+            .iter()
+            .find(|produced| produced.0 >= at)
+            .unwrap()
+            .1
+    };
     assert_eq!((latency(500), latency(1_500), latency(2_500)), (0, 40, 0));
     assert_eq!(summary.requests_acked, 300);
 }
@@ -83,13 +170,27 @@ fn a_delayed_link_is_slower_for_a_while() {
 fn leadership_moves_and_everybody_follows() {
     let mut spec = one_partition("kafka-2.6", 3, 10_000);
     spec.producers[0].settings.acks = Acks::All;
-    spec.faults = vec![election(2, 4_000), FaultSpec { name: "back".into(), ..election(1, 7_000) }];
+    spec.faults = vec![
+        election(2, 4_000),
+        FaultSpec {
+            name: "back".into(),
+            ..election(1, 7_000)
+        },
+    ];
     let (log, summary) = run(&spec, 1, 1_000);
     let leaders: Vec<i32> = log.samples.iter().map(|sample| sample.leader).collect();
     assert_eq!(leaders, [1, 1, 1, 1, 1, 2, 2, 2, 1, 1, 1]);
     assert_eq!((log.shrinks.len(), summary.requests_failed), (0, 0));
-    let Snapshot { leo, high_watermark, held, .. } = log.samples.last().unwrap().clone();
-    assert!(leo - high_watermark <= 1 && held.iter().all(|held| leo - held <= 1), "{held:?}");
+    let Snapshot {
+        leo,
+        high_watermark,
+        held,
+        ..
+    } = log.samples.last().unwrap().clone();
+    assert!(
+        leo - high_watermark <= 1 && held.iter().all(|held| leo - held <= 1),
+        "{held:?}"
+    );
     assert!(summary.requests_acked >= 990, "{}", summary.requests_acked);
 }
 
@@ -98,7 +199,12 @@ fn a_candidate_that_is_out_of_sync_is_not_elected() {
     let mut spec = one_partition("post-4485", 2, 30_000);
     spec.faults = vec![pause(2, 1_000, 28_000), election(2, 25_000)];
     let (_, summary) = run(&spec, 1, 0);
-    let applied: Vec<u64> = summary.exercised.faults.iter().map(|fault| fault.1).collect();
+    let applied: Vec<u64> = summary
+        .exercised
+        .faults
+        .iter()
+        .map(|fault| fault.1)
+        .collect();
     assert_eq!(applied, [1, 0]);
 }
 
@@ -117,7 +223,10 @@ fn the_follower_state_of_a_new_leader_depends_on_the_version() {
         spec.faults = vec![
             election(2, 14_999),
             pause(1, 14_999, 5),
-            FaultSpec { name: "3".into(), ..pause(3, 14_999, 5) },
+            FaultSpec {
+                name: "3".into(),
+                ..pause(3, 14_999, 5)
+            },
         ];
         run(&spec, 1, 0).0.shrinks
     };
@@ -126,7 +235,14 @@ fn the_follower_state_of_a_new_leader_depends_on_the_version() {
     // Before KAFKA-4485, a new leader kept the times from when it first learned of the partition.
     assert_eq!(shrinks("pre-4485"), [(1, 15_000), (3, 15_000)]);
     // Before 0.9, unknown log ends counted as set now; from 0.10.2 on ISR members start afresh.
-    for profile in ["max-messages", "epoch-start", "equal-leo", "kafka-0.10.2", "kafka-2.0", "kafka-2.6"] {
+    for profile in [
+        "max-messages",
+        "epoch-start",
+        "equal-leo",
+        "kafka-0.10.2",
+        "kafka-2.0",
+        "kafka-2.6",
+    ] {
         assert_eq!(shrinks(profile), [], "{profile}");
     }
 }
@@ -135,11 +251,29 @@ fn the_follower_state_of_a_new_leader_depends_on_the_version() {
 fn a_connection_made_while_a_link_is_slow_is_slow_too() {
     let slow = |from: u64| {
         let mut spec = one_partition("kafka-2.6", 2, 20_000);
-        let link = LinkSelector { client: Some(LinkEnd::Broker(1)), broker: None };
-        let delay = FaultKind::LinkDelay { link, length: ms(10_000), extra: ms(400) };
-        spec.faults = vec![election(2, 5_000), FaultSpec { name: "slow".into(), ..fault(delay, from) }];
+        let link = LinkSelector {
+            client: Some(LinkEnd::Broker(1)),
+            broker: None,
+        };
+        let delay = FaultKind::LinkDelay {
+            link,
+            length: ms(10_000),
+            extra: ms(400),
+        };
+        spec.faults = vec![
+            election(2, 5_000),
+            FaultSpec {
+                name: "slow".into(),
+                ..fault(delay, from)
+            },
+        ];
         run(&spec, 1, 0).1.fetches
     };
     // Broker 1 fetches from 5 s on, over a connection that did not exist before.
-    assert!(slow(4_000) + 500 < slow(19_000), "{} {}", slow(4_000), slow(19_000));
+    assert!(
+        slow(4_000) + 500 < slow(19_000),
+        "{} {}",
+        slow(4_000),
+        slow(19_000)
+    );
 }

@@ -1,15 +1,25 @@
 //! The fetch path: waiting, limits, and several partitions in one fetch.
 
-use crate::common::*;
 use isrlab_sim::cluster::spec::*;
 
+use crate::common::*;
+
 fn burst(at: u64, records: u32) -> Arrivals {
-    Arrivals::Recorded { arrivals: vec![RecordedArrival { at: at_ms(at), records: Some(records) }] }
+    Arrivals::Recorded {
+        arrivals: vec![RecordedArrival {
+            at: at_ms(at),
+            records: Some(records),
+        }],
+    }
 }
 
 /// Returns the first sampling time at which a replica had reached `leo`.
 fn held_at(log: &Log, replica: usize, leo: i64) -> u64 {
-    log.samples.iter().find(|sample| sample.held[replica] >= leo).expect("the replica reaches the offset").at_ms
+    log.samples
+        .iter()
+        .find(|sample| sample.held[replica] >= leo)
+        .expect("the replica reaches the offset")
+        .at_ms
 }
 
 #[test]
@@ -53,7 +63,10 @@ fn from_0_11_on_a_batch_is_sent_whole() {
     let mut spec = one_partition("kafka-0.11.0", 2, 1_000);
     spec.producers[0].arrivals = burst(100, 25);
     spec.replication.replica_fetch_max_bytes = 1_000;
-    assert_eq!(held_at(&run(&spec, 1, 1).0, 1, 1), held_at(&run(&spec, 1, 1).0, 1, 25));
+    assert_eq!(
+        held_at(&run(&spec, 1, 1).0, 1, 1),
+        held_at(&run(&spec, 1, 1).0, 1, 25)
+    );
 }
 
 #[test]
@@ -89,7 +102,11 @@ fn no_partition_starves_when_responses_are_full() {
         .collect();
     let (log, _) = run(&spec, 1, 50);
     let lags = |at: u64| -> Vec<i64> {
-        log.samples.iter().filter(|sample| sample.at_ms == at).map(|sample| sample.leo - sample.held[1]).collect()
+        log.samples
+            .iter()
+            .filter(|sample| sample.at_ms == at)
+            .map(|sample| sample.leo - sample.held[1])
+            .collect()
     };
     // Each response has ten records and takes 5 ms, so 400 records need 40 responses. Halfway,
     // every partition has had its share. The 20th response arrives at exactly 200 ms.
@@ -114,7 +131,11 @@ fn a_partition_that_returned_data_goes_behind_the_others() {
             })
             .collect();
         let (log, _) = run(&spec, 1, 50);
-        log.samples.iter().filter(|sample| sample.at_ms == 1_050).map(|sample| sample.held[1]).collect::<Vec<_>>()
+        log.samples
+            .iter()
+            .filter(|sample| sample.at_ms == 1_050)
+            .map(|sample| sample.held[1])
+            .collect::<Vec<_>>()
     };
     assert_eq!(held("kafka-0.10.1"), [189, 10, 10]);
 }
@@ -145,7 +166,12 @@ fn kafka_2_4_and_2_5_respond_immediately_when_the_high_watermark_is_new() {
     let more = |profile: &str| {
         let mut spec = one_partition(profile, 2, 450);
         spec.producers[0].arrivals = Arrivals::Recorded {
-            arrivals: [100, 200].map(|at| RecordedArrival { at: at_ms(at), records: None }).into(),
+            arrivals: [100, 200]
+                .map(|at| RecordedArrival {
+                    at: at_ms(at),
+                    records: None,
+                })
+                .into(),
         };
         run(&spec, 1, 0).1.fetches
     };
@@ -163,15 +189,26 @@ fn a_fetch_that_takes_no_time_at_all_is_refused() {
     spec.links.follower = round_trip(SimDuration::ZERO);
     assert!(Simulation::new(&spec, 1).is_ok());
     spec.replication.replica_fetch_min_bytes = 0;
-    let error = Simulation::new(&spec, 1).err().expect("time would stand still").to_string();
-    assert!(error.contains("replica.fetch.min.bytes") && error.contains("latency"), "{error}");
+    let error = Simulation::new(&spec, 1)
+        .err()
+        .expect("time would stand still")
+        .to_string();
+    assert!(
+        error.contains("replica.fetch.min.bytes") && error.contains("latency"),
+        "{error}"
+    );
     let too_large = |profile: &str| {
         let mut spec = one_partition(profile, 2, 1_000);
         spec.links.follower = round_trip(SimDuration::ZERO);
         spec.replication.replica_fetch_max_bytes = 99;
-        Simulation::new(&spec, 1).err().map(|error| error.to_string()).unwrap_or_default()
+        Simulation::new(&spec, 1)
+            .err()
+            .map(|error| error.to_string())
+            .unwrap_or_default()
     };
-    assert!(too_large("kafka-0.10.0").contains("replica.fetch.max.bytes: is smaller than a record"));
+    assert!(
+        too_large("kafka-0.10.0").contains("replica.fetch.max.bytes: is smaller than a record")
+    );
     assert_eq!(too_large("kafka-0.10.1"), "");
 }
 
@@ -182,18 +219,32 @@ fn scripted_fetches_arrive_only_at_their_times() {
     spec.brokers[1].fetch_arrivals = Some([10, 12, 40].map(at_ms).to_vec());
     let (log, summary) = run(&spec, 1, 1);
     // The first response arrives at 15 ms, so the fetch at 12 ms is skipped.
-    assert_eq!((summary.fetches, held_at(&log, 1, 1), held_at(&log, 1, 4)), (2, 16, 46));
+    assert_eq!(
+        (summary.fetches, held_at(&log, 1, 1), held_at(&log, 1, 4)),
+        (2, 16, 46)
+    );
 }
 
 #[test]
 fn a_follower_repeats_a_request_that_timed_out() {
     let mut spec = one_partition("kafka-3.9", 3, 90_000);
     spec.links.follower = round_trip(ms(200));
-    let crash = FaultKind::Crash { broker: 1.into(), restart_after: Some(ms(20_000)) };
-    spec.faults = vec![FaultSpec { name: "crash".into(), kind: crash, ..pause(1, 5_000, 0) }];
+    let crash = FaultKind::Crash {
+        broker: 1.into(),
+        restart_after: Some(ms(20_000)),
+    };
+    spec.faults = vec![FaultSpec {
+        name: "crash".into(),
+        kind: crash,
+        ..pause(1, 5_000, 0)
+    }];
     let truncated_at = |spec: &ClusterSpec| {
         let samples = run(spec, 1, 10).0.samples;
-        samples.windows(2).find(|pair| pair[1].held[0] < pair[0].held[0]).expect("a truncation")[1].at_ms
+        samples
+            .windows(2)
+            .find(|pair| pair[1].held[0] < pair[0].held[0])
+            .expect("a truncation")[1]
+            .at_ms
     };
     // The response with the diverging epoch arrives during the pause.
     let paused_at = truncated_at(&spec) - 100;

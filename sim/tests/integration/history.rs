@@ -1,8 +1,8 @@
 //! The history checker: against a naive checker that keeps every record, on hand-written histories, and with rules
 //! of the protocol broken on purpose.
 
-use crate::common::*;
-use crate::random_clusters::quiet_cluster;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::*;
 use isrlab_sim::cluster::{NoObserver, Observer, RunOptions};
@@ -14,7 +14,9 @@ use isrlab_sim::protocol::{Acks, History, Offset, Profile, TermId};
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use crate::common::*;
+use crate::random_clusters::quiet_cluster;
 
 /// Producer, partition, and the number of the record.
 type RecordId = (u32, u32, u64);
@@ -53,7 +55,9 @@ fn positions(partition: u32, span: Span) -> impl Iterator<Item = Position> {
 
 impl NaiveChecker {
     fn log(&mut self, replica: Replica) -> &mut Vec<Position> {
-        self.logs.entry((replica.partition, replica.broker)).or_default()
+        self.logs
+            .entry((replica.partition, replica.broker))
+            .or_default()
     }
 
     fn unblock(&mut self, stream: Stream, records: u32) -> Vec<SimTime> {
@@ -65,16 +69,22 @@ impl NaiveChecker {
     }
 
     fn complete(&mut self, at: SimTime, batch: Batch) {
-        self.waits.extend(ids(batch).map(|id| at - self.offered[&(id.0, id.1)][id.2 as usize]));
+        self.waits
+            .extend(ids(batch).map(|id| at - self.offered[&(id.0, id.1)][id.2 as usize]));
     }
 
     fn surviving(&self) -> BTreeSet<Position> {
         let anywhere: BTreeSet<&Position> = self.logs.values().flatten().collect();
         let mut surviving = BTreeSet::new();
-        for (partition, (&elected, (latest, _, resigned))) in (0..).zip(self.elected.iter().zip(&self.latest))
+        for (partition, (&elected, (latest, _, resigned))) in
+            (0..).zip(self.elected.iter().zip(&self.latest))
         {
             surviving.extend(self.logs.get(&(partition, elected)).into_iter().flatten());
-            let before = resigned.as_ref().or(self.logs.get(&(partition, *latest))).into_iter().flatten();
+            let before = resigned
+                .as_ref()
+                .or(self.logs.get(&(partition, *latest)))
+                .into_iter()
+                .flatten();
             surviving.extend(before.filter(|position| anywhere.contains(position)));
         }
         surviving
@@ -85,12 +95,16 @@ impl Observer for NaiveChecker {
     fn history(&mut self, at: SimTime, event: &HistoryEvent) {
         let key = |stream: Stream| (stream.producer, stream.partition);
         match *event {
-            HistoryEvent::Sent { stream, records } => {
-                self.offered.entry(key(stream)).or_default().extend(vec![at; records as usize])
-            }
-            HistoryEvent::Blocked { stream, records } => {
-                self.blocked.entry(key(stream)).or_default().extend(vec![at; records as usize])
-            }
+            HistoryEvent::Sent { stream, records } => self
+                .offered
+                .entry(key(stream))
+                .or_default()
+                .extend(vec![at; records as usize]),
+            HistoryEvent::Blocked { stream, records } => self
+                .blocked
+                .entry(key(stream))
+                .or_default()
+                .extend(vec![at; records as usize]),
             HistoryEvent::Unblocked { stream, records } => {
                 let times = self.unblock(stream, records);
                 self.offered.entry(key(stream)).or_default().extend(times);
@@ -109,10 +123,15 @@ impl Observer for NaiveChecker {
                 self.failed.extend(ids(batch));
             }
             HistoryEvent::Discarded { batch } => self.discarded.extend(ids(batch)),
-            HistoryEvent::Appended { replica, span, batch } => {
+            HistoryEvent::Appended {
+                replica,
+                span,
+                batch,
+            } => {
                 let log = self.log(replica).clone();
                 for (position, id) in positions(replica.partition, span).zip(ids(batch.unwrap())) {
-                    self.duplicated += u64::from(log.iter().any(|earlier| self.content[earlier] == id));
+                    self.duplicated +=
+                        u64::from(log.iter().any(|earlier| self.content[earlier] == id));
                     self.content.insert(position, id);
                 }
                 self.log(replica).extend(positions(replica.partition, span));
@@ -121,7 +140,11 @@ impl Observer for NaiveChecker {
                 self.log(replica).extend(positions(replica.partition, span))
             }
             HistoryEvent::Truncated { replica, to, .. } => self.log(replica).truncate(to as usize),
-            HistoryEvent::Read { consumer, partition, span } => {
+            HistoryEvent::Read {
+                consumer,
+                partition,
+                span,
+            } => {
                 for position in positions(partition, span) {
                     self.read_again += u64::from(!self.read.insert((consumer, position)));
                 }
@@ -148,10 +171,13 @@ impl Observer for NaiveChecker {
 /// Random faults, with producers that batch, are idempotent, or have little memory.
 fn clusters() -> impl Strategy<Value = ClusterSpec> {
     (quiet_cluster(), any::<[[bool; 4]; 3]>()).prop_map(|(mut spec, flags)| {
-        for (producer, [batches, is_idempotent, is_small, retries]) in spec.producers.iter_mut().zip(flags) {
+        for (producer, [batches, is_idempotent, is_small, retries]) in
+            spec.producers.iter_mut().zip(flags)
+        {
             producer.records_per_arrival = 1 + producer.records_per_arrival % 5;
             let settings = &mut producer.settings;
-            (settings.arrival_is_request, settings.batch_size) = (!batches, 3 * producer.record_bytes);
+            (settings.arrival_is_request, settings.batch_size) =
+                (!batches, 3 * producer.record_bytes);
             settings.enable_idempotence = is_idempotent && settings.acks == Acks::All;
             if is_small {
                 (settings.buffer_memory, settings.max_block) =
@@ -214,7 +240,10 @@ proptest! {
 #[test]
 fn broken_rules_violate_guarantees() {
     let rules = [
-        (Defect::NoHighWatermarkCheck, Property::HighWatermarkWithinIsr),
+        (
+            Defect::NoHighWatermarkCheck,
+            Property::HighWatermarkWithinIsr,
+        ),
         (Defect::NoHighWatermarkCheck, Property::AcknowledgedIsKept),
         (Defect::NoUncleanCheck, Property::LogsAgree),
         (Defect::NoMinIsrGuard, Property::ReadIsKept),
@@ -222,24 +251,44 @@ fn broken_rules_violate_guarantees() {
         (Defect::Kafka13173, Property::Recovers),
     ];
     let mut runner = TestRunner::deterministic();
-    let specs: Vec<ClusterSpec> =
-        (0..400).map(|_| clusters().new_tree(&mut runner).unwrap().current()).collect();
+    let specs: Vec<ClusterSpec> = (0..400)
+        .map(|_| clusters().new_tree(&mut runner).unwrap().current())
+        .collect();
     for (defect, property) in rules {
         let violates = |spec: &ClusterSpec, defects: &[Defect]| {
             let mut spec = ClusterSpec {
-                profile: "kafka-4.4".parse::<Profile>().unwrap().with_defects(defects, &[]),
-                duration: ms(if property == Property::Recovers { 130_000 } else { 60_000 }),
+                profile: "kafka-4.4"
+                    .parse::<Profile>()
+                    .unwrap()
+                    .with_defects(defects, &[]),
+                duration: ms(if property == Property::Recovers {
+                    130_000
+                } else {
+                    60_000
+                }),
                 ..spec.clone()
             };
             spec.replication.min_insync_replicas = 2;
-            spec.producers.iter_mut().for_each(|producer| producer.settings.acks = Acks::All);
-            let run =
-                Simulation::new(&spec, 1)
-                    .unwrap()
-                    .run(&RunOptions::default(), &mut NoObserver, &mut |_| true);
-            run.unwrap().1.history.forbidden().any(|violation| violation.property == property)
+            spec.producers
+                .iter_mut()
+                .for_each(|producer| producer.settings.acks = Acks::All);
+            let run = Simulation::new(&spec, 1).unwrap().run(
+                &RunOptions::default(),
+                &mut NoObserver,
+                &mut |_| true,
+            );
+            run.unwrap()
+                .1
+                .history
+                .forbidden()
+                .any(|violation| violation.property == property)
         };
-        assert!(specs.iter().any(|spec| violates(spec, &[defect]) && !violates(spec, &[])), "{defect:?}");
+        assert!(
+            specs
+                .iter()
+                .any(|spec| violates(spec, &[defect]) && !violates(spec, &[])),
+            "{defect:?}"
+        );
     }
 }
 
@@ -253,7 +302,10 @@ struct Script {
 }
 
 fn replica(broker: i32) -> Replica {
-    Replica { partition: 0, broker }
+    Replica {
+        partition: 0,
+        broker,
+    }
 }
 
 impl Script {
@@ -268,11 +320,19 @@ impl Script {
         let checker = HistoryChecker::new(CheckerConfig {
             duration: ms(100_000),
             quiet_time: ms(60_000),
-            partitions: vec![PartitionInfo { brokers: vec![1, 2, 3], min_insync_replicas: 2 }],
+            partitions: vec![PartitionInfo {
+                brokers: vec![1, 2, 3],
+                min_insync_replicas: 2,
+            }],
             producers: vec![producer(Acks::All), producer(Acks::Leader)],
         });
-        let mut script =
-            Script { checker, terms: History::default(), now: SimTime::ZERO, sent: [0; 2], epoch: 0 };
+        let mut script = Script {
+            checker,
+            terms: History::default(),
+            now: SimTime::ZERO,
+            sent: [0; 2],
+            epoch: 0,
+        };
         let term = script.elect(1, false);
         (script, term)
     }
@@ -284,25 +344,52 @@ impl Script {
 
     fn elect(&mut self, broker: i32, is_unclean: bool) -> TermId {
         self.epoch += 1;
-        self.event(HistoryEvent::Elected { replica: replica(broker), is_unclean });
-        self.event(HistoryEvent::BecameLeader { replica: replica(broker), epoch: self.epoch });
+        self.event(HistoryEvent::Elected {
+            replica: replica(broker),
+            is_unclean,
+        });
+        self.event(HistoryEvent::BecameLeader {
+            replica: replica(broker),
+            epoch: self.epoch,
+        });
         self.terms.begin(TermId::EMPTY, 0, self.epoch)
     }
 
     fn send(&mut self, producer: u32) -> Batch {
-        let (stream, first) = (Stream { producer, partition: 0 }, self.sent[producer as usize]);
+        let (stream, first) = (
+            Stream {
+                producer,
+                partition: 0,
+            },
+            self.sent[producer as usize],
+        );
         self.sent[producer as usize] += 1;
         self.event(HistoryEvent::Sent { stream, records: 1 });
-        Batch { stream, first, records: 1 }
+        Batch {
+            stream,
+            first,
+            records: 1,
+        }
     }
 
     /// The first of `brokers` appends the batch at an offset, and the others copy it.
     fn append(&mut self, batch: Batch, term: TermId, offset: Offset, brokers: &[i32]) -> Span {
-        let span = Span { term, start: offset, end: offset + 1 };
-        self.event(HistoryEvent::Appended { replica: replica(brokers[0]), span, batch: Some(batch) });
-        brokers[1..]
-            .iter()
-            .for_each(|&broker| self.event(HistoryEvent::Replicated { replica: replica(broker), span }));
+        let span = Span {
+            term,
+            start: offset,
+            end: offset + 1,
+        };
+        self.event(HistoryEvent::Appended {
+            replica: replica(brokers[0]),
+            span,
+            batch: Some(batch),
+        });
+        brokers[1..].iter().for_each(|&broker| {
+            self.event(HistoryEvent::Replicated {
+                replica: replica(broker),
+                span,
+            })
+        });
         span
     }
 
@@ -314,12 +401,19 @@ impl Script {
     }
 
     fn remove(&mut self, broker: i32, reason: Removal) {
-        self.event(HistoryEvent::Truncated { replica: replica(broker), to: 0, reason });
+        self.event(HistoryEvent::Truncated {
+            replica: replica(broker),
+            to: 0,
+            reason,
+        });
     }
 
     fn violations(&self) -> Vec<(Property, Cause, Option<Allowance>)> {
         let found = self.checker.clone().finish(at_ms(100_000)).violations;
-        found.iter().map(|violation| (violation.property, violation.cause, violation.allowed_by)).collect()
+        found
+            .iter()
+            .map(|violation| (violation.property, violation.cause, violation.allowed_by))
+            .collect()
     }
 }
 
@@ -329,8 +423,14 @@ fn a_loss_is_allowed_only_by_the_three_rules() {
     type Steps = fn(&mut Script);
     let cases: [(Steps, _); 7] = [
         (|script| _ = script.elect(2, false), vec![]),
-        (|script| _ = script.elect(3, false), lost(Cause::Unknown, None)),
-        (|script| _ = script.elect(3, true), lost(Cause::UncleanElection, Some(Allowance::UncleanElection))),
+        (
+            |script| _ = script.elect(3, false),
+            lost(Cause::Unknown, None),
+        ),
+        (
+            |script| _ = script.elect(3, true),
+            lost(Cause::UncleanElection, Some(Allowance::UncleanElection)),
+        ),
         // The record was already dropped when the unclean election came.
         (
             |script| {
@@ -377,19 +477,34 @@ fn a_cause_is_named_only_for_the_records_that_it_affected() {
     let (mut script, term) = Script::new();
     let first = script.write(0, term, 0, &[1, 2]);
     script.write(0, term, 1, &[1, 2]);
-    script.event(HistoryEvent::AssumedReplicated { replica: replica(3), span: first, cause: Cause::JoinedEarly });
-    script.event(HistoryEvent::Read { consumer: 0, partition: 0, span: first });
+    script.event(HistoryEvent::AssumedReplicated {
+        replica: replica(3),
+        span: first,
+        cause: Cause::JoinedEarly,
+    });
+    script.event(HistoryEvent::Read {
+        consumer: 0,
+        partition: 0,
+        span: first,
+    });
     script.elect(3, false);
     let (kept, read) = (Property::AcknowledgedIsKept, Property::ReadIsKept);
     assert_eq!(
         script.violations(),
-        [(kept, Cause::JoinedEarly, None), (kept, Cause::Unknown, None), (read, Cause::JoinedEarly, None)]
+        [
+            (kept, Cause::JoinedEarly, None),
+            (kept, Cause::Unknown, None),
+            (read, Cause::JoinedEarly, None)
+        ]
     );
 }
 
 #[test]
 fn idempotent_records_are_appended_once_and_in_order() {
-    for (order, property) in [([0, 0], Property::NoDuplicates), ([1, 0], Property::NoReordering)] {
+    for (order, property) in [
+        ([0, 0], Property::NoDuplicates),
+        ([1, 0], Property::NoReordering),
+    ] {
         for producer in [0, 1] {
             let (mut script, term) = Script::new();
             let batches = [script.send(producer), script.send(producer)];
@@ -411,11 +526,20 @@ fn logs_that_differ_below_both_high_watermarks_are_found() {
     script.append(unacknowledged, term, 0, &[1]);
     let term = script.elect(2, false);
     script.write(0, term, 0, &[2, 3]);
-    script.event(HistoryEvent::HighWatermark { replica: replica(2), offset: 1 });
+    script.event(HistoryEvent::HighWatermark {
+        replica: replica(2),
+        offset: 1,
+    });
     assert_eq!(script.violations(), []);
-    script.event(HistoryEvent::HighWatermark { replica: replica(1), offset: 1 });
+    script.event(HistoryEvent::HighWatermark {
+        replica: replica(1),
+        offset: 1,
+    });
     script.remove(1, Removal::Truncation(None));
-    assert_eq!(script.violations(), [(Property::LogsAgree, Cause::Unknown, None)]);
+    assert_eq!(
+        script.violations(),
+        [(Property::LogsAgree, Cause::Unknown, None)]
+    );
 }
 
 #[test]
@@ -425,25 +549,46 @@ fn recovery_is_tested_only_after_a_quiet_time() {
         script.event(HistoryEvent::FaultStarted);
         script.event(HistoryEvent::StatusChanged {
             partition: 0,
-            status: Status { missing_replicas: 1, ..Status::default() },
+            status: Status {
+                missing_replicas: 1,
+                ..Status::default()
+            },
         });
         script.now = at_ms(fault_end_ms);
         script.event(HistoryEvent::FaultEnded);
         script.now = at_ms(90_000);
         last.into_iter().for_each(|event| script.event(event));
         let found = script.checker.finish(at_ms(100_000));
-        assert_eq!(found.violations.len(), usize::from(found.health.recovery == Recovery::Violated));
+        assert_eq!(
+            found.violations.len(),
+            usize::from(found.health.recovery == Recovery::Violated)
+        );
         found.health.recovery
     };
     assert_eq!(recovery(10_000, None), Recovery::Violated);
     assert_eq!(recovery(50_000, None), Recovery::TooShort(ms(60_000)));
-    assert_eq!(recovery(10_000, Some(HistoryEvent::BrokerStopped { broker: 3 })), Recovery::FaultActive);
     assert_eq!(
-        recovery(10_000, Some(HistoryEvent::FetchedOutsideIsr { partition: 0, is_behind: true })),
+        recovery(10_000, Some(HistoryEvent::BrokerStopped { broker: 3 })),
+        Recovery::FaultActive
+    );
+    assert_eq!(
+        recovery(
+            10_000,
+            Some(HistoryEvent::FetchedOutsideIsr {
+                partition: 0,
+                is_behind: true
+            })
+        ),
         Recovery::CatchingUp
     );
     assert_eq!(
-        recovery(10_000, Some(HistoryEvent::StatusChanged { partition: 0, status: Status::default() })),
+        recovery(
+            10_000,
+            Some(HistoryEvent::StatusChanged {
+                partition: 0,
+                status: Status::default()
+            })
+        ),
         Recovery::Held
     );
 }
@@ -455,20 +600,39 @@ fn a_history_that_contradicts_itself_is_a_bug() {
         (
             |script, _| {
                 let batch = script.send(0);
-                (0..2).for_each(|_| script.event(HistoryEvent::Failed { batch, is_uncertain: false }))
+                (0..2).for_each(|_| {
+                    script.event(HistoryEvent::Failed {
+                        batch,
+                        is_uncertain: false,
+                    })
+                })
             },
             Property::HistoryIsConsistent,
         ),
         (
-            |script, span| script.event(HistoryEvent::Replicated { replica: replica(1), span }),
+            |script, span| {
+                script.event(HistoryEvent::Replicated {
+                    replica: replica(1),
+                    span,
+                })
+            },
             Property::HistoryIsConsistent,
         ),
         (
-            |script, span| script.event(HistoryEvent::FinalLog { replica: replica(2), last: Some(span) }),
+            |script, span| {
+                script.event(HistoryEvent::FinalLog {
+                    replica: replica(2),
+                    last: Some(span),
+                })
+            },
             Property::HistoryIsConsistent,
         ),
         (
-            |script, _| script.checker.record(SimTime::ZERO, &HistoryEvent::FaultStarted),
+            |script, _| {
+                script
+                    .checker
+                    .record(SimTime::ZERO, &HistoryEvent::FaultStarted)
+            },
             Property::TimeMonotonic,
         ),
     ];
@@ -494,7 +658,13 @@ fn producers_with_different_acks_can_alternate_for_long() {
     }
     script.elect(2, false);
     let losses = script.checker.finish(at_ms(100_000)).losses;
-    let of = |acks| losses.iter().filter(|loss| loss.acks == acks).map(|loss| loss.records).sum::<u64>();
+    let of = |acks| {
+        losses
+            .iter()
+            .filter(|loss| loss.acks == acks)
+            .map(|loss| loss.records)
+            .sum::<u64>()
+    };
     let second = (1_003..12_000).filter(|offset| offset % 7 == 3).count() as u64;
     assert_eq!((of(Acks::All), of(Acks::Leader)), (10_997 - second, second));
 }

@@ -2,13 +2,15 @@
 //!
 //! The recordings are in `tests/vectors/isr`; `ISR_VECTORS` names a folder with more of them.
 
-use crate::common::vectors;
+use std::collections::BTreeMap;
+use std::path::Path;
+
 use isrlab_sim::protocol::{
     Acks, FollowerLog, IsrCriterion, LeaderSettings, PartitionLeader, Profile, ReplicaSet,
 };
 use serde::Deserialize;
-use std::collections::BTreeMap;
-use std::path::Path;
+
+use crate::common::vectors;
 
 const REPLICAS_MAX: usize = 8;
 
@@ -65,26 +67,49 @@ fn criterion_of(version: &str) -> IsrCriterion {
 
 /// Drives one recorded sequence; returns how many ops were compared.
 fn run(sequence: &Sequence) -> usize {
-    let mut settings = LeaderSettings::of_profile(&Profile::of_criterion(criterion_of(&sequence.version)));
+    let mut settings =
+        LeaderSettings::of_profile(&Profile::of_criterion(criterion_of(&sequence.version)));
     settings.lag.time_max = sequence.replica_lag_time_max_ms;
-    let slot_of = |id: i32| sequence.replicas.iter().position(|&replica| replica == id).expect("a replica");
+    let slot_of = |id: i32| {
+        sequence
+            .replicas
+            .iter()
+            .position(|&replica| replica == id)
+            .expect("a replica")
+    };
     let mut now = sequence.start_time_ms;
     let mut leader: PartitionLeader<REPLICAS_MAX> =
         PartitionLeader::new(sequence.replicas.len(), slot_of(sequence.leader), now);
-    let initial = FollowerLog { log_end_offset: sequence.initial_leo, high_watermark: sequence.initial_hw };
+    let initial = FollowerLog {
+        log_end_offset: sequence.initial_leo,
+        high_watermark: sequence.initial_hw,
+    };
     leader.set_log(initial);
     for (index, op) in sequence.ops.iter().enumerate() {
         match op.op.as_str() {
             "become_leader" => {
-                let isr: ReplicaSet = op.isr.as_ref().unwrap().iter().map(|&id| slot_of(id)).collect();
+                let isr: ReplicaSet = op
+                    .isr
+                    .as_ref()
+                    .unwrap()
+                    .iter()
+                    .map(|&id| slot_of(id))
+                    .collect();
                 leader.become_leader(&settings, isr, now);
             }
             "advance" => now += op.ms.unwrap(),
             "append" => {
-                leader.append(&settings, op.n.unwrap(), Acks::Leader, now).expect("it leads");
+                leader
+                    .append(&settings, op.n.unwrap(), Acks::Leader, now)
+                    .expect("it leads");
             }
             "fetch" => {
-                leader.fetch(&settings, slot_of(op.follower.unwrap()), op.offset.unwrap(), now);
+                leader.fetch(
+                    &settings,
+                    slot_of(op.follower.unwrap()),
+                    op.offset.unwrap(),
+                    now,
+                );
             }
             "isr_expiration" => {
                 leader.check_isr(&settings, now);
@@ -97,15 +122,28 @@ fn run(sequence: &Sequence) -> usize {
             }
             other => panic!("unknown op {other}"),
         }
-        let context = format!("{} {}, op {index} ({})", sequence.version, sequence.name, op.op);
+        let context = format!(
+            "{} {}, op {index} ({})",
+            sequence.version, sequence.name, op.op
+        );
         compare(&context, sequence, op, &leader, now);
     }
     sequence.ops.len()
 }
 
-fn compare(context: &str, sequence: &Sequence, op: &Op, leader: &PartitionLeader<REPLICAS_MAX>, now: i64) {
+fn compare(
+    context: &str,
+    sequence: &Sequence,
+    op: &Op,
+    leader: &PartitionLeader<REPLICAS_MAX>,
+    now: i64,
+) {
     let expect = &op.expect;
-    let isr: Vec<i32> = leader.isr().iter().map(|slot| sequence.replicas[slot]).collect();
+    let isr: Vec<i32> = leader
+        .isr()
+        .iter()
+        .map(|slot| sequence.replicas[slot])
+        .collect();
     assert_eq!(
         (now, leader.log_end_offset(), leader.high_watermark(), &isr),
         (expect.now_ms, expect.leo, expect.hw, &expect.isr),
@@ -113,7 +151,11 @@ fn compare(context: &str, sequence: &Sequence, op: &Op, leader: &PartitionLeader
     );
     for (id, expected) in &expect.followers {
         let Some(expected) = expected else { continue };
-        let slot = sequence.replicas.iter().position(|replica| replica == id).unwrap();
+        let slot = sequence
+            .replicas
+            .iter()
+            .position(|replica| replica == id)
+            .unwrap();
         let got = leader.follower(slot);
         assert_eq!(
             (got.log_end_offset, got.last_caught_up),
@@ -143,7 +185,10 @@ fn run_folder(folder: &Path) -> (usize, usize, usize) {
 #[test]
 fn isr_vectors_of_the_project() {
     // The counts are those of the recordings: a file that went missing is noticed.
-    assert_eq!(run_folder(&vectors::project_folder("isr")), (9, 480, 35_034));
+    assert_eq!(
+        run_folder(&vectors::project_folder("isr")),
+        (9, 480, 35_034)
+    );
 }
 
 #[test]

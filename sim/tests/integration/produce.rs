@@ -1,9 +1,10 @@
 //! The produce path: acknowledgements, refusals, timeouts and retries.
 
-use crate::common::*;
 use isrlab_sim::cluster::spec::*;
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use isrlab_sim::protocol::Acks;
+
+use crate::common::*;
 
 #[test]
 fn acks_all_waits_for_the_fetch_that_confirms_the_record() {
@@ -35,7 +36,12 @@ fn a_broker_handles_one_request_of_a_connection_at_a_time() {
     spec.producers[0].settings.acks = Acks::All;
     // Four simultaneous requests: each waits one round trip for the response to the previous one.
     spec.producers[0].arrivals = Arrivals::Recorded {
-        arrivals: (0..4).map(|_| RecordedArrival { at: at_ms(100), records: None }).collect(),
+        arrivals: (0..4)
+            .map(|_| RecordedArrival {
+                at: at_ms(100),
+                records: None,
+            })
+            .collect(),
     };
     let (log, _) = run(&spec, 1, 0);
     let latencies: Vec<u64> = log.produced.iter().map(|produced| produced.1).collect();
@@ -48,13 +54,21 @@ fn max_in_flight_holds_requests_back() {
     spec.links.producer = LinkSpec::constant(ms(10));
     spec.producers[0].settings.max_in_flight = 1;
     spec.producers[0].arrivals = Arrivals::Recorded {
-        arrivals: (0..3).map(|_| RecordedArrival { at: at_ms(100), records: Some(2) }).collect(),
+        arrivals: (0..3)
+            .map(|_| RecordedArrival {
+                at: at_ms(100),
+                records: Some(2),
+            })
+            .collect(),
     };
     let (log, summary) = run(&spec, 1, 0);
     assert_eq!(log.produced, [(120, 20), (140, 40), (160, 60)]);
     assert_eq!(summary.records_appended, 6);
     spec.producers[0].settings.max_in_flight = 2;
-    assert_eq!(run(&spec, 1, 0).0.produced, [(120, 20), (120, 20), (140, 40)]);
+    assert_eq!(
+        run(&spec, 1, 0).0.produced,
+        [(120, 20), (120, 20), (140, 40)]
+    );
 }
 
 #[test]
@@ -68,9 +82,15 @@ fn too_few_in_sync_replicas_refuse_acks_all_and_the_producer_retries() {
     // Last caught up just before 5 s: out at the check at 15 s.
     assert_eq!(log.shrinks, [(2, 15_000)]);
     assert_eq!(log.expands.len(), 1);
-    assert!(summary.not_enough_replicas > 0 && summary.request_retries >= summary.not_enough_replicas);
+    assert!(
+        summary.not_enough_replicas > 0 && summary.request_retries >= summary.not_enough_replicas
+    );
     assert_eq!(summary.requests_failed, 0);
-    assert!(summary.under_min_isr_ns > 9_900_000_000, "{} ns", summary.under_min_isr_ns);
+    assert!(
+        summary.under_min_isr_ns > 9_900_000_000,
+        "{} ns",
+        summary.under_min_isr_ns
+    );
     // With acks=1 the size of the ISR does not matter.
     spec.producers[0].settings.acks = Acks::Leader;
     assert_eq!(run(&spec, 1, 0).1.not_enough_replicas, 0);
@@ -82,12 +102,24 @@ fn a_paused_leader_lets_requests_time_out_and_appends_a_duplicate() {
     spec.producers[0].settings.request_timeout = ms(1_000);
     spec.producers[0].settings.max_in_flight = 3;
     spec.producers[0].arrivals = Arrivals::Recorded {
-        arrivals: [100, 110, 120].map(|at| RecordedArrival { at: at_ms(at), records: None }).into(),
+        arrivals: [100, 110, 120]
+            .map(|at| RecordedArrival {
+                at: at_ms(at),
+                records: None,
+            })
+            .into(),
     };
     spec.faults = vec![pause(1, 50, 1_500)];
     let (_, summary) = run(&spec, 1, 0);
     assert_eq!((summary.request_timeouts, summary.request_retries), (3, 3));
-    assert_eq!((summary.requests, summary.requests_acked, summary.requests_failed), (3, 3, 0));
+    assert_eq!(
+        (
+            summary.requests,
+            summary.requests_acked,
+            summary.requests_failed
+        ),
+        (3, 3, 0)
+    );
     // The first abandoned request had reached the broker's socket. It is appended, and so is its
     // retry.
     assert_eq!(summary.records_appended, 4);
@@ -98,8 +130,12 @@ fn a_request_that_cannot_be_delivered_in_time_fails() {
     let mut spec = one_partition("post-4485", 1, 20_000);
     spec.producers[0].settings.request_timeout = ms(1_000);
     spec.producers[0].settings.delivery_timeout = ms(2_500);
-    spec.producers[0].arrivals =
-        Arrivals::Recorded { arrivals: vec![RecordedArrival { at: at_ms(100), records: None }] };
+    spec.producers[0].arrivals = Arrivals::Recorded {
+        arrivals: vec![RecordedArrival {
+            at: at_ms(100),
+            records: None,
+        }],
+    };
     spec.faults = vec![pause(1, 50, 10_000)];
     let (_, summary) = run(&spec, 1, 0);
     assert_eq!((summary.requests_acked, summary.requests_failed), (0, 1));
@@ -108,7 +144,14 @@ fn a_request_that_cannot_be_delivered_in_time_fails() {
     assert_eq!((summary.request_timeouts, summary.request_retries), (1, 1));
     spec.producers[0].settings.retries = 0;
     let (_, summary) = run(&spec, 1, 0);
-    assert_eq!((summary.requests_failed, summary.request_timeouts, summary.request_retries), (1, 1, 0));
+    assert_eq!(
+        (
+            summary.requests_failed,
+            summary.request_timeouts,
+            summary.request_retries
+        ),
+        (1, 1, 0)
+    );
 }
 
 #[test]
@@ -116,11 +159,20 @@ fn a_full_buffer_blocks_requests_and_then_refuses_them() {
     let mut spec = one_partition("post-4485", 1, 1_000);
     spec.producers[0].settings.buffer_memory = 250;
     spec.producers[0].arrivals = Arrivals::Recorded {
-        arrivals: (0..4).map(|_| RecordedArrival { at: at_ms(100), records: None }).collect(),
+        arrivals: (0..4)
+            .map(|_| RecordedArrival {
+                at: at_ms(100),
+                records: None,
+            })
+            .collect(),
     };
     spec.links.producer = LinkSpec::constant(ms(10));
     let (_, summary) = run(&spec, 1, 0);
-    assert_eq!((summary.requests_acked, summary.requests_failed), (4, 0), "two wait for memory");
+    assert_eq!(
+        (summary.requests_acked, summary.requests_failed),
+        (4, 0),
+        "two wait for memory"
+    );
     spec.producers[0].settings.max_block = ms(9);
     let (_, summary) = run(&spec, 1, 0);
     assert_eq!((summary.requests_acked, summary.requests_failed), (2, 2));
@@ -133,21 +185,38 @@ fn service_time_is_shared_by_the_request_handlers() {
     spec.brokers[0].io_threads = 2;
     // Use three producers, because a broker handles the requests of one connection in sequence.
     let producer = |name: &str| {
-        let arrivals =
-            Arrivals::Recorded { arrivals: vec![RecordedArrival { at: at_ms(100), records: None }] };
+        let arrivals = Arrivals::Recorded {
+            arrivals: vec![RecordedArrival {
+                at: at_ms(100),
+                records: None,
+            }],
+        };
         ProducerSpec::new(name, 0, arrivals)
     };
     spec.producers = vec![producer("a"), producer("b"), producer("c")];
-    assert_eq!(run(&spec, 1, 0).0.produced, [(110, 10), (110, 10), (120, 20)]);
+    assert_eq!(
+        run(&spec, 1, 0).0.produced,
+        [(110, 10), (110, 10), (120, 20)]
+    );
 }
 
 #[test]
 fn round_robin_reaches_all_partitions_in_turn() {
     let mut spec = one_partition("post-4485", 2, 1_000);
     let partition = spec.topics[0].partitions[0].clone();
-    spec.topics[0].partitions = vec![partition.clone(), PartitionSpec { replicas: vec![2, 1], ..partition }];
+    spec.topics[0].partitions = vec![
+        partition.clone(),
+        PartitionSpec {
+            replicas: vec![2, 1],
+            ..partition
+        },
+    ];
     let (log, _) = run(&spec, 1, 500);
-    let leos: Vec<(i32, i64)> = log.samples.iter().map(|sample| (sample.leader, sample.leo)).collect();
+    let leos: Vec<(i32, i64)> = log
+        .samples
+        .iter()
+        .map(|sample| (sample.leader, sample.leo))
+        .collect();
     assert_eq!(leos, [(1, 0), (2, 0), (1, 25), (2, 25), (1, 50), (2, 50)]);
 }
 
@@ -156,8 +225,12 @@ fn bandwidth_makes_large_requests_slow() {
     let mut spec = one_partition("post-4485", 1, 1_000);
     spec.links.producer.bandwidth = Some(1_000_000);
     spec.producers[0].record_bytes = 10_000 - 96;
-    spec.producers[0].arrivals =
-        Arrivals::Recorded { arrivals: vec![RecordedArrival { at: at_ms(100), records: None }] };
+    spec.producers[0].arrivals = Arrivals::Recorded {
+        arrivals: vec![RecordedArrival {
+            at: at_ms(100),
+            records: None,
+        }],
+    };
     let (log, _) = run(&spec, 1, 0);
     assert_eq!(log.produced, [(110, 10)]);
 }

@@ -2,7 +2,8 @@
 
 use isrlab_sim::properties::{InvariantState, check_step};
 use isrlab_sim::protocol::{
-    Acks, FollowerLog, IsrCriterion, LeaderSettings, PartitionLeader, ProduceError, Profile, ReplicaSet,
+    Acks, FollowerLog, IsrCriterion, LeaderSettings, PartitionLeader, ProduceError, Profile,
+    ReplicaSet,
 };
 use proptest::prelude::*;
 
@@ -92,7 +93,10 @@ impl Partition {
                 assert_eq!(effect.joined, !was_in && self.leader.isr().contains(slot));
                 assert_eq!(self.leader.follower(slot).log_end_offset, offset);
                 if effect.joined {
-                    assert!(offset >= self.responses[slot].1, "whoever joins has all that is committed");
+                    assert!(
+                        offset >= self.responses[slot].1,
+                        "whoever joins has all that is committed"
+                    );
                 }
             }
             Input::Check => {
@@ -100,16 +104,24 @@ impl Partition {
                 let before = self.leader.isr();
                 assert_eq!(self.leader.check_isr(&settings, self.now), expected);
                 assert_eq!(self.leader.isr(), before.without(expected));
-                assert!(self.leader.check_isr(&settings, self.now).is_empty(), "one check is enough");
+                assert!(
+                    self.leader.check_isr(&settings, self.now).is_empty(),
+                    "one check is enough"
+                );
             }
-            Input::ReElection => self.leader.become_leader(&settings, self.leader.isr(), self.now),
+            Input::ReElection => self
+                .leader
+                .become_leader(&settings, self.leader.isr(), self.now),
         }
         if let Err(failure) = check_step(&self.leader, &mut self.memory) {
             panic!("{input:?}: {failure}: {:?}", self.leader);
         }
         for slot in self.leader.isr().iter().filter(|&slot| slot != 0) {
             let held = self.followers[slot].log_end_offset;
-            assert!(held >= self.leader.high_watermark(), "a member holds all that is committed");
+            assert!(
+                held >= self.leader.high_watermark(),
+                "a member holds all that is committed"
+            );
         }
     }
 }

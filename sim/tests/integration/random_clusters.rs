@@ -1,6 +1,5 @@
 //! Random clusters: the invariants hold, the counts agree, and the same seed gives the same run.
 
-use crate::common::*;
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::*;
 use isrlab_sim::cluster::{ClusterSpec, IsrChange, Observer, RunOptions, Sample, Step};
@@ -12,6 +11,8 @@ use isrlab_sim::protocol::{Acks, IsrCriterion, Profile};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
+use crate::common::*;
+
 fn distribution() -> impl Strategy<Value = Distribution> {
     prop_oneof![
         (500u64..60_000).prop_map(|us| Distribution::Constant(SimDuration::from_micros(us))),
@@ -19,26 +20,37 @@ fn distribution() -> impl Strategy<Value = Distribution> {
             min: SimDuration::from_micros(min),
             max: SimDuration::from_micros(min + more),
         }),
-        (1_000u64..30_000).prop_map(|us| Distribution::Exponential { mean: SimDuration::from_micros(us) }),
-        (1u64..20_000)
-            .prop_map(|us| Distribution::LogNormal { median: SimDuration::from_micros(us), sigma: 0.8 }),
+        (1_000u64..30_000).prop_map(|us| Distribution::Exponential {
+            mean: SimDuration::from_micros(us)
+        }),
+        (1u64..20_000).prop_map(|us| Distribution::LogNormal {
+            median: SimDuration::from_micros(us),
+            sigma: 0.8
+        }),
     ]
 }
 
 fn link() -> impl Strategy<Value = LinkSpec> {
-    (distribution(), distribution(), prop::option::of(100_000u64..10_000_000)).prop_map(
-        |(request_latency, response_latency, bandwidth)| LinkSpec {
+    (
+        distribution(),
+        distribution(),
+        prop::option::of(100_000u64..10_000_000),
+    )
+        .prop_map(|(request_latency, response_latency, bandwidth)| LinkSpec {
             request_latency,
             response_latency,
             bandwidth,
-        },
-    )
+        })
 }
 
 fn arrivals() -> impl Strategy<Value = Arrivals> {
     prop_oneof![
         (0u64..50, 1u64..40).prop_map(|(first, interval)| every_ms(first, interval)),
-        (1u64..40).prop_map(|mean| Arrivals::Poisson { start: at_ms(3), mean: ms(mean), until: None }),
+        (1u64..40).prop_map(|mean| Arrivals::Poisson {
+            start: at_ms(3),
+            mean: ms(mean),
+            until: None
+        }),
         (50u64..500, 0u64..3_000, 1u64..30).prop_map(|(on, off, interval)| Arrivals::OnOff {
             on: ms(on),
             off: ms(off),
@@ -51,40 +63,66 @@ fn arrivals() -> impl Strategy<Value = Arrivals> {
 
 fn producer() -> impl Strategy<Value = ProducerSpec> {
     let acks = prop_oneof![Just(Acks::None), Just(Acks::Leader), Just(Acks::All)];
-    (arrivals(), acks, 1u32..5, 1u32..20, 1u32..2_000, 300u64..3_000).prop_map(
-        |(arrivals, acks, max_in_flight, records_per_arrival, record_bytes, timeout)| {
-            let producer = ProducerSpec::new("p", 0, arrivals);
-            let settings = ProducerSettings {
-                acks,
-                max_in_flight,
-                request_timeout: ms(timeout),
-                delivery_timeout: ms(4 * timeout),
-                ..producer.settings
-            };
-            ProducerSpec { settings, records_per_arrival, record_bytes, ..producer }
-        },
+    (
+        arrivals(),
+        acks,
+        1u32..5,
+        1u32..20,
+        1u32..2_000,
+        300u64..3_000,
     )
+        .prop_map(
+            |(arrivals, acks, max_in_flight, records_per_arrival, record_bytes, timeout)| {
+                let producer = ProducerSpec::new("p", 0, arrivals);
+                let settings = ProducerSettings {
+                    acks,
+                    max_in_flight,
+                    request_timeout: ms(timeout),
+                    delivery_timeout: ms(4 * timeout),
+                    ..producer.settings
+                };
+                ProducerSpec {
+                    settings,
+                    records_per_arrival,
+                    record_bytes,
+                    ..producer
+                }
+            },
+        )
 }
 
 fn consumer(version: &str) -> ConsumerSpec {
     let client: ClientProfile = version.parse().unwrap();
     let (name, topic, partition, record_time) = (version.to_owned(), 0, None, SimDuration::ZERO);
-    ConsumerSpec { name, topic, partition, record_time, client }
+    ConsumerSpec {
+        name,
+        topic,
+        partition,
+        record_time,
+        client,
+    }
 }
 
 fn fault_kind() -> impl Strategy<Value = FaultKind> {
-    let link = |broker: i32| LinkSelector { client: Some(LinkEnd::Broker(broker)), broker: None };
+    let link = |broker: i32| LinkSelector {
+        client: Some(LinkEnd::Broker(broker)),
+        broker: None,
+    };
     prop_oneof![
-        (1i32..=3, 1u64..4_000)
-            .prop_map(|(broker, length)| FaultKind::Pause { broker: broker.into(), length: ms(length) }),
+        (1i32..=3, 1u64..4_000).prop_map(|(broker, length)| FaultKind::Pause {
+            broker: broker.into(),
+            length: ms(length)
+        }),
         (1i32..=3, 1u64..4_000).prop_map(move |(broker, length)| FaultKind::LinkStall {
             link: link(broker),
             length: ms(length)
         }),
-        (1i32..=3, 1u64..4_000, 1u64..500).prop_map(move |(broker, length, extra)| FaultKind::LinkDelay {
-            link: link(broker),
-            length: ms(length),
-            extra: ms(extra)
+        (1i32..=3, 1u64..4_000, 1u64..500).prop_map(move |(broker, length, extra)| {
+            FaultKind::LinkDelay {
+                link: link(broker),
+                length: ms(length),
+                extra: ms(extra),
+            }
         }),
         (0usize..2, 1i32..=3).prop_map(|(partition, leader)| FaultKind::Election {
             topic: 0,
@@ -97,65 +135,99 @@ fn fault_kind() -> impl Strategy<Value = FaultKind> {
 fn profile() -> impl Strategy<Value = Profile> {
     // Truncation to the high watermark (versions before 0.11) does lose acknowledged records, so
     // the versions are from there on; the bare criteria truncate as later versions do.
-    let later = Profile::VERSIONS.into_iter().skip_while(|profile| profile.name != "kafka-0.11.0");
-    let all: Vec<Profile> = later.chain(IsrCriterion::ALL.into_iter().map(Profile::of_criterion)).collect();
+    let later = Profile::VERSIONS
+        .into_iter()
+        .skip_while(|profile| profile.name != "kafka-0.11.0");
+    let all: Vec<Profile> = later
+        .chain(IsrCriterion::ALL.into_iter().map(Profile::of_criterion))
+        .collect();
     prop::sample::select(all)
 }
 
 /// Faults at the given milliseconds. Broker 1 cannot lead the second partition.
 fn scheduled(faults: Vec<(FaultKind, u64)>) -> Vec<FaultSpec> {
     let all = faults.into_iter().enumerate();
-    all.filter(|(_, (kind, _))| !matches!(kind, FaultKind::Election { partition: 1, leader: 1, .. }))
-        .map(|(index, (kind, at))| FaultSpec { name: format!("fault {index}"), kind, ..pause(1, at, 0) })
-        .collect()
+    all.filter(|(_, (kind, _))| {
+        !matches!(
+            kind,
+            FaultKind::Election {
+                partition: 1,
+                leader: 1,
+                ..
+            }
+        )
+    })
+    .map(|(index, (kind, at))| FaultSpec {
+        name: format!("fault {index}"),
+        kind,
+        ..pause(1, at, 0)
+    })
+    .collect()
 }
 
 fn cluster() -> impl Strategy<Value = ClusterSpec> {
     let faults = prop::collection::vec((fault_kind(), 0u64..9_000), 0..6);
     let producers = prop::collection::vec(producer(), 1..4);
-    let settings =
-        (200u64..3_000, 0u64..600, prop_oneof![Just(0u64), Just(1), 1u64..5_000], 1u32..4, 1u32..3);
-    (profile(), link(), link(), distribution(), producers, faults, settings).prop_map(
-        |(profile, follower, producer, service_time, producers, faults, settings)| {
-            let (lag, wait, min_bytes, min_isr, fetchers) = settings;
-            let mut spec = one_partition("post-4485", 3, 10_000);
-            spec.profile = profile;
-            spec.replication = ReplicationSettings {
-                replica_lag_time_max: ms(lag),
-                replica_fetch_wait_max: ms(wait.min(lag).max(1)),
-                replica_fetch_min_bytes: min_bytes,
-                replica_fetch_max_bytes: 20_000,
-                replica_fetch_response_max_bytes: 30_000,
-                min_insync_replicas: min_isr,
-                num_replica_fetchers: fetchers,
-                replica_lag_max_messages: 100,
-                ..ReplicationSettings::of_profile(&profile)
-            };
-            let elected = spec.topics[0].partitions[0].clone();
-            spec.topics[0].partitions.push(PartitionSpec {
-                replicas: vec![2, 3],
-                start: PartitionStart::Elected,
-                ..elected
-            });
-            for broker in &mut spec.brokers {
-                broker.service_time = match service_time {
-                    Distribution::Constant(duration) => Distribution::Constant(duration / 100),
-                    other => other,
-                };
-                broker.io_threads = 2;
-            }
-            spec.producers = producers
-                .into_iter()
-                .enumerate()
-                .map(|(index, producer)| ProducerSpec { name: format!("p{index}"), ..producer })
-                .collect();
-            spec.consumers = ["0.9", "4.0"].map(consumer).into();
-            spec.links.follower = follower;
-            spec.links.producer = producer;
-            spec.faults = scheduled(faults);
-            spec
-        },
+    let settings = (
+        200u64..3_000,
+        0u64..600,
+        prop_oneof![Just(0u64), Just(1), 1u64..5_000],
+        1u32..4,
+        1u32..3,
+    );
+    (
+        profile(),
+        link(),
+        link(),
+        distribution(),
+        producers,
+        faults,
+        settings,
     )
+        .prop_map(
+            |(profile, follower, producer, service_time, producers, faults, settings)| {
+                let (lag, wait, min_bytes, min_isr, fetchers) = settings;
+                let mut spec = one_partition("post-4485", 3, 10_000);
+                spec.profile = profile;
+                spec.replication = ReplicationSettings {
+                    replica_lag_time_max: ms(lag),
+                    replica_fetch_wait_max: ms(wait.min(lag).max(1)),
+                    replica_fetch_min_bytes: min_bytes,
+                    replica_fetch_max_bytes: 20_000,
+                    replica_fetch_response_max_bytes: 30_000,
+                    min_insync_replicas: min_isr,
+                    num_replica_fetchers: fetchers,
+                    replica_lag_max_messages: 100,
+                    ..ReplicationSettings::of_profile(&profile)
+                };
+                let elected = spec.topics[0].partitions[0].clone();
+                spec.topics[0].partitions.push(PartitionSpec {
+                    replicas: vec![2, 3],
+                    start: PartitionStart::Elected,
+                    ..elected
+                });
+                for broker in &mut spec.brokers {
+                    broker.service_time = match service_time {
+                        Distribution::Constant(duration) => Distribution::Constant(duration / 100),
+                        other => other,
+                    };
+                    broker.io_threads = 2;
+                }
+                spec.producers = producers
+                    .into_iter()
+                    .enumerate()
+                    .map(|(index, producer)| ProducerSpec {
+                        name: format!("p{index}"),
+                        ..producer
+                    })
+                    .collect();
+                spec.consumers = ["0.9", "4.0"].map(consumer).into();
+                spec.links.follower = follower;
+                spec.links.producer = producer;
+                spec.faults = scheduled(faults);
+                spec
+            },
+        )
 }
 
 /// Faults that end sessions, replace leaders and cut connections.
@@ -164,13 +236,28 @@ fn failure() -> impl Strategy<Value = FaultKind> {
     (broker, length, 0usize..7).prop_map(|(broker, length, kind)| {
         let (broker, length) = (BrokerRef::Id(broker), ms(length));
         let restart_after = Some(length);
-        let BrokerRef::Id(id) = broker else { unreachable!("it is an id") };
+        let BrokerRef::Id(id) = broker else {
+            unreachable!("it is an id")
+        };
         match kind {
             0 => FaultKind::Pause { broker, length },
-            1 => FaultKind::Crash { broker, restart_after },
-            2 => FaultKind::Shutdown { broker, restart_after },
-            3 => FaultKind::PowerLoss { broker, restart_after, unflushed: ms(100) },
-            4 => FaultKind::ControllerFailover { pauses: id == 1, length },
+            1 => FaultKind::Crash {
+                broker,
+                restart_after,
+            },
+            2 => FaultKind::Shutdown {
+                broker,
+                restart_after,
+            },
+            3 => FaultKind::PowerLoss {
+                broker,
+                restart_after,
+                unflushed: ms(100),
+            },
+            4 => FaultKind::ControllerFailover {
+                pauses: id == 1,
+                length,
+            },
             5 => FaultKind::Partition {
                 from: vec![Node::Broker(id)],
                 to: vec![Node::Controller],
@@ -179,7 +266,11 @@ fn failure() -> impl Strategy<Value = FaultKind> {
             },
             _ => FaultKind::Partition {
                 from: vec![Node::Broker(id)],
-                to: [1, 2, 3].into_iter().filter(|other| *other != id).map(Node::Broker).collect(),
+                to: [1, 2, 3]
+                    .into_iter()
+                    .filter(|other| *other != id)
+                    .map(Node::Broker)
+                    .collect(),
                 both_ways: true,
                 length,
             },
@@ -192,37 +283,62 @@ pub fn quiet_cluster() -> impl Strategy<Value = ClusterSpec> {
     let other = (1i32..=3, 0usize..4, 1u64..9_000).prop_flat_map(|(id, partition, length)| {
         let (broker, topic, length) = (BrokerRef::Id(id), 0, ms(length));
         prop::sample::select(vec![
-            FaultKind::DiskLoss { broker, restart_after: Some(length) },
-            FaultKind::SlowDisk { broker, extra: ms(300), length },
+            FaultKind::DiskLoss {
+                broker,
+                restart_after: Some(length),
+            },
+            FaultKind::SlowDisk {
+                broker,
+                extra: ms(300),
+                length,
+            },
             FaultKind::MetadataDelay { broker, length },
             FaultKind::DeleteRecords { topic, partition },
-            FaultKind::Reassignment { topic, partition, replicas: vec![id, id % 3 + 1] },
+            FaultKind::Reassignment {
+                topic,
+                partition,
+                replicas: vec![id, id % 3 + 1],
+            },
         ])
     });
-    let faults = prop::collection::vec((prop_oneof![failure(), fault_kind(), other], 1u64..40_000), 0..6);
+    let faults = prop::collection::vec(
+        (prop_oneof![failure(), fault_kind(), other], 1u64..40_000),
+        0..6,
+    );
     let profile = prop::sample::select(Profile::all().collect::<Vec<_>>());
-    (cluster(), profile, faults, 100u64..4_000, any::<[bool; 4]>()).prop_map(
-        |(mut spec, profile, faults, gap, flags)| {
+    (
+        cluster(),
+        profile,
+        faults,
+        100u64..4_000,
+        any::<[bool; 4]>(),
+    )
+        .prop_map(|(mut spec, profile, faults, gap, flags)| {
             let [has_consumers, is_constant, has_service_time, is_unclean] = flags;
             (spec.profile, spec.duration, spec.faults) = (profile, ms(60_000), scheduled(faults));
             spec.replication.unclean_leader_election = is_unclean;
             let partitions = &mut spec.topics[0].partitions;
-            partitions.extend(
-                [vec![1], vec![1, 3, 2]].map(|replicas| PartitionSpec { replicas, ..partitions[0].clone() }),
-            );
+            partitions.extend([vec![1], vec![1, 3, 2]].map(|replicas| PartitionSpec {
+                replicas,
+                ..partitions[0].clone()
+            }));
             spec.consumers.retain(|_| has_consumers);
             if is_constant {
-                (spec.links.follower, spec.links.producer) = (round_trip(ms(10)), LinkSpec::constant(ms(5)));
+                (spec.links.follower, spec.links.producer) =
+                    (round_trip(ms(10)), LinkSpec::constant(ms(5)));
             }
             for broker in spec.brokers.iter_mut().filter(|_| !has_service_time) {
                 broker.service_time = Distribution::Constant(SimDuration::ZERO);
             }
             for producer in &mut spec.producers {
-                producer.arrivals = Arrivals::Poisson { start: at_ms(3), mean: ms(gap), until: None };
+                producer.arrivals = Arrivals::Poisson {
+                    start: at_ms(3),
+                    mean: ms(gap),
+                    until: None,
+                };
             }
             spec
-        },
-    )
+        })
 }
 
 /// Records a run. With `is_traced` it asks for every event, also of partitions that a fetch does not change.
@@ -269,12 +385,24 @@ impl Observer for TraceRecorder {
 /// Asserts that a trace changes nothing. Returns the steps of leaders with and without it.
 fn compare_with_trace(cluster: &Simulation) -> (u64, u64) {
     let [(traced, expected), (plain, found)] = [true, false].map(|is_traced| {
-        let mut recorder = TraceRecorder { is_traced, ..TraceRecorder::default() };
-        let end =
-            cluster.clone().run(&RunOptions { sample_every: Some(ms(3_333)) }, &mut recorder, &mut |_| true);
+        let mut recorder = TraceRecorder {
+            is_traced,
+            ..TraceRecorder::default()
+        };
+        let end = cluster.clone().run(
+            &RunOptions {
+                sample_every: Some(ms(3_333)),
+            },
+            &mut recorder,
+            &mut |_| true,
+        );
         (recorder, end)
     });
-    traced.seen.iter().zip(&plain.seen).for_each(|(expected, found)| assert_eq!(expected, found));
+    traced
+        .seen
+        .iter()
+        .zip(&plain.seen)
+        .for_each(|(expected, found)| assert_eq!(expected, found));
     assert_eq!(expected, found);
     assert!(traced.event_times == plain.event_times);
     (traced.steps, plain.steps)

@@ -1,10 +1,11 @@
 //! An operator moves partitions to other brokers.
 
-use crate::common::*;
 use isrlab_sim::cluster::spec::*;
 use isrlab_sim::cluster::{ClusterSpec, IsrChange, LeaderChange, Observer, RunSummary};
 use isrlab_sim::protocol::profile::Defect;
 use isrlab_sim::protocol::{Acks, Profile, ReplicaSet};
+
+use crate::common::*;
 
 #[derive(Default)]
 struct Recorder {
@@ -22,7 +23,8 @@ impl Observer for Recorder {
     fn isr_changed(&mut self, change: &IsrChange) {
         self.isrs.push(change.new_isr);
         let at = change.at.as_millis();
-        self.changes.extend(change.replicas.iter().map(|replica| (at, replica.broker)));
+        self.changes
+            .extend(change.replicas.iter().map(|replica| (at, replica.broker)));
     }
 }
 
@@ -37,7 +39,11 @@ fn cluster(profile: &str) -> ClusterSpec {
 }
 
 fn reassignment(at: u64, replicas: &[i32]) -> FaultSpec {
-    let kind = FaultKind::Reassignment { topic: 0, partition: 0, replicas: replicas.to_vec() };
+    let kind = FaultKind::Reassignment {
+        topic: 0,
+        partition: 0,
+        replicas: replicas.to_vec(),
+    };
     named_fault(&format!("to {replicas:?}"), at, kind)
 }
 
@@ -47,32 +53,82 @@ fn simulate(spec: &ClusterSpec, seed: u64) -> (Recorder, RunSummary) {
 
 #[test]
 fn every_version_moves_a_partition_without_loss() {
-    for profile in Profile::VERSIONS.into_iter().chain(Profile::ZOOKEEPER_VERSIONS) {
+    for profile in Profile::VERSIONS
+        .into_iter()
+        .chain(Profile::ZOOKEEPER_VERSIONS)
+    {
         let mut spec = cluster(profile.name);
         spec.faults = vec![reassignment(20_000, &[3, 4]), reassignment(40_000, &[2, 3])];
         let (recorder, summary) = simulate(&spec, 1);
-        assert_eq!(recorder.leaders, [(Some(1), 3)], "{}: broker 3 may stay", profile.name);
+        assert_eq!(
+            recorder.leaders,
+            [(Some(1), 3)],
+            "{}: broker 3 may stay",
+            profile.name
+        );
         // Slots 0 to 3 are brokers 1 to 4.
-        assert!(recorder.isrs.contains(&ReplicaSet::from_bits(0b1100)), "{}: {:?}", profile.name, recorder.isrs);
-        assert_eq!(recorder.isrs.last(), Some(&ReplicaSet::from_bits(0b0110)), "{}", profile.name);
-        assert_eq!((summary.history.records.lost, summary.flaps), (0, 0), "{}", profile.name);
-        assert!(summary.under_replicated_ns < 1_000_000_000, "{}", profile.name);
+        assert!(
+            recorder.isrs.contains(&ReplicaSet::from_bits(0b1100)),
+            "{}: {:?}",
+            profile.name,
+            recorder.isrs
+        );
+        assert_eq!(
+            recorder.isrs.last(),
+            Some(&ReplicaSet::from_bits(0b0110)),
+            "{}",
+            profile.name
+        );
+        assert_eq!(
+            (summary.history.records.lost, summary.flaps),
+            (0, 0),
+            "{}",
+            profile.name
+        );
+        assert!(
+            summary.under_replicated_ns < 1_000_000_000,
+            "{}",
+            profile.name
+        );
     }
 }
 
 #[test]
 fn a_reassignment_waits_for_its_new_replicas_and_can_be_replaced_from_2_4_on() {
-    for (profile, last) in [("kafka-2.3", 0b101), ("kafka-2.4", 0b1001), ("kafka-3.9", 0b1001)] {
+    for (profile, last) in [
+        ("kafka-2.3", 0b101),
+        ("kafka-2.4", 0b1001),
+        ("kafka-3.9", 0b1001),
+    ] {
         let mut spec = cluster(profile);
-        let link = LinkSelector { client: Some(LinkEnd::Broker(3)), broker: None };
+        let link = LinkSelector {
+            client: Some(LinkEnd::Broker(3)),
+            broker: None,
+        };
         spec.faults = vec![
-            named_fault("stalled", 10_000, FaultKind::LinkStall { link, length: ms(30_000) }),
+            named_fault(
+                "stalled",
+                10_000,
+                FaultKind::LinkStall {
+                    link,
+                    length: ms(30_000),
+                },
+            ),
             reassignment(20_000, &[1, 3]),
             reassignment(30_000, &[1, 4]),
         ];
         let (recorder, _) = simulate(&spec, 1);
-        assert_eq!(recorder.isrs.last(), Some(&ReplicaSet::from_bits(last)), "{profile}: {:?}", recorder.isrs);
-        assert!(recorder.changes.iter().all(|(at, _)| *at > 30_000), "{profile}: {:?}", recorder.changes);
+        assert_eq!(
+            recorder.isrs.last(),
+            Some(&ReplicaSet::from_bits(last)),
+            "{profile}: {:?}",
+            recorder.isrs
+        );
+        assert!(
+            recorder.changes.iter().all(|(at, _)| *at > 30_000),
+            "{profile}: {:?}",
+            recorder.changes
+        );
     }
 }
 
@@ -87,21 +143,46 @@ fn a_removed_replica_returns_to_the_isr_only_with_kafka_1097() {
             both_ways: false,
             length: ms(2_000),
         };
-        spec.faults = vec![reassignment(20_000, &[1, 3]), named_fault("late news", 20_000, late_metadata)];
+        spec.faults = vec![
+            reassignment(20_000, &[1, 3]),
+            named_fault("late news", 20_000, late_metadata),
+        ];
         let (recorder, _) = simulate(&spec, 1);
-        let changes = recorder.changes.iter().filter(|(_, broker)| *broker == 2).count();
-        assert_eq!(changes, if returns { 3 } else { 1 }, "{:?}", recorder.changes);
+        let changes = recorder
+            .changes
+            .iter()
+            .filter(|(_, broker)| *broker == 2)
+            .count();
+        assert_eq!(
+            changes,
+            if returns { 3 } else { 1 },
+            "{:?}",
+            recorder.changes
+        );
     }
 }
 
 #[test]
 fn partitions_move_while_brokers_fail() {
-    for profile in ["kafka-0.9.0", "kafka-1.1", "kafka-2.6", "kafka-3.2", "kafka-3.5", "kafka-4.4"] {
+    for profile in [
+        "kafka-0.9.0",
+        "kafka-1.1",
+        "kafka-2.6",
+        "kafka-3.2",
+        "kafka-3.5",
+        "kafka-4.4",
+    ] {
         for seed in 0..20 {
             let mut spec = cluster(profile);
             let crash = |broker: i32| {
-                let kind = FaultKind::Crash { broker: broker.into(), restart_after: Some(ms(7_000)) };
-                FaultSpec { spread: ms(20_000), ..named_fault(&format!("{broker}"), 10_000, kind) }
+                let kind = FaultKind::Crash {
+                    broker: broker.into(),
+                    restart_after: Some(ms(7_000)),
+                };
+                FaultSpec {
+                    spread: ms(20_000),
+                    ..named_fault(&format!("{broker}"), 10_000, kind)
+                }
             };
             let moved = [[3, 4], [5, 1], [2, 3]].map(|replicas| FaultSpec {
                 spread: ms(5_000),

@@ -1,9 +1,9 @@
 //! The lag of a share partition, with expected values that were calculated by hand.
 
 use isrlab_sim::protocol::share::{
-    AcknowledgeBatch, OffsetRange, PersisterError, Record, RecordState, ShareDefects, SharePartition,
-    ShareSettings, ShareState, StateBatch, StateWrite, UNINITIALIZED_OFFSET, UNKNOWN_COUNT, UNKNOWN_LAG,
-    share_offset,
+    AcknowledgeBatch, OffsetRange, PersisterError, Record, RecordState, ShareDefects,
+    SharePartition, ShareSettings, ShareState, StateBatch, StateWrite, UNINITIALIZED_OFFSET,
+    UNKNOWN_COUNT, UNKNOWN_LAG, share_offset,
 };
 
 const ACCEPT: i8 = 1;
@@ -21,11 +21,20 @@ struct Harness {
 
 impl Harness {
     fn new(persisted: ShareState, deliveries: u16) -> Harness {
-        let settings = ShareSettings { delivery_count_limit: deliveries, ..ShareSettings::default() };
+        let settings = ShareSettings {
+            delivery_count_limit: deliveries,
+            ..ShareSettings::default()
+        };
         let mut partition = SharePartition::new(settings, 1);
         let mut persisted = persisted;
-        partition.initialize(persisted.read(1), 0).expect("sound state");
-        Harness { partition, persisted, now: 0 }
+        partition
+            .initialize(persisted.read(1), 0)
+            .expect("sound state");
+        Harness {
+            partition,
+            persisted,
+            now: 0,
+        }
     }
 
     /// Five records: 0 acquired alone, 1 to 4 together.
@@ -50,7 +59,10 @@ impl Harness {
 
     fn acknowledge(&mut self, first: i64, last: i64, id: i8) {
         let batch = AcknowledgeBatch::all(first, last, id);
-        let write = self.partition.acknowledge(MEMBER, &[batch]).expect("it is acquired");
+        let write = self
+            .partition
+            .acknowledge(MEMBER, &[batch])
+            .expect("it is acquired");
         self.persist(write.expect("something changed"));
     }
 
@@ -67,7 +79,11 @@ impl Harness {
 
     /// SPSO, SPEO, delivery complete count.
     fn offsets(&self) -> (i64, i64, i64) {
-        (self.partition.start_offset(), self.partition.end_offset(), self.partition.delivery_complete_count())
+        (
+            self.partition.start_offset(),
+            self.partition.end_offset(),
+            self.partition.delivery_complete_count(),
+        )
     }
 
     fn lag(&self, end: i64) -> i64 {
@@ -77,14 +93,20 @@ impl Harness {
     /// A new leader takes over from the persisted state.
     fn fail_over(&mut self) {
         let mut partition = SharePartition::new(ShareSettings::default(), 2);
-        partition.initialize(self.persisted.read(2), 0).expect("sound state");
+        partition
+            .initialize(self.persisted.read(2), 0)
+            .expect("sound state");
         self.partition = partition;
     }
 }
 
 #[test]
 fn accepted_and_rejected_records_count_and_released_ones_do_not() {
-    for (id, expected) in [(ACCEPT, (0, 5, 2)), (REJECT, (0, 5, 2)), (RELEASE, (0, 5, 0))] {
+    for (id, expected) in [
+        (ACCEPT, (0, 5, 2)),
+        (REJECT, (0, 5, 2)),
+        (RELEASE, (0, 5, 0)),
+    ] {
         let mut harness = Harness::with_five_records(5);
         harness.acknowledge(2, 3, id);
         assert_eq!(harness.offsets(), expected, "type {id}");
@@ -150,7 +172,10 @@ fn restored_from_persisted_state() {
     assert_eq!(restored(2, &first), (2, 7, 3));
     let second = [(0, 1, Acknowledged), (2, 3, Available), (4, 4, Archived)];
     assert_eq!(restored(0, &second), (2, 5, 1));
-    assert_eq!(restored(0, &[(0, 1, Acknowledged), (2, 3, Archived)]), (4, 4, 0));
+    assert_eq!(
+        restored(0, &[(0, 1, Acknowledged), (2, 3, Archived)]),
+        (4, 4, 0)
+    );
 }
 
 #[test]
@@ -169,7 +194,11 @@ fn the_lag_of_a_run() {
     assert_eq!(harness.lag(2), 0);
     assert_eq!(harness.lag(3), 1);
     harness.fail_over();
-    assert_eq!(harness.lag(3), 1, "leader, group and coordinator start again");
+    assert_eq!(
+        harness.lag(3),
+        1,
+        "leader, group and coordinator start again"
+    );
 }
 
 #[test]
@@ -186,8 +215,12 @@ fn a_group_that_starts_at_the_latest_and_one_that_is_altered() {
 #[test]
 fn a_failed_summary_affects_only_its_partition() {
     let state = ShareState::restored(0, 0, 10, 3, Vec::new());
-    let responses = [Ok(state.summary()), Err(PersisterError::CoordinatorNotAvailable), Ok(state.summary())]
-        .map(|summary| share_offset(summary, Some(20)));
+    let responses = [
+        Ok(state.summary()),
+        Err(PersisterError::CoordinatorNotAvailable),
+        Ok(state.summary()),
+    ]
+    .map(|summary| share_offset(summary, Some(20)));
     assert_eq!(responses.map(|response| response.lag), [7, UNKNOWN_LAG, 7]);
     assert_eq!(responses.map(|response| response.error_code), [0, 15, 0]);
     assert_eq!(responses[1].start_offset, UNINITIALIZED_OFFSET);
@@ -201,7 +234,11 @@ fn unknown_is_minus_one() {
         assert_eq!(share_offset(Ok(summary), Some(20)).lag, UNKNOWN_LAG);
     }
     let known = ShareState::initialized(0, 10).summary();
-    assert_eq!(share_offset(Ok(known), None).lag, UNKNOWN_LAG, "the end offset is not known");
+    assert_eq!(
+        share_offset(Ok(known), None).lag,
+        UNKNOWN_LAG,
+        "the end offset is not known"
+    );
     assert_eq!(share_offset(Ok(known), Some(20)).lag, 10);
     // Deleted state counts as uninitialized.
     let mut state = ShareState::initialized(0, 10);
@@ -212,8 +249,11 @@ fn unknown_is_minus_one() {
 /// State that was written without the count gets one with the first write of the new version.
 #[test]
 fn the_first_write_after_an_upgrade_brings_the_count() {
-    let batches =
-        vec![StateBatch { range: OffsetRange::new(2, 3), state: RecordState::Archived, delivery_count: 1 }];
+    let batches = vec![StateBatch {
+        range: OffsetRange::new(2, 3),
+        state: RecordState::Archived,
+        delivery_count: 1,
+    }];
     let mut harness = Harness::new(ShareState::restored(0, 0, 0, UNKNOWN_COUNT, batches), 5);
     assert_eq!(harness.lag(6), UNKNOWN_LAG);
     harness.acquire(0, 1);
@@ -227,14 +267,28 @@ fn the_first_write_after_an_upgrade_brings_the_count() {
 fn late_writes_are_fenced() {
     let mut harness = Harness::with_five_records(5);
     let accept = [AcknowledgeBatch::all(0, 0, ACCEPT)];
-    let late = harness.partition.acknowledge(MEMBER, &accept).unwrap().unwrap();
+    let late = harness
+        .partition
+        .acknowledge(MEMBER, &accept)
+        .unwrap()
+        .unwrap();
     harness.persisted.read(2).unwrap();
-    assert_eq!(harness.persisted.write(&late), Err(PersisterError::FencedLeaderEpoch));
+    assert_eq!(
+        harness.persisted.write(&late),
+        Err(PersisterError::FencedLeaderEpoch)
+    );
     assert!(harness.persisted.read(1).is_err());
     let mut altered = Harness::with_five_records(5);
-    let late = altered.partition.acknowledge(MEMBER, &accept).unwrap().unwrap();
+    let late = altered
+        .partition
+        .acknowledge(MEMBER, &accept)
+        .unwrap()
+        .unwrap();
     altered.persisted.alter(3);
-    assert_eq!(altered.persisted.write(&late), Err(PersisterError::FencedStateEpoch));
+    assert_eq!(
+        altered.persisted.write(&late),
+        Err(PersisterError::FencedStateEpoch)
+    );
     assert_eq!(altered.persisted.summary().start_offset, 3);
 }
 
@@ -244,33 +298,69 @@ fn late_writes_are_fenced() {
 fn records_with_a_write_in_flight_cannot_be_acquired() {
     let mut harness = Harness::with_five_records(5);
     let release = [AcknowledgeBatch::all(1, 4, RELEASE)];
-    let write = harness.partition.acknowledge(MEMBER, &release).unwrap().unwrap();
-    assert!(harness.partition.acquire(2, 500, &[OffsetRange::new(1, 4)], harness.now).is_empty());
+    let write = harness
+        .partition
+        .acknowledge(MEMBER, &release)
+        .unwrap()
+        .unwrap();
+    assert!(
+        harness
+            .partition
+            .acquire(2, 500, &[OffsetRange::new(1, 4)], harness.now)
+            .is_empty()
+    );
     harness.partition.complete_write(write.number, false);
     assert_eq!(harness.partition.record(1).unwrap().member, MEMBER);
     harness.expire();
-    assert_eq!(harness.partition.record(1).unwrap().state, RecordState::Available);
-    assert_eq!(harness.partition.acquire(2, 500, &[OffsetRange::new(1, 4)], harness.now).len(), 1);
+    assert_eq!(
+        harness.partition.record(1).unwrap().state,
+        RecordState::Available
+    );
+    assert_eq!(
+        harness
+            .partition
+            .acquire(2, 500, &[OffsetRange::new(1, 4)], harness.now)
+            .len(),
+        1
+    );
 }
 
 /// KAFKA-19476: a write fails after the lock has expired.
 #[test]
 fn a_record_is_released_if_its_lock_expires_before_its_write_fails() {
-    for (keeps_expired_locks, state) in [(false, RecordState::Available), (true, RecordState::Acquired)] {
+    for (keeps_expired_locks, state) in [
+        (false, RecordState::Available),
+        (true, RecordState::Acquired),
+    ] {
         let mut harness = Harness::with_five_records(5);
-        let defects = ShareDefects { keeps_expired_locks, ..ShareDefects::default() };
-        let settings = ShareSettings { defects, ..ShareSettings::default() };
+        let defects = ShareDefects {
+            keeps_expired_locks,
+            ..ShareDefects::default()
+        };
+        let settings = ShareSettings {
+            defects,
+            ..ShareSettings::default()
+        };
         harness.partition = SharePartition::new(settings, 1);
-        harness.partition.initialize(Ok(&ShareState::initialized(0, 0)), 0).unwrap();
+        harness
+            .partition
+            .initialize(Ok(&ShareState::initialized(0, 0)), 0)
+            .unwrap();
         harness.acquire(0, 4);
         let accept = [AcknowledgeBatch::all(0, 4, ACCEPT)];
-        let write = harness.partition.acknowledge(MEMBER, &accept).unwrap().unwrap();
+        let write = harness
+            .partition
+            .acknowledge(MEMBER, &accept)
+            .unwrap()
+            .unwrap();
         harness.now += settings.record_lock_duration_ms;
         assert_eq!(harness.partition.expire_lock(harness.now), None);
         harness.partition.complete_write(write.number, false);
         assert_eq!(harness.partition.record(0).unwrap().state, state);
         assert_eq!(harness.partition.next_expiry(), None);
-        let again = harness.partition.acquire(2, 500, &[OffsetRange::new(0, 4)], harness.now);
+        let again = harness
+            .partition
+            .acquire(2, 500, &[OffsetRange::new(0, 4)], harness.now);
         assert_eq!(again.is_empty(), keeps_expired_locks);
     }
 }
@@ -293,14 +383,22 @@ fn offsets_without_records_are_archived() {
 fn a_write_in_flight_holds_the_start_offset() {
     let mut harness = Harness::with_five_records(5);
     let accept = [AcknowledgeBatch::all(0, 0, ACCEPT)];
-    let write = harness.partition.acknowledge(MEMBER, &accept).unwrap().unwrap();
+    let write = harness
+        .partition
+        .acknowledge(MEMBER, &accept)
+        .unwrap()
+        .unwrap();
     harness.acknowledge(1, 1, ACCEPT);
     assert_eq!(harness.offsets(), (0, 5, 2));
     harness.persist(write);
     assert_eq!(harness.offsets(), (2, 5, 0));
     let mut moved = Harness::with_five_records(5);
     let accept = [AcknowledgeBatch::all(1, 4, ACCEPT)];
-    let write = moved.partition.acknowledge(MEMBER, &accept).unwrap().unwrap();
+    let write = moved
+        .partition
+        .acknowledge(MEMBER, &accept)
+        .unwrap()
+        .unwrap();
     moved.partition.log_start_moved(3);
     assert_eq!(moved.offsets(), (3, 5, 2));
     assert_eq!(moved.partition.undelivered(5), 2, "not lasting yet");
@@ -313,19 +411,42 @@ fn a_member_that_leaves_releases_only_its_records() {
     let mut harness = Harness::new(ShareState::initialized(0, 0), 5);
     harness.acquire(0, 4);
     harness.acknowledge(0, 1, RELEASE);
-    assert!(!harness.partition.acquire(2, 500, &[OffsetRange::new(0, 1)], harness.now).is_empty());
-    let write = harness.partition.release_member(MEMBER).expect("it holds 2 to 4");
+    assert!(
+        !harness
+            .partition
+            .acquire(2, 500, &[OffsetRange::new(0, 1)], harness.now)
+            .is_empty()
+    );
+    let write = harness
+        .partition
+        .release_member(MEMBER)
+        .expect("it holds 2 to 4");
     assert_eq!(write.batches.len(), 3);
     harness.persist(write);
-    let states: Vec<RecordState> = (0..5).map(|at| harness.partition.record(at).unwrap().state).collect();
+    let states: Vec<RecordState> = (0..5)
+        .map(|at| harness.partition.record(at).unwrap().state)
+        .collect();
     use RecordState::{Acquired, Available};
-    assert_eq!(states, [Acquired, Acquired, Available, Available, Available]);
+    assert_eq!(
+        states,
+        [Acquired, Acquired, Available, Available, Available]
+    );
 }
 
 /// A partition with one undelivered record for each state, from offset 0 on.
-fn with_records(start_offset_moves_back: bool, start: i64, states: &[RecordState]) -> SharePartition {
-    let defects = ShareDefects { start_offset_moves_back, ..ShareDefects::default() };
-    let settings = ShareSettings { defects, ..ShareSettings::default() };
+fn with_records(
+    start_offset_moves_back: bool,
+    start: i64,
+    states: &[RecordState],
+) -> SharePartition {
+    let defects = ShareDefects {
+        start_offset_moves_back,
+        ..ShareDefects::default()
+    };
+    let settings = ShareSettings {
+        defects,
+        ..ShareSettings::default()
+    };
     let records = (0..).zip(states.iter().map(|&state| Record::unowned(state, 0)));
     SharePartition::restored(settings, 1, 2, start..states.len() as i64, records)
 }
@@ -333,14 +454,29 @@ fn with_records(start_offset_moves_back: bool, start: i64, states: &[RecordState
 #[test]
 fn an_uninitialized_partition_delivers_nothing() {
     let mut partition = SharePartition::new(ShareSettings::default(), 1);
-    assert_eq!(partition.acquire(MEMBER, 500, &[OffsetRange::new(0, 4)], 0), []);
+    assert_eq!(
+        partition.acquire(MEMBER, 500, &[OffsetRange::new(0, 4)], 0),
+        []
+    );
 }
 
 #[test]
 fn undelivered_offsets_that_the_log_no_longer_has_are_skipped() {
     let mut partition = with_records(false, 0, &[RecordState::Available; 4]);
-    assert_eq!(partition.acquire(MEMBER, 500, &[OffsetRange::new(2, 2)], 0).len(), 1);
-    assert_eq!((partition.start_offset(), partition.end_offset(), partition.epochs()), (2, 4, (1, 2)));
+    assert_eq!(
+        partition
+            .acquire(MEMBER, 500, &[OffsetRange::new(2, 2)], 0)
+            .len(),
+        1
+    );
+    assert_eq!(
+        (
+            partition.start_offset(),
+            partition.end_offset(),
+            partition.epochs()
+        ),
+        (2, 4, (1, 2))
+    );
 }
 
 #[test]
@@ -353,7 +489,14 @@ fn only_the_defect_keeps_available_records_below_the_start_offset() {
     ] {
         let mut partition = with_records(defect, start, &states);
         partition.complete_write(1, true);
-        assert_eq!(partition.runs().map(|(run, _)| run.first).collect::<Vec<_>>(), kept, "{case:?}");
+        assert_eq!(
+            partition
+                .runs()
+                .map(|(run, _)| run.first)
+                .collect::<Vec<_>>(),
+            kept,
+            "{case:?}"
+        );
     }
 }
 
@@ -379,6 +522,11 @@ fn adjacent_records_in_the_same_state_are_persisted_as_one_batch() {
     let mut harness = Harness::with_five_records(5);
     harness.acknowledge(1, 2, ACCEPT);
     harness.acknowledge(4, 4, ACCEPT);
-    let ranges: Vec<_> = harness.persisted.batches().iter().map(|batch| batch.range).collect();
+    let ranges: Vec<_> = harness
+        .persisted
+        .batches()
+        .iter()
+        .map(|batch| batch.range)
+        .collect();
     assert_eq!(ranges, [OffsetRange::new(1, 2), OffsetRange::new(4, 4)]);
 }

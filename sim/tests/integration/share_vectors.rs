@@ -4,14 +4,16 @@
 //! Sequences whose `quirks` name a bug of the recorded code are left out. Those of the two defects
 //! that can be switched on run with the switch on.
 
-use crate::common::vectors;
+use std::collections::BTreeMap;
+use std::path::Path;
+
 use isrlab_sim::protocol::share::{
     AcknowledgeBatch, MemberId, OffsetRange, PersisterError, RecordState, ShareDefects, ShareError,
     SharePartition, ShareSettings, ShareState, StateBatch, StateWrite,
 };
 use serde::Deserialize;
-use std::collections::BTreeMap;
-use std::path::Path;
+
+use crate::common::vectors;
 
 #[derive(Deserialize)]
 struct Sequence {
@@ -79,7 +81,11 @@ fn range_of(batch: &[serde_json::Value]) -> OffsetRange {
 }
 
 fn member_of(name: &str) -> MemberId {
-    if name.is_empty() { 0 } else { name[1..].parse().expect("members are called m1, m2, …") }
+    if name.is_empty() {
+        0
+    } else {
+        name[1..].parse().expect("members are called m1, m2, …")
+    }
 }
 
 fn state_batch(&(first, last, state, delivery_count): &(i64, i64, i8, u16)) -> StateBatch {
@@ -95,7 +101,9 @@ fn exception_of(error: ShareError) -> &'static str {
         ShareError::InvalidRecordState => "InvalidRecordStateException",
         ShareError::InvalidRequest => "InvalidRequestException",
         ShareError::InvalidPersistedState => "IllegalStateException",
-        ShareError::Persister(PersisterError::CoordinatorNotAvailable) => "CoordinatorNotAvailableException",
+        ShareError::Persister(PersisterError::CoordinatorNotAvailable) => {
+            "CoordinatorNotAvailableException"
+        }
         ShareError::Persister(PersisterError::FencedLeaderEpoch) => "NotLeaderOrFollowerException",
         ShareError::Persister(PersisterError::FencedStateEpoch) => "FencedStateEpochException",
         ShareError::Persister(PersisterError::UnknownPartition) => "InvalidRequestException",
@@ -146,21 +154,28 @@ impl Harness {
     /// Sends a write to the persister, and passes the result to the partition.
     fn persist(&mut self, write: Option<StateWrite>, fails: bool) -> Result<(), ShareError> {
         let Some(write) = write else { return Ok(()) };
-        let result =
-            if fails { Err(PersisterError::CoordinatorNotAvailable) } else { self.persisted.write(&write) };
+        let result = if fails {
+            Err(PersisterError::CoordinatorNotAvailable)
+        } else {
+            self.persisted.write(&write)
+        };
         self.partition.complete_write(write.number, result.is_ok());
         self.writes.push(write);
         result.map_err(ShareError::Persister)
     }
 
     fn step(&mut self, op: &Op, settings: ShareSettings) -> Result<(), ShareError> {
-        let fails = !matches!(op.persister_fails, serde_json::Value::Null | serde_json::Value::Bool(false));
+        let fails = !matches!(
+            op.persister_fails,
+            serde_json::Value::Null | serde_json::Value::Bool(false)
+        );
         let member = op.member.as_deref().map_or(0, member_of);
         match op.op.as_str() {
             "initialize" => {
                 let epoch = op.state_epoch.unwrap();
                 let batches: Vec<StateBatch> = op.state_batches.iter().map(state_batch).collect();
-                self.persisted = ShareState::restored(epoch, 0, op.start_offset.unwrap(), 0, batches);
+                self.persisted =
+                    ShareState::restored(epoch, 0, op.start_offset.unwrap(), 0, batches);
                 self.partition = SharePartition::new(settings, 0);
                 let read = match &op.error {
                     Some(name) => Err(persister_error(name)),
@@ -169,8 +184,11 @@ impl Harness {
                 self.partition.initialize(read, 0)
             }
             "acquire" => {
-                let fetched: Vec<OffsetRange> = op.batches.iter().map(|batch| range_of(batch)).collect();
-                let acquired = self.partition.acquire(member, op.max_records.unwrap(), &fetched, self.now);
+                let fetched: Vec<OffsetRange> =
+                    op.batches.iter().map(|batch| range_of(batch)).collect();
+                let acquired =
+                    self.partition
+                        .acquire(member, op.max_records.unwrap(), &fetched, self.now);
                 let triple = |got: &isrlab_sim::protocol::share::AcquiredRange| {
                     (got.range.first, got.range.last, got.delivery_count)
                 };
@@ -179,12 +197,20 @@ impl Harness {
             }
             "acknowledge" => {
                 let types = |batch: &[serde_json::Value]| {
-                    batch[2].as_array().unwrap().iter().map(|id| id.as_i64().unwrap() as i8).collect()
+                    batch[2]
+                        .as_array()
+                        .unwrap()
+                        .iter()
+                        .map(|id| id.as_i64().unwrap() as i8)
+                        .collect()
                 };
                 let acknowledged: Vec<AcknowledgeBatch> = op
                     .batches
                     .iter()
-                    .map(|batch| AcknowledgeBatch { range: range_of(batch), types: types(batch) })
+                    .map(|batch| AcknowledgeBatch {
+                        range: range_of(batch),
+                        types: types(batch),
+                    })
                     .collect();
                 let write = self.partition.acknowledge(member, &acknowledged)?;
                 self.persist(write, fails)
@@ -213,7 +239,14 @@ impl Harness {
 fn quadruples(batches: &[StateBatch]) -> Vec<(i64, i64, i8, u16)> {
     batches
         .iter()
-        .map(|batch| (batch.range.first, batch.range.last, batch.state.id(), batch.delivery_count))
+        .map(|batch| {
+            (
+                batch.range.first,
+                batch.range.last,
+                batch.state.id(),
+                batch.delivery_count,
+            )
+        })
         .collect()
 }
 
@@ -233,7 +266,12 @@ fn run(sequence: &Sequence, defects: ShareDefects) -> usize {
         harness.writes.clear();
         harness.acquired.clear();
         let result = harness.step(op, settings);
-        compare(&format!("{}, op {index} ({})", sequence.name, op.op), op, result, &harness);
+        compare(
+            &format!("{}, op {index} ({})", sequence.name, op.op),
+            op,
+            result,
+            &harness,
+        );
     }
     sequence.ops.len()
 }
@@ -253,8 +291,16 @@ fn compare(context: &str, op: &Op, result: Result<(), ShareError>, harness: &Har
         other => panic!("{context}: result {other}"),
     }
     if let Some(acquired) = &expect.acquired {
-        let count: i64 = harness.acquired.iter().map(|(first, last, _)| last - first + 1).sum();
-        assert_eq!((&harness.acquired, Some(count)), (acquired, expect.count), "{context}: acquired");
+        let count: i64 = harness
+            .acquired
+            .iter()
+            .map(|(first, last, _)| last - first + 1)
+            .sum();
+        assert_eq!(
+            (&harness.acquired, Some(count)),
+            (acquired, expect.count),
+            "{context}: acquired"
+        );
     }
     let spso = partition.start_offset();
     let in_flight = partition.end_offset() > spso;
@@ -265,12 +311,27 @@ fn compare(context: &str, op: &Op, result: Result<(), ShareError>, harness: &Har
         (expect.now_ms, expect.spso, expect.speo),
         "{context}: time, SPSO, SPEO"
     );
-    assert_eq!(partition.status().name(), expect.partition_state, "{context}: state of the partition");
+    assert_eq!(
+        partition.status().name(),
+        expect.partition_state,
+        "{context}: state of the partition"
+    );
     let mut offsets = BTreeMap::new();
     for (range, record) in partition.runs() {
         for offset in range.first.max(spso)..=range.last {
-            let member = if record.member == 0 { String::new() } else { format!("m{}", record.member) };
-            offsets.insert(offset, (record.state.name().to_owned(), record.delivery_count, member));
+            let member = if record.member == 0 {
+                String::new()
+            } else {
+                format!("m{}", record.member)
+            };
+            offsets.insert(
+                offset,
+                (
+                    record.state.name().to_owned(),
+                    record.delivery_count,
+                    member,
+                ),
+            );
         }
     }
     assert_eq!(offsets, expect.offsets, "{context}: records");
@@ -279,22 +340,48 @@ fn compare(context: &str, op: &Op, result: Result<(), ShareError>, harness: &Har
         expect.terminal_count,
         "{context}: delivery complete count"
     );
-    assert_eq!(partition.next_fetch_offset(), expect.next_fetch_offset, "{context}: next fetch offset");
-    assert_eq!(partition.can_acquire(), expect.can_acquire_records, "{context}: can acquire");
+    assert_eq!(
+        partition.next_fetch_offset(),
+        expect.next_fetch_offset,
+        "{context}: next fetch offset"
+    );
+    assert_eq!(
+        partition.can_acquire(),
+        expect.can_acquire_records,
+        "{context}: can acquire"
+    );
     let writes: Vec<_> = harness
         .writes
         .iter()
-        .map(|write| (write.state_epoch, write.start_offset, quadruples(&write.batches)))
+        .map(|write| {
+            (
+                write.state_epoch,
+                write.start_offset,
+                quadruples(&write.batches),
+            )
+        })
         .collect();
     let expected: Vec<_> = expect
         .writes
         .iter()
-        .map(|write| (write.state_epoch, write.start_offset, write.state_batches.clone()))
+        .map(|write| {
+            (
+                write.state_epoch,
+                write.start_offset,
+                write.state_batches.clone(),
+            )
+        })
         .collect();
     assert_eq!(writes, expected, "{context}: what is written");
     assert_eq!(
-        (harness.persisted.start_offset(), by_offset(&quadruples(harness.persisted.batches()))),
-        (expect.persisted.start_offset, by_offset(&expect.persisted.state_batches)),
+        (
+            harness.persisted.start_offset(),
+            by_offset(&quadruples(harness.persisted.batches()))
+        ),
+        (
+            expect.persisted.start_offset,
+            by_offset(&expect.persisted.state_batches)
+        ),
         "{context}: what is persisted"
     );
 }
@@ -310,14 +397,20 @@ fn run_folder(folder: &Path) -> (usize, usize, usize) {
     let (files, sequences) = sequences_of(folder);
     let plain = |sequence: &&Sequence| sequence.quirks.iter().all(|quirk| quirk == "thrown_npe");
     let matched: Vec<&Sequence> = sequences.iter().filter(plain).collect();
-    let ops = matched.iter().map(|sequence| run(sequence, ShareDefects::default())).sum();
+    let ops = matched
+        .iter()
+        .map(|sequence| run(sequence, ShareDefects::default()))
+        .sum();
     (files, matched.len(), ops)
 }
 
 #[test]
 fn share_vectors_of_the_project() {
     // The counts are those of the recordings: a file that went missing is noticed.
-    assert_eq!(run_folder(&vectors::project_folder("share")), (4, 145, 4_881));
+    assert_eq!(
+        run_folder(&vectors::project_folder("share")),
+        (4, 145, 4_881)
+    );
 }
 
 #[test]
@@ -343,8 +436,14 @@ fn a_missing_group_is_an_invalid_request() {
 /// The switches show the recorded defects, state by state.
 #[test]
 fn share_vectors_of_the_defects() {
-    let moves_back = ShareDefects { start_offset_moves_back: true, ..ShareDefects::default() };
-    let loses = ShareDefects { loses_acquired_at_failover: true, ..ShareDefects::default() };
+    let moves_back = ShareDefects {
+        start_offset_moves_back: true,
+        ..ShareDefects::default()
+    };
+    let loses = ShareDefects {
+        loses_acquired_at_failover: true,
+        ..ShareDefects::default()
+    };
     let cases = [
         ("lso-beyond-end-acquired-release", moves_back),
         ("lso-beyond-end-acquired-timeout", moves_back),
@@ -354,7 +453,10 @@ fn share_vectors_of_the_defects() {
     ];
     let (_, sequences) = sequences_of(&vectors::project_folder("share"));
     for (name, defects) in cases {
-        let sequence = sequences.iter().find(|sequence| sequence.name == name).expect(name);
+        let sequence = sequences
+            .iter()
+            .find(|sequence| sequence.name == name)
+            .expect(name);
         run(sequence, defects);
     }
 }
@@ -365,7 +467,10 @@ fn invariants_hold_in_sequences_with_quirks() {
     let (_, sequences) = sequences_of(&vectors::project_folder("share"));
     let mut ops = 0;
     for sequence in &sequences {
-        let mut harness = Harness::new(settings_of(sequence, ShareDefects::default()), sequence.start_time_ms);
+        let mut harness = Harness::new(
+            settings_of(sequence, ShareDefects::default()),
+            sequence.start_time_ms,
+        );
         let mut before = 0;
         for (index, op) in sequence.ops.iter().enumerate() {
             // The operation may fail.
@@ -374,16 +479,31 @@ fn invariants_hold_in_sequences_with_quirks() {
             let partition = &harness.partition;
             let (start, end) = (partition.start_offset(), partition.end_offset());
             if op.op != "initialize" {
-                assert!(start >= before, "{context}: the start offset moved back from {before} to {start}");
+                assert!(
+                    start >= before,
+                    "{context}: the start offset moved back from {before} to {start}"
+                );
             }
             before = start;
-            assert!(end >= start, "{context}: the end offset {end} is below the start offset {start}");
+            assert!(
+                end >= start,
+                "{context}: the end offset {end} is below the start offset {start}"
+            );
             for offset in start..end {
-                assert!(partition.record(offset).is_some(), "{context}: offset {offset} is not in flight");
+                assert!(
+                    partition.record(offset).is_some(),
+                    "{context}: offset {offset} is not in flight"
+                );
             }
             let first = partition.record(start);
-            assert!(first.is_none_or(|record| !record.is_settled()), "{context}: terminal at the start offset");
-            assert!((start..=end).contains(&partition.next_fetch_offset()), "{context}: next fetch offset");
+            assert!(
+                first.is_none_or(|record| !record.is_settled()),
+                "{context}: terminal at the start offset"
+            );
+            assert!(
+                (start..=end).contains(&partition.next_fetch_offset()),
+                "{context}: next fetch offset"
+            );
             ops += 1;
         }
     }

@@ -1,8 +1,8 @@
 //! Timestamps at and next to the broker's limits, with results that were calculated by hand.
 
 use isrlab_sim::protocol::timestamp::{
-    AllowedTimes, Compression, SentBatch, SentRecord, TimestampLimits, TimestampPolicy, TimestampRules,
-    TimestampType, validate,
+    AllowedTimes, Compression, SentBatch, SentRecord, TimestampLimits, TimestampPolicy,
+    TimestampRules, TimestampType, validate,
 };
 
 const NOW: i64 = 1_600_000_000_000;
@@ -14,12 +14,18 @@ fn outcome(
     compression: Compression,
     times: &[i64],
 ) -> Result<Vec<i64>, Vec<usize>> {
-    let records: Vec<SentRecord> =
-        times.iter().enumerate().map(|(index, &time)| SentRecord::at(index, time)).collect();
+    let records: Vec<SentRecord> = times
+        .iter()
+        .enumerate()
+        .map(|(index, &time)| SentRecord::at(index, time))
+        .collect();
     let batch = SentBatch::new(compression, &records);
     match validate(policy, &batch, 5, NOW) {
         Ok(stored) => {
-            assert_eq!((stored.base_offset, stored.end_offset), (5, 5 + times.len() as i64));
+            assert_eq!(
+                (stored.base_offset, stored.end_offset),
+                (5, 5 + times.len() as i64)
+            );
             Ok(stored.read(&batch).map(|(_, time)| time).collect())
         }
         Err(error) => Err(error.records.iter().map(|record| record.index).collect()),
@@ -34,7 +40,10 @@ fn policy(
 ) -> TimestampPolicy {
     TimestampPolicy {
         timestamp_type,
-        limits: TimestampLimits { before_max, after_max },
+        limits: TimestampLimits {
+            before_max,
+            after_max,
+        },
         ..TimestampPolicy::new(rules)
     }
 }
@@ -46,19 +55,37 @@ fn at_the_limit_is_accepted_and_one_beyond_is_not() {
     let table = [
         (-1, [(Kafka3026, false), (V0_10, false), (V2024, true)]),
         (NOW - D, [(Kafka3026, true), (V0_10, true), (V2024, true)]),
-        (NOW - D - 1, [(Kafka3026, false), (V0_10, false), (V2024, false)]),
+        (
+            NOW - D - 1,
+            [(Kafka3026, false), (V0_10, false), (V2024, false)],
+        ),
         (NOW + D, [(Kafka3026, true), (V0_10, true), (V2024, true)]),
-        (NOW + D + 1, [(Kafka3026, false), (V0_10, false), (V2024, false)]),
+        (
+            NOW + D + 1,
+            [(Kafka3026, false), (V0_10, false), (V2024, false)],
+        ),
     ];
     for compression in [Compression::None, Compression::Gzip] {
         for (timestamp, row) in table {
             for (rules, accepted) in row {
                 let context = format!("{} {timestamp} {compression:?}", rules.name());
                 let create = policy(rules, TimestampType::CreateTime, D, D);
-                let expected = if accepted { Ok(vec![timestamp]) } else { Err(vec![0]) };
-                assert_eq!(outcome(&create, compression, &[timestamp]), expected, "{context}");
+                let expected = if accepted {
+                    Ok(vec![timestamp])
+                } else {
+                    Err(vec![0])
+                };
+                assert_eq!(
+                    outcome(&create, compression, &[timestamp]),
+                    expected,
+                    "{context}"
+                );
                 let append = policy(rules, TimestampType::LogAppendTime, D, D);
-                assert_eq!(outcome(&append, compression, &[timestamp]), Ok(vec![NOW]), "{context}");
+                assert_eq!(
+                    outcome(&append, compression, &[timestamp]),
+                    Ok(vec![NOW]),
+                    "{context}"
+                );
             }
         }
     }
@@ -66,13 +93,29 @@ fn at_the_limit_is_accepted_and_one_beyond_is_not() {
 
 #[test]
 fn before_and_after_limits_are_independent() {
-    let limited = policy(TimestampRules::V2024, TimestampType::CreateTime, 60_000, 10_000);
+    let limited = policy(
+        TimestampRules::V2024,
+        TimestampType::CreateTime,
+        60_000,
+        10_000,
+    );
     for compression in [Compression::None, Compression::Lz4] {
-        for (timestamp, accepted) in
-            [(NOW - 60_000, true), (NOW - 60_001, false), (NOW + 10_000, true), (NOW + 10_001, false)]
-        {
-            let expected = if accepted { Ok(vec![timestamp]) } else { Err(vec![0]) };
-            assert_eq!(outcome(&limited, compression, &[timestamp]), expected, "{timestamp}");
+        for (timestamp, accepted) in [
+            (NOW - 60_000, true),
+            (NOW - 60_001, false),
+            (NOW + 10_000, true),
+            (NOW + 10_001, false),
+        ] {
+            let expected = if accepted {
+                Ok(vec![timestamp])
+            } else {
+                Err(vec![0])
+            };
+            assert_eq!(
+                outcome(&limited, compression, &[timestamp]),
+                expected,
+                "{timestamp}"
+            );
         }
     }
 }
@@ -85,7 +128,12 @@ fn one_bad_record_rejects_the_batch_and_is_reported() {
             times[bad] = NOW + D + 1;
             for compression in [Compression::None, Compression::Snappy] {
                 let limited = policy(rules, TimestampType::CreateTime, D, D);
-                assert_eq!(outcome(&limited, compression, &times), Err(vec![bad]), "{}", rules.name());
+                assert_eq!(
+                    outcome(&limited, compression, &times),
+                    Err(vec![bad]),
+                    "{}",
+                    rules.name()
+                );
             }
         }
     }
@@ -96,7 +144,10 @@ fn one_bad_record_rejects_the_batch_and_is_reported() {
         (TimestampRules::V2024, vec![0, 2]),
     ] {
         let limited = policy(rules, TimestampType::CreateTime, D, D);
-        assert_eq!(outcome(&limited, Compression::None, &two_bad), Err(expected));
+        assert_eq!(
+            outcome(&limited, Compression::None, &two_bad),
+            Err(expected)
+        );
     }
 }
 
@@ -105,17 +156,36 @@ fn the_error_has_name_code_and_range() {
     let records = [SentRecord::at(0, NOW), SentRecord::at(1, NOW + 10_001)];
     let error = |rules| {
         let limited = policy(rules, TimestampType::CreateTime, 60_000, 10_000);
-        validate(&limited, &SentBatch::new(Compression::None, &records), 0, NOW).unwrap_err()
+        validate(
+            &limited,
+            &SentBatch::new(Compression::None, &records),
+            0,
+            NOW,
+        )
+        .unwrap_err()
     };
     let expected = [
-        (TimestampRules::Kafka3026, "TimestampExceededThresholdException", None),
+        (
+            TimestampRules::Kafka3026,
+            "TimestampExceededThresholdException",
+            None,
+        ),
         (TimestampRules::V0_10, "InvalidTimestampException", Some(32)),
         (TimestampRules::V2024, "RecordValidationException", Some(32)),
     ];
     for (rules, exception, code) in expected {
         let error = error(rules);
-        assert_eq!((error.exception(), error.produce_error().kafka_code()), (exception, code));
-        assert_eq!(error.allowed, AllowedTimes { from: NOW - 60_000, to: NOW + 10_000 });
+        assert_eq!(
+            (error.exception(), error.produce_error().kafka_code()),
+            (exception, code)
+        );
+        assert_eq!(
+            error.allowed,
+            AllowedTimes {
+                from: NOW - 60_000,
+                to: NOW + 10_000
+            }
+        );
         assert_eq!(error.records[0].index, 1);
     }
 }
@@ -124,20 +194,51 @@ fn the_error_has_name_code_and_range() {
 fn wrong_units_pass_without_a_limit_and_fail_an_after_limit() {
     for timestamp in [NOW * 1000, NOW * 1_000_000] {
         let default = TimestampPolicy::new(TimestampRules::V0_10);
-        assert_eq!(outcome(&default, Compression::None, &[timestamp]), Ok(vec![timestamp]));
-        let limited = policy(TimestampRules::V2024, TimestampType::CreateTime, i64::MAX, 3_600_000);
-        assert_eq!(outcome(&limited, Compression::None, &[timestamp]), Err(vec![0]));
+        assert_eq!(
+            outcome(&default, Compression::None, &[timestamp]),
+            Ok(vec![timestamp])
+        );
+        let limited = policy(
+            TimestampRules::V2024,
+            TimestampType::CreateTime,
+            i64::MAX,
+            3_600_000,
+        );
+        assert_eq!(
+            outcome(&limited, Compression::None, &[timestamp]),
+            Err(vec![0])
+        );
     }
     // Seconds read as milliseconds are in January 1970. Only a limit for the past rejects them.
-    let default = policy(TimestampRules::V2024, TimestampType::CreateTime, i64::MAX, 3_600_000);
-    assert_eq!(outcome(&default, Compression::None, &[NOW / 1000]), Ok(vec![NOW / 1000]));
-    let limited = policy(TimestampRules::V2024, TimestampType::CreateTime, 60_000, 3_600_000);
-    assert_eq!(outcome(&limited, Compression::None, &[NOW / 1000]), Err(vec![0]));
+    let default = policy(
+        TimestampRules::V2024,
+        TimestampType::CreateTime,
+        i64::MAX,
+        3_600_000,
+    );
+    assert_eq!(
+        outcome(&default, Compression::None, &[NOW / 1000]),
+        Ok(vec![NOW / 1000])
+    );
+    let limited = policy(
+        TimestampRules::V2024,
+        TimestampType::CreateTime,
+        60_000,
+        3_600_000,
+    );
+    assert_eq!(
+        outcome(&limited, Compression::None, &[NOW / 1000]),
+        Err(vec![0])
+    );
 }
 
 #[test]
 fn the_stored_header_depends_on_the_rules() {
-    let records = [SentRecord::at(0, NOW + 2), SentRecord::at(1, NOW + 9), SentRecord::at(2, NOW + 4)];
+    let records = [
+        SentRecord::at(0, NOW + 2),
+        SentRecord::at(1, NOW + 9),
+        SentRecord::at(2, NOW + 4),
+    ];
     let stored = |rules, kind, compression| {
         let batch = SentBatch::new(compression, &records);
         validate(&policy(rules, kind, D, D), &batch, 100, NOW).unwrap()
@@ -163,10 +264,22 @@ fn the_stored_header_depends_on_the_rules() {
     for (rules, kind, compression, header, max, offset) in table {
         let stored = stored(rules, kind, compression);
         let context = format!("{} {} {compression:?}", rules.name(), kind.name());
-        assert_eq!(stored.header.map(|header| header.max_timestamp), header, "{context}");
-        assert_eq!((stored.max_timestamp, stored.offset_of_max_timestamp), (max, offset), "{context}");
+        assert_eq!(
+            stored.header.map(|header| header.max_timestamp),
+            header,
+            "{context}"
+        );
+        assert_eq!(
+            (stored.max_timestamp, stored.offset_of_max_timestamp),
+            (max, offset),
+            "{context}"
+        );
         // The records of a compressed batch, or of a batch with a header, are never rewritten.
-        let inner = if kind == LogAppendTime && stored.header.is_none() { NOW } else { NOW + 4 };
+        let inner = if kind == LogAppendTime && stored.header.is_none() {
+            NOW
+        } else {
+            NOW + 4
+        };
         assert_eq!(stored.inner_timestamp(&records[2]), inner, "{context}");
     }
 }
@@ -195,9 +308,20 @@ fn extreme_times_do_not_overflow() {
 
 #[test]
 fn a_recompressed_batch_may_have_time_0_or_none_but_no_negative_time() {
-    let unlimited = policy(TimestampRules::V2024, TimestampType::CreateTime, i64::MAX, i64::MAX);
-    let gzip = TimestampPolicy { compression: Some(Compression::Gzip), ..unlimited };
-    assert_eq!(outcome(&gzip, Compression::None, &[0, -1, -2]), Err(vec![2]));
+    let unlimited = policy(
+        TimestampRules::V2024,
+        TimestampType::CreateTime,
+        i64::MAX,
+        i64::MAX,
+    );
+    let gzip = TimestampPolicy {
+        compression: Some(Compression::Gzip),
+        ..unlimited
+    };
+    assert_eq!(
+        outcome(&gzip, Compression::None, &[0, -1, -2]),
+        Err(vec![2])
+    );
 }
 
 #[test]
@@ -207,9 +331,19 @@ fn log_append_time_marks_the_records_and_only_a_new_codec_rebuilds_the_batch() {
     for rules in TimestampRules::ALL {
         let append = policy(rules, TimestampType::LogAppendTime, D, D);
         let stored = validate(&append, &batch, 0, NOW).unwrap();
-        assert_eq!((stored.inner_type(&records[0]), stored.rebuilt), (TimestampType::LogAppendTime, false));
-        let gzip = TimestampPolicy { compression: Some(Compression::Gzip), ..append };
-        assert!(validate(&gzip, &batch, 0, NOW).unwrap().rebuilt, "{}", rules.name());
+        assert_eq!(
+            (stored.inner_type(&records[0]), stored.rebuilt),
+            (TimestampType::LogAppendTime, false)
+        );
+        let gzip = TimestampPolicy {
+            compression: Some(Compression::Gzip),
+            ..append
+        };
+        assert!(
+            validate(&gzip, &batch, 0, NOW).unwrap().rebuilt,
+            "{}",
+            rules.name()
+        );
     }
 }
 
@@ -217,9 +351,17 @@ fn log_append_time_marks_the_records_and_only_a_new_codec_rebuilds_the_batch() {
 fn uncompressed_messages_have_no_wrapper_and_format_0_has_no_time() {
     let records = [SentRecord::at(0, NOW)];
     for (has_timestamps, time) in [(true, NOW), (false, -1)] {
-        let mut batch = SentBatch { has_timestamps, ..SentBatch::new(Compression::None, &records) };
-        (batch.header.timestamp_type, batch.header.max_timestamp) = (TimestampType::LogAppendTime, 7);
-        let stored = validate(&TimestampPolicy::new(TimestampRules::V0_10), &batch, 0, NOW).unwrap();
-        assert_eq!((stored.max_timestamp, stored.timestamp(&records[0])), (time, time));
+        let mut batch = SentBatch {
+            has_timestamps,
+            ..SentBatch::new(Compression::None, &records)
+        };
+        (batch.header.timestamp_type, batch.header.max_timestamp) =
+            (TimestampType::LogAppendTime, 7);
+        let stored =
+            validate(&TimestampPolicy::new(TimestampRules::V0_10), &batch, 0, NOW).unwrap();
+        assert_eq!(
+            (stored.max_timestamp, stored.timestamp(&records[0])),
+            (time, time)
+        );
     }
 }

@@ -1,12 +1,14 @@
 //! Replays batches recorded from Kafka's log validator, and compares every field.
 
-use crate::common::vectors;
+use std::path::Path;
+
 use isrlab_sim::protocol::timestamp::{
     Compression, RecordFault, SentBatch, SentHeader, SentRecord, StoredBatch, TimestampError,
     TimestampLimits, TimestampPolicy, TimestampRules, TimestampType, validate,
 };
 use serde::Deserialize;
-use std::path::Path;
+
+use crate::common::vectors;
 
 #[derive(Deserialize)]
 struct Case {
@@ -101,11 +103,19 @@ struct Stored {
 }
 
 fn marked(bit: bool) -> TimestampType {
-    if bit { TimestampType::LogAppendTime } else { TimestampType::CreateTime }
+    if bit {
+        TimestampType::LogAppendTime
+    } else {
+        TimestampType::CreateTime
+    }
 }
 
 fn policy(case: &Case) -> TimestampPolicy {
-    let rules = if case.version == "0.10" { TimestampRules::V0_10 } else { TimestampRules::V2024 };
+    let rules = if case.version == "0.10" {
+        TimestampRules::V0_10
+    } else {
+        TimestampRules::V2024
+    };
     let limits = case.difference_max_ms.map(TimestampLimits::symmetric);
     TimestampPolicy {
         rules,
@@ -151,76 +161,145 @@ fn sent_batch<'a>(case: &Case, records: &'a [SentRecord]) -> SentBatch<'a> {
 
 fn check_rejected(context: &str, error: &TimestampError, case: &Case) {
     let expect = &case.expect;
-    assert_eq!(Some(error.exception()), expect.exception.as_deref(), "{context}: exception");
+    assert_eq!(
+        Some(error.exception()),
+        expect.exception.as_deref(),
+        "{context}: exception"
+    );
     let produce_error = error.produce_error();
-    assert_eq!(Some(produce_error.name()), expect.error.as_deref(), "{context}: error");
-    assert_eq!(produce_error.kafka_code(), expect.error_code, "{context}: error code");
+    assert_eq!(
+        Some(produce_error.name()),
+        expect.error.as_deref(),
+        "{context}: error"
+    );
+    assert_eq!(
+        produce_error.kafka_code(),
+        expect.error_code,
+        "{context}: error code"
+    );
     if let Some(expected) = &expect.record_errors {
         let got: Vec<usize> = error.records.iter().map(|record| record.index).collect();
         let indices: Vec<usize> = expected.iter().map(|record| record.index).collect();
         assert_eq!(got, indices, "{context}: offending records");
         for (record, expected) in error.records.iter().zip(expected) {
-            check_message(context, error, record.timestamp, record.fault, &expected.message);
+            check_message(
+                context,
+                error,
+                record.timestamp,
+                record.fault,
+                &expected.message,
+            );
         }
     } else {
-        let [record] = error.records[..] else { panic!("{context}: one record ends the check") };
+        let [record] = error.records[..] else {
+            panic!("{context}: one record ends the check")
+        };
         let message = expect.message.as_deref().unwrap();
         check_message(context, error, record.timestamp, record.fault, message);
     }
 }
 
 /// Checks that Kafka's error message names the same timestamp and range, or the same type.
-fn check_message(context: &str, error: &TimestampError, timestamp: i64, fault: RecordFault, message: &str) {
-    let says = |text: &str| assert!(message.contains(text), "{context}: '{message}' does not say '{text}'");
+fn check_message(
+    context: &str,
+    error: &TimestampError,
+    timestamp: i64,
+    fault: RecordFault,
+    message: &str,
+) {
+    let says = |text: &str| {
+        assert!(
+            message.contains(text),
+            "{context}: '{message}' does not say '{text}'"
+        )
+    };
     match fault {
         RecordFault::OutOfRange => {
             says(&format!("Timestamp {timestamp} of message"));
-            says(&format!("within [{}, {}", error.allowed.from, error.allowed.to));
+            says(&format!(
+                "within [{}, {}",
+                error.allowed.from, error.allowed.to
+            ));
         }
-        RecordFault::MarkedLogAppendTime => says("Producer should not set timestamp type to LogAppendTime"),
+        RecordFault::MarkedLogAppendTime => {
+            says("Producer should not set timestamp type to LogAppendTime")
+        }
         RecordFault::Negative => says(&format!("Invalid negative timestamp {timestamp}")),
     }
 }
 
 fn check_accepted(context: &str, stored: &StoredBatch, records: &[SentRecord], expect: &Expect) {
-    assert_eq!(stored.end_offset, expect.offset_counter, "{context}: offset counter");
     assert_eq!(
-        (Some(stored.max_timestamp), Some(stored.offset_of_max_timestamp)),
+        stored.end_offset, expect.offset_counter,
+        "{context}: offset counter"
+    );
+    assert_eq!(
+        (
+            Some(stored.max_timestamp),
+            Some(stored.offset_of_max_timestamp)
+        ),
         (expect.max_timestamp, expect.shallow_offset_of_max_timestamp),
         "{context}: largest timestamp and its offset"
     );
-    assert_eq!(Some(stored.rebuilt), expect.message_size_maybe_changed, "{context}: rebuilt");
+    assert_eq!(
+        Some(stored.rebuilt),
+        expect.message_size_maybe_changed,
+        "{context}: rebuilt"
+    );
     let got: Vec<(i64, i64, &str)> = (stored.base_offset..)
         .zip(records)
-        .map(|(offset, record)| (offset, stored.timestamp(record), stored.timestamp_type(record).name()))
+        .map(|(offset, record)| {
+            (
+                offset,
+                stored.timestamp(record),
+                stored.timestamp_type(record).name(),
+            )
+        })
         .collect();
     let read = expect.records.as_deref().unwrap();
-    let expected: Vec<(i64, i64, &str)> =
-        read.iter().map(|record| (record.offset, record.timestamp, &*record.timestamp_type)).collect();
+    let expected: Vec<(i64, i64, &str)> = read
+        .iter()
+        .map(|record| (record.offset, record.timestamp, &*record.timestamp_type))
+        .collect();
     assert_eq!(got, expected, "{context}: what a consumer reads");
     if let Some(shallow) = &expect.shallow {
         check_shallow(context, stored, records, shallow);
     }
     if let Some(batches) = &expect.batches {
-        let [batch] = &batches[..] else { panic!("{context}: one batch is stored") };
+        let [batch] = &batches[..] else {
+            panic!("{context}: one batch is stored")
+        };
         check_batch(context, stored, records, batch);
     }
 }
 
 fn check_shallow(context: &str, stored: &StoredBatch, records: &[SentRecord], shallow: &[Shallow]) {
-    let inner = |record: &SentRecord| (stored.inner_timestamp(record), stored.inner_type(record).name());
+    let inner = |record: &SentRecord| {
+        (
+            stored.inner_timestamp(record),
+            stored.inner_type(record).name(),
+        )
+    };
     let Some(header) = stored.header else {
         assert_eq!(shallow.len(), records.len(), "{context}: stored messages");
         for ((offset, record), expected) in (stored.base_offset..).zip(records).zip(shallow) {
             assert_eq!(
                 ((offset, inner(record)), stored.compression.name()),
-                ((expected.offset, (expected.timestamp, &*expected.timestamp_type)), &*expected.compression),
+                (
+                    (
+                        expected.offset,
+                        (expected.timestamp, &*expected.timestamp_type)
+                    ),
+                    &*expected.compression
+                ),
                 "{context}: stored message"
             );
         }
         return;
     };
-    let [wrapper] = shallow else { panic!("{context}: one wrapper is stored") };
+    let [wrapper] = shallow else {
+        panic!("{context}: one wrapper is stored")
+    };
     assert_eq!(
         (
             stored.end_offset - 1,
@@ -228,12 +307,20 @@ fn check_shallow(context: &str, stored: &StoredBatch, records: &[SentRecord], sh
             header.timestamp_type.name(),
             stored.compression.name()
         ),
-        (wrapper.offset, wrapper.timestamp, &*wrapper.timestamp_type, &*wrapper.compression),
+        (
+            wrapper.offset,
+            wrapper.timestamp,
+            &*wrapper.timestamp_type,
+            &*wrapper.compression
+        ),
         "{context}: wrapper"
     );
     let got: Vec<(i64, &str)> = records.iter().map(inner).collect();
-    let expected: Vec<(i64, &str)> =
-        wrapper.inner.iter().map(|record| (record.timestamp, &*record.timestamp_type)).collect();
+    let expected: Vec<(i64, &str)> = wrapper
+        .inner
+        .iter()
+        .map(|record| (record.timestamp, &*record.timestamp_type))
+        .collect();
     assert_eq!(got, expected, "{context}: inner messages");
 }
 
@@ -251,10 +338,18 @@ fn check_batch(context: &str, stored: &StoredBatch, records: &[SentRecord], batc
             header.timestamp_type.name(),
             stored.compression.name()
         ),
-        (batch.base_timestamp, batch.max_timestamp, &*batch.timestamp_type, &*batch.compression),
+        (
+            batch.base_timestamp,
+            batch.max_timestamp,
+            &*batch.timestamp_type,
+            &*batch.compression
+        ),
         "{context}: header"
     );
-    let inner: Vec<i64> = records.iter().map(|record| stored.inner_timestamp(record)).collect();
+    let inner: Vec<i64> = records
+        .iter()
+        .map(|record| stored.inner_timestamp(record))
+        .collect();
     assert_eq!(inner, batch.inner_timestamps, "{context}: inner timestamps");
 }
 
@@ -264,12 +359,22 @@ fn run(context: &str, case: &Case) {
     let batch = sent_batch(case, &records);
     match validate(&policy, &batch, case.offset_counter, case.now) {
         Ok(stored) => {
-            assert!(case.expect.accepted, "{context}: Kafka rejected it: {:?}", case.expect.message);
+            assert!(
+                case.expect.accepted,
+                "{context}: Kafka rejected it: {:?}",
+                case.expect.message
+            );
             check_accepted(context, &stored, &records, &case.expect);
-            assert_eq!(stored.compression, case.target_compression.parse::<Compression>().unwrap());
+            assert_eq!(
+                stored.compression,
+                case.target_compression.parse::<Compression>().unwrap()
+            );
         }
         Err(error) => {
-            assert!(!case.expect.accepted, "{context}: Kafka accepted it; we say {error}");
+            assert!(
+                !case.expect.accepted,
+                "{context}: Kafka accepted it; we say {error}"
+            );
             check_rejected(context, &error, case);
         }
     }
@@ -289,7 +394,10 @@ fn run_folder(folder: &Path) -> (usize, usize, usize) {
 #[test]
 fn timestamp_vectors_of_the_project() {
     // The counts are those of the recordings: a file that went missing is noticed.
-    assert_eq!(run_folder(&vectors::project_folder("timestamps")), (4, 557, 136));
+    assert_eq!(
+        run_folder(&vectors::project_folder("timestamps")),
+        (4, 557, 136)
+    );
 }
 
 #[test]

@@ -1,13 +1,16 @@
 //! How followers truncate in each version, and which records that loses. These versions used
 //! ZooKeeper. Here their rules run under KRaft, as defects of a later version.
 
-use crate::common::*;
 use isrlab_sim::cluster::spec::*;
 use isrlab_sim::cluster::{BrokerChange, BrokerChangeKind, Observer, RunSummary, Truncation};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::Cause;
 use isrlab_sim::protocol::Acks;
-use isrlab_sim::protocol::profile::Defect::{self, *};
+use isrlab_sim::protocol::profile::Defect::{
+    *, {self},
+};
+
+use crate::common::*;
 
 #[derive(Default, Debug)]
 struct Recorder {
@@ -18,7 +21,8 @@ struct Recorder {
 
 impl Observer for Recorder {
     fn truncated(&mut self, cut: &Truncation) {
-        self.truncations.push((cut.at.as_millis(), cut.broker, cut.from, cut.to));
+        self.truncations
+            .push((cut.at.as_millis(), cut.broker, cut.from, cut.to));
     }
 
     fn broker_changed(&mut self, change: &BrokerChange) {
@@ -29,9 +33,17 @@ impl Observer for Recorder {
 }
 
 fn simulate(spec: &ClusterSpec, defects: &[Defect]) -> (Recorder, RunSummary) {
-    let spec = ClusterSpec { profile: spec.profile.with_defects(defects, &[]), ..spec.clone() };
+    let spec = ClusterSpec {
+        profile: spec.profile.with_defects(defects, &[]),
+        ..spec.clone()
+    };
     let (mut recorder, summary) = observe::<Recorder>(&spec, 1);
-    recorder.losses = summary.history.losses.iter().map(|loss| (loss.records, loss.cause)).collect();
+    recorder.losses = summary
+        .history
+        .losses
+        .iter()
+        .map(|loss| (loss.records, loss.cause))
+        .collect();
     assert_explained(&summary);
     (recorder, summary)
 }
@@ -49,7 +61,13 @@ fn fault(at: u64, kind: FaultKind) -> FaultSpec {
 }
 
 fn crash(broker: i32, at: u64, back: Option<u64>) -> FaultSpec {
-    fault(at, FaultKind::Crash { broker: broker.into(), restart_after: back.map(|back| ms(back - at)) })
+    fault(
+        at,
+        FaultKind::Crash {
+            broker: broker.into(),
+            restart_after: back.map(|back| ms(back - at)),
+        },
+    )
 }
 
 #[test]
@@ -58,13 +76,29 @@ fn kafka_1211_a_follower_truncates_committed_records_and_is_elected() {
     // Followers learn with the next record that the latest one is committed.
     spec.producers[0].arrivals = every_ms(5, 100);
     spec.faults = vec![
-        fault(20_000, FaultKind::Election { topic: 0, partition: 0, leader: 2 }),
+        fault(
+            20_000,
+            FaultKind::Election {
+                topic: 0,
+                partition: 0,
+                leader: 2,
+            },
+        ),
         crash(1, 20_005, None),
         crash(2, 20_005, None),
     ];
     let (recorder, summary) = simulate(&spec, &[Kafka1211]);
-    assert!(summary.history.records.lost > 0 && summary.history.records.diverged == 0, "{recorder:?}");
-    assert!(recorder.losses.iter().all(|loss| loss.1 == Cause::Defect(Kafka1211)), "{recorder:?}");
+    assert!(
+        summary.history.records.lost > 0 && summary.history.records.diverged == 0,
+        "{recorder:?}"
+    );
+    assert!(
+        recorder
+            .losses
+            .iter()
+            .all(|loss| loss.1 == Cause::Defect(Kafka1211)),
+        "{recorder:?}"
+    );
     for fixed in [&[Kafka6361] as &[Defect], &[Kafka7395], &[]] {
         let (recorder, summary) = simulate(&spec, fixed);
         assert_eq!(summary.history.records.lost, 0, "{fixed:?} {recorder:?}");
@@ -78,9 +112,21 @@ fn kafka_1211_two_quick_elections_are_enough() {
     let mut spec = one_partition("kafka-0.10.2", 3, 10_000);
     spec.producers[0].settings.acks = Acks::All;
     spec.faults = [(4_012, 3), (4_013, 2)]
-        .map(|(at, leader)| fault(at, FaultKind::Election { topic: 0, partition: 0, leader }))
+        .map(|(at, leader)| {
+            fault(
+                at,
+                FaultKind::Election {
+                    topic: 0,
+                    partition: 0,
+                    leader,
+                },
+            )
+        })
         .into();
-    assert_eq!(simulate(&spec, &[]).0.losses, [(1, Cause::Defect(Kafka1211))]);
+    assert_eq!(
+        simulate(&spec, &[]).0.losses,
+        [(1, Cause::Defect(Kafka1211))]
+    );
     spec.profile = "kafka-0.11.0".parse().unwrap();
     assert_eq!(simulate(&spec, &[]).0.losses, []);
 }
@@ -92,11 +138,20 @@ fn beyond_the_end(more: u32) -> ClusterSpec {
     spec.replication.unclean_leader_election = true;
     spec.links.follower = LinkSpec::constant(ms(500));
     spec.producers[0].settings.acks = Acks::Leader;
-    let arrivals = [(2, 90), (20, 10), (64, more)].into_iter().filter(|(_, records)| *records > 0);
-    let arrivals =
-        arrivals.map(|(at, records)| RecordedArrival { at: SimTime::from_secs(at), records: Some(records) });
-    spec.producers[0].arrivals = Arrivals::Recorded { arrivals: arrivals.collect() };
-    spec.faults = vec![crash(2, 10_000, Some(40_000)), crash(1, 30_000, Some(60_000))];
+    let arrivals = [(2, 90), (20, 10), (64, more)]
+        .into_iter()
+        .filter(|(_, records)| *records > 0);
+    let arrivals = arrivals.map(|(at, records)| RecordedArrival {
+        at: SimTime::from_secs(at),
+        records: Some(records),
+    });
+    spec.producers[0].arrivals = Arrivals::Recorded {
+        arrivals: arrivals.collect(),
+    };
+    spec.faults = vec![
+        crash(2, 10_000, Some(40_000)),
+        crash(1, 30_000, Some(60_000)),
+    ];
     spec
 }
 
@@ -104,12 +159,19 @@ fn beyond_the_end(more: u32) -> ClusterSpec {
 fn kafka_2143_a_follower_deletes_its_log_because_its_leader_caught_up() {
     let truncations = |more, defects: &[Defect]| {
         let (recorder, summary) = simulate(&beyond_the_end(more), defects);
-        let truncations: Vec<_> = recorder.truncations.iter().map(|&(_, broker, from, to)| (broker, from, to)).collect();
+        let truncations: Vec<_> = recorder
+            .truncations
+            .iter()
+            .map(|&(_, broker, from, to)| (broker, from, to))
+            .collect();
         (truncations, summary.history.records.diverged)
     };
     assert_eq!(truncations(0, &[Kafka1211]), (vec![(1, 100, 90)], 0));
     assert_eq!(truncations(15, &[Kafka1211]), (vec![], 10));
-    assert_eq!(truncations(15, &[Kafka1211, Kafka2143]), (vec![(1, 100, 0)], 0));
+    assert_eq!(
+        truncations(15, &[Kafka1211, Kafka2143]),
+        (vec![(1, 100, 0)], 0)
+    );
     assert_eq!(truncations(15, &[]), (vec![(1, 100, 90)], 0));
 }
 
@@ -118,15 +180,28 @@ fn kafka_3410_a_broker_halts_instead_of_truncating() {
     let mut spec = cluster(3, 90);
     // The last record is committed, but broker 3 truncates it, and leads when the others are
     // silent.
-    spec.producers[0].arrivals =
-        Arrivals::Constant { first: at_ms(5), interval: ms(100), until: Some(at_ms(20_000)) };
+    spec.producers[0].arrivals = Arrivals::Constant {
+        first: at_ms(5),
+        interval: ms(100),
+        until: Some(at_ms(20_000)),
+    };
     spec.faults = vec![
-        fault(20_000, FaultKind::Election { topic: 0, partition: 0, leader: 2 }),
+        fault(
+            20_000,
+            FaultKind::Election {
+                topic: 0,
+                partition: 0,
+                leader: 2,
+            },
+        ),
         pause(1, 20_005, 15_000),
         crash(2, 20_005, None),
     ];
     let (truncates, _) = simulate(&spec, &[Kafka1211]);
-    assert_eq!((truncates.truncations.last(), truncates.stopped), (Some(&(35_047, 1, 200, 199)), vec![2]));
+    assert_eq!(
+        (truncates.truncations.last(), truncates.stopped),
+        (Some(&(35_047, 1, 200, 199)), vec![2])
+    );
     let (halts, _) = simulate(&spec, &[Kafka1211, Kafka3410]);
     assert_eq!((halts.truncations.len(), halts.stopped), (1, vec![2, 1]));
 }
@@ -135,7 +210,14 @@ fn kafka_3410_a_broker_halts_instead_of_truncating() {
 fn a_leader_that_wakes_after_its_successor_has_lost_nothing() {
     let mut spec = cluster(3, 60);
     spec.faults = vec![
-        fault(20_000, FaultKind::Election { topic: 0, partition: 0, leader: 2 }),
+        fault(
+            20_000,
+            FaultKind::Election {
+                topic: 0,
+                partition: 0,
+                leader: 2,
+            },
+        ),
         pause(1, 20_005, 15_000),
         crash(2, 20_005, None),
     ];
@@ -149,8 +231,13 @@ fn alternating_leaders() -> ClusterSpec {
     spec.producers[0].settings.acks = Acks::Leader;
     let at = [10, 35, 70, 110, 150, 190].map(SimTime::from_secs);
     let records = [1, 1, 3, 1, 2, 1].map(Some);
-    let arrivals = at.into_iter().zip(records).map(|(at, records)| RecordedArrival { at, records });
-    spec.producers[0].arrivals = Arrivals::Recorded { arrivals: arrivals.collect() };
+    let arrivals = at
+        .into_iter()
+        .zip(records)
+        .map(|(at, records)| RecordedArrival { at, records });
+    spec.producers[0].arrivals = Arrivals::Recorded {
+        arrivals: arrivals.collect(),
+    };
     spec.faults = vec![
         crash(1, 20_000, Some(55_000)),
         crash(2, 50_000, Some(95_000)),

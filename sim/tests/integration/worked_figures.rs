@@ -3,10 +3,11 @@
 //! One record arrives every 10 ms from 5 ms on. The first fetch arrives at 1 ms. A fetch takes no
 //! time to reach the leader, and its response takes one round trip. The lag time is 10 s.
 
-use crate::common::*;
 use isrlab_sim::cluster::spec::*;
 use isrlab_sim::cluster::{ClusterSpec, RunSummary};
 use isrlab_sim::engine::SimDuration;
+
+use crate::common::*;
 
 struct Case {
     criterion: &'static str,
@@ -76,7 +77,10 @@ fn two_replicas_in_bursts() {
     };
     let (old, summary) = run_case(&case("pre-4485"));
     assert_eq!(old.shrinks, seconds(2, &[20, 40, 70, 90, 120]));
-    assert_eq!(old.expands, [(2, 25_030), (2, 51_030), (2, 77_030), (2, 103_030)]);
+    assert_eq!(
+        old.expands,
+        [(2, 25_030), (2, 51_030), (2, 77_030), (2, 103_030)]
+    );
     assert_eq!(summary.flaps, 4);
     let (new, _) = run_case(&case("post-4485"));
     assert_eq!((new.shrinks, new.expands), (vec![], vec![]));
@@ -89,11 +93,23 @@ fn three_replicas_and_one_that_holds_the_high_watermark() {
         seconds: 70,
         round_trips_ms: &[25, 3],
         arrivals: steady(),
-        pauses: vec![FaultSpec { every: Some(SimDuration::from_secs(5)), ..pause(3, 5_000, 4_000) }],
+        pauses: vec![FaultSpec {
+            every: Some(SimDuration::from_secs(5)),
+            ..pause(3, 5_000, 4_000)
+        }],
     };
     let (old, _) = run_case(&case("pre-4485"));
     assert_eq!(old.shrinks, seconds(2, &[20, 30, 40, 50, 60, 70]));
-    assert_eq!(old.expands, [(2, 20_030), (2, 30_030), (2, 40_030), (2, 50_030), (2, 60_030)]);
+    assert_eq!(
+        old.expands,
+        [
+            (2, 20_030),
+            (2, 30_030),
+            (2, 40_030),
+            (2, 50_030),
+            (2, 60_030)
+        ]
+    );
     let (new, summary) = run_case(&case("post-4485"));
     assert_eq!((new.shrinks, new.expands), (vec![], vec![]));
     assert_eq!(summary.exercised.faults, [("pause of 3".to_owned(), 14)]);
@@ -113,7 +129,10 @@ fn a_pause_of_fifteen_seconds() {
     let (new, _) = run_case(&case("post-4485"));
     assert_eq!(new.shrinks, seconds(2, &[45]));
     let (broker, back) = new.expands[0];
-    assert!(broker == 2 && new.expands.len() == 1 && (46_000..=46_010).contains(&back), "back at {back} ms");
+    assert!(
+        broker == 2 && new.expands.len() == 1 && (46_000..=46_010).contains(&back),
+        "back at {back} ms"
+    );
 }
 
 #[test]

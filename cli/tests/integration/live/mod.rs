@@ -1,11 +1,13 @@
 //! `isrlab snapshot` with Kafka's tools and real brokers.
 
-use crate::common::*;
+use std::net::TcpListener;
+use std::process::Command;
+
 use isrlab_scenarios::Scenario;
 use isrlab_validation::{Action, Clients, Cluster, Kafka, Plan, Version};
 use serde_json::json;
-use std::net::TcpListener;
-use std::process::Command;
+
+use crate::common::*;
 
 const SCENARIO: &str = "title = 'live'\nduration = '10m'\nbrokers = 3\n\
     settings = { 'replica.lag.time.max.ms' = '25s', 'broker.session.timeout.ms' = '60s' }\n\
@@ -32,7 +34,10 @@ fn write_tools(lab: &Lab, cluster: &Cluster<'_>) {
         ("get-offsets", "GetOffsetShell"),
     ] {
         let java = cluster.tool(&format!("org.apache.kafka.tools.{class}"));
-        lab.write_script(&format!("kafka-{tool}.sh"), &format!("exec {java:?} \"$@\""));
+        lab.write_script(
+            &format!("kafka-{tool}.sh"),
+            &format!("exec {java:?} \"$@\""),
+        );
     }
 }
 
@@ -77,7 +82,10 @@ fn make_certificates(lab: &Lab) {
     ] {
         let mut keytool = Command::new("keytool");
         keytool.current_dir(lab.path(""));
-        run(keytool, &format!("{arguments} -storepass secret -J-XX:TieredStopAtLevel=1"));
+        run(
+            keytool,
+            &format!("{arguments} -storepass secret -J-XX:TieredStopAtLevel=1"),
+        );
     }
 }
 
@@ -87,51 +95,93 @@ fn start(lab: &Lab, cluster: &mut Cluster<'_>) -> [String; 2] {
     let addresses = sockets.map(|both| both.map(|socket| socket.local_addr().unwrap().to_string()));
     let of_broker = |(id, [tls, sasl]): (i32, &[String; 2])| {
         let more = format!("SSL://{tls},SASL_SSL://{sasl}");
-        let (port, address, rack) =
-            (cluster.port(id), cluster.address(id), if id < 3 { "east" } else { "west" });
+        let (port, address, rack) = (
+            cluster.port(id),
+            cluster.address(id),
+            if id < 3 { "east" } else { "west" },
+        );
         format!(
             "listeners=PLAINTEXT://127.0.0.1:{port},{more}\nadvertised.listeners=PLAINTEXT://{address},{more}\nbroker.rack={rack}\n"
         )
     };
     let own: Vec<String> = (1..).zip(&addresses).map(of_broker).collect();
-    let common = include_str!("server.properties").replace("FOLDER", &lab.path("").to_string_lossy());
-    cluster.start(|id| common.clone() + own.get(id as usize - 1).map_or("", String::as_str)).unwrap();
+    let common =
+        include_str!("server.properties").replace("FOLDER", &lab.path("").to_string_lossy());
+    cluster
+        .start(|id| common.clone() + own.get(id as usize - 1).map_or("", String::as_str))
+        .unwrap();
     let server = format!("--bootstrap-server {}", cluster.servers());
     let rule = "--add --allow-principal User:guest --operation Describe --topic orders";
-    run(cluster.tool("org.apache.kafka.tools.AclCommand"), &format!("{server} {rule}"));
+    run(
+        cluster.tool("org.apache.kafka.tools.AclCommand"),
+        &format!("{server} {rule}"),
+    );
     addresses[0].clone()
 }
 
 /// Every change of a topic, setting, ISR or user is a record in this log.
 fn metadata_records(cluster: &Cluster<'_>, controller: i32) -> Vec<String> {
-    let file = cluster.folder.join(format!("{controller}.data/__cluster_metadata-0/{:020}.log", 0));
+    let file = cluster.folder.join(format!(
+        "{controller}.data/__cluster_metadata-0/{:020}.log",
+        0
+    ));
     let mut dump = cluster.tool("org.apache.kafka.tools.DumpLogSegments");
     dump.arg("--files").arg(file);
     let is_change = |line: &&str| line.contains("payload") && !line.contains("NO_OP_RECORD");
-    run(dump, "--cluster-metadata-decoder").lines().filter(is_change).map(str::to_owned).collect()
+    run(dump, "--cluster-metadata-decoder")
+        .lines()
+        .filter(is_change)
+        .map(str::to_owned)
+        .collect()
 }
 
 fn check_healthy(lab: &Lab, server: &str, version: &Version) {
-    let found = snapshot(lab, &format!("127.0.0.1:1,{server}"), "", "--format json").code(0).json();
+    let found = snapshot(lab, &format!("127.0.0.1:1,{server}"), "", "--format json")
+        .code(0)
+        .json();
     assert_eq!(found["profile"], version.profile.name);
     assert_eq!(found["settings"]["replica.lag.time.max.ms"], "25000");
     assert_eq!(found["partitions"][1]["replicas"], json!([3, 2, 1]));
     assert_eq!(found["partitions"][1]["min_insync_replicas"], 2);
-    assert!(found["partitions"][1]["records_per_second"].as_f64().unwrap() > 0.0);
-    assert_eq!([0, 1].map(|rack| &found["racks"][rack]["restart"]["answer"]), ["no", "yes"]);
-    lab.run(&["replay", "isrlab-out/snapshot-1.toml", "--no-files"]).code(0);
+    assert!(
+        found["partitions"][1]["records_per_second"]
+            .as_f64()
+            .unwrap()
+            > 0.0
+    );
+    assert_eq!(
+        [0, 1].map(|rack| &found["racks"][rack]["restart"]["answer"]),
+        ["no", "yes"]
+    );
+    lab.run(&["replay", "isrlab-out/snapshot-1.toml", "--no-files"])
+        .code(0);
     snapshot(lab, server, "", "--can-restart 1").code(0);
-    snapshot(lab, server, "", "--can-restart 1,3").code(1).out_has("cannot be restarted together");
-    snapshot(lab, server, "", "--can-restart 7").code(2).err_has("no broker 7");
+    snapshot(lab, server, "", "--can-restart 1,3")
+        .code(1)
+        .out_has("cannot be restarted together");
+    snapshot(lab, server, "", "--can-restart 7")
+        .code(2)
+        .err_has("no broker 7");
     // Brokers create a topic that a client asks for.
-    snapshot(lab, server, "", "--topic missing").code(2).err_has("no topic \"missing\"");
+    snapshot(lab, server, "", "--topic missing")
+        .code(2)
+        .err_has("no topic \"missing\"");
 }
 
 fn check_tls(lab: &Lab, server: &str) {
     let config = "security.protocol=SSL\nssl.truststore.location=trust.jks\nssl.keystore.location=own.jks\n\
                   ssl.keystore.password=secret\n";
-    snapshot(lab, server, config, "--no-files").code(0).out_has("Any one broker can be restarted");
-    snapshot(lab, server, &format!("{config}ssl.keystore.password=wrong"), "").code(3).err_has("failed: ");
+    snapshot(lab, server, config, "--no-files")
+        .code(0)
+        .out_has("Any one broker can be restarted");
+    snapshot(
+        lab,
+        server,
+        &format!("{config}ssl.keystore.password=wrong"),
+        "",
+    )
+    .code(3)
+    .err_has("failed: ");
 }
 
 fn check_sasl(lab: &Lab, server: &str) {
@@ -146,18 +196,29 @@ fn check_sasl(lab: &Lab, server: &str) {
     with("alice", "secret").code(0);
     with("alice", "other-secret").code(3).err_has("failed: ");
     // `kafka-topics` also reads the settings of each topic.
-    with("guest", "secret").code(3).err_has("authorization failed");
-    with("stranger", "secret").code(4).out_has("may not describe any");
+    with("guest", "secret")
+        .code(3)
+        .err_has("authorization failed");
+    with("stranger", "secret")
+        .code(4)
+        .out_has("may not describe any");
 }
 
 fn check_dead_broker(lab: &Lab, cluster: &mut Cluster<'_>) {
     let server = cluster.address(2);
     cluster.act(Action::Kill, 3).unwrap();
     // It stays in all ISRs until its session ends.
-    snapshot(lab, &server, "", "--can-restart 1").code(3).out_has("Check broker 3.");
+    snapshot(lab, &server, "", "--can-restart 1")
+        .code(3)
+        .out_has("Check broker 3.");
     cluster.wait_for(2, "starts at leader epoch 1").unwrap();
-    snapshot(lab, &server, "", "--can-restart 1").code(1).out_has("Wait for broker 3.");
-    let got = snapshot(lab, &server, "", "").code(0).out_has("No running broker can be restarted");
-    lab.run(&["replay", "isrlab-out/snapshot-2.toml", "--no-files"]).code(0);
+    snapshot(lab, &server, "", "--can-restart 1")
+        .code(1)
+        .out_has("Wait for broker 3.");
+    let got = snapshot(lab, &server, "", "")
+        .code(0)
+        .out_has("No running broker can be restarted");
+    lab.run(&["replay", "isrlab-out/snapshot-2.toml", "--no-files"])
+        .code(0);
     println!("{}\n{}", got.out, lab.read("isrlab-out/snapshot-2.toml"));
 }

@@ -7,7 +7,11 @@ use crate::common::Lab;
 fn an_unknown_name_lists_the_accepted_ones() {
     let lab = Lab::new();
     let wrong = |options: &[&str], wanted: &str| {
-        let args: Vec<&str> = ["kafka-4485-stall"].iter().chain(options).copied().collect();
+        let args: Vec<&str> = ["kafka-4485-stall"]
+            .iter()
+            .chain(options)
+            .copied()
+            .collect();
         refused(&lab, 2, &args, wanted);
     };
     wrong(
@@ -15,14 +19,35 @@ fn an_unknown_name_lists_the_accepted_ones() {
         "--partition orders: the scenario has no such partition; accepted: orders-0\n",
     );
     wrong(&["--partition", "orders-1"], "accepted: orders-0\n");
-    wrong(&["--broker", "9"], "--broker 9: the scenario has no such broker; accepted: 1, 2, 3\n");
-    wrong(&["--broker", "-1"], "--broker -1: the scenario has no such broker");
-    wrong(&["--broker", "two"], "invalid value 'two' for '--broker <ID>'");
-    wrong(&["--kind", "hw"], "--kind hw: unknown kind of line; accepted: request-arises, ");
+    wrong(
+        &["--broker", "9"],
+        "--broker 9: the scenario has no such broker; accepted: 1, 2, 3\n",
+    );
+    wrong(
+        &["--broker", "-1"],
+        "--broker -1: the scenario has no such broker",
+    );
+    wrong(
+        &["--broker", "two"],
+        "invalid value 'two' for '--broker <ID>'",
+    );
+    wrong(
+        &["--kind", "hw"],
+        "--kind hw: unknown kind of line; accepted: request-arises, ",
+    );
     wrong(&["--kind", "end"], "--kind end: unknown kind of line");
-    wrong(&["--profile", "post"], "no profile or ISR rule is called 'post'");
-    wrong(&["--profile", "post-4485", "--profile", "kafka-2.5"], "cannot be used multiple times");
-    wrong(&["--set", "replica.lag.tme.max.ms=1"], "did you mean \"replica.lag.time.max.ms\"?");
+    wrong(
+        &["--profile", "post"],
+        "no profile or ISR rule is called 'post'",
+    );
+    wrong(
+        &["--profile", "post-4485", "--profile", "kafka-2.5"],
+        "cannot be used multiple times",
+    );
+    wrong(
+        &["--set", "replica.lag.tme.max.ms=1"],
+        "did you mean \"replica.lag.time.max.ms\"?",
+    );
 }
 
 #[test]
@@ -34,14 +59,28 @@ fn json_is_refused_with_a_hint() {
         &["kafka-4485-stall", "--format", "json"],
         "a trace is not a single JSON document: use --format jsonl",
     );
-    refused(&lab, 2, &["kafka-4485-stall", "--format", "yaml"], "[possible values: text, jsonl, chrome]");
+    refused(
+        &lab,
+        2,
+        &["kafka-4485-stall", "--format", "yaml"],
+        "[possible values: text, jsonl, chrome]",
+    );
 }
 
 #[test]
 fn every_line_that_a_broker_filter_keeps_is_in_the_whole_trace() {
     let lab = Lab::new();
     let run = |options: &[&str]| {
-        let window = ["trace", "kafka-4485-stall", "--from", "19.9s", "--to", "20.1s", "--format", "jsonl"];
+        let window = [
+            "trace",
+            "kafka-4485-stall",
+            "--from",
+            "19.9s",
+            "--to",
+            "20.1s",
+            "--format",
+            "jsonl",
+        ];
         let args: Vec<&str> = window.iter().chain(options).copied().collect();
         let out = lab.run(&args).code(0).out;
         let lines = out.lines().map(str::to_owned).collect::<Vec<_>>();
@@ -50,6 +89,12 @@ fn every_line_that_a_broker_filter_keeps_is_in_the_whole_trace() {
     let (whole, of_two) = (run(&[]), run(&["--broker", "2"]));
     assert!(of_two.len() > 20 && of_two.len() < whole.len());
     assert!(of_two.iter().all(|line| whole.contains(line)));
-    assert!(of_two.iter().any(|line| line.contains("\"isr-shrink\"")), "broker 2 is removed");
-    assert!(!of_two.iter().any(|line| line.contains("\"fault-starts\"")), "the fault is broker 3's");
+    assert!(
+        of_two.iter().any(|line| line.contains("\"isr-shrink\"")),
+        "broker 2 is removed"
+    );
+    assert!(
+        !of_two.iter().any(|line| line.contains("\"fault-starts\"")),
+        "the fault is broker 3's"
+    );
 }

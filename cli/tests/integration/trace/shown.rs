@@ -1,44 +1,83 @@
 //! The content of a trace.
 
-use crate::common::Lab;
 use snapbox::{assert_data_eq, file};
 
+use crate::common::Lab;
+
 /// The first removal of the library's `kafka-4485-stall` under the old rule, and the return.
-const REMOVAL: [&str; 8] =
-    ["trace", "kafka-4485-stall", "--profile", "pre-4485", "--from", "19.99s", "--to", "20.031s"];
+const REMOVAL: [&str; 8] = [
+    "trace",
+    "kafka-4485-stall",
+    "--profile",
+    "pre-4485",
+    "--from",
+    "19.99s",
+    "--to",
+    "20.031s",
+];
 
 #[test]
 fn the_removal_of_kafka_4485_as_text() {
     let got = Lab::new().run(&REMOVAL).code(0).err_is("");
     assert_data_eq!(&got.out, file!["golden/kafka-4485-stall.txt"].raw());
-    let shrink = got.out.lines().find(|line| line.contains(" isr-shrink ")).expect("the removal");
+    let shrink = got
+        .out
+        .lines()
+        .find(|line| line.contains(" isr-shrink "))
+        .expect("the removal");
     assert!(shrink.trim_start().starts_with("20.000000000 "), "{shrink}");
-    assert!(shrink.ends_with("broker 2 (lag-time, lag 19,999 ms) leaves: ISR [1, 2, 3] → [1, 3]"), "{shrink}");
+    assert!(
+        shrink.ends_with("broker 2 (lag-time, lag 19,999 ms) leaves: ISR [1, 2, 3] → [1, 3]"),
+        "{shrink}"
+    );
     // The kind of every line is aligned with its heading.
     let mut lines = got.out.lines().skip(3);
     let head: Vec<char> = lines.next().unwrap().chars().collect();
-    let at = head.windows(4).position(|four| four == ['k', 'i', 'n', 'd']).unwrap();
+    let at = head
+        .windows(4)
+        .position(|four| four == ['k', 'i', 'n', 'd'])
+        .unwrap();
     for line in lines.take_while(|line| !line.is_empty()) {
         let line: Vec<char> = line.chars().collect();
-        assert!(line[at - 1] == ' ' && line[at].is_ascii_lowercase(), "{}", line.iter().collect::<String>());
+        assert!(
+            line[at - 1] == ' ' && line[at].is_ascii_lowercase(),
+            "{}",
+            line.iter().collect::<String>()
+        );
     }
 }
 
 #[test]
 fn json_lines_begin_and_end_with_the_run() {
     let lab = Lab::new();
-    let args: Vec<&str> = REMOVAL.iter().copied().chain(["--format", "jsonl"]).collect();
+    let args: Vec<&str> = REMOVAL
+        .iter()
+        .copied()
+        .chain(["--format", "jsonl"])
+        .collect();
     let got = lab.run(&args).code(0);
-    let lines: Vec<serde_json::Value> =
-        got.out.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    let lines: Vec<serde_json::Value> = got
+        .out
+        .lines()
+        .map(|line| serde_json::from_str(line).unwrap())
+        .collect();
     let (first, last) = (&lines[0], &lines[lines.len() - 1]);
-    assert_eq!((&first["scenario"], &first["criterion"]), (&"kafka-4485-stall".into(), &"pre-4485".into()));
+    assert_eq!(
+        (&first["scenario"], &first["criterion"]),
+        (&"kafka-4485-stall".into(), &"pre-4485".into())
+    );
     assert_eq!(
         (&first["seed"], &first["from_ms"], &first["until_ms"]),
         (&1.into(), &19990.into(), &20031.into())
     );
-    assert_eq!((&last["run"], &last["lines"]), (&"complete".into(), &(lines.len() - 2).into()));
-    let expand = lines.iter().find(|line| line["kind"] == "isr-expand").expect("the return");
+    assert_eq!(
+        (&last["run"], &last["lines"]),
+        (&"complete".into(), &(lines.len() - 2).into())
+    );
+    let expand = lines
+        .iter()
+        .find(|line| line["kind"] == "isr-expand")
+        .expect("the return");
     assert_eq!(expand["time_ms"], 20030);
     assert_eq!(expand["new_isr"], serde_json::json!([1, 2, 3]));
 }
@@ -47,12 +86,15 @@ fn json_lines_begin_and_end_with_the_run() {
 fn a_note_names_the_profile_if_none_was_given() {
     let lab = Lab::new();
     let window = ["trace", "kafka-4485-stall", "--from", "20s", "--to", "20s"];
-    lab.run(&window).code(0).err_has("note: this is the run under pre-4485; use --profile for another: ");
+    lab.run(&window)
+        .code(0)
+        .err_has("note: this is the run under pre-4485; use --profile for another: ");
     let with = |option: &'static str, name: &'static str| {
         let args: Vec<&str> = window.iter().copied().chain([option, name]).collect();
         lab.run(&args).code(0).err_is("")
     };
-    let old = with("--profile", "kafka-0.10.1").out_has("kafka-4485-stall under kafka-0.10.1, seed 1");
+    let old =
+        with("--profile", "kafka-0.10.1").out_has("kafka-4485-stall under kafka-0.10.1, seed 1");
     assert!(old.out.contains(" isr-shrink "));
     assert!(!with("--profile", "post-4485").out.contains(" isr-shrink "));
 }
@@ -71,7 +113,10 @@ fn settings_seed_and_duration_are_taken() {
         "12s",
     ];
     let args: Vec<&str> = args.into_iter().chain(["--around", "isr-shrink"]).collect();
-    lab.run(&args).code(0).err_has("isr-shrink 1 is at 10.000 s").out_has("seed 9: from 9.950 s to 10.050 s");
+    lab.run(&args)
+        .code(0)
+        .err_has("isr-shrink 1 is at 10.000 s")
+        .out_has("seed 9: from 9.950 s to 10.050 s");
 }
 
 #[test]
@@ -80,10 +125,14 @@ fn more_than_twelve_actors_are_named() {
     let text = crate::common::SMALL.replace("brokers = 2", "brokers = 13");
     lab.write("wide.toml", text);
     let got = lab.run(&["trace", "wide.toml", "--to", "100ms"]).code(0);
-    got.out_has("sender → receiver").out_has("broker 2             → broker 1");
+    got.out_has("sender → receiver")
+        .out_has("broker 2             → broker 1");
 }
 
 #[test]
 fn completions_know_the_formats() {
-    Lab::new().run(&["completions", "bash"]).code(0).out_has("text jsonl chrome");
+    Lab::new()
+        .run(&["completions", "bash"])
+        .code(0)
+        .out_has("text jsonl chrome");
 }

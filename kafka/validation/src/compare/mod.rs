@@ -7,11 +7,12 @@ pub mod spread;
 pub mod timeline;
 pub mod tolerance;
 
-use crate::Result;
-use crate::recording::Recording;
 use isrlab_scenarios::Scenario;
 use spread::Spread;
 use timeline::Timeline;
+
+use crate::Result;
+use crate::recording::Recording;
 
 /// A recorded run and its simulation. `Display` prints them side by side.
 pub struct Comparison {
@@ -32,14 +33,23 @@ impl Comparison {
     pub fn new(recording: Recording, scenario: &Scenario) -> Result<Comparison> {
         let observed = Timeline::from(&recording);
         let scenario = match &recording.kafka {
-            Some(version) => &calibrate::calibrate(scenario, &version.parse()?, &recording, &observed)?,
+            Some(version) => {
+                &calibrate::calibrate(scenario, &version.parse()?, &recording, &observed)?
+            }
             None => scenario,
         };
         let simulated = simulate::simulate(scenario, scenario.seed())?;
         let spread = Spread::new(&observed, scenario)?;
-        let differences = spread
-            .as_ref()
-            .map_or_else(|| tolerance::differences(&recording.actions, &observed, &simulated), Spread::differences);
-        Ok(Comparison { recording, observed, simulated, spread, differences })
+        let differences = spread.as_ref().map_or_else(
+            || tolerance::differences(&recording.actions, &observed, &simulated),
+            Spread::differences,
+        );
+        Ok(Comparison {
+            recording,
+            observed,
+            simulated,
+            spread,
+            differences,
+        })
     }
 }

@@ -1,8 +1,9 @@
 //! Formats a comparison as a table, with one row for each event.
 
+use std::fmt;
+
 use super::Comparison;
 use super::timeline::{BrokerEvent, BrokerEventKind, ChangedBy, Timeline};
-use std::fmt;
 
 /// No reason is shown for a smaller difference. Real brokers need this long to act and to log it.
 const NOISE_MS: i64 = 150;
@@ -20,7 +21,12 @@ struct Event {
 
 fn events(timeline: &Timeline) -> Vec<Event> {
     let mut events = Vec::new();
-    for &BrokerEvent { at_ms, broker, kind } in &timeline.brokers {
+    for &BrokerEvent {
+        at_ms,
+        broker,
+        kind,
+    } in &timeline.brokers
+    {
         let (label, reason) = match kind {
             BrokerEventKind::Fenced => ("is fenced", SESSION_TIMER),
             BrokerEventKind::Unfenced => ("is unfenced", START_UP),
@@ -28,12 +34,20 @@ fn events(timeline: &Timeline) -> Vec<Event> {
             BrokerEventKind::RegistrationRefused => ("may not register", START_UP),
             BrokerEventKind::ShuttingDown => ("shuts down", ""),
         };
-        events.push(Event { label: format!("broker {broker} {label}"), at_ms, reason });
+        events.push(Event {
+            label: format!("broker {broker} {label}"),
+            at_ms,
+            reason,
+        });
     }
     // A change by the controller shifts with the broker's event that caused it.
     let broker_events = events.clone();
-    let cause =
-        |at_ms: i64| broker_events.iter().find(|event| (event.at_ms - at_ms).abs() < NOISE_MS).map_or("", |event| event.reason);
+    let cause = |at_ms: i64| {
+        broker_events
+            .iter()
+            .find(|event| (event.at_ms - at_ms).abs() < NOISE_MS)
+            .map_or("", |event| event.reason)
+    };
     for (number, partition) in timeline.partitions.iter().enumerate() {
         let mut members = usize::MAX;
         for event in &partition.isr {
@@ -43,42 +57,90 @@ fn events(timeline: &Timeline) -> Vec<Event> {
                 ChangedBy::Leader(_) if shrinks => "phase of the ISR check",
                 ChangedBy::Leader(_) => "time to start and to catch up",
             };
-            events.push(Event { label: format!("partition {number}: ISR {:?}", event.isr), at_ms: event.at_ms, reason });
+            events.push(Event {
+                label: format!("partition {number}: ISR {:?}", event.isr),
+                at_ms: event.at_ms,
+                reason,
+            });
         }
         for event in &partition.leaders {
-            let leader = event.leader.map_or("no leader".to_owned(), |id| format!("leader {id}"));
-            events.push(Event { label: format!("partition {number}: {leader}"), at_ms: event.at_ms, reason: cause(event.at_ms) });
+            let leader = event
+                .leader
+                .map_or("no leader".to_owned(), |id| format!("leader {id}"));
+            events.push(Event {
+                label: format!("partition {number}: {leader}"),
+                at_ms: event.at_ms,
+                reason: cause(event.at_ms),
+            });
         }
     }
     let lags = timeline.share_lags.chunk_by(|one, next| one.1 == next.1);
-    events.extend(
-        lags.map(|same| Event { label: format!("share group: lag {}", same[0].1), at_ms: same[0].0, reason: "phase of the tool's calls" }),
-    );
+    events.extend(lags.map(|same| Event {
+        label: format!("share group: lag {}", same[0].1),
+        at_ms: same[0].0,
+        reason: "phase of the tool's calls",
+    }));
     events
 }
 
-fn row(f: &mut fmt::Formatter<'_>, label: &str, times: [Option<i64>; 2], reason: &str) -> fmt::Result {
-    let difference = times[0].zip(times[1]).map(|(predicted, observed)| observed - predicted);
-    let reason = if difference.is_some_and(|ms| ms.abs() > NOISE_MS) { reason } else { "" };
-    let seconds = |ms: Option<i64>| ms.map_or("–".to_owned(), |ms| format!("{:.2} s", ms as f64 / 1_000.0));
-    line(f, label, [times[0], times[1], difference].map(seconds), reason)
+fn row(
+    f: &mut fmt::Formatter<'_>,
+    label: &str,
+    times: [Option<i64>; 2],
+    reason: &str,
+) -> fmt::Result {
+    let difference = times[0]
+        .zip(times[1])
+        .map(|(predicted, observed)| observed - predicted);
+    let reason = if difference.is_some_and(|ms| ms.abs() > NOISE_MS) {
+        reason
+    } else {
+        ""
+    };
+    let seconds = |ms: Option<i64>| {
+        ms.map_or("–".to_owned(), |ms| {
+            format!("{:.2} s", ms as f64 / 1_000.0)
+        })
+    };
+    line(
+        f,
+        label,
+        [times[0], times[1], difference].map(seconds),
+        reason,
+    )
 }
 
-fn line(f: &mut fmt::Formatter<'_>, label: &str, cells: [impl fmt::Display; 3], reason: &str) -> fmt::Result {
+fn line(
+    f: &mut fmt::Formatter<'_>,
+    label: &str,
+    cells: [impl fmt::Display; 3],
+    reason: &str,
+) -> fmt::Result {
     let [predicted, observed, difference] = cells;
-    writeln!(f, "{}", format!("{label:<34}{predicted:>10}{observed:>10}{difference:>12}  {reason}").trim_end())
+    writeln!(
+        f,
+        "{}",
+        format!("{label:<34}{predicted:>10}{observed:>10}{difference:>12}  {reason}").trim_end()
+    )
 }
 
 impl fmt::Display for Comparison {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.spread {
-            Some(spread) => spread.rows.iter().try_for_each(|row| writeln!(f, "{row}"))?,
+            Some(spread) => spread
+                .rows
+                .iter()
+                .try_for_each(|row| writeln!(f, "{row}"))?,
             None => self.write_events(f)?,
         }
         if self.differences.is_empty() {
             return writeln!(f, "\nThe run agrees with its simulation.");
         }
-        writeln!(f, "\nThe run differs from its simulation:\n- {}", self.differences.join("\n- "))
+        writeln!(
+            f,
+            "\nThe run differs from its simulation:\n- {}",
+            self.differences.join("\n- ")
+        )
     }
 }
 
@@ -87,17 +149,39 @@ impl Comparison {
         let (predicted, observed) = (&self.simulated, &self.observed);
         let mut unmatched = events(predicted);
         let mut rows = Vec::new();
-        for Event { label, at_ms, reason } in events(observed) {
-            let same =
-                unmatched.iter().position(|event| event.label == label).map(|index| unmatched.remove(index).at_ms);
+        for Event {
+            label,
+            at_ms,
+            reason,
+        } in events(observed)
+        {
+            let same = unmatched
+                .iter()
+                .position(|event| event.label == label)
+                .map(|index| unmatched.remove(index).at_ms);
             rows.push((label, [same, Some(at_ms)], reason));
         }
-        rows.extend(unmatched.into_iter().map(|Event { label, at_ms, reason }| (label, [Some(at_ms), None], reason)));
+        rows.extend(unmatched.into_iter().map(
+            |Event {
+                 label,
+                 at_ms,
+                 reason,
+             }| (label, [Some(at_ms), None], reason),
+        ));
         rows.sort_by_key(|(_, times, _)| times[1].or(times[0]));
-        line(f, "event", ["predicted", "observed", "difference"], "usual reason")?;
-        rows.iter().try_for_each(|(label, times, reason)| row(f, label, *times, reason))?;
-        for (number, (predicted, observed)) in
-            predicted.partitions.iter().zip(&observed.partitions).enumerate()
+        line(
+            f,
+            "event",
+            ["predicted", "observed", "difference"],
+            "usual reason",
+        )?;
+        rows.iter()
+            .try_for_each(|(label, times, reason)| row(f, label, *times, reason))?;
+        for (number, (predicted, observed)) in predicted
+            .partitions
+            .iter()
+            .zip(&observed.partitions)
+            .enumerate()
         {
             let reason = if observed.errors.is_empty() {
                 "busy processor, garbage collection"
@@ -105,10 +189,19 @@ impl Comparison {
                 "the producer's random backoff"
             };
             let gaps = [predicted, observed].map(|partition| Some(partition.longest_gap_ms));
-            row(f, &format!("partition {number}: longest produce gap"), gaps, reason)?;
+            row(
+                f,
+                &format!("partition {number}: longest produce gap"),
+                gaps,
+                reason,
+            )?;
         }
         if let (Some(predicted), Some(observed)) = (predicted.timestamps, observed.timestamps) {
-            let accepted = [predicted.accepted, observed.accepted, observed.accepted - predicted.accepted];
+            let accepted = [
+                predicted.accepted,
+                observed.accepted,
+                observed.accepted - predicted.accepted,
+            ];
             line(f, "records with accepted timestamps", accepted, "")?;
         }
         Ok(())

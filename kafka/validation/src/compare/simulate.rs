@@ -1,15 +1,18 @@
 //! Simulates a scenario, and collects the events that a recording also has.
 
-use crate::{Error, Result};
-use super::timeline::{BrokerEvent, BrokerEventKind, ChangedBy, IsrEvent, LeaderEvent, PartitionTimeline, Timeline};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{
-    BatchOutcome, BrokerChange, BrokerChangeKind, IsrAuthor, IsrChange, LagSample, LeaderChange, Observer,
-    RunOptions, TimestampCheck, Truncation,
+    BatchOutcome, BrokerChange, BrokerChangeKind, IsrAuthor, IsrChange, LagSample, LeaderChange,
+    Observer, RunOptions, TimestampCheck, Truncation,
 };
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{Findings, HistoryEvent};
+
+use super::timeline::{
+    BrokerEvent, BrokerEventKind, ChangedBy, IsrEvent, LeaderEvent, PartitionTimeline, Timeline,
+};
+use crate::{Error, Result};
 
 struct TimelineBuilder {
     timeline: Timeline,
@@ -34,7 +37,10 @@ pub fn simulate(scenario: &Scenario, seed: u64) -> Result<Timeline> {
         .map(|partition| partition.replicas.clone())
         .collect();
     let mut builder = TimelineBuilder {
-        timeline: Timeline { partitions: vec![PartitionTimeline::default(); replicas.len()], ..Timeline::default() },
+        timeline: Timeline {
+            partitions: vec![PartitionTimeline::default(); replicas.len()],
+            ..Timeline::default()
+        },
         leaders: replicas.iter().map(|replicas| replicas[0]).collect(),
         last_ack_ms: vec![0; replicas.len()],
         last_read_ms: vec![0; replicas.len()],
@@ -42,7 +48,13 @@ pub fn simulate(scenario: &Scenario, seed: u64) -> Result<Timeline> {
     };
     let mut cluster = Simulation::new(&spec, seed)?;
     // Lags are only reported with samples.
-    let options = RunOptions { sample_every: spec.lag.share_groups.first().map(|_| spec.lag.watch_interval) };
+    let options = RunOptions {
+        sample_every: spec
+            .lag
+            .share_groups
+            .first()
+            .map(|_| spec.lag.watch_interval),
+    };
     let ended = cluster.run(&options, &mut builder, &mut |_| true);
     let (_, summary) = ended.map_err(Error::SelfCheck)?;
     let Findings { records, reads, .. } = summary.history;
@@ -61,14 +73,30 @@ impl Observer for TimelineBuilder {
             IsrAuthor::Leader => ChangedBy::Leader(self.leaders[change.partition]),
             IsrAuthor::Controller(_) => ChangedBy::Controller,
         };
-        let isr = change.new_isr.iter().map(|slot| self.replicas[change.partition][slot]).collect();
-        self.timeline.partitions[change.partition].isr.push(IsrEvent { at_ms: millis(change.at), isr, by });
+        let isr = change
+            .new_isr
+            .iter()
+            .map(|slot| self.replicas[change.partition][slot])
+            .collect();
+        self.timeline.partitions[change.partition]
+            .isr
+            .push(IsrEvent {
+                at_ms: millis(change.at),
+                isr,
+                by,
+            });
     }
 
     fn leader_changed(&mut self, change: &LeaderChange) {
         self.leaders[change.partition] = change.to.unwrap_or(-1);
-        let event = LeaderEvent { at_ms: millis(change.at), leader: change.to, epoch: change.leader_epoch };
-        self.timeline.partitions[change.partition].leaders.push(event);
+        let event = LeaderEvent {
+            at_ms: millis(change.at),
+            leader: change.to,
+            epoch: change.leader_epoch,
+        };
+        self.timeline.partitions[change.partition]
+            .leaders
+            .push(event);
     }
 
     fn broker_changed(&mut self, change: &BrokerChange) {
@@ -80,7 +108,11 @@ impl Observer for TimelineBuilder {
             BrokerChangeKind::ShuttingDown => BrokerEventKind::ShuttingDown,
             _ => return,
         };
-        self.timeline.brokers.push(BrokerEvent { at_ms: millis(change.at), broker: change.broker, kind });
+        self.timeline.brokers.push(BrokerEvent {
+            at_ms: millis(change.at),
+            broker: change.broker,
+            kind,
+        });
     }
 
     fn truncated(&mut self, truncation: &Truncation) {
@@ -88,12 +120,16 @@ impl Observer for TimelineBuilder {
     }
 
     fn produce_error(&mut self, _: SimTime, partition: usize, kind: &'static str, _: u64) {
-        self.timeline.partitions[partition].errors.insert(kind.to_owned());
+        self.timeline.partitions[partition]
+            .errors
+            .insert(kind.to_owned());
     }
 
     fn lag_sampled(&mut self, sample: &LagSample<'_>) {
         if let (Some(lag), Some(age_ms)) = (sample.reported, sample.end_age_ms) {
-            self.timeline.share_lags.push((millis(sample.at) - age_ms, lag));
+            self.timeline
+                .share_lags
+                .push((millis(sample.at) - age_ms, lag));
             self.timeline.share_lags.dedup();
         }
     }
@@ -113,7 +149,9 @@ impl Observer for TimelineBuilder {
 
     fn history(&mut self, at: SimTime, event: &HistoryEvent) {
         match *event {
-            HistoryEvent::Acknowledged { batch } => self.produced(at, batch.stream.partition as usize),
+            HistoryEvent::Acknowledged { batch } => {
+                self.produced(at, batch.stream.partition as usize)
+            }
             HistoryEvent::Read { partition, .. } => self.consumed(at, partition as usize),
             _ => {}
         }

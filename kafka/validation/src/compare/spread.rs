@@ -1,17 +1,23 @@
 //! Compares a run with random arrivals: its totals must lie within the range of the simulated seeds.
 
+use std::fmt;
+
+use isrlab_scenarios::Scenario;
+use isrlab_sim::cluster::spec::{Arrivals, ClusterSpec};
+
 use super::simulate::simulate;
 use super::timeline::Timeline;
 use crate::Result;
-use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::spec::{Arrivals, ClusterSpec};
-use std::fmt;
 
 /// The number of simulated runs. If the simulator is right, a recorded total is outside the range of N seeds in at most 2 of N + 1 runs.
 pub const SEEDS: u64 = 50;
 
-const TOTALS: [&str; 4] =
-    ["ISR shrinks", "ISR expands", "seconds under-replicated", "records lost or read twice"];
+const TOTALS: [&str; 4] = [
+    "ISR shrinks",
+    "ISR expands",
+    "seconds under-replicated",
+    "records lost or read twice",
+];
 
 /// The recorded totals beside their ranges over [`SEEDS`] simulated runs.
 pub struct Spread {
@@ -30,13 +36,20 @@ impl Spread {
     /// Returns `None` unless a producer has Poisson arrivals.
     pub(super) fn new(recorded: &Timeline, scenario: &Scenario) -> Result<Option<Spread>> {
         let spec = scenario.cluster_spec(&scenario.variants()[0])?;
-        if !spec.producers.iter().any(|producer| matches!(producer.arrivals, Arrivals::Poisson { .. })) {
+        if !spec
+            .producers
+            .iter()
+            .any(|producer| matches!(producer.arrivals, Arrivals::Poisson { .. }))
+        {
             return Ok(None);
         }
         let runs = (1..=SEEDS).map(|seed| Ok(totals(&simulate(scenario, seed)?, &spec)));
         let runs = runs.collect::<Result<Vec<_>>>()?;
-        let rows =
-            TOTALS.into_iter().zip(totals(recorded, &spec)).enumerate().map(|(index, (total, recorded))| {
+        let rows = TOTALS
+            .into_iter()
+            .zip(totals(recorded, &spec))
+            .enumerate()
+            .map(|(index, (total, recorded))| {
                 let mut values: Vec<i64> = runs.iter().map(|run| run[index]).collect();
                 values.sort_unstable();
                 Row {
@@ -45,19 +58,33 @@ impl Spread {
                     simulated: [0, values.len() / 2, values.len() - 1].map(|at| values[at]),
                 }
             });
-        Ok(Some(Spread { rows: rows.collect() }))
+        Ok(Some(Spread {
+            rows: rows.collect(),
+        }))
     }
 
     pub(super) fn differences(&self) -> Vec<String> {
-        let is_outside = |row: &&Row| !(row.simulated[0]..=row.simulated[2]).contains(&row.recorded);
-        self.rows.iter().filter(is_outside).map(Row::to_string).collect()
+        let is_outside =
+            |row: &&Row| !(row.simulated[0]..=row.simulated[2]).contains(&row.recorded);
+        self.rows
+            .iter()
+            .filter(is_outside)
+            .map(Row::to_string)
+            .collect()
     }
 }
 
 impl fmt::Display for Row {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Row { total, recorded, simulated: [lowest, median, highest] } = self;
-        write!(f, "{total}: recorded {recorded}, simulated {lowest} to {highest} (median {median})")
+        let Row {
+            total,
+            recorded,
+            simulated: [lowest, median, highest],
+        } = self;
+        write!(
+            f,
+            "{total}: recorded {recorded}, simulated {lowest} to {highest} (median {median})"
+        )
     }
 }
 
@@ -66,8 +93,12 @@ fn totals(timeline: &Timeline, spec: &ClusterSpec) -> [i64; 4] {
     let (mut shrinks, mut expands, mut under_replicated_ms) = (0, 0, 0);
     for (partition, assigned) in timeline.partitions.iter().zip(&spec.topics[0].partitions) {
         let mut before = assigned.replicas.len();
-        let ends =
-            partition.isr.iter().skip(1).map(|event| event.at_ms).chain([spec.duration.as_millis() as i64]);
+        let ends = partition
+            .isr
+            .iter()
+            .skip(1)
+            .map(|event| event.at_ms)
+            .chain([spec.duration.as_millis() as i64]);
         for (event, end_ms) in partition.isr.iter().zip(ends) {
             shrinks += before.saturating_sub(event.isr.len()) as i64;
             expands += event.isr.len().saturating_sub(before) as i64;
@@ -77,5 +108,10 @@ fn totals(timeline: &Timeline, spec: &ClusterSpec) -> [i64; 4] {
             }
         }
     }
-    [shrinks, expands, under_replicated_ms / 1_000, (timeline.lost + timeline.duplicated) as i64]
+    [
+        shrinks,
+        expands,
+        under_replicated_ms / 1_000,
+        (timeline.lost + timeline.duplicated) as i64,
+    ]
 }

@@ -1,7 +1,8 @@
 //! The common form in which a recorded and a simulated run are compared. Times are milliseconds since the start.
 
-use crate::recording::{EventKind, Recording, TimestampStats};
 use std::collections::BTreeSet;
+
+use crate::recording::{EventKind, Recording, TimestampStats};
 
 /// The events and totals of one run.
 #[derive(Clone, Debug, Default)]
@@ -77,7 +78,10 @@ impl From<&Recording> for Timeline {
         });
         let mut timeline = Timeline {
             partitions: partitions.collect(),
-            lost: recording.check.acknowledged_but_not_consumed.max(recording.check.missing_at_end) as u64,
+            lost: recording
+                .check
+                .acknowledged_but_not_consumed
+                .max(recording.check.missing_at_end) as u64,
             duplicated: recording.check.consumed_twice as u64,
             share_lags: recording.share_lag.clone(),
             timestamps: recording.timestamps,
@@ -92,27 +96,56 @@ impl From<&Recording> for Timeline {
 
 impl Timeline {
     fn push(&mut self, at_ms: i64, event: &EventKind) {
-        let mut push_broker = |broker, kind| self.brokers.push(BrokerEvent { at_ms, broker, kind });
+        let mut push_broker = |broker, kind| {
+            self.brokers.push(BrokerEvent {
+                at_ms,
+                broker,
+                kind,
+            })
+        };
         match *event {
             EventKind::Fenced { broker } => push_broker(broker, BrokerEventKind::Fenced),
             EventKind::Unfenced { broker } => push_broker(broker, BrokerEventKind::Unfenced),
             EventKind::Registered { broker } => push_broker(broker, BrokerEventKind::Registered),
-            EventKind::RegistrationRefused { broker } => push_broker(broker, BrokerEventKind::RegistrationRefused),
-            EventKind::ControlledShutdown { broker } => push_broker(broker, BrokerEventKind::ShuttingDown),
-            EventKind::Isr { ref partitions, ref to, ref by } => {
+            EventKind::RegistrationRefused { broker } => {
+                push_broker(broker, BrokerEventKind::RegistrationRefused)
+            }
+            EventKind::ControlledShutdown { broker } => {
+                push_broker(broker, BrokerEventKind::ShuttingDown)
+            }
+            EventKind::Isr {
+                ref partitions,
+                ref to,
+                ref by,
+            } => {
                 let leader = by.strip_prefix("leader ").and_then(|id| id.parse().ok());
                 let by = leader.map_or(ChangedBy::Controller, ChangedBy::Leader);
                 for &partition in partitions {
-                    self.partitions[partition].isr.push(IsrEvent { at_ms, isr: to.clone(), by });
+                    self.partitions[partition].isr.push(IsrEvent {
+                        at_ms,
+                        isr: to.clone(),
+                        by,
+                    });
                 }
             }
-            EventKind::Leader { ref partitions, to, leader_epoch: epoch } => {
+            EventKind::Leader {
+                ref partitions,
+                to,
+                leader_epoch: epoch,
+            } => {
                 let leader = (to >= 0).then_some(to);
                 for &partition in partitions {
-                    self.partitions[partition].leaders.push(LeaderEvent { at_ms, leader, epoch });
+                    self.partitions[partition].leaders.push(LeaderEvent {
+                        at_ms,
+                        leader,
+                        epoch,
+                    });
                 }
             }
-            EventKind::Truncated { ref partitions, records } => {
+            EventKind::Truncated {
+                ref partitions,
+                records,
+            } => {
                 self.truncated_records += records * partitions.len() as i64;
             }
             EventKind::ControllerLeader | EventKind::Other => {}
@@ -125,12 +158,18 @@ impl Timeline {
 
     /// Returns the time of a broker's first event of this kind at or after `from_ms`.
     pub fn next_event_ms(&self, broker: i32, kind: BrokerEventKind, from_ms: i64) -> Option<i64> {
-        let found = self.broker_events(kind).find(|event| event.broker == broker && event.at_ms >= from_ms);
+        let found = self
+            .broker_events(kind)
+            .find(|event| event.broker == broker && event.at_ms >= from_ms);
         found.map(|event| event.at_ms)
     }
 
     /// Returns the producer's errors in all partitions.
     pub fn errors(&self) -> BTreeSet<&str> {
-        self.partitions.iter().flat_map(|partition| &partition.errors).map(String::as_str).collect()
+        self.partitions
+            .iter()
+            .flat_map(|partition| &partition.errors)
+            .map(String::as_str)
+            .collect()
     }
 }

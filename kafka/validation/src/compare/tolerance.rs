@@ -1,9 +1,12 @@
 //! The rules and tolerances by which a recorded run and its simulation must agree.
 
-use super::timeline::{BrokerEvent, BrokerEventKind, ChangedBy, IsrEvent, PartitionTimeline, Timeline};
-use crate::recording::{Action, RecordedAction};
 use std::collections::BTreeSet;
 use std::fmt::Debug;
+
+use super::timeline::{
+    BrokerEvent, BrokerEventKind, ChangedBy, IsrEvent, PartitionTimeline, Timeline,
+};
+use crate::recording::{Action, RecordedAction};
 
 /// Fencing follows the last heartbeat by exactly the session timeout. The recorded controller was up to 0.5 s late,
 /// because the machine was busy.
@@ -29,8 +32,13 @@ const NOT_LEADER: &str = "NOT_LEADER_OR_FOLLOWER";
 const OUT_OF_ORDER: &str = "OUT_OF_ORDER_SEQUENCE_NUMBER";
 
 /// Returns one message for each difference that exceeds its tolerance.
-pub(super) fn differences(actions: &[RecordedAction], observed: &Timeline, simulated: &Timeline) -> Vec<String> {
-    let runs = [observed, simulated].map(|timeline| without_changes_after_resume(actions, timeline));
+pub(super) fn differences(
+    actions: &[RecordedAction],
+    observed: &Timeline,
+    simulated: &Timeline,
+) -> Vec<String> {
+    let runs =
+        [observed, simulated].map(|timeline| without_changes_after_resume(actions, timeline));
     let runs = runs.each_ref();
     let mut found = Differences(Vec::new());
     found.compare_brokers(runs);
@@ -42,9 +50,19 @@ pub(super) fn differences(actions: &[RecordedAction], observed: &Timeline, simul
     found.require_equal("lags of the share group", runs.map(falling_lags));
     let [recorded, predicted] = runs.map(|run| run.timestamps.unwrap_or_default());
     let tolerance = predicted.accepted * ACCEPTED_TOLERANCE_PERCENT / 100;
-    found.require_close("records with accepted timestamps", [recorded.accepted, predicted.accepted], tolerance);
-    found.require_equal("margins of rejected timestamps (ms)", [recorded.nearest_refused_ms, predicted.nearest_refused_ms]);
-    found.require_equal("records lost and read twice", runs.map(|run| (run.lost, run.duplicated)));
+    found.require_close(
+        "records with accepted timestamps",
+        [recorded.accepted, predicted.accepted],
+        tolerance,
+    );
+    found.require_equal(
+        "margins of rejected timestamps (ms)",
+        [recorded.nearest_refused_ms, predicted.nearest_refused_ms],
+    );
+    found.require_equal(
+        "records lost and read twice",
+        runs.map(|run| (run.lost, run.duplicated)),
+    );
     found.0
 }
 
@@ -52,12 +70,18 @@ pub(super) fn differences(actions: &[RecordedAction], observed: &Timeline, simul
 /// That is a race, so these changes are not compared.
 fn without_changes_after_resume(actions: &[RecordedAction], timeline: &Timeline) -> Timeline {
     let mut timeline = timeline.clone();
-    for resume in actions.iter().filter(|action| action.action == Action::Resume) {
+    for resume in actions
+        .iter()
+        .filter(|action| action.action == Action::Resume)
+    {
         let is_ignored = |event: &IsrEvent| {
             resume.broker().map(ChangedBy::Leader) == Some(event.by)
                 && (0..AFTER_RESUME_MS).contains(&(event.at_ms - resume.at_ms))
         };
-        timeline.partitions.iter_mut().for_each(|partition| partition.isr.retain(|event| !is_ignored(event)));
+        timeline
+            .partitions
+            .iter_mut()
+            .for_each(|partition| partition.isr.retain(|event| !is_ignored(event)));
     }
     timeline
 }
@@ -70,7 +94,9 @@ impl Differences {
     fn require_equal<T: PartialEq + Debug>(&mut self, label: &str, values: [T; 2]) -> bool {
         let [recorded, simulated] = values;
         if recorded != simulated {
-            self.0.push(format!("{label}: recorded {recorded:?}, simulated {simulated:?}"));
+            self.0.push(format!(
+                "{label}: recorded {recorded:?}, simulated {simulated:?}"
+            ));
         }
         recorded == simulated
     }
@@ -90,12 +116,22 @@ impl Differences {
             events.dedup_by_key(|event| (event.broker, event.kind));
             events
         });
-        let order = |events: &Vec<BrokerEvent>| Vec::from_iter(events.iter().map(|event| (event.broker, event.kind)));
+        let order = |events: &Vec<BrokerEvent>| {
+            Vec::from_iter(events.iter().map(|event| (event.broker, event.kind)))
+        };
         if !self.require_equal("broker events", [&observed, &simulated].map(order)) {
             return;
         }
         let mut stopping = BTreeSet::new();
-        for (&BrokerEvent { at_ms, broker, kind }, simulated) in observed.iter().zip(&simulated) {
+        for (
+            &BrokerEvent {
+                at_ms,
+                broker,
+                kind,
+            },
+            simulated,
+        ) in observed.iter().zip(&simulated)
+        {
             let tolerance = match kind {
                 BrokerEventKind::Fenced if stopping.remove(&broker) => SHUTDOWN_TOLERANCE_MS,
                 BrokerEventKind::Fenced => FENCING_TOLERANCE_MS,
@@ -104,45 +140,81 @@ impl Differences {
             if kind == BrokerEventKind::ShuttingDown {
                 stopping.insert(broker);
             }
-            self.require_close(&format!("broker {broker}: {kind:?} at (ms)"), [at_ms, simulated.at_ms], tolerance);
+            self.require_close(
+                &format!("broker {broker}: {kind:?} at (ms)"),
+                [at_ms, simulated.at_ms],
+                tolerance,
+            );
         }
     }
 
     fn compare_partition(&mut self, number: usize, runs: [&PartitionTimeline; 2]) {
         let label = |text| format!("partition {number}: {text}");
-        let leaders = runs.map(|run| Vec::from_iter(run.leaders.iter().map(|event| (event.leader, event.epoch))));
+        let leaders = runs
+            .map(|run| Vec::from_iter(run.leaders.iter().map(|event| (event.leader, event.epoch))));
         self.require_equal(&label("leaders and epochs"), leaders);
         self.require_equal(&label("ISR"), runs.map(|run| isr_changes(&run.isr)));
         let [observed, simulated] = runs;
         for times in removals_by_leader(&observed.isr).zip(removals_by_leader(&simulated.isr)) {
-            self.require_close(&label("removal by the leader at (ms)"), times.into(), ISR_CHECK_TOLERANCE_MS);
+            self.require_close(
+                &label("removal by the leader at (ms)"),
+                times.into(),
+                ISR_CHECK_TOLERANCE_MS,
+            );
         }
         let was_empty = observed.isr.iter().any(|event| event.isr.is_empty());
-        let tolerance = if was_empty { EMPTY_ISR_GAP_TOLERANCE_MS } else { GAP_TOLERANCE_MS };
-        self.require_close(&label("longest produce gap (ms)"), runs.map(|run| run.longest_gap_ms), tolerance);
-        self.require_close(&label("longest consume gap (ms)"), runs.map(|run| run.consumer_longest_gap_ms), tolerance);
+        let tolerance = if was_empty {
+            EMPTY_ISR_GAP_TOLERANCE_MS
+        } else {
+            GAP_TOLERANCE_MS
+        };
+        self.require_close(
+            &label("longest produce gap (ms)"),
+            runs.map(|run| run.longest_gap_ms),
+            tolerance,
+        );
+        self.require_close(
+            &label("longest consume gap (ms)"),
+            runs.map(|run| run.consumer_longest_gap_ms),
+            tolerance,
+        );
     }
 
     /// Ignores `OUT_OF_ORDER`, which occurs only if a second batch happened to be in flight.
     fn compare_errors(&mut self, actions: &[RecordedAction], runs: [&Timeline; 2]) {
         // After the first error the producer refreshes all leaders. In a controlled shutdown it is therefore a race which
         // partitions see an error.
-        if runs[0].broker_events(BrokerEventKind::ShuttingDown).next().is_some() {
-            self.require_equal("errors", runs.map(|run| &run.errors() - &[OUT_OF_ORDER].into()));
+        if runs[0]
+            .broker_events(BrokerEventKind::ShuttingDown)
+            .next()
+            .is_some()
+        {
+            self.require_equal(
+                "errors",
+                runs.map(|run| &run.errors() - &[OUT_OF_ORDER].into()),
+            );
             return;
         }
         let was_killed = actions.iter().any(|action| action.action == Action::Kill);
-        for (number, (observed, simulated)) in runs[0].partitions.iter().zip(&runs[1].partitions).enumerate() {
+        for (number, (observed, simulated)) in runs[0]
+            .partitions
+            .iter()
+            .zip(&runs[1].partitions)
+            .enumerate()
+        {
             let is_compared = |error: &&String| match error.as_str() {
                 // When a partition gets a leader again, the producer may retry before or after the followers join the ISR.
-                "NOT_ENOUGH_REPLICAS" => observed.leaders.iter().all(|event| event.leader.is_some()),
+                "NOT_ENOUGH_REPLICAS" => {
+                    observed.leaders.iter().all(|event| event.leader.is_some())
+                }
                 // A real broker may get a request before it learns that it is the new leader.
                 NOT_LEADER => !was_killed || simulated.errors.contains(NOT_LEADER),
                 // The producer does not retry `INVALID_TIMESTAMP`. The comparison of timestamps covers it.
                 OUT_OF_ORDER | "INVALID_TIMESTAMP" => false,
                 _ => true,
             };
-            let errors = [observed, simulated].map(|run| Vec::from_iter(run.errors.iter().filter(is_compared)));
+            let errors = [observed, simulated]
+                .map(|run| Vec::from_iter(run.errors.iter().filter(is_compared)));
             self.require_equal(&format!("partition {number}: errors"), errors);
         }
     }
@@ -160,7 +232,8 @@ pub fn falling_lags(timeline: &Timeline) -> Vec<i64> {
 fn removals_by_leader(events: &[IsrEvent]) -> impl Iterator<Item = i64> {
     let before = events.iter().map(|event| event.isr.len());
     let events = events.iter().zip([usize::MAX].into_iter().chain(before));
-    let removals = events.filter(|(event, before)| event.by != ChangedBy::Controller && event.isr.len() < *before);
+    let removals = events
+        .filter(|(event, before)| event.by != ChangedBy::Controller && event.isr.len() < *before);
     removals.map(|(event, _)| event.at_ms)
 }
 
@@ -171,7 +244,9 @@ pub fn isr_changes(events: &[IsrEvent]) -> Vec<(BTreeSet<i32>, ChangedBy)> {
     let mut changes: Vec<(BTreeSet<i32>, ChangedBy)> = Vec::new();
     let mut grew = false;
     for event in events {
-        let grows = changes.last().is_some_and(|(isr, _)| event.isr.is_superset(isr));
+        let grows = changes
+            .last()
+            .is_some_and(|(isr, _)| event.isr.is_superset(isr));
         match changes.last_mut() {
             Some((isr, by)) if grew && grows && *by == event.by && *by != ChangedBy::Controller => {
                 *isr = event.isr.clone();

@@ -1,9 +1,10 @@
 //! `isrlab logs` names the faults that the harness injected.
 
+use std::collections::BTreeSet;
+
 use isrlab_kafka::logs::Logs;
 use isrlab_validation::compare::timeline::Timeline;
 use isrlab_validation::recording::Recording;
-use std::collections::BTreeSet;
 
 /// Returns the causes in the logs of a run, each with its broker.
 pub fn named(recording: &Recording) -> BTreeSet<(&'static str, i32)> {
@@ -11,7 +12,10 @@ pub fn named(recording: &Recording) -> BTreeSet<(&'static str, i32)> {
     std::fs::write(&file, recording.log.join("\n")).unwrap();
     let logs = Logs::read(&[file.path().to_owned()], Default::default()).unwrap();
     assert_eq!(logs.entries.unreadable, 0, "{}", recording.name);
-    logs.findings.iter().map(|finding| (finding.cause.name(), finding.broker.unwrap())).collect()
+    logs.findings
+        .iter()
+        .map(|finding| (finding.cause.name(), finding.broker.unwrap()))
+        .collect()
 }
 
 #[test]
@@ -20,7 +24,13 @@ fn each_broker_that_left_an_isr_has_the_injected_cause() {
         let observed = Timeline::from(&recording);
         let fenced: Vec<i32> = observed.brokers.iter().map(|event| event.broker).collect();
         let (cause, brokers): (_, &[i32]) = match recording.name.as_str() {
-            _ if observed.partitions.iter().all(|partition| partition.isr.is_empty()) => ("", &[]),
+            _ if observed
+                .partitions
+                .iter()
+                .all(|partition| partition.isr.is_empty()) =>
+            {
+                ("", &[])
+            }
             "controlled-shutdown" => ("shutdown", &[3]),
             "rolling-restart" => ("shutdown", &[1, 2, 3]),
             "all-killed" => ("session-timed-out", &[1, 2, 3]),
@@ -28,11 +38,15 @@ fn each_broker_that_left_an_isr_has_the_injected_cause() {
             "controller-paused-10s" => ("controller-or-broker-paused", &fenced),
             _ if !fenced.is_empty() => ("session-timed-out", &[3]),
             // Only a line about a return to the ISR reveals that version.
-            "link-delayed" if crate::version(&recording).starts_with("0.10.1") => ("follower-or-kafka-4485", &[3]),
+            "link-delayed" if crate::version(&recording).starts_with("0.10.1") => {
+                ("follower-or-kafka-4485", &[3])
+            }
             "small-requests" => {
                 let named = named(&recording);
                 let is_named = |id| {
-                    ["kafka-4485", "follower-or-kafka-4485"].iter().any(|cause| named.contains(&(cause, id)))
+                    ["kafka-4485", "follower-or-kafka-4485"]
+                        .iter()
+                        .any(|cause| named.contains(&(cause, id)))
                 };
                 // Not checked, because it is a known mistake: if both followers leave together, the leader may be blamed.
                 assert!(is_named(2) && is_named(3), "{}: {named:?}", recording.id());
@@ -41,7 +55,9 @@ fn each_broker_that_left_an_isr_has_the_injected_cause() {
             _ => ("follower-or-network", &[3]),
         };
         let named = named(&recording);
-        let is_named = brokers.iter().all(|&broker| named.contains(&(cause, broker)));
+        let is_named = brokers
+            .iter()
+            .all(|&broker| named.contains(&(cause, broker)));
         let blames_others = named.iter().any(|(_, broker)| !brokers.contains(broker));
         assert!(is_named && !blames_others, "{}: {named:?}", recording.id());
     }

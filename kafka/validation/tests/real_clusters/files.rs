@@ -1,21 +1,28 @@
 //! Finds and reads the recordings.
 
+use std::io::Read;
+use std::path::Path;
+
 use isrlab_sim::engine::SimDuration;
 use isrlab_validation::recording::Recording;
 use serde_json::Value;
-use std::io::Read;
-use std::path::Path;
 
 /// Returns the recordings that the harness made.
 pub fn harness_recordings() -> Vec<Recording> {
     let folder = crate::in_repository("kafka/validation/recordings");
-    in_folder(&folder).into_iter().map(|json| serde_json::from_value(json).unwrap()).collect()
+    in_folder(&folder)
+        .into_iter()
+        .map(|json| serde_json::from_value(json).unwrap())
+        .collect()
 }
 
 /// Returns the recordings that have `key`, from the folders in `RECORDED_CLUSTERS` (separated by `:`).
 pub fn external(key: &str) -> Vec<Value> {
     let mut found = Vec::new();
-    for folder in std::env::var("RECORDED_CLUSTERS").iter().flat_map(|folders| folders.split(':')) {
+    for folder in std::env::var("RECORDED_CLUSTERS")
+        .iter()
+        .flat_map(|folders| folders.split(':'))
+    {
         found.extend(in_folder(Path::new(folder)));
     }
     found.retain(|json| json.get(key).is_some());
@@ -23,11 +30,18 @@ pub fn external(key: &str) -> Vec<Value> {
 }
 
 fn in_folder(folder: &Path) -> Vec<Value> {
-    let entries = std::fs::read_dir(folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
-    let mut paths: Vec<_> = entries.map(|entry| entry.expect("a readable folder").path()).collect();
+    let entries =
+        std::fs::read_dir(folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
+    let mut paths: Vec<_> = entries
+        .map(|entry| entry.expect("a readable folder").path())
+        .collect();
     paths.sort();
-    let recordings = paths.iter().filter(|path| path.extension().is_some_and(|end| end == "json"));
-    recordings.map(|path| json(&std::fs::read_to_string(path).expect("a readable file"))).collect()
+    let recordings = paths
+        .iter()
+        .filter(|path| path.extension().is_some_and(|end| end == "json"));
+    recordings
+        .map(|path| json(&std::fs::read_to_string(path).expect("a readable file")))
+        .collect()
 }
 
 pub fn json(text: &str) -> Value {
@@ -48,11 +62,18 @@ pub fn millis<T: From<SimDuration>>(ms: i64) -> T {
 }
 
 pub fn ids(value: &Value) -> Vec<i32> {
-    value.as_array().expect("an array").iter().map(|id| number(id) as i32).collect()
+    value
+        .as_array()
+        .expect("an array")
+        .iter()
+        .map(|id| number(id) as i32)
+        .collect()
 }
 
 pub fn decompress(bytes: &[u8]) -> String {
     let mut text = String::new();
-    flate2::read::GzDecoder::new(bytes).read_to_string(&mut text).expect("the recordings are UTF-8");
+    flate2::read::GzDecoder::new(bytes)
+        .read_to_string(&mut text)
+        .expect("the recordings are UTF-8");
     text
 }

@@ -3,11 +3,12 @@
 //!
 //!     ISRLAB_KAFKA=4.4.0 cargo test -p isrlab-validation --test real_clusters -- --ignored --nocapture --test-threads 1
 
+use std::sync::{Arc, Condvar, Mutex};
+use std::time::Duration;
+
 use isrlab_scenarios::Scenario;
 use isrlab_validation::proxy::{FETCH, Message};
 use isrlab_validation::{Clients, Cluster, Kafka, Plan, Result, Version};
-use std::sync::{Arc, Condvar, Mutex};
-use std::time::Duration;
 
 const ALTER_PARTITION: i16 = 56;
 const HEARTBEAT: i16 = 63;
@@ -40,7 +41,11 @@ impl Network {
     }
 
     fn pass(&self, message: &Message) {
-        let kind = match (message.controller_client(), message.api, message.is_response) {
+        let kind = match (
+            message.controller_client(),
+            message.api,
+            message.is_response,
+        ) {
             (Some(LEADER), FETCH, false) => MetadataFetch,
             (Some(LEADER), FETCH, true) => Metadata,
             (Some(LEADER), ALTER_PARTITION, false) => IsrRequest,
@@ -49,13 +54,19 @@ impl Network {
             (_, FETCH, false) if message.follower() == Some(FOLLOWER) => FollowerFetch,
             _ => return,
         };
-        drop(self.changed.wait_while(self.held.lock().unwrap(), |held| held.contains(&kind)));
+        drop(
+            self.changed
+                .wait_while(self.held.lock().unwrap(), |held| held.contains(&kind)),
+        );
     }
 }
 
 /// Returns how many acknowledged records are missing at the end.
 fn lost_records(replicas: usize, old_metadata_arrives: bool) -> Result<usize> {
-    let version: Version = std::env::var("ISRLAB_KAFKA").as_deref().unwrap_or("4.4.0").parse()?;
+    let version: Version = std::env::var("ISRLAB_KAFKA")
+        .as_deref()
+        .unwrap_or("4.4.0")
+        .parse()?;
     let name = format!("forgotten-proposal-{replicas}-{old_metadata_arrives}");
     // The leader checks its high watermark again with the next append. Here that is a retry after a timeout.
     let text = format!(
@@ -69,7 +80,11 @@ fn lost_records(replicas: usize, old_metadata_arrives: bool) -> Result<usize> {
     let kafka = Kafka::install(&version, env!("CARGO_TARGET_TMPDIR").as_ref())?;
     let network = Arc::new(Network::default());
     let gate = network.clone();
-    let mut cluster = Cluster::new(&kafka, &plan, Some(Arc::new(move |message| gate.pass(message))))?;
+    let mut cluster = Cluster::new(
+        &kafka,
+        &plan,
+        Some(Arc::new(move |message| gate.pass(message))),
+    )?;
     cluster.start(|_| String::new())?;
     let mut clients = Clients::start(&cluster)?;
     let wait = |ms| std::thread::sleep(Duration::from_millis(ms));
@@ -89,7 +104,13 @@ fn lost_records(replicas: usize, old_metadata_arrives: bool) -> Result<usize> {
     network.hold(&[MetadataFetch, Metadata, IsrResponse]);
     cluster.wait_for(plan.controller, "partitionEpoch: 1 -> 2")?;
     // That response is the last message that the leader receives from the controller, and the follower falls behind.
-    let cut = [Metadata, FollowerFetch, MetadataFetch, IsrResponse, Heartbeat];
+    let cut = [
+        Metadata,
+        FollowerFetch,
+        MetadataFetch,
+        IsrResponse,
+        Heartbeat,
+    ];
     network.hold(&cut[usize::from(old_metadata_arrives)..]);
     if old_metadata_arrives {
         cluster.wait_for(LEADER, "Skipped the become-leader state change")?;

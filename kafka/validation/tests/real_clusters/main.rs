@@ -10,36 +10,52 @@ mod page;
 mod plans;
 mod zookeeper;
 
+use std::path::{Path, PathBuf};
+
 use isrlab_scenarios::Scenario;
 use isrlab_validation::compare::Comparison;
 use isrlab_validation::recording::{EventKind, Recording};
 use snapbox::{assert_data_eq, file};
-use std::path::{Path, PathBuf};
 
 fn in_repository(path: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path)
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../..")
+        .join(path)
 }
 
 /// The runs that differ from their simulation, and why.
 const DISAGREEMENTS: &[(&[&str], &str)] = &[
     (
-        &["controller-paused-10s-4.4.0-1", "controller-paused-10s-4.4.0-3"],
+        &[
+            "controller-paused-10s-4.4.0-1",
+            "controller-paused-10s-4.4.0-3",
+        ],
         "The controller resumed after a pause longer than the session timeout, and fenced no broker. In Kafka 4, one thread records the \
      queued heartbeats while another checks for expired sessions. The simulator always lets the second thread win this race, and \
      fences one broker. The real controller did that in the other run.",
     ),
     (
-        &["small-requests-0.10.1.1-2", "small-requests-0.10.1.1-3", "small-requests-0.10.1.1-4"],
+        &[
+            "small-requests-0.10.1.1-2",
+            "small-requests-0.10.1.1-3",
+            "small-requests-0.10.1.1-4",
+        ],
         "The real ISR flapped more often than in any simulated seed. See [KAFKA-4485 without a fault](#kafka-4485-without-a-fault).",
     ),
 ];
 
 fn harness_scenario(name: &str) -> Scenario {
-    Scenario::from_path(in_repository(&format!("kafka/validation/scenarios/{name}.toml"))).unwrap()
+    Scenario::from_path(in_repository(&format!(
+        "kafka/validation/scenarios/{name}.toml"
+    )))
+    .unwrap()
 }
 
 fn version(recording: &Recording) -> &str {
-    recording.kafka.as_deref().expect("the harness records the release")
+    recording
+        .kafka
+        .as_deref()
+        .expect("the harness records the release")
 }
 
 fn compare(recording: Recording) -> Comparison {
@@ -49,25 +65,41 @@ fn compare(recording: Recording) -> Comparison {
 
 #[test]
 fn the_report_shows_an_event_that_came_late() {
-    let mut recording =
-        files::harness_recordings().into_iter().find(|run| run.id() == "leader-killed-4.4.0-1").unwrap();
+    let mut recording = files::harness_recordings()
+        .into_iter()
+        .find(|run| run.id() == "leader-killed-4.4.0-1")
+        .unwrap();
     let changes_isr = |kind: &EventKind| matches!(kind, EventKind::Isr { partitions, .. } if partitions.contains(&0));
-    recording.events.iter_mut().find(|event| changes_isr(&event.kind)).unwrap().at_ms += 700;
-    let report = compare(recording).to_string().split_whitespace().collect::<Vec<_>>().join(" ");
+    recording
+        .events
+        .iter_mut()
+        .find(|event| changes_isr(&event.kind))
+        .unwrap()
+        .at_ms += 700;
+    let report = compare(recording)
+        .to_string()
+        .split_whitespace()
+        .collect::<Vec<_>>()
+        .join(" ");
     assert!(
         report.contains("partition 0: ISR {1, 2} 10.81 s 11.52 s 0.70 s phase of the ISR check"),
         "{report}"
     );
-    assert!(report.contains("The run differs from its simulation"), "{report}");
+    assert!(
+        report.contains("The run differs from its simulation"),
+        "{report}"
+    );
 }
 
 #[test]
 fn with_jitter_the_simulated_isr_flaps_as_often_as_the_real_one() {
-    let recording =
-        files::harness_recordings().into_iter().find(|run| run.id() == "small-requests-0.10.1.1-2").unwrap();
+    let recording = files::harness_recordings()
+        .into_iter()
+        .find(|run| run.id() == "small-requests-0.10.1.1-2")
+        .unwrap();
     let jitter = "{ kind = \"log-normal\", median = \"100ms\", sigma = 0.01 }";
-    let scenario =
-        harness_scenario("small-requests").with_overrides(&[("link.follower.latency".into(), jitter.into())]);
+    let scenario = harness_scenario("small-requests")
+        .with_overrides(&[("link.follower.latency".into(), jitter.into())]);
     let run = Comparison::new(recording, &scenario.unwrap()).unwrap();
     assert!(run.differences.is_empty(), "{run}");
 }
@@ -79,17 +111,30 @@ fn each_recording_is_repeated() {
     let harness = Vec::from_iter(files::harness_recordings().into_iter().map(compare));
     let mut all = Vec::new();
     for run in kraft.iter().chain(&harness) {
-        let must_differ = DISAGREEMENTS.iter().any(|(names, _)| names.contains(&run.recording.id().as_str()));
+        let must_differ = DISAGREEMENTS
+            .iter()
+            .any(|(names, _)| names.contains(&run.recording.id().as_str()));
         if run.differences.is_empty() == must_differ {
             all.push(format!("{}:\n{run}", run.recording.id()));
         }
     }
     for run in &zookeeper {
-        all.extend(run.differences.iter().map(|difference| format!("{}: {difference}", run.name)));
+        all.extend(
+            run.differences
+                .iter()
+                .map(|difference| format!("{}: {difference}", run.name)),
+        );
     }
-    assert!(all.is_empty(), "{} differences:\n{}", all.len(), all.join("\n"));
+    assert!(
+        all.is_empty(),
+        "{} differences:\n{}",
+        all.len(),
+        all.join("\n")
+    );
     if std::env::var_os("RECORDED_CLUSTERS").is_none() {
-        let page = page::harness_section(harness) + &page::kraft_section(&kraft) + &zookeeper::table(&zookeeper);
+        let page = page::harness_section(harness)
+            + &page::kraft_section(&kraft)
+            + &zookeeper::table(&zookeeper);
         assert_data_eq!(page, file!["../../../../docs/findings/validation.md"].raw());
     }
 }

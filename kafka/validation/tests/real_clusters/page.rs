@@ -1,23 +1,35 @@
 //! Generates `docs/findings/validation.md`, which shows recorded and simulated runs side by side.
 
-use crate::{DISAGREEMENTS, causes, harness_scenario, version};
-use isrlab_validation::compare::Comparison;
-use isrlab_validation::compare::timeline::{BrokerEventKind, PartitionTimeline, Timeline};
-use isrlab_validation::compare::spread::SEEDS;
-use isrlab_validation::compare::tolerance::falling_lags;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
+
+use isrlab_validation::compare::Comparison;
+use isrlab_validation::compare::spread::SEEDS;
+use isrlab_validation::compare::timeline::{BrokerEventKind, PartitionTimeline, Timeline};
+use isrlab_validation::compare::tolerance::falling_lags;
+
+use crate::{DISAGREEMENTS, causes, harness_scenario, version};
 
 type Time = fn(&Timeline) -> Option<i64>;
 
 const TIMES: [(&str, Time); 4] = [
     ("first broker out of an ISR", |timeline| {
-        first(timeline, |partition| partition.isr.first().map(|event| event.at_ms))
+        first(timeline, |partition| {
+            partition.isr.first().map(|event| event.at_ms)
+        })
     }),
-    ("first new leader", |timeline| first(timeline, |partition| partition.leaders.first().map(|event| event.at_ms))),
+    ("first new leader", |timeline| {
+        first(timeline, |partition| {
+            partition.leaders.first().map(|event| event.at_ms)
+        })
+    }),
     ("first broker fenced", first_fenced),
     ("longest time without an acknowledgement", |timeline| {
-        timeline.partitions.iter().map(|partition| partition.longest_gap_ms).max()
+        timeline
+            .partitions
+            .iter()
+            .map(|partition| partition.longest_gap_ms)
+            .max()
     }),
 ];
 
@@ -32,29 +44,58 @@ pub fn harness_section(all: Vec<Comparison>) -> String {
         let (one, next) = (&one.recording, &next.recording);
         (&one.name, &one.kafka) == (&next.name, &next.kafka)
     });
-    let disagreements = DISAGREEMENTS.iter().map(|(names, why)| format!("- {}: {why}\n", names.join(", ")));
+    let disagreements = DISAGREEMENTS
+        .iter()
+        .map(|(names, why)| format!("- {}: {why}\n", names.join(", ")));
     include_str!("page.md")
         .replace("{runs}", &String::from_iter(repeats.map(row)))
-        .replace("{differences}", &TIMES.map(|(what, time)| differences(runs, what, time)).concat())
-        .replace("{disagreements}", &(count + &String::from_iter(disagreements)))
-        .replace("{others}", &String::from_iter(runs.iter().map(lags_and_timestamps)))
+        .replace(
+            "{differences}",
+            &TIMES
+                .map(|(what, time)| differences(runs, what, time))
+                .concat(),
+        )
+        .replace(
+            "{disagreements}",
+            &(count + &String::from_iter(disagreements)),
+        )
+        .replace(
+            "{others}",
+            &String::from_iter(runs.iter().map(lags_and_timestamps)),
+        )
         .replace("{causes}\n", &causes)
         .replace("{seeds}", &SEEDS.to_string())
-        .replace("{spreads}", &String::from_iter(random.iter().map(spread_row)))
+        .replace(
+            "{spreads}",
+            &String::from_iter(random.iter().map(spread_row)),
+        )
 }
 
 fn spread_row(run: &Comparison) -> String {
-    let cells = run.spread.iter().flat_map(|spread| &spread.rows).map(|row| match row.simulated {
-        [lowest, _, highest] if lowest == highest => format!(" {} · {lowest} |", row.recorded),
-        [lowest, median, highest] => format!(" {} · {lowest}–{highest} (median {median}) |", row.recorded),
-    });
-    format!("| {} |{}\n", version(&run.recording), String::from_iter(cells))
+    let cells = run
+        .spread
+        .iter()
+        .flat_map(|spread| &spread.rows)
+        .map(|row| match row.simulated {
+            [lowest, _, highest] if lowest == highest => format!(" {} · {lowest} |", row.recorded),
+            [lowest, median, highest] => {
+                format!(" {} · {lowest}–{highest} (median {median}) |", row.recorded)
+            }
+        });
+    format!(
+        "| {} |{}\n",
+        version(&run.recording),
+        String::from_iter(cells)
+    )
 }
 
 fn row(runs: &[Comparison]) -> String {
-    let (recorded, simulated): (Vec<_>, Vec<_>) =
-        runs.iter().map(|run| (&run.observed, &run.simulated)).unzip();
-    let times = TIMES.map(|(_, time)| format!("{} · {}", spread(&recorded, time), spread(&simulated, time)));
+    let (recorded, simulated): (Vec<_>, Vec<_>) = runs
+        .iter()
+        .map(|run| (&run.observed, &run.simulated))
+        .unzip();
+    let times = TIMES
+        .map(|(_, time)| format!("{} · {}", spread(&recorded, time), spread(&simulated, time)));
     let recording = &runs[0].recording;
     format!(
         "| [{name}](../../kafka/validation/scenarios/{name}.toml) | {} | {} | {} | {} · {} |\n",
@@ -74,18 +115,34 @@ fn spread(timelines: &[&Timeline], time: Time) -> String {
     };
     let mut ends = vec![seconds(lowest), seconds(highest)];
     ends.dedup();
-    ends.join("–") + &if times.len() < timelines.len() { format!(" ({})", times.len()) } else { String::new() }
+    ends.join("–")
+        + &if times.len() < timelines.len() {
+            format!(" ({})", times.len())
+        } else {
+            String::new()
+        }
 }
 
 fn differences(runs: &[Comparison], what: &str, time: Time) -> String {
-    let all = runs
-        .iter()
-        .filter_map(|run| Some((time(&run.observed)? - time(&run.simulated)?, run.recording.id())));
+    let all = runs.iter().filter_map(|run| {
+        Some((
+            time(&run.observed)? - time(&run.simulated)?,
+            run.recording.id(),
+        ))
+    });
     let all = Vec::from_iter(BTreeSet::from_iter(all));
-    let quartiles = [0, 1, 2, 3, 4]
-        .map(|quarter| format!("{:.2}", all[(all.len() - 1) * quarter / 4].0 as f64 / 1_000.0));
+    let quartiles = [0, 1, 2, 3, 4].map(|quarter| {
+        format!(
+            "{:.2}",
+            all[(all.len() - 1) * quarter / 4].0 as f64 / 1_000.0
+        )
+    });
     let worst = &all.iter().max_by_key(|(ms, _)| ms.abs()).unwrap().1;
-    format!("| {what} | {} | {} | {worst} |\n", all.len(), quartiles.join(" | "))
+    format!(
+        "| {what} | {} | {} | {worst} |\n",
+        all.len(),
+        quartiles.join(" | ")
+    )
 }
 
 fn lags_and_timestamps(run: &Comparison) -> String {
@@ -98,13 +155,26 @@ fn lags_and_timestamps(run: &Comparison) -> String {
         ))
     };
     let rows = [
-        row("lag", |timeline| timeline.share_lags.first().map(|_| format!("{:?}", falling_lags(timeline)))),
-        row("accepted records", |timeline| Some(timeline.timestamps?.accepted.to_string())),
+        row("lag", |timeline| {
+            timeline
+                .share_lags
+                .first()
+                .map(|_| format!("{:?}", falling_lags(timeline)))
+        }),
+        row("accepted records", |timeline| {
+            Some(timeline.timestamps?.accepted.to_string())
+        }),
         row("rejected records were too old by at least", |timeline| {
-            Some(format!("{} ms", timeline.timestamps?.nearest_refused_ms[0]?))
+            Some(format!(
+                "{} ms",
+                timeline.timestamps?.nearest_refused_ms[0]?
+            ))
         }),
         row("rejected records were too new by at least", |timeline| {
-            Some(format!("{} ms", timeline.timestamps?.nearest_refused_ms[1]?))
+            Some(format!(
+                "{} ms",
+                timeline.timestamps?.nearest_refused_ms[1]?
+            ))
         }),
     ];
     rows.into_iter().flatten().collect()
@@ -113,13 +183,24 @@ fn lags_and_timestamps(run: &Comparison) -> String {
 fn named_causes(runs: &[Comparison]) -> String {
     let mut counts = BTreeMap::new();
     for recording in runs.iter().map(|run| &run.recording) {
-        *counts.entry((&recording.name, causes::named(recording))).or_insert(0) += 1;
+        *counts
+            .entry((&recording.name, causes::named(recording)))
+            .or_insert(0) += 1;
     }
     let rows = counts.iter().map(|((name, named), count)| {
-        let named: Vec<String> =
-            named.iter().map(|(cause, broker)| format!("broker {broker} `{cause}`")).collect();
-        let named = if named.is_empty() { "–".to_owned() } else { named.join(", ") };
-        format!("| {name} | {} | {named} | {count} |\n", harness_scenario(name).title())
+        let named: Vec<String> = named
+            .iter()
+            .map(|(cause, broker)| format!("broker {broker} `{cause}`"))
+            .collect();
+        let named = if named.is_empty() {
+            "–".to_owned()
+        } else {
+            named.join(", ")
+        };
+        format!(
+            "| {name} | {} | {named} | {count} |\n",
+            harness_scenario(name).title()
+        )
     });
     rows.collect()
 }
@@ -133,8 +214,15 @@ pub fn kraft_section(runs: &[Comparison]) -> String {
          | run | first broker fenced at | longest time without an acknowledgement | longest time without a record for the consumer | producer errors | records truncated |\n\
          | --- | --- | --- | --- | --- | --- |\n",
     );
-    for Comparison { recording, observed, simulated, .. } in runs {
-        let both = |cell: fn(&Timeline) -> String| format!("{} · {}", cell(observed), cell(simulated));
+    for Comparison {
+        recording,
+        observed,
+        simulated,
+        ..
+    } in runs
+    {
+        let both =
+            |cell: fn(&Timeline) -> String| format!("{} · {}", cell(observed), cell(simulated));
         writeln!(
             text,
             "| [{name}](../../scenarios/recorded/kafka-3.9/{name}.toml) | {} | {} | {} | {} | {} |",
@@ -166,7 +254,10 @@ fn first(timeline: &Timeline, at: fn(&PartitionTimeline) -> Option<i64>) -> Opti
 }
 
 fn first_fenced(timeline: &Timeline) -> Option<i64> {
-    timeline.broker_events(BrokerEventKind::Fenced).map(|event| event.at_ms).min()
+    timeline
+        .broker_events(BrokerEventKind::Fenced)
+        .map(|event| event.at_ms)
+        .min()
 }
 
 fn range(timeline: &Timeline, gap: fn(&PartitionTimeline) -> i64) -> String {
@@ -176,7 +267,12 @@ fn range(timeline: &Timeline, gap: fn(&PartitionTimeline) -> i64) -> String {
 }
 
 fn error_names(timelines: &[&Timeline]) -> String {
-    let errors =
-        Vec::from_iter(BTreeSet::from_iter(timelines.iter().flat_map(|timeline| timeline.errors())));
-    if errors.is_empty() { "none".to_owned() } else { errors.join(", ") }
+    let errors = Vec::from_iter(BTreeSet::from_iter(
+        timelines.iter().flat_map(|timeline| timeline.errors()),
+    ));
+    if errors.is_empty() {
+        "none".to_owned()
+    } else {
+        errors.join(", ")
+    }
 }

@@ -6,18 +6,55 @@ use isrlab_validation::{Plan, Version};
 #[test]
 fn unsupported_features_are_named() {
     for (name, version, (key, value), wanted) in [
-        ("slow-link", "4.4.0", ("link.far.bandwidth", "1MiB"), "link.far.bandwidth"),
-        ("slow-link", "4.4.0", ("consumer.consumer.rate", "5/s"), "consumer.consumer.rate"),
-        ("leader-killed", "4.4.0", ("defects", "KAFKA-15021"), "`defects`"),
-        ("slow-link", "0.10.1.1", ("link.controller.latency", "5ms"), "link.controller with ZooKeeper"),
-        ("link-delayed", "4.4.0", ("fault.delay.spread", "1s"), "fault.delay.spread"),
-        ("share-lag", "4.4.0", ("share-group.workers.forget.every", "3"), "workers.forget.every"),
-        ("timestamps", "4.4.0", ("producer.producer.timestamp.unit", "s"), "producer.timestamp.unit"),
+        (
+            "slow-link",
+            "4.4.0",
+            ("link.far.bandwidth", "1MiB"),
+            "link.far.bandwidth",
+        ),
+        (
+            "slow-link",
+            "4.4.0",
+            ("consumer.consumer.rate", "5/s"),
+            "consumer.consumer.rate",
+        ),
+        (
+            "leader-killed",
+            "4.4.0",
+            ("defects", "KAFKA-15021"),
+            "`defects`",
+        ),
+        (
+            "slow-link",
+            "0.10.1.1",
+            ("link.controller.latency", "5ms"),
+            "link.controller with ZooKeeper",
+        ),
+        (
+            "link-delayed",
+            "4.4.0",
+            ("fault.delay.spread", "1s"),
+            "fault.delay.spread",
+        ),
+        (
+            "share-lag",
+            "4.4.0",
+            ("share-group.workers.forget.every", "3"),
+            "workers.forget.every",
+        ),
+        (
+            "timestamps",
+            "4.4.0",
+            ("producer.producer.timestamp.unit", "s"),
+            "producer.timestamp.unit",
+        ),
     ] {
         let (scenario, version): (Scenario, Version) =
             (crate::harness_scenario(name), version.parse().unwrap());
         Plan::new(&scenario, &version).unwrap();
-        let changed = scenario.with_overrides(&[(key.into(), value.into())]).unwrap();
+        let changed = scenario
+            .with_overrides(&[(key.into(), value.into())])
+            .unwrap();
         let problem = Plan::new(&changed, &version).err().expect(key).to_string();
         assert!(problem.contains(wanted), "{key}: {problem}");
     }
@@ -25,7 +62,9 @@ fn unsupported_features_are_named() {
 
 #[test]
 fn only_releases_are_versions() {
-    for name in ["", "4", "4.4", "0.10.1", "0.9.0.1", "9.9.9", "4.4.x", "../4.4.0"] {
+    for name in [
+        "", "4", "4.4", "0.10.1", "0.9.0.1", "9.9.9", "4.4.x", "../4.4.0",
+    ] {
         assert!(name.parse::<Version>().is_err(), "{name}");
     }
 }

@@ -1,15 +1,17 @@
 //! Recordings of Kafka 0.10 clusters with ZooKeeper: their scenarios and tolerances.
 
-use crate::files::{decompress, external, ids, json, millis, number, text};
-use crate::page::seconds;
+use std::fmt::Write;
+
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::*;
 use isrlab_sim::engine::SimDuration;
-use isrlab_validation::compare::timeline::{ChangedBy, IsrEvent, PartitionTimeline};
 use isrlab_validation::compare::simulate::simulate;
+use isrlab_validation::compare::timeline::{ChangedBy, IsrEvent, PartitionTimeline};
 use isrlab_validation::compare::tolerance::isr_changes;
 use serde_json::Value;
-use std::fmt::Write;
+
+use crate::files::{decompress, external, ids, json, millis, number, text};
+use crate::page::seconds;
 
 /// The load begins after the cluster has been idle for a while. Recorded times count from there.
 const START_MS: i64 = 2_000;
@@ -40,13 +42,22 @@ pub struct Run {
 /// Repeats all recordings.
 pub fn runs() -> Vec<Run> {
     let own = decompress(include_bytes!("kafka-0.10.jsonl.gz"));
-    let recordings: Vec<Value> = own.lines().map(json).chain(external("isr_changes")).collect();
+    let recordings: Vec<Value> = own
+        .lines()
+        .map(json)
+        .chain(external("isr_changes"))
+        .collect();
     recordings.iter().map(Run::new).collect()
 }
 
 impl Run {
     fn new(json: &Value) -> Run {
-        let name = format!("{}-{}-{}", text(&json["scenario"]), text(&json["version"]), json["repetition"]);
+        let name = format!(
+            "{}-{}-{}",
+            text(&json["scenario"]),
+            text(&json["version"]),
+            json["repetition"]
+        );
         let changes = json["isr_changes"].as_array().expect("changes").iter();
         let recorded: Vec<IsrEvent> = changes
             .map(|change| IsrEvent {
@@ -59,23 +70,39 @@ impl Run {
             })
             .collect();
         // The time of a follower's first fetch was not recorded, so try four and keep the best.
-        let phases =
-            if json["answer_delay_ms"].as_object().is_some_and(|delays| delays.is_empty()) { 1 } else { 4 };
+        let phases = if json["answer_delay_ms"]
+            .as_object()
+            .is_some_and(|delays| delays.is_empty())
+        {
+            1
+        } else {
+            4
+        };
         let runs = (0..phases).map(|phase| {
             let scenario = Scenario::parse(&scenario(json, phase).to_toml(), &name).unwrap();
-            let mut timeline = simulate(&scenario, scenario.seed()).unwrap().partitions.remove(0);
-            timeline.isr.iter_mut().for_each(|event| event.at_ms -= START_MS);
+            let mut timeline = simulate(&scenario, scenario.seed())
+                .unwrap()
+                .partitions
+                .remove(0);
+            timeline
+                .isr
+                .iter_mut()
+                .for_each(|event| event.at_ms -= START_MS);
             (differences(json, &recorded, &timeline), timeline)
         });
-        let (mut differences, simulated) =
-            runs.min_by_key(|(differences, _)| differences.len()).expect("at least one");
+        let (mut differences, simulated) = runs
+            .min_by_key(|(differences, _)| differences.len())
+            .expect("at least one");
         let gaps = json["load"]["measured"]["gaps_between_answers_ms"].as_array();
-        let recorded_gap = gaps.map(|gaps| gaps.iter().map(|gap| number(&gap[1])).max().unwrap_or(0));
+        let recorded_gap =
+            gaps.map(|gaps| gaps.iter().map(|gap| number(&gap[1])).max().unwrap_or(0));
         let gaps_ms = recorded_gap.map(|gap| (gap, simulated.longest_gap_ms));
         if let Some((recorded, simulated)) = gaps_ms
             && recorded.abs_diff(simulated) > GAP_TOLERANCE_MS
         {
-            differences.push(format!("no response for {recorded} ms; simulated: {simulated} ms"));
+            differences.push(format!(
+                "no response for {recorded} ms; simulated: {simulated} ms"
+            ));
         }
         Run {
             name,
@@ -90,22 +117,39 @@ impl Run {
 
 fn differences(json: &Value, recorded: &[IsrEvent], timeline: &PartitionTimeline) -> Vec<String> {
     let simulated = &timeline.isr;
-    let by_controller = |events: &[IsrEvent]| events.iter().filter(|event| event.by == ChangedBy::Controller).count();
+    let by_controller = |events: &[IsrEvent]| {
+        events
+            .iter()
+            .filter(|event| event.by == ChangedBy::Controller)
+            .count()
+    };
     let (ended, predicted) = (by_controller(recorded), by_controller(simulated));
     if ended > EXPIRED_SESSIONS_TOLERANCE {
         // The leader removes only those that the lag rule of its version removes.
         let by_leader = |events: &[IsrEvent]| {
-            events.windows(2).any(|pair| pair[1].by != ChangedBy::Controller && pair[1].isr.len() < pair[0].isr.len())
+            events.windows(2).any(|pair| {
+                pair[1].by != ChangedBy::Controller && pair[1].isr.len() < pair[0].isr.len()
+            })
         };
-        if ended.abs_diff(predicted) <= EXPIRED_SESSIONS_TOLERANCE && by_leader(recorded) == by_leader(simulated) {
+        if ended.abs_diff(predicted) <= EXPIRED_SESSIONS_TOLERANCE
+            && by_leader(recorded) == by_leader(simulated)
+        {
             return vec![];
         }
     }
     if isr_changes(recorded) != isr_changes(simulated) {
-        return vec![format!("ISR recorded {recorded:?}, simulated {simulated:?}")];
+        return vec![format!(
+            "ISR recorded {recorded:?}, simulated {simulated:?}"
+        )];
     }
-    let started = json["actions"].as_array().into_iter().flatten().any(|action| action["action"] == "start");
-    let is_far = json["answer_delay_ms"].as_object().is_some_and(|delays| !delays.is_empty());
+    let started = json["actions"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .any(|action| action["action"] == "start");
+    let is_far = json["answer_delay_ms"]
+        .as_object()
+        .is_some_and(|delays| !delays.is_empty());
     let mut found = Vec::new();
     for (one, other) in recorded.iter().zip(simulated) {
         let tolerance = match one.by {
@@ -126,24 +170,45 @@ fn differences(json: &Value, recorded: &[IsrEvent], timeline: &PartitionTimeline
 
 /// `phase` is the time of a delayed follower's first fetch, in quarters of its fetch interval.
 fn scenario(json: &Value, phase: i64) -> ScenarioFile {
-    let version = text(&json["version"]).rsplit_once('.').expect("a version").0;
+    let version = text(&json["version"])
+        .rsplit_once('.')
+        .expect("a version")
+        .0;
     let settings = json["settings"].as_object().expect("settings").iter();
     let settings = Vec::from_iter(settings.map(|(key, value)| (key.as_str(), value.to_string())));
     let replicas = ids(&json["replicas"]);
-    let local = Link { latency: Some(LINK_LATENCY.into()), ..Link::default() };
+    let local = Link {
+        latency: Some(LINK_LATENCY.into()),
+        ..Link::default()
+    };
     let mut file = ScenarioFile {
         title: text(&json["what"]).into(),
         duration: millis(START_MS + number(&json["end_ms"])),
         compare: vec![Named(format!("kafka-{version}").parse().unwrap())],
-        settings: Some(Settings::from_properties(settings.iter().map(|(key, value)| (*key, value.as_str()))).unwrap()),
-        topics: vec![Topic { name: "t".into(), replicas: vec![replicas.clone()], ..Topic::default() }],
-        links: [("follower".into(), local.clone()), ("producer".into(), local)].into(),
+        settings: Some(
+            Settings::from_properties(settings.iter().map(|(key, value)| (*key, value.as_str())))
+                .unwrap(),
+        ),
+        topics: vec![Topic {
+            name: "t".into(),
+            replicas: vec![replicas.clone()],
+            ..Topic::default()
+        }],
+        links: [
+            ("follower".into(), local.clone()),
+            ("producer".into(), local),
+        ]
+        .into(),
         producers: producers(json),
         ..ScenarioFile::default()
     };
     for id in replicas {
         let delay = json["answer_delay_ms"][id.to_string()].as_i64();
-        let mut checks = json["isr_checks_ms"][id.to_string()].as_array().into_iter().flatten().map(number);
+        let mut checks = json["isr_checks_ms"][id.to_string()]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .map(number);
         file.brokers.push(Broker {
             id,
             isr_check_first: checks.find(|&at| at >= 0).map(|at| millis(START_MS + at)),
@@ -152,21 +217,33 @@ fn scenario(json: &Value, phase: i64) -> ScenarioFile {
             ..Broker::default()
         });
         if let Some(delay) = delay {
-            let link = Link { client_broker: Some(id), response_latency: Some(millis(delay)), ..Link::default() };
+            let link = Link {
+                client_broker: Some(id),
+                response_latency: Some(millis(delay)),
+                ..Link::default()
+            };
             file.links.insert(format!("to{id}"), link);
         }
     }
     // A real load has gaps, in which a distant follower catches up.
-    let gaps = json["load"]["measured"]["gaps_between_answers_ms"].as_array().into_iter().flatten();
+    let gaps = json["load"]["measured"]["gaps_between_answers_ms"]
+        .as_array()
+        .into_iter()
+        .flatten();
     for (index, gap) in gaps.enumerate().filter(|(_, gap)| number(&gap[1]) < 1_000) {
-        file.faults.extend(file.producers.iter().enumerate().map(|(producer_index, producer)| Fault {
-            name: format!("gap-{index}-{producer_index}"),
-            kind: FaultKind::LinkStall,
-            client_producer: Some(producer.name.clone()),
-            at: millis(START_MS + number(&gap[0])),
-            length: Some(millis(number(&gap[1]))),
-            ..Fault::default()
-        }));
+        file.faults.extend(
+            file.producers
+                .iter()
+                .enumerate()
+                .map(|(producer_index, producer)| Fault {
+                    name: format!("gap-{index}-{producer_index}"),
+                    kind: FaultKind::LinkStall,
+                    client_producer: Some(producer.name.clone()),
+                    at: millis(START_MS + number(&gap[0])),
+                    length: Some(millis(number(&gap[1]))),
+                    ..Fault::default()
+                }),
+        );
     }
     file.faults.extend(process_faults(json));
     file
@@ -175,16 +252,35 @@ fn scenario(json: &Value, phase: i64) -> ScenarioFile {
 fn producers(json: &Value) -> Vec<Producer> {
     let load = &json["load"];
     let count = load["producers"].as_u64().unwrap_or(1);
-    let gap_us = load["requests_per_s"].as_u64().map_or(3_600_000_000, |rate| 1_000_000 * count / rate);
+    let gap_us = load["requests_per_s"]
+        .as_u64()
+        .map_or(3_600_000_000, |rate| 1_000_000 * count / rate);
     let gap = Some(SimDuration::from_micros(gap_us).into());
-    let until = Some(millis(START_MS + load["stop_ms"].as_i64().unwrap_or(number(&json["end_ms"]))));
+    let until = Some(millis(
+        START_MS + load["stop_ms"].as_i64().unwrap_or(number(&json["end_ms"])),
+    ));
     let producer = |index| {
-        let mut arrivals = Arrivals { until, ..Arrivals::default() };
+        let mut arrivals = Arrivals {
+            until,
+            ..Arrivals::default()
+        };
         if load["arrivals"] == "poisson" {
-            arrivals = Arrivals { kind: Some(ArrivalKind::Poisson), start: Some(millis(START_MS)), mean: gap, ..arrivals };
+            arrivals = Arrivals {
+                kind: Some(ArrivalKind::Poisson),
+                start: Some(millis(START_MS)),
+                mean: gap,
+                ..arrivals
+            };
         } else {
-            let first = Some(SimDuration::from_micros(1_000 * START_MS as u64 + gap_us * index / count).into());
-            arrivals = Arrivals { kind: Some(ArrivalKind::Constant), first, interval: gap, ..arrivals };
+            let first = Some(
+                SimDuration::from_micros(1_000 * START_MS as u64 + gap_us * index / count).into(),
+            );
+            arrivals = Arrivals {
+                kind: Some(ArrivalKind::Constant),
+                first,
+                interval: gap,
+                ..arrivals
+            };
         }
         Producer {
             name: format!("p{index}"),
@@ -204,11 +300,17 @@ fn process_faults(json: &Value) -> Vec<Fault> {
         let at = number(&action["t_ms"]);
         let time_until = |kind: &str| {
             let mut later = actions[index..].iter();
-            let end = later.find(|other| other["broker"] == action["broker"] && other["action"] == kind)?;
+            let end = later
+                .find(|other| other["broker"] == action["broker"] && other["action"] == kind)?;
             Some(number(&end["t_ms"]) - at)
         };
         let (name, kind, length, restart_after) = match text(&action["action"]) {
-            "SIGSTOP" => ("pause", FaultKind::Pause, time_until("SIGCONT").or(Some(number(&json["end_ms"]) - at)), None),
+            "SIGSTOP" => (
+                "pause",
+                FaultKind::Pause,
+                time_until("SIGCONT").or(Some(number(&json["end_ms"]) - at)),
+                None,
+            ),
             "SIGKILL" => ("crash", FaultKind::Crash, None, time_until("start")),
             "SIGTERM" => ("shutdown", FaultKind::Shutdown, None, time_until("start")),
             _ => continue,
@@ -233,13 +335,25 @@ const LINK_LATENCY: SimDuration = SimDuration::from_micros(500);
 
 /// Returns the time from a broker's start until the controller logged its registration.
 fn startup_time(json: &Value, broker: i64) -> Option<i64> {
-    let started = json["actions"].as_array()?.iter().find(|action| action["action"] == "start")?;
+    let started = json["actions"]
+        .as_array()?
+        .iter()
+        .find(|action| action["action"] == "start")?;
     let lines: Vec<&str> = json["log"].as_array()?.iter().map(text).collect();
-    let change = json["isr_changes"].as_array()?.iter().find(|change| change["decided_by"] == "leader")?;
-    let zero = lines.iter().find(|line| line.contains("ISR for partition"))?;
+    let change = json["isr_changes"]
+        .as_array()?
+        .iter()
+        .find(|change| change["decided_by"] == "leader")?;
+    let zero = lines
+        .iter()
+        .find(|line| line.contains("ISR for partition"))?;
     let zero = time_of_day(zero) - number(&change["t_ms"]);
-    let added = lines.iter().filter(|line| line.contains(&format!("added brokers: {broker},")));
-    let registered = added.map(|line| time_of_day(line) - zero).find(|&at| at > number(&started["t_ms"]))?;
+    let added = lines
+        .iter()
+        .filter(|line| line.contains(&format!("added brokers: {broker},")));
+    let registered = added
+        .map(|line| time_of_day(line) - zero)
+        .find(|&at| at > number(&started["t_ms"]))?;
     Some(registered - number(&started["t_ms"]))
 }
 
@@ -260,8 +374,9 @@ pub fn table(runs: &[Run]) -> String {
         | --- | --- | --- | --- | --- | --- |\n"
         .to_owned();
     for run in runs {
-        let cell =
-            |of: &dyn Fn(&[IsrEvent]) -> String| format!("{} · {}", of(&run.recorded), of(&run.simulated));
+        let cell = |of: &dyn Fn(&[IsrEvent]) -> String| {
+            format!("{} · {}", of(&run.recorded), of(&run.simulated))
+        };
         let removals = |events: &[IsrEvent], by_controller: bool| -> Vec<i64> {
             let mut members = usize::MAX;
             let removals = events.iter().filter(|event| {
@@ -270,8 +385,14 @@ pub fn table(runs: &[Run]) -> String {
             });
             removals.map(|event| event.at_ms).collect()
         };
-        let count = |by_controller| move |events: &[IsrEvent]| removals(events, by_controller).len().to_string();
-        let first = |events: &[IsrEvent]| events.first().map_or("–".to_owned(), |event| seconds(event.at_ms));
+        let count = |by_controller| {
+            move |events: &[IsrEvent]| removals(events, by_controller).len().to_string()
+        };
+        let first = |events: &[IsrEvent]| {
+            events
+                .first()
+                .map_or("–".to_owned(), |event| seconds(event.at_ms))
+        };
         writeln!(
             text,
             "| {} | {} | {} | {} | {} | {} |",
@@ -280,7 +401,11 @@ pub fn table(runs: &[Run]) -> String {
             cell(&count(false)),
             cell(&count(true)),
             cell(&first),
-            run.gaps_ms.map_or("–".to_owned(), |gaps| format!("{} · {}", seconds(gaps.0), seconds(gaps.1)))
+            run.gaps_ms.map_or("–".to_owned(), |gaps| format!(
+                "{} · {}",
+                seconds(gaps.0),
+                seconds(gaps.1)
+            ))
         )
         .expect("writing to a String cannot fail");
     }

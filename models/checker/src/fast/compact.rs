@@ -28,7 +28,10 @@ pub trait Compact: Describe<State: Copy + Default, Action: Copy> {
         let mut actions = Vec::new();
         self.actions(state, &mut actions);
         for action in actions {
-            if let Some(next) = self.next_state(state, action).filter(|next| self.within_boundary(next)) {
+            if let Some(next) = self
+                .next_state(state, action)
+                .filter(|next| self.within_boundary(next))
+            {
                 visit(action, next);
             }
         }

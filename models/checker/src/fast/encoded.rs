@@ -31,7 +31,8 @@ impl EncodedStates {
 
     pub fn push(&mut self, write: impl FnOnce(&mut Vec<u64>)) {
         write(&mut self.numbers);
-        self.ends.push(u32::try_from(self.numbers.len()).expect("a chunk has less than 2³² numbers"));
+        self.ends
+            .push(u32::try_from(self.numbers.len()).expect("a chunk has less than 2³² numbers"));
     }
 
     pub fn clear(&mut self) {
@@ -88,12 +89,23 @@ impl Level {
     }
 
     /// Adds a state. It calls `allow` with the additional bytes before it allocates.
-    pub fn push(&mut self, state: &[u64], allow: &mut impl FnMut(usize) -> bool) -> Result<(), Full> {
-        if self.blocks.last().is_none_or(|block| block.bytes.len() + STATE_MAX > BLOCK) {
+    pub fn push(
+        &mut self,
+        state: &[u64],
+        allow: &mut impl FnMut(usize) -> bool,
+    ) -> Result<(), Full> {
+        if self
+            .blocks
+            .last()
+            .is_none_or(|block| block.bytes.len() + STATE_MAX > BLOCK)
+        {
             if !allow(BLOCK) {
                 return Err(Full);
             }
-            self.blocks.push(Block { start: self.states, bytes: Vec::with_capacity(BLOCK) });
+            self.blocks.push(Block {
+                start: self.states,
+                bytes: Vec::with_capacity(BLOCK),
+            });
         }
         if self.states == 0 {
             self.first = state.to_vec();
@@ -133,9 +145,19 @@ impl Level {
 
     /// Returns a reader that starts at the state with this index.
     pub fn read_from(&self, state: usize) -> Reader<'_> {
-        let block = self.blocks.partition_point(|block| block.start <= state).saturating_sub(1);
-        let mut reader = Reader { level: self, block, at: 0 };
-        let before = self.blocks.get(block).map_or(0, |block| state - block.start);
+        let block = self
+            .blocks
+            .partition_point(|block| block.start <= state)
+            .saturating_sub(1);
+        let mut reader = Reader {
+            level: self,
+            block,
+            at: 0,
+        };
+        let before = self
+            .blocks
+            .get(block)
+            .map_or(0, |block| state - block.start);
         let mut skipped = Vec::new();
         (0..before).for_each(|_| reader.next(&mut skipped));
         reader
@@ -186,7 +208,9 @@ mod tests {
     #[test]
     fn a_level_gives_back_its_states_from_anywhere() {
         let state = |number: u64| -> Vec<u64> {
-            (0..number % 40).map(|at| if at % 3 == 0 { number * at } else { at }).collect()
+            (0..number % 40)
+                .map(|at| if at % 3 == 0 { number * at } else { at })
+                .collect()
         };
         let mut level = Level::default();
         for number in 0..20_000 {
@@ -206,7 +230,8 @@ mod tests {
     #[test]
     fn a_level_stops_when_memory_is_refused() {
         let mut level = Level::default();
-        let pushed = (0..100_000u64).take_while(|&number| level.push(&[number], &mut |_| false).is_ok());
+        let pushed =
+            (0..100_000u64).take_while(|&number| level.push(&[number], &mut |_| false).is_ok());
         assert_eq!(pushed.count(), 0);
         assert_eq!(level.memory(), 0);
     }

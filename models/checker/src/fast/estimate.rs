@@ -9,12 +9,21 @@ const LEVELS: usize = 8;
 /// Returns `None` while the factor falls too slowly or not at all.
 pub(super) fn states_left(levels: &[u64]) -> Option<u64> {
     let recent = &levels[levels.len().checked_sub(LEVELS + 1)?..];
-    let growth: Vec<f64> = recent.windows(2).map(|pair| (pair[1] as f64 / pair[0] as f64).ln()).collect();
+    let growth: Vec<f64> = recent
+        .windows(2)
+        .map(|pair| (pair[1] as f64 / pair[0] as f64).ln())
+        .collect();
     // A line through the logarithms of the factors, by least squares.
     let (count, mean) = (LEVELS as f64, growth.iter().sum::<f64>() / LEVELS as f64);
     let middle = (count - 1.0) / 2.0;
-    let slope = growth.iter().enumerate().map(|(x, y)| (x as f64 - middle) * (y - mean)).sum::<f64>()
-        / (0..LEVELS).map(|x| (x as f64 - middle).powi(2)).sum::<f64>();
+    let slope = growth
+        .iter()
+        .enumerate()
+        .map(|(x, y)| (x as f64 - middle) * (y - mean))
+        .sum::<f64>()
+        / (0..LEVELS)
+            .map(|x| (x as f64 - middle).powi(2))
+            .sum::<f64>();
     if slope >= 0.0 {
         return None;
     }
@@ -36,13 +45,17 @@ mod tests {
 
     #[test]
     fn levels_that_grow_and_shrink_steadily_are_continued() {
-        let levels: Vec<u64> =
-            (0..60).map(|x| (1e6 * (-(f64::from(x) - 30.0).powi(2) / 90.0).exp()) as u64 + 1).collect();
+        let levels: Vec<u64> = (0..60)
+            .map(|x| (1e6 * (-(f64::from(x) - 30.0).powi(2) / 90.0).exp()) as u64 + 1)
+            .collect();
         let total: u64 = levels.iter().sum();
         for known in [20, 30, 40] {
             let left = total - levels[..known].iter().sum::<u64>();
             let estimate = states_left(&levels[..known]).expect("the growth falls");
-            assert!(estimate.abs_diff(left) < total / 50, "{known}: {estimate} instead of {left}");
+            assert!(
+                estimate.abs_diff(left) < total / 50,
+                "{known}: {estimate} instead of {left}"
+            );
         }
     }
 

@@ -9,12 +9,12 @@
 //! on the threads, so no count, verdict or counterexample does.
 
 mod compact;
+mod encoded;
 mod estimate;
 mod saved;
 mod search;
 mod shard;
 mod word;
-mod encoded;
 
 pub use compact::Compact;
 pub use saved::{SaveEvent, SavedSearches};

@@ -4,8 +4,12 @@
 //! parts. The first part identifies the search and the executable, because packed states are only
 //! valid for one model and build.
 
-use std::fs::{self, File, TryLockError};
-use std::io::{self, ErrorKind, Read, Write};
+use std::fs::{
+    File, TryLockError, {self},
+};
+use std::io::{
+    ErrorKind, Read, Write, {self},
+};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -44,14 +48,19 @@ impl SavedSearches {
     /// # Errors
     /// If it cannot be written or another process uses it, or if the running executable cannot be read.
     pub fn open(folder: &Path) -> Result<Self, Error> {
-        let failed = |source| Error::Folder { path: folder.to_owned(), source };
+        let failed = |source| Error::Folder {
+            path: folder.to_owned(),
+            source,
+        };
         fs::create_dir_all(folder).map_err(failed)?;
         let lock = File::create(folder.join(".isrlab-searches.lock")).map_err(failed)?;
         lock.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => Error::Locked(folder.to_owned()),
             TryLockError::Error(error) => failed(error),
         })?;
-        let program = std::env::current_exe().and_then(fs::read).map_err(Error::Executable)?;
+        let program = std::env::current_exe()
+            .and_then(fs::read)
+            .map_err(Error::Executable)?;
         Ok(Self {
             folder: folder.to_owned(),
             program: crc32fast::hash(&program),
@@ -62,7 +71,8 @@ impl SavedSearches {
     }
 
     pub(super) fn path(&self, search: &str) -> PathBuf {
-        self.folder.join(format!("{:08x}.search", crc32fast::hash(search.as_bytes())))
+        self.folder
+            .join(format!("{:08x}.search", crc32fast::hash(search.as_bytes())))
     }
 
     /// Reads a search; `None` if it was never saved.
@@ -75,7 +85,9 @@ impl SavedSearches {
         let loaded = File::open(&path).map(Parts::new).and_then(|mut parts| {
             let (name, program): (String, u32) = parts.read()?;
             if name != search {
-                return Err(io::Error::other(format!("it holds another search ({name})")));
+                return Err(io::Error::other(format!(
+                    "it holds another search ({name})"
+                )));
             }
             if program != self.program {
                 return Err(io::Error::other("another build of isrlab wrote it"));
@@ -90,15 +102,23 @@ impl SavedSearches {
     }
 
     /// Replaces the file of a search, and returns whether that worked. The old file stays until the new one is complete.
-    pub(super) fn save(&mut self, search: &str, write: impl FnOnce(&mut Parts) -> io::Result<()>) -> bool {
+    pub(super) fn save(
+        &mut self,
+        search: &str,
+        write: impl FnOnce(&mut Parts) -> io::Result<()>,
+    ) -> bool {
         let path = self.path(search);
         let partial = path.with_extension("partial");
-        let saved = File::create(&partial).map(Parts::new).and_then(|mut parts| {
-            parts.write(&(search, self.program))?;
-            write(&mut parts)?;
-            parts.file.sync_all()
-        });
-        let Err(error) = saved.and_then(|()| fs::rename(&partial, &path)) else { return true };
+        let saved = File::create(&partial)
+            .map(Parts::new)
+            .and_then(|mut parts| {
+                parts.write(&(search, self.program))?;
+                write(&mut parts)?;
+                parts.file.sync_all()
+            });
+        let Err(error) = saved.and_then(|()| fs::rename(&partial, &path)) else {
+            return true;
+        };
         let _ = fs::remove_file(&partial);
         self.events.push(SaveEvent::Failed { path, error });
         false
@@ -112,7 +132,10 @@ pub(super) struct Parts {
 
 impl Parts {
     fn new(file: File) -> Self {
-        Self { file, checksum: Hasher::new() }
+        Self {
+            file,
+            checksum: Hasher::new(),
+        }
     }
 
     fn checksum_with(&mut self, bytes: &[u8]) -> u64 {
@@ -129,10 +152,17 @@ impl Parts {
 
     pub fn read<T: DeserializeOwned>(&mut self) -> io::Result<T> {
         let damaged = || io::Error::other("it is damaged, incomplete or not a saved search");
-        let explain =
-            |error: io::Error| if error.kind() == ErrorKind::UnexpectedEof { damaged() } else { error };
+        let explain = |error: io::Error| {
+            if error.kind() == ErrorKind::UnexpectedEof {
+                damaged()
+            } else {
+                error
+            }
+        };
         let mut head = [[0; 8]; 2];
-        self.file.read_exact(head.as_flattened_mut()).map_err(explain)?;
+        self.file
+            .read_exact(head.as_flattened_mut())
+            .map_err(explain)?;
         let [len, checksum] = head.map(u64::from_le_bytes);
         if len > self.file.metadata()?.len() {
             return Err(damaged());
@@ -166,7 +196,14 @@ mod tests {
             changed[at] ^= 1;
             for bytes in [&whole[..at], &changed] {
                 fs::write(saved.path("one"), bytes).unwrap();
-                assert!(saved.load("one", Parts::read::<u32>).unwrap_err().to_string().contains("damaged"), "{at}");
+                assert!(
+                    saved
+                        .load("one", Parts::read::<u32>)
+                        .unwrap_err()
+                        .to_string()
+                        .contains("damaged"),
+                    "{at}"
+                );
             }
         }
     }
@@ -176,16 +213,33 @@ mod tests {
         let (folder, mut saved) = with_a_search();
         assert_eq!(saved.load("two", Parts::read::<u32>).unwrap(), None);
         fs::copy(saved.path("one"), saved.path("two")).unwrap();
-        assert!(saved.load("two", Parts::read::<u32>).unwrap_err().to_string().contains("another search (one)"));
+        assert!(
+            saved
+                .load("two", Parts::read::<u32>)
+                .unwrap_err()
+                .to_string()
+                .contains("another search (one)")
+        );
         saved.program ^= 1;
-        assert!(saved.load("one", Parts::read::<u32>).unwrap_err().to_string().contains("another build"));
-        assert!(SavedSearches::open(folder.path()).is_err_and(|error| error.to_string().contains("another check")));
+        assert!(
+            saved
+                .load("one", Parts::read::<u32>)
+                .unwrap_err()
+                .to_string()
+                .contains("another build")
+        );
+        assert!(
+            SavedSearches::open(folder.path())
+                .is_err_and(|error| error.to_string().contains("another check"))
+        );
     }
 
     #[test]
     fn a_failed_save_keeps_the_old_file() {
         let (_folder, mut saved) = with_a_search();
-        assert!(!saved.save("one", |parts| parts.write(&1u32).and(Err(ErrorKind::StorageFull.into()))));
+        assert!(!saved.save("one", |parts| {
+            parts.write(&1u32).and(Err(ErrorKind::StorageFull.into()))
+        }));
         assert!(matches!(saved.events[..], [SaveEvent::Failed { .. }]));
         assert!(!saved.path("one").with_extension("partial").exists());
         assert_eq!(saved.load("one", Parts::read::<u32>).unwrap(), Some(4485));

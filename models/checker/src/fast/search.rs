@@ -12,16 +12,19 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
+use super::encoded::EncodedStates;
 use super::estimate::states_left;
 use super::saved::SavedSearches;
-use super::shard::{self, Candidate, Id, NO_PARENT, SHARDS, Shard};
+use super::shard::{
+    Candidate, Id, NO_PARENT, SHARDS, Shard, {self},
+};
 use super::word::Word;
-use super::encoded::EncodedStates;
-use crate::counterexample;
 use crate::limits::{StopReason, default_memory_limit};
 use crate::options::{Options, Progress};
 use crate::report::{Counts, Report};
-use crate::{Compact, Engine, Error, Evaluator, MAX_ACTION_KINDS, MAX_PROPERTIES, OnProgress};
+use crate::{
+    Compact, Engine, Error, Evaluator, MAX_ACTION_KINDS, MAX_PROPERTIES, OnProgress, counterexample,
+};
 
 /// States in a chunk.
 const CHUNK: usize = 2048;
@@ -54,18 +57,35 @@ fn check_with<M: Compact>(
     progress: OnProgress<'_>,
     order_max: usize,
 ) -> Result<Report, Error> {
-    let out_of_time = |reason: &StopReason| matches!(reason, StopReason::Interrupt | StopReason::Timeout);
-    let search = Search::new(model, options, if M::LOSSLESS { usize::MAX } else { order_max });
+    let out_of_time =
+        |reason: &StopReason| matches!(reason, StopReason::Interrupt | StopReason::Timeout);
+    let search = Search::new(
+        model,
+        options,
+        if M::LOSSLESS { usize::MAX } else { order_max },
+    );
     let mut outcome = search.run(saved.as_deref_mut(), progress)?;
     let violations = outcome.tally.first_violation.iter().flatten();
-    let late: Vec<Id> = violations.copied().filter(|&id| search.path_to(id).is_none()).collect();
-    if late.is_empty() || !options.counterexamples || outcome.stopped.as_ref().is_some_and(out_of_time) {
+    let late: Vec<Id> = violations
+        .copied()
+        .filter(|&id| search.path_to(id).is_none())
+        .collect();
+    if late.is_empty()
+        || !options.counterexamples
+        || outcome.stopped.as_ref().is_some_and(out_of_time)
+    {
         return Ok(search.report(&outcome));
     }
     let started = search.started;
     drop(search);
-    let again = Search { started, wanted: late, ..Search::new(model, options, usize::MAX) };
-    outcome.stopped = outcome.stopped.or(again.run(saved, progress)?.stopped.filter(out_of_time));
+    let again = Search {
+        started,
+        wanted: late,
+        ..Search::new(model, options, usize::MAX)
+    };
+    outcome.stopped = outcome
+        .stopped
+        .or(again.run(saved, progress)?.stopped.filter(out_of_time));
     Ok(again.report(&outcome))
 }
 
@@ -98,7 +118,10 @@ impl Tally {
     /// Adds the tally of states that come later in breadth-first order.
     fn add(&mut self, later: &Self) {
         let sum = |total: &mut [u64], more: &[u64]| {
-            total.iter_mut().zip(more).for_each(|(total, more)| *total += more);
+            total
+                .iter_mut()
+                .zip(more)
+                .for_each(|(total, more)| *total += more);
         };
         self.states += later.states;
         sum(&mut self.taken, &later.taken);
@@ -173,7 +196,9 @@ impl<'a, M: Compact> Search<'a, M> {
             encoded: EncodedStates::default(),
             tally: Tally::default(),
         };
-        let shards: Vec<_> = (0..SHARDS).map(|number| Shard::new(number, order_max)).collect();
+        let shards: Vec<_> = (0..SHARDS)
+            .map(|number| Shard::new(number, order_max))
+            .collect();
         let memory = shards.iter().map(Shard::memory).sum::<usize>() as u64;
         Self {
             model,
@@ -183,11 +208,21 @@ impl<'a, M: Compact> Search<'a, M> {
             options,
             started: Instant::now(),
             shards: shards.into_iter().map(RwLock::new).collect(),
-            expansions: (0..threads * CHUNKS_PER_THREAD).map(|_| RwLock::new(expansion())).collect(),
-            round: RwLock::new(Round { starts: [0; SHARDS + 1], from: 0, to: 0, finished: false }),
+            expansions: (0..threads * CHUNKS_PER_THREAD)
+                .map(|_| RwLock::new(expansion()))
+                .collect(),
+            round: RwLock::new(Round {
+                starts: [0; SHARDS + 1],
+                from: 0,
+                to: 0,
+                finished: false,
+            }),
             next_chunk: AtomicUsize::new(0),
             next_shard: AtomicUsize::new(0),
-            memory_limit: options.limits.max_memory.unwrap_or_else(default_memory_limit),
+            memory_limit: options
+                .limits
+                .max_memory
+                .unwrap_or_else(default_memory_limit),
             memory: AtomicU64::new(memory),
             full: AtomicBool::new(false),
             panic: Mutex::new(None),
@@ -200,7 +235,9 @@ impl<'a, M: Compact> Search<'a, M> {
         mut saved: Option<&mut SavedSearches>,
         progress: OnProgress<'_>,
     ) -> Result<Outcome, Error> {
-        let loaded = saved.as_deref_mut().map_or(Ok(None), |saved| self.load(saved))?;
+        let loaded = saved
+            .as_deref_mut()
+            .map_or(Ok(None), |saved| self.load(saved))?;
         let mut outcome = loaded.unwrap_or_else(|| {
             self.seed();
             Outcome::default()
@@ -214,7 +251,10 @@ impl<'a, M: Compact> Search<'a, M> {
             }
             self.work(&barrier, || {
                 self.finish_round(&mut outcome);
-                if let Some(saved) = saved.as_deref_mut().filter(|saved| saved_at.elapsed() >= saved.period) {
+                if let Some(saved) = saved
+                    .as_deref_mut()
+                    .filter(|saved| saved_at.elapsed() >= saved.period)
+                {
                     self.save(saved, &outcome);
                     saved_at = Instant::now();
                 }
@@ -225,7 +265,12 @@ impl<'a, M: Compact> Search<'a, M> {
                 }
             });
         });
-        if let Some(panic) = self.panic.lock().unwrap_or_else(PoisonError::into_inner).take() {
+        if let Some(panic) = self
+            .panic
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .take()
+        {
             resume_unwind(panic);
         }
         progress(&self.progress(&outcome));
@@ -242,7 +287,11 @@ impl<'a, M: Compact> Search<'a, M> {
             let word = self.model.pack(&state);
             let mut encoded = EncodedStates::default();
             self.encode(&mut encoded, &mut state);
-            let candidate = Candidate { word, parent: NO_PARENT, encoded: 0 };
+            let candidate = Candidate {
+                word,
+                parent: NO_PARENT,
+                encoded: 0,
+            };
             self.fill(shard::shard_of(word.mix()), &[candidate], &encoded);
         }
     }
@@ -257,7 +306,11 @@ impl<'a, M: Compact> Search<'a, M> {
     }
 
     fn representative(&self, state: M::State) -> M::State {
-        if self.symmetry { self.model.canonical(&state) } else { state }
+        if self.symmetry {
+            self.model.canonical(&state)
+        } else {
+            state
+        }
     }
 
     /// Runs rounds on this thread until the search ends. `between_rounds` runs while all other
@@ -319,7 +372,11 @@ impl<'a, M: Compact> Search<'a, M> {
         indices: std::ops::Range<usize>,
         recent: &mut [M::Word],
     ) {
-        let Expansion { buckets, encoded, tally } = expansion;
+        let Expansion {
+            buckets,
+            encoded,
+            tally,
+        } = expansion;
         let shard = &shards[number];
         let mut waiting: Vec<(Candidate<M::Word>, M::State)> = Vec::new();
         let mut reader = shard.read_level_from(indices.start);
@@ -334,28 +391,34 @@ impl<'a, M: Compact> Search<'a, M> {
             };
             tally.states += 1;
             let taken = &mut tally.taken;
-            let results = self.model.expand(&self.evaluator, &state, |action, mut next| {
-                taken[self.model.action_kind(&action)] += 1;
-                if self.symmetry {
-                    next = self.model.canonical(&next);
-                }
-                let word = self.model.pack_in_place(&mut next);
-                let hash = word.mix();
-                let seen = &mut recent[hash as usize & (RECENT - 1)];
-                if *seen == word {
-                    return;
-                }
-                *seen = word;
-                let candidate = Candidate { word, parent: id, encoded: 0 };
-                if M::LOSSLESS {
-                    buckets[shard::shard_of(hash)].push(candidate);
-                    return;
-                }
-                waiting.push((candidate, next));
-                if waiting.len() == WAITING {
-                    self.keep_unknown(shards, &mut waiting, buckets, encoded);
-                }
-            });
+            let results = self
+                .model
+                .expand(&self.evaluator, &state, |action, mut next| {
+                    taken[self.model.action_kind(&action)] += 1;
+                    if self.symmetry {
+                        next = self.model.canonical(&next);
+                    }
+                    let word = self.model.pack_in_place(&mut next);
+                    let hash = word.mix();
+                    let seen = &mut recent[hash as usize & (RECENT - 1)];
+                    if *seen == word {
+                        return;
+                    }
+                    *seen = word;
+                    let candidate = Candidate {
+                        word,
+                        parent: id,
+                        encoded: 0,
+                    };
+                    if M::LOSSLESS {
+                        buckets[shard::shard_of(hash)].push(candidate);
+                        return;
+                    }
+                    waiting.push((candidate, next));
+                    if waiting.len() == WAITING {
+                        self.keep_unknown(shards, &mut waiting, buckets, encoded);
+                    }
+                });
             count_bits(results.premises, |property| tally.premises[property] += 1);
             count_bits(results.violated, |property| {
                 tally.violated[property] += 1;
@@ -375,14 +438,18 @@ impl<'a, M: Compact> Search<'a, M> {
         encoded: &mut EncodedStates,
     ) {
         let to = |candidate: &Candidate<M::Word>| shard::shard_of(candidate.word.mix());
-        let occupied =
-            waiting.iter().filter(|(candidate, _)| shards[to(candidate)].is_occupied(candidate.word));
+        let occupied = waiting
+            .iter()
+            .filter(|(candidate, _)| shards[to(candidate)].is_occupied(candidate.word));
         std::hint::black_box(occupied.count());
         for (candidate, state) in waiting.iter_mut() {
             let to = to(candidate);
             if !shards[to].contains(candidate.word) {
                 let encoded = self.encode(encoded, state);
-                buckets[to].push(Candidate { encoded, ..*candidate });
+                buckets[to].push(Candidate {
+                    encoded,
+                    ..*candidate
+                });
             }
         }
         waiting.clear();
@@ -441,7 +508,9 @@ impl<'a, M: Compact> Search<'a, M> {
         for expansion in &self.expansions[..chunks] {
             outcome.tally.add(&read(expansion).tally);
         }
-        let Round { starts, from, to, .. } = read(&self.round).clone();
+        let Round {
+            starts, from, to, ..
+        } = read(&self.round).clone();
         for number in (0..SHARDS).filter(|number| (from + 1..=to).contains(&starts[number + 1])) {
             self.change(number, Shard::free_level);
         }
@@ -450,7 +519,10 @@ impl<'a, M: Compact> Search<'a, M> {
     }
 
     fn has_panicked(&self) -> bool {
-        self.panic.lock().unwrap_or_else(PoisonError::into_inner).is_some()
+        self.panic
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .is_some()
     }
 
     fn plan_round(&self, outcome: &mut Outcome) {
@@ -459,9 +531,12 @@ impl<'a, M: Compact> Search<'a, M> {
         if level_ends && !self.full.load(Relaxed) {
             self.start_level(&mut round);
             level_ends = round.starts[SHARDS] == 0;
-            outcome.levels.extend((!level_ends).then_some(round.starts[SHARDS] as u64));
+            outcome
+                .levels
+                .extend((!level_ends).then_some(round.starts[SHARDS] as u64));
         }
-        let has_all = !self.wanted.is_empty() && self.wanted.iter().all(|&id| self.path_to(id).is_some());
+        let has_all =
+            !self.wanted.is_empty() && self.wanted.iter().all(|&id| self.path_to(id).is_some());
         if self.has_panicked() || has_all || (level_ends && !self.full.load(Relaxed)) {
             round.finished = true;
             return;
@@ -472,7 +547,8 @@ impl<'a, M: Compact> Search<'a, M> {
             return;
         }
         let remaining = self.options.limits.max_states.unwrap_or(u64::MAX) - outcome.tally.states;
-        let round_size = (self.expansions.len() * CHUNK).min(usize::try_from(remaining).unwrap_or(usize::MAX));
+        let round_size =
+            (self.expansions.len() * CHUNK).min(usize::try_from(remaining).unwrap_or(usize::MAX));
         round.from = round.to;
         round.to = round.starts[SHARDS].min(round.from + round_size);
     }
@@ -493,8 +569,12 @@ impl<'a, M: Compact> Search<'a, M> {
             return Some(StopReason::Memory);
         }
         let reached = limits.reached(self.started, || None);
-        reached
-            .or_else(|| limits.max_states.filter(|&max| tally.states >= max).map(|_| StopReason::MaxStates))
+        reached.or_else(|| {
+            limits
+                .max_states
+                .filter(|&max| tally.states >= max)
+                .map(|_| StopReason::MaxStates)
+        })
     }
 
     fn progress(&self, outcome: &Outcome) -> Progress {
@@ -504,25 +584,48 @@ impl<'a, M: Compact> Search<'a, M> {
             resumed: outcome.resumed,
             depth: outcome.depth(),
             pending: Some(known as u64 - outcome.tally.states),
-            left: states_left(&outcome.levels)
-                .map(|after| (outcome.levels.iter().sum::<u64>() + after).saturating_sub(outcome.tally.states)),
+            left: states_left(&outcome.levels).map(|after| {
+                (outcome.levels.iter().sum::<u64>() + after).saturating_sub(outcome.tally.states)
+            }),
             memory: Some(self.memory.load(Relaxed)),
             elapsed: self.started.elapsed(),
         }
     }
 
     fn report(&self, outcome: &Outcome) -> Report {
-        let Tally { states, taken, premises, violated, first_violation } = outcome.tally.clone();
+        let Tally {
+            states,
+            taken,
+            premises,
+            violated,
+            first_violation,
+        } = outcome.tally.clone();
         let (depth, stopped) = (Some(outcome.depth()), outcome.stopped);
-        let counts = Counts { states, depth, stopped, taken, premises, violated };
+        let counts = Counts {
+            states,
+            depth,
+            stopped,
+            taken,
+            premises,
+            violated,
+        };
         let report = Report::new(self.model, self.options, &counts, |property| {
             let path = self.path_to(first_violation[property]?)?;
-            let is_at =
-                |state: &M::State, word: &M::Word| self.model.pack(&self.representative(*state)) == *word;
-            Some(counterexample::trace(self.model, property, &counterexample::walk(self.model, &path, is_at)))
+            let is_at = |state: &M::State, word: &M::Word| {
+                self.model.pack(&self.representative(*state)) == *word
+            };
+            Some(counterexample::trace(
+                self.model,
+                property,
+                &counterexample::walk(self.model, &path, is_at),
+            ))
         });
         let chance = (states as f64).powi(2) / 2f64.powi(M::Word::BITS as i32 + 1);
-        Report { engine: Engine::Fast.name(), collision_chance: (!M::LOSSLESS).then_some(chance), ..report }
+        Report {
+            engine: Engine::Fast.name(),
+            collision_chance: (!M::LOSSLESS).then_some(chance),
+            ..report
+        }
     }
 
     /// Returns the path from an initial state to `id`, or `None` if its parents were not stored.
@@ -558,9 +661,10 @@ fn write<T>(lock: &RwLock<T>) -> std::sync::RwLockWriteGuard<'_, T> {
 
 #[cfg(test)]
 mod tests {
+    use stateright::{Model, Property};
+
     use super::*;
     use crate::{Describe, Fields};
-    use stateright::{Model, Property};
 
     /// Walks right or up on a square grid. It declares its words to be fingerprints.
     #[derive(Clone)]
@@ -611,7 +715,9 @@ mod tests {
         const LOSSLESS: bool = false;
 
         fn visit_fields(&self, point: &mut [u8; 2], fields: &mut Fields<u64>) {
-            point.iter_mut().for_each(|coordinate| fields.number(coordinate, 8));
+            point
+                .iter_mut()
+                .for_each(|coordinate| fields.number(coordinate, 8));
         }
 
         fn write(&self, point: &mut [u8; 2], out: &mut Vec<u64>) {
@@ -626,10 +732,18 @@ mod tests {
     #[test]
     fn a_second_search_finds_the_path_to_a_late_violation() {
         let model = Grid;
-        let check =
-            |order_max| check_with(&model, &Options::default(), None, &mut |_| (), order_max).unwrap();
+        let check = |order_max| {
+            check_with(&model, &Options::default(), None, &mut |_| (), order_max).unwrap()
+        };
         let report = check(usize::MAX);
-        assert!(report.properties.iter().filter(|property| property.counterexample.is_some()).count() > 2);
+        assert!(
+            report
+                .properties
+                .iter()
+                .filter(|property| property.counterexample.is_some())
+                .count()
+                > 2
+        );
         assert_eq!(check(1), report);
 
         let folder = tempfile::tempdir().unwrap();

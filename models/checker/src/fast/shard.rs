@@ -3,8 +3,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::encoded::{EncodedStates, Full, Level, Reader};
 use super::word::Word;
-use super::encoded::{Full, Level, Reader, EncodedStates};
 
 /// Identifies a visited state: the shard number in the low bits, and the index in the shard above.
 pub(super) type Id = u32;
@@ -138,11 +138,14 @@ impl<W: Word> Shard<W> {
             }
             self.prefetch(batch);
             for candidate in batch {
-                let Err(slot) = self.find(candidate.word) else { continue };
+                let Err(slot) = self.find(candidate.word) else {
+                    continue;
+                };
                 // A state is added completely or not at all, so that the search can be resumed.
                 id(self.number, self.len).ok_or(Full)?;
                 if !encoded.is_empty() {
-                    self.next_level.push(encoded.get(candidate.encoded as usize), &mut allow)?;
+                    self.next_level
+                        .push(encoded.get(candidate.encoded as usize), &mut allow)?;
                 }
                 self.insert(slot, *candidate);
             }
@@ -167,7 +170,9 @@ impl<W: Word> Shard<W> {
     /// Prefetches the first slot of every candidate. Independent loads overlap, and Rust has no
     /// safe prefetch instruction.
     fn prefetch(&self, batch: &[Candidate<W>]) {
-        let occupied = batch.iter().filter(|candidate| self.is_occupied(candidate.word));
+        let occupied = batch
+            .iter()
+            .filter(|candidate| self.is_occupied(candidate.word));
         std::hint::black_box(occupied.count());
     }
 
@@ -197,7 +202,10 @@ impl<W: Word> Shard<W> {
     }
 
     fn insert(&mut self, slot: usize, candidate: Candidate<W>) {
-        assert!(candidate.word != W::EMPTY, "a state packs to the word that marks a free slot");
+        assert!(
+            candidate.word != W::EMPTY,
+            "a state packs to the word that marks a free slot"
+        );
         self.table[slot] = candidate.word;
         if self.len < self.order_max {
             self.order.push(candidate.word);
@@ -221,7 +229,9 @@ impl<W: Word> Shard<W> {
     }
 
     fn reserve(&mut self, more: usize, allow: &mut impl FnMut(usize) -> bool) -> Result<(), Full> {
-        let more = more.max(self.order.len() / 8).min(self.order_max - self.order.len());
+        let more = more
+            .max(self.order.len() / 8)
+            .min(self.order_max - self.order.len());
         // Both copies exist during a reallocation.
         let needed = (self.order.len() + more) * (size_of::<W>() + size_of::<Id>());
         if !allow(needed) {
@@ -238,14 +248,24 @@ mod tests {
     use super::*;
 
     fn candidates(words: impl Iterator<Item = u64>) -> Vec<Candidate<u64>> {
-        words.map(|word| Candidate { word, parent: word as Id, encoded: 0 }).collect()
+        words
+            .map(|word| Candidate {
+                word,
+                parent: word as Id,
+                encoded: 0,
+            })
+            .collect()
     }
 
     #[test]
     fn keeps_the_first_of_each_state_in_order_through_growth() {
         let mut shard = Shard::new(3, usize::MAX);
         let words = (0..5000u64).chain(0..5000).chain(5000..6000);
-        assert!(shard.insert_all(&candidates(words), &EncodedStates::default(), |_| true).is_ok());
+        assert!(
+            shard
+                .insert_all(&candidates(words), &EncodedStates::default(), |_| true)
+                .is_ok()
+        );
         assert_eq!(shard.order, (0..6000).collect::<Vec<u64>>());
         assert_eq!(shard.with_parent(4321), Some((4321, 4321)));
     }
@@ -254,25 +274,44 @@ mod tests {
     fn keeps_only_the_first_states_in_order_if_asked() {
         let mut shard = Shard::new(3, 100);
         for _ in 0..2 {
-            assert!(shard.insert_all(&candidates(0..5000), &EncodedStates::default(), |_| true).is_ok());
+            assert!(
+                shard
+                    .insert_all(&candidates(0..5000), &EncodedStates::default(), |_| true)
+                    .is_ok()
+            );
         }
         assert_eq!(shard.len(), 5000);
-        assert_eq!([99, 100].map(|index| shard.with_parent(index)), [Some((99, 99)), None]);
+        assert_eq!(
+            [99, 100].map(|index| shard.with_parent(index)),
+            [Some((99, 99)), None]
+        );
     }
 
     #[test]
     fn stops_when_memory_is_refused_and_keeps_what_it_has() {
         let mut shard = Shard::new(0, usize::MAX);
-        let refused = shard.insert_all(&candidates(0..100_000), &EncodedStates::default(), |bytes| bytes < 4096);
+        let refused = shard.insert_all(
+            &candidates(0..100_000),
+            &EncodedStates::default(),
+            |bytes| bytes < 4096,
+        );
         assert!(refused.is_err());
-        assert!(shard.len() > 0 && shard.memory() < 3 * 4096, "{}", shard.memory());
+        assert!(
+            shard.len() > 0 && shard.memory() < 3 * 4096,
+            "{}",
+            shard.memory()
+        );
     }
 
     #[test]
     fn an_id_has_shard_and_index() {
         let id = super::id(63, 1000).expect("in range");
         assert_eq!(split_id(id), (63, 1000));
-        assert_eq!(super::id(63, (1 << 26) - 1), None, "the last number means no parent");
+        assert_eq!(
+            super::id(63, (1 << 26) - 1),
+            None,
+            "the last number means no parent"
+        );
         assert_eq!(super::id(0, 1 << 26), None);
     }
 }

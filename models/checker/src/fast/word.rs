@@ -97,7 +97,11 @@ impl<W: Word> Fields<W> {
     /// Packs the fields that `visit` visits. They must leave one bit free.
     #[inline]
     pub fn pack(visit: impl FnOnce(&mut Self)) -> W {
-        let mut fields = Fields { word: W::default(), shift: 0, packing: true };
+        let mut fields = Fields {
+            word: W::default(),
+            shift: 0,
+            packing: true,
+        };
         visit(&mut fields);
         debug_assert!(fields.shift < W::BITS, "{} bits", fields.shift);
         fields.word
@@ -106,7 +110,11 @@ impl<W: Word> Fields<W> {
     /// Overwrites the fields that `visit` visits.
     #[inline]
     pub fn unpack(word: W, visit: impl FnOnce(&mut Self)) {
-        visit(&mut Fields { word, shift: 0, packing: false });
+        visit(&mut Fields {
+            word,
+            shift: 0,
+            packing: false,
+        });
     }
 
     /// Visits a state that is already a word. It must be the only field.
@@ -123,7 +131,11 @@ impl<W: Word> Fields<W> {
     pub fn number(&mut self, value: &mut u8, width: u32) {
         let mask = (1 << width) - 1;
         if self.packing {
-            debug_assert!(u32::from(*value) <= mask, "{value} in {width} bits at {}", self.shift);
+            debug_assert!(
+                u32::from(*value) <= mask,
+                "{value} in {width} bits at {}",
+                self.shift
+            );
             self.word = self.word.with_field(self.shift, mask, u32::from(*value));
         } else {
             *value = self.word.field(self.shift, mask) as u8;
@@ -170,6 +182,9 @@ mod tests {
         for word in 0u64..64 * 256 {
             shards[(word.mix() >> 58) as usize] += 1;
         }
-        assert!(shards.iter().all(|&n| (128..512).contains(&n)), "{shards:?}");
+        assert!(
+            shards.iter().all(|&n| (128..512).contains(&n)),
+            "{shards:?}"
+        );
     }
 }

@@ -6,7 +6,6 @@ pub mod itf;
 mod value;
 
 use serde::Serialize;
-
 pub use value::Value;
 
 /// One state on a path, and the action that led to it (`None` for the initial state).
@@ -26,7 +25,10 @@ pub struct Variable {
 
 impl Variable {
     pub fn new(name: impl Into<String>, value: impl Into<Value>) -> Self {
-        Self { name: name.into(), value: value.into() }
+        Self {
+            name: name.into(),
+            value: value.into(),
+        }
     }
 }
 
@@ -42,8 +44,16 @@ impl Change {
     /// Returns the variables whose values differ. Both lists must have the same names in the same
     /// order.
     pub fn between(before: &[Variable], after: &[Variable]) -> Vec<Self> {
-        debug_assert!(before.iter().map(|v| &v.name).eq(after.iter().map(|v| &v.name)));
-        let pairs = before.iter().zip(after).filter(|(before, after)| before.value != after.value);
+        debug_assert!(
+            before
+                .iter()
+                .map(|v| &v.name)
+                .eq(after.iter().map(|v| &v.name))
+        );
+        let pairs = before
+            .iter()
+            .zip(after)
+            .filter(|(before, after)| before.value != after.value);
         pairs
             .map(|(before, after)| Self {
                 name: after.name.clone(),

@@ -1,7 +1,7 @@
 //! A toy model whose counts are easy to derive: walks on a square grid.
 
-use isrlab_checker::{Compact, Describe, Fields, PropertyInfo};
 use isrlab_checker::trace::{PathStep, Variable};
+use isrlab_checker::{Compact, Describe, Fields, PropertyInfo};
 use stateright::{Model, Property};
 use strum::VariantNames;
 
@@ -17,7 +17,11 @@ pub struct Grid {
 
 impl Grid {
     pub fn new(side: u32) -> Self {
-        Self { side, near: u32::MAX, trap: None }
+        Self {
+            side,
+            near: u32::MAX,
+            trap: None,
+        }
     }
 }
 
@@ -68,7 +72,9 @@ impl Model for Grid {
 impl Describe for Grid {
     fn property_info(&self) -> Vec<PropertyInfo> {
         let info = |(name, premise)| PropertyInfo::guarantee(name, "the walk stays near", premise);
-        [("near", BEGUN), ("true", BEGUN), ("never-asked", OUTSIDE)].map(info).to_vec()
+        [("near", BEGUN), ("true", BEGUN), ("never-asked", OUTSIDE)]
+            .map(info)
+            .to_vec()
     }
 
     fn action_kinds(&self) -> Vec<String> {

@@ -5,9 +5,10 @@
 
 use std::time::Duration;
 
-use crate::grid::Grid;
 use isrlab_checker::{Engine, Limits, Options, StopReason, Verdict, check};
 use stateright::{Checker, Model, Property};
+
+use crate::grid::Grid;
 
 /// A property by name.
 type Named = (&'static str, fn(&Walks, &(u32, u32)) -> bool);
@@ -22,7 +23,11 @@ struct Walks {
 
 impl Walks {
     fn new(side: u32, properties: &[Named]) -> Self {
-        Self { grid: Grid::new(side), properties: properties.to_vec(), eventually: false }
+        Self {
+            grid: Grid::new(side),
+            properties: properties.to_vec(),
+            eventually: false,
+        }
     }
 }
 
@@ -41,7 +46,11 @@ impl Model for Walks {
     fn next_state(&self, state: &(u32, u32), action: crate::grid::Walk) -> Option<(u32, u32)> {
         let next = self.grid.next_state(state, action);
         // For liveness: the end of the way leads back to its start.
-        if self.eventually && next.is_none() { Some((0, 0)) } else { next }
+        if self.eventually && next.is_none() {
+            Some((0, 0))
+        } else {
+            next
+        }
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
@@ -61,24 +70,47 @@ fn yes(_: &Walks, _: &(u32, u32)) -> bool {
 }
 
 fn options(engine: Engine) -> Options {
-    Options { engine, ..Options::default() }
+    Options {
+        engine,
+        ..Options::default()
+    }
 }
 
 #[test]
 fn a_search_that_was_cut_short_passes_in_stateright_and_is_inconclusive_here() {
     let far: fn(&Walks, &(u32, u32)) -> bool = |_, &(x, _)| x < 1000;
-    let checker = Walks::new(1500, &[("far", far)]).checker().target_max_depth(20).spawn_bfs().join();
+    let checker = Walks::new(1500, &[("far", far)])
+        .checker()
+        .target_max_depth(20)
+        .spawn_bfs()
+        .join();
     assert_eq!(checker.unique_state_count(), 210);
     assert!(checker.is_done());
     checker.assert_properties();
 
-    let grid = Grid { near: 1000, ..Grid::new(1500) };
+    let grid = Grid {
+        near: 1000,
+        ..Grid::new(1500)
+    };
     for engine in [Engine::Stateright, Engine::Fast] {
-        let limits = Limits { max_states: Some(210), ..Limits::default() };
-        let report = check(&grid, &Options { limits, ..options(engine) }, &mut |_| ());
+        let limits = Limits {
+            max_states: Some(210),
+            ..Limits::default()
+        };
+        let report = check(
+            &grid,
+            &Options {
+                limits,
+                ..options(engine)
+            },
+            &mut |_| (),
+        );
         assert_eq!(report.distinct_states, 210);
         assert_eq!(report.stopped, Some(StopReason::MaxStates));
-        assert_eq!(report.property("near").map(|property| property.verdict), Some(Verdict::Inconclusive));
+        assert_eq!(
+            report.property("near").map(|property| property.verdict),
+            Some(Verdict::Inconclusive)
+        );
     }
 }
 
@@ -87,12 +119,19 @@ fn with_two_properties_a_path_is_not_the_shortest_in_stateright_and_is_here() {
     let near: fn(&Walks, &(u32, u32)) -> bool = |_, &(x, y)| x + y < 2;
     let path = |properties: &[_]| {
         let checker = Walks::new(20, properties).checker().spawn_bfs().join();
-        checker.discovery("near").expect("violated").into_states().len()
+        checker
+            .discovery("near")
+            .expect("violated")
+            .into_states()
+            .len()
     };
     assert_eq!(path(&[("near", near)]), 3);
     assert!(path(&[("near", near), ("true", yes)]) > 20);
 
-    let grid = Grid { near: 2, ..Grid::new(20) };
+    let grid = Grid {
+        near: 2,
+        ..Grid::new(20)
+    };
     for engine in [Engine::Stateright, Engine::Fast] {
         let report = check(&grid, &options(engine), &mut |_| ());
         let near = report.property("near").expect("a property");
@@ -104,19 +143,36 @@ fn with_two_properties_a_path_is_not_the_shortest_in_stateright_and_is_here() {
 #[test]
 fn the_time_limit_is_ignored_on_one_thread_in_stateright_and_holds_here() {
     let side = 700;
-    let checker =
-        Walks::new(side, &[("true", yes)]).checker().timeout(Duration::from_millis(50)).spawn_bfs().join();
+    let checker = Walks::new(side, &[("true", yes)])
+        .checker()
+        .timeout(Duration::from_millis(50))
+        .spawn_bfs()
+        .join();
     assert_eq!(checker.unique_state_count(), (side * side) as usize);
 
     let grid = Grid::new(3000);
     for engine in [Engine::Stateright, Engine::Fast] {
         for threads in [1, 2] {
-            let limits = Limits { timeout: Some(Duration::from_millis(20)), ..Limits::default() };
-            let options = Options { limits, threads, ..options(engine) };
+            let limits = Limits {
+                timeout: Some(Duration::from_millis(20)),
+                ..Limits::default()
+            };
+            let options = Options {
+                limits,
+                threads,
+                ..options(engine)
+            };
             let report = check(&grid, &options, &mut |_| ());
-            assert_eq!(report.stopped, Some(StopReason::Timeout), "{engine:?} on {threads}");
+            assert_eq!(
+                report.stopped,
+                Some(StopReason::Timeout),
+                "{engine:?} on {threads}"
+            );
             assert!(report.distinct_states < 9_000_000);
-            assert_eq!(report.property("near").map(|property| property.verdict), Some(Verdict::Inconclusive));
+            assert_eq!(
+                report.property("near").map(|property| property.verdict),
+                Some(Verdict::Inconclusive)
+            );
         }
     }
 }
@@ -125,18 +181,42 @@ fn the_time_limit_is_ignored_on_one_thread_in_stateright_and_holds_here() {
 fn symmetry_is_ignored_by_breadth_first_search_in_stateright_and_used_here() {
     let mirror: fn(&(u32, u32)) -> (u32, u32) = |&(x, y)| (x.max(y), x.min(y));
     let walks = Walks::new(30, &[("true", yes)]);
-    let bfs = walks.clone().checker().symmetry_fn(mirror).spawn_bfs().join();
+    let bfs = walks
+        .clone()
+        .checker()
+        .symmetry_fn(mirror)
+        .spawn_bfs()
+        .join();
     let dfs = walks.checker().symmetry_fn(mirror).spawn_dfs().join();
-    assert_eq!((bfs.unique_state_count(), dfs.unique_state_count()), (900, 465));
+    assert_eq!(
+        (bfs.unique_state_count(), dfs.unique_state_count()),
+        (900, 465)
+    );
 
-    let grid = Grid { near: 7, ..Grid::new(30) };
+    let grid = Grid {
+        near: 7,
+        ..Grid::new(30)
+    };
     for engine in [Engine::Stateright, Engine::Fast] {
         let plain = check(&grid, &options(engine), &mut |_| ());
-        let symmetric = check(&grid, &Options { symmetry: true, ..options(engine) }, &mut |_| ());
-        assert_eq!((plain.distinct_states, symmetric.distinct_states), (900, 465));
+        let symmetric = check(
+            &grid,
+            &Options {
+                symmetry: true,
+                ..options(engine)
+            },
+            &mut |_| (),
+        );
+        assert_eq!(
+            (plain.distinct_states, symmetric.distinct_states),
+            (900, 465)
+        );
         for (plain, symmetric) in plain.properties.iter().zip(&symmetric.properties) {
             assert_eq!(plain.verdict, symmetric.verdict);
-            assert_eq!(plain.counterexample_states(), symmetric.counterexample_states());
+            assert_eq!(
+                plain.counterexample_states(),
+                symmetric.counterexample_states()
+            );
         }
     }
 }
@@ -144,12 +224,19 @@ fn symmetry_is_ignored_by_breadth_first_search_in_stateright_and_used_here() {
 #[test]
 fn eventually_does_not_see_cycles_in_stateright_and_is_not_used_here() {
     let never: fn(&Walks, &(u32, u32)) -> bool = |_, &(x, _)| x == 77;
-    let walks = Walks { eventually: true, ..Walks::new(3, &[("reaches 77", never)]) };
+    let walks = Walks {
+        eventually: true,
+        ..Walks::new(3, &[("reaches 77", never)])
+    };
     assert!(
-        isrlab_checker::Checker::new(walks.clone()).is_err_and(|error| error.to_string().contains("eventually"))
+        isrlab_checker::Checker::new(walks.clone())
+            .is_err_and(|error| error.to_string().contains("eventually"))
     );
     let checker = walks.checker().spawn_bfs().join();
-    assert!(checker.discovery("reaches 77").is_none(), "a walk that goes round for ever is a violation");
+    assert!(
+        checker.discovery("reaches 77").is_none(),
+        "a walk that goes round for ever is a violation"
+    );
 }
 
 #[test]
@@ -159,9 +246,20 @@ fn without_properties_one_state_is_visited_in_stateright_and_all_are_here() {
 
     for engine in [Engine::Stateright, Engine::Fast] {
         let report = check(&Grid::new(30), &options(engine), &mut |_| ());
-        assert_eq!((report.distinct_states, report.depth), (900, Some(59)), "{engine:?}");
-        let verdicts: Vec<_> = report.properties.iter().map(|property| property.verdict).collect();
-        assert_eq!(verdicts, [Verdict::Holds, Verdict::Holds, Verdict::NotTested]);
+        assert_eq!(
+            (report.distinct_states, report.depth),
+            (900, Some(59)),
+            "{engine:?}"
+        );
+        let verdicts: Vec<_> = report
+            .properties
+            .iter()
+            .map(|property| property.verdict)
+            .collect();
+        assert_eq!(
+            verdicts,
+            [Verdict::Holds, Verdict::Holds, Verdict::NotTested]
+        );
     }
 }
 
@@ -169,11 +267,25 @@ fn without_properties_one_state_is_visited_in_stateright_and_all_are_here() {
 fn actions_and_premises_are_counted_and_what_was_not_exercised_is_named() {
     for engine in [Engine::Stateright, Engine::Fast] {
         for threads in [1, 2] {
-            let report = check(&Grid::new(10), &Options { threads, ..options(engine) }, &mut |_| ());
-            let taken: Vec<_> =
-                report.actions.iter().map(|action| (action.kind.as_str(), action.taken)).collect();
+            let report = check(
+                &Grid::new(10),
+                &Options {
+                    threads,
+                    ..options(engine)
+                },
+                &mut |_| (),
+            );
+            let taken: Vec<_> = report
+                .actions
+                .iter()
+                .map(|action| (action.kind.as_str(), action.taken))
+                .collect();
             assert_eq!(taken, [("right", 90), ("up", 90), ("jump", 0)]);
-            let premises: Vec<_> = report.properties.iter().map(|property| property.premise_states).collect();
+            let premises: Vec<_> = report
+                .properties
+                .iter()
+                .map(|property| property.premise_states)
+                .collect();
             assert_eq!(premises, [99, 99, 0]);
             assert_eq!(report.transitions, 180);
             assert_eq!(
@@ -189,8 +301,17 @@ fn actions_and_premises_are_counted_and_what_was_not_exercised_is_named() {
 
 #[test]
 fn the_depth_does_not_depend_on_threads() {
-    let depth =
-        |engine, threads| check(&Grid::new(10), &Options { threads, ..options(engine) }, &mut |_| ()).depth;
+    let depth = |engine, threads| {
+        check(
+            &Grid::new(10),
+            &Options {
+                threads,
+                ..options(engine)
+            },
+            &mut |_| (),
+        )
+        .depth
+    };
     assert_eq!(depth(Engine::Stateright, 1), Some(19));
     assert_eq!(depth(Engine::Stateright, 2), Some(19));
     assert_eq!(depth(Engine::Fast, 1), Some(19));
@@ -199,20 +320,53 @@ fn the_depth_does_not_depend_on_threads() {
 
 #[test]
 fn a_model_needs_no_other_trait_for_limits_shortest_paths_and_coverage() {
-    let checker = isrlab_checker::Checker::new(Grid { near: 4, ..Grid::new(10) }).unwrap();
+    let checker = isrlab_checker::Checker::new(Grid {
+        near: 4,
+        ..Grid::new(10)
+    })
+    .unwrap();
     let run = |options: Options| checker.run(&options, &mut |_| ());
     let report = run(options(Engine::Stateright)).unwrap();
     assert_eq!((report.distinct_states, report.depth), (100, Some(19)));
-    let trace = report.properties[0].counterexample.as_ref().expect("violated");
-    assert_eq!((trace.steps.len(), trace.steps[4].action.as_str()), (5, "Right"));
-    let taken: Vec<_> = report.actions.iter().map(|action| (action.kind.as_str(), action.taken)).collect();
+    let trace = report.properties[0]
+        .counterexample
+        .as_ref()
+        .expect("violated");
+    assert_eq!(
+        (trace.steps.len(), trace.steps[4].action.as_str()),
+        (5, "Right")
+    );
+    let taken: Vec<_> = report
+        .actions
+        .iter()
+        .map(|action| (action.kind.as_str(), action.taken))
+        .collect();
     assert_eq!(taken, [("Right", 90), ("Up", 90)]);
-    let verdict = |name| report.property(name).map(|property| (property.verdict, property.premise_states));
+    let verdict = |name| {
+        report
+            .property(name)
+            .map(|property| (property.verdict, property.premise_states))
+    };
     assert_eq!(verdict("the walk has begun"), Some((Verdict::Holds, 99)));
-    assert_eq!(verdict("the walk is outside"), Some((Verdict::NotTested, 0)));
+    assert_eq!(
+        verdict("the walk is outside"),
+        Some((Verdict::NotTested, 0))
+    );
 
-    let limits = Limits { max_states: Some(5), ..Limits::default() };
-    let cut = run(Options { limits, ..options(Engine::Stateright) }).unwrap();
+    let limits = Limits {
+        max_states: Some(5),
+        ..Limits::default()
+    };
+    let cut = run(Options {
+        limits,
+        ..options(Engine::Stateright)
+    })
+    .unwrap();
     assert_eq!(cut.properties[0].verdict, Verdict::Inconclusive);
-    assert!(run(options(Engine::Fast)).unwrap_err().to_string().contains("accepted is stateright"));
+    assert!(
+        run(options(Engine::Fast))
+            .unwrap_err()
+            .to_string()
+            .contains("accepted is stateright")
+    );
 }

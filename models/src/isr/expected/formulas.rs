@@ -2,7 +2,9 @@
 
 use isrlab_sim::protocol::{IsrCriterion, NewLeaderReset};
 
-use super::Predicted::{self, Exactly, Never};
+use super::Predicted::{
+    Exactly, Never, {self},
+};
 use super::removable;
 use crate::isr::setting::{Behaviour, Setting, Start};
 
@@ -47,7 +49,9 @@ pub(super) fn keeps_up(setting: &Setting) -> bool {
         IsrCriterion::MaxMessages => wide.gap,
         _ => wide.gap + 1,
     };
-    setting.reads.is_none_or(|reads| u32::from(reads.records) >= wide.writes * ticks)
+    setting
+        .reads
+        .is_none_or(|reads| u32::from(reads.records) >= wide.writes * ticks)
 }
 
 /// Whether every read of a member reaches the LEO, after any gap that does not remove it. One of
@@ -57,7 +61,11 @@ pub(super) fn keeps_up_after_any_gap(setting: &Setting) -> bool {
     let of_a_member = wide.writes * (wide.lag + wide.period + 1);
     setting.reads.is_none_or(|reads| {
         let backlog = u32::from(reads.backlog);
-        let most = if setting.followers == 1 { backlog.min(of_a_member) } else { backlog };
+        let most = if setting.followers == 1 {
+            backlog.min(of_a_member)
+        } else {
+            backlog
+        };
         u32::from(reads.records) >= most
     })
 }
@@ -104,7 +112,11 @@ pub(super) fn last_read_before_message_limit(setting: &Setting) -> Predicted {
         return Never;
     }
     let ticks_to_limit = wide.messages_max / wide.writes;
-    let longest = if diligent { wide.gap } else { wide.lag + wide.period + ticks_to_limit };
+    let longest = if diligent {
+        wide.gap
+    } else {
+        wide.lag + wide.period + ticks_to_limit
+    };
     let check_at_or_after = |tick: u32| tick.next_multiple_of(wide.period);
     let mut least = u32::MAX;
     for first in 0..wide.period {
@@ -132,7 +144,10 @@ pub(super) fn last_read_before_message_limit_if_limited(setting: &Setting) -> Pr
     let reads = setting.reads.expect("reads are limited");
     let wide = setting.wide();
     let unread = wide.messages_max.saturating_sub(u32::from(reads.records)) / wide.writes;
-    let free = Setting { behaviour: Behaviour::Any, ..*setting };
+    let free = Setting {
+        behaviour: Behaviour::Any,
+        ..*setting
+    };
     match last_read_before_message_limit(&free) {
         Exactly(unlimited) => Exactly(unlimited.max(unread.min(wide.lag + 1) as u8)),
         other => other,
@@ -141,7 +156,10 @@ pub(super) fn last_read_before_message_limit_if_limited(setting: &Setting) -> Pr
 
 /// Whether `max-messages` can remove a follower after it has become diligent.
 pub(super) fn returning_is_removed(setting: &Setting) -> bool {
-    let free = Setting { behaviour: Behaviour::Any, ..*setting };
+    let free = Setting {
+        behaviour: Behaviour::Any,
+        ..*setting
+    };
     let soon = match last_read_before_message_limit(&free) {
         Exactly(age) => age <= setting.gap,
         _ => false,

@@ -7,7 +7,6 @@ mod formulas;
 mod table;
 
 use isrlab_sim::protocol::IsrCriterion;
-
 pub use table::TABLE;
 
 use self::formulas::Wide;
@@ -84,7 +83,10 @@ fn is_outside_table(setting: &Setting, measure: Measure) -> bool {
     if setting.reads.is_none() {
         return two && setting.alike;
     }
-    let repeats = !matches!(setting.criterion, IsrCriterion::Pre4485 | IsrCriterion::Proposed4485);
+    let repeats = !matches!(
+        setting.criterion,
+        IsrCriterion::Pre4485 | IsrCriterion::Proposed4485
+    );
     let returning = setting.behaviour == Behaviour::Returning;
     let slow_reader = measure == Measure::ReadBeforeRemoval
         && setting.criterion == IsrCriterion::MaxMessages
@@ -100,7 +102,13 @@ fn is_outside_table(setting: &Setting, measure: Measure) -> bool {
 /// Whether an established leader can remove a diligent follower. With limited reads, this assumes
 /// that every read reaches the LEO.
 fn removable(setting: &Setting) -> bool {
-    let Wide { lag, gap, writes, messages_max, .. } = setting.wide();
+    let Wide {
+        lag,
+        gap,
+        writes,
+        messages_max,
+        ..
+    } = setting.wide();
     match setting.criterion {
         IsrCriterion::MaxMessages => gap > lag || writes * (2 * gap + 1) > messages_max,
         IsrCriterion::Pre4485 => true,

@@ -1,15 +1,15 @@
 //! The table of formulas.
 
 use isrlab_sim::protocol::IsrCriterion::{
-    self, EpochStart, EqualLeo, MaxMessages, Post4485, Pre4485, Proposed4485,
+    EpochStart, EqualLeo, MaxMessages, Post4485, Pre4485, Proposed4485, {self},
 };
 use isrlab_sim::protocol::NewLeaderReset;
 
 use super::Predicted::{Exactly, Never, Unbounded};
 use super::formulas::{
-    Wide, back_after_backlog, checks_apart, resets_members, keeps_up, keeps_up_after_any_gap,
-    last_read_before_message_limit, last_read_before_message_limit_if_limited, unlimited_reads, returning_is_removed,
-    survives_election,
+    Wide, back_after_backlog, checks_apart, keeps_up, keeps_up_after_any_gap,
+    last_read_before_message_limit, last_read_before_message_limit_if_limited, resets_members,
+    returning_is_removed, survives_election, unlimited_reads,
 };
 use super::{Expectation, Predicted, removable};
 use crate::isr::measure::Measure as M;
@@ -53,7 +53,16 @@ const fn row(
     value: fn(Wide<'_>) -> Predicted,
     why: &'static str,
 ) -> Expectation {
-    Expectation { measure, criteria, behaviours, start, only_if, formula, value, why }
+    Expectation {
+        measure,
+        criteria,
+        behaviours,
+        start,
+        only_if,
+        formula,
+        value,
+        why,
+    }
 }
 
 const JOINED_BY_CHANCE: &str = "it joins at its first fetch because the other follower holds the HW back; the next check \
@@ -247,6 +256,8 @@ fn never_removed(setting: &Setting) -> bool {
     lasting
         && match setting.start {
             Established => true,
-            Election => merged && setting.reset != NewLeaderReset::ForgetAll && setting.followers == 1,
+            Election => {
+                merged && setting.reset != NewLeaderReset::ForgetAll && setting.followers == 1
+            }
         }
 }

@@ -4,12 +4,14 @@ pub(super) mod properties;
 
 use isrlab_checker::{Compact, Fields, properties_of};
 use isrlab_sim::protocol::Offset;
-use isrlab_sim::protocol::mirror::{SourceTask};
+use isrlab_sim::protocol::mirror::SourceTask;
+use properties::PROPERTIES;
 use stateright::{Model, Property};
 use strum::{EnumDiscriminants, VariantNames};
 
-use super::constants::{AGE_MAX, MirrorConstants, MirrorRule, POLL_PERIOD, RESPONSE_TIME, SAMPLE_PERIOD};
-use properties::PROPERTIES;
+use super::constants::{
+    AGE_MAX, MirrorConstants, MirrorRule, POLL_PERIOD, RESPONSE_TIME, SAMPLE_PERIOD,
+};
 use super::state::{MirrorState, Response};
 use crate::bit_set::{below, members};
 use crate::parameter::ParameterError;
@@ -68,7 +70,8 @@ impl MirrorLag {
             state.seen_in_quiet = state.quiet && state.end == end;
             state.seen_this_topic = true;
             if state.seen_in_quiet && state.reported().is_some() {
-                state.rose_in_quiet |= state.quiet_code != 0 && state.reported_code > state.quiet_code;
+                state.rose_in_quiet |=
+                    state.quiet_code != 0 && state.reported_code > state.quiet_code;
                 state.quiet_code = state.reported_code;
             }
         }
@@ -78,15 +81,23 @@ impl MirrorLag {
     }
 
     fn sample_returns(&self, state: &MirrorState, response: Response) -> MirrorState {
-        let mut next = MirrorState { sample: None, ..*state };
-        let is_recomputed = next.update_meter(self.rule, |meter| meter.sampled(response.reading(), 0));
+        let mut next = MirrorState {
+            sample: None,
+            ..*state
+        };
+        let is_recomputed =
+            next.update_meter(self.rule, |meter| meter.sampled(response.reading(), 0));
         Self::record_end_offset(&mut next, response.end, is_recomputed);
         next
     }
 
     fn poll_returns(&self, state: &MirrorState, response: Response) -> MirrorState {
         let end = response.end;
-        let mut next = MirrorState { poll: None, since_poll: 0, ..*state };
+        let mut next = MirrorState {
+            poll: None,
+            since_poll: 0,
+            ..*state
+        };
         let mut task = next.task();
         if end < next.position {
             // The position is beyond the end of the log, because the topic was recreated.
@@ -100,7 +111,9 @@ impl MirrorLag {
         if !next.is_done() {
             next.responses_since_done = 0;
         }
-        let is_recomputed = next.update_meter(self.rule, |meter| meter.polled(response.reading(), first_and_last));
+        let is_recomputed = next.update_meter(self.rule, |meter| {
+            meter.polled(response.reading(), first_and_last)
+        });
         if !self.rule.samples() {
             Self::record_end_offset(&mut next, end, is_recomputed);
         }
@@ -114,7 +127,10 @@ impl MirrorLag {
         next.set_task(&task);
         next.in_target |= 1 << offset;
         next.update_meter(self.rule, |meter| meter.replicated(Offset::from(offset), 0));
-        next.lro_went_back |= state.lro.zip(next.lro).is_some_and(|(before, after)| after < before);
+        next.lro_went_back |= state
+            .lro
+            .zip(next.lro)
+            .is_some_and(|(before, after)| after < before);
         next
     }
 
@@ -130,7 +146,9 @@ impl MirrorLag {
         next.since_sample = 0;
         next.responses_since_done = 0;
         next.set_task(&SourceTask::start(state.stored.map(Offset::from), 0));
-        next.update_meter(self.rule, |meter| meter.task_started(state.stored.map(Offset::from), 0));
+        next.update_meter(self.rule, |meter| {
+            meter.task_started(state.stored.map(Offset::from), 0)
+        });
         next.seen_end = 0;
         next.seen_in_quiet = false;
         next.seen_this_topic = false;
@@ -153,7 +171,9 @@ impl MirrorLag {
 
     /// Time only advances while no response, poll or sample is overdue.
     fn may_tick(&self, state: &MirrorState) -> bool {
-        let on_time = |response: Option<Response>| response.is_none_or(|response| response.age < RESPONSE_TIME);
+        let on_time = |response: Option<Response>| {
+            response.is_none_or(|response| response.age < RESPONSE_TIME)
+        };
         let polls = state.poll.is_some() || state.since_poll < POLL_PERIOD;
         let samples = on_time(state.sample) && state.since_sample < SAMPLE_PERIOD;
         on_time(state.poll) && polls && (!self.rule.samples() || samples)
@@ -201,18 +221,26 @@ impl Model for MirrorLag {
                 actions.extend((Self::gaps(state) < constants.gaps).then_some(MirrorAction::Gap));
             }
             actions.push(MirrorAction::Stop);
-            if u32::from(state.recreated) < constants.recreations && state.in_flight == 0 && state.end > 0 {
+            if u32::from(state.recreated) < constants.recreations
+                && state.in_flight == 0
+                && state.end > 0
+            {
                 actions.push(MirrorAction::Recreate);
             }
         }
-        actions.push(if state.poll.is_none() { MirrorAction::ServePoll } else { MirrorAction::PollReturns });
+        actions.push(if state.poll.is_none() {
+            MirrorAction::ServePoll
+        } else {
+            MirrorAction::PollReturns
+        });
         let waiting = members(state.in_flight & !state.acknowledged);
         let callbacks = waiting.take(if constants.any_order { usize::MAX } else { 1 });
         actions.extend(callbacks.map(|offset| MirrorAction::Acknowledge { offset }));
         if u32::from(state.restarts) < constants.restarts {
             actions.extend((state.stored != state.committable).then_some(MirrorAction::Flush));
             actions.push(MirrorAction::Restart { written: false });
-            actions.extend((state.in_flight != 0).then_some(MirrorAction::Restart { written: true }));
+            actions
+                .extend((state.in_flight != 0).then_some(MirrorAction::Restart { written: true }));
         }
         if self.rule.samples() {
             actions.push(if state.sample.is_none() {
@@ -225,20 +253,41 @@ impl Model for MirrorLag {
     }
 
     fn next_state(&self, state: &MirrorState, action: MirrorAction) -> Option<MirrorState> {
-        let response = Some(Response { end: state.end, age: 0 });
+        let response = Some(Response {
+            end: state.end,
+            age: 0,
+        });
         Some(match action {
-            MirrorAction::Produce => {
-                MirrorState { end: state.end + 1, records: state.records | 1 << state.end, ..*state }
-            }
-            MirrorAction::Gap => MirrorState { end: state.end + 1, ..*state },
-            MirrorAction::Stop => MirrorState { quiet: true, ..*state },
+            MirrorAction::Produce => MirrorState {
+                end: state.end + 1,
+                records: state.records | 1 << state.end,
+                ..*state
+            },
+            MirrorAction::Gap => MirrorState {
+                end: state.end + 1,
+                ..*state
+            },
+            MirrorAction::Stop => MirrorState {
+                quiet: true,
+                ..*state
+            },
             MirrorAction::Recreate => Self::recreate(state),
-            MirrorAction::ServePoll => MirrorState { poll: response, ..*state },
+            MirrorAction::ServePoll => MirrorState {
+                poll: response,
+                ..*state
+            },
             MirrorAction::PollReturns => self.poll_returns(state, state.poll?),
             MirrorAction::Acknowledge { offset } => self.acknowledge(state, offset),
-            MirrorAction::Flush => MirrorState { stored: state.committable, ..*state },
+            MirrorAction::Flush => MirrorState {
+                stored: state.committable,
+                ..*state
+            },
             MirrorAction::Restart { written } => self.restart(state, written),
-            MirrorAction::ServeSample => MirrorState { sample: response, since_sample: 0, ..*state },
+            MirrorAction::ServeSample => MirrorState {
+                sample: response,
+                since_sample: 0,
+                ..*state
+            },
             MirrorAction::SampleReturns => self.sample_returns(state, state.sample?),
             MirrorAction::Tick => self.tick(state),
         })

@@ -6,11 +6,16 @@ use super::MirrorLag;
 use crate::mirror_lag::state::MirrorState;
 
 const KNOWN: &str = "the rule reports a number";
-const KNOWN_OF_TOPIC: &str = "the rule reports a number, from an end offset of the topic that is there";
+const KNOWN_OF_TOPIC: &str =
+    "the rule reports a number, from an end offset of the topic that is there";
 
 pub const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
     PropertyDef {
-        info: PropertyInfo::guarantee("never-negative", "the reported lag is never negative", KNOWN),
+        info: PropertyInfo::guarantee(
+            "never-negative",
+            "the reported lag is never negative",
+            KNOWN,
+        ),
         premise: |_, state| state.reported().is_some(),
         holds: |_, state| state.reported().is_none_or(|lag| lag >= 0),
     },
@@ -21,7 +26,11 @@ pub const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
             KNOWN,
         ),
         premise: |_, state| state.reported().is_some(),
-        holds: |_, state| state.reported().is_none_or(|lag| lag >= state.missing_below(state.end)),
+        holds: |_, state| {
+            state
+                .reported()
+                .is_none_or(|lag| lag >= state.missing_below(state.end))
+        },
     },
     PropertyDef {
         info: PropertyInfo::guarantee(
@@ -78,7 +87,9 @@ pub const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
             KNOWN_OF_TOPIC,
         ),
         premise: |_, state| lag_of_this_topic(state).is_some(),
-        holds: |model, state| lag_of_this_topic(state).is_none() || state.leo_age <= model.rule.staleness_bound(),
+        holds: |model, state| {
+            lag_of_this_topic(state).is_none() || state.leo_age <= model.rule.staleness_bound()
+        },
     },
     PropertyDef {
         info: PropertyInfo::probe(
@@ -87,7 +98,9 @@ pub const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
             KNOWN_OF_TOPIC,
         ),
         premise: |_, state| lag_of_this_topic(state).is_some(),
-        holds: |model, state| lag_of_this_topic(state).is_none() || state.leo_age < model.rule.staleness_bound(),
+        holds: |model, state| {
+            lag_of_this_topic(state).is_none() || state.leo_age < model.rule.staleness_bound()
+        },
     },
 ];
 

@@ -4,12 +4,14 @@ pub(super) mod properties;
 
 use isrlab_checker::{Compact, Fields, properties_of};
 use isrlab_sim::protocol::Offset;
-use isrlab_sim::protocol::share::{AcknowledgeBatch, OffsetRange, RecordState, StateSummary, lag_of};
+use isrlab_sim::protocol::share::{
+    AcknowledgeBatch, OffsetRange, RecordState, StateSummary, lag_of,
+};
+use properties::PROPERTIES;
 use stateright::{Model, Property};
 use strum::{EnumDiscriminants, VariantNames};
 
 use super::constants::{ShareConstants, ShareVariant};
-use properties::PROPERTIES;
 use super::state::{PersistedState, Reading, ShareLagState};
 use super::steps::{MEMBER, WriteOutcome};
 use crate::bit_set::below;
@@ -76,7 +78,11 @@ impl ShareLag {
     pub(super) fn lag_if_reported(&self, state: &ShareLagState) -> Option<i64> {
         let first = state.read?;
         let (start, count, end) = match self.variant {
-            ShareVariant::EndFirst => (state.persisted.start_offset, state.persisted.count, first.offset),
+            ShareVariant::EndFirst => (
+                state.persisted.start_offset,
+                state.persisted.count,
+                first.offset,
+            ),
             _ => (first.offset, first.count, state.log_end),
         };
         let summary = StateSummary {
@@ -90,13 +96,21 @@ impl ShareLag {
 
     /// Counts the records that are still to be delivered.
     pub(super) fn undelivered(&self, state: &ShareLagState) -> i64 {
-        state.partition(self.variant).undelivered(state.log_end.into())
+        state
+            .partition(self.variant)
+            .undelivered(state.log_end.into())
     }
 
     fn first_reading(&self, state: &ShareLagState) -> Reading {
         match self.variant {
-            ShareVariant::EndFirst => Reading { offset: state.log_end, count: None },
-            _ => Reading { offset: state.persisted.start_offset, count: state.persisted.count },
+            ShareVariant::EndFirst => Reading {
+                offset: state.log_end,
+                count: None,
+            },
+            _ => Reading {
+                offset: state.persisted.start_offset,
+                count: state.persisted.count,
+            },
         }
     }
 
@@ -107,7 +121,10 @@ impl ShareLag {
         }
         for (offset, record) in (0..).zip(&state.records) {
             if record.state == Some(RecordState::Acquired) && offset >= state.start_offset {
-                actions.extend([ShareAction::Accept { offset }, ShareAction::Release { offset }]);
+                actions.extend([
+                    ShareAction::Accept { offset },
+                    ShareAction::Release { offset },
+                ]);
             }
             actions.extend(record.locked.then_some(ShareAction::Expire { offset }));
         }
@@ -117,7 +134,11 @@ impl ShareLag {
         let constants = self.constants;
         if state.writes[0].is_some() && u32::from(state.failures) < constants.failures {
             actions.push(ShareAction::WriteLost);
-            actions.extend(constants.lost_responses.then_some(ShareAction::ResponseLost));
+            actions.extend(
+                constants
+                    .lost_responses
+                    .then_some(ShareAction::ResponseLost),
+            );
         }
         if u32::from(state.leader_epoch) < constants.failovers {
             actions.push(ShareAction::FailOver);
@@ -126,12 +147,18 @@ impl ShareLag {
         }
         if u32::from(state.log_moves) < constants.log_moves {
             actions.extend(
-                (state.log_start + 1..=state.log_end).map(|offset| ShareAction::MoveLogStart { offset }),
+                (state.log_start + 1..=state.log_end)
+                    .map(|offset| ShareAction::MoveLogStart { offset }),
             );
         }
-        let held = state.records.iter().any(|record| record.pending || record.state == Some(RecordState::Acquired));
+        let held = state
+            .records
+            .iter()
+            .any(|record| record.pending || record.state == Some(RecordState::Acquired));
         if !state.quiet && !held && u32::from(state.persisted.state_epoch) < constants.alterations {
-            actions.extend((state.log_start..=state.log_end).map(|offset| ShareAction::Alter { offset }));
+            actions.extend(
+                (state.log_start..=state.log_end).map(|offset| ShareAction::Alter { offset }),
+            );
         }
     }
 
@@ -139,7 +166,9 @@ impl ShareLag {
     fn acknowledge(&self, state: &ShareLagState, offset: u8, kind: i8) -> Option<ShareLagState> {
         state.update_partition(self.variant, true, |partition| {
             let batch = AcknowledgeBatch::all(offset.into(), offset.into(), kind);
-            partition.acknowledge(MEMBER, &[batch]).expect("the member holds the record")
+            partition
+                .acknowledge(MEMBER, &[batch])
+                .expect("the member holds the record")
         })
     }
 }
@@ -151,7 +180,10 @@ impl Model for ShareLag {
     /// The log is empty and the group starts at 0. A state from before KIP-1226 has no delivery complete count.
     fn init_states(&self) -> Vec<ShareLagState> {
         let start = |count| ShareLagState {
-            persisted: PersistedState { count, ..Default::default() },
+            persisted: PersistedState {
+                count,
+                ..Default::default()
+            },
             ..Default::default()
         };
         vec![start(Some(0)), start(None)]
@@ -159,8 +191,9 @@ impl Model for ShareLag {
 
     fn actions(&self, state: &ShareLagState, actions: &mut Vec<ShareAction>) {
         if !state.quiet {
-            actions
-                .extend((u32::from(state.log_end) < self.constants.records).then_some(ShareAction::Produce));
+            actions.extend(
+                (u32::from(state.log_end) < self.constants.records).then_some(ShareAction::Produce),
+            );
             actions.push(ShareAction::Stop);
         }
         self.member_actions(state, actions);
@@ -169,7 +202,10 @@ impl Model for ShareLag {
         if state.read != Some(self.first_reading(state)) || !state.read_is_current {
             actions.push(ShareAction::FirstReading);
         }
-        actions.extend(self.lag_if_reported(state).map(|_| ShareAction::SecondReading));
+        actions.extend(
+            self.lag_if_reported(state)
+                .map(|_| ShareAction::SecondReading),
+        );
     }
 
     fn next_state(&self, state: &ShareLagState, action: ShareAction) -> Option<ShareLagState> {
@@ -177,22 +213,38 @@ impl Model for ShareLag {
         match action {
             ShareAction::Produce => next.log_end += 1,
             ShareAction::Stop => {
-                next = ShareLagState { quiet: true, read: None, read_is_current: false, ..next }
+                next = ShareLagState {
+                    quiet: true,
+                    read: None,
+                    read_is_current: false,
+                    ..next
+                }
             }
             ShareAction::Acquire { offset } => {
                 next = state.update_partition(variant, false, |partition| {
-                    partition.acquire(MEMBER, 1, &[OffsetRange::new(offset.into(), offset.into())], -1);
+                    partition.acquire(
+                        MEMBER,
+                        1,
+                        &[OffsetRange::new(offset.into(), offset.into())],
+                        -1,
+                    );
                     None
                 })?;
             }
             ShareAction::Accept { offset } => next = self.acknowledge(state, offset, 1)?,
             ShareAction::Release { offset } => next = self.acknowledge(state, offset, 2)?,
             ShareAction::Expire { offset } => {
-                next = state.update_partition(variant, false, |partition| partition.expire_at(offset.into()))?
+                next = state.update_partition(variant, false, |partition| {
+                    partition.expire_at(offset.into())
+                })?
             }
-            ShareAction::WriteArrives => next = state.end_write(variant, WriteOutcome::Delivered)?,
+            ShareAction::WriteArrives => {
+                next = state.end_write(variant, WriteOutcome::Delivered)?
+            }
             ShareAction::WriteLost => next = state.end_write(variant, WriteOutcome::RequestLost)?,
-            ShareAction::ResponseLost => next = state.end_write(variant, WriteOutcome::ResponseLost)?,
+            ShareAction::ResponseLost => {
+                next = state.end_write(variant, WriteOutcome::ResponseLost)?
+            }
             ShareAction::FailOver => {
                 next.leader_epoch += 1;
                 next.read_state(variant);

@@ -3,10 +3,10 @@
 use isrlab_checker::{PropertyDef, PropertyInfo};
 use isrlab_sim::protocol::share::RecordState;
 
-use crate::share_lag::constants::ShareVariant;
 use super::ShareLag;
-use crate::share_lag::state::{RecordSlot, ShareLagState};
 use crate::bit_set::below;
+use crate::share_lag::constants::ShareVariant;
+use crate::share_lag::state::{RecordSlot, ShareLagState};
 
 pub const PROPERTIES: [PropertyDef<ShareLag>; 8] = [
     PropertyDef {
@@ -18,7 +18,8 @@ pub const PROPERTIES: [PropertyDef<ShareLag>; 8] = [
         ),
         premise: is_current,
         holds: |model, state| {
-            !is_current(model, state) || model.lag_if_reported(state) == Some(model.undelivered(state))
+            !is_current(model, state)
+                || model.lag_if_reported(state) == Some(model.undelivered(state))
         },
     },
     PropertyDef {
@@ -39,7 +40,9 @@ pub const PROPERTIES: [PropertyDef<ShareLag>; 8] = [
         premise: |model, state| is_settled(state) && model.lag_if_reported(state).is_some(),
         holds: |model, state| {
             !is_settled(state)
-                || model.lag_if_reported(state).is_none_or(|lag| lag >= model.undelivered(state))
+                || model
+                    .lag_if_reported(state)
+                    .is_none_or(|lag| lag >= model.undelivered(state))
         },
     },
     PropertyDef {
@@ -115,5 +118,8 @@ fn lost_records(state: &ShareLagState) -> u8 {
 }
 
 fn acquired(state: &ShareLagState) -> impl Iterator<Item = &RecordSlot> {
-    state.records.iter().filter(|record| record.state == Some(RecordState::Acquired))
+    state
+        .records
+        .iter()
+        .filter(|record| record.state == Some(RecordState::Acquired))
 }

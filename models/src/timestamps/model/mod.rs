@@ -24,7 +24,11 @@ pub struct TimestampConstants {
 
 impl TimestampConstants {
     pub const fn new(max_clock: u8, max_records: u8, max_epoch: u8) -> Self {
-        Self { max_clock, max_records, max_epoch }
+        Self {
+            max_clock,
+            max_records,
+            max_epoch,
+        }
     }
 }
 
@@ -61,7 +65,10 @@ pub struct Timestamps {
 impl Timestamps {
     /// # Errors
     /// If a constant is out of range.
-    pub fn new(variant: TimestampVariant, constants: TimestampConstants) -> Result<Self, ParameterError> {
+    pub fn new(
+        variant: TimestampVariant,
+        constants: TimestampConstants,
+    ) -> Result<Self, ParameterError> {
         in_range("max-clock", constants.max_clock, 1..=4)?;
         in_range("max-records", constants.max_records, 1..=RECORDS_MAX as u32)?;
         in_range("max-epoch", constants.max_epoch, 0..=3)?;
@@ -81,12 +88,22 @@ impl Timestamps {
     }
 
     fn produce(&self, state: &TimestampState, times: &[i64], compressed: bool) -> TimestampState {
-        let records: Vec<SentRecord> =
-            times.iter().enumerate().map(|(index, &time)| SentRecord::at(index, time)).collect();
-        let codec = if compressed { Compression::Gzip } else { Compression::None };
+        let records: Vec<SentRecord> = times
+            .iter()
+            .enumerate()
+            .map(|(index, &time)| SentRecord::at(index, time))
+            .collect();
+        let codec = if compressed {
+            Compression::Gzip
+        } else {
+            Compression::None
+        };
         let batch = SentBatch::new(codec, &records);
         let clock = state.leader_clock();
-        let mut next = TimestampState { rejected: None, ..*state };
+        let mut next = TimestampState {
+            rejected: None,
+            ..*state
+        };
         let entry = |index: usize, record: &SentRecord| Entry {
             sent: record.timestamp,
             stored: record.timestamp,
@@ -102,16 +119,23 @@ impl Timestamps {
                 for (index, record) in records.iter().enumerate() {
                     next.append(Entry {
                         stored: stored.timestamp(record),
-                        header: stored.header.filter(|_| compressed).map(|header| header.max_timestamp),
+                        header: stored
+                            .header
+                            .filter(|_| compressed)
+                            .map(|header| header.max_timestamp),
                         batch_max: stored.max_timestamp,
                         ..entry(index, record)
                     });
                 }
             }
             Err(error) => {
-                let is_valid = |index: usize| error.records.iter().all(|record| record.index != index);
+                let is_valid =
+                    |index: usize| error.records.iter().all(|record| record.index != index);
                 if self.variant.keeps_good_records {
-                    let valid = records.iter().enumerate().filter(|(index, _)| is_valid(*index));
+                    let valid = records
+                        .iter()
+                        .enumerate()
+                        .filter(|(index, _)| is_valid(*index));
                     valid.for_each(|(index, record)| next.append(entry(index, record)));
                 }
                 next.rejected = Some(next.length != state.length);
@@ -146,14 +170,27 @@ impl Model for Timestamps {
         let times = self.times();
         for compressed in [false, true] {
             for &first in times.iter().filter(|_| free >= 1) {
-                let seconds = [None].into_iter().chain(times.iter().copied().filter(|_| free >= 2).map(Some));
-                actions.extend(seconds.map(|second| TimestampAction::Produce { first, second, compressed }));
+                let seconds = [None]
+                    .into_iter()
+                    .chain(times.iter().copied().filter(|_| free >= 2).map(Some));
+                actions.extend(seconds.map(|second| TimestampAction::Produce {
+                    first,
+                    second,
+                    compressed,
+                }));
             }
         }
     }
 
-    fn next_state(&self, state: &TimestampState, action: TimestampAction) -> Option<TimestampState> {
-        let mut next = TimestampState { rejected: None, ..*state };
+    fn next_state(
+        &self,
+        state: &TimestampState,
+        action: TimestampAction,
+    ) -> Option<TimestampState> {
+        let mut next = TimestampState {
+            rejected: None,
+            ..*state
+        };
         match action {
             TimestampAction::Tick { broker } => next.clocks[usize::from(broker)] += 1,
             TimestampAction::StepBack { broker } => {
@@ -164,10 +201,16 @@ impl Model for Timestamps {
                 next.leader = 1 - next.leader;
                 next.epoch += 1;
             }
-            TimestampAction::Produce { first, second: None, compressed } => {
-                next = self.produce(state, &[first], compressed)
-            }
-            TimestampAction::Produce { first, second: Some(second), compressed } => {
+            TimestampAction::Produce {
+                first,
+                second: None,
+                compressed,
+            } => next = self.produce(state, &[first], compressed),
+            TimestampAction::Produce {
+                first,
+                second: Some(second),
+                compressed,
+            } => {
                 next = self.produce(state, &[first, second], compressed);
             }
         }

@@ -17,10 +17,18 @@ const CREATE_TIME: [PropertyDef<Timestamps>; 2] = [
             "every stored CreateTime was within the limits of the leader's clock at its append",
             "a record is stored whose time is not the leader's clock itself",
         ),
-        premise: |_, state| state.records().iter().any(|entry| entry.stored != entry.clock),
+        premise: |_, state| {
+            state
+                .records()
+                .iter()
+                .any(|entry| entry.stored != entry.clock)
+        },
         holds: |model, state| {
             let policy = &model.variant.policy;
-            state.records().iter().all(|entry| create_time_within_limits(policy, entry.stored, entry.clock))
+            state
+                .records()
+                .iter()
+                .all(|entry| create_time_within_limits(policy, entry.stored, entry.clock))
         },
     },
     PropertyDef {
@@ -76,7 +84,9 @@ const WRAPPER: PropertyDef<Timestamps> = PropertyDef {
     holds: |model, state| {
         let records = state.records();
         let is_right = |(offset, entry): (usize, &Entry)| {
-            entry.header.is_none_or(|time| time == expected_header(&model.variant, records, offset))
+            entry
+                .header
+                .is_none_or(|time| time == expected_header(&model.variant, records, offset))
         };
         records.iter().enumerate().all(is_right)
     },
@@ -105,14 +115,26 @@ const LOOKUPS: [PropertyDef<Timestamps>; 2] = [
 
 /// Returns the properties that apply to a variant.
 pub fn of(variant: &TimestampVariant) -> Vec<PropertyDef<Timestamps>> {
-    let of_type = if variant.is_create_time() { CREATE_TIME } else { LOG_APPEND_TIME };
+    let of_type = if variant.is_create_time() {
+        CREATE_TIME
+    } else {
+        LOG_APPEND_TIME
+    };
     let wrapper = (!variant.keeps_good_records).then_some(WRAPPER);
-    of_type.into_iter().chain([WHOLE_BATCH]).chain(wrapper).chain(LOOKUPS).collect()
+    of_type
+        .into_iter()
+        .chain([WHOLE_BATCH])
+        .chain(wrapper)
+        .chain(LOOKUPS)
+        .collect()
 }
 
 /// Returns the pairs of neighbouring records that have the same leader epoch, or different ones.
 fn neighbours(state: &TimestampState, same_epoch: bool) -> impl Iterator<Item = &[Entry]> {
-    state.records().windows(2).filter(move |pair| (pair[0].epoch == pair[1].epoch) == same_epoch)
+    state
+        .records()
+        .windows(2)
+        .filter(move |pair| (pair[0].epoch == pair[1].epoch) == same_epoch)
 }
 
 fn rises(pair: &[Entry]) -> bool {
@@ -124,8 +146,13 @@ fn are_whole_batches(records: &[Entry]) -> bool {
     let mut rest = records;
     while let Some(first) = rest.first() {
         let size = usize::from(first.batch_size);
-        let Some(batch) = rest.get(..size) else { return false };
-        let in_order = batch.iter().enumerate().all(|(index, entry)| usize::from(entry.batch_index) == index);
+        let Some(batch) = rest.get(..size) else {
+            return false;
+        };
+        let in_order = batch
+            .iter()
+            .enumerate()
+            .all(|(index, entry)| usize::from(entry.batch_index) == index);
         if !in_order {
             return false;
         }
@@ -145,17 +172,24 @@ fn expected_header(variant: &TimestampVariant, records: &[Entry], offset: usize)
     }
     let first = offset - usize::from(entry.batch_index);
     let batch = &records[first..first + usize::from(entry.batch_size)];
-    batch.iter().fold(NO_TIMESTAMP, |max, entry| max.max(entry.sent))
+    batch
+        .iter()
+        .fold(NO_TIMESTAMP, |max, entry| max.max(entry.sent))
 }
 
 fn is_out_of_order(state: &TimestampState) -> bool {
-    state.records().windows(2).any(|pair| pair[1].stored < pair[0].stored)
+    state
+        .records()
+        .windows(2)
+        .any(|pair| pair[1].stored < pair[0].stored)
 }
 
 /// Whether `search` agrees with a scan of the whole log, for each stored timestamp and the next higher one.
 fn finds_the_first(state: &TimestampState, search: fn(&[Entry], i64) -> Option<usize>) -> bool {
     let records = state.records();
-    let targets = records.iter().flat_map(|entry| [entry.stored, entry.stored.saturating_add(1)]);
+    let targets = records
+        .iter()
+        .flat_map(|entry| [entry.stored, entry.stored.saturating_add(1)]);
     // Clients cannot search for a time before 1970.
     targets.filter(|time| *time >= 0).all(|time| {
         let scanned = records.iter().position(|entry| entry.stored >= time);

@@ -1,11 +1,14 @@
 //! The table of incidents: when clients were affected, in which partitions, and why.
 
+use itertools::Itertools;
+
 use crate::document::{Block, Cell, TableBuilder};
 use crate::group::grouped;
-use crate::human::{self, ms};
+use crate::human::{
+    ms, {self},
+};
 use crate::recording::{Episode, Impact, Incident};
 use crate::results::Report;
-use itertools::Itertools;
 
 /// The maximum number of partitions that a row names.
 const NAMES_MAX: usize = 2;
@@ -16,18 +19,30 @@ const BROKERS_MAX: usize = 4;
 
 pub fn blocks(report: &Report) -> Vec<Block> {
     let mut blocks = Vec::new();
-    let cells = report.cells.iter().filter(|cell| !cell.incidents.is_empty());
+    let cells = report
+        .cells
+        .iter()
+        .filter(|cell| !cell.incidents.is_empty());
     for (incidents, profiles) in grouped(cells.map(|cell| (&cell.incidents, cell.name.as_str()))) {
         let (names, events) = (profiles.join(", "), broker_events(incidents));
         if (1..=BROKERS_MAX).contains(&events.len()) {
             blocks.push(Block::Text(format!("{names}: {}.", events.join("; "))));
         } else {
-            blocks.push(Block::Text(format!("{names}: {}.", human::counted(incidents.len(), "incident"))));
-            blocks.push(Block::collapsed("Broker events", events.into_iter().map(Block::Text)));
+            blocks.push(Block::Text(format!(
+                "{names}: {}.",
+                human::counted(incidents.len(), "incident")
+            )));
+            blocks.push(Block::collapsed(
+                "Broker events",
+                events.into_iter().map(Block::Text),
+            ));
         }
         blocks.push(table(incidents));
         let errors = Impact::of(incidents.iter().flat_map(|incident| &incident.episodes)).errors;
-        let errors = errors.iter().map(|(name, count)| format!("{} {name}", human::count(*count))).join(", ");
+        let errors = errors
+            .iter()
+            .map(|(name, count)| format!("{} {name}", human::count(*count)))
+            .join(", ");
         blocks.extend((!errors.is_empty()).then(|| Block::Note(format!("Errors: {errors}."))));
     }
     let seeds = report.manifest.seeds;
@@ -41,10 +56,15 @@ pub fn blocks(report: &Report) -> Vec<Block> {
 fn broker_events(incidents: &[Incident]) -> Vec<String> {
     let by_broker = incidents.iter().flat_map(|incident| {
         grouped(incident.events.iter().map(|(at, broker, change)| {
-            (*broker, format!("{} at {}", change.replace('-', " "), human::time(ms(*at))))
+            (
+                *broker,
+                format!("{} at {}", change.replace('-', " "), human::time(ms(*at))),
+            )
         }))
     });
-    by_broker.map(|(broker, events)| format!("broker {broker} {}", events.join(", "))).collect()
+    by_broker
+        .map(|(broker, events)| format!("broker {broker} {}", events.join(", ")))
+        .collect()
 }
 
 /// Groups episodes into at most [`ROWS_MAX`] rows. It tries to group by leaders, incident and reasons, and drops these
@@ -62,33 +82,59 @@ fn rows(incidents: &[Incident]) -> Vec<Vec<&Episode>> {
                 (key, episode)
             })
         });
-        grouped(keyed).into_iter().map(|(_, episodes)| episodes).collect_vec()
+        grouped(keyed)
+            .into_iter()
+            .map(|(_, episodes)| episodes)
+            .collect_vec()
     });
-    groupings.find(|groups| groups.len() <= ROWS_MAX).expect("the last level has two groups")
+    groupings
+        .find(|groups| groups.len() <= ROWS_MAX)
+        .expect("the last level has two groups")
 }
 
 fn table(incidents: &[Incident]) -> Block {
     let duration = |ns: u64| Cell::number((ns > 0).then(|| ms(ns)), human::duration);
-    let rows = rows(incidents).into_iter().map(|episodes| (Impact::of(episodes.iter().copied()), episodes));
+    let rows = rows(incidents)
+        .into_iter()
+        .map(|episodes| (Impact::of(episodes.iter().copied()), episodes));
     let mut table = TableBuilder::new("Incidents", rows);
     table
         .text("time", |(Impact { time, .. }, _)| {
             let seconds = [time.start, time.end].map(|ns| human::trimmed(ns as f64 / 1e9, 1));
-            Cell { value: Some(time.start as f64), ..format!("{} s", seconds.iter().dedup().join("–")).into() }
+            Cell {
+                value: Some(time.start as f64),
+                ..format!("{} s", seconds.iter().dedup().join("–")).into()
+            }
         })
         .text("partitions", |(_, episodes)| partitions(episodes))
         .text("leader", |(_, episodes)| leaders(episodes))
-        .number("lost records", |(impact, _)| Cell::count(impact.lost.values().sum::<u64>()))
+        .number("lost records", |(impact, _)| {
+            Cell::count(impact.lost.values().sum::<u64>())
+        })
         .help("Acknowledged records that are not in the final log")
         .number("duplicates", |(impact, _)| Cell::count(impact.duplicated))
         .help("Records that a producer sent again although they were in the log")
         .number("longest wait", |(impact, _)| duration(impact.wait_ns))
         .help("From send to the outcome, if that took more than a second")
-        .number("not writable", |(impact, _)| duration(impact.unavailable_ns))
-        .help("The longest time in which one partition could not commit")
-        .text("reason", |(Impact { reasons, errors, .. }, _)| {
-            if reasons.is_empty() && !errors.is_empty() { "produce errors".into() } else { reasons.join(", ") }
+        .number("not writable", |(impact, _)| {
+            duration(impact.unavailable_ns)
         })
+        .help("The longest time in which one partition could not commit")
+        .text(
+            "reason",
+            |(
+                Impact {
+                    reasons, errors, ..
+                },
+                _,
+            )| {
+                if reasons.is_empty() && !errors.is_empty() {
+                    "produce errors".into()
+                } else {
+                    reasons.join(", ")
+                }
+            },
+        )
         .remove_zero_columns();
     table.build()
 }
@@ -96,7 +142,10 @@ fn table(incidents: &[Incident]) -> Block {
 /// Returns `orders-0, orders-3`, or `orders-0 and 166 more`.
 fn partitions(episodes: &[&Episode]) -> String {
     let names = episodes.iter().map(|episode| episode.partition.as_str());
-    let names = names.sorted_by_key(|name| (name.len(), *name)).dedup().collect_vec();
+    let names = names
+        .sorted_by_key(|name| (name.len(), *name))
+        .dedup()
+        .collect_vec();
     match names.len() {
         0..=NAMES_MAX => names.join(", "),
         count => format!("{} and {} more", names[0], human::count(count - 1)),

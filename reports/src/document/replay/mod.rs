@@ -3,27 +3,39 @@
 mod incidents;
 mod verdict;
 
-use super::{Action, Block, Cell, Document, Item, Section, Status, TableBuilder, clients, non_empty, sections, skipped};
-use crate::VERSION;
-use crate::figure::{self, Figure};
-use crate::group::grouped;
-use crate::human::{self, Format, count, ms};
-use crate::evaluate::{ExitCode, VerdictKind};
-use crate::recording::Recording;
-use crate::results::{CellResult, ExpectationResult, Report};
-use crate::stats::{Interval, Moments, wilson_interval};
+use isrlab_runner::evaluate::VerdictKind;
+use isrlab_runner::{ExitCode, VERSION};
 use isrlab_sim::cluster::{METRICS, Metric};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::properties::Property;
 use itertools::Itertools;
 use serde_json::{Value, json};
 
+use super::{
+    Action, Block, Cell, Document, Item, Section, Status, TableBuilder, clients, non_empty,
+    sections, skipped,
+};
+use crate::figure::{
+    Figure, {self},
+};
+use crate::group::grouped;
+use crate::human::{
+    Format, count, ms, {self},
+};
+use crate::recording::Recording;
+use crate::results::{CellResult, ExpectationResult, Report};
+use crate::stats::{Interval, Moments, wilson_interval};
+
 /// The metric, title and format of each column of the results table. Columns that are always 0 are omitted.
 const RESULT_COLUMNS: [(&str, &str, Format); 10] = [
     ("records_lost", "records lost", human::count),
     ("records_failed", "records failed", human::count),
     ("under_min_isr_clock_ms", "UnderMinIsr", human::duration),
-    ("under_replicated_clock_ms", "UnderReplicated", human::duration),
+    (
+        "under_replicated_clock_ms",
+        "UnderReplicated",
+        human::duration,
+    ),
     ("isr_shrinks", "IsrShrinks", human::count),
     ("isr_expands", "IsrExpands", human::count),
     ("isr_shrink_first_ms", "first shrink", human::time),
@@ -68,7 +80,16 @@ pub fn replay_with_summary(report: &Report, summary: &str) -> Document {
 /// Renders a replay as an HTML page with figures. `notes` are appended under "About this page".
 pub fn replay_page(report: &Report, recording: &Recording, notes: Vec<String>) -> String {
     let figures = figure::figures(report, recording);
-    document(report, "", PageContent { recording: Some(recording), figures, notes }).page()
+    document(
+        report,
+        "",
+        PageContent {
+            recording: Some(recording),
+            figures,
+            notes,
+        },
+    )
+    .page()
 }
 
 fn document(report: &Report, summary: &str, mut page: PageContent<'_>) -> Document {
@@ -76,52 +97,95 @@ fn document(report: &Report, summary: &str, mut page: PageContent<'_>) -> Docume
     let mut verdict = skipped::add_to(verdict::verdict(report), manifest);
     let expectations = expectations_by_statement(report);
     let is_brief = !summary.is_empty()
-    && !expectations.is_empty()
-    && matches!(verdict.status, Status::Ok | Status::Warning)
-    && report.not_exercised().is_empty()
-    && manifest.overrides.is_empty()
-    && manifest.skipped.is_empty();
+        && !expectations.is_empty()
+        && matches!(verdict.status, Status::Ok | Status::Warning)
+        && report.not_exercised().is_empty()
+        && manifest.overrides.is_empty()
+        && manifest.skipped.is_empty();
     let mut results = results(report, is_brief);
     if is_brief {
         verdict.findings = summary.lines().map(String::from).collect();
         let held = human::counted(expectations.len(), "expectation");
-        results.push(Block::Note(format!("{held} held. For other rules and versions, add --profile, as in --profile kafka-4.4.")));
+        results.push(Block::Note(format!(
+            "{held} held. For other rules and versions, add --profile, as in --profile kafka-4.4."
+        )));
     }
-    let [overview, timeline, lag, timestamps] = ["overview", "timeline", "lag", "timestamps"]
-        .map(|name| page.figures.extract_if(.., |figure| figure.name == name).next().map(Box::new).map(Block::Figure));
+    let [overview, timeline, lag, timestamps] =
+        ["overview", "timeline", "lag", "timestamps"].map(|name| {
+            page.figures
+                .extract_if(.., |figure| figure.name == name)
+                .next()
+                .map(Box::new)
+                .map(Block::Figure)
+        });
     // The overview comes first unless another figure shows the subject of the scenario.
-    let has_own_figure = lag.is_some() || timestamps.is_some() || finished(report).any(is_about_one_isr);
-    let (early_overview, late_overview) = if has_own_figure { (None, overview) } else { (overview, None) };
+    let has_own_figure =
+        lag.is_some() || timestamps.is_some() || finished(report).any(is_about_one_isr);
+    let (early_overview, late_overview) = if has_own_figure {
+        (None, overview)
+    } else {
+        (overview, None)
+    };
     let is_only_about_lags = !lag_rules(report).is_empty() && verdict::is_uneventful(report);
-    let notes = page.notes.iter().cloned().chain(page.recording.into_iter().flat_map(omissions));
+    let notes = page
+        .notes
+        .iter()
+        .cloned()
+        .chain(page.recording.into_iter().flat_map(omissions));
     let sections = [
         Section::new("overview", "Overview", early_overview).html_only(),
-        Section::new("violations", "Violated properties", [verdict::violations(report)]),
+        Section::new(
+            "violations",
+            "Violated properties",
+            [verdict::violations(report)],
+        ),
         Section::new("incidents", "Incidents", incidents::blocks(report)),
         Section::new("lag", "Reported lag", [lags(report)].into_iter().chain(lag)),
         Section::new("timestamps", "Timestamps", timestamps).html_only(),
-        Section { in_text: !is_only_about_lags, ..Section::new("results", "Results", results) },
+        Section {
+            in_text: !is_only_about_lags,
+            ..Section::new("results", "Results", results)
+        },
         clients::section(manifest),
         Section::new("timeline", "Timeline", timeline).html_only(),
         Section::new("overview", "Overview", late_overview).html_only(),
         Section::new("spread", "Spread", spread(report)),
-        Section { in_text: !is_brief, ..expectation_list(expectations, page.recording.is_some()) },
+        Section {
+            in_text: !is_brief,
+            ..expectation_list(expectations, page.recording.is_some())
+        },
         skipped::section(manifest),
-        Section::new("changes", "ISR changes", page.recording.into_iter().flat_map(|recording| isr_changes(report, recording))).html_only(),
+        Section::new(
+            "changes",
+            "ISR changes",
+            page.recording
+                .into_iter()
+                .flat_map(|recording| isr_changes(report, recording)),
+        )
+        .html_only(),
         Section::new("metrics", "All metrics", all_metrics(report)).html_only(),
-        Section { in_text: !is_brief, ..Section::new("checks", "Checks", checks(report)) },
+        Section {
+            in_text: !is_brief,
+            ..Section::new("checks", "Checks", checks(report))
+        },
         Section::new("missing", "Missing", missing_runs(report)),
         sections::settings(manifest, &report.about),
         sections::reproduce(manifest),
         Section::new("notes", "About this page", notes.map(Block::Text)).html_only(),
     ];
-    let files = report.folder.iter().map(|folder| sections::files(manifest, folder, report.replaced));
+    let files = report
+        .folder
+        .iter()
+        .map(|folder| sections::files(manifest, folder, report.replaced));
     let (duration, seeds) = (human::duration(ms(manifest.duration_ns)), manifest.seeds);
     Document {
         kind: "replay",
         name: manifest.scenario.clone(),
         title: report.title.trim_end_matches('.').into(),
-        scope: format!("{duration} of virtual time, {}", human::seeds(seeds.first, seeds.count)),
+        scope: format!(
+            "{duration} of virtual time, {}",
+            human::seeds(seeds.first, seeds.count)
+        ),
         verdict,
         sections: non_empty(sections.into_iter().chain(files)),
         data: data(report),
@@ -140,7 +204,10 @@ fn max(variant: &CellResult, metric: &str) -> f64 {
 
 /// Returns the variants that have at least one finished run.
 fn finished(report: &Report) -> impl Iterator<Item = &CellResult> {
-    report.cells.iter().filter(|variant| variant.runs_finished > 0)
+    report
+        .cells
+        .iter()
+        .filter(|variant| variant.runs_finished > 0)
 }
 
 fn names(variants: &[&CellResult]) -> String {
@@ -153,7 +220,9 @@ fn profile_header(report: &Report) -> &'static str {
 
 /// Returns whether the only partition had ISR shrinks and kept its leader.
 fn is_about_one_isr(variant: &CellResult) -> bool {
-    variant.partitions == 1 && mean(variant, "isr_shrinks") > 0.0 && mean(variant, "leader_changes") == 0.0
+    variant.partitions == 1
+        && mean(variant, "isr_shrinks") > 0.0
+        && mean(variant, "leader_changes") == 0.0
 }
 
 struct LagRule {
@@ -166,9 +235,20 @@ struct LagRule {
 /// Returns the rules that reported a lag.
 fn lag_rules(report: &Report) -> Vec<LagRule> {
     let rules = LAG_RULES.into_iter().filter_map(|(metric_prefix, name)| {
-        let moments = |suffix| finished(report).map(move |variant| variant.metric(&format!("{metric_prefix}_{suffix}")));
-        let is_right = !moments("below_max").chain(moments("above_max")).any(|error| error.mean() > Some(0.0));
-        moments("max").any(|lag| lag.count() > 0).then_some(LagRule { name, metric_prefix, is_right })
+        let moments = |suffix| {
+            finished(report)
+                .map(move |variant| variant.metric(&format!("{metric_prefix}_{suffix}")))
+        };
+        let is_right = !moments("below_max")
+            .chain(moments("above_max"))
+            .any(|error| error.mean() > Some(0.0));
+        moments("max")
+            .any(|lag| lag.count() > 0)
+            .then_some(LagRule {
+                name,
+                metric_prefix,
+                is_right,
+            })
     });
     rules.collect()
 }
@@ -182,14 +262,27 @@ fn lags(report: &Report) -> Block {
         ("below_max", "too low by up to"),
         ("above_max", "too high by up to"),
     ];
-    let rows = lag_rules(report).into_iter().flat_map(|LagRule { name, metric_prefix, .. }| {
-        let means = |variant: &CellResult| columns.map(|(suffix, _)| variant.metric(&format!("{metric_prefix}_{suffix}")).mean());
-        grouped(finished(report).map(|variant| ((name, means(variant)), variant)))
-    });
+    let rows = lag_rules(report).into_iter().flat_map(
+        |LagRule {
+             name,
+             metric_prefix,
+             ..
+         }| {
+            let means = |variant: &CellResult| {
+                columns
+                    .map(|(suffix, _)| variant.metric(&format!("{metric_prefix}_{suffix}")).mean())
+            };
+            grouped(finished(report).map(|variant| ((name, means(variant)), variant)))
+        },
+    );
     let mut table = TableBuilder::new("Reported lags, in records", rows);
-    table.text("lag rule", |((rule, _), _)| *rule).text(profile_header(report), |(_, variants)| names(variants));
+    table
+        .text("lag rule", |((rule, _), _)| *rule)
+        .text(profile_header(report), |(_, variants)| names(variants));
     for (index, (_, title)) in columns.iter().enumerate() {
-        table.number(title, |((_, means), _)| Cell::number(means[index], count)).help("records");
+        table
+            .number(title, |((_, means), _)| Cell::number(means[index], count))
+            .help("records");
     }
     table.build()
 }
@@ -204,25 +297,46 @@ fn results(report: &Report, with_max_lag: bool) -> Vec<Block> {
     if has_many_seeds {
         let flapped = |variant: &&CellResult| {
             let (flapped, runs) = (variant.hits("flapped"), variant.runs_finished);
-            Cell::number((runs > 0).then(|| flapped as f64 / runs as f64), |_| format!("{flapped} of {runs}"))
+            Cell::number((runs > 0).then(|| flapped as f64 / runs as f64), |_| {
+                format!("{flapped} of {runs}")
+            })
         };
-        table.number("flapped", flapped).help("Runs in which a replica left the ISR and came back");
+        table
+            .number("flapped", flapped)
+            .help("Runs in which a replica left the ISR and came back");
     }
     let max_lag = with_max_lag.then_some(("lag_messages_max", "MaxLag (records)", count as Format));
     for (name, title, format) in RESULT_COLUMNS.into_iter().chain(max_lag) {
         let help = Metric::find(name).map_or("", |metric| metric.doc);
-        table.number(title, |variant| Cell::number(variant.metric(name).mean(), format)).help(help);
+        table
+            .number(title, |variant| {
+                Cell::number(variant.metric(name).mean(), format)
+            })
+            .help(help);
     }
     let mut zeros = table.remove_zero_columns();
     // Without a network between producers and brokers there is no latency to measure.
     zeros.retain(|title| !title.ends_with("latency"));
-    let means = if has_many_seeds { "Values are means over the runs." } else { "" };
-    vec![table.build(), sections::note_of(&[means, &sections::always_zero(&zeros)])]
+    let means = if has_many_seeds {
+        "Values are means over the runs."
+    } else {
+        ""
+    };
+    vec![
+        table.build(),
+        sections::note_of(&[means, &sections::always_zero(&zeros)]),
+    ]
 }
 
 fn format_interval(interval: Option<Interval>, format: Format) -> String {
     // No metric here can be negative, but the interval of a rare count can.
-    interval.map_or("–".into(), |interval| format!("{} to {}", format(interval.low.max(0.0)), format(interval.high)))
+    interval.map_or("–".into(), |interval| {
+        format!(
+            "{} to {}",
+            format(interval.low.max(0.0)),
+            format(interval.high)
+        )
+    })
 }
 
 /// Tabulates the mean, confidence interval and range of each result that differs between seeds.
@@ -237,21 +351,38 @@ fn spread(report: &Report) -> Vec<Block> {
         return Vec::new();
     }
     let rows = finished(report).flat_map(|variant| {
-        RESULT_COLUMNS.map(|(name, title, format)| Row { variant: &variant.name, title, values: variant.metric(name), format })
+        RESULT_COLUMNS.map(|(name, title, format)| Row {
+            variant: &variant.name,
+            title,
+            values: variant.metric(name),
+            format,
+        })
     });
-    let table = TableBuilder::new("Spread over the seeds", rows.filter(|row| row.values.min() != row.values.max()))
-        .text(profile_header(report), |row| row.variant)
-        .text("", |row| row.title)
-        .number("runs", |row| Cell::count(row.values.count()))
-        .number("mean", |row| Cell::number(row.values.mean(), row.format))
-        .number("95 % interval", |row| Cell::number(row.values.mean(), |_| format_interval(row.values.mean_interval(), row.format)))
-        .number("min", |row| Cell::number(row.values.min(), row.format))
-        .number("max", |row| Cell::number(row.values.max(), row.format))
-        .build();
+    let table = TableBuilder::new(
+        "Spread over the seeds",
+        rows.filter(|row| row.values.min() != row.values.max()),
+    )
+    .text(profile_header(report), |row| row.variant)
+    .text("", |row| row.title)
+    .number("runs", |row| Cell::count(row.values.count()))
+    .number("mean", |row| Cell::number(row.values.mean(), row.format))
+    .number("95 % interval", |row| {
+        Cell::number(row.values.mean(), |_| {
+            format_interval(row.values.mean_interval(), row.format)
+        })
+    })
+    .number("min", |row| Cell::number(row.values.min(), row.format))
+    .number("max", |row| Cell::number(row.values.max(), row.format))
+    .build();
     if table.is_empty() {
         return vec![Block::text(sections::SEEDS_AGREE)];
     }
-    vec![table, Block::note("The intervals are for the mean (Student's t), over the runs that have the value.")]
+    vec![
+        table,
+        Block::note(
+            "The intervals are for the mean (Student's t), over the runs that have the value.",
+        ),
+    ]
 }
 
 /// One expectation with its result under each variant that it applies to.
@@ -262,28 +393,55 @@ struct ExpectationGroup<'a> {
 
 fn expectations_by_statement(report: &Report) -> Vec<ExpectationGroup<'_>> {
     let results = report.cells.iter().flat_map(|variant| {
-        variant.expectations.iter().map(move |result| ((&result.expectation, &result.place), (result, variant)))
+        variant
+            .expectations
+            .iter()
+            .map(move |result| ((&result.expectation, &result.place), (result, variant)))
     });
     let groups = grouped(results).into_iter().map(|(_, results)| {
-        let worst = [VerdictKind::Violated, VerdictKind::Inconclusive, VerdictKind::PremiseNeverMet]
-            .into_iter()
-            .find(|&kind| results.iter().any(|(result, _)| result.kind() == kind));
-        ExpectationGroup { worst: worst.unwrap_or(VerdictKind::Held), results }
+        let worst = [
+            VerdictKind::Violated,
+            VerdictKind::Inconclusive,
+            VerdictKind::PremiseNeverMet,
+        ]
+        .into_iter()
+        .find(|&kind| results.iter().any(|(result, _)| result.kind() == kind));
+        ExpectationGroup {
+            worst: worst.unwrap_or(VerdictKind::Held),
+            results,
+        }
     });
     groups.collect()
 }
 
 fn describe_outcome(result: &ExpectationResult, runs: u64) -> String {
     let first = &result.first;
-    let in_runs = |count: u64| if runs > 1 { format!(" in {count} of {runs} runs") } else { String::new() };
+    let in_runs = |count: u64| {
+        if runs > 1 {
+            format!(" in {count} of {runs} runs")
+        } else {
+            String::new()
+        }
+    };
     match result.kind() {
         VerdictKind::Held if runs > 1 => format!("held{}", in_runs(result.held)),
         VerdictKind::Held => first.got.clone(),
         VerdictKind::Violated => {
-            format!("failed{}: expected {}, got {} (seed {})", in_runs(result.violated), first.wanted, first.got, first.seed)
+            format!(
+                "failed{}: expected {}, got {} (seed {})",
+                in_runs(result.violated),
+                first.wanted,
+                first.got,
+                first.seed
+            )
         }
-        VerdictKind::PremiseNeverMet => format!("not tested, because this never happened: {}", first.premise),
-        VerdictKind::Inconclusive => format!("inconclusive{}: more seeds are needed", in_runs(result.inconclusive)),
+        VerdictKind::PremiseNeverMet => {
+            format!("not tested, because this never happened: {}", first.premise)
+        }
+        VerdictKind::Inconclusive => format!(
+            "inconclusive{}: more seeds are needed",
+            in_runs(result.inconclusive)
+        ),
     }
 }
 
@@ -292,13 +450,30 @@ fn expectation_list(mut groups: Vec<ExpectationGroup<'_>>, with_premises: bool) 
     groups.sort_by_key(|group| group.worst == VerdictKind::Held);
     let items = groups.iter().map(|ExpectationGroup { worst, results }| {
         let expectation = results[0].0;
-        let outcomes = grouped(results.iter().map(|&(result, variant)| (describe_outcome(result, variant.runs_finished), variant)));
-        let mut details = outcomes.iter().map(|(text, variants)| format!("{}: {text}", names(variants))).collect_vec();
-        let failed = results.iter().filter(|(result, _)| result.kind() == VerdictKind::Violated);
-        let commands = failed.map(|(result, _)| result.first.command.clone()).collect_vec();
-        details.extend((!commands.is_empty()).then(|| format!("expected in {}", expectation.place)));
-        details.extend(with_premises.then(|| format!("tested because {}", expectation.first.premise)));
-        Item { status: (*worst).into(), text: expectation.expectation.clone(), details, commands }
+        let outcomes =
+            grouped(results.iter().map(|&(result, variant)| {
+                (describe_outcome(result, variant.runs_finished), variant)
+            }));
+        let mut details = outcomes
+            .iter()
+            .map(|(text, variants)| format!("{}: {text}", names(variants)))
+            .collect_vec();
+        let failed = results
+            .iter()
+            .filter(|(result, _)| result.kind() == VerdictKind::Violated);
+        let commands = failed
+            .map(|(result, _)| result.first.command.clone())
+            .collect_vec();
+        details
+            .extend((!commands.is_empty()).then(|| format!("expected in {}", expectation.place)));
+        details
+            .extend(with_premises.then(|| format!("tested because {}", expectation.first.premise)));
+        Item {
+            status: (*worst).into(),
+            text: expectation.expectation.clone(),
+            details,
+            commands,
+        }
     });
     Section::new("expectations", "Expectations", [Block::items(items)])
 }
@@ -307,28 +482,57 @@ fn expectation_list(mut groups: Vec<ExpectationGroup<'_>>, with_premises: bool) 
 fn isr_changes(report: &Report, recording: &Recording) -> Vec<Block> {
     let first_seed = recording.runs.iter().step_by(recording.seeds.len().max(1));
     let runs = grouped(first_seed.zip(&recording.profiles));
-    let rows = runs.iter().flat_map(|(run, profiles)| run.changes.iter().map(move |change| (change, profiles)));
+    let rows = runs
+        .iter()
+        .flat_map(|(run, profiles)| run.changes.iter().map(move |change| (change, profiles)));
     let rows = rows.take(CHANGES_MAX).collect_vec();
-    let (shown, total) = (rows.len() as u64, runs.iter().map(|(run, _)| run.changes_total).sum::<u64>());
+    let (shown, total) = (
+        rows.len() as u64,
+        runs.iter().map(|(run, _)| run.changes_total).sum::<u64>(),
+    );
     if shown == 0 {
         return Vec::new();
     }
     let table = TableBuilder::new("ISR changes", rows)
-        .number("time", |(change, _)| Cell { action: Some(Action::ShowTime(ms(change.at))), ..Cell::number(Some(ms(change.at)), human::time) })
-        .text(profile_header(report), |(_, profiles)| profiles.iter().join(", "))
+        .number("time", |(change, _)| Cell {
+            action: Some(Action::ShowTime(ms(change.at))),
+            ..Cell::number(Some(ms(change.at)), human::time)
+        })
+        .text(profile_header(report), |(_, profiles)| {
+            profiles.iter().join(", ")
+        })
         .text("partition", |(change, _)| change.partition.clone())
-        .text("change", |(change, _)| if change.joined { "joined" } else { "left" })
-        .number("broker", |(change, _)| Cell::number(Some(change.replica.into()), |id| id.to_string()))
+        .text(
+            "change",
+            |(change, _)| if change.joined { "joined" } else { "left" },
+        )
+        .number("broker", |(change, _)| {
+            Cell::number(Some(change.replica.into()), |id| id.to_string())
+        })
         .text("ISR after", |(change, _)| change.isr.replace(';', ", "))
         .text("cause", |(change, _)| change.cause)
         .number("leader's LEO", |(change, _)| Cell::count(change.leo))
         .number("HW", |(change, _)| Cell::count(change.hw))
-        .number("replica's LEO", |(change, _)| Cell::number(change.replica_leo.map(|leo| leo as f64), count))
-        .number("since caught up", |(change, _)| Cell::number(change.since.map(|ms| ms as f64), human::duration))
+        .number("replica's LEO", |(change, _)| {
+            Cell::number(change.replica_leo.map(|leo| leo as f64), count)
+        })
+        .number("since caught up", |(change, _)| {
+            Cell::number(change.since.map(|ms| ms as f64), human::duration)
+        })
         .build();
-    let more = (shown < total).then(|| format!("The first {} of {}; all are in isr_changes.csv.", count(shown), count(total)));
-    let seed = (recording.seeds_total > 1).then(|| format!("Shown for seed {}.", recording.seeds[0]));
-    [table].into_iter().chain(more.into_iter().chain(seed).map(Block::Note)).collect()
+    let more = (shown < total).then(|| {
+        format!(
+            "The first {} of {}; all are in isr_changes.csv.",
+            count(shown),
+            count(total)
+        )
+    });
+    let seed =
+        (recording.seeds_total > 1).then(|| format!("Shown for seed {}.", recording.seeds[0]));
+    [table]
+        .into_iter()
+        .chain(more.into_iter().chain(seed).map(Block::Note))
+        .collect()
 }
 
 /// Tabulates every metric that is not 0 in all runs.
@@ -336,18 +540,37 @@ fn all_metrics(report: &Report) -> Option<Block> {
     finished(report).next()?;
     let (zeros, others): (Vec<&Metric>, Vec<_>) = METRICS.iter().partition(|metric| {
         let mut values = finished(report).map(|variant| variant.metric(metric.name));
-        values.all(|values| values.min().unwrap_or(0.0) == 0.0 && values.max().unwrap_or(0.0) == 0.0)
+        values
+            .all(|values| values.min().unwrap_or(0.0) == 0.0 && values.max().unwrap_or(0.0) == 0.0)
     });
     let title = format!("{} metrics", others.len());
     let mut table = TableBuilder::new("All metrics", others);
-    table.text("metric", |metric| Cell { subtext: metric.doc.replace('`', ""), ..metric.name.into() });
-    table.text("unit", |metric| if metric.unit.name() == "count" { "" } else { metric.unit.name() });
+    table.text("metric", |metric| Cell {
+        subtext: metric.doc.replace('`', ""),
+        ..metric.name.into()
+    });
+    table.text("unit", |metric| {
+        if metric.unit.name() == "count" {
+            ""
+        } else {
+            metric.unit.name()
+        }
+    });
     for variant in finished(report) {
-        table.number(&variant.name, |metric| cell_with_spread(variant.metric(metric.name)));
+        table.number(&variant.name, |metric| {
+            cell_with_spread(variant.metric(metric.name))
+        });
     }
-    let legend = (report.manifest.seeds.count > 1).then(|| Block::note("Mean; below it the 95 % interval of the mean, and the range."));
-    let zeros = Block::Note(format!("0 or without a value: {}.", zeros.iter().map(|metric| metric.name).join(", ")));
-    Some(Block::collapsed(title, [table.build()].into_iter().chain(legend).chain([zeros])))
+    let legend = (report.manifest.seeds.count > 1)
+        .then(|| Block::note("Mean; below it the 95 % interval of the mean, and the range."));
+    let zeros = Block::Note(format!(
+        "0 or without a value: {}.",
+        zeros.iter().map(|metric| metric.name).join(", ")
+    ));
+    Some(Block::collapsed(
+        title,
+        [table.build()].into_iter().chain(legend).chain([zeros]),
+    ))
 }
 
 fn cell_with_spread(values: &Moments) -> Cell {
@@ -355,7 +578,12 @@ fn cell_with_spread(values: &Moments) -> Cell {
     let rounded = |value: f64| human::trimmed(value, if value.abs() < 10.0 { 3 } else { 1 });
     match values.min().zip(values.max()) {
         Some((min, max)) if min != max => Cell {
-            subtext: format!("{}; {} – {}", format_interval(values.mean_interval(), rounded), exact(min), exact(max)),
+            subtext: format!(
+                "{}; {} – {}",
+                format_interval(values.mean_interval(), rounded),
+                exact(min),
+                exact(max)
+            ),
             ..Cell::number(values.mean(), rounded)
         },
         _ => Cell::number(values.mean(), exact),
@@ -364,33 +592,83 @@ fn cell_with_spread(values: &Moments) -> Cell {
 
 /// Reports the number of violated properties, and everything that no run tested.
 fn checks(report: &Report) -> Vec<Block> {
-    let events: u64 = finished(report).flat_map(|variant| &variant.exercised.events).map(|(_, count)| count).sum();
+    let events: u64 = finished(report)
+        .flat_map(|variant| &variant.exercised.events)
+        .map(|(_, count)| count)
+        .sum();
     if events == 0 {
         return Vec::new();
     }
-    let is_violated = |property: &&Property| report.violations().any(|found| found.first.property == property.name());
+    let is_violated = |property: &&Property| {
+        report
+            .violations()
+            .any(|found| found.first.property == property.name())
+    };
     let outcome = match Property::ALL.iter().filter(is_violated).count() {
         0 => "No property was violated".into(),
         count => human::plural(count, "property was violated", "properties were violated"),
     };
-    let mut blocks = vec![Block::Text(format!("{outcome} in {} events.", count(events)))];
-    let untested = finished(report).filter(|variant| !variant.untested.is_empty()).map(|variant| {
-        let reasons = grouped(variant.untested.iter().map(|(property, reason)| (reason, property.name())));
-        (reasons.iter().map(|(reason, names)| format!("{} ({reason})", human::listed(names))).join(", "), variant)
-    });
+    let mut blocks = vec![Block::Text(format!(
+        "{outcome} in {} events.",
+        count(events)
+    ))];
+    let untested = finished(report)
+        .filter(|variant| !variant.untested.is_empty())
+        .map(|variant| {
+            let reasons = grouped(
+                variant
+                    .untested
+                    .iter()
+                    .map(|(property, reason)| (reason, property.name())),
+            );
+            (
+                reasons
+                    .iter()
+                    .map(|(reason, names)| format!("{} ({reason})", human::listed(names)))
+                    .join(", "),
+                variant,
+            )
+        });
     for (text, variants) in grouped(untested) {
-        let under = if variants.len() == finished(report).count() { String::new() } else { format!(" under {}", names(&variants)) };
+        let under = if variants.len() == finished(report).count() {
+            String::new()
+        } else {
+            format!(" under {}", names(&variants))
+        };
         blocks.push(Block::Text(format!("Not tested{under}: {text}.")));
     }
-    let status = if report.manifest.strict { Status::Failed } else { Status::Inconclusive };
-    let missing = report.not_exercised().into_iter().map(|missing| format!("{}: {}", missing.criterion, missing.what));
-    blocks.push(Block::items(missing.map(|text| Item::new(status, text, Vec::new()))));
+    let status = if report.manifest.strict {
+        Status::Failed
+    } else {
+        Status::Inconclusive
+    };
+    let missing = report
+        .not_exercised()
+        .into_iter()
+        .map(|missing| format!("{}: {}", missing.criterion, missing.what));
+    blocks.push(Block::items(
+        missing.map(|text| Item::new(status, text, Vec::new())),
+    ));
     let counts = finished(report).flat_map(|variant| {
-        let faults = variant.exercised.faults.iter().map(|(name, count)| (format!("fault {name}"), *count));
-        variant.exercised.events.iter().map(|&(name, count)| (name.into(), count)).chain(faults)
+        let faults = variant
+            .exercised
+            .faults
+            .iter()
+            .map(|(name, count)| (format!("fault {name}"), *count));
+        variant
+            .exercised
+            .events
+            .iter()
+            .map(|&(name, count)| (name.into(), count))
+            .chain(faults)
     });
-    let totals = grouped(counts).into_iter().map(|(name, counts)| (name, count(counts.iter().sum::<u64>())));
-    blocks.push(Block::collapsed("Events and faults by kind", [Block::definitions(totals)]));
+    let totals = grouped(counts)
+        .into_iter()
+        .map(|(name, counts)| (name, count(counts.iter().sum::<u64>())));
+    blocks.push(Block::collapsed(
+        "Events and faults by kind",
+        [Block::definitions(totals)],
+    ));
     blocks
 }
 
@@ -401,13 +679,19 @@ fn missing_runs(report: &Report) -> Vec<Block> {
         blocks.push(Block::text("There is no ISR rule or no seed to run."));
     } else if report.nothing_ran() {
         let duration = human::duration(ms(manifest.duration_ns));
-        blocks.push(Block::Text(format!("Nothing happens in the first {duration}. Choose a longer --duration.")));
+        blocks.push(Block::Text(format!(
+            "Nothing happens in the first {duration}. Choose a longer --duration."
+        )));
     }
     if report.missing_total > 0 {
         let progress = sections::progress(manifest);
-        blocks.push(Block::Text(format!("Interrupted: {progress}. The files contain only complete rows.")));
+        blocks.push(Block::Text(format!(
+            "Interrupted: {progress}. The files contain only complete rows."
+        )));
         blocks.push(Block::definitions(report.missing.iter().map(|run| {
-            let state = run.reached_ns.map_or("not started".into(), |at| format!("stopped at {}", SimTime::from_nanos(at)));
+            let state = run.reached_ns.map_or("not started".into(), |at| {
+                format!("stopped at {}", SimTime::from_nanos(at))
+            });
             (format!("{}, seed {}", run.criterion, run.seed), state)
         })));
         let more = report.missing_total - report.missing.len();
@@ -418,10 +702,21 @@ fn missing_runs(report: &Report) -> Vec<Block> {
 
 /// Returns a sentence for each kind of data that the charts omit.
 fn omissions(recording: &Recording) -> Vec<String> {
-    let Recording { seeds, seeds_total, partitions, partitions_total, partitions_changed, runs, .. } = recording;
+    let Recording {
+        seeds,
+        seeds_total,
+        partitions,
+        partitions_total,
+        partitions_changed,
+        runs,
+        ..
+    } = recording;
     let mut notes = Vec::new();
     if *seeds_total > seeds.len() {
-        notes.push(format!("Charts show the first {} of {seeds_total} seeds; tables cover all.", seeds.len()));
+        notes.push(format!(
+            "Charts show the first {} of {seeds_total} seeds; tables cover all.",
+            seeds.len()
+        ));
     }
     if *partitions_total > partitions.len() {
         notes.push(format!(
@@ -429,15 +724,29 @@ fn omissions(recording: &Recording) -> Vec<String> {
             partitions.len()
         ));
     }
-    let kept = |kept: usize, total: u64| ((kept as u64) < total).then(|| format!("{} of {}", count(kept), count(total)));
+    let kept = |kept: usize, total: u64| {
+        ((kept as u64) < total).then(|| format!("{} of {}", count(kept), count(total)))
+    };
     let partitions = || runs.iter().flat_map(|run| &run.partitions);
-    let samples = partitions().find_map(|partition| kept(partition.samples.at.len(), partition.samples.total));
-    notes.extend(samples.map(|kept| format!("Charts show {kept} samples of a partition; the extremes are among them.")));
-    let steps = partitions().find_map(|partition| kept(partition.steps.kept.len(), partition.steps.total));
-    notes.extend(steps.map(|kept| format!("Single steps are shown around ISR changes and faults: {kept}.")));
+    let samples = partitions()
+        .find_map(|partition| kept(partition.samples.at.len(), partition.samples.total));
+    notes.extend(samples.map(|kept| {
+        format!("Charts show {kept} samples of a partition; the extremes are among them.")
+    }));
+    let steps =
+        partitions().find_map(|partition| kept(partition.steps.kept.len(), partition.steps.total));
+    notes.extend(
+        steps.map(|kept| format!("Single steps are shown around ISR changes and faults: {kept}.")),
+    );
     let series = runs.iter().find_map(|run| {
-        let lags = run.lags.iter().find_map(|lag| Some(kept(lag.points.len(), lag.total)? + " lags"));
-        lags.or(run.timestamps.iter().find_map(|stamps| Some(kept(stamps.points.len(), stamps.total)? + " timestamps")))
+        let lags = run
+            .lags
+            .iter()
+            .find_map(|lag| Some(kept(lag.points.len(), lag.total)? + " lags"));
+        lags.or(run
+            .timestamps
+            .iter()
+            .find_map(|stamps| Some(kept(stamps.points.len(), stamps.total)? + " timestamps")))
     });
     notes.extend(series.map(|kept| format!("Charts show {kept}; the extremes are among them.")));
     notes
@@ -487,8 +796,10 @@ fn data(report: &Report) -> Value {
     });
     let manifest = &report.manifest;
     let failures = report.cells.iter().flat_map(|cell| {
-        let failing =
-            cell.violations.iter().filter(|found| found.first.exit_code(manifest.strict) != ExitCode::Held);
+        let failing = cell
+            .violations
+            .iter()
+            .filter(|found| found.first.exit_code(manifest.strict) != ExitCode::Held);
         failing.map(|found| {
             let mut data = json!(found);
             data["criterion"] = cell.name.as_str().into();

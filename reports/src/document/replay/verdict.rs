@@ -1,15 +1,19 @@
 //! The verdict of a replay: data loss, client delays and their reasons, and the time to recover.
 
+use isrlab_runner::ExitCode;
+use isrlab_runner::evaluate::{VerdictKind, ViolationKind};
+use isrlab_sim::properties::Property;
+use itertools::Itertools;
+
 use super::{expectations_by_statement, finished, lag_rules, max, mean, names};
 use crate::document::{Block, Item, Status, Verdict, sections};
 use crate::group::grouped;
-use crate::human::{self, count, counted, duration};
-use crate::evaluate::{ExitCode, VerdictKind, ViolationKind};
+use crate::human::{
+    count, counted, duration, {self},
+};
 use crate::recording::Impact;
 use crate::results::{CellResult, CellViolation, Report, violation_facts};
 use crate::stats::wilson_interval;
-use isrlab_sim::properties::Property;
-use itertools::Itertools;
 
 /// Every election takes a moment, so shorter outages are not reported.
 const OUTAGE_MS_MIN: f64 = 100.0;
@@ -23,7 +27,8 @@ const NAMED_MAX: usize = 3;
 const PENDING_SHARE_MIN: f64 = 0.1;
 
 /// Each function returns the clauses of one finding about one variant.
-const FINDINGS: [fn(&CellResult) -> Vec<String>; 5] = [losses, producers, consumers, health, timestamps];
+const FINDINGS: [fn(&CellResult) -> Vec<String>; 5] =
+    [losses, producers, consumers, health, timestamps];
 
 /// Describes what happened to the cluster first, and then whether that was expected.
 pub fn verdict(report: &Report) -> Verdict {
@@ -37,19 +42,22 @@ pub fn verdict(report: &Report) -> Verdict {
         false => human::capitalized(&problems.iter().take(NAMED_MAX).join("; ")),
     };
     let mut findings = findings(report);
-    let kinds = expectations_by_statement(report).iter().map(|expectation| expectation.worst).collect_vec();
+    let kinds = expectations_by_statement(report)
+        .iter()
+        .map(|expectation| expectation.worst)
+        .collect_vec();
     let expectations = counted(kinds.len(), "expectation");
-    let [held, failed] =
-    [VerdictKind::Held, VerdictKind::Violated].map(|wanted| kinds.iter().filter(|kind| **kind == wanted).count());
+    let [held, failed] = [VerdictKind::Held, VerdictKind::Violated]
+        .map(|wanted| kinds.iter().filter(|kind| **kind == wanted).count());
     match kinds.len() {
         0 => {}
         _ if failed > 0 && problems.is_empty() => {
             headline = format!("{failed} of {expectations} failed. {headline}")
         }
         _ if failed > 0 => headline = format!("{headline}; {failed} of {expectations} failed"),
-        all if held < all => {
-            findings.push(format!("{held} of {expectations} held; the others were not tested."))
-        }
+        all if held < all => findings.push(format!(
+            "{held} of {expectations} held; the others were not tested."
+        )),
         1 => findings.push("The expectation held.".to_owned()),
         2 => findings.push("Both expectations held.".to_owned()),
         _ => findings.push(format!("All {expectations} held.")),
@@ -66,25 +74,43 @@ pub fn verdict(report: &Report) -> Verdict {
     } else {
         Status::Warning
     };
-    Verdict { status, headline, findings }
+    Verdict {
+        status,
+        headline,
+        findings,
+    }
 }
 
 /// Returns the maximum of a metric over all variants and runs.
 fn overall_max(report: &Report, metric: &str) -> f64 {
-    finished(report).map(|variant| max(variant, metric)).fold(0.0, f64::max)
+    finished(report)
+        .map(|variant| max(variant, metric))
+        .fold(0.0, f64::max)
 }
 
 /// Returns whether no replica left an ISR and no client was affected.
 pub fn is_uneventful(report: &Report) -> bool {
-    let metrics = ["isr_shrinks", "requests_failed", "records_delayed", "records_lost"];
-    metrics.iter().all(|metric| overall_max(report, metric) == 0.0)
+    let metrics = [
+        "isr_shrinks",
+        "requests_failed",
+        "records_delayed",
+        "records_lost",
+    ];
+    metrics
+        .iter()
+        .all(|metric| overall_max(report, metric) == 0.0)
 }
 
 /// Returns the clauses of the headline, the most serious first.
 fn problems(report: &Report) -> Vec<String> {
-    let (total, noun) = (finished(report).count(), sections::profile_noun(&report.manifest).plural);
+    let (total, noun) = (
+        finished(report).count(),
+        sections::profile_noun(&report.manifest).plural,
+    );
     let under = |clause: &str, is_affected: &dyn Fn(&CellResult) -> bool| {
-        let affected = finished(report).filter(|variant| is_affected(variant)).collect_vec();
+        let affected = finished(report)
+            .filter(|variant| is_affected(variant))
+            .collect_vec();
         Some(match affected.len() {
             0 => return None,
             _ if total == 1 => clause.to_owned(),
@@ -99,28 +125,66 @@ fn problems(report: &Report) -> Vec<String> {
         (longest >= threshold_ms).then(|| format!("{clause} for up to {}", duration(longest)))
     };
     let is_shown = |found: &&CellViolation| {
-        found.first.kind == ViolationKind::Guarantee || found.first.property == Property::LogsAgree.name()
+        found.first.kind == ViolationKind::Guarantee
+            || found.first.property == Property::LogsAgree.name()
     };
-    let violated = report.violations().filter(is_shown).map(|found| &found.first.property).unique().collect_vec();
-    let (noun, verb) = if violated.len() == 1 { ("property", "is") } else { ("properties", "are") };
+    let violated = report
+        .violations()
+        .filter(is_shown)
+        .map(|found| &found.first.property)
+        .unique()
+        .collect_vec();
+    let (noun, verb) = if violated.len() == 1 {
+        ("property", "is")
+    } else {
+        ("properties", "are")
+    };
     let violated = format!("the {noun} {} {verb} violated", human::listed(violated));
-    let wrong = human::listed(lag_rules(report).iter().filter(|rule| !rule.is_right).map(|rule| rule.name));
-    let waited = longest("records waited", "produce_wait_ms_max", 0.0).filter(|_| overall_max(report, "records_delayed") > 0.0);
+    let wrong = human::listed(
+        lag_rules(report)
+            .iter()
+            .filter(|rule| !rule.is_right)
+            .map(|rule| rule.name),
+    );
+    let waited = longest("records waited", "produce_wait_ms_max", 0.0)
+        .filter(|_| overall_max(report, "records_delayed") > 0.0);
     let problems = [
-        above("acknowledged records were lost", "records_lost")
-            .or_else(|| above("records that consumers had read were lost", "records_read_then_lost")),
-        under(&violated, &|variant| variant.violations.iter().any(|found| is_shown(&found))),
+        above("acknowledged records were lost", "records_lost").or_else(|| {
+            above(
+                "records that consumers had read were lost",
+                "records_read_then_lost",
+            )
+        }),
+        under(&violated, &|variant| {
+            variant.violations.iter().any(|found| is_shown(&found))
+        }),
         (!wrong.is_empty()).then(|| format!("wrong lags were reported by {wrong}")),
-        waited.or_else(|| longest("partitions were not writable", "unavailable_ms_max", OUTAGE_MS_MIN)),
+        waited.or_else(|| {
+            longest(
+                "partitions were not writable",
+                "unavailable_ms_max",
+                OUTAGE_MS_MIN,
+            )
+        }),
         above("produce requests failed", "requests_failed"),
-        longest("consumers got no records", "consumer_gap_ms_max", STARVED_MS_MIN),
+        longest(
+            "consumers got no records",
+            "consumer_gap_ms_max",
+            STARVED_MS_MIN,
+        ),
         above("records were written twice", "records_duplicated"),
-        above("partitions were below min.insync.replicas", "under_min_isr_ms"),
+        above(
+            "partitions were below min.insync.replicas",
+            "under_min_isr_ms",
+        ),
         above("replicas left the ISR and came back", "isr_flaps"),
         under("replicas left the ISR and stayed out", &|variant| {
             variant.hits("shrunk") > variant.hits("flapped")
         }),
-        above("batches were rejected for their timestamps", "timestamp_batches_rejected"),
+        above(
+            "batches were rejected for their timestamps",
+            "timestamp_batches_rejected",
+        ),
     ];
     problems.into_iter().flatten().collect()
 }
@@ -129,12 +193,24 @@ fn findings(report: &Report) -> Vec<String> {
     let rules = lag_rules(report);
     let mut findings = Vec::new();
     // In a scenario about lag rules, an uneventful cluster needs no description.
-    for clauses in FINDINGS.into_iter().filter(|_| rules.is_empty() || !is_uneventful(report)) {
+    for clauses in FINDINGS
+        .into_iter()
+        .filter(|_| rules.is_empty() || !is_uneventful(report))
+    {
         let texts = finished(report).map(|variant| (clauses(variant).join("; "), variant));
         let groups = grouped(texts.filter(|(text, _)| !text.is_empty()));
-        findings.extend(groups.iter().map(|(text, variants)| format!("{}: {text}.", names(variants))));
+        findings.extend(
+            groups
+                .iter()
+                .map(|(text, variants)| format!("{}: {text}.", names(variants))),
+        );
     }
-    let right = human::listed(rules.iter().filter(|rule| rule.is_right).map(|rule| rule.name));
+    let right = human::listed(
+        rules
+            .iter()
+            .filter(|rule| rule.is_right)
+            .map(|rule| rule.name),
+    );
     if !right.is_empty() {
         findings.push(format!("Always right: {right}."));
     } else if !rules.is_empty() {
@@ -153,78 +229,150 @@ fn findings(report: &Report) -> Vec<String> {
 
 /// Returns the prefix `on average ` if a variant has several runs.
 fn on_average(variant: &CellResult) -> &'static str {
-    if variant.runs_finished > 1 { "on average " } else { "" }
+    if variant.runs_finished > 1 {
+        "on average "
+    } else {
+        ""
+    }
 }
 
 fn losses(variant: &CellResult) -> Vec<String> {
     let (mut clauses, prefix) = (Vec::new(), on_average(variant));
     if max(variant, "records_lost") > 0.0 {
         let violations = variant.violations.iter().map(|found| &found.first);
-        let losses = violations.filter(|violation| violation.property == Property::AcknowledgedIsKept.name());
+        let losses = violations
+            .filter(|violation| violation.property == Property::AcknowledgedIsKept.name());
         let causes = human::listed(losses.map(|loss| &loss.cause).unique());
-        let [lost, acked] = ["records_lost", "records_acked"].map(|metric| count(mean(variant, metric)));
-        clauses.push(format!("{prefix}{lost} of {acked} acknowledged records lost (cause: {causes})"));
+        let [lost, acked] =
+            ["records_lost", "records_acked"].map(|metric| count(mean(variant, metric)));
+        clauses.push(format!(
+            "{prefix}{lost} of {acked} acknowledged records lost (cause: {causes})"
+        ));
     }
-    for (metric, outcome) in [("records_read_then_lost", "read and then lost"), ("records_duplicated", "written twice")] {
+    for (metric, outcome) in [
+        ("records_read_then_lost", "read and then lost"),
+        ("records_duplicated", "written twice"),
+    ] {
         let records = mean(variant, metric);
-        clauses.extend((records > 0.0).then(|| format!("{prefix}{} {outcome}", counted(records, "record"))));
+        clauses.extend(
+            (records > 0.0).then(|| format!("{prefix}{} {outcome}", counted(records, "record"))),
+        );
     }
     clauses
 }
 
 fn producers(variant: &CellResult) -> Vec<String> {
     let reasons_of_worst = |key: fn(&&Impact) -> u64| {
-        let episodes = variant.incidents.iter().flat_map(|incident| &incident.episodes);
+        let episodes = variant
+            .incidents
+            .iter()
+            .flat_map(|incident| &incident.episodes);
         let worst = episodes.map(|episode| &episode.impact).max_by_key(key);
-        let reasons = worst.iter().flat_map(|impact| &impact.reasons).take(NAMED_MAX).join(", ");
-        if reasons.is_empty() { reasons } else { format!(" ({reasons})") }
+        let reasons = worst
+            .iter()
+            .flat_map(|impact| &impact.reasons)
+            .take(NAMED_MAX)
+            .join(", ");
+        if reasons.is_empty() {
+            reasons
+        } else {
+            format!(" ({reasons})")
+        }
     };
     let mut clauses = Vec::new();
     let is_delayed = max(variant, "records_delayed") > 0.0;
     if is_delayed {
         let records = counted(mean(variant, "records_delayed"), "record");
-        let (longest, why) = (duration(max(variant, "produce_wait_ms_max")), reasons_of_worst(|impact| impact.wait_ns));
-        clauses.push(format!("{}{records} waited for up to {longest}{why}", on_average(variant)));
-        clauses.push(format!("writes were delayed for {} in all", duration(mean(variant, "produce_stalled_ms"))));
+        let (longest, why) = (
+            duration(max(variant, "produce_wait_ms_max")),
+            reasons_of_worst(|impact| impact.wait_ns),
+        );
+        clauses.push(format!(
+            "{}{records} waited for up to {longest}{why}",
+            on_average(variant)
+        ));
+        clauses.push(format!(
+            "writes were delayed for {} in all",
+            duration(mean(variant, "produce_stalled_ms"))
+        ));
     }
     let unavailable = max(variant, "unavailable_ms_max");
     if unavailable >= OUTAGE_MS_MIN {
-        let why = if is_delayed { String::new() } else { reasons_of_worst(|impact| impact.unavailable_ns) };
-        clauses.push(format!("a partition was not writable for up to {}{why}", duration(unavailable)));
+        let why = if is_delayed {
+            String::new()
+        } else {
+            reasons_of_worst(|impact| impact.unavailable_ns)
+        };
+        clauses.push(format!(
+            "a partition was not writable for up to {}{why}",
+            duration(unavailable)
+        ));
     }
-    let (failed, offered) = (mean(variant, "records_failed"), mean(variant, "records_offered"));
+    let (failed, offered) = (
+        mean(variant, "records_failed"),
+        mean(variant, "records_offered"),
+    );
     if failed > 0.0 {
-        let (share, written) = (human::share(failed / offered), mean(variant, "records_failed_but_written"));
-        clauses.push(format!("{} of {} records failed ({share})", count(failed), count(offered)));
-        clauses.extend((written > 0.0).then(|| format!("{} of those are in the log anyway", count(written))));
+        let (share, written) = (
+            human::share(failed / offered),
+            mean(variant, "records_failed_but_written"),
+        );
+        clauses.push(format!(
+            "{} of {} records failed ({share})",
+            count(failed),
+            count(offered)
+        ));
+        clauses.extend(
+            (written > 0.0).then(|| format!("{} of those are in the log anyway", count(written))),
+        );
     }
     // With acks=0 no record waits in the producer, even if none reaches a broker.
     let pending = mean(variant, "records_pending");
     if !is_delayed && pending > PENDING_SHARE_MIN * offered {
-        clauses.push(format!("{} of {} records were still in flight when the run ended", count(pending), count(offered)));
+        clauses.push(format!(
+            "{} of {} records were still in flight when the run ended",
+            count(pending),
+            count(offered)
+        ));
     }
     clauses
 }
 
 fn consumers(variant: &CellResult) -> Vec<String> {
-    let (gap, missed) = (max(variant, "consumer_gap_ms_max"), mean(variant, "records_missed"));
+    let (gap, missed) = (
+        max(variant, "consumer_gap_ms_max"),
+        mean(variant, "records_missed"),
+    );
     let starved = (gap >= STARVED_MS_MIN)
         .then(|| format!("consumers got no records for up to {}", duration(gap)));
-    let missed =
-        (missed > 0.0).then(|| format!("consumers skipped {}", counted(missed, "record")));
+    let missed = (missed > 0.0).then(|| format!("consumers skipped {}", counted(missed, "record")));
     starved.into_iter().chain(missed).collect()
 }
 
 fn health(variant: &CellResult) -> Vec<String> {
-    let halted = variant.broker_events.iter().filter(|(.., change)| *change == "halted");
+    let halted = variant
+        .broker_events
+        .iter()
+        .filter(|(.., change)| *change == "halted");
     let mut clauses = halted
-        .map(|(at, broker, _)| format!("broker {broker} halted at {} and stayed down (KAFKA-3410)", human::time(human::ms(*at))))
+        .map(|(at, broker, _)| {
+            format!(
+                "broker {broker} halted at {} and stayed down (KAFKA-3410)",
+                human::time(human::ms(*at))
+            )
+        })
         .collect_vec();
     let recovery = max(variant, "recovery_ms");
     if variant.unhealthy_at_end > 0 {
-        clauses.push(format!("{} not healthy when the run ended", counted(variant.unhealthy_at_end, "partition")));
+        clauses.push(format!(
+            "{} not healthy when the run ended",
+            counted(variant.unhealthy_at_end, "partition")
+        ));
     } else if recovery > 0.0 {
-        clauses.push(format!("healthy again {} after the last fault", duration(recovery)));
+        clauses.push(format!(
+            "healthy again {} after the last fault",
+            duration(recovery)
+        ));
     }
     let under_replicated = mean(variant, "under_replicated_clock_ms");
     if under_replicated > 0.0 {
@@ -240,17 +388,31 @@ fn health(variant: &CellResult) -> Vec<String> {
 
 fn isr(variant: &CellResult) -> String {
     let (shrinks, expands) = (mean(variant, "isr_shrinks"), mean(variant, "isr_expands"));
-    let changes = format!("{} and {}", counted(shrinks, "ISR shrink"), counted(expands, "expand"));
+    let changes = format!(
+        "{} and {}",
+        counted(shrinks, "ISR shrink"),
+        counted(expands, "expand")
+    );
     match (variant.runs_finished, variant.hits("shrunk")) {
         (1, 0) => "every replica stayed in the ISR".to_owned(),
-        (runs, 0) => format!("every replica stayed in the ISR in all {} runs", count(runs)),
+        (runs, 0) => format!(
+            "every replica stayed in the ISR in all {} runs",
+            count(runs)
+        ),
         (1, _) => {
-            format!("{changes}, the first shrink at {}", human::time(mean(variant, "isr_shrink_first_ms")))
+            format!(
+                "{changes}, the first shrink at {}",
+                human::time(mean(variant, "isr_shrink_first_ms"))
+            )
         }
         (runs, _) => {
             let flapped = variant.hits("flapped");
             let interval = wilson_interval(flapped, runs).map_or_else(String::new, |interval| {
-                format!(" (95 % interval {} to {})", human::share(interval.low), human::share(interval.high))
+                format!(
+                    " (95 % interval {} to {})",
+                    human::share(interval.low),
+                    human::share(interval.high)
+                )
             });
             format!("the ISR flapped in {flapped} of {runs} runs{interval}; on average {changes}")
         }
@@ -260,51 +422,95 @@ fn isr(variant: &CellResult) -> String {
 fn timestamps(variant: &CellResult) -> Vec<String> {
     let rejected = mean(variant, "timestamp_batches_rejected");
     let all = rejected + mean(variant, "timestamp_batches_accepted");
-    let batches =
-        format!("{} of {} batches rejected for their timestamps", count(rejected), count(all));
-    let offsets =
-        [("timestamp_ahead_ms_max", "late"), ("timestamp_behind_ms_max", "early")].map(|(metric, what)| {
-            let off = mean(variant, metric);
-            (off > 0.0).then(|| format!("stored times up to {} too {what}", duration(off)))
-        });
-    (all > 0.0).then_some(batches).into_iter().chain(offsets.into_iter().flatten()).collect()
+    let batches = format!(
+        "{} of {} batches rejected for their timestamps",
+        count(rejected),
+        count(all)
+    );
+    let offsets = [
+        ("timestamp_ahead_ms_max", "late"),
+        ("timestamp_behind_ms_max", "early"),
+    ]
+    .map(|(metric, what)| {
+        let off = mean(variant, metric);
+        (off > 0.0).then(|| format!("stored times up to {} too {what}", duration(off)))
+    });
+    (all > 0.0)
+        .then_some(batches)
+        .into_iter()
+        .chain(offsets.into_iter().flatten())
+        .collect()
 }
 
 /// Lists each violated property with its cause, and the variants in which it happened.
 pub fn violations(report: &Report) -> Block {
-    let all =
-        finished(report).flat_map(|variant| variant.violations.iter().map(move |found| (found, variant)));
+    let all = finished(report)
+        .flat_map(|variant| variant.violations.iter().map(move |found| (found, variant)));
     let groups = grouped(all.map(|(found, variant)| {
         let first = &found.first;
-        ((first.expected, first.kind, &first.property, &first.cause), (found, variant))
+        (
+            (first.expected, first.kind, &first.property, &first.cause),
+            (found, variant),
+        )
     }));
     let mut explained = Vec::new();
-    let items = groups.into_iter().map(|((expected, kind, property, cause), found)| {
-        let first = &found[0].0.first;
-        let category = match kind {
-            ViolationKind::SelfCheck => "a self-check of isrlab",
-            ViolationKind::Guarantee => "a guarantee of Kafka",
-            ViolationKind::AllowedLoss => "not promised with these settings",
-        };
-        let facts = found.iter().map(|&(CellViolation { first, seed, runs, .. }, variant)| {
-            match variant.runs_finished {
-                1 => (violation_facts(first), variant),
-                all => (format!("in {runs} of {all} runs; with seed {seed} {}", violation_facts(first)), variant),
+    let items = groups
+        .into_iter()
+        .map(|((expected, kind, property, cause), found)| {
+            let first = &found[0].0.first;
+            let category = match kind {
+                ViolationKind::SelfCheck => "a self-check of isrlab",
+                ViolationKind::Guarantee => "a guarantee of Kafka",
+                ViolationKind::AllowedLoss => "not promised with these settings",
+            };
+            let facts = found.iter().map(
+                |&(
+                    CellViolation {
+                        first, seed, runs, ..
+                    },
+                    variant,
+                )| {
+                    match variant.runs_finished {
+                        1 => (violation_facts(first), variant),
+                        all => (
+                            format!(
+                                "in {runs} of {all} runs; with seed {seed} {}",
+                                violation_facts(first)
+                            ),
+                            variant,
+                        ),
+                    }
+                },
+            );
+            let mut details = grouped(facts)
+                .iter()
+                .map(|(facts, variants)| format!("{}: {facts}", names(variants)))
+                .collect_vec();
+            // One cause often violates several properties. It is explained once.
+            let is_first = !explained.contains(&(kind, cause));
+            explained.push((kind, cause));
+            details.extend(
+                (is_first && kind != ViolationKind::SelfCheck)
+                    .then(|| first.explanation().to_owned()),
+            );
+            let fails = is_first && first.exit_code(report.manifest.strict) != ExitCode::Held;
+            if fails && kind != ViolationKind::SelfCheck {
+                details.push(format!(
+                    "To expect it, add an [[expect]] table with violates = \"{property}\"."
+                ));
+            }
+            let text = format!(
+                "{property}: {} ({category}{})",
+                first.sentence(),
+                if expected { "; expected" } else { "" }
+            );
+            let commands = Vec::from_iter(fails.then(|| found[0].0.command.clone()));
+            Item {
+                status: Status::Failed,
+                text,
+                details,
+                commands,
             }
         });
-        let mut details = grouped(facts).iter().map(|(facts, variants)| format!("{}: {facts}", names(variants))).collect_vec();
-        // One cause often violates several properties. It is explained once.
-        let is_first = !explained.contains(&(kind, cause));
-        explained.push((kind, cause));
-        details
-            .extend((is_first && kind != ViolationKind::SelfCheck).then(|| first.explanation().to_owned()));
-        let fails = is_first && first.exit_code(report.manifest.strict) != ExitCode::Held;
-        if fails && kind != ViolationKind::SelfCheck {
-            details.push(format!("To expect it, add an [[expect]] table with violates = \"{property}\"."));
-        }
-        let text = format!("{property}: {} ({category}{})", first.sentence(), if expected { "; expected" } else { "" });
-        let commands = Vec::from_iter(fails.then(|| found[0].0.command.clone()));
-        Item { status: Status::Failed, text, details, commands }
-    });
     Block::items(items)
 }

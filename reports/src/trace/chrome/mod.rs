@@ -6,19 +6,23 @@ mod counters;
 mod spans;
 mod writer;
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{
+    Write, {self},
+};
+
+use isrlab_runner::VERSION;
+use isrlab_sim::cluster::IsrChangeKind;
+use isrlab_sim::cluster::trace::{FetchView, Subject, TraceEvent};
+use isrlab_sim::protocol::Acks;
+use writer::{EventWriter, Process, Track};
+
 use super::export::{Exporter, TraceSource};
 use super::json::JsonObject;
 use super::line::Line;
 use super::names::Names;
 use super::state::State;
 use super::{TraceRequest, TraceSummary};
-use crate::VERSION;
-use isrlab_sim::cluster::IsrChangeKind;
-use isrlab_sim::cluster::trace::{FetchView, Subject, TraceEvent};
-use isrlab_sim::protocol::Acks;
-use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, Write};
-use writer::{EventWriter, Process, Track};
 
 /// A span is written when it ends. "Pending" means that one of its lines passed the filter, but not yet its last.
 pub struct ChromeExporter<'a> {
@@ -54,16 +58,37 @@ impl<'a> ChromeExporter<'a> {
     }
 
     /// Writes the span that an event ends, or marks its span as pending.
-    fn update_spans(&mut self, event: &TraceEvent<'_>, line: &Line<'_>, state: &State) -> io::Result<()> {
+    fn update_spans(
+        &mut self,
+        event: &TraceEvent<'_>,
+        line: &Line<'_>,
+        state: &State,
+    ) -> io::Result<()> {
         match event {
             TraceEvent::FetchSent { fetch, .. }
             | TraceEvent::FetchRead { fetch, .. }
             | TraceEvent::FetchWaits { fetch, .. }
             | TraceEvent::FetchResponseSent { fetch, .. }
-            | TraceEvent::Handled { subject: Subject::Fetch(fetch), .. } => {
-                let &FetchView { fetcher, number, follower, leader, .. } = fetch;
-                let pending = PendingFetch { fetcher, number, follower, leader };
-                let Some(tracked) = state.fetches.get(&fetcher) else { return Ok(()) };
+            | TraceEvent::Handled {
+                subject: Subject::Fetch(fetch),
+                ..
+            } => {
+                let &FetchView {
+                    fetcher,
+                    number,
+                    follower,
+                    leader,
+                    ..
+                } = fetch;
+                let pending = PendingFetch {
+                    fetcher,
+                    number,
+                    follower,
+                    leader,
+                };
+                let Some(tracked) = state.fetches.get(&fetcher) else {
+                    return Ok(());
+                };
                 if line.kind == "fetch-answered" {
                     self.pending_fetches.remove(&fetcher);
                     let records = fetch.partitions().map(|(_, records)| records).sum();
@@ -78,8 +103,14 @@ impl<'a> ChromeExporter<'a> {
             | TraceEvent::ProduceResponseSent { request, .. }
             | TraceEvent::RequestRetries { request, .. }
             | TraceEvent::RequestFailed(request)
-            | TraceEvent::Handled { subject: Subject::Request(request), .. } => {
-                let Some(tracked) = state.request(request).filter(|tracked| !tracked.is_complete) else {
+            | TraceEvent::Handled {
+                subject: Subject::Request(request),
+                ..
+            } => {
+                let Some(tracked) = state
+                    .request(request)
+                    .filter(|tracked| !tracked.is_complete)
+                else {
                     return Ok(());
                 };
                 let completes = match line.kind {
@@ -94,8 +125,14 @@ impl<'a> ChromeExporter<'a> {
                     self.pending_requests.insert(tracked.number);
                 }
             }
-            TraceEvent::Handled { kind: "fault-ends", subject: Subject::Fault(fault) } => {
-                self.fault_span(*fault, state.faults[*fault].unwrap_or(self.request.window.from)..line.at)?;
+            TraceEvent::Handled {
+                kind: "fault-ends",
+                subject: Subject::Fault(fault),
+            } => {
+                self.fault_span(
+                    *fault,
+                    state.faults[*fault].unwrap_or(self.request.window.from)..line.at,
+                )?;
             }
             _ => {}
         }
@@ -105,7 +142,9 @@ impl<'a> ChromeExporter<'a> {
 
 /// Returns the track of a line that is shown as an instant event.
 fn instant_track(line: &Line<'_>) -> Option<Track> {
-    let (actor, partition) = (Process::Actor(line.actor), || Process::Partition(line.partitions[0]));
+    let (actor, partition) = (Process::Actor(line.actor), || {
+        Process::Partition(line.partitions[0])
+    });
     Some(match line.kind {
         "isr-shrink" | "isr-expand" => partition().track("ISR changes"),
         "elected" | "election-refused" | "truncated" => partition().track("elections"),
@@ -117,15 +156,21 @@ fn instant_track(line: &Line<'_>) -> Option<Track> {
         "put-aside" => actor.track("deferred by a pause"),
         "timestamps-rejected" => actor.track("rejected timestamps"),
         "mirror-step" | "share-step" => actor.track("steps"),
-        "request-refused" | "request-timed-out" | "request-retries" | "request-failed" | "request-dropped"
-        | "request-queued" | "request-waits" => actor.track("errors and waits"),
+        "request-refused" | "request-timed-out" | "request-retries" | "request-failed"
+        | "request-dropped" | "request-queued" | "request-waits" => actor.track("errors and waits"),
         _ => return None,
     })
 }
 
 impl Exporter for ChromeExporter<'_> {
     fn begin(&mut self) -> io::Result<()> {
-        let TraceRequest { scenario, spec, seed, window, .. } = self.request;
+        let TraceRequest {
+            scenario,
+            spec,
+            seed,
+            window,
+            ..
+        } = self.request;
         let metadata = JsonObject::new()
             .field("made_by", format!("isrlab {VERSION}"))
             .field("scenario", scenario)
@@ -133,7 +178,10 @@ impl Exporter for ChromeExporter<'_> {
             .field("seed", seed)
             .time("from_ms", window.from)
             .time("until_ms", window.until);
-        write!(self.writer.out, "{{\"displayTimeUnit\":\"ms\",\"otherData\":{metadata},\n\"traceEvents\":[")
+        write!(
+            self.writer.out,
+            "{{\"displayTimeUnit\":\"ms\",\"otherData\":{metadata},\n\"traceEvents\":["
+        )
     }
 
     fn line(&mut self, line: &Line<'_>, source: TraceSource<'_>, state: &State) -> io::Result<()> {
@@ -145,10 +193,13 @@ impl Exporter for ChromeExporter<'_> {
         if let Some(track) = instant_track(line) {
             // A violation is drawn across all tracks (global scope), the others on their thread.
             let scope = if line.kind == "violation" { "g" } else { "t" };
-            let arguments =
-                JsonObject::new().field("event", line.event).extend(&line.fields).field("what", &line.description);
+            let arguments = JsonObject::new()
+                .field("event", line.event)
+                .extend(&line.fields)
+                .field("what", &line.description);
             let fields = JsonObject::new().field("s", scope).raw("args", arguments);
-            self.writer.event("i", line.at, &track, line.kind, &fields)?;
+            self.writer
+                .event("i", line.at, &track, line.kind, &fields)?;
         }
         match source {
             TraceSource::Event(event) => {
@@ -160,16 +211,35 @@ impl Exporter for ChromeExporter<'_> {
                 if change.kind == IsrChangeKind::Shrink {
                     for replica in &change.replicas {
                         let since = state.partitions[partition].replicas[replica.slot].in_isr_since;
-                        self.isr_span(partition, replica.broker, since.unwrap_or(line.at)..line.at)?;
+                        self.isr_span(
+                            partition,
+                            replica.broker,
+                            since.unwrap_or(line.at)..line.at,
+                        )?;
                     }
                 }
-                self.writer.counter(Process::Partition(partition), "ISR size", line.at, change.new_isr.len() as i64)
+                self.writer.counter(
+                    Process::Partition(partition),
+                    "ISR size",
+                    line.at,
+                    change.new_isr.len() as i64,
+                )
             }
             TraceSource::Lag(sample) => {
                 if let Some(reported) = sample.reported {
-                    self.writer.counter(Process::Actor(line.actor), sample.rule, line.at, reported)?;
+                    self.writer.counter(
+                        Process::Actor(line.actor),
+                        sample.rule,
+                        line.at,
+                        reported,
+                    )?;
                 }
-                self.writer.counter(Process::Actor(line.actor), "true lag", line.at, sample.truth)
+                self.writer.counter(
+                    Process::Actor(line.actor),
+                    "true lag",
+                    line.at,
+                    sample.truth,
+                )
             }
             TraceSource::Other => Ok(()),
         }

@@ -1,14 +1,16 @@
 //! Spans: fetches, produce requests, ISR membership and faults.
 
+use std::io;
+use std::ops::Range;
+
+use isrlab_sim::cluster::trace::RequestView;
+use isrlab_sim::engine::SimTime;
+
 use super::writer::Process;
 use super::{ChromeExporter, PendingFetch};
 use crate::trace::json::JsonObject;
 use crate::trace::names::Actor;
 use crate::trace::state::TrackedFetch;
-use isrlab_sim::cluster::trace::RequestView;
-use isrlab_sim::engine::SimTime;
-use std::io;
-use std::ops::Range;
 
 impl ChromeExporter<'_> {
     /// Writes a fetch and its three phases. `records` is `None` if the fetch is still in flight at `end`.
@@ -19,10 +21,19 @@ impl ChromeExporter<'_> {
         end: SimTime,
         records: Option<i64>,
     ) -> io::Result<()> {
-        let PendingFetch { fetcher, number, follower, leader } = fetch;
-        let track = Process::Actor(Actor::Broker(follower)).track(format!("fetcher {fetcher}, from broker {leader}"));
-        let (partitions, offsets): (Vec<_>, Vec<_>) =
-            tracked.offsets.iter().map(|&(partition, offset)| (&self.names.partitions[partition], offset)).unzip();
+        let PendingFetch {
+            fetcher,
+            number,
+            follower,
+            leader,
+        } = fetch;
+        let track = Process::Actor(Actor::Broker(follower))
+            .track(format!("fetcher {fetcher}, from broker {leader}"));
+        let (partitions, offsets): (Vec<_>, Vec<_>) = tracked
+            .offsets
+            .iter()
+            .map(|&(partition, offset)| (&self.names.partitions[partition], offset))
+            .unzip();
         let arguments = JsonObject::new()
             .field("fetch", number)
             .field("leader", leader)
@@ -32,11 +43,21 @@ impl ChromeExporter<'_> {
             .field("bytes", tracked.response_bytes)
             .field("records", records);
         let arguments = with_latency(arguments, tracked.sent..end, records.is_some());
-        self.writer.span(&track, &format!("fetch {number}"), tracked.sent..end, arguments)?;
-        let (read, response_sent) = (tracked.read.unwrap_or(end), tracked.response_sent.unwrap_or(end));
-        for (name, time) in
-            [("request", tracked.sent..read), ("waits for data", read..response_sent), ("response", response_sent..end)]
-        {
+        self.writer.span(
+            &track,
+            &format!("fetch {number}"),
+            tracked.sent..end,
+            arguments,
+        )?;
+        let (read, response_sent) = (
+            tracked.read.unwrap_or(end),
+            tracked.response_sent.unwrap_or(end),
+        );
+        for (name, time) in [
+            ("request", tracked.sent..read),
+            ("waits for data", read..response_sent),
+            ("response", response_sent..end),
+        ] {
             if !time.is_empty() && time.end > self.request.window.from {
                 self.writer.span(&track, name, time, JsonObject::new())?;
             }
@@ -65,12 +86,27 @@ impl ChromeExporter<'_> {
             .field("error", request.error.map(|error| error.name()));
         let arguments = with_latency(arguments, request.created..end, is_complete);
         let name = format!("request {number}");
-        let id = || JsonObject::new().field("cat", "produce").field("id", number.to_string());
-        self.writer.event("b", request.created, &track, &name, &id().raw("args", arguments))?;
+        let id = || {
+            JsonObject::new()
+                .field("cat", "produce")
+                .field("id", number.to_string())
+        };
+        self.writer.event(
+            "b",
+            request.created,
+            &track,
+            &name,
+            &id().raw("args", arguments),
+        )?;
         self.writer.event("e", end, &track, &name, &id())
     }
 
-    pub(super) fn isr_span(&mut self, partition: usize, broker: i32, time: Range<SimTime>) -> io::Result<()> {
+    pub(super) fn isr_span(
+        &mut self,
+        partition: usize,
+        broker: i32,
+        time: Range<SimTime>,
+    ) -> io::Result<()> {
         let track = Process::Partition(partition).track(format!("broker {broker} in the ISR"));
         let arguments = JsonObject::new().time("since_ms", time.start);
         self.writer.span(&track, "in the ISR", time, arguments)
@@ -78,8 +114,15 @@ impl ChromeExporter<'_> {
 
     pub(super) fn fault_span(&mut self, fault: usize, time: Range<SimTime>) -> io::Result<()> {
         let name = self.names.fault(fault);
-        let arguments = JsonObject::new().time("since_ms", time.start).field("broker", self.names.fault_broker(fault));
-        self.writer.span(&Process::Actor(Actor::Faults).track(name), name, time, arguments)
+        let arguments = JsonObject::new()
+            .time("since_ms", time.start)
+            .field("broker", self.names.fault_broker(fault));
+        self.writer.span(
+            &Process::Actor(Actor::Faults).track(name),
+            name,
+            time,
+            arguments,
+        )
     }
 }
 

@@ -1,11 +1,15 @@
 //! Writes single events of the Trace Event Format, and numbers their processes and threads.
 
+use std::collections::BTreeMap;
+use std::io::{
+    Write, {self},
+};
+use std::ops::Range;
+
+use isrlab_sim::engine::SimTime;
+
 use crate::trace::json::{JsonObject, decimal};
 use crate::trace::names::{Actor, Names};
-use isrlab_sim::engine::SimTime;
-use std::collections::BTreeMap;
-use std::io::{self, Write};
-use std::ops::Range;
 
 /// A group of tracks in the viewer.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -16,7 +20,10 @@ pub enum Process {
 
 impl Process {
     pub fn track(self, thread: impl Into<String>) -> Track {
-        Track { process: self, thread: thread.into() }
+        Track {
+            process: self,
+            thread: thread.into(),
+        }
     }
 }
 
@@ -41,22 +48,54 @@ pub struct EventWriter<'a> {
 
 impl<'a> EventWriter<'a> {
     pub fn new(out: &'a mut dyn Write, names: &'a Names<'a>, window_start: SimTime) -> Self {
-        EventWriter { out, names, window_start, pids: BTreeMap::new(), tids: BTreeMap::new(), separator: "\n" }
+        EventWriter {
+            out,
+            names,
+            window_start,
+            pids: BTreeMap::new(),
+            tids: BTreeMap::new(),
+            separator: "\n",
+        }
     }
 
-    pub fn counter(&mut self, process: Process, name: &str, at: SimTime, value: i64) -> io::Result<()> {
-        self.event("C", at, &process.track("counters"), name, &args(JsonObject::new().field("value", value)))
+    pub fn counter(
+        &mut self,
+        process: Process,
+        name: &str,
+        at: SimTime,
+        value: i64,
+    ) -> io::Result<()> {
+        self.event(
+            "C",
+            at,
+            &process.track("counters"),
+            name,
+            &args(JsonObject::new().field("value", value)),
+        )
     }
 
     /// Spans of one track must be disjoint or nested.
-    pub fn span(&mut self, track: &Track, name: &str, time: Range<SimTime>, arguments: JsonObject) -> io::Result<()> {
+    pub fn span(
+        &mut self,
+        track: &Track,
+        name: &str,
+        time: Range<SimTime>,
+        arguments: JsonObject,
+    ) -> io::Result<()> {
         let start = time.start.max(self.window_start);
         let fields = JsonObject::new().raw("dur", decimal((time.end - start).as_nanos(), 3));
         self.event("X", start, track, name, &fields.raw("args", arguments))
     }
 
     /// Writes an event with the `fields` that its `phase` needs. Earlier times move to the start of the window.
-    pub fn event(&mut self, phase: &str, at: SimTime, track: &Track, name: &str, fields: &JsonObject) -> io::Result<()> {
+    pub fn event(
+        &mut self,
+        phase: &str,
+        at: SimTime,
+        track: &Track,
+        name: &str,
+        fields: &JsonObject,
+    ) -> io::Result<()> {
         if !self.tids.contains_key(track) {
             self.declare(track)?;
         }
@@ -67,9 +106,12 @@ impl<'a> EventWriter<'a> {
     fn declare(&mut self, track: &Track) -> io::Result<()> {
         let next_id = self.pids.len() + self.tids.len() + 1;
         let is_new_process = *self.pids.entry(track.process).or_insert(next_id) == next_id;
-        self.tids.insert(track.clone(), next_id + usize::from(is_new_process));
+        self.tids
+            .insert(track.clone(), next_id + usize::from(is_new_process));
         let (name, sort_index) = match track.process {
-            Process::Partition(partition) => (format!("partition {}", self.names.partitions[partition]), 0),
+            Process::Partition(partition) => {
+                (format!("partition {}", self.names.partitions[partition]), 0)
+            }
             Process::Actor(actor) => {
                 let sort_index = match actor {
                     Actor::Producer(_) => 1,
@@ -80,15 +122,29 @@ impl<'a> EventWriter<'a> {
                 (self.names.long(actor), sort_index)
             }
         };
-        let mut metadata = |name, arguments| self.write("M", SimTime::ZERO, track, name, &args(arguments));
+        let mut metadata =
+            |name, arguments| self.write("M", SimTime::ZERO, track, name, &args(arguments));
         if is_new_process {
             metadata("process_name", JsonObject::new().field("name", name))?;
-            metadata("process_sort_index", JsonObject::new().field("sort_index", sort_index))?;
+            metadata(
+                "process_sort_index",
+                JsonObject::new().field("sort_index", sort_index),
+            )?;
         }
-        metadata("thread_name", JsonObject::new().field("name", &track.thread))
+        metadata(
+            "thread_name",
+            JsonObject::new().field("name", &track.thread),
+        )
     }
 
-    fn write(&mut self, phase: &str, at: SimTime, track: &Track, name: &str, fields: &JsonObject) -> io::Result<()> {
+    fn write(
+        &mut self,
+        phase: &str,
+        at: SimTime,
+        track: &Track,
+        name: &str,
+        fields: &JsonObject,
+    ) -> io::Result<()> {
         let event = JsonObject::new()
             .field("ph", phase)
             .raw("ts", decimal(at.as_nanos(), 3))
@@ -96,7 +152,11 @@ impl<'a> EventWriter<'a> {
             .field("tid", self.tids[track])
             .field("name", name)
             .extend(fields);
-        write!(self.out, "{}{event}", std::mem::replace(&mut self.separator, ",\n"))
+        write!(
+            self.out,
+            "{}{event}",
+            std::mem::replace(&mut self.separator, ",\n")
+        )
     }
 }
 

@@ -1,10 +1,11 @@
 //! Lines about the fetches of followers.
 
+use isrlab_sim::cluster::trace::{FetchView, TraceEvent, virtual_ms};
+use isrlab_sim::engine::{SimDuration, SimTime};
+
 use super::{TraceFormatter, batch_size, millis, record_count};
 use crate::trace::line::Line;
 use crate::trace::names::Actor;
-use isrlab_sim::cluster::trace::{FetchView, TraceEvent, virtual_ms};
-use isrlab_sim::engine::{SimDuration, SimTime};
 
 impl<'a> TraceFormatter<'a> {
     /// Returns `None` if the event is not about a fetch.
@@ -12,9 +13,22 @@ impl<'a> TraceFormatter<'a> {
         Some(match *event {
             TraceEvent::FetchSent { ref fetch, arrives } => self
                 .fetch_line("fetch-sent", fetch, fetch.follower)
-                .describe(format!("fetch {} to broker {}{}", fetch.number, fetch.leader, self.for_partitions(fetch)))
+                .describe(format!(
+                    "fetch {} to broker {}{}",
+                    fetch.number,
+                    fetch.leader,
+                    self.for_partitions(fetch)
+                ))
                 .sent(arrives),
-            TraceEvent::FetchRead { ref fetch, partition, offset, records, leo, high_watermark, .. } => self
+            TraceEvent::FetchRead {
+                ref fetch,
+                partition,
+                offset,
+                records,
+                leo,
+                high_watermark,
+                ..
+            } => self
                 .line("fetch-read", Actor::Broker(fetch.leader))
                 .field("fetch", fetch.number)
                 .broker("follower", fetch.follower)
@@ -31,20 +45,42 @@ impl<'a> TraceFormatter<'a> {
                     self.names.partitions[partition],
                     record_count(records),
                 )),
-            TraceEvent::FetchWaits { ref fetch, deadline } => self
+            TraceEvent::FetchWaits {
+                ref fetch,
+                deadline,
+            } => self
                 .fetch_line("fetch-waits", fetch, fetch.leader)
                 .time("deadline_ms", deadline)
-                .describe(format!("{} waits until {deadline} at the latest", label(fetch))),
-            TraceEvent::FetchResponseSent { ref fetch, bytes, arrives } => {
-                let read = self.state.fetches.get(&fetch.fetcher).and_then(|tracked| tracked.read);
+                .describe(format!(
+                    "{} waits until {deadline} at the latest",
+                    label(fetch)
+                )),
+            TraceEvent::FetchResponseSent {
+                ref fetch,
+                bytes,
+                arrives,
+            } => {
+                let read = self
+                    .state
+                    .fetches
+                    .get(&fetch.fetcher)
+                    .and_then(|tracked| tracked.read);
                 let waited = read.map_or(SimDuration::ZERO, |read| self.at - read);
-                let wait = if waited.is_zero() { String::new() } else { format!(" after waiting {}", millis(waited)) };
+                let wait = if waited.is_zero() {
+                    String::new()
+                } else {
+                    format!(" after waiting {}", millis(waited))
+                };
                 let records = response_records(fetch);
                 self.fetch_line("fetch-answered-sent", fetch, fetch.leader)
                     .field("records", records)
                     .field("bytes", bytes)
                     .duration("waited_ms", waited)
-                    .describe(format!("{}: {}{wait}", label(fetch), batch_size(records, bytes)))
+                    .describe(format!(
+                        "{}: {}{wait}",
+                        label(fetch),
+                        batch_size(records, bytes)
+                    ))
                     .sent(arrives)
             }
             _ => return None,
@@ -52,10 +88,17 @@ impl<'a> TraceFormatter<'a> {
     }
 
     pub(super) fn handled_fetch(self, kind: &'static str, fetch: &FetchView<'_>) -> Line<'a> {
-        let &FetchView { number, follower, leader, .. } = fetch;
+        let &FetchView {
+            number,
+            follower,
+            leader,
+            ..
+        } = fetch;
         let line = |broker| self.fetch_line(kind, fetch, broker);
         match kind {
-            "fetcher-starts" => line(follower).describe(format!("the fetcher from broker {leader} starts")),
+            "fetcher-starts" => {
+                line(follower).describe(format!("the fetcher from broker {leader} starts"))
+            }
             "fetch-arrives" => line(follower)
                 .received_by(Actor::Broker(leader))
                 .describe(format!("fetch {number}{}", self.for_partitions(fetch))),
@@ -67,17 +110,35 @@ impl<'a> TraceFormatter<'a> {
                     .received_by(Actor::Broker(follower))
                     .field("records", records)
                     .duration("latency_ms", latency)
-                    .describe(format!("fetch {number}: {}, after {}", record_count(records), millis(latency)))
+                    .describe(format!(
+                        "fetch {number}: {}, after {}",
+                        record_count(records),
+                        millis(latency)
+                    ))
             }
-            "fetch-wait-check" => line(leader).describe(format!("checks the wait of {}", label(fetch))),
+            "fetch-wait-check" => {
+                line(leader).describe(format!("checks the wait of {}", label(fetch)))
+            }
             _ => line(leader).describe(format!("{} is handled", label(fetch))),
         }
     }
 
     /// Returns a second line for a read that changes the follower's last caught-up time.
     pub fn caught_up(self, event: &TraceEvent<'_>) -> Option<Line<'a>> {
-        let TraceEvent::FetchRead { fetch, partition, before, after, .. } = event else { return None };
-        let (from, to) = (virtual_ms(before.last_caught_up), virtual_ms(after.last_caught_up));
+        let TraceEvent::FetchRead {
+            fetch,
+            partition,
+            before,
+            after,
+            ..
+        } = event
+        else {
+            return None;
+        };
+        let (from, to) = (
+            virtual_ms(before.last_caught_up),
+            virtual_ms(after.last_caught_up),
+        );
         let time = |ms: Option<i64>| match ms {
             None => "never".to_owned(),
             Some(ms) if ms < 0 => format!("{} ms before the run", -ms),
@@ -102,12 +163,18 @@ impl<'a> TraceFormatter<'a> {
     /// Starts a line with the fields of a fetch. `broker` is the actor.
     fn fetch_line(self, kind: &'static str, fetch: &FetchView<'_>, broker: i32) -> Line<'a> {
         let partitions: Vec<usize> = fetch.partitions().map(|(partition, _)| partition).collect();
-        let names: Vec<&String> = partitions.iter().map(|&partition| &self.names.partitions[partition]).collect();
-        Line { partitions, ..self.line(kind, Actor::Broker(broker)) }
-            .field("fetch", fetch.number)
-            .broker("follower", fetch.follower)
-            .broker("leader", fetch.leader)
-            .field("partitions", names)
+        let names: Vec<&String> = partitions
+            .iter()
+            .map(|&partition| &self.names.partitions[partition])
+            .collect();
+        Line {
+            partitions,
+            ..self.line(kind, Actor::Broker(broker))
+        }
+        .field("fetch", fetch.number)
+        .broker("follower", fetch.follower)
+        .broker("leader", fetch.leader)
+        .field("partitions", names)
     }
 
     /// Returns ` for orders-0`, ` for 3 partitions`, or nothing for an empty fetch.

@@ -4,15 +4,16 @@ mod fetches;
 mod replication;
 mod requests;
 
+use isrlab_sim::cluster::trace::{Subject, TraceEvent};
+use isrlab_sim::cluster::{BatchOutcome, LagSample, TimestampCheck};
+use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::history::Violation;
+
 use super::json::{JsonObject, decimal};
 use super::line::Line;
 use super::names::{Actor, Names};
 use super::state::State;
 use crate::human;
-use isrlab_sim::cluster::trace::{Subject, TraceEvent};
-use isrlab_sim::cluster::{BatchOutcome, LagSample, TimestampCheck};
-use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::history::Violation;
 
 /// Builds the lines of one simulator event.
 #[derive(Clone, Copy)]
@@ -28,7 +29,11 @@ impl<'a> TraceFormatter<'a> {
     pub fn trace_event(self, event: &TraceEvent<'_>) -> Line<'a> {
         match event {
             TraceEvent::Handled { kind, subject } => self.handled(kind, subject),
-            TraceEvent::Deferred { kind, subject, broker } => self.deferred(kind, subject, *broker),
+            TraceEvent::Deferred {
+                kind,
+                subject,
+                broker,
+            } => self.deferred(kind, subject, *broker),
             _ => (self.request_event(event))
                 .or_else(|| self.fetch_event(event))
                 .or_else(|| self.replication_event(event))
@@ -51,20 +56,34 @@ impl<'a> TraceFormatter<'a> {
                 .field("producer", self.names.short(Actor::Producer(producer)))
                 .broker("broker", broker)
                 .describe(format!("checks the oldest request to broker {broker}")),
-            Subject::Broker(id) => {
-                self.line(kind, Actor::Broker(id)).broker("broker", id).describe("checks for out-of-sync followers")
-            }
-            Subject::Mirror { mirror, step, partition } => step_line("mirror", Actor::Mirror(mirror), partition, step),
-            Subject::ShareGroup { group, step, partition } => {
-                step_line("group", Actor::ShareGroup(group), partition, step)
-            }
+            Subject::Broker(id) => self
+                .line(kind, Actor::Broker(id))
+                .broker("broker", id)
+                .describe("checks for out-of-sync followers"),
+            Subject::Mirror {
+                mirror,
+                step,
+                partition,
+            } => step_line("mirror", Actor::Mirror(mirror), partition, step),
+            Subject::ShareGroup {
+                group,
+                step,
+                partition,
+            } => step_line("group", Actor::ShareGroup(group), partition, step),
             Subject::Fault(fault) => {
                 let (name, broker) = (self.names.fault(fault), self.names.fault_broker(fault));
-                let verb = if kind == "fault-starts" { "begins" } else { "ends" };
-                Line { receiver: broker.map(Actor::Broker), ..self.line(kind, Actor::Faults) }
-                    .field("fault", name)
-                    .broker("broker", broker)
-                    .describe(format!("{name} {verb}"))
+                let verb = if kind == "fault-starts" {
+                    "begins"
+                } else {
+                    "ends"
+                };
+                Line {
+                    receiver: broker.map(Actor::Broker),
+                    ..self.line(kind, Actor::Faults)
+                }
+                .field("fault", name)
+                .broker("broker", broker)
+                .describe(format!("{name} {verb}"))
             }
         }
     }
@@ -80,7 +99,8 @@ impl<'a> TraceFormatter<'a> {
             }
             Subject::Fetch(fetch) => {
                 fetch_number = Some(fetch.number);
-                line.partitions.extend(fetch.partitions().map(|(partition, _)| partition));
+                line.partitions
+                    .extend(fetch.partitions().map(|(partition, _)| partition));
                 line.brokers.extend([fetch.follower, fetch.leader]);
             }
             _ => {}
@@ -94,15 +114,24 @@ impl<'a> TraceFormatter<'a> {
 
     /// Returns `None` if the batch was accepted.
     pub fn rejected_timestamps(self, check: &TimestampCheck<'_>) -> Option<Line<'a>> {
-        let BatchOutcome::Rejected(error) = check.outcome else { return None };
+        let BatchOutcome::Rejected(error) = check.outcome else {
+            return None;
+        };
         let line = self
-            .replica_line("timestamps-rejected", check.partition, self.leader(check.partition))
+            .replica_line(
+                "timestamps-rejected",
+                check.partition,
+                self.leader(check.partition),
+            )
             .field("records", check.batch.records.len())
             .field("exception", error.exception())
             .field("error", error.produce_error().name())
             .field("reason", error.to_string())
             .field("broker_clock_ms", check.broker_clock)
-            .field("timestamp_ms", error.records.first().map(|record| record.timestamp))
+            .field(
+                "timestamp_ms",
+                error.records.first().map(|record| record.timestamp),
+            )
             .field("allowed_from_ms", error.allowed.from)
             .field("allowed_to_ms", error.allowed.to);
         Some(line.describe_partition(error))
@@ -119,15 +148,26 @@ impl<'a> TraceFormatter<'a> {
             .field("rule", sample.rule)
             .field("reported_messages", sample.reported)
             .field("true_messages", sample.truth)
-            .describe_partition(format!("{} reports {reported}, true lag {}", sample.rule, count(sample.truth)))
+            .describe_partition(format!(
+                "{} reports {reported}, true lag {}",
+                sample.rule,
+                count(sample.truth)
+            ))
     }
 
     pub fn violation(self, violation: &Violation) -> Line<'a> {
         let (property, cause) = (violation.property.name(), violation.cause.name());
-        self.replica_line("violation", violation.partition, self.leader(violation.partition))
-            .field("property", property)
-            .field("cause", cause)
-            .describe(format!("{property} is violated since {} (cause: {cause})", violation.at))
+        self.replica_line(
+            "violation",
+            violation.partition,
+            self.leader(violation.partition),
+        )
+        .field("property", property)
+        .field("cause", cause)
+        .describe(format!(
+            "{property} is violated since {} (cause: {cause})",
+            violation.at
+        ))
     }
 
     fn line(self, kind: &'static str, actor: Actor) -> Line<'a> {
@@ -148,7 +188,9 @@ impl<'a> TraceFormatter<'a> {
 
     /// Starts a line about one broker's replica of a partition.
     fn replica_line(self, kind: &'static str, partition: usize, broker: i32) -> Line<'a> {
-        self.line(kind, Actor::Broker(broker)).partition(partition).broker("broker", broker)
+        self.line(kind, Actor::Broker(broker))
+            .partition(partition)
+            .broker("broker", broker)
     }
 
     fn leader(self, partition: usize) -> i32 {
@@ -161,12 +203,20 @@ fn count(value: i64) -> String {
 }
 
 fn record_count(records: i64) -> String {
-    if records == 0 { "no records".to_owned() } else { human::plural(records as f64, "record", "records") }
+    if records == 0 {
+        "no records".to_owned()
+    } else {
+        human::plural(records as f64, "record", "records")
+    }
 }
 
 /// Formats the size of a batch: `2 records, 200 bytes`.
 fn batch_size(records: i64, bytes: u64) -> String {
-    format!("{}, {}", record_count(records), human::plural(bytes as f64, "byte", "bytes"))
+    format!(
+        "{}, {}",
+        record_count(records),
+        human::plural(bytes as f64, "byte", "bytes")
+    )
 }
 
 /// Formats a duration without rounding: `25 ms`, `0.3 ms`.

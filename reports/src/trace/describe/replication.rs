@@ -1,20 +1,29 @@
 //! Lines about logs, ISRs, leaders and the lifecycle of brokers.
 
+use isrlab_sim::cluster::trace::{AppendSource, TraceEvent, virtual_ms};
+use isrlab_sim::cluster::{BrokerChange, IsrChange, IsrChangeKind, LeaderChange};
+use isrlab_sim::protocol::ReplicaSet;
+
 use super::{TraceFormatter, count, record_count};
 use crate::table::author;
 use crate::trace::line::Line;
 use crate::trace::names::Actor;
-use isrlab_sim::cluster::trace::{AppendSource, TraceEvent, virtual_ms};
-use isrlab_sim::cluster::{BrokerChange, IsrChange, IsrChangeKind, LeaderChange};
-use isrlab_sim::protocol::ReplicaSet;
 
 impl<'a> TraceFormatter<'a> {
     /// Returns `None` if the event is not about a log, an ISR check or an election.
     pub(super) fn replication_event(self, event: &TraceEvent<'_>) -> Option<Line<'a>> {
         Some(match *event {
-            TraceEvent::Appended { partition, broker, source, from, to } => {
+            TraceEvent::Appended {
+                partition,
+                broker,
+                source,
+                from,
+                to,
+            } => {
                 let (writer, request) = match source {
-                    AppendSource::Request(request) => ("producer", Some(self.state.request_number(&request))),
+                    AppendSource::Request(request) => {
+                        ("producer", Some(self.state.request_number(&request)))
+                    }
                     AppendSource::Mirror(_) => ("mirror", None),
                     AppendSource::Fetch => ("fetch", None),
                 };
@@ -27,26 +36,53 @@ impl<'a> TraceFormatter<'a> {
                     .field("leo", to)
                     .describe_partition(format!("LEO {from} → {to}"))
             }
-            TraceEvent::HighWatermark { partition, broker, leads, from, to } => self
+            TraceEvent::HighWatermark {
+                partition,
+                broker,
+                leads,
+                from,
+                to,
+            } => self
                 .replica_line("hw-moved", partition, broker)
                 .field("leads", leads)
                 .field("from_offset", from)
                 .field("hw", to)
-                .describe_partition(format!("{}HW {from} → {to}", if leads { "" } else { "follower " })),
-            TraceEvent::Truncated { partition, broker, from, to } => self
+                .describe_partition(format!(
+                    "{}HW {from} → {to}",
+                    if leads { "" } else { "follower " }
+                )),
+            TraceEvent::Truncated {
+                partition,
+                broker,
+                from,
+                to,
+            } => self
                 .replica_line("truncated", partition, broker)
                 .field("from_offset", from)
                 .field("leo", to)
                 .describe_partition(format!("LEO {from} → {to}, truncated")),
-            TraceEvent::Elected { partition, leader, former, leo, high_watermark } => {
-                let how = if leader == former { "is re-elected" } else { &format!("takes over from broker {former}") };
+            TraceEvent::Elected {
+                partition,
+                leader,
+                former,
+                leo,
+                high_watermark,
+            } => {
+                let how = if leader == former {
+                    "is re-elected"
+                } else {
+                    &format!("takes over from broker {former}")
+                };
                 self.leader_line("elected", partition, leader)
                     .broker("former_leader", former)
                     .field("leo", leo)
                     .field("hw", high_watermark)
                     .describe_partition(format!("{how}, LEO {leo}, HW {high_watermark}"))
             }
-            TraceEvent::ElectionRefused { partition, candidate } => self
+            TraceEvent::ElectionRefused {
+                partition,
+                candidate,
+            } => self
                 .replica_line("election-refused", partition, candidate)
                 .describe_partition("the candidate is down, is not in the ISR, or already leads"),
             TraceEvent::FollowerChecked {
@@ -64,10 +100,18 @@ impl<'a> TraceFormatter<'a> {
                 let distance = match (behind.map(record_count), limit_messages) {
                     (None, _) => "LEO unknown".to_owned(),
                     (Some(records), None) => format!("{records} behind"),
-                    (Some(records), Some(limit)) => format!("{records} behind, limit {}", count(limit)),
+                    (Some(records), Some(limit)) => {
+                        format!("{records} behind, limit {}", count(limit))
+                    }
                 };
-                let lag = lag_ms.map_or("never caught up".to_owned(), |lag| format!("lag {} ms", count(lag)));
-                let result = if out_of_sync { "out of sync" } else { "in sync" };
+                let lag = lag_ms.map_or("never caught up".to_owned(), |lag| {
+                    format!("lag {} ms", count(lag))
+                });
+                let result = if out_of_sync {
+                    "out of sync"
+                } else {
+                    "in sync"
+                };
                 self.leader_line("isr-judged", partition, leader)
                     .broker("follower", follower)
                     .field("lag_ms", lag_ms)
@@ -87,15 +131,28 @@ impl<'a> TraceFormatter<'a> {
     }
 
     pub fn leader_change(self, change: &LeaderChange) -> Line<'a> {
-        let &LeaderChange { partition, from, to, leader_epoch, .. } = change;
+        let &LeaderChange {
+            partition,
+            from,
+            to,
+            leader_epoch,
+            ..
+        } = change;
         let name = |id: Option<i32>| id.map_or("none".to_owned(), |id| id.to_string());
-        self.line("leader-changed", to.or(from).map_or(Actor::Faults, Actor::Broker))
-            .partition(partition)
-            .broker("former_leader", from)
-            .broker("leader", to)
-            .field("leader_epoch", leader_epoch)
-            .field("by", author(change.by))
-            .describe_partition(format!("leader {} → {}, leader epoch {leader_epoch}", name(from), name(to)))
+        self.line(
+            "leader-changed",
+            to.or(from).map_or(Actor::Faults, Actor::Broker),
+        )
+        .partition(partition)
+        .broker("former_leader", from)
+        .broker("leader", to)
+        .field("leader_epoch", leader_epoch)
+        .field("by", author(change.by))
+        .describe_partition(format!(
+            "leader {} → {}, leader epoch {leader_epoch}",
+            name(from),
+            name(to)
+        ))
     }
 
     pub fn broker_change(self, change: &BrokerChange) -> Line<'a> {
@@ -103,7 +160,11 @@ impl<'a> TraceFormatter<'a> {
         self.line("broker-changed", Actor::Broker(change.broker))
             .broker("broker", change.broker)
             .field("change", name)
-            .describe(format!("broker {} {}", change.broker, name.replace('-', " ")))
+            .describe(format!(
+                "broker {} {}",
+                change.broker,
+                name.replace('-', " ")
+            ))
     }
 
     pub fn isr_change(self, change: &IsrChange) -> Line<'a> {
@@ -111,27 +172,51 @@ impl<'a> TraceFormatter<'a> {
             IsrChangeKind::Shrink => ("isr-shrink", "leaves"),
             IsrChangeKind::Expand => ("isr-expand", "joins"),
         };
-        let ids = |isr: ReplicaSet| Vec::from_iter(isr.iter().map(|slot| self.names.replicas(change.partition)[slot]));
+        let ids = |isr: ReplicaSet| {
+            Vec::from_iter(
+                isr.iter()
+                    .map(|slot| self.names.replicas(change.partition)[slot]),
+            )
+        };
         let (old_isr, new_isr) = (ids(change.old_isr), ids(change.new_isr));
         let replicas = change.replicas.iter();
         let brokers = Vec::from_iter(replicas.clone().map(|replica| replica.broker));
         let reasons = Vec::from_iter(replicas.clone().map(|replica| {
-            let lag = replica.since_caught_up_ms.map_or("never caught up".to_owned(), |ms| format!("lag {} ms", count(ms)));
-            format!("broker {} ({}, {lag})", replica.broker, replica.cause.name())
+            let lag = replica
+                .since_caught_up_ms
+                .map_or("never caught up".to_owned(), |ms| {
+                    format!("lag {} ms", count(ms))
+                });
+            format!(
+                "broker {} ({}, {lag})",
+                replica.broker,
+                replica.cause.name()
+            )
         }));
         let mut line = self.leader_line(kind, change.partition, self.leader(change.partition));
         line.brokers.extend(&brokers);
         line.field("replicas", brokers)
-            .field("cause", Vec::from_iter(replicas.clone().map(|replica| replica.cause.name())))
-            .field("lags_ms", Vec::from_iter(replicas.map(|replica| replica.since_caught_up_ms)))
+            .field(
+                "cause",
+                Vec::from_iter(replicas.clone().map(|replica| replica.cause.name())),
+            )
+            .field(
+                "lags_ms",
+                Vec::from_iter(replicas.map(|replica| replica.since_caught_up_ms)),
+            )
             .field("old_isr", &old_isr)
             .field("new_isr", &new_isr)
             .field("leo", change.leo)
             .field("hw", change.high_watermark)
-            .describe_partition(format!("{} {verb}: ISR {old_isr:?} → {new_isr:?}", reasons.join(", ")))
+            .describe_partition(format!(
+                "{} {verb}: ISR {old_isr:?} → {new_isr:?}",
+                reasons.join(", ")
+            ))
     }
 
     fn leader_line(self, kind: &'static str, partition: usize, leader: i32) -> Line<'a> {
-        self.line(kind, Actor::Broker(leader)).partition(partition).broker("leader", leader)
+        self.line(kind, Actor::Broker(leader))
+            .partition(partition)
+            .broker("leader", leader)
     }
 }

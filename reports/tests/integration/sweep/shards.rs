@@ -1,7 +1,8 @@
 //! Sweeps on many workers, without an engine. `cli/python/tests` has the tests on Slurm and Dask.
 
-use super::*;
 use isrlab_runner::shards::{Sharded, Worker, Workers, runs_done};
+
+use super::*;
 
 static NO_STOP: AtomicBool = AtomicBool::new(false);
 
@@ -23,22 +24,44 @@ impl Simulator for Stopping {
         keep_going: &mut dyn FnMut(SimTime) -> bool,
     ) -> RunStop {
         let ended = ClusterSimulator.run(spec, seed, every, watch, keep_going);
-        self.stop.store(self.runs.fetch_add(1, Ordering::Relaxed) + 1 == self.limit, Ordering::Relaxed);
+        self.stop.store(
+            self.runs.fetch_add(1, Ordering::Relaxed) + 1 == self.limit,
+            Ordering::Relaxed,
+        );
         ended
     }
 }
 
 fn round(sweep: &Sharded) -> PathBuf {
-    sweep.next_round(Workers { count: 3, short_shards: false }, false).unwrap().unwrap().folder
+    sweep
+        .next_round(
+            Workers {
+                count: 3,
+                short_shards: false,
+            },
+            false,
+        )
+        .unwrap()
+        .unwrap()
+        .folder
 }
 
-fn work(round: &Path, simulator: &dyn Simulator, stop: &AtomicBool) -> Result<(), ReportError> {
-    Worker { simulator, reporter: &SweepFiles, stop, after_run: &|| {} }.work(round)
+fn work(round: &Path, simulator: &dyn Simulator, stop: &AtomicBool) -> Result<(), RunError> {
+    Worker {
+        simulator,
+        reporter: &SweepFiles,
+        stop,
+        after_run: &|| {},
+    }
+    .work(round)
 }
 
 /// Returns the number of runs that the worker did.
 fn work_up_to(limit: usize, round: &Path) -> usize {
-    let worker = Stopping { limit, ..Stopping::default() };
+    let worker = Stopping {
+        limit,
+        ..Stopping::default()
+    };
     work(round, &worker, &worker.stop).unwrap();
     worker.runs.into_inner()
 }
@@ -55,14 +78,19 @@ fn lab() -> (tempfile::TempDir, Plan, Vec<(String, Vec<u8>)>) {
 #[test]
 fn a_sweep_moves_to_workers_that_die_and_no_run_is_repeated() {
     let (_lab, plan, wanted) = lab();
-    let here = Stopping { limit: 5, ..Stopping::default() };
+    let here = Stopping {
+        limit: 5,
+        ..Stopping::default()
+    };
     sweeps(&here, &here.stop).start(&plan).unwrap();
     // With several threads, a journal has gaps and is out of order.
     let journal = out(&plan).join("journal.jsonl");
     let text = std::fs::read_to_string(&journal).unwrap();
     let lines: Vec<&str> = text.split_inclusive('\n').collect();
     std::fs::write(&journal, [0, 5, 1, 4].map(|at| lines[at]).concat()).unwrap();
-    let sweep = Sharded::open(sweeps(&ClusterSimulator, &NO_STOP), out(&plan), 1).unwrap().unwrap();
+    let sweep = Sharded::open(sweeps(&ClusterSimulator, &NO_STOP), out(&plan), 1)
+        .unwrap()
+        .unwrap();
     assert_eq!(work_up_to(7, &round(&sweep)), 7);
     assert_eq!(runs_done(out(&plan)).unwrap(), 10);
     assert_eq!(work_up_to(100, &round(&sweep)), 26);
@@ -88,9 +116,16 @@ fn a_worker_of_another_version_refuses() {
     let (_lab, plan, _) = lab();
     let round = round(&Sharded::start(sweeps(&ClusterSimulator, &NO_STOP), plan).unwrap());
     let order = std::fs::read_to_string(round.join("round.json")).unwrap();
-    std::fs::write(round.join("round.json"), order.replace(isrlab_reports::VERSION, "0.0.1")).unwrap();
+    std::fs::write(
+        round.join("round.json"),
+        order.replace(isrlab_runner::VERSION, "0.0.1"),
+    )
+    .unwrap();
     let error = work(&round, &ClusterSimulator, &NO_STOP).unwrap_err();
-    assert!(error.to_string().contains("the sweep needs 0.0.1"), "{error}");
+    assert!(
+        error.to_string().contains("the sweep needs 0.0.1"),
+        "{error}"
+    );
 }
 
 #[test]

@@ -1,15 +1,17 @@
 //! Splits runs into shards by their estimated time. The wall clock affects which worker does a run,
 //! but never a result.
 
-use super::round::AfterRun;
-use crate::drive::{Control, Driver, RunQueue};
-use crate::{Plan, ReportError, RunStop, Simulator};
-use isrlab_sim::cluster::{ClusterSpec, Observer};
-use isrlab_sim::engine::{SimDuration, SimTime};
 use std::ops::Range;
 use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
+
+use isrlab_sim::cluster::{ClusterSpec, Observer};
+use isrlab_sim::engine::{SimDuration, SimTime};
+
+use super::round::AfterRun;
+use crate::drive::{Control, Driver, RunQueue};
+use crate::{Plan, RunError, RunStop, Simulator};
 
 /// In a larger grid, one cell stands for a group of neighbours.
 const SAMPLES_MAX: usize = 128;
@@ -37,20 +39,42 @@ pub struct Costs {
 
 impl Costs {
     /// Times the first run of each cell.
-    pub fn measure(plan: &Plan, simulator: &dyn Simulator) -> Result<Self, ReportError> {
-        let plan = Plan { threads: 1, ..plan.clone() };
-        let (seeds, width) = (plan.seeds.count as usize, plan.cells().div_ceil(SAMPLES_MAX));
+    pub fn measure(plan: &Plan, simulator: &dyn Simulator) -> Result<Self, RunError> {
+        let plan = Plan {
+            threads: 1,
+            ..plan.clone()
+        };
+        let (seeds, width) = (
+            plan.seeds.count as usize,
+            plan.cells().div_ceil(SAMPLES_MAX),
+        );
         let run_s = (0..plan.cells().div_ceil(width)).map(|group| {
             // The offset in the group varies, so that not all samples have the same profile.
             let run = (group * width + group % width).min(plan.cells() - 1) * seeds;
-            let timer = Timer { simulator, created: Instant::now(), seconds: OnceLock::new() };
-            let control = Control { stop: &AtomicBool::new(false), progress: &|_| {} };
-            let driver = Driver { plan: &plan, simulator: &timer, control, journal: None, observe: None };
+            let timer = Timer {
+                simulator,
+                created: Instant::now(),
+                seconds: OnceLock::new(),
+            };
+            let control = Control {
+                stop: &AtomicBool::new(false),
+                progress: &|_| {},
+            };
+            let driver = Driver {
+                plan: &plan,
+                simulator: &timer,
+                control,
+                journal: None,
+                observe: None,
+            };
             driver.run(RunQueue::new(AfterRun(&|| {}), run..run + 1))?;
             let (cell_s, run_s) = timer.seconds.into_inner().unwrap_or_default();
             Ok((run_s + cell_s / seeds as f64).max(1e-6))
         });
-        Ok(Costs { runs_per_group: width * seeds, run_s: run_s.collect::<Result<_, _>>()? })
+        Ok(Costs {
+            runs_per_group: width * seeds,
+            run_s: run_s.collect::<Result<_, _>>()?,
+        })
     }
 
     /// Cuts runs into shards, the most expensive first. Each has a quarter of one worker's share of
@@ -59,8 +83,11 @@ impl Costs {
         let total_s: f64 = missing.iter().map(|runs| self.seconds(runs)).sum();
         let count = workers.count.max(1) as f64;
         let min_s = (total_s / count / 50.0).max(SHARD_S_MIN);
-        let max_s =
-            if workers.short_shards { SHORT_SHARD_S.max(total_s / SHORT_SHARDS_MAX) } else { total_s };
+        let max_s = if workers.short_shards {
+            SHORT_SHARD_S.max(total_s / SHORT_SHARDS_MAX)
+        } else {
+            total_s
+        };
         let (mut shards, mut left_s) = (Vec::new(), total_s);
         for mut rest in missing.iter().cloned() {
             while !rest.is_empty() {
@@ -87,14 +114,19 @@ impl Costs {
     }
 
     fn seconds(&self, runs: &Range<usize>) -> f64 {
-        self.parts(runs).map(|(part, run_s)| part.len() as f64 * run_s).sum()
+        self.parts(runs)
+            .map(|(part, run_s)| part.len() as f64 * run_s)
+            .sum()
     }
 
     /// Splits runs where their cost changes.
     fn parts(&self, runs: &Range<usize>) -> impl Iterator<Item = (Range<usize>, f64)> {
         let size = self.runs_per_group;
         (runs.start / size..runs.end.div_ceil(size)).map(move |group| {
-            (runs.start.max(group * size)..runs.end.min((group + 1) * size), self.run_s[group])
+            (
+                runs.start.max(group * size)..runs.end.min((group + 1) * size),
+                self.run_s[group],
+            )
         })
     }
 }
@@ -116,15 +148,18 @@ impl Simulator for Timer<'_> {
         _: &mut dyn FnMut(SimTime) -> bool,
     ) -> RunStop {
         let (started, mut share) = (Instant::now(), 1.0);
-        let stop = self.simulator.run(spec, seed, sample_every, observer, &mut |now| {
-            let is_enough = started.elapsed() > SAMPLE_TIME_MAX && now.as_nanos() > 0;
-            if is_enough {
-                share = now.as_nanos() as f64 / spec.duration.as_nanos() as f64;
-            }
-            !is_enough
-        });
+        let stop = self
+            .simulator
+            .run(spec, seed, sample_every, observer, &mut |now| {
+                let is_enough = started.elapsed() > SAMPLE_TIME_MAX && now.as_nanos() > 0;
+                if is_enough {
+                    share = now.as_nanos() as f64 / spec.duration.as_nanos() as f64;
+                }
+                !is_enough
+            });
         let run_s = started.elapsed().as_secs_f64() / share;
-        self.seconds.get_or_init(|| ((started - self.created).as_secs_f64(), run_s));
+        self.seconds
+            .get_or_init(|| ((started - self.created).as_secs_f64(), run_s));
         stop
     }
 }
@@ -134,16 +169,26 @@ mod tests {
     use super::*;
 
     fn costs(run_s: impl Fn(usize) -> f64) -> Costs {
-        Costs { runs_per_group: 10_000, run_s: (0..72).map(run_s).collect() }
+        Costs {
+            runs_per_group: 10_000,
+            run_s: (0..72).map(run_s).collect(),
+        }
     }
 
     /// The longest wait of a worker at the end, as a share of the whole time.
     fn wait(estimated: &Costs, real: &Costs, count: usize) -> f64 {
         let mut busy = vec![0.0f64; count];
-        for shard in
-            estimated.cut(std::slice::from_ref(&(0..720_000)), Workers { count, short_shards: false })
-        {
-            *busy.iter_mut().min_by(|one, other| one.total_cmp(other)).unwrap() += real.seconds(&shard);
+        for shard in estimated.cut(
+            std::slice::from_ref(&(0..720_000)),
+            Workers {
+                count,
+                short_shards: false,
+            },
+        ) {
+            *busy
+                .iter_mut()
+                .min_by(|one, other| one.total_cmp(other))
+                .unwrap() += real.seconds(&shard);
         }
         busy.sort_by(f64::total_cmp);
         1.0 - busy[0] / busy[count - 1]
@@ -156,17 +201,37 @@ mod tests {
         for count in [2, 4, 100, 1_000] {
             let by_cost = wait(&estimated, &costs(run_s), count);
             let by_count = wait(&costs(|_| 0.04), &costs(run_s), count);
-            assert!(by_cost < 0.1 && by_count > 0.5, "{count} workers: {by_cost}, {by_count}");
+            assert!(
+                by_cost < 0.1 && by_count > 0.5,
+                "{count} workers: {by_cost}, {by_count}"
+            );
         }
     }
 
     #[test]
     fn short_shards_have_each_missing_run_once() {
-        let (costs, missing) =
-            (costs(|cell| [0.001, 3.0, 0.01][cell % 3]), [3..4, 9_000..10_050, 19_990..31_000]);
-        let mut shards = costs.cut(&missing, Workers { count: 2, short_shards: true });
-        assert!(shards.iter().all(|shard| costs.seconds(shard) < 2.0 * SHORT_SHARD_S));
+        let (costs, missing) = (
+            costs(|cell| [0.001, 3.0, 0.01][cell % 3]),
+            [3..4, 9_000..10_050, 19_990..31_000],
+        );
+        let mut shards = costs.cut(
+            &missing,
+            Workers {
+                count: 2,
+                short_shards: true,
+            },
+        );
+        assert!(
+            shards
+                .iter()
+                .all(|shard| costs.seconds(shard) < 2.0 * SHORT_SHARD_S)
+        );
         shards.sort_by_key(|shard| shard.start);
-        assert!(shards.into_iter().flatten().eq(missing.into_iter().flatten()));
+        assert!(
+            shards
+                .into_iter()
+                .flatten()
+                .eq(missing.into_iter().flatten())
+        );
     }
 }

@@ -1,19 +1,20 @@
 //! Assembles the partitioned data set of a sweep. Each worker writes the files of its own runs, so the
 //! data set is ready before the merge.
 
+use std::path::{Path, PathBuf};
+
 use super::segment::Segment;
 use super::{Sharded, create_folder, entries, unique_name};
-use crate::ReportError;
+use crate::RunError;
 use crate::folder::{DATASET, Folder, SHARDS};
 use crate::output::SweepReporter;
 use crate::plan::Plan;
-use std::path::{Path, PathBuf};
 
 /// Adds the data set to a finished sweep, unless it has one.
 ///
 /// # Errors
 /// If the sweep cannot be read, or a file cannot be written.
-pub fn add_dataset(sweep: &Path, reporter: &dyn SweepReporter) -> Result<(), ReportError> {
+pub fn add_dataset(sweep: &Path, reporter: &dyn SweepReporter) -> Result<(), RunError> {
     let (folder, _, plan) = crate::sweep::open(sweep, 1)?;
     if folder.file(DATASET).exists() {
         return Ok(());
@@ -26,7 +27,7 @@ pub fn add_dataset(sweep: &Path, reporter: &dyn SweepReporter) -> Result<(), Rep
 
 impl Sharded<'_> {
     /// Moves the files of the workers into the data set, and writes those of workers that died.
-    pub(crate) fn publish_dataset(&self) -> Result<(), ReportError> {
+    pub(crate) fn publish_dataset(&self) -> Result<(), RunError> {
         if self.folder.file(DATASET).exists() {
             return Ok(());
         }
@@ -51,23 +52,34 @@ impl Sharded<'_> {
 }
 
 /// Writes the runs of a journal as a small data set beside it, atomically.
-pub fn write_segment(plan: &Plan, segment: &Segment, reporter: &dyn SweepReporter) -> Result<(), ReportError> {
+pub fn write_segment(
+    plan: &Plan,
+    segment: &Segment,
+    reporter: &dyn SweepReporter,
+) -> Result<(), RunError> {
     let staged = folder_of(segment).with_extension(unique_name());
     create_folder(&staged)?;
-    reporter.write_dataset(plan, segment.runs.clone(), &|visit| segment.read(plan, visit), &staged)?;
+    reporter.write_dataset(
+        plan,
+        segment.runs.clone(),
+        &|visit| segment.read(plan, visit),
+        &staged,
+    )?;
     rename(&staged, &folder_of(segment))
 }
 
 fn folder_of(segment: &Segment) -> PathBuf {
-    segment.path.with_file_name(format!("{}-{}", segment.runs.start, segment.runs.end))
+    segment
+        .path
+        .with_file_name(format!("{}-{}", segment.runs.start, segment.runs.end))
 }
 
 /// Creates the folder that becomes the data set when it is complete.
-fn stage(folder: &Folder) -> Result<PathBuf, ReportError> {
+fn stage(folder: &Folder) -> Result<PathBuf, RunError> {
     let staged = folder.file(SHARDS).join(unique_name());
     create_folder(&staged).map(|()| staged)
 }
 
-fn rename(from: &Path, to: &Path) -> Result<(), ReportError> {
-    std::fs::rename(from, to).map_err(|source| ReportError::results("create", to, source))
+fn rename(from: &Path, to: &Path) -> Result<(), RunError> {
+    std::fs::rename(from, to).map_err(|source| RunError::results("create", to, source))
 }

@@ -6,22 +6,23 @@
 
 mod cost;
 mod dataset;
-mod segment;
 mod round;
+mod segment;
 
-pub use cost::Workers;
-pub use dataset::add_dataset;
-pub use segment::runs_done;
-pub use round::Worker;
-
-use super::{SweepResult, SweepRunner, claim_folder, create_files, finish};
-use crate::ReportError;
-use crate::drive::{Progress, thread_pool};
-use crate::folder::{Folder, SHARDS};
-use crate::plan::{Plan, quoted};
 use std::hash::{BuildHasher, RandomState};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
+
+pub use cost::Workers;
+pub use dataset::add_dataset;
+pub use round::Worker;
+pub use segment::runs_done;
+
+use super::{SweepResult, SweepRunner, claim_folder, create_files, finish};
+use crate::RunError;
+use crate::drive::{Progress, thread_pool};
+use crate::folder::{Folder, SHARDS};
+use crate::plan::{Plan, quoted};
 
 /// An unfinished sweep whose runs are in shards. Its folder is locked.
 pub struct Sharded<'a> {
@@ -40,22 +41,40 @@ pub struct Round {
 
 impl<'a> Sharded<'a> {
     /// Checks the plan and claims its folder. Fails like [`SweepRunner::start`].
-    pub fn start(runner: SweepRunner<'a>, plan: Plan) -> Result<Self, ReportError> {
+    pub fn start(runner: SweepRunner<'a>, plan: Plan) -> Result<Self, RunError> {
         let (folder, notes) = claim_folder(&plan, runner.control.stop)?;
         create_files(&plan, &folder, runner.reporter)?;
-        Ok(Sharded { notes, ..Sharded::new(runner, plan, folder)? })
+        Ok(Sharded {
+            notes,
+            ..Sharded::new(runner, plan, folder)?
+        })
     }
 
     /// Opens the sweep in a folder; `None` if it is finished. Fails like [`SweepRunner::resume`].
-    pub fn open(runner: SweepRunner<'a>, path: &Path, threads: usize) -> Result<Option<Self>, ReportError> {
+    pub fn open(
+        runner: SweepRunner<'a>,
+        path: &Path,
+        threads: usize,
+    ) -> Result<Option<Self>, RunError> {
         let (folder, manifest, plan) = super::open(path, threads)?;
-        (!manifest.is_finished()).then(|| Sharded::new(runner, plan, folder)).transpose()
+        (!manifest.is_finished())
+            .then(|| Sharded::new(runner, plan, folder))
+            .transpose()
     }
 
-    pub(super) fn new(runner: SweepRunner<'a>, plan: Plan, folder: Folder) -> Result<Self, ReportError> {
+    pub(super) fn new(
+        runner: SweepRunner<'a>,
+        plan: Plan,
+        folder: Folder,
+    ) -> Result<Self, RunError> {
         create_folder(&folder.file(SHARDS))?;
         segment::import_journal(&plan, &folder)?;
-        Ok(Sharded { runner, plan, notes: Vec::new(), folder })
+        Ok(Sharded {
+            runner,
+            plan,
+            notes: Vec::new(),
+            folder,
+        })
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -66,49 +85,91 @@ impl<'a> Sharded<'a> {
     ///
     /// # Errors
     /// If a journal is damaged, or the round cannot be written.
-    pub fn next_round(&self, workers: Workers, dataset: bool) -> Result<Option<Round>, ReportError> {
+    pub fn next_round(&self, workers: Workers, dataset: bool) -> Result<Option<Round>, RunError> {
         let missing = segment::missing(&segment::find(self.path())?, self.plan.runs());
         if missing.is_empty() {
             return Ok(None);
         }
-        let shards = cost::Costs::measure(&self.plan, self.runner.simulator)?.cut(&missing, workers);
-        let spec = round::RoundSpec { manifest: self.plan.manifest(Vec::new()), shards, dataset };
-        Ok(Some(Round { folder: spec.write(&self.folder)?, shards: spec.shards.len() }))
+        let shards =
+            cost::Costs::measure(&self.plan, self.runner.simulator)?.cut(&missing, workers);
+        let spec = round::RoundSpec {
+            manifest: self.plan.manifest(Vec::new()),
+            shards,
+            dataset,
+        };
+        Ok(Some(Round {
+            folder: spec.write(&self.folder)?,
+            shards: spec.shards.len(),
+        }))
     }
 
     /// Does the missing runs on this machine.
-    pub(super) fn run_here(&self) -> Result<(), ReportError> {
-        let SweepRunner { simulator, reporter, control } = self.runner;
-        let workers = Workers { count: self.plan.threads, short_shards: false };
-        let Some(round) = self.next_round(workers, false)? else { return Ok(()) };
+    pub(super) fn run_here(&self) -> Result<(), RunError> {
+        let SweepRunner {
+            simulator,
+            reporter,
+            control,
+        } = self.runner;
+        let workers = Workers {
+            count: self.plan.threads,
+            short_shards: false,
+        };
+        let Some(round) = self.next_round(workers, false)? else {
+            return Ok(());
+        };
         let before = runs_done(self.path())?;
         let done = AtomicUsize::new(before);
         let after_run = || {
-            (control.progress)(&progress(&self.plan, before, done.fetch_add(1, Ordering::Relaxed) + 1));
+            (control.progress)(&progress(
+                &self.plan,
+                before,
+                done.fetch_add(1, Ordering::Relaxed) + 1,
+            ));
         };
-        let worker = Worker { simulator, reporter, stop: control.stop, after_run: &after_run };
-        thread_pool(&self.plan)?.broadcast(|_| worker.work(&round.folder)).into_iter().collect()
+        let worker = Worker {
+            simulator,
+            reporter,
+            stop: control.stop,
+            after_run: &after_run,
+        };
+        thread_pool(&self.plan)?
+            .broadcast(|_| worker.work(&round.folder))
+            .into_iter()
+            .collect()
     }
 
     /// Writes the files that a sweep on one machine writes, and removes the shards.
     ///
     /// # Errors
     /// If runs are missing, a journal is damaged, or the merge is interrupted.
-    pub fn merge(self) -> Result<SweepResult, ReportError> {
-        let SweepRunner { reporter, control, .. } = self.runner;
+    pub fn merge(self) -> Result<SweepResult, RunError> {
+        let SweepRunner {
+            reporter, control, ..
+        } = self.runner;
         let segments = self.all_segments()?;
         let mut writer = create_files(&self.plan, &self.folder, reporter)?;
         for segment in segments {
-            segment.read(&self.plan, |record| match control.stop.load(Ordering::Relaxed) {
-                true => Err(unfinished(&self.plan, "the merge was interrupted")),
-                false => writer.write(&record),
+            segment.read(&self.plan, |record| {
+                match control.stop.load(Ordering::Relaxed) {
+                    true => Err(unfinished(&self.plan, "the merge was interrupted")),
+                    false => writer.write(&record),
+                }
             })?;
         }
-        let result = finish(&self.plan, &self.folder, reporter, self.plan.runs(), writer.close()?)?;
-        Ok(SweepResult { notes: self.notes, ..result })
+        let result = finish(
+            &self.plan,
+            &self.folder,
+            reporter,
+            self.plan.runs(),
+            writer.close()?,
+        )?;
+        Ok(SweepResult {
+            notes: self.notes,
+            ..result
+        })
     }
 
-    fn all_segments(&self) -> Result<Vec<segment::Segment>, ReportError> {
+    fn all_segments(&self) -> Result<Vec<segment::Segment>, RunError> {
         let segments = segment::find(self.path())?;
         match segment::missing(&segments, self.plan.runs()).is_empty() {
             true => Ok(segments),
@@ -121,14 +182,19 @@ impl<'a> Sharded<'a> {
 pub(crate) fn progress(plan: &Plan, before: usize, runs_done: usize) -> Progress {
     let virtual_ns = |runs: usize| plan.virtual_ns(runs.saturating_sub(before));
     let runs = plan.runs();
-    Progress { runs, runs_done, virtual_ns: virtual_ns(runs), virtual_ns_done: virtual_ns(runs_done) }
+    Progress {
+        runs,
+        runs_done,
+        virtual_ns: virtual_ns(runs),
+        virtual_ns_done: virtual_ns(runs_done),
+    }
 }
 
 /// An error that says how many runs are saved, and how to continue.
-pub(crate) fn unfinished(plan: &Plan, reason: &str) -> ReportError {
+pub(crate) fn unfinished(plan: &Plan, reason: &str) -> RunError {
     let out = plan.out.as_deref().expect("a sweep has a folder");
     match runs_done(out) {
-        Ok(done) => ReportError::Incomplete(format!(
+        Ok(done) => RunError::Incomplete(format!(
             "{reason}\n{done} of {} runs are saved. Continue with isrlab sweep --resume {}, and add --on to use a cluster",
             plan.runs(),
             quoted(&out.to_string_lossy())
@@ -143,19 +209,21 @@ pub(crate) fn unique_name() -> String {
 }
 
 /// The name is random, so that a worker of a replaced sweep cannot write into the new one.
-fn create_round(folder: &Folder) -> Result<PathBuf, ReportError> {
+fn create_round(folder: &Folder) -> Result<PathBuf, RunError> {
     let round = folder.file(SHARDS).join(format!("round-{}", unique_name()));
     create_folder(&round).map(|()| round)
 }
 
-fn create_folder(path: &Path) -> Result<(), ReportError> {
-    std::fs::create_dir_all(path).map_err(|source| ReportError::results("create folder", path, source))
+fn create_folder(path: &Path) -> Result<(), RunError> {
+    std::fs::create_dir_all(path).map_err(|source| RunError::results("create folder", path, source))
 }
 
 /// The entries of a folder; none if the folder is gone.
-fn entries(folder: &Path) -> Result<Vec<PathBuf>, ReportError> {
-    match std::fs::read_dir(folder).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect()) {
+fn entries(folder: &Path) -> Result<Vec<PathBuf>, RunError> {
+    match std::fs::read_dir(folder)
+        .and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect())
+    {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Vec::new()),
-        listed => listed.map_err(|source| ReportError::io("list", folder, source)),
+        listed => listed.map_err(|source| RunError::io("list", folder, source)),
     }
 }

@@ -1,17 +1,19 @@
 //! The instructions for a round, and the worker that follows them.
 
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use serde::{Deserialize, Serialize};
+
 use super::create_round;
 use super::dataset::write_segment;
 use super::segment::{Segment, journal_path};
 use crate::drive::{Control, Driver, RunQueue};
-use crate::folder::{Folder, Manifest, AtomicFile};
+use crate::folder::{AtomicFile, Folder, Manifest};
 use crate::journal::Journal;
 use crate::output::{Output, SweepReporter};
-use crate::{Plan, ReportError, RunRecord, Simulator, VERSION};
-use serde::{Deserialize, Serialize};
-use std::ops::Range;
-use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use crate::{Plan, RunError, RunRecord, Simulator, VERSION};
 
 const SPEC_FILE: &str = "round.json";
 
@@ -26,26 +28,37 @@ pub struct RoundSpec {
 
 impl RoundSpec {
     /// Writes itself into a new round, and returns the round's folder.
-    pub fn write(&self, folder: &Folder) -> Result<PathBuf, ReportError> {
+    pub fn write(&self, folder: &Folder) -> Result<PathBuf, RunError> {
         let round = create_round(folder)?;
-        AtomicFile::write(&round.join(SPEC_FILE), &serde_json::to_vec(self).expect("it is plain data"))?;
+        AtomicFile::write(
+            &round.join(SPEC_FILE),
+            &serde_json::to_vec(self).expect("it is plain data"),
+        )?;
         Ok(round)
     }
 
-    fn read(round: &Path) -> Result<(Self, Plan), ReportError> {
+    fn read(round: &Path) -> Result<(Self, Plan), RunError> {
         let path = round.join(SPEC_FILE);
-        let wrong = |problem: String| ReportError::input(&path, None, problem);
-        let text = std::fs::read(&path).map_err(|source| ReportError::io("read", &path, source))?;
-        let spec: RoundSpec = serde_json::from_slice(&text).map_err(|error| wrong(error.to_string()))?;
+        let wrong = |problem: String| RunError::input(&path, None, problem);
+        let text = std::fs::read(&path).map_err(|source| RunError::io("read", &path, source))?;
+        let spec: RoundSpec =
+            serde_json::from_slice(&text).map_err(|error| wrong(error.to_string()))?;
         if spec.manifest.version != VERSION {
-            return Err(ReportError::refused(format!(
+            return Err(RunError::refused(format!(
                 "a worker has isrlab {VERSION}, but the sweep needs {}; install the same version on all machines",
                 spec.manifest.version
             )));
         }
         let plan = Plan::from_manifest(&spec.manifest, round, 1)?;
-        if spec.shards.iter().any(|shard| shard.is_empty() || shard.end > plan.runs()) {
-            return Err(wrong(format!("a shard is not within the {} runs of the sweep", plan.runs())));
+        if spec
+            .shards
+            .iter()
+            .any(|shard| shard.is_empty() || shard.end > plan.runs())
+        {
+            return Err(wrong(format!(
+                "a shard is not within the {} runs of the sweep",
+                plan.runs()
+            )));
         }
         Ok((spec, plan))
     }
@@ -66,23 +79,43 @@ impl Worker<'_> {
     ///
     /// # Errors
     /// If the round is from another version of isrlab, or a file cannot be read or written.
-    pub fn work(&self, round: &Path) -> Result<(), ReportError> {
+    pub fn work(&self, round: &Path) -> Result<(), RunError> {
         let (spec, plan) = RoundSpec::read(round)?;
         let (header, mut rest) = (plan.journal_header(), spec.shards.as_slice());
-        let control = Control { stop: self.stop, progress: &|_| {} };
+        let control = Control {
+            stop: self.stop,
+            progress: &|_| {},
+        };
         loop {
             let claimed = rest.partition_point(|shard| journal_path(round, shard.start).exists());
-            let Some((shard, later)) = rest[claimed..].split_first() else { return Ok(()) };
+            let Some((shard, later)) = rest[claimed..].split_first() else {
+                return Ok(());
+            };
             rest = later;
             let path = journal_path(round, shard.start);
-            let Some(journal) = Journal::claim(&path, &header)? else { continue };
-            let driver = Driver { plan: &plan, simulator: self.simulator, control, journal: Some(&journal), observe: None };
+            let Some(journal) = Journal::claim(&path, &header)? else {
+                continue;
+            };
+            let driver = Driver {
+                plan: &plan,
+                simulator: self.simulator,
+                control,
+                journal: Some(&journal),
+                observe: None,
+            };
             driver.run(RunQueue::new(AfterRun(self.after_run), shard.clone()))?;
             if self.stop.load(Ordering::Relaxed) {
                 return Ok(());
             }
             if spec.dataset {
-                write_segment(&plan, &Segment { path, runs: shard.clone() }, self.reporter)?;
+                write_segment(
+                    &plan,
+                    &Segment {
+                        path,
+                        runs: shard.clone(),
+                    },
+                    self.reporter,
+                )?;
             }
         }
     }
@@ -94,7 +127,7 @@ pub struct AfterRun<'a>(pub &'a (dyn Fn() + Sync));
 impl Output for AfterRun<'_> {
     type Data = ();
 
-    fn add(&mut self, _: RunRecord, (): ()) -> Result<(), ReportError> {
+    fn add(&mut self, _: RunRecord, (): ()) -> Result<(), RunError> {
         (self.0)();
         Ok(())
     }

@@ -1,7 +1,10 @@
 //! Finds the finished runs in the journals of all rounds.
 
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+
 use super::{create_round, entries};
-use crate::ReportError;
+use crate::RunError;
 use crate::drive::RunQueue;
 use crate::folder::{Folder, SHARDS};
 use crate::journal::{JOURNAL, Journal, damaged};
@@ -9,8 +12,6 @@ use crate::output::Output;
 use crate::plan::Plan;
 use crate::record::RunRecord;
 use crate::sweep::read_journal;
-use std::ops::Range;
-use std::path::{Path, PathBuf};
 
 /// Consecutive runs in one journal.
 pub struct Segment {
@@ -23,15 +24,20 @@ pub fn journal_path(round: &Path, first_run: usize) -> PathBuf {
 }
 
 fn first_run(journal: &Path) -> Option<usize> {
-    journal.file_name()?.to_str()?.strip_suffix(".jsonl")?.parse().ok()
+    journal
+        .file_name()?
+        .to_str()?
+        .strip_suffix(".jsonl")?
+        .parse()
+        .ok()
 }
 
 impl Segment {
     pub fn read(
         &self,
         plan: &Plan,
-        mut visit: impl FnMut(RunRecord) -> Result<(), ReportError>,
-    ) -> Result<(), ReportError> {
+        mut visit: impl FnMut(RunRecord) -> Result<(), RunError>,
+    ) -> Result<(), RunError> {
         let first = first_run(&self.path).unwrap_or_default();
         let damaged_at = |run: usize| Err(damaged(&self.path, (run - first) as u64 + 2));
         let mut next = first;
@@ -40,22 +46,36 @@ impl Segment {
                 return damaged_at(next);
             }
             next += 1;
-            if self.runs.contains(&record.run) { visit(record) } else { Ok(()) }
+            if self.runs.contains(&record.run) {
+                visit(record)
+            } else {
+                Ok(())
+            }
         })?;
-        if next < self.runs.end { damaged_at(next) } else { Ok(()) }
+        if next < self.runs.end {
+            damaged_at(next)
+        } else {
+            Ok(())
+        }
     }
 }
 
 /// The finished runs of a sweep, in order and each once. Journals overlap if a worker was wrongly
 /// considered dead.
-pub fn find(sweep: &Path) -> Result<Vec<Segment>, ReportError> {
+pub fn find(sweep: &Path) -> Result<Vec<Segment>, RunError> {
     let mut segments = Vec::new();
-    for round in entries(&sweep.join(SHARDS))?.iter().filter(|path| path.is_dir()) {
+    for round in entries(&sweep.join(SHARDS))?
+        .iter()
+        .filter(|path| path.is_dir())
+    {
         for path in entries(round)? {
             if let Some(first) = first_run(&path)
                 && let Some(last) = Journal::last_run(&path)?
             {
-                segments.push(Segment { path, runs: first..last.saturating_add(1) });
+                segments.push(Segment {
+                    path,
+                    runs: first..last.saturating_add(1),
+                });
             }
         }
     }
@@ -73,22 +93,36 @@ pub fn find(sweep: &Path) -> Result<Vec<Segment>, ReportError> {
 }
 
 pub fn missing(segments: &[Segment], runs: usize) -> Vec<Range<usize>> {
-    let starts = [0].into_iter().chain(segments.iter().map(|segment| segment.runs.end));
-    let ends = segments.iter().map(|segment| segment.runs.start.min(runs)).chain([runs]);
-    starts.zip(ends).map(|(start, end)| start..end).filter(|gap| !gap.is_empty()).collect()
+    let starts = [0]
+        .into_iter()
+        .chain(segments.iter().map(|segment| segment.runs.end));
+    let ends = segments
+        .iter()
+        .map(|segment| segment.runs.start.min(runs))
+        .chain([runs]);
+    starts
+        .zip(ends)
+        .map(|(start, end)| start..end)
+        .filter(|gap| !gap.is_empty())
+        .collect()
 }
 
 /// Counts the runs in the shards of a sweep, also while workers write.
-pub fn runs_done(sweep: &Path) -> Result<usize, ReportError> {
+pub fn runs_done(sweep: &Path) -> Result<usize, RunError> {
     Ok(find(sweep)?.iter().map(|segment| segment.runs.len()).sum())
 }
 
 /// Moves the runs of a sweep that began on one machine into a round.
-pub fn import_journal(plan: &Plan, folder: &Folder) -> Result<(), ReportError> {
+pub fn import_journal(plan: &Plan, folder: &Folder) -> Result<(), RunError> {
     if !folder.file(JOURNAL).exists() {
         return Ok(());
     }
-    let import = Import { round: create_round(folder)?, header: plan.journal_header(), journal: None, next: 0 };
+    let import = Import {
+        round: create_round(folder)?,
+        header: plan.journal_header(),
+        journal: None,
+        next: 0,
+    };
     let (_, queue) = read_journal(plan, folder, RunQueue::new(import, 0..plan.runs()))?;
     queue.deliver_rest()?;
     folder.remove(JOURNAL)
@@ -105,11 +139,14 @@ struct Import {
 impl Output for Import {
     type Data = ();
 
-    fn add(&mut self, record: RunRecord, (): ()) -> Result<(), ReportError> {
+    fn add(&mut self, record: RunRecord, (): ()) -> Result<(), RunError> {
         if self.journal.is_none() || record.run != self.next {
             self.journal = Journal::claim(&journal_path(&self.round, record.run), &self.header)?;
         }
         self.next = record.run + 1;
-        self.journal.as_ref().expect("the round is new").append(&record)
+        self.journal
+            .as_ref()
+            .expect("the round is new")
+            .append(&record)
     }
 }

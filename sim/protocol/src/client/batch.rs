@@ -2,10 +2,11 @@
 //!
 //! The lists are linked through one table, so that a running producer does not allocate.
 
+use std::ops::{Index, IndexMut};
+
 use super::NONE;
 use crate::ProduceError;
 use crate::time::SimTime;
-use std::ops::{Index, IndexMut};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestKind {
@@ -144,7 +145,10 @@ pub(super) struct BatchQueue {
 }
 
 impl BatchQueue {
-    pub const EMPTY: BatchQueue = BatchQueue { first: NONE, last: NONE };
+    pub const EMPTY: BatchQueue = BatchQueue {
+        first: NONE,
+        last: NONE,
+    };
 
     #[inline]
     pub fn front(&self) -> Option<BatchId> {
@@ -167,14 +171,18 @@ impl BatchQueue {
 
     /// Inserts a retry behind the retries with lower sequence numbers, which are at the front.
     pub fn insert_retry(&mut self, table: &mut BatchTable, id: BatchId) {
-        let earlier = self.retries(table).take_while(|&other| table[other].sequence < table[id].sequence);
+        let earlier = self
+            .retries(table)
+            .take_while(|&other| table[other].sequence < table[id].sequence);
         let previous = earlier.last();
         self.insert_after(table, previous, id);
     }
 
     #[inline(always)]
     fn insert_after(&mut self, table: &mut BatchTable, previous: Option<BatchId>, id: BatchId) {
-        let link = previous.map_or(&mut self.first, |previous| &mut table[previous].next_in_queue);
+        let link = previous.map_or(&mut self.first, |previous| {
+            &mut table[previous].next_in_queue
+        });
         let next = std::mem::replace(link, id);
         table[id].next_in_queue = next;
         if next == NONE {
@@ -215,12 +223,18 @@ impl InFlight {
     /// Removes the oldest request, which must be `request`.
     #[inline]
     pub fn complete(&mut self, table: &BatchTable, request: BatchId) {
-        debug_assert_eq!(self.newest_first(table).last(), Some(request), "responses come in order");
+        debug_assert_eq!(
+            self.newest_first(table).last(),
+            Some(request),
+            "responses come in order"
+        );
         self.count -= 1;
     }
 
     pub fn newest_first(self, table: &BatchTable) -> impl Iterator<Item = BatchId> {
-        (0..self.count).scan(self.newest, |next, _| Some(std::mem::replace(next, table[*next].previous_request)))
+        (0..self.count).scan(self.newest, |next, _| {
+            Some(std::mem::replace(next, table[*next].previous_request))
+        })
     }
 }
 
@@ -256,7 +270,10 @@ mod tests {
         }
         queue.push_front(&mut table, 1);
         assert_eq!((queue.front(), queue.back()), (Some(1), Some(4)));
-        assert_eq!((drain(&mut queue, &table), queue.back()), (vec![1, 2, 3, 4], None));
+        assert_eq!(
+            (drain(&mut queue, &table), queue.back()),
+            (vec![1, 2, 3, 4], None)
+        );
         queue.push_back(&mut table, 5);
         assert_eq!(drain(&mut queue, &table), [5]);
     }

@@ -33,8 +33,16 @@ impl VersionedLeaders {
     /// Returns metadata version `version` (at least 1), in which these brokers lead partitions 0,
     /// 1, … in epoch 0. [`NONE`] stands for no leader.
     pub fn new(version: u32, leaders: impl IntoIterator<Item = u32>) -> Self {
-        let change = |broker| Change { leader: Leader { broker, epoch: 0 }, version, previous: NONE };
-        VersionedLeaders { version, current: leaders.into_iter().map(change).collect(), previous: Vec::new() }
+        let change = |broker| Change {
+            leader: Leader { broker, epoch: 0 },
+            version,
+            previous: NONE,
+        };
+        VersionedLeaders {
+            version,
+            current: leaders.into_iter().map(change).collect(),
+            previous: Vec::new(),
+        }
     }
 
     /// Returns the newest version.
@@ -45,7 +53,11 @@ impl VersionedLeaders {
 
     /// Records a new leader, or [`NONE`]. `version` must not be below the newest one.
     pub fn change_at(&mut self, version: u32, partition: u32, leader: Leader) {
-        debug_assert!(version >= self.version, "metadata {version} after {}", self.version);
+        debug_assert!(
+            version >= self.version,
+            "metadata {version} after {}",
+            self.version
+        );
         self.version = version;
         let current = &mut self.current[partition as usize];
         if current.leader == leader {
@@ -53,7 +65,11 @@ impl VersionedLeaders {
         }
         let previous = self.previous.len() as u32;
         self.previous.push(*current);
-        *current = Change { leader, version, previous };
+        *current = Change {
+            leader,
+            version,
+            previous,
+        };
     }
 
     /// Returns the leader of a partition in a metadata version.
@@ -79,7 +95,15 @@ mod tests {
         leaders.change_at(3, 1, to(NONE, 1));
         leaders.change_at(4, 0, to(6, 2));
         let known = |partition| [1, 2, 3, 4].map(|version| leaders.leader(version, partition));
-        assert_eq!(known(0), [Some(to(5, 0)), Some(to(7, 1)), Some(to(7, 1)), Some(to(6, 2))]);
+        assert_eq!(
+            known(0),
+            [
+                Some(to(5, 0)),
+                Some(to(7, 1)),
+                Some(to(7, 1)),
+                Some(to(6, 2))
+            ]
+        );
         assert_eq!(known(1), [Some(to(6, 0)), Some(to(6, 0)), None, None]);
         assert_eq!(leaders.newest(), 4);
     }

@@ -53,8 +53,13 @@ pub struct ProducerSettings {
 pub enum ProducerSettingsError {
     #[error("{key} must be above 0")]
     Zero { key: &'static str },
-    #[error("delivery.timeout.ms is {timeout}; it must be at least linger.ms + request.timeout.ms, which is {min}")]
-    DeliveryTimeoutTooShort { timeout: SimDuration, min: SimDuration },
+    #[error(
+        "delivery.timeout.ms is {timeout}; it must be at least linger.ms + request.timeout.ms, which is {min}"
+    )]
+    DeliveryTimeoutTooShort {
+        timeout: SimDuration,
+        min: SimDuration,
+    },
     #[error("enable.idempotence needs acks = \"all\", not {0}")]
     IdempotenceWithoutAcksAll(Acks),
     #[error("enable.idempotence allows at most 5 max.in.flight.requests.per.connection, not {0}")]
@@ -71,7 +76,10 @@ impl ProducerSettings {
     pub fn check(&self) -> Result<(), ProducerSettingsError> {
         use ProducerSettingsError::*;
         let positive = [
-            ("max.in.flight.requests.per.connection", u64::from(self.max_in_flight)),
+            (
+                "max.in.flight.requests.per.connection",
+                u64::from(self.max_in_flight),
+            ),
             ("request.timeout.ms", self.request_timeout.as_nanos()),
             ("retry.backoff.ms", self.retry_backoff.as_nanos()),
             ("reconnect.backoff.ms", self.reconnect_backoff.as_nanos()),
@@ -80,7 +88,10 @@ impl ProducerSettings {
         if let Some(&(key, _)) = positive.iter().find(|(_, value)| *value == 0) {
             Err(Zero { key })
         } else if self.rules.delivery_timeout && self.delivery_timeout < min {
-            Err(DeliveryTimeoutTooShort { timeout: self.delivery_timeout, min })
+            Err(DeliveryTimeoutTooShort {
+                timeout: self.delivery_timeout,
+                min,
+            })
         } else if !self.enable_idempotence {
             Ok(())
         } else if self.acks != Acks::All {
@@ -119,13 +130,18 @@ mod tests {
     fn check(change: impl FnOnce(&mut ProducerSettings)) -> String {
         let mut settings = ProducerSettings::default();
         change(&mut settings);
-        settings.check().err().map(|error| error.to_string()).unwrap_or_default()
+        settings
+            .check()
+            .err()
+            .map(|error| error.to_string())
+            .unwrap_or_default()
     }
 
     #[test]
     fn the_delivery_timeout_covers_linger_and_one_request() {
-        let delivery =
-            |millis| move |s: &mut ProducerSettings| s.delivery_timeout = SimDuration::from_millis(millis);
+        let delivery = |millis| {
+            move |s: &mut ProducerSettings| s.delivery_timeout = SimDuration::from_millis(millis)
+        };
         assert_eq!(check(delivery(30_005)), "");
         assert_eq!(
             check(delivery(30_004)),
@@ -154,7 +170,15 @@ mod tests {
         let settings = ProducerSettings::default();
         let millis = [1, 2, 3, 4, 5, 1000].map(|attempts| settings.backoff(attempts).as_millis());
         assert_eq!(millis, [100, 200, 400, 800, 1000, 1000]);
-        let rules = ClientRules { exponential_backoff: false, ..settings.rules };
-        assert_eq!(ProducerSettings { rules, ..settings }.backoff(9).as_millis(), 100);
+        let rules = ClientRules {
+            exponential_backoff: false,
+            ..settings.rules
+        };
+        assert_eq!(
+            ProducerSettings { rules, ..settings }
+                .backoff(9)
+                .as_millis(),
+            100
+        );
     }
 }

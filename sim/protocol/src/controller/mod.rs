@@ -3,12 +3,13 @@
 pub mod kraft;
 pub mod zookeeper;
 
+use kraft::{
+    BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError, ControllerSettings,
+    HeartbeatResponse, IsrChange, ManualElection, MetadataRecord, PartitionState, TopicSettings,
+};
+
 use super::{Offset, TimeMs};
 use crate::property::Property;
-use kraft::{
-    BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError, ControllerSettings, HeartbeatResponse,
-    IsrChange, ManualElection, MetadataRecord, PartitionState, TopicSettings,
-};
 
 /// The index of a broker, from 0 in ascending order of `broker.id`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -73,7 +74,9 @@ macro_rules! either {
 impl Controller {
     pub fn new(rules: ControllerRules, settings: ControllerSettings) -> Self {
         match rules {
-            ControllerRules::Kraft(rules) => Controller::Kraft(kraft::Controller::new(rules, settings)),
+            ControllerRules::Kraft(rules) => {
+                Controller::Kraft(kraft::Controller::new(rules, settings))
+            }
             ControllerRules::ZooKeeper(rules) => {
                 Controller::ZooKeeper(zookeeper::Controller::new(rules, settings))
             }
@@ -87,9 +90,12 @@ impl Controller {
         settings: TopicSettings,
     ) -> Result<(), ControllerError> {
         match self {
-            Controller::Kraft(controller) => controller.create_topic(&[replicas], settings).map(|_| ()),
+            Controller::Kraft(controller) => {
+                controller.create_topic(&[replicas], settings).map(|_| ())
+            }
             Controller::ZooKeeper(controller) => {
-                controller.create_partition(replicas, settings.unclean_leader_election == Some(true));
+                controller
+                    .create_partition(replicas, settings.unclean_leader_election == Some(true));
                 Ok(())
             }
         }
@@ -111,7 +117,10 @@ impl Controller {
         either!(self, controller => controller.heartbeat(now_ms, heartbeat))
     }
 
-    pub fn alter_partition(&mut self, change: &IsrChange<'_>) -> Result<&PartitionState, ControllerError> {
+    pub fn alter_partition(
+        &mut self,
+        change: &IsrChange<'_>,
+    ) -> Result<&PartitionState, ControllerError> {
         either!(self, controller => controller.alter_partition(change))
     }
 
@@ -134,7 +143,9 @@ impl Controller {
 
     /// Removes a running broker from all ISRs without an election. ZooKeeper only; returns `false` with KRaft.
     pub fn remove_from_isrs(&mut self, broker: BrokerId) -> bool {
-        let Controller::ZooKeeper(controller) = self else { return false };
+        let Controller::ZooKeeper(controller) = self else {
+            return false;
+        };
         controller.leave_isrs(broker);
         true
     }
@@ -143,16 +154,23 @@ impl Controller {
     /// preferred election. Returns whether it became leader. A replica that is being removed never
     /// does.
     pub fn prefer_leader(&mut self, partition: PartitionIndex, leader: BrokerId) -> bool {
-        if self.partition(partition).is_some_and(|state| state.removing.contains(&leader)) {
+        if self
+            .partition(partition)
+            .is_some_and(|state| state.removing.contains(&leader))
+        {
             return false;
         }
         match self {
             Controller::Kraft(controller) => {
-                let Some(state) = controller.partition(partition) else { return false };
+                let Some(state) = controller.partition(partition) else {
+                    return false;
+                };
                 let mut replicas = state.replicas.clone();
                 replicas.sort_by_key(|replica| *replica != leader);
                 let _ = controller.reassign(partition, &replicas);
-                controller.elect_leader(partition, ManualElection::Preferred).is_ok()
+                controller
+                    .elect_leader(partition, ManualElection::Preferred)
+                    .is_ok()
             }
             Controller::ZooKeeper(controller) => controller.prefer_leader(partition, leader),
         }
@@ -191,9 +209,10 @@ impl Controller {
     /// Returns the epoch of a broker that may join ISRs and lead.
     pub(crate) fn active_epoch(&self, broker: BrokerId) -> Option<BrokerEpoch> {
         match self {
-            Controller::Kraft(controller) => {
-                controller.broker(broker).filter(|state| state.is_active()).map(|state| state.epoch)
-            }
+            Controller::Kraft(controller) => controller
+                .broker(broker)
+                .filter(|state| state.is_active())
+                .map(|state| state.epoch),
             Controller::ZooKeeper(controller) => controller.active_epoch(broker),
         }
     }

@@ -26,11 +26,13 @@ impl CaughtUpRule {
             CaughtUpRule::AnyFetch => Some(fetch.now),
             CaughtUpRule::AtLogEnd => (fetch.offset >= fetch.leader_leo).then_some(fetch.now),
             CaughtUpRule::Proposed4485 => {
-                let previous_leo = std::mem::replace(&mut follower.last_fetch_leader_leo, fetch.leader_leo);
+                let previous_leo =
+                    std::mem::replace(&mut follower.last_fetch_leader_leo, fetch.leader_leo);
                 (fetch.offset >= fetch.high_watermark.max(previous_leo)).then_some(fetch.now)
             }
             CaughtUpRule::AtPreviousLogEnd => {
-                let previous_leo = std::mem::replace(&mut follower.last_fetch_leader_leo, fetch.leader_leo);
+                let previous_leo =
+                    std::mem::replace(&mut follower.last_fetch_leader_leo, fetch.leader_leo);
                 let previous_time = std::mem::replace(&mut follower.last_fetch_time, fetch.now);
                 let time = if fetch.offset >= fetch.leader_leo {
                     Some(fetch.now)
@@ -51,18 +53,39 @@ mod tests {
     use super::*;
 
     fn fetch(offset: i64, leader_leo: i64, high_watermark: i64, now: i64) -> FetchObservation {
-        FetchObservation { offset, leader_leo, high_watermark, now }
+        FetchObservation {
+            offset,
+            leader_leo,
+            high_watermark,
+            now,
+        }
     }
 
-    fn follower(last_caught_up: i64, last_fetch_time: i64, last_fetch_leader_leo: i64) -> FollowerState {
-        FollowerState { log_end_offset: 5, last_caught_up, last_fetch_time, last_fetch_leader_leo }
+    fn follower(
+        last_caught_up: i64,
+        last_fetch_time: i64,
+        last_fetch_leader_leo: i64,
+    ) -> FollowerState {
+        FollowerState {
+            log_end_offset: 5,
+            last_caught_up,
+            last_fetch_time,
+            last_fetch_leader_leo,
+        }
     }
 
     #[test]
     fn any_fetch_counts_wherever_it_reads() {
         let mut state = follower(1, -1, -1);
         assert!(CaughtUpRule::AnyFetch.observe(&mut state, fetch(0, 100, 50, 7)));
-        assert_eq!(state, FollowerState { log_end_offset: 0, last_caught_up: 7, ..follower(0, -1, -1) });
+        assert_eq!(
+            state,
+            FollowerState {
+                log_end_offset: 0,
+                last_caught_up: 7,
+                ..follower(0, -1, -1)
+            }
+        );
     }
 
     #[test]

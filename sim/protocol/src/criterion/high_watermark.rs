@@ -37,7 +37,10 @@ mod tests {
 
     #[test]
     fn a_caught_up_outsider_is_waited_for_up_to_the_lag_time() {
-        let follower = FollowerState { last_caught_up: 0, ..FollowerState::UNKNOWN };
+        let follower = FollowerState {
+            last_caught_up: 0,
+            ..FollowerState::UNKNOWN
+        };
         let rule = HighWatermarkRule::IsrAndCaughtUp;
         assert!(rule.waits_for(&follower, false, 10, 10));
         assert!(!rule.waits_for(&follower, false, 11, 10));

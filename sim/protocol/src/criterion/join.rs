@@ -48,32 +48,56 @@ impl JoinRule {
 mod tests {
     use super::*;
 
-    const VIEW: JoinView = JoinView { offset: 5, high_watermark: 5, epoch_start_offset: 5, caught_up: false };
+    const VIEW: JoinView = JoinView {
+        offset: 5,
+        high_watermark: 5,
+        epoch_start_offset: 5,
+        caught_up: false,
+    };
 
     #[test]
     fn the_high_watermark_itself_is_enough() {
         assert!(JoinRule::AtHighWatermark.admits(VIEW));
         assert!(!JoinRule::AtHighWatermark.admits(JoinView { offset: 4, ..VIEW }));
-        assert!(JoinRule::AtHighWatermark.admits(JoinView { epoch_start_offset: 9, ..VIEW }));
+        assert!(JoinRule::AtHighWatermark.admits(JoinView {
+            epoch_start_offset: 9,
+            ..VIEW
+        }));
     }
 
     #[test]
     fn epoch_start_counts_from_2_0_1() {
         let rule = JoinRule::AtHighWatermarkAndEpochStart;
         assert!(rule.admits(VIEW));
-        assert!(!rule.admits(JoinView { epoch_start_offset: 6, ..VIEW }));
-        assert!(!rule.admits(JoinView { high_watermark: 6, ..VIEW }));
+        assert!(!rule.admits(JoinView {
+            epoch_start_offset: 6,
+            ..VIEW
+        }));
+        assert!(!rule.admits(JoinView {
+            high_watermark: 6,
+            ..VIEW
+        }));
     }
 
     #[test]
     fn the_proposed_rule_asks_only_its_own_criterion() {
         assert!(!JoinRule::CaughtUp.admits(VIEW));
-        assert!(JoinRule::CaughtUp.admits(JoinView { offset: 0, caught_up: true, ..VIEW }));
+        assert!(JoinRule::CaughtUp.admits(JoinView {
+            offset: 0,
+            caught_up: true,
+            ..VIEW
+        }));
     }
 
     #[test]
     fn the_unsafe_variant_checks_only_the_epoch_start() {
-        assert!(JoinRule::AtEpochStart.admits(JoinView { high_watermark: 6, ..VIEW }));
-        assert!(!JoinRule::AtEpochStart.admits(JoinView { epoch_start_offset: 6, ..VIEW }));
+        assert!(JoinRule::AtEpochStart.admits(JoinView {
+            high_watermark: 6,
+            ..VIEW
+        }));
+        assert!(!JoinRule::AtEpochStart.admits(JoinView {
+            epoch_start_offset: 6,
+            ..VIEW
+        }));
     }
 }

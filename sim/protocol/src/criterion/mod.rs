@@ -62,17 +62,30 @@ impl IsrCriterion {
     }
 
     pub const fn rules(self) -> IsrRules {
-        use {CaughtUpRule as C, HighWatermarkRule as H, JoinRule as J, OutOfSyncRule as O};
+        use CaughtUpRule as C;
+        use HighWatermarkRule as H;
+        use JoinRule as J;
+        use OutOfSyncRule as O;
         let (caught_up, out_of_sync, join, high_watermark, check_period_divisor) = match self {
-            IsrCriterion::MaxMessages => (C::AnyFetch, O::StuckOrSlow, J::AtHighWatermark, H::Isr, 1),
+            IsrCriterion::MaxMessages => {
+                (C::AnyFetch, O::StuckOrSlow, J::AtHighWatermark, H::Isr, 1)
+            }
             IsrCriterion::Pre4485 => (C::AtLogEnd, O::NotCaughtUp, J::AtHighWatermark, H::Isr, 1),
             IsrCriterion::Proposed4485 => (C::Proposed4485, O::NotCaughtUp, J::CaughtUp, H::Isr, 2),
-            IsrCriterion::Post4485 => {
-                (C::AtPreviousLogEnd, O::NotCaughtUp, J::AtHighWatermark, H::IsrAndCaughtUp, 2)
-            }
-            IsrCriterion::EpochStart => {
-                (C::AtPreviousLogEnd, O::NotCaughtUp, J::AtHighWatermarkAndEpochStart, H::IsrAndCaughtUp, 2)
-            }
+            IsrCriterion::Post4485 => (
+                C::AtPreviousLogEnd,
+                O::NotCaughtUp,
+                J::AtHighWatermark,
+                H::IsrAndCaughtUp,
+                2,
+            ),
+            IsrCriterion::EpochStart => (
+                C::AtPreviousLogEnd,
+                O::NotCaughtUp,
+                J::AtHighWatermarkAndEpochStart,
+                H::IsrAndCaughtUp,
+                2,
+            ),
             IsrCriterion::EqualLeo => (
                 C::AtPreviousLogEnd,
                 O::NotCaughtUpAndBehind,
@@ -81,7 +94,13 @@ impl IsrCriterion {
                 2,
             ),
         };
-        IsrRules { caught_up, out_of_sync, join, high_watermark, check_period_divisor }
+        IsrRules {
+            caught_up,
+            out_of_sync,
+            join,
+            high_watermark,
+            check_period_divisor,
+        }
     }
 
     /// Returns the reset rule of the commit that introduced the criterion.
@@ -117,7 +136,10 @@ mod tests {
             assert_eq!(criterion.name().parse(), Ok(criterion));
         }
         let error = "post".parse::<IsrCriterion>().unwrap_err().to_string();
-        assert!(error.contains("'post'") && error.contains("post-4485"), "{error}");
+        assert!(
+            error.contains("'post'") && error.contains("post-4485"),
+            "{error}"
+        );
     }
 
     #[test]
@@ -141,8 +163,10 @@ mod tests {
 
     #[test]
     fn check_periods_follow_the_versions() {
-        let periods: Vec<i64> =
-            IsrCriterion::ALL.iter().map(|criterion| criterion.rules().check_period(10_001)).collect();
+        let periods: Vec<i64> = IsrCriterion::ALL
+            .iter()
+            .map(|criterion| criterion.rules().check_period(10_001))
+            .collect();
         assert_eq!(periods, [10_001, 10_001, 5_000, 5_000, 5_000, 5_000]);
         assert_eq!(IsrCriterion::Post4485.rules().check_period(1), 1);
     }

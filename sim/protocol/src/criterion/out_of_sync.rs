@@ -52,17 +52,26 @@ impl OutOfSyncRule {
 mod tests {
     use super::*;
 
-    const LIMITS: LagLimits = LagLimits { time_max: 10, messages_max: 4 };
+    const LIMITS: LagLimits = LagLimits {
+        time_max: 10,
+        messages_max: 4,
+    };
 
     fn follower(log_end_offset: i64, last_caught_up: i64) -> FollowerState {
-        FollowerState { log_end_offset, last_caught_up, ..FollowerState::UNKNOWN }
+        FollowerState {
+            log_end_offset,
+            last_caught_up,
+            ..FollowerState::UNKNOWN
+        }
     }
 
     #[test]
     fn exactly_the_lag_time_stays() {
-        for rule in
-            [OutOfSyncRule::StuckOrSlow, OutOfSyncRule::NotCaughtUp, OutOfSyncRule::NotCaughtUpAndBehind]
-        {
+        for rule in [
+            OutOfSyncRule::StuckOrSlow,
+            OutOfSyncRule::NotCaughtUp,
+            OutOfSyncRule::NotCaughtUpAndBehind,
+        ] {
             assert!(!rule.applies(&follower(5, 0), 6, 10, LIMITS));
             assert!(rule.applies(&follower(5, 0), 6, 11, LIMITS));
         }

@@ -57,7 +57,10 @@ impl NewLeaderReset {
             }
             (NewLeaderReset::ForgetAll | NewLeaderReset::IsrNow, false) => *follower = isr_now,
             (NewLeaderReset::IsrNowOthersNever, false) => {
-                *follower = FollowerState { last_fetch_time: if in_isr { now } else { 0 }, ..isr_now };
+                *follower = FollowerState {
+                    last_fetch_time: if in_isr { now } else { 0 },
+                    ..isr_now
+                };
             }
         }
     }

@@ -49,12 +49,24 @@ pub struct LagMeter {
 impl LagMeter {
     /// Returns a meter without readings. Only `end-offsets` uses `lro_time_to_live`.
     pub fn new(rule: LagRule, lro_time_to_live: Option<TimeMs>) -> LagMeter {
-        LagMeter { rule, lro_time_to_live, state: MeterState::default() }
+        LagMeter {
+            rule,
+            lro_time_to_live,
+            state: MeterState::default(),
+        }
     }
 
     /// Returns a meter with the given state. For models.
-    pub fn restored(rule: LagRule, lro_time_to_live: Option<TimeMs>, state: MeterState) -> LagMeter {
-        LagMeter { rule, lro_time_to_live, state }
+    pub fn restored(
+        rule: LagRule,
+        lro_time_to_live: Option<TimeMs>,
+        state: MeterState,
+    ) -> LagMeter {
+        LagMeter {
+            rule,
+            lro_time_to_live,
+            state,
+        }
     }
 
     pub fn rule(&self) -> LagRule {
@@ -68,7 +80,10 @@ impl LagMeter {
     /// Resets the meter when the task starts. `stored` is the offset in the offset store.
     pub fn task_started(&mut self, stored: Option<Offset>, now: TimeMs) {
         let lro = stored.map(|offset| Reading { offset, at: now });
-        self.state = MeterState { lro, ..MeterState::default() };
+        self.state = MeterState {
+            lro,
+            ..MeterState::default()
+        };
     }
 
     /// Records a poll. `log_end` is the end offset in the fetch response. `records` has the first
@@ -78,13 +93,18 @@ impl LagMeter {
             LagRule::Jira => self.update_lag(log_end),
             LagRule::JiraCorrected => {
                 // A replicated offset was polled again, so the topic was recreated.
-                if records.is_some_and(|(first, _)| self.state.lro.is_some_and(|lro| first <= lro.offset)) {
+                if records
+                    .is_some_and(|(first, _)| self.state.lro.is_some_and(|lro| first <= lro.offset))
+                {
                     self.state.lro = None;
                 }
                 self.update_lag(log_end);
             }
             LagRule::LastPolled => match records {
-                Some((_, last)) => self.update_lag(Reading { offset: last, at: log_end.at }),
+                Some((_, last)) => self.update_lag(Reading {
+                    offset: last,
+                    at: log_end.at,
+                }),
                 None => return false,
             },
             LagRule::EndOffsets => return false,
@@ -120,7 +140,11 @@ impl LagMeter {
             LagRule::JiraCorrected => lro.map(|lro| leo.offset - lro - 1).filter(|&lag| lag >= 0),
             LagRule::LastPolled => {
                 let lag = leo.offset - lro.unwrap_or(0) + 1;
-                if lag >= 0 { Some(lag) } else { self.state.reported }
+                if lag >= 0 {
+                    Some(lag)
+                } else {
+                    self.state.reported
+                }
             }
             LagRule::EndOffsets => lro.map(|lro| leo.offset - lro - 1),
         };
@@ -149,7 +173,13 @@ mod tests {
         for rule in LagRule::ALL {
             assert_eq!(rule.name().parse(), Ok(rule));
         }
-        assert!("lag".parse::<LagRule>().unwrap_err().to_string().contains("end-offsets"));
+        assert!(
+            "lag"
+                .parse::<LagRule>()
+                .unwrap_err()
+                .to_string()
+                .contains("end-offsets")
+        );
     }
 
     #[test]
@@ -183,7 +213,10 @@ mod tests {
         let corrected = all(Some(50), |meter| {
             meter.polled(read(80), Some((0, 1)));
         });
-        assert_eq!(corrected[1], None, "and it stays unknown when the new log is longer");
+        assert_eq!(
+            corrected[1], None,
+            "and it stays unknown when the new log is longer"
+        );
     }
 
     #[test]

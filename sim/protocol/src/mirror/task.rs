@@ -1,7 +1,8 @@
 //! The source task, which copies records from the source partition to the target's producer.
 
-use crate::Offset;
 use std::collections::VecDeque;
+
+use crate::Offset;
 
 /// A source task's progress on one partition. Offsets are the source's.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
@@ -17,7 +18,11 @@ impl SourceTask {
     /// Returns a task that starts after the offset in the offset store, or at `first` without one.
     pub fn start(stored: Option<Offset>, first: Offset) -> SourceTask {
         let position = stored.map_or(first, |offset| offset + 1);
-        SourceTask { position, in_flight: VecDeque::new(), committable: stored }
+        SourceTask {
+            position,
+            in_flight: VecDeque::new(),
+            committable: stored,
+        }
     }
 
     /// Returns a task with the given state. For models. `in_flight` is as in
@@ -27,7 +32,11 @@ impl SourceTask {
         committable: Option<Offset>,
         in_flight: impl IntoIterator<Item = (Offset, bool)>,
     ) -> SourceTask {
-        let mut task = SourceTask { position, in_flight: in_flight.into_iter().collect(), committable };
+        let mut task = SourceTask {
+            position,
+            in_flight: in_flight.into_iter().collect(),
+            committable,
+        };
         task.advance_committable();
         task
     }
@@ -55,7 +64,8 @@ impl SourceTask {
     /// Sends polled `records` to the producer. Their offsets ascend and may have gaps. The consumer
     /// continues at `position`.
     pub fn polled(&mut self, records: impl IntoIterator<Item = Offset>, position: Offset) {
-        self.in_flight.extend(records.into_iter().map(|offset| (offset, false)));
+        self.in_flight
+            .extend(records.into_iter().map(|offset| (offset, false)));
         self.position = position;
     }
 
@@ -63,7 +73,11 @@ impl SourceTask {
     /// for a record of an earlier task is ignored.
     pub fn acknowledged(&mut self, offset: Offset) {
         // The callback is for the oldest one of that offset, nearly always the first.
-        if let Some(record) = self.in_flight.iter_mut().find(|record| **record == (offset, false)) {
+        if let Some(record) = self
+            .in_flight
+            .iter_mut()
+            .find(|record| **record == (offset, false))
+        {
             record.1 = true;
         }
         self.advance_committable();
@@ -96,7 +110,10 @@ mod tests {
         assert_eq!((task.committable(), task.in_flight()), (Some(1), 1));
         task.acknowledged(3);
         task.acknowledged(3);
-        assert_eq!((task.committable(), task.in_flight(), task.position()), (Some(3), 0, 4));
+        assert_eq!(
+            (task.committable(), task.in_flight(), task.position()),
+            (Some(3), 0, 4)
+        );
     }
 
     #[test]

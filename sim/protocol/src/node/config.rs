@@ -73,9 +73,9 @@ impl ReplicationSettings {
                 defaults.replica_high_watermark_checkpoint_interval_ms,
             ),
             unclean_leader_election: defaults.unclean_leader_election_enable,
-            leader_imbalance_check_interval: defaults
-                .auto_leader_rebalance_enable
-                .then(|| SimDuration::from_secs(defaults.leader_imbalance_check_interval_seconds.into())),
+            leader_imbalance_check_interval: defaults.auto_leader_rebalance_enable.then(|| {
+                SimDuration::from_secs(defaults.leader_imbalance_check_interval_seconds.into())
+            }),
             broker_heartbeat_interval: millis(defaults.broker_heartbeat_interval_ms),
             broker_session_timeout: millis(defaults.broker_session_timeout_ms),
             zookeeper_session_timeout: millis(defaults.zookeeper_session_timeout_ms),
@@ -109,7 +109,10 @@ impl PartitionConfig {
     }
 
     pub fn slots(&self, brokers: &[BrokerId]) -> ReplicaSet {
-        brokers.iter().filter_map(|&broker| self.slot_of(broker)).collect()
+        brokers
+            .iter()
+            .filter_map(|&broker| self.slot_of(broker))
+            .collect()
     }
 }
 
@@ -132,8 +135,15 @@ impl Config {
 
     /// Returns the timeout of a fetcher's request. A fetch that only waits for data must not time out.
     pub fn fetch_timeout(&self) -> SimDuration {
-        let (timeout, wait) = (self.settings.request_timeout, self.settings.replica_fetch_wait_max);
-        if timeout > wait { timeout } else { timeout + wait }
+        let (timeout, wait) = (
+            self.settings.request_timeout,
+            self.settings.replica_fetch_wait_max,
+        );
+        if timeout > wait {
+            timeout
+        } else {
+            timeout + wait
+        }
     }
 
     /// Whether the leader epoch fences requests of followers (KIP-320).
@@ -146,7 +156,9 @@ impl Config {
 /// Returns which of `num.replica.fetchers` fetches a partition
 /// (`AbstractFetcherManager.getFetcherId`).
 pub fn fetcher_number(topic: &str, partition: u32, fetchers: u32) -> u32 {
-    let hash = topic.encode_utf16().fold(0i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()));
+    let hash = topic.encode_utf16().fold(0i32, |hash, unit| {
+        hash.wrapping_mul(31).wrapping_add(unit.into())
+    });
     let mixed = hash.wrapping_mul(31).wrapping_add(partition as i32);
     // Kafka's Utils.abs turns the smallest integer into 0.
     mixed.checked_abs().unwrap_or(0) as u32 % fetchers

@@ -2,8 +2,8 @@
 //! metadata.
 
 use super::{
-    Body, ConnectionId, Context, Event, FetchClient, FetchOutcome, FetchPosition, FetchRequest, FetchResult,
-    Generation, Message, Socket, Timer,
+    Body, ConnectionId, Context, Event, FetchClient, FetchOutcome, FetchPosition, FetchRequest,
+    FetchResult, Generation, Message, Socket, Timer,
 };
 use crate::client::{Deadline, Leader};
 use crate::controller::{BrokerId, PartitionIndex};
@@ -68,12 +68,15 @@ struct Position {
 
 impl Position {
     fn is_led_by(&self, broker: BrokerId) -> bool {
-        self.leader.is_some_and(|leader| leader.broker == u32::from(broker.0))
+        self.leader
+            .is_some_and(|leader| leader.broker == u32::from(broker.0))
     }
 
     fn up_to_date(&self, connections: &[Connection]) -> SimTime {
         let confirmed = self.session.filter(|_| self.is_at_end);
-        confirmed.map_or(self.up_to_date, |broker| connections[broker.index()].responded_at)
+        confirmed.map_or(self.up_to_date, |broker| {
+            connections[broker.index()].responded_at
+        })
     }
 }
 
@@ -151,7 +154,13 @@ impl Consumer {
     /// For each partition: the next offset to read, and when the consumer was last up to date.
     pub fn positions(&self) -> impl Iterator<Item = (PartitionIndex, Offset, SimTime)> {
         let all = (self.first_partition..).zip(&self.positions);
-        all.map(|(partition, position)| (PartitionIndex(partition), position.offset, position.up_to_date(&self.connections)))
+        all.map(|(partition, position)| {
+            (
+                PartitionIndex(partition),
+                position.offset,
+                position.up_to_date(&self.connections),
+            )
+        })
     }
 
     pub fn on_timer(&mut self, broker: BrokerId, timer: ConsumerTimer, cx: &mut Context<'_>) {
@@ -191,7 +200,13 @@ impl Consumer {
         }
     }
 
-    fn set_timer(&mut self, broker: BrokerId, timer: ConsumerTimer, at: SimTime, cx: &mut Context<'_>) {
+    fn set_timer(
+        &mut self,
+        broker: BrokerId,
+        timer: ConsumerTimer,
+        at: SimTime,
+        cx: &mut Context<'_>,
+    ) {
         if self.deadline(broker, timer).arm(at) {
             cx.effects.set_timer(at, Timer::Consumer(broker, timer));
         }
@@ -203,7 +218,10 @@ impl Consumer {
 
     fn socket(&self, broker: BrokerId) -> Socket {
         let connection = ConnectionId(self.first_link.0 + u32::from(broker.0));
-        Socket { connection, generation: self.connections[broker].generation }
+        Socket {
+            connection,
+            generation: self.connections[broker].generation,
+        }
     }
 
     /// Sends a request that times out at `timeout_at`.
@@ -216,7 +234,10 @@ impl Consumer {
     fn mark_changed(&mut self, index: usize) {
         let position = &self.positions[index];
         let leader = position.leader.map(|leader| BrokerId(leader.broker as u16));
-        for broker in leader.into_iter().chain(position.session.filter(|&session| Some(session) != leader)) {
+        for broker in leader
+            .into_iter()
+            .chain(position.session.filter(|&session| Some(session) != leader))
+        {
             self.connections[broker].changed.push(index);
         }
     }
@@ -226,7 +247,9 @@ impl Consumer {
         (position.up_to_date, position.is_at_end) = (position.up_to_date(&self.connections), false);
         if let Some(broker) = position.session.take() {
             self.connections[broker].partitions -= 1;
-            self.connections[broker].forgotten.push(PartitionIndex(self.first_partition + index as u32));
+            self.connections[broker]
+                .forgotten
+                .push(PartitionIndex(self.first_partition + index as u32));
         }
     }
 
@@ -234,7 +257,9 @@ impl Consumer {
     fn poll(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         let connection = &mut self.connections[broker];
         match (connection.state, connection.retry_at) {
-            (State::Closed, at) if at > cx.now => self.set_timer(broker, ConsumerTimer::Poll, at, cx),
+            (State::Closed, at) if at > cx.now => {
+                self.set_timer(broker, ConsumerTimer::Poll, at, cx)
+            }
             (State::Closed, _) => {
                 let timeout_at = cx.now + self.client.producer.connection_setup_timeout;
                 (connection.state, connection.timeout_at) = (State::Connecting, timeout_at);
@@ -252,7 +277,8 @@ impl Consumer {
         indices.dedup();
         indices.retain(|&index| {
             let position = &self.positions[index];
-            let (is_led, is_member) = (position.is_led_by(broker), position.session == Some(broker));
+            let (is_led, is_member) =
+                (position.is_led_by(broker), position.session == Some(broker));
             let is_wanted = is_led && position.retry_at <= cx.now;
             if is_wanted != is_member {
                 self.leave_session(index);
@@ -282,17 +308,31 @@ impl Consumer {
         }
         let timeout_at = cx.now + self.client.consumer.request_timeout;
         (connection.state, connection.timeout_at) = (State::Fetching, timeout_at);
-        let (partitions, forgotten) = (connection.partitions, std::mem::take(&mut connection.forgotten));
+        let (partitions, forgotten) = (
+            connection.partitions,
+            std::mem::take(&mut connection.forgotten),
+        );
         let client = FetchClient::Consumer(self.client.consumer);
         self.send(
             broker,
-            Body::Fetch(FetchRequest { client, number: 0, partitions, forgotten, changed }),
+            Body::Fetch(FetchRequest {
+                client,
+                number: 0,
+                partitions,
+                forgotten,
+                changed,
+            }),
             timeout_at,
             cx,
         );
     }
 
-    fn on_fetch_response(&mut self, broker: BrokerId, results: Vec<FetchResult>, cx: &mut Context<'_>) {
+    fn on_fetch_response(
+        &mut self,
+        broker: BrokerId,
+        results: Vec<FetchResult>,
+        cx: &mut Context<'_>,
+    ) {
         let (mut records, mut is_stale) = (0, false);
         for result in &results {
             let index = (result.partition.0 - self.first_partition) as usize;
@@ -320,10 +360,26 @@ impl Consumer {
         let from = position.offset;
         let to = match result.outcome {
             FetchOutcome::Records(records) => {
-                let gap = if records > 0 { cx.now - position.up_to_date } else { SimDuration::ZERO };
-                cx.emit(Event::ConsumerLag { lag: result.high_watermark - from, gap });
-                for span in cx.arena.records.history.spans(result.term, from..from + records) {
-                    cx.emit(Event::Read { consumer: self.id, partition: result.partition, span });
+                let gap = if records > 0 {
+                    cx.now - position.up_to_date
+                } else {
+                    SimDuration::ZERO
+                };
+                cx.emit(Event::ConsumerLag {
+                    lag: result.high_watermark - from,
+                    gap,
+                });
+                for span in cx
+                    .arena
+                    .records
+                    .history
+                    .spans(result.term, from..from + records)
+                {
+                    cx.emit(Event::Read {
+                        consumer: self.id,
+                        partition: result.partition,
+                        span,
+                    });
                 }
                 position.is_at_end = records == 0 && result.log_end_offset == from;
                 if records > 0 || position.is_at_end {
@@ -365,23 +421,36 @@ impl Consumer {
         connection.generation.advance();
         connection.forgotten.clear();
         connection.failures = connection.failures.saturating_add(1);
-        connection.retry_at = cx.now + self.client.producer.reconnect_backoff(connection.failures.into());
-        self.metadata_request = self.metadata_request.filter(|&(target, _)| target != broker);
+        connection.retry_at = cx.now
+            + self
+                .client
+                .producer
+                .reconnect_backoff(connection.failures.into());
+        self.metadata_request = self
+            .metadata_request
+            .filter(|&(target, _)| target != broker);
         self.poll_if_leader(broker, cx);
         self.refresh_metadata(cx);
     }
 
     fn poll_if_leader(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
-        if self.positions.iter().any(|position| position.is_led_by(broker)) {
+        if self
+            .positions
+            .iter()
+            .any(|position| position.is_led_by(broker))
+        {
             self.poll(broker, cx);
         }
     }
 
     fn check_timeout(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         let connection = &self.connections[broker];
-        let fetch =
-            matches!(connection.state, State::Connecting | State::Fetching).then_some(connection.timeout_at);
-        let metadata = self.metadata_request.filter(|&(target, _)| target == broker).map(|(_, at)| at);
+        let fetch = matches!(connection.state, State::Connecting | State::Fetching)
+            .then_some(connection.timeout_at);
+        let metadata = self
+            .metadata_request
+            .filter(|&(target, _)| target == broker)
+            .map(|(_, at)| at);
         match fetch.into_iter().chain(metadata).min() {
             None => {}
             Some(at) if at > cx.now => self.set_timer(broker, ConsumerTimer::Timeout, at, cx),
@@ -401,8 +470,15 @@ impl Consumer {
         self.next_broker = (first + 1) % count;
         let connections = &self.connections;
         let candidates = (first..first + count).map(|index| BrokerId(index % count));
-        let in_state = |state| candidates.clone().filter(move |&broker| connections[broker].state == state);
-        if let Some(broker) = in_state(State::Idle).chain(in_state(State::Fetching)).next() {
+        let in_state = |state| {
+            candidates
+                .clone()
+                .filter(move |&broker| connections[broker].state == state)
+        };
+        if let Some(broker) = in_state(State::Idle)
+            .chain(in_state(State::Fetching))
+            .next()
+        {
             let timeout_at = cx.now + self.client.consumer.request_timeout;
             self.metadata_request = Some((broker, timeout_at));
             return self.send(broker, Body::Metadata, timeout_at, cx);
@@ -417,21 +493,32 @@ impl Consumer {
     fn on_metadata(&mut self, version: u32, cx: &mut Context<'_>) {
         let is_new = version > self.metadata;
         self.metadata_request = None;
-        self.unchanged_responses = if is_new { 0 } else { self.unchanged_responses + 1 };
+        self.unchanged_responses = if is_new {
+            0
+        } else {
+            self.unchanged_responses + 1
+        };
         self.refresh_not_before = cx.now + self.client.producer.backoff(self.unchanged_responses);
         if is_new {
             self.metadata = version;
             for (index, partition) in (0..self.positions.len()).zip(self.first_partition..) {
-                let (position, leader) =
-                    (&mut self.positions[index], cx.arena.metadata.leader(version, partition));
+                let (position, leader) = (
+                    &mut self.positions[index],
+                    cx.arena.metadata.leader(version, partition),
+                );
                 if leader != position.leader {
                     (position.leader, position.retry_at) = (leader, cx.now);
                     self.mark_changed(index);
                 }
             }
-            self.brokers().for_each(|broker| self.poll_if_leader(broker, cx));
+            self.brokers()
+                .for_each(|broker| self.poll_if_leader(broker, cx));
         }
-        if self.positions.iter().any(|position| position.leader.is_none()) {
+        if self
+            .positions
+            .iter()
+            .any(|position| position.leader.is_none())
+        {
             self.refresh_metadata(cx);
         } else {
             self.refresh_at(cx.now + self.client.producer.metadata_max_age, cx);

@@ -1,20 +1,23 @@
 //! The controller as a node. In older clusters it is also ZooKeeper, which never fails.
 
+use std::collections::{BTreeSet, VecDeque};
+
+use smallvec::SmallVec;
+
 use super::{
-    AlteredPartition, Body, BrokerChangeKind, Config, ConnectionId, Context, Event, Generation, IsrAuthor,
-    Message, MetadataUpdate, Proposal, Socket, Timer, KnownCause,
+    AlteredPartition, Body, BrokerChangeKind, Config, ConnectionId, Context, Event, Generation,
+    IsrAuthor, KnownCause, Message, MetadataUpdate, Proposal, Socket, Timer,
 };
 use crate::client::{Leader, NONE};
 use crate::controller::kraft::{
-    BrokerEpoch, ControllerError, IsrChange, IsrMember, LeaderRecovery, MetadataChange, MetadataRecord,
+    BrokerEpoch, ControllerError, IsrChange, IsrMember, LeaderRecovery, MetadataChange,
+    MetadataRecord,
 };
 use crate::controller::{BrokerId, Controller, PartitionIndex};
 use crate::profile::Defect;
 use crate::property::Property;
 use crate::time::SimTime;
 use crate::{Offset, ReplicaSlot};
-use smallvec::SmallVec;
-use std::collections::{BTreeSet, VecDeque};
 
 /// The metadata log is pruned when it has this many records, or has doubled.
 const RECORDS_KEPT: usize = 1024;
@@ -23,7 +26,13 @@ type Inbox = Vec<(BrokerId, Message)>;
 
 /// Responds on the connection of a broker's process.
 fn respond(broker: BrokerId, generation: Generation, body: Body, cx: &mut Context<'_>) {
-    cx.respond(Socket { connection: ConnectionId::to_controller(broker), generation }, body);
+    cx.respond(
+        Socket {
+            connection: ConnectionId::to_controller(broker),
+            generation,
+        },
+        body,
+    );
 }
 
 #[derive(Clone, Debug)]
@@ -73,8 +82,13 @@ impl ControllerNode {
     /// Returns a controller whose brokers are all registered and have the whole metadata log.
     pub fn new(state: Controller, brokers: usize) -> Self {
         let (process, offset) = (Generation::default(), Some(state.next_offset() - 1));
-        let subscriber =
-            Subscriber { process, is_registered: true, offset, is_waiting: true, holds: Vec::new() };
+        let subscriber = Subscriber {
+            process,
+            is_registered: true,
+            offset,
+            is_waiting: true,
+            holds: Vec::new(),
+        };
         ControllerNode {
             state,
             subscribers: vec![subscriber; brokers],
@@ -96,11 +110,13 @@ impl ControllerNode {
 
     pub fn on_message(&mut self, broker: BrokerId, message: Message, cx: &mut Context<'_>) {
         let generation = message.generation;
-        let is_for_zookeeper =
-            cx.has_zookeeper() && matches!(message.body, Body::Register(_) | Body::Heartbeat { .. });
+        let is_for_zookeeper = cx.has_zookeeper()
+            && matches!(message.body, Body::Register(_) | Body::Heartbeat { .. });
         match (&message.body, &mut self.stale) {
             (Body::Closed, _) => return self.disconnect(broker, generation, cx),
-            (Body::AlterPartition { .. }, Some((_, inbox))) => return inbox.push((broker, message)),
+            (Body::AlterPartition { .. }, Some((_, inbox))) => {
+                return inbox.push((broker, message));
+            }
             _ if self.outage == Some(Outage::Paused) && !is_for_zookeeper => {
                 return self.inbox.push((broker, message));
             }
@@ -115,7 +131,8 @@ impl ControllerNode {
         let body = match message.body {
             Body::Register(registration) => {
                 self.author = IsrAuthor::Controller("register");
-                let response = available.and_then(|()| self.state.register_broker(now_ms, &registration));
+                let response =
+                    available.and_then(|()| self.state.register_broker(now_ms, &registration));
                 let subscriber = &mut self.subscribers[broker];
                 subscriber.is_registered |= response.is_ok() && subscriber.process == generation;
                 if self.outage == Some(Outage::NoBroker) && response.is_ok() {
@@ -123,16 +140,23 @@ impl ControllerNode {
                     self.state.fail_over(now_ms);
                 }
                 if available.is_ok() {
-                    let kind = response
-                        .map_or(BrokerChangeKind::RegistrationRefused, |_| BrokerChangeKind::Registered);
+                    let kind = response.map_or(BrokerChangeKind::RegistrationRefused, |_| {
+                        BrokerChangeKind::Registered
+                    });
                     cx.emit(Event::Process(broker, kind));
                 }
                 Body::RegisterResponse(response)
             }
-            Body::Heartbeat { number, mut heartbeat } => {
+            Body::Heartbeat {
+                number,
+                mut heartbeat,
+            } => {
                 heartbeat.want_shut_down &= self.outage.is_none();
-                self.author =
-                    IsrAuthor::Controller(if heartbeat.want_shut_down { "shutdown" } else { "unfence" });
+                self.author = IsrAuthor::Controller(if heartbeat.want_shut_down {
+                    "shutdown"
+                } else {
+                    "unfence"
+                });
                 let response = available.and_then(|()| self.state.heartbeat(now_ms, &heartbeat));
                 Body::HeartbeatResponse { number, response }
             }
@@ -140,8 +164,9 @@ impl ControllerNode {
                 self.author = IsrAuthor::Leader;
                 let mut alter =
                     |proposal| Self::alter(&mut self.state, broker, epoch, &proposal, cx.config);
-                let results =
-                    proposals.into_iter().map(|proposal| (proposal, available.and_then(|()| alter(proposal))));
+                let results = proposals
+                    .into_iter()
+                    .map(|proposal| (proposal, available.and_then(|()| alter(proposal))));
                 Body::AlterPartitionResponse(results.collect())
             }
             Body::FetchMetadata(offset) => {
@@ -163,7 +188,9 @@ impl ControllerNode {
     pub fn on_timer(&mut self, cx: &mut Context<'_>) {
         if self.replaced_at == Some(cx.now) && self.outage.is_some() {
             (self.outage, self.was_replaced) = (Some(Outage::Dead), true);
-            let stale = cx.has(Defect::Kafka14154).then(|| (Box::new(self.state.clone()), Vec::new()));
+            let stale = cx
+                .has(Defect::Kafka14154)
+                .then(|| (Box::new(self.state.clone()), Vec::new()));
             self.start(cx);
             self.stale = stale;
         } else if self.outage.is_none() && self.tasks_at.is_some_and(|at| at <= cx.now) {
@@ -177,13 +204,23 @@ impl ControllerNode {
     fn disconnect(&mut self, broker: BrokerId, next: Generation, cx: &Context<'_>) {
         let subscriber = &mut self.subscribers[broker];
         let holds = std::mem::take(&mut subscriber.holds);
-        *subscriber =
-            Subscriber { process: next, is_registered: false, offset: None, is_waiting: false, holds };
+        *subscriber = Subscriber {
+            process: next,
+            is_registered: false,
+            offset: None,
+            is_waiting: false,
+            holds,
+        };
         self.check_for_brokers(cx);
     }
 
     fn check_for_brokers(&mut self, cx: &Context<'_>) {
-        if cx.has_zookeeper() && !self.subscribers.iter().any(|subscriber| subscriber.is_registered) {
+        if cx.has_zookeeper()
+            && !self
+                .subscribers
+                .iter()
+                .any(|subscriber| subscriber.is_registered)
+        {
             self.outage.get_or_insert(Outage::NoBroker);
         }
     }
@@ -199,18 +236,32 @@ impl ControllerNode {
         proposal: &Proposal,
         config: &Config,
     ) -> Result<AlteredPartition, ControllerError> {
-        let Proposal { partition, leader_epoch, partition_epoch, isr, registrations } = *proposal;
+        let Proposal {
+            partition,
+            leader_epoch,
+            partition_epoch,
+            isr,
+            registrations,
+        } = *proposal;
         let layout = &config.partitions[partition];
         let member = |slot: ReplicaSlot| {
             let broker = layout.hosts[slot].broker;
             IsrMember {
                 broker,
-                epoch: if broker == sender { Some(sender_epoch) } else { registrations[slot] },
+                epoch: if broker == sender {
+                    Some(sender_epoch)
+                } else {
+                    registrations[slot]
+                },
             }
         };
         let isr: SmallVec<[IsrMember; 8]> = isr.iter().map(member).collect();
         let altered = controller.alter_partition(&IsrChange {
-            version: config.profile.controller.alter_partition_version().unwrap_or(0),
+            version: config
+                .profile
+                .controller
+                .alter_partition_version()
+                .unwrap_or(0),
             sender,
             sender_epoch,
             partition,
@@ -220,7 +271,11 @@ impl ControllerNode {
             recovery: LeaderRecovery::Recovered,
         })?;
         let (leader_epoch, partition_epoch) = (altered.leader_epoch, altered.partition_epoch);
-        Ok(AlteredPartition { leader_epoch, partition_epoch, isr: layout.slots(&altered.isr) })
+        Ok(AlteredPartition {
+            leader_epoch,
+            partition_epoch,
+            isr: layout.slots(&altered.isr),
+        })
     }
 
     /// Writes a leader's ISR to ZooKeeper. Also returns whether the caller must set
@@ -232,9 +287,14 @@ impl ControllerNode {
         now: SimTime,
         config: &Config,
     ) -> (Result<AlteredPartition, ControllerError>, bool) {
-        let old = self.state.partition(proposal.partition).map(|state| state.isr.clone());
+        let old = self
+            .state
+            .partition(proposal.partition)
+            .map(|state| state.isr.clone());
         let written = Self::alter(&mut self.state, broker, 0, proposal, config);
-        if let (Controller::ZooKeeper(controller), Some(old), Ok(_)) = (&mut self.state, old, &written) {
+        if let (Controller::ZooKeeper(controller), Some(old), Ok(_)) =
+            (&mut self.state, old, &written)
+        {
             controller.record_isr_write(now.as_millis() as i64, broker, proposal.partition, old);
         }
         (written, self.state.watches_isrs() && self.needs_timer(now))
@@ -289,7 +349,10 @@ impl ControllerNode {
             self.replaced_at = Some(at);
             cx.effects.set_timer(at, Timer::Controller);
         } else if cx.has_zookeeper() {
-            self.log = latest_of_each_partition(self.log.iter()).into_iter().cloned().collect();
+            self.log = latest_of_each_partition(self.log.iter())
+                .into_iter()
+                .cloned()
+                .collect();
         }
         true
     }
@@ -303,7 +366,9 @@ impl ControllerNode {
                 message.body = Body::Lost;
             }
             Body::AlterPartitionResponse(results) => {
-                results.iter_mut().for_each(|(_, result)| *result = Err(ControllerError::NotController));
+                results
+                    .iter_mut()
+                    .for_each(|(_, result)| *result = Err(ControllerError::NotController));
             }
             _ => {}
         }
@@ -334,8 +399,12 @@ impl ControllerNode {
         let mut inbox = std::mem::take(&mut self.inbox);
         while !inbox.is_empty() {
             let (winner, _) = inbox[cx.effects.race(inbox.len())];
-            let (broker, message) =
-                inbox.remove(inbox.iter().take_while(|(other, _)| *other != winner).count());
+            let (broker, message) = inbox.remove(
+                inbox
+                    .iter()
+                    .take_while(|(other, _)| *other != winner)
+                    .count(),
+            );
             self.on_message(broker, message, cx);
         }
     }
@@ -343,7 +412,9 @@ impl ControllerNode {
     /// Lets a replaced controller respond from its state before the pause. It cannot write to
     /// ZooKeeper.
     fn resume_replaced(&mut self, cx: &mut Context<'_>) {
-        let Some((state, inbox)) = self.stale.take() else { return };
+        let Some((state, inbox)) = self.stale.take() else {
+            return;
+        };
         let refuse = |proposal: Proposal| {
             let known = state.partition(proposal.partition);
             let is_same = known.is_some_and(|known| known.leader_epoch == proposal.leader_epoch);
@@ -358,7 +429,8 @@ impl ControllerNode {
         };
         for (broker, Message { generation, body }) in inbox {
             if let Body::AlterPartition { proposals, .. } = body {
-                let body = Body::AlterPartitionResponse(proposals.into_iter().map(refuse).collect());
+                let body =
+                    Body::AlterPartitionResponse(proposals.into_iter().map(refuse).collect());
                 respond(broker, generation, body, cx);
             }
         }
@@ -371,9 +443,18 @@ impl ControllerNode {
             match record.change {
                 MetadataChange::PartitionChanged(partition, ref state) => {
                     let broker = state.leader.map_or(NONE, |leader| leader.0.into());
-                    let leader = Leader { broker, epoch: state.leader_epoch };
-                    cx.arena.metadata.change_at(record.offset as u32, partition.0, leader);
-                    cx.emit(Event::PartitionChanged { partition, state, author: self.author });
+                    let leader = Leader {
+                        broker,
+                        epoch: state.leader_epoch,
+                    };
+                    cx.arena
+                        .metadata
+                        .change_at(record.offset as u32, partition.0, leader);
+                    cx.emit(Event::PartitionChanged {
+                        partition,
+                        state,
+                        author: self.author,
+                    });
                     changed.push((partition, state.recovery == LeaderRecovery::Recovering));
                 }
                 MetadataChange::BrokerFenced(broker) => {
@@ -391,13 +472,24 @@ impl ControllerNode {
             self.log.push_back(record);
         }
         for (partition, is_unclean) in changed {
-            let Some(property) = self.state.violated_invariant(partition) else { continue };
-            let suspects = [(is_unclean, Defect::Kafka19522), (fenced > 1, Defect::Kafka13173)];
-            let defect = suspects.into_iter().find(|&(applies, defect)| applies && cx.has(defect));
+            let Some(property) = self.state.violated_invariant(partition) else {
+                continue;
+            };
+            let suspects = [
+                (is_unclean, Defect::Kafka19522),
+                (fenced > 1, Defect::Kafka13173),
+            ];
+            let defect = suspects
+                .into_iter()
+                .find(|&(applies, defect)| applies && cx.has(defect));
             let known_cause = defect
                 .filter(|_| property == Property::FencedNotInIsr)
                 .map(|(_, defect)| KnownCause::Defect(defect));
-            cx.emit(Event::Violated { partition, property, known_cause });
+            cx.emit(Event::Violated {
+                partition,
+                property,
+                known_cause,
+            });
         }
         self.prune();
         for broker in (0..self.subscribers.len() as u16).map(BrokerId) {
@@ -413,21 +505,31 @@ impl ControllerNode {
 
     fn prune(&mut self) {
         if self.log.len() >= self.prune_at {
-            let applied = self.subscribers.iter().filter_map(|subscriber| subscriber.offset).min().unwrap_or(Offset::MAX);
-            self.log.drain(..self.log.partition_point(|record| record.offset <= applied));
+            let applied = self
+                .subscribers
+                .iter()
+                .filter_map(|subscriber| subscriber.offset)
+                .min()
+                .unwrap_or(Offset::MAX);
+            self.log
+                .drain(..self.log.partition_point(|record| record.offset <= applied));
             self.prune_at = RECORDS_KEPT.max(2 * self.log.len());
         }
     }
 
     fn last_offset_for(&self, broker: BrokerId) -> Offset {
-        self.subscribers[broker].holds.first().map_or(self.state.next_offset() - 1, |&(_, last)| last)
+        self.subscribers[broker]
+            .holds
+            .first()
+            .map_or(self.state.next_offset() - 1, |&(_, last)| last)
     }
 
     /// Whether a broker may get an update. A snapshot must be current, so it waits while a fault
     /// delays records.
     fn may_update(&self, broker: BrokerId) -> bool {
         let is_held = self.last_offset_for(broker) < self.state.next_offset() - 1;
-        self.state.sends_metadata_to(broker) && (self.subscribers[broker].offset.is_some() || !is_held)
+        self.state.sends_metadata_to(broker)
+            && (self.subscribers[broker].offset.is_some() || !is_held)
     }
 
     /// Returns the records that a broker lacks and may get. A pushed update has only the last
@@ -435,29 +537,46 @@ impl ControllerNode {
     fn update_for(&self, broker: BrokerId, is_pushed: bool, config: &Config) -> Message {
         let (subscriber, offset) = (&self.subscribers[broker], self.last_offset_for(broker));
         let is_snapshot = subscriber.offset.is_none();
-        let is_own = |partition: PartitionIndex| config.partitions[partition].slot_of(broker).is_some();
-        let mut update =
-            MetadataUpdate { offset, is_snapshot, is_pushed, partitions: Vec::new(), brokers: Vec::new() };
+        let is_own =
+            |partition: PartitionIndex| config.partitions[partition].slot_of(broker).is_some();
+        let mut update = MetadataUpdate {
+            offset,
+            is_snapshot,
+            is_pushed,
+            partitions: Vec::new(),
+            brokers: Vec::new(),
+        };
         if is_snapshot {
             let hosted = (0..config.partitions.len() as u32)
                 .map(PartitionIndex)
                 .filter(|&partition| is_own(partition));
-            let states = hosted
-                .filter_map(|partition| Some((offset, partition, self.state.partition(partition)?.clone())));
+            let states = hosted.filter_map(|partition| {
+                Some((offset, partition, self.state.partition(partition)?.clone()))
+            });
             update.partitions.extend(states);
             let all = (0..config.brokers as u16).map(BrokerId);
-            update.brokers.extend(all.map(|other| (offset, other, self.state.active_epoch(other))));
+            update
+                .brokers
+                .extend(all.map(|other| (offset, other, self.state.active_epoch(other))));
         } else {
             let [first, end] = [subscriber.offset.unwrap_or(-1), offset]
                 .map(|last| self.log.partition_point(|record| record.offset <= last));
             let records = self.log.range(first..end.max(first));
-            for record in if is_pushed { latest_of_each_partition(records) } else { records.collect() } {
+            for record in if is_pushed {
+                latest_of_each_partition(records)
+            } else {
+                records.collect()
+            } {
                 match record.change {
                     MetadataChange::PartitionChanged(partition, ref state) if is_own(partition) => {
-                        update.partitions.push((record.offset, partition, state.clone()));
+                        update
+                            .partitions
+                            .push((record.offset, partition, state.clone()));
                     }
                     MetadataChange::BrokerUnfenced(other) => {
-                        update.brokers.push((record.offset, other, self.state.active_epoch(other)));
+                        update
+                            .brokers
+                            .push((record.offset, other, self.state.active_epoch(other)));
                     }
                     MetadataChange::BrokerRegistered(other)
                     | MetadataChange::BrokerFenced(other)
@@ -469,12 +588,17 @@ impl ControllerNode {
                 }
             }
         }
-        Message { generation: subscriber.process, body: Body::MetadataUpdate(Box::new(update)) }
+        Message {
+            generation: subscriber.process,
+            body: Body::MetadataUpdate(Box::new(update)),
+        }
     }
 
     /// Starts a fault that withholds all later records from a broker.
     pub fn hold_metadata(&mut self, broker: BrokerId, fault: u32) {
-        self.subscribers[broker].holds.push((fault, self.state.next_offset() - 1));
+        self.subscribers[broker]
+            .holds
+            .push((fault, self.state.next_offset() - 1));
     }
 
     /// Ends such a fault. Returns the faults that still withhold records.
@@ -486,7 +610,9 @@ impl ControllerNode {
 
     /// Returns all records that a broker may get now, as one unsolicited message.
     pub fn push_metadata(&mut self, broker: BrokerId, config: &Config) -> Option<Message> {
-        let message = self.may_update(broker).then(|| self.update_for(broker, true, config))?;
+        let message = self
+            .may_update(broker)
+            .then(|| self.update_for(broker, true, config))?;
         self.subscribers[broker].offset = Some(self.last_offset_for(broker));
         Some(message)
     }

@@ -3,7 +3,8 @@
 use super::{Generation, REPLICAS_MAX};
 use crate::client::RequestKind;
 use crate::controller::kraft::{
-    BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError, HeartbeatResponse, PartitionState,
+    BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError, HeartbeatResponse,
+    PartitionState,
 };
 use crate::controller::{BrokerId, PartitionIndex};
 use crate::partition::FetchError;
@@ -73,14 +74,23 @@ impl Body {
         let of_partitions = |count: usize| 64 + 32 * count as u64;
         match self {
             Body::Produce(request) => {
-                96 + request.batches.iter().map(|batch| u64::from(batch.bytes)).sum::<u64>()
+                96 + request
+                    .batches
+                    .iter()
+                    .map(|batch| u64::from(batch.bytes))
+                    .sum::<u64>()
             }
             Body::Connect | Body::Connected | Body::Closed | Body::ProduceResponse(_) => 64,
-            Body::Fetch(FetchRequest { client: FetchClient::Consumer(_), .. })
+            Body::Fetch(FetchRequest {
+                client: FetchClient::Consumer(_),
+                ..
+            })
             | Body::Metadata
             | Body::MetadataResponse(_) => 96,
             Body::Fetch(request) => of_partitions(request.partitions),
-            Body::FetchResponse(response) => response.bytes + response.partitions.map_or(96, of_partitions),
+            Body::FetchResponse(response) => {
+                response.bytes + response.partitions.map_or(96, of_partitions)
+            }
             Body::Offsets(queries) => of_partitions(queries.len()),
             Body::OffsetsResponse(results) => of_partitions(results.len()),
             _ => 128,

@@ -20,13 +20,13 @@ pub use broker::Broker;
 pub use config::{Config, Host, PartitionConfig, ReplicationSettings, fetcher_number};
 pub use consumer::{Consumer, ConsumerTimer};
 pub use controller::ControllerNode;
-pub use event::{AppendSource, BrokerChangeKind, Event, IsrAuthor, Removal, KnownCause};
+pub use event::{AppendSource, BrokerChangeKind, Event, IsrAuthor, KnownCause, Removal};
 pub use message::*;
 pub use replica::Replica;
 
 use crate::client::VersionedLeaders;
-use crate::controller::kraft::ControllerError;
 use crate::controller::BrokerId;
+use crate::controller::kraft::ControllerError;
 use crate::profile::Defect;
 use crate::records::Records;
 use crate::time::{SimDuration, SimTime};
@@ -144,7 +144,8 @@ pub trait Effects {
     fn draw(&mut self, delay: Delay) -> SimDuration;
 
     /// A blocking write of an ISR by a leader up to Kafka 2.6.
-    fn write_zookeeper(&mut self, proposal: &Proposal) -> Result<AlteredPartition, ControllerError>;
+    fn write_zookeeper(&mut self, proposal: &Proposal)
+    -> Result<AlteredPartition, ControllerError>;
 
     /// Validates the timestamps of a batch by the machine's clock, before it is appended at `base`.
     fn check_timestamps(&mut self, batch: &ProduceBatch, base: Offset) -> Result<(), ProduceError>;
@@ -210,14 +211,33 @@ impl Context<'_> {
     }
 
     fn request(&mut self, socket: Socket, body: Body) {
-        self.effects.request(socket.connection, Message { generation: socket.generation, body });
+        self.effects.request(
+            socket.connection,
+            Message {
+                generation: socket.generation,
+                body,
+            },
+        );
     }
 
     fn respond(&mut self, socket: Socket, body: Body) {
-        self.effects.respond(socket.connection, Message { generation: socket.generation, body }, self.now);
+        self.effects.respond(
+            socket.connection,
+            Message {
+                generation: socket.generation,
+                body,
+            },
+            self.now,
+        );
     }
 
     fn notify(&mut self, socket: Socket, body: Body) {
-        self.effects.notify(socket.connection, Message { generation: socket.generation, body });
+        self.effects.notify(
+            socket.connection,
+            Message {
+                generation: socket.generation,
+                body,
+            },
+        );
     }
 }

@@ -1,6 +1,10 @@
 //! A broker's copy of a partition.
 
-use super::{Config, ConnectionId, Context, FetchPosition, FetcherIndex, REPLICAS_MAX, Registrations, Socket};
+use std::collections::VecDeque;
+
+use super::{
+    Config, ConnectionId, Context, FetchPosition, FetcherIndex, REPLICAS_MAX, Registrations, Socket,
+};
 use crate::controller::PartitionIndex;
 use crate::controller::kraft::BrokerEpoch;
 use crate::log::NO_EPOCH;
@@ -10,9 +14,9 @@ use crate::properties::InvariantState;
 use crate::records::{BatchSize, Records};
 use crate::truncation::{EndOfEpoch, LogView, offset_for_leader_epoch};
 use crate::{
-    FollowerLog, History, LeaderSettings, Offset, PartitionLeader, ReplicaSet, ReplicaSlot, TermId, TimeMs,
+    FollowerLog, History, LeaderSettings, Offset, PartitionLeader, ReplicaSet, ReplicaSlot, TermId,
+    TimeMs,
 };
-use std::collections::VecDeque;
 
 /// The value of both epochs until the process has metadata for the partition.
 const UNKNOWN_EPOCH: i32 = -1;
@@ -112,7 +116,12 @@ pub(super) struct Leadership {
 
 impl Replica {
     /// An empty replica without a role.
-    pub fn new(partition: PartitionIndex, slot: ReplicaSlot, config: &Config, clock: TimeMs) -> Self {
+    pub fn new(
+        partition: PartitionIndex,
+        slot: ReplicaSlot,
+        config: &Config,
+        clock: TimeMs,
+    ) -> Self {
         Replica {
             partition,
             term: TermId::EMPTY,
@@ -138,8 +147,17 @@ impl Replica {
         epochs: Epochs,
         records: &mut Records,
     ) -> Self {
-        let Epochs { leader: leader_epoch, partition: partition_epoch } = epochs;
-        let mut replica = Replica { state, term, leader_epoch, partition_epoch, ..self };
+        let Epochs {
+            leader: leader_epoch,
+            partition: partition_epoch,
+        } = epochs;
+        let mut replica = Replica {
+            state,
+            term,
+            leader_epoch,
+            partition_epoch,
+            ..self
+        };
         if state.is_leading() {
             replica.begin_term(0, records);
         }
@@ -186,12 +204,20 @@ impl Replica {
     }
 
     pub(super) fn epochs<'a>(&self, history: &'a History) -> LogView<'a> {
-        LogView { history, term: self.term, end: self.state.log_end_offset() }
+        LogView {
+            history,
+            term: self.term,
+            end: self.state.log_end_offset(),
+        }
     }
 
     /// A log that ends before the deleted records has missed the deletion.
     pub(super) fn log_start_offset(&self) -> Offset {
-        if self.state.log_end_offset() < self.deleted_below { 0 } else { self.deleted_below }
+        if self.state.log_end_offset() < self.deleted_below {
+            0
+        } else {
+            self.deleted_below
+        }
     }
 
     /// Returns the end of an epoch as a leader of this version reports it.

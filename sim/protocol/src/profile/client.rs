@@ -1,10 +1,11 @@
 //! The table of client versions. Each entry holds its changes to the one before it.
 
+use std::str::FromStr;
+
 use super::{Profile, table, version_number};
 use crate::Acks;
 use crate::client::{ClientRules, ProducerSettings};
 use crate::time::SimDuration;
-use std::str::FromStr;
 
 /// `auto.offset.reset`: where a consumer continues if its offset is out of range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -140,8 +141,9 @@ impl ClientProfile {
     }
 
     fn up_to(version: &[u32]) -> Option<ClientProfile> {
-        let is_known =
-            |client: &ClientProfile| version_number(client.name).is_some_and(|first| first[..] <= *version);
+        let is_known = |client: &ClientProfile| {
+            version_number(client.name).is_some_and(|first| first[..] <= *version)
+        };
         ClientProfile::VERSIONS.into_iter().rfind(is_known)
     }
 }
@@ -166,7 +168,9 @@ impl FromStr for ClientProfile {
     /// Parses a version such as `3.5` or `2.8.1`, and returns the latest entry up to it.
     fn from_str(version: &str) -> Result<Self, UnknownClientVersion> {
         let profile = version_number(version).and_then(|version| ClientProfile::up_to(&version));
-        profile.ok_or_else(|| UnknownClientVersion { version: version.into() })
+        profile.ok_or_else(|| UnknownClientVersion {
+            version: version.into(),
+        })
     }
 }
 
@@ -183,7 +187,13 @@ mod tests {
         assert_eq!(of("3.9"), Ok("3.7"));
         assert_eq!(of("kafka-4.4"), Ok("4.0"));
         for unknown in ["0.8.2", "new", ""] {
-            assert!(of(unknown).unwrap_err().to_string().contains("0.9 or later"), "{unknown}");
+            assert!(
+                of(unknown)
+                    .unwrap_err()
+                    .to_string()
+                    .contains("0.9 or later"),
+                "{unknown}"
+            );
         }
     }
 

@@ -139,7 +139,10 @@ impl Defect {
                     && profile.follower_truncation < FollowerTruncation::SharedEpochEndFenced
             }
             Defect::ProduceStall => {
-                matches!(profile.criterion.rules().high_watermark, HighWatermarkRule::IsrAndCaughtUp)
+                matches!(
+                    profile.criterion.rules().high_watermark,
+                    HighWatermarkRule::IsrAndCaughtUp
+                )
             }
             Defect::Kip320FirstTry => profile.controller.alter_partition_version().is_none(),
             Defect::ShrinkImmediately => profile.controller.alter_partition_version().is_some(),
@@ -192,6 +195,8 @@ impl Defects {
     }
 
     pub fn iter(self) -> impl Iterator<Item = Defect> {
-        Defect::ALL.into_iter().filter(move |&defect| self.contains(defect))
+        Defect::ALL
+            .into_iter()
+            .filter(move |&defect| self.contains(defect))
     }
 }

@@ -4,13 +4,15 @@ mod client;
 mod defect;
 mod versions;
 
+use std::str::FromStr;
+
+pub use client::{ClientProfile, ConsumerSettings, OffsetReset, UnknownClientVersion};
+pub use defect::{Defect, Defects};
+
 use super::controller::ControllerRules;
 use super::controller::kraft::{RestartRule, ShrinkRule};
 use super::criterion::{IsrCriterion, NewLeaderReset};
 use super::types::{Offset, TimeMs};
-pub use client::{ClientProfile, ConsumerSettings, OffsetReset, UnknownClientVersion};
-pub use defect::{Defect, Defects};
-use std::str::FromStr;
 
 /// Builds an array of versions. The first element is the initial value of `$entry`. Each row has a
 /// name, release notes, and the fields that differ from the row before.
@@ -170,12 +172,17 @@ impl Profile {
     }
 
     fn version(name: &str) -> Profile {
-        *Profile::VERSIONS.iter().find(|profile| profile.name == name).expect("a version of the table")
+        *Profile::VERSIONS
+            .iter()
+            .find(|profile| profile.name == name)
+            .expect("a version of the table")
     }
 
     /// Returns the versions, their ZooKeeper variants, and the bare criteria, in that order.
     pub fn all() -> impl Iterator<Item = Profile> {
-        let versions = Profile::VERSIONS.into_iter().chain(Profile::ZOOKEEPER_VERSIONS);
+        let versions = Profile::VERSIONS
+            .into_iter()
+            .chain(Profile::ZOOKEEPER_VERSIONS);
         versions.chain(IsrCriterion::ALL.into_iter().map(Profile::of_criterion))
     }
 
@@ -183,7 +190,11 @@ impl Profile {
     pub fn with_defects(self, added: &[Defect], fixed: &[Defect]) -> Profile {
         let defects = self.defects.with(added).without(fixed);
         let mut controller = self.controller;
-        let version = if defects.contains(Defect::Kafka14139) { 2 } else { 3 };
+        let version = if defects.contains(Defect::Kafka14139) {
+            2
+        } else {
+            3
+        };
         let sends_epochs = controller.checks_members();
         match &mut controller {
             ControllerRules::Kraft(rules) => {
@@ -205,7 +216,12 @@ impl Profile {
                 }
             }
         }
-        Profile { defects, controller, follower_truncation: self.truncation_with(defects), ..self }
+        Profile {
+            defects,
+            controller,
+            follower_truncation: self.truncation_with(defects),
+            ..self
+        }
     }
 
     /// Returns the truncation rule that has these defects.
@@ -216,8 +232,12 @@ impl Profile {
             (Defect::Kafka6361, FollowerTruncation::EpochEnd),
             (Defect::Kafka7395, FollowerTruncation::SharedEpochEnd),
         ];
-        let oldest = generations.into_iter().find(|&(defect, _)| defects.contains(defect));
-        let fixed = self.follower_truncation.max(FollowerTruncation::SharedEpochEndFenced);
+        let oldest = generations
+            .into_iter()
+            .find(|&(defect, _)| defects.contains(defect));
+        let fixed = self
+            .follower_truncation
+            .max(FollowerTruncation::SharedEpochEndFenced);
         oldest.map_or(fixed, |(_, generation)| generation)
     }
 
@@ -254,25 +274,33 @@ impl FromStr for Profile {
     type Err = UnknownProfile;
 
     fn from_str(name: &str) -> Result<Self, UnknownProfile> {
-        Profile::all().find(|profile| profile.name == name).ok_or_else(|| UnknownProfile { name: name.into() })
+        Profile::all()
+            .find(|profile| profile.name == name)
+            .ok_or_else(|| UnknownProfile { name: name.into() })
     }
 }
 
 /// The version in a name such as `kafka-2.5` or `2.5.1`.
 fn version_number(name: &str) -> Option<Vec<u32>> {
-    let digits = name.strip_prefix("kafka-").or(name.strip_prefix('v')).unwrap_or(name);
+    let digits = name
+        .strip_prefix("kafka-")
+        .or(name.strip_prefix('v'))
+        .unwrap_or(name);
     digits.split('.').map(|part| part.parse().ok()).collect()
 }
 
 /// Suggests the latest profile up to a version.
 fn version_hint(name: &str) -> Option<String> {
     let wanted = version_number(name)?;
-    let mut versions: Vec<(Vec<u32>, &str)> =
-        Profile::all().filter_map(|profile| Some((version_number(profile.name)?, profile.name))).collect();
+    let mut versions: Vec<(Vec<u32>, &str)> = Profile::all()
+        .filter_map(|profile| Some((version_number(profile.name)?, profile.name)))
+        .collect();
     versions.sort();
     match versions.iter().rev().find(|(known, _)| *known <= wanted) {
         Some((known, near)) if *known == wanted => Some(format!(": did you mean {near}?")),
-        Some((_, near)) => Some(format!(": its rules are those of {near}, the last that changed any")),
+        Some((_, near)) => Some(format!(
+            ": its rules are those of {near}, the last that changed any"
+        )),
         None => Some(format!(": the oldest is {}", versions.first()?.1)),
     }
 }
@@ -289,8 +317,20 @@ mod tests {
         for defect in Defect::ALL {
             assert_eq!(defect.name().parse(), Ok(defect));
         }
-        assert!("kafka-9".parse::<Profile>().unwrap_err().to_string().contains("kafka-2.5"));
-        assert!("15021".parse::<Defect>().unwrap_err().to_string().contains("KAFKA-15021"));
+        assert!(
+            "kafka-9"
+                .parse::<Profile>()
+                .unwrap_err()
+                .to_string()
+                .contains("kafka-2.5")
+        );
+        assert!(
+            "15021"
+                .parse::<Defect>()
+                .unwrap_err()
+                .to_string()
+                .contains("KAFKA-15021")
+        );
     }
 
     #[test]
@@ -307,7 +347,13 @@ mod tests {
             let message = name.parse::<Profile>().unwrap_err().to_string();
             assert!(message.contains(hint), "{message}");
         }
-        assert!(!"post4485".parse::<Profile>().unwrap_err().to_string().contains("rules are those"));
+        assert!(
+            !"post4485"
+                .parse::<Profile>()
+                .unwrap_err()
+                .to_string()
+                .contains("rules are those")
+        );
     }
 
     #[test]
@@ -324,10 +370,21 @@ mod tests {
     fn scenarios_add_and_fix_defects() {
         let has = |profile: Profile| profile.defects.iter().map(Defect::name).collect::<Vec<_>>();
         let profile: Profile = "kafka-3.5".parse().unwrap();
-        assert_eq!(has(profile), ["KAFKA-8733", "KAFKA-15021", "KAFKA-15221", "produce-stall"]);
-        let changed = profile.with_defects(&[Defect::Kafka13141], &[Defect::Kafka15021, Defect::Kafka14704]);
-        assert_eq!(has(changed), ["KAFKA-8733", "KAFKA-13141", "KAFKA-15221", "produce-stall"]);
-        let ControllerRules::Kraft(rules) = changed.controller else { panic!("3.5 runs with KRaft") };
+        assert_eq!(
+            has(profile),
+            ["KAFKA-8733", "KAFKA-15021", "KAFKA-15221", "produce-stall"]
+        );
+        let changed = profile.with_defects(
+            &[Defect::Kafka13141],
+            &[Defect::Kafka15021, Defect::Kafka14704],
+        );
+        assert_eq!(
+            has(changed),
+            ["KAFKA-8733", "KAFKA-13141", "KAFKA-15221", "produce-stall"]
+        );
+        let ControllerRules::Kraft(rules) = changed.controller else {
+            panic!("3.5 runs with KRaft")
+        };
         assert_eq!(rules.shrink, ShrinkRule::KeepsEpoch);
         for profile in Profile::all() {
             assert_eq!(profile.with_defects(&[], &[]), profile);
@@ -337,7 +394,10 @@ mod tests {
     #[test]
     fn a_bare_criterion_has_no_release_notes_and_may_cut_batches() {
         let profile = Profile::of_criterion(IsrCriterion::Post4485);
-        assert_eq!((profile.changes, profile.fetch_size_rule), ("", FetchSizeRule::FirstRecordAlways));
+        assert_eq!(
+            (profile.changes, profile.fetch_size_rule),
+            ("", FetchSizeRule::FirstRecordAlways)
+        );
     }
 
     #[test]

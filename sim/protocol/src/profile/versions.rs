@@ -2,7 +2,8 @@
 
 use super::Defect::*;
 use super::{
-    Defects, FetchSizeRule, FollowerTruncation, HighWatermarkOnFetch, Profile, ReplicationDefaults, table,
+    Defects, FetchSizeRule, FollowerTruncation, HighWatermarkOnFetch, Profile, ReplicationDefaults,
+    table,
 };
 use crate::controller::{ControllerRules, kraft, zookeeper};
 use crate::criterion::{IsrCriterion, NewLeaderReset};
@@ -35,7 +36,8 @@ const OLDEST: Profile = Profile {
     opens_ports_when_unfenced: false,
     sends_leader_hints: false,
     defects: Defects::NONE.with(&[
-        Kafka1211, Kafka2143, Kafka2729, Kafka3410, Kafka6361, Kafka7164, Kafka7395, Kafka7415, Kafka8733,
+        Kafka1211, Kafka2143, Kafka2729, Kafka3410, Kafka6361, Kafka7164, Kafka7395, Kafka7415,
+        Kafka8733,
     ]),
     defaults: ReplicationDefaults {
         replica_lag_time_max_ms: 10_000,

@@ -52,7 +52,10 @@ pub fn check_step<const R: usize>(
 }
 
 #[inline(always)]
-fn first_violation<const R: usize>(leader: &PartitionLeader<R>, previous: &InvariantState) -> Option<Property> {
+fn first_violation<const R: usize>(
+    leader: &PartitionLeader<R>,
+    previous: &InvariantState,
+) -> Option<Property> {
     let joined = leader.maximal_isr().without(previous.members);
     let has_risen = leader.high_watermark() > previous.high_watermark;
     let violated = if leader.high_watermark() < previous.high_watermark {
@@ -81,7 +84,9 @@ fn first_violation<const R: usize>(leader: &PartitionLeader<R>, previous: &Invar
 #[inline(always)]
 fn high_watermark_within<const R: usize>(leader: &PartitionLeader<R>, members: ReplicaSet) -> bool {
     let high_watermark = leader.high_watermark();
-    let followers = members.intersection(leader.replicas()).without(ReplicaSet::only(leader.slot()));
+    let followers = members
+        .intersection(leader.replicas())
+        .without(ReplicaSet::only(leader.slot()));
     let is_behind = |slot| (0..high_watermark).contains(&leader.follower(slot).log_end_offset);
     high_watermark <= leader.log_end_offset() && !followers.iter().any(is_behind)
 }
@@ -92,29 +97,71 @@ mod tests {
     use crate::{FollowerLog, FollowerState, ReplicaSet};
 
     fn leader(log_end_offset: i64, high_watermark: i64, isr: u32) -> PartitionLeader<3> {
-        let log = FollowerLog { log_end_offset, high_watermark };
+        let log = FollowerLog {
+            log_end_offset,
+            high_watermark,
+        };
         let mut leader = PartitionLeader::restored(3, 0, log, 0, ReplicaSet::from_bits(isr));
-        leader.set_follower(1, FollowerState { log_end_offset: 5, ..FollowerState::UNKNOWN });
+        leader.set_follower(
+            1,
+            FollowerState {
+                log_end_offset: 5,
+                ..FollowerState::UNKNOWN
+            },
+        );
         leader.set_follower(2, FollowerState::UNKNOWN);
         leader
     }
 
     fn previous(log_end_offset: i64, high_watermark: i64, acknowledged_end: i64) -> InvariantState {
-        InvariantState { log_end_offset, high_watermark, acknowledged_end, ..InvariantState::default() }
+        InvariantState {
+            log_end_offset,
+            high_watermark,
+            acknowledged_end,
+            ..InvariantState::default()
+        }
     }
 
     #[test]
     fn each_invariant_can_fail_and_is_named() {
         let cases = [
             (leader(9, 5, 0b111), previous(9, 5, 5), Ok(())),
-            (leader(9, 4, 0b111), previous(9, 5, 0), Err(Property::HighWatermarkMonotonic)),
-            (leader(9, 6, 0b111), previous(9, 5, 0), Err(Property::HighWatermarkWithinIsr)),
-            (leader(9, 10, 0b001), previous(9, 5, 0), Err(Property::HighWatermarkWithinIsr)),
+            (
+                leader(9, 4, 0b111),
+                previous(9, 5, 0),
+                Err(Property::HighWatermarkMonotonic),
+            ),
+            (
+                leader(9, 6, 0b111),
+                previous(9, 5, 0),
+                Err(Property::HighWatermarkWithinIsr),
+            ),
+            (
+                leader(9, 10, 0b001),
+                previous(9, 5, 0),
+                Err(Property::HighWatermarkWithinIsr),
+            ),
             (leader(9, 6, 0b101), previous(9, 5, 0), Ok(())),
-            (leader(8, 5, 0b111), previous(9, 5, 0), Err(Property::LogEndMonotonic)),
-            (leader(9, 5, 0b110), previous(9, 5, 0), Err(Property::IsrContainsLeader)),
-            (leader(9, 5, 0b1001), previous(9, 5, 0), Err(Property::IsrWithinReplicas)),
-            (leader(9, 5, 0b111), previous(9, 5, 6), Err(Property::AcknowledgedIsCommitted)),
+            (
+                leader(8, 5, 0b111),
+                previous(9, 5, 0),
+                Err(Property::LogEndMonotonic),
+            ),
+            (
+                leader(9, 5, 0b110),
+                previous(9, 5, 0),
+                Err(Property::IsrContainsLeader),
+            ),
+            (
+                leader(9, 5, 0b1001),
+                previous(9, 5, 0),
+                Err(Property::IsrWithinReplicas),
+            ),
+            (
+                leader(9, 5, 0b111),
+                previous(9, 5, 6),
+                Err(Property::AcknowledgedIsCommitted),
+            ),
         ];
         for (leader, mut previous, expected) in cases {
             assert_eq!(check_step(&leader, &mut previous), expected);
@@ -124,19 +171,40 @@ mod tests {
     #[test]
     fn a_member_with_an_empty_log_counts() {
         let mut leader = leader(9, 1, 0b111);
-        leader.set_follower(2, FollowerState { log_end_offset: 0, ..FollowerState::UNKNOWN });
+        leader.set_follower(
+            2,
+            FollowerState {
+                log_end_offset: 0,
+                ..FollowerState::UNKNOWN
+            },
+        );
         assert!(!high_watermark_within(&leader, leader.isr()));
-        leader.set_follower(2, FollowerState { log_end_offset: 1, ..FollowerState::UNKNOWN });
+        leader.set_follower(
+            2,
+            FollowerState {
+                log_end_offset: 1,
+                ..FollowerState::UNKNOWN
+            },
+        );
         assert!(high_watermark_within(&leader, leader.isr()));
     }
 
     #[test]
     fn a_member_may_fall_behind_but_the_high_watermark_may_not_pass_it() {
-        let mut seen = InvariantState { members: ReplicaSet::first(3), ..previous(9, 6, 0) };
+        let mut seen = InvariantState {
+            members: ReplicaSet::first(3),
+            ..previous(9, 6, 0)
+        };
         assert_eq!(check_step(&leader(9, 6, 0b111), &mut seen), Ok(()));
-        assert_eq!(check_step(&leader(9, 7, 0b111), &mut seen), Err(Property::HighWatermarkWithinIsr));
+        assert_eq!(
+            check_step(&leader(9, 7, 0b111), &mut seen),
+            Err(Property::HighWatermarkWithinIsr)
+        );
         assert_eq!(check_step(&leader(9, 7, 0b101), &mut seen), Ok(()));
-        assert_eq!(check_step(&leader(9, 7, 0b111), &mut seen), Err(Property::HighWatermarkWithinIsr));
+        assert_eq!(
+            check_step(&leader(9, 7, 0b111), &mut seen),
+            Err(Property::HighWatermarkWithinIsr)
+        );
     }
 
     #[test]
@@ -144,8 +212,14 @@ mod tests {
         let mut seen = InvariantState::default();
         seen.acknowledge(10);
         assert_eq!((seen.acknowledged_end, seen.lost_below), (10, 10));
-        let mut later = InvariantState { lost_below: seen.lost_below, ..InvariantState::default() };
-        assert_eq!(check_step(&leader(9, 5, 0b111), &mut later), Err(Property::AcknowledgedIsKept));
+        let mut later = InvariantState {
+            lost_below: seen.lost_below,
+            ..InvariantState::default()
+        };
+        assert_eq!(
+            check_step(&leader(9, 5, 0b111), &mut later),
+            Err(Property::AcknowledgedIsKept)
+        );
         assert_eq!(check_step(&leader(10, 5, 0b111), &mut later), Ok(()));
     }
 
@@ -153,6 +227,12 @@ mod tests {
     fn each_step_updates_the_state() {
         let mut seen = previous(0, 0, 0);
         check_step(&leader(9, 5, 0b111), &mut seen).unwrap();
-        assert_eq!(seen, InvariantState { members: ReplicaSet::first(3), ..previous(9, 5, 0) });
+        assert_eq!(
+            seen,
+            InvariantState {
+                members: ReplicaSet::first(3),
+                ..previous(9, 5, 0)
+            }
+        );
     }
 }

@@ -26,13 +26,24 @@ mod tests {
     #[test]
     fn limits_are_exact() {
         let policy = |rules| TimestampPolicy {
-            limits: TimestampLimits { before_max: 60, after_max: 10 },
+            limits: TimestampLimits {
+                before_max: 60,
+                after_max: 10,
+            },
             ..TimestampPolicy::new(rules)
         };
-        let within = |timestamp| create_time_within_limits(&policy(TimestampRules::V2024), timestamp, 1000);
-        assert_eq!([939, 940, 1010, 1011].map(within), [false, true, true, false]);
+        let within =
+            |timestamp| create_time_within_limits(&policy(TimestampRules::V2024), timestamp, 1000);
+        assert_eq!(
+            [939, 940, 1010, 1011].map(within),
+            [false, true, true, false]
+        );
         assert!(within(-1) && !within(-2));
-        assert!(!create_time_within_limits(&policy(TimestampRules::V0_10), -1, 1000));
+        assert!(!create_time_within_limits(
+            &policy(TimestampRules::V0_10),
+            -1,
+            1000
+        ));
         assert!(!within(i64::MIN) && !within(i64::MIN + 1000) && !within(i64::MAX));
     }
 

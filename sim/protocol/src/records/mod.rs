@@ -2,11 +2,12 @@
 
 mod sequence;
 
+use std::collections::VecDeque;
+use std::ops::Range;
+
 pub(crate) use sequence::{BatchSequence, SequenceCheck};
 
 use crate::{History, Offset, TermId};
-use std::collections::VecDeque;
-use std::ops::Range;
 
 /// A term prunes its runs when it has this many.
 const RUNS_KEPT: usize = 64;
@@ -25,8 +26,14 @@ pub struct BatchSize {
 
 impl BatchSize {
     /// Marks a log whose batches differ in size.
-    pub const MIXED: BatchSize = BatchSize { record_bytes: 0, records: 0 };
-    const PLACEHOLDER: BatchSize = BatchSize { record_bytes: 1, records: 1 };
+    pub const MIXED: BatchSize = BatchSize {
+        record_bytes: 0,
+        records: 0,
+    };
+    const PLACEHOLDER: BatchSize = BatchSize {
+        record_bytes: 1,
+        records: 1,
+    };
 
     #[inline]
     pub(crate) fn is_mixed(self) -> bool {
@@ -65,8 +72,12 @@ struct TermSizes {
 }
 
 impl TermSizes {
-    const NONE: TermSizes =
-        TermSizes { start: 0, uniform: BatchSize::PLACEHOLDER, runs: VecDeque::new(), prune_at: RUNS_KEPT };
+    const NONE: TermSizes = TermSizes {
+        start: 0,
+        uniform: BatchSize::PLACEHOLDER,
+        runs: VecDeque::new(),
+        prune_at: RUNS_KEPT,
+    };
 
     /// Records that the batches from `at` on have this size.
     fn append(&mut self, at: Offset, size: BatchSize) {
@@ -112,7 +123,10 @@ impl TermSizes {
                 let records = (next - *first) as u64;
                 if bytes <= MERGED_BYTES_MAX {
                     let mean = (bytes + records / 2) / records;
-                    *before = BatchSize { record_bytes: mean.max(1) as u32, records: records as u32 };
+                    *before = BatchSize {
+                        record_bytes: mean.max(1) as u32,
+                        records: records as u32,
+                    };
                     is_pair = true;
                     continue;
                 }
@@ -125,7 +139,9 @@ impl TermSizes {
 
     /// Index of the run that has the record at `offset`.
     fn run_at(&self, offset: Offset) -> usize {
-        self.runs.partition_point(|&(start, _)| start <= offset).saturating_sub(1)
+        self.runs
+            .partition_point(|&(start, _)| start <= offset)
+            .saturating_sub(1)
     }
 
     /// Returns the size of the batch at `offset`, cut off at `to`.
@@ -134,7 +150,10 @@ impl TermSizes {
         let size = self.runs.get(run).map_or(self.uniform, |run| run.1);
         // A merged batch can start before `offset`.
         let end = self.runs.get(run + 1).map_or(to, |run| run.0.min(to));
-        BatchSize { records: size.records.min((end - offset) as u32), ..size }
+        BatchSize {
+            records: size.records.min((end - offset) as u32),
+            ..size
+        }
     }
 
     /// As [`Records::fit`], within this term.
@@ -172,13 +191,19 @@ impl Records {
     pub fn begin(&mut self, log: TermId, end: Offset, epoch: i32) -> TermId {
         let term = self.history.begin(log, end, epoch);
         let before = self.history.written_as(self.history.at(log, end));
-        let uniform =
-            self.sizes.get(before.index()).map_or(BatchSize::PLACEHOLDER, |sizes| match sizes.runs.back() {
+        let uniform = self
+            .sizes
+            .get(before.index())
+            .map_or(BatchSize::PLACEHOLDER, |sizes| match sizes.runs.back() {
                 Some(&(_, last)) => last,
                 None => sizes.uniform,
             });
         self.sizes.resize(term.index() + 1, TermSizes::NONE);
-        self.sizes[term.index()] = TermSizes { start: end, uniform, ..TermSizes::NONE };
+        self.sizes[term.index()] = TermSizes {
+            start: end,
+            uniform,
+            ..TermSizes::NONE
+        };
         term
     }
 
@@ -186,7 +211,10 @@ impl Records {
     pub fn uniform(&self, log: TermId, end: Offset) -> BatchSize {
         let size = self.sizes[self.history.written_as(log).index()].uniform;
         let same = !size.is_mixed()
-            && self.history.runs(log, end).all(|run| self.sizes[run.term.index()].uniform == size);
+            && self
+                .history
+                .runs(log, end)
+                .all(|run| self.sizes[run.term.index()].uniform == size);
         if same { size } else { BatchSize::MIXED }
     }
 
@@ -220,11 +248,18 @@ impl Records {
     /// batches.
     #[inline(never)]
     pub fn fit(&self, log: TermId, offsets: Range<Offset>, max_bytes: u64) -> (Offset, u64) {
-        let Range { start: from, end: to } = offsets;
+        let Range {
+            start: from,
+            end: to,
+        } = offsets;
         if from >= self.history.start(log) {
             return self.sizes[self.history.written_as(log).index()].fit(from, to, max_bytes);
         }
-        let mut runs: Vec<_> = self.history.runs(log, to).take_while(|run| run.end > from).collect();
+        let mut runs: Vec<_> = self
+            .history
+            .runs(log, to)
+            .take_while(|run| run.end > from)
+            .collect();
         runs.reverse();
         let (mut at, mut bytes) = (from, 0);
         for run in runs {
@@ -241,7 +276,9 @@ impl Records {
     /// Returns the size of the batch at `offset` of a log that ends at `to`.
     pub(crate) fn batch_at(&self, log: TermId, offset: Offset, to: Offset) -> BatchSize {
         let run = self.history.runs(log, to).find(|run| run.start <= offset);
-        run.map_or(BatchSize::PLACEHOLDER, |run| self.sizes[run.term.index()].batch_at(offset, run.end))
+        run.map_or(BatchSize::PLACEHOLDER, |run| {
+            self.sizes[run.term.index()].batch_at(offset, run.end)
+        })
     }
 }
 
@@ -250,19 +287,31 @@ mod tests {
     use super::*;
 
     fn of(record_bytes: u32) -> BatchSize {
-        BatchSize { record_bytes, records: 1 }
+        BatchSize {
+            record_bytes,
+            records: 1,
+        }
     }
 
     #[test]
     fn one_size_is_a_division() {
-        assert_eq!([u64::MAX, 1000, 950, 99].map(|max| of(100).fit(10, max)), [10, 10, 9, 0]);
+        assert_eq!(
+            [u64::MAX, 1000, 950, 99].map(|max| of(100).fit(10, max)),
+            [10, 10, 9, 0]
+        );
         assert_eq!(of(100).fit(0, 99), 0);
     }
 
     #[test]
     fn batches_are_taken_whole() {
-        let batch = BatchSize { record_bytes: 100, records: 4 };
-        assert_eq!([1200, 1000, 800, 399].map(|max| batch.fit(12, max)), [12, 8, 8, 0]);
+        let batch = BatchSize {
+            record_bytes: 100,
+            records: 4,
+        };
+        assert_eq!(
+            [1200, 1000, 800, 399].map(|max| batch.fit(12, max)),
+            [12, 8, 8, 0]
+        );
     }
 
     #[test]
@@ -304,7 +353,10 @@ mod tests {
         let term = records.begin(TermId::EMPTY, 0, 0);
         let mut ends = std::collections::BTreeSet::new();
         for number in 0..200_000u32 {
-            let batch = BatchSize { record_bytes: 1 + number * 7919 % 97, records: 1 + number % 3 };
+            let batch = BatchSize {
+                record_bytes: 1 + number * 7919 % 97,
+                records: 1 + number % 3,
+            };
             records.append(term, end, batch, || 0);
             total += batch.bytes_of(batch.records.into());
             end += Offset::from(batch.records);
@@ -314,7 +366,10 @@ mod tests {
         assert!(runs <= 4 * RUNS_MAX, "{runs} runs");
         let (all, bytes) = records.fit(term, 0..end, u64::MAX);
         assert_eq!(all, end);
-        assert!(bytes.abs_diff(total) < total / 20, "{bytes} bytes instead of {total}");
+        assert!(
+            bytes.abs_diff(total) < total / 20,
+            "{bytes} bytes instead of {total}"
+        );
         let mut at = 0;
         while at < end {
             let fit = records.fit(term, at..end, 2 * MERGED_BYTES_MAX).0;

@@ -1,9 +1,10 @@
 //! The sequence numbers of idempotent producers (`ProducerStateManager`, KIP-98). As in Kafka, each
 //! replica derives them from the batches in its own log.
 
+use smallvec::SmallVec;
+
 use super::Records;
 use crate::{Offset, TermId};
-use smallvec::SmallVec;
 
 /// A leader detects duplicates among this many batches of a producer
 /// (`ProducerStateEntry.NUM_BATCHES_TO_RETAIN`).
@@ -44,18 +45,23 @@ pub(super) struct Sequences {
 
 impl Sequences {
     fn get(&self, producer: u32) -> Option<&Headers> {
-        self.producers.get(producer.checked_sub(self.first_producer)? as usize)
+        self.producers
+            .get(producer.checked_sub(self.first_producer)? as usize)
     }
 
     fn entry(&mut self, producer: u32) -> &mut Headers {
         if self.producers.is_empty() {
             self.first_producer = producer;
         } else if producer < self.first_producer {
-            self.producers.splice(..0, (producer..self.first_producer).map(|_| Headers::default()));
+            self.producers.splice(
+                ..0,
+                (producer..self.first_producer).map(|_| Headers::default()),
+            );
             self.first_producer = producer;
         }
         let index = (producer - self.first_producer) as usize;
-        self.producers.resize_with(self.producers.len().max(index + 1), Headers::default);
+        self.producers
+            .resize_with(self.producers.len().max(index + 1), Headers::default);
         &mut self.producers[index]
     }
 }
@@ -76,14 +82,24 @@ impl Records {
     /// Checks the sequence number of a batch against a log, which is given by its term and its end.
     ///
     /// Any number is accepted if the log has no retained batch of the producer.
-    pub(crate) fn check_sequence(&self, term: TermId, end: Offset, batch: BatchSequence) -> SequenceCheck {
+    pub(crate) fn check_sequence(
+        &self,
+        term: TermId,
+        end: Offset,
+        batch: BatchSequence,
+    ) -> SequenceCheck {
         let sequence = batch.first;
         let (mut seen, mut is_new_epoch) = (0, batch.is_first_of_epoch);
         for run in self.history.runs(term, end) {
             let of_term = self.sequences.get(run.term.index());
-            let Some(headers) = of_term.and_then(|all| all.get(batch.producer)) else { continue };
-            let in_log =
-                headers.latest.iter().rev().filter(|header| run.start < header.end && header.end <= run.end);
+            let Some(headers) = of_term.and_then(|all| all.get(batch.producer)) else {
+                continue;
+            };
+            let in_log = headers
+                .latest
+                .iter()
+                .rev()
+                .filter(|header| run.start < header.end && header.end <= run.end);
             for header in in_log.take(RETAINED - seen) {
                 if header.from == sequence {
                     return SequenceCheck::Duplicate { end: header.end };
@@ -98,18 +114,39 @@ impl Records {
                 break;
             }
         }
-        if seen == 0 || is_new_epoch { SequenceCheck::Append } else { SequenceCheck::OutOfOrder }
+        if seen == 0 || is_new_epoch {
+            SequenceCheck::Append
+        } else {
+            SequenceCheck::OutOfOrder
+        }
     }
 
     /// Records a batch that the leader of `term` appends, and that ends at `end`.
-    pub(crate) fn add_sequence(&mut self, term: TermId, end: Offset, high_watermark: Offset, batch: BatchSequence) {
+    pub(crate) fn add_sequence(
+        &mut self,
+        term: TermId,
+        end: Offset,
+        high_watermark: Offset,
+        batch: BatchSequence,
+    ) {
         let from = batch.first;
-        self.sequences.resize_with(self.sequences.len().max(term.index() + 1), Sequences::default);
+        self.sequences.resize_with(
+            self.sequences.len().max(term.index() + 1),
+            Sequences::default,
+        );
         let Headers { latest, has_older } = self.sequences[term.index()].entry(batch.producer);
-        let old = latest.iter().skip(RETAINED).take_while(|header| header.end <= high_watermark).count();
+        let old = latest
+            .iter()
+            .skip(RETAINED)
+            .take_while(|header| header.end <= high_watermark)
+            .count();
         *has_older |= old > 0;
         latest.drain(..old);
-        latest.push(Header { from, to: from.wrapping_add(batch.records), end });
+        latest.push(Header {
+            from,
+            to: from.wrapping_add(batch.records),
+            end,
+        });
     }
 }
 
@@ -119,7 +156,12 @@ mod tests {
 
     /// Batches have two records.
     fn batch(number: u32) -> BatchSequence {
-        BatchSequence { producer: 0, first: 2 * number, records: 2, is_first_of_epoch: false }
+        BatchSequence {
+            producer: 0,
+            first: 2 * number,
+            records: 2,
+            is_first_of_epoch: false,
+        }
     }
 
     /// Uncommitted batches 0 to 11, which end at offset 24.
@@ -128,7 +170,10 @@ mod tests {
         let term = records.begin(TermId::EMPTY, 0, 0);
         for number in 0..12 {
             let base = Offset::from(2 * number);
-            assert_eq!(records.check_sequence(term, base, batch(number)), SequenceCheck::Append);
+            assert_eq!(
+                records.check_sequence(term, base, batch(number)),
+                SequenceCheck::Append
+            );
             records.add_sequence(term, base + 2, 0, batch(number));
         }
         (records, term)
@@ -138,10 +183,17 @@ mod tests {
     fn a_retry_of_the_last_five_batches_is_appended_once() {
         let (records, term) = twelve_batches();
         let check = |number| records.check_sequence(term, 24, batch(number));
-        assert_eq!([check(11), check(7)], [24, 16].map(|end| SequenceCheck::Duplicate { end }));
+        assert_eq!(
+            [check(11), check(7)],
+            [24, 16].map(|end| SequenceCheck::Duplicate { end })
+        );
         assert_eq!(
             [check(6), check(12), check(13)],
-            [SequenceCheck::OutOfOrder, SequenceCheck::Append, SequenceCheck::OutOfOrder]
+            [
+                SequenceCheck::OutOfOrder,
+                SequenceCheck::Append,
+                SequenceCheck::OutOfOrder
+            ]
         );
     }
 
@@ -152,15 +204,28 @@ mod tests {
         let check = |number| records.check_sequence(shorter, 8, batch(number));
         assert_eq!(
             [check(3), check(4), check(5)],
-            [SequenceCheck::Duplicate { end: 8 }, SequenceCheck::Append, SequenceCheck::OutOfOrder]
+            [
+                SequenceCheck::Duplicate { end: 8 },
+                SequenceCheck::Append,
+                SequenceCheck::OutOfOrder
+            ]
         );
     }
 
     #[test]
     fn an_empty_log_or_a_new_epoch_takes_any_number() {
         let (records, term) = twelve_batches();
-        assert_eq!(records.check_sequence(term, 0, batch(40)), SequenceCheck::Append);
-        let first = BatchSequence { is_first_of_epoch: true, ..batch(40) };
-        assert_eq!(records.check_sequence(term, 24, first), SequenceCheck::Append);
+        assert_eq!(
+            records.check_sequence(term, 0, batch(40)),
+            SequenceCheck::Append
+        );
+        let first = BatchSequence {
+            is_first_of_epoch: true,
+            ..batch(40)
+        };
+        assert_eq!(
+            records.check_sequence(term, 24, first),
+            SequenceCheck::Append
+        );
     }
 }

@@ -16,7 +16,10 @@ pub struct AcknowledgeBatch {
 impl AcknowledgeBatch {
     /// One type for all offsets from `first` to `last`.
     pub fn all(first: Offset, last: Offset, id: i8) -> AcknowledgeBatch {
-        AcknowledgeBatch { range: OffsetRange::new(first, last), types: vec![id] }
+        AcknowledgeBatch {
+            range: OffsetRange::new(first, last),
+            types: vec![id],
+        }
     }
 
     /// Returns the target states. Fails if a type is unknown or their number is wrong.
@@ -26,13 +29,21 @@ impl AcknowledgeBatch {
             return Err(ShareError::InvalidRequest);
         }
         let target = |&id| AcknowledgeType::of_id(id).map(AcknowledgeType::target);
-        self.types.iter().map(target).collect::<Option<_>>().ok_or(ShareError::InvalidRequest)
+        self.types
+            .iter()
+            .map(target)
+            .collect::<Option<_>>()
+            .ok_or(ShareError::InvalidRequest)
     }
 }
 
 /// Returns the entry for a record's new state in a [`StateWrite`].
 fn entry(range: OffsetRange, record: &Record) -> StateBatch {
-    StateBatch { range, state: record.state, delivery_count: record.delivery_count }
+    StateBatch {
+        range,
+        state: record.state,
+        delivery_count: record.delivery_count,
+    }
 }
 
 impl SharePartition {
@@ -84,10 +95,23 @@ impl SharePartition {
             .batches
             .range(..=range.first)
             .next_back()
-            .or_else(|| if straddles { self.batches.range(..=self.start_offset).next_back() } else { None })
-            .ok_or(if past_end { ShareError::InvalidRequest } else { ShareError::InvalidRecordState })?;
-        let found: Vec<(Offset, Offset)> =
-            self.batches.range(*from.0..=range.last).map(|(&key, batch)| (key, batch.range.last)).collect();
+            .or_else(|| {
+                if straddles {
+                    self.batches.range(..=self.start_offset).next_back()
+                } else {
+                    None
+                }
+            })
+            .ok_or(if past_end {
+                ShareError::InvalidRequest
+            } else {
+                ShareError::InvalidRecordState
+            })?;
+        let found: Vec<(Offset, Offset)> = self
+            .batches
+            .range(*from.0..=range.last)
+            .map(|(&key, batch)| (key, batch.range.last))
+            .collect();
         let last = found.last().map_or(from.1.range.last, |found| found.1);
         if range.last > last {
             return Err(ShareError::InvalidRequest);
@@ -123,8 +147,11 @@ impl SharePartition {
                 continue;
             }
             check_held(record, member)?;
-            let target =
-                if targets.len() > 1 { targets[(run.first - range.first) as usize] } else { targets[0] };
+            let target = if targets.len() > 1 {
+                targets[(run.first - range.first) as usize]
+            } else {
+                targets[0]
+            };
             record.leave_acquired_pending(target, limit, number);
             entries.push(entry(run, record));
         }
@@ -140,8 +167,12 @@ impl SharePartition {
         let lock_count = &mut self.lock_count;
         let mut entries = Vec::new();
         for batch in self.batches.values_mut() {
-            let held = |record: &Record| record.state == RecordState::Acquired && record.member == member;
-            if batch.range.first < start && batch.range.last >= start && batch.shared().is_some_and(held) {
+            let held =
+                |record: &Record| record.state == RecordState::Acquired && record.member == member;
+            if batch.range.first < start
+                && batch.range.last >= start
+                && batch.shared().is_some_and(held)
+            {
                 batch.split(|| Self::next_lock_number(lock_count));
             }
             for (run, record) in batch.runs_mut().filter(|(_, record)| held(record)) {
@@ -160,7 +191,9 @@ impl SharePartition {
 
     /// The lock that expires first, whether its record is Acquired or waits for a write.
     fn next_lock(&self) -> Option<(Lock, Offset)> {
-        self.runs().filter_map(|(run, record)| record.lock.map(|lock| (lock, run.first))).min()
+        self.runs()
+            .filter_map(|(run, record)| record.lock.map(|lock| (lock, run.first)))
+            .min()
     }
 
     /// Expires the locks that end by `now`, until one causes a write. Its records change
@@ -189,7 +222,10 @@ impl SharePartition {
             batch.split(|| Self::next_lock_number(lock_count));
         }
         let mut entries = Vec::new();
-        for (run, record) in batch.runs_mut().filter(|(run, _)| was_shared || run.first == offset) {
+        for (run, record) in batch
+            .runs_mut()
+            .filter(|(run, _)| was_shared || run.first == offset)
+        {
             record.lock = None;
             if record.state == RecordState::Acquired {
                 record.leave_acquired(released_to(run, start), limit);
@@ -216,7 +252,11 @@ impl SharePartition {
         for (run, record) in self.batches.values_mut().flat_map(|batch| batch.runs_mut()) {
             if record.pending.is_some_and(|(write, _)| write == number) {
                 let is_at_limit = record.delivery_count >= limit;
-                let released = if is_at_limit { RecordState::Archived } else { released_to(run, start) };
+                let released = if is_at_limit {
+                    RecordState::Archived
+                } else {
+                    released_to(run, start)
+                };
                 record.end_write(written, releases.then_some(released));
                 any = true;
             }
@@ -227,7 +267,11 @@ impl SharePartition {
 
 /// Returns the state of a released record. Below the start offset it is archived.
 fn released_to(run: OffsetRange, start_offset: Offset) -> RecordState {
-    if run.last < start_offset { RecordState::Archived } else { RecordState::Available }
+    if run.last < start_offset {
+        RecordState::Archived
+    } else {
+        RecordState::Available
+    }
 }
 
 fn check_held(record: &Record, member: MemberId) -> Result<(), ShareError> {

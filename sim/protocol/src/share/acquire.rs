@@ -26,7 +26,9 @@ impl SharePartition {
         fetched: &[OffsetRange],
         now: TimeMs,
     ) -> Vec<AcquiredRange> {
-        let (Some(first), Some(last)) = (fetched.first(), fetched.last()) else { return Vec::new() };
+        let (Some(first), Some(last)) = (fetched.first(), fetched.last()) else {
+            return Vec::new();
+        };
         if self.status() != ShareStatus::Active || max_records == 0 {
             return Vec::new();
         }
@@ -45,7 +47,10 @@ impl SharePartition {
 
     fn lock(&mut self, now: TimeMs) -> Lock {
         let deadline = now + self.settings.record_lock_duration_ms;
-        Lock { deadline, number: Self::next_lock_number(&mut self.lock_count) }
+        Lock {
+            deadline,
+            number: Self::next_lock_number(&mut self.lock_count),
+        }
     }
 
     /// Archives the undelivered records below `first`, which the log no longer has.
@@ -77,9 +82,14 @@ impl SharePartition {
         acquired: &mut Vec<AcquiredRange>,
     ) -> Offset {
         let below = self.batches.range(..=span.first).next_back();
-        let from =
-            below.filter(|(_, batch)| batch.range.contains(span.first)).map_or(span.first, |(&key, _)| key);
-        let keys: Vec<Offset> = self.batches.range(from..=span.last).map(|(&key, _)| key).collect();
+        let from = below
+            .filter(|(_, batch)| batch.range.contains(span.first))
+            .map_or(span.first, |(&key, _)| key);
+        let keys: Vec<Offset> = self
+            .batches
+            .range(from..=span.last)
+            .map(|(&key, _)| key)
+            .collect();
         let mut count = 0;
         for key in keys {
             if count >= limit {
@@ -98,7 +108,10 @@ impl SharePartition {
             for (range, record) in batch.runs_mut() {
                 if span.contains(range.first) && record.is_available() {
                     *record = Record::acquired(member, record.delivery_count + 1, lock);
-                    acquired.push(AcquiredRange { range, delivery_count: record.delivery_count });
+                    acquired.push(AcquiredRange {
+                        range,
+                        delivery_count: record.delivery_count,
+                    });
                     count += range.len();
                     lock.number = Self::next_lock_number(lock_count);
                 }
@@ -136,6 +149,9 @@ impl SharePartition {
         let range = OffsetRange::new(first, last);
         self.insert(range, Record::acquired(member, 1, lock));
         self.end_offset = last + 1;
-        acquired.push(AcquiredRange { range, delivery_count: 1 });
+        acquired.push(AcquiredRange {
+            range,
+            delivery_count: 1,
+        });
     }
 }

@@ -45,15 +45,24 @@ impl SharePartition {
         }
         let start = self.start_offset;
         let keep_all = self.settings.defects.start_offset_moves_back;
-        self.batches
-            .retain(|_, batch| batch.range.last >= start || keep_all && !is_settled(batch) || is_held(batch));
+        self.batches.retain(|_, batch| {
+            batch.range.last >= start || keep_all && !is_settled(batch) || is_held(batch)
+        });
     }
 
     /// Returns the first offset at or above `from` that is not settled, at most the end offset.
     fn end_of_settled(&self, from: Offset) -> Offset {
         let mut at = from;
-        let first = self.batches.range(..=from).next_back().map_or(from, |(&key, _)| key);
-        for (run, record) in self.batches.range(first..).flat_map(|(_, batch)| batch.runs()) {
+        let first = self
+            .batches
+            .range(..=from)
+            .next_back()
+            .map_or(from, |(&key, _)| key);
+        for (run, record) in self
+            .batches
+            .range(first..)
+            .flat_map(|(_, batch)| batch.runs())
+        {
             if run.last < at {
                 continue;
             }
@@ -72,14 +81,22 @@ impl SharePartition {
     /// Implements the defect `start_offset_moves_back`. If the record at the start offset, or the
     /// batch before it, is terminal, the search begins at the oldest batch.
     fn search_start_from_oldest(&mut self) {
-        let Some((_, batch)) = self.batches.range(..=self.start_offset).next_back() else { return };
+        let Some((_, batch)) = self.batches.range(..=self.start_offset).next_back() else {
+            return;
+        };
         let at_start = batch.record(self.start_offset.min(batch.range.last));
         if !at_start.is_settled() {
             return;
         }
         let oldest = *self.batches.keys().next().expect("a batch was just found");
         let found = self.end_of_settled(oldest);
-        let last = self.batches.values().next_back().expect("a batch was just found").range.last;
+        let last = self
+            .batches
+            .values()
+            .next_back()
+            .expect("a batch was just found")
+            .range
+            .last;
         if found == oldest {
             return;
         }
@@ -97,5 +114,7 @@ fn is_settled(batch: &Batch) -> bool {
 
 /// Whether a member holds records of the batch, or a write of them is under way.
 fn is_held(batch: &Batch) -> bool {
-    batch.runs().any(|(_, record)| record.state == RecordState::Acquired || record.pending.is_some())
+    batch
+        .runs()
+        .any(|(_, record)| record.state == RecordState::Acquired || record.pending.is_some())
 }

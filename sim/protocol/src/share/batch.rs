@@ -22,7 +22,10 @@ pub(super) struct Batch {
 
 impl Batch {
     pub(super) fn new(range: OffsetRange, record: Record) -> Batch {
-        Batch { range, records: Records::Shared(record) }
+        Batch {
+            range,
+            records: Records::Shared(record),
+        }
     }
 
     /// Returns the shared state, unless the batch is split.
@@ -42,9 +45,14 @@ impl Batch {
 
     /// Gives each offset its own state. Locks keep their deadline, and each gets a new number.
     pub(super) fn split(&mut self, mut lock_number: impl FnMut() -> u64) {
-        let Records::Shared(record) = self.records else { return };
+        let Records::Shared(record) = self.records else {
+            return;
+        };
         let each = (0..self.range.len()).map(|_| Record {
-            lock: record.lock.map(|lock| Lock { number: lock_number(), ..lock }),
+            lock: record.lock.map(|lock| Lock {
+                number: lock_number(),
+                ..lock
+            }),
             ..record
         });
         self.records = Records::Each(each.collect());
@@ -53,7 +61,13 @@ impl Batch {
     /// Returns the offsets that each stored record stands for.
     fn ranges(&self) -> impl Iterator<Item = OffsetRange> + use<> {
         let (whole, is_shared) = (self.range, self.shared().is_some());
-        (whole.first..).map(move |at| if is_shared { whole } else { OffsetRange::new(at, at) })
+        (whole.first..).map(move |at| {
+            if is_shared {
+                whole
+            } else {
+                OffsetRange::new(at, at)
+            }
+        })
     }
 
     /// Returns each stored record with its offsets.

@@ -22,6 +22,7 @@ pub use acquire::AcquiredRange;
 pub use coordinator::{ShareOffset, UNKNOWN_LAG, lag_of, share_offset};
 pub use partition::{ShareDefects, ShareError, SharePartition, ShareSettings, ShareStatus};
 pub use persister::{
-    PersisterError, ShareState, StateBatch, StateSummary, StateWrite, UNINITIALIZED_OFFSET, UNKNOWN_COUNT,
+    PersisterError, ShareState, StateBatch, StateSummary, StateWrite, UNINITIALIZED_OFFSET,
+    UNKNOWN_COUNT,
 };
 pub use record::{AcknowledgeType, Lock, MemberId, NO_MEMBER, OffsetRange, Record, RecordState};

@@ -1,10 +1,11 @@
 //! A share partition on its leader.
 
+use std::collections::BTreeMap;
+
 use super::batch::Batch;
 use super::persister::{PersisterError, ShareState, StateBatch, StateWrite, UNINITIALIZED_OFFSET};
 use super::record::{OffsetRange, Record, RecordState};
 use crate::{Offset, TimeMs};
-use std::collections::BTreeMap;
 
 /// Defects of released Kafka versions; a partition has none unless they are switched on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
@@ -35,7 +36,8 @@ pub struct ShareSettings {
 impl ShareSettings {
     /// Adds the defects of a Kafka version.
     pub fn with_defects_of(mut self, profile: &crate::Profile) -> Self {
-        self.defects.keeps_expired_locks |= profile.defects.contains(crate::profile::Defect::Kafka19476);
+        self.defects.keeps_expired_locks |=
+            profile.defects.contains(crate::profile::Defect::Kafka19476);
         self
     }
 }
@@ -122,8 +124,9 @@ impl SharePartition {
         in_flight: std::ops::Range<Offset>,
         records: impl IntoIterator<Item = (Offset, Record)>,
     ) -> SharePartition {
-        let batches =
-            records.into_iter().map(|(at, record)| (at, Batch::new(OffsetRange::new(at, at), record)));
+        let batches = records
+            .into_iter()
+            .map(|(at, record)| (at, Batch::new(OffsetRange::new(at, at), record)));
         SharePartition {
             status: ShareStatus::Active,
             state_epoch,
@@ -143,9 +146,14 @@ impl SharePartition {
         read: Result<&ShareState, PersisterError>,
         reset_offset: Offset,
     ) -> Result<(), ShareError> {
-        let result =
-            read.map_err(ShareError::Persister).and_then(|state| self.load(state, reset_offset));
-        self.status = if result.is_ok() { ShareStatus::Active } else { ShareStatus::Failed };
+        let result = read
+            .map_err(ShareError::Persister)
+            .and_then(|state| self.load(state, reset_offset));
+        self.status = if result.is_ok() {
+            ShareStatus::Active
+        } else {
+            ShareStatus::Failed
+        };
         result
     }
 
@@ -154,7 +162,11 @@ impl SharePartition {
             UNINITIALIZED_OFFSET => reset_offset,
             offset => offset,
         };
-        if state.batches().iter().any(|batch| batch.range.first < start) {
+        if state
+            .batches()
+            .iter()
+            .any(|batch| batch.range.first < start)
+        {
             return Err(ShareError::InvalidPersistedState);
         }
         self.state_epoch = state.state_epoch();
@@ -223,7 +235,8 @@ impl SharePartition {
     /// Counts the matching records from the start offset on.
     fn count_records(&self, matches: impl Fn(&Record) -> bool) -> Offset {
         let runs = self.runs().filter(|(_, record)| matches(record));
-        runs.map(|(range, _)| (range.last - range.first.max(self.start_offset) + 1).max(0)).sum()
+        runs.map(|(range, _)| (range.last - range.first.max(self.start_offset) + 1).max(0))
+            .sum()
     }
 
     /// Returns each stored record with its offsets, in ascending order. This includes acquired
@@ -240,9 +253,12 @@ impl SharePartition {
 
     /// Returns the first offset that can be acquired, or the end offset.
     pub fn next_fetch_offset(&self) -> Offset {
-        let available =
-            self.runs().find(|(range, record)| range.last >= self.start_offset && record.is_available());
-        available.map_or(self.end_offset, |(range, _)| range.first.max(self.start_offset))
+        let available = self
+            .runs()
+            .find(|(range, record)| range.last >= self.start_offset && record.is_available());
+        available.map_or(self.end_offset, |(range, _)| {
+            range.first.max(self.start_offset)
+        })
     }
 
     /// Whether a record can be redelivered, or fewer than `max_record_locks` are in flight.

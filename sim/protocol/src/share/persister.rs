@@ -103,7 +103,13 @@ impl ShareState {
         delivery_complete_count: Offset,
         batches: Vec<StateBatch>,
     ) -> ShareState {
-        ShareState { state_epoch, leader_epoch, start_offset, delivery_complete_count, batches }
+        ShareState {
+            state_epoch,
+            leader_epoch,
+            start_offset,
+            delivery_complete_count,
+            batches,
+        }
     }
 
     pub fn start_offset(&self) -> Offset {
@@ -158,7 +164,8 @@ impl ShareState {
         for batch in &write.batches {
             overlay(&mut self.batches, *batch);
         }
-        self.batches.retain(|batch| batch.range.last >= write.start_offset);
+        self.batches
+            .retain(|batch| batch.range.last >= write.start_offset);
         if let Some(first) = self.batches.first_mut() {
             first.range.first = first.range.first.max(write.start_offset);
         }

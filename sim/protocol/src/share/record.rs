@@ -106,11 +106,23 @@ pub struct Record {
 impl Record {
     /// Returns a record that no member holds.
     pub fn unowned(state: RecordState, delivery_count: u16) -> Record {
-        Record { state, delivery_count, member: NO_MEMBER, lock: None, pending: None }
+        Record {
+            state,
+            delivery_count,
+            member: NO_MEMBER,
+            lock: None,
+            pending: None,
+        }
     }
 
     pub fn acquired(member: MemberId, delivery_count: u16, lock: Lock) -> Record {
-        Record { state: RecordState::Acquired, delivery_count, member, lock: Some(lock), pending: None }
+        Record {
+            state: RecordState::Acquired,
+            delivery_count,
+            member,
+            lock: Some(lock),
+            pending: None,
+        }
     }
 
     /// Whether it can be acquired. A released record cannot until its write completes.
@@ -129,12 +141,21 @@ impl Record {
     /// released.
     pub(super) fn leave_acquired(&mut self, target: RecordState, deliveries_max: u16) {
         let is_at_limit = target == RecordState::Available && self.delivery_count >= deliveries_max;
-        self.state = if is_at_limit { RecordState::Archived } else { target };
+        self.state = if is_at_limit {
+            RecordState::Archived
+        } else {
+            target
+        };
         self.member = NO_MEMBER;
     }
 
     /// As [`Record::leave_acquired`], but pending until the write `write` completes.
-    pub(super) fn leave_acquired_pending(&mut self, target: RecordState, deliveries_max: u16, write: u64) {
+    pub(super) fn leave_acquired_pending(
+        &mut self,
+        target: RecordState,
+        deliveries_max: u16,
+        write: u64,
+    ) {
         self.pending = Some((write, self.member));
         self.leave_acquired(target, deliveries_max);
     }
@@ -142,7 +163,9 @@ impl Record {
     /// Completes the pending write. If it failed, the record is Acquired again. If its lock has
     /// also expired, it gets the state `released` instead, unless that is `None`.
     pub(super) fn end_write(&mut self, written: bool, released: Option<RecordState>) {
-        let Some((_, member)) = self.pending.take() else { return };
+        let Some((_, member)) = self.pending.take() else {
+            return;
+        };
         match released {
             _ if written => self.lock = None,
             Some(released) if self.lock.is_none() => self.state = released,

@@ -66,7 +66,9 @@ impl DescribeShareGroupOffsets {
         known(version)?;
         let mut out = Vec::new();
         out.extend(self.throttle_time_ms.to_be_bytes());
-        put_array(&mut out, &self.groups, |out, group| put_group(out, group, version));
+        put_array(&mut out, &self.groups, |out, group| {
+            put_group(out, group, version)
+        });
         put_no_tags(&mut out);
         Ok(out)
     }
@@ -81,12 +83,23 @@ impl DescribeShareGroupOffsets {
         let throttle_time_ms = input.int32()?;
         let groups = input.array(|input| input.group(version))?;
         input.tags()?;
-        if input.0.is_empty() { Ok(Self { throttle_time_ms, groups }) } else { Err(WireError::TooLong) }
+        if input.0.is_empty() {
+            Ok(Self {
+                throttle_time_ms,
+                groups,
+            })
+        } else {
+            Err(WireError::TooLong)
+        }
     }
 }
 
 fn known(version: i16) -> Result<(), WireError> {
-    if (0..=LAG_SINCE).contains(&version) { Ok(()) } else { Err(WireError::UnknownVersion(version)) }
+    if (0..=LAG_SINCE).contains(&version) {
+        Ok(())
+    } else {
+        Err(WireError::UnknownVersion(version))
+    }
 }
 
 fn put_varint(out: &mut Vec<u8>, mut value: u32) {
@@ -121,7 +134,9 @@ fn put_group(out: &mut Vec<u8>, group: &DescribedGroup, version: i16) {
     put_array(out, &group.topics, |out, topic| {
         put_text(out, Some(&topic.name));
         out.extend(topic.id);
-        put_array(out, &topic.partitions, |out, partition| put_partition(out, partition, version));
+        put_array(out, &topic.partitions, |out, partition| {
+            put_partition(out, partition, version)
+        });
         put_no_tags(out);
     });
     out.extend(group.error_code.to_be_bytes());
@@ -153,7 +168,10 @@ impl Input<'_> {
     }
 
     fn fixed<const N: usize>(&mut self) -> Result<[u8; N], WireError> {
-        Ok(self.take(N)?.try_into().expect("as many bytes as asked for"))
+        Ok(self
+            .take(N)?
+            .try_into()
+            .expect("as many bytes as asked for"))
     }
 
     fn int16(&mut self) -> Result<i16, WireError> {
@@ -181,7 +199,9 @@ impl Input<'_> {
     }
 
     fn text(&mut self) -> Result<Option<String>, WireError> {
-        let Some(length) = self.varint()?.checked_sub(1) else { return Ok(None) };
+        let Some(length) = self.varint()?.checked_sub(1) else {
+            return Ok(None);
+        };
         let text = std::str::from_utf8(self.take(length)?).map_err(|_| WireError::Malformed)?;
         Ok(Some(text.to_owned()))
     }
@@ -209,7 +229,12 @@ impl Input<'_> {
         let error_code = self.int16()?;
         let error_message = self.text()?;
         self.tags()?;
-        Ok(DescribedGroup { id, topics, error_code, error_message })
+        Ok(DescribedGroup {
+            id,
+            topics,
+            error_code,
+            error_message,
+        })
     }
 
     fn topic(&mut self, version: i16) -> Result<DescribedTopic, WireError> {
@@ -217,18 +242,35 @@ impl Input<'_> {
         let id = self.fixed()?;
         let partitions = self.array(|input| input.partition(version))?;
         self.tags()?;
-        Ok(DescribedTopic { name, id, partitions })
+        Ok(DescribedTopic {
+            name,
+            id,
+            partitions,
+        })
     }
 
     fn partition(&mut self, version: i16) -> Result<DescribedPartition, WireError> {
         let index = self.int32()?;
         let start_offset = self.int64()?;
         let leader_epoch = self.int32()?;
-        let lag = if version >= LAG_SINCE { self.int64()? } else { UNKNOWN_LAG };
+        let lag = if version >= LAG_SINCE {
+            self.int64()?
+        } else {
+            UNKNOWN_LAG
+        };
         let error_code = self.int16()?;
         let error_message = self.text()?;
         self.tags()?;
-        let offset = ShareOffset { start_offset, leader_epoch, lag, error_code };
-        Ok(DescribedPartition { index, offset, error_message })
+        let offset = ShareOffset {
+            start_offset,
+            leader_epoch,
+            lag,
+            error_code,
+        };
+        Ok(DescribedPartition {
+            index,
+            offset,
+            error_message,
+        })
     }
 }

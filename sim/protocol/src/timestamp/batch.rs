@@ -48,7 +48,11 @@ pub struct SentRecord {
 impl SentRecord {
     /// Returns the record at `index` of a batch, with a CreateTime.
     pub fn at(index: usize, timestamp: TimeMs) -> Self {
-        SentRecord { inner_offset: index as Offset, timestamp, timestamp_type: TimestampType::CreateTime }
+        SentRecord {
+            inner_offset: index as Offset,
+            timestamp,
+            timestamp_type: TimestampType::CreateTime,
+        }
     }
 }
 
@@ -67,8 +71,12 @@ impl SentHeader {
     /// Returns the header that a correct producer writes for these records.
     pub fn of(records: &[SentRecord]) -> Self {
         SentHeader {
-            base_timestamp: records.first().map_or(NO_TIMESTAMP, |record| record.timestamp),
-            max_timestamp: records.iter().fold(NO_TIMESTAMP, |max, record| max.max(record.timestamp)),
+            base_timestamp: records
+                .first()
+                .map_or(NO_TIMESTAMP, |record| record.timestamp),
+            max_timestamp: records
+                .iter()
+                .fold(NO_TIMESTAMP, |max, record| max.max(record.timestamp)),
             timestamp_type: TimestampType::CreateTime,
         }
     }
@@ -91,7 +99,12 @@ pub struct SentBatch<'a> {
 impl<'a> SentBatch<'a> {
     /// Returns the batch that a correct producer sends.
     pub fn new(compression: Compression, records: &'a [SentRecord]) -> Self {
-        SentBatch { has_timestamps: true, compression, header: SentHeader::of(records), records }
+        SentBatch {
+            has_timestamps: true,
+            compression,
+            header: SentHeader::of(records),
+            records,
+        }
     }
 }
 
@@ -108,13 +121,29 @@ mod tests {
             assert_eq!(codec.name().parse(), Ok(codec));
             assert_eq!(codec.is_compressed(), codec.name() != "none");
         }
-        assert!("createtime".parse::<TimestampType>().unwrap_err().to_string().contains("CreateTime"));
-        assert!("zip".parse::<Compression>().unwrap_err().to_string().contains("snappy"));
+        assert!(
+            "createtime"
+                .parse::<TimestampType>()
+                .unwrap_err()
+                .to_string()
+                .contains("CreateTime")
+        );
+        assert!(
+            "zip"
+                .parse::<Compression>()
+                .unwrap_err()
+                .to_string()
+                .contains("snappy")
+        );
     }
 
     #[test]
     fn a_correct_header_has_the_first_and_the_largest_time() {
-        let records = [SentRecord::at(0, 7), SentRecord::at(1, 9), SentRecord::at(2, 8)];
+        let records = [
+            SentRecord::at(0, 7),
+            SentRecord::at(1, 9),
+            SentRecord::at(2, 8),
+        ];
         let header = SentHeader::of(&records);
         assert_eq!((header.base_timestamp, header.max_timestamp), (7, 9));
         assert_eq!(SentHeader::of(&[]).max_timestamp, NO_TIMESTAMP);

@@ -68,7 +68,9 @@ impl std::fmt::Display for TimestampError {
         write!(f, "{}: ", self.exception())?;
         for (position, record) in self.records.iter().enumerate() {
             let separator = if position == 0 { "" } else { "; " };
-            let RejectedRecord { index, timestamp, .. } = record;
+            let RejectedRecord {
+                index, timestamp, ..
+            } = record;
             match record.fault {
                 RecordFault::OutOfRange => write!(
                     f,
@@ -80,7 +82,10 @@ impl std::fmt::Display for TimestampError {
                     "{separator}record {index} is marked LogAppendTime, which a producer must not do"
                 )?,
                 RecordFault::Negative => {
-                    write!(f, "{separator}the timestamp {timestamp} of record {index} is negative")?;
+                    write!(
+                        f,
+                        "{separator}the timestamp {timestamp} of record {index} is negative"
+                    )?;
                 }
             }
         }
@@ -95,7 +100,11 @@ mod tests {
     use super::*;
 
     fn error(rules: TimestampRules, fault: RecordFault) -> TimestampError {
-        let record = |index| RejectedRecord { index, timestamp: -7, fault };
+        let record = |index| RejectedRecord {
+            index,
+            timestamp: -7,
+            fault,
+        };
         TimestampError {
             rules,
             records: vec![record(1), record(3)],
@@ -108,16 +117,34 @@ mod tests {
         use RecordFault::{MarkedLogAppendTime, Negative, OutOfRange};
         use TimestampRules::{Kafka3026, V0_10, V2024};
         let cases = [
-            (Kafka3026, OutOfRange, "TimestampExceededThresholdException", None),
+            (
+                Kafka3026,
+                OutOfRange,
+                "TimestampExceededThresholdException",
+                None,
+            ),
             (V0_10, OutOfRange, "InvalidTimestampException", Some(32)),
-            (V0_10, MarkedLogAppendTime, "InvalidTimestampException", Some(32)),
+            (
+                V0_10,
+                MarkedLogAppendTime,
+                "InvalidTimestampException",
+                Some(32),
+            ),
             (V2024, OutOfRange, "RecordValidationException", Some(32)),
-            (V2024, MarkedLogAppendTime, "RecordValidationException", Some(32)),
+            (
+                V2024,
+                MarkedLogAppendTime,
+                "RecordValidationException",
+                Some(32),
+            ),
             (V2024, Negative, "IllegalArgumentException", Some(-1)),
         ];
         for (rules, fault, exception, code) in cases {
             let error = error(rules, fault);
-            assert_eq!((error.exception(), error.produce_error().kafka_code()), (exception, code));
+            assert_eq!(
+                (error.exception(), error.produce_error().kafka_code()),
+                (exception, code)
+            );
             assert!(!error.produce_error().is_retriable());
         }
     }

@@ -25,8 +25,9 @@ impl TimestampRules {
     pub(super) fn distances(self, timestamp: TimeMs, now: TimeMs) -> (TimeMs, TimeMs) {
         match self {
             TimestampRules::Kafka3026 => {
-                let clamped =
-                    |difference: i128| difference.clamp(-i128::from(i64::MAX), i64::MAX.into()) as i64;
+                let clamped = |difference: i128| {
+                    difference.clamp(-i128::from(i64::MAX), i64::MAX.into()) as i64
+                };
                 let before = clamped(i128::from(now) - i128::from(timestamp));
                 (before, -before)
             }
@@ -54,11 +55,17 @@ pub struct TimestampLimits {
 
 impl TimestampLimits {
     /// The default of both until 4.0, where `message.timestamp.after.max.ms` became an hour.
-    pub const NONE: TimestampLimits = TimestampLimits { before_max: i64::MAX, after_max: i64::MAX };
+    pub const NONE: TimestampLimits = TimestampLimits {
+        before_max: i64::MAX,
+        after_max: i64::MAX,
+    };
 
     /// `message.timestamp.difference.max.ms`: the same both ways.
     pub const fn symmetric(difference_max: TimeMs) -> Self {
-        TimestampLimits { before_max: difference_max, after_max: difference_max }
+        TimestampLimits {
+            before_max: difference_max,
+            after_max: difference_max,
+        }
     }
 }
 
@@ -103,14 +110,19 @@ impl TimestampPolicy {
 
     /// Returns the accepted timestamps when the broker's clock reads `now`.
     pub fn allowed(&self, now: TimeMs) -> AllowedTimes {
-        let TimestampLimits { before_max, after_max } = self.limits;
+        let TimestampLimits {
+            before_max,
+            after_max,
+        } = self.limits;
         match self.rules {
-            TimestampRules::Kafka3026 => {
-                AllowedTimes { from: now.saturating_sub(before_max), to: now.saturating_add(after_max) }
-            }
-            TimestampRules::V0_10 | TimestampRules::V2024 => {
-                AllowedTimes { from: now.wrapping_sub(before_max), to: now.wrapping_add(after_max) }
-            }
+            TimestampRules::Kafka3026 => AllowedTimes {
+                from: now.saturating_sub(before_max),
+                to: now.saturating_add(after_max),
+            },
+            TimestampRules::V0_10 | TimestampRules::V2024 => AllowedTimes {
+                from: now.wrapping_sub(before_max),
+                to: now.wrapping_add(after_max),
+            },
         }
     }
 
@@ -127,7 +139,10 @@ impl TimestampPolicy {
 impl std::fmt::Display for TimestampPolicy {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} {}", self.rules.name(), self.timestamp_type.name())?;
-        let TimestampLimits { before_max, after_max } = self.limits;
+        let TimestampLimits {
+            before_max,
+            after_max,
+        } = self.limits;
         if self.timestamp_type == TimestampType::LogAppendTime {
             return Ok(());
         }
@@ -152,7 +167,13 @@ mod tests {
         for rules in TimestampRules::ALL {
             assert_eq!(rules.name().parse(), Ok(rules));
         }
-        assert!("0.11".parse::<TimestampRules>().unwrap_err().to_string().contains("kafka-3026, 0.10, 2024"));
+        assert!(
+            "0.11"
+                .parse::<TimestampRules>()
+                .unwrap_err()
+                .to_string()
+                .contains("kafka-3026, 0.10, 2024")
+        );
     }
 
     #[test]
@@ -173,7 +194,10 @@ mod tests {
     #[test]
     fn a_policy_displays_as_one_line() {
         let policy = |rules, before_max, after_max| TimestampPolicy {
-            limits: TimestampLimits { before_max, after_max },
+            limits: TimestampLimits {
+                before_max,
+                after_max,
+            },
             ..TimestampPolicy::new(rules)
         };
         let actual = [
@@ -200,8 +224,20 @@ mod tests {
     #[test]
     fn the_allowed_range_saturates_or_wraps() {
         let allowed = |rules| TimestampPolicy::new(rules).allowed(10);
-        assert_eq!(allowed(TimestampRules::Kafka3026), AllowedTimes { from: 10 - i64::MAX, to: i64::MAX });
-        assert_eq!(allowed(TimestampRules::V2024), AllowedTimes { from: 10 - i64::MAX, to: i64::MIN + 9 });
+        assert_eq!(
+            allowed(TimestampRules::Kafka3026),
+            AllowedTimes {
+                from: 10 - i64::MAX,
+                to: i64::MAX
+            }
+        );
+        assert_eq!(
+            allowed(TimestampRules::V2024),
+            AllowedTimes {
+                from: 10 - i64::MAX,
+                to: i64::MIN + 9
+            }
+        );
         assert_eq!(AllowedTimes { from: -1, to: 2 }.to_string(), "[-1, 2]");
     }
 }

@@ -66,19 +66,25 @@ impl StoredBatch {
     #[inline]
     pub fn timestamp(&self, record: &SentRecord) -> TimeMs {
         match self.header {
-            Some(header) if header.timestamp_type == TimestampType::LogAppendTime => header.max_timestamp,
+            Some(header) if header.timestamp_type == TimestampType::LogAppendTime => {
+                header.max_timestamp
+            }
             _ => self.inner_timestamp(record),
         }
     }
 
     /// The type of a record's time as a consumer reads it.
     pub fn timestamp_type(&self, record: &SentRecord) -> TimestampType {
-        self.header.map_or_else(|| self.inner_type(record), |header| header.timestamp_type)
+        self.header
+            .map_or_else(|| self.inner_type(record), |header| header.timestamp_type)
     }
 
     /// Each record's offset and time as a consumer reads them. `batch` is the one that was
     /// accepted.
-    pub fn read<'a>(&self, batch: &SentBatch<'a>) -> impl Iterator<Item = (Offset, TimeMs)> + use<'a> {
+    pub fn read<'a>(
+        &self,
+        batch: &SentBatch<'a>,
+    ) -> impl Iterator<Item = (Offset, TimeMs)> + use<'a> {
         let stored = *self;
         (stored.base_offset..)
             .zip(batch.records)

@@ -27,8 +27,15 @@ impl TimeIndex {
     /// gets an entry, which replaces a last entry with the same time.
     pub fn observe(&mut self, max_timestamp: TimeMs, end_offset: Offset, keep: bool) {
         match &mut self.running {
-            Some(running) if max_timestamp <= running.max_timestamp => running.end_offset = end_offset,
-            running => *running = Some(IndexedTime { max_timestamp, end_offset }),
+            Some(running) if max_timestamp <= running.max_timestamp => {
+                running.end_offset = end_offset
+            }
+            running => {
+                *running = Some(IndexedTime {
+                    max_timestamp,
+                    end_offset,
+                })
+            }
         }
         let last = self.entries.last().map(|entry| entry.max_timestamp);
         if let Some(running) = self.running.filter(|_| keep) {
@@ -42,8 +49,12 @@ impl TimeIndex {
     /// Returns the offset at which a search for `timestamp` begins. Every record below it is
     /// earlier.
     fn scan_from(&self, timestamp: TimeMs) -> Offset {
-        let below = self.entries.partition_point(|entry| entry.max_timestamp < timestamp);
-        below.checked_sub(1).map_or(0, |index| self.entries[index].end_offset)
+        let below = self
+            .entries
+            .partition_point(|entry| entry.max_timestamp < timestamp);
+        below
+            .checked_sub(1)
+            .map_or(0, |index| self.entries[index].end_offset)
     }
 
     /// Returns the first offset with a time at or above `timestamp`, like ListOffsets. `records`
@@ -54,15 +65,18 @@ impl TimeIndex {
         records: impl IntoIterator<Item = (Offset, TimeMs)>,
     ) -> Option<Offset> {
         let from = self.scan_from(timestamp);
-        let found = records.into_iter().find(|&(offset, time)| offset >= from && time >= timestamp);
+        let found = records
+            .into_iter()
+            .find(|&(offset, time)| offset >= from && time >= timestamp);
         found.map(|(offset, _)| offset)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use proptest::prelude::*;
+
+    use super::*;
 
     #[test]
     fn a_time_that_steps_back_gets_no_entry_of_its_own() {
@@ -70,10 +84,16 @@ mod tests {
         for (time, end) in [(10, 1), (7, 2), (12, 3), (12, 4), (11, 5)] {
             index.observe(time, end, true);
         }
-        let entry = |max_timestamp, end_offset| IndexedTime { max_timestamp, end_offset };
+        let entry = |max_timestamp, end_offset| IndexedTime {
+            max_timestamp,
+            end_offset,
+        };
         assert_eq!(index.entries, [entry(10, 2), entry(12, 5)]);
         assert_eq!(index.running.map(|entry| entry.max_timestamp), Some(12));
-        assert_eq!([9, 10, 11, 12, 13].map(|time| index.scan_from(time)), [0, 0, 2, 2, 5]);
+        assert_eq!(
+            [9, 10, 11, 12, 13].map(|time| index.scan_from(time)),
+            [0, 0, 2, 2, 5]
+        );
     }
 
     proptest! {

@@ -23,12 +23,18 @@ pub fn validate(
     assert!(!batch.records.is_empty(), "a batch has at least one record");
     let rejected = match policy.rules {
         TimestampRules::Kafka3026 => first_invalid(batch, |record| fault_3026(policy, record, now)),
-        TimestampRules::V0_10 => first_invalid(batch, |record| fault_0_10(policy, batch, record, now)),
+        TimestampRules::V0_10 => {
+            first_invalid(batch, |record| fault_0_10(policy, batch, record, now))
+        }
         TimestampRules::V2024 => faults_2024(policy, batch, now),
     };
     if !rejected.is_empty() {
         let allowed = policy.allowed(now);
-        return Err(TimestampError { rules: policy.rules, records: rejected, allowed });
+        return Err(TimestampError {
+            rules: policy.rules,
+            records: rejected,
+            allowed,
+        });
     }
     Ok(match policy.rules {
         TimestampRules::Kafka3026 => store_3026(policy, batch, base_offset, now),
@@ -57,10 +63,21 @@ fn target_codec(policy: &TimestampPolicy, batch: &SentBatch<'_>) -> Compression 
 type Invalid = (TimeMs, RecordFault);
 
 /// Returns the first invalid record, if any.
-fn first_invalid(batch: &SentBatch<'_>, check: impl Fn(&SentRecord) -> Option<Invalid>) -> Vec<RejectedRecord> {
-    let found = batch.records.iter().enumerate().find_map(|(index, record)| {
-        check(record).map(|(timestamp, fault)| RejectedRecord { index, timestamp, fault })
-    });
+fn first_invalid(
+    batch: &SentBatch<'_>,
+    check: impl Fn(&SentRecord) -> Option<Invalid>,
+) -> Vec<RejectedRecord> {
+    let found = batch
+        .records
+        .iter()
+        .enumerate()
+        .find_map(|(index, record)| {
+            check(record).map(|(timestamp, fault)| RejectedRecord {
+                index,
+                timestamp,
+                fault,
+            })
+        });
     found.into_iter().collect()
 }
 
@@ -84,7 +101,10 @@ fn fault_0_10(
         return None;
     }
     let (timestamp, marked) = if batch.compression.is_compressed() {
-        (effective_timestamp(batch, record), batch.header.timestamp_type)
+        (
+            effective_timestamp(batch, record),
+            batch.header.timestamp_type,
+        )
     } else if batch.has_timestamps {
         (record.timestamp, record.timestamp_type)
     } else {
@@ -94,12 +114,17 @@ fn fault_0_10(
     if checked && !policy.is_within_limits(timestamp, now) {
         return Some((timestamp, RecordFault::OutOfRange));
     }
-    (marked == TimestampType::LogAppendTime).then_some((timestamp, RecordFault::MarkedLogAppendTime))
+    (marked == TimestampType::LogAppendTime)
+        .then_some((timestamp, RecordFault::MarkedLogAppendTime))
 }
 
 /// Kafka in 2024 checks the limits. With LogAppendTime or without a timestamp, it checks the
 /// header's type bit instead. It cannot rebuild a batch with a negative timestamp.
-fn faults_2024(policy: &TimestampPolicy, batch: &SentBatch<'_>, now: TimeMs) -> Vec<RejectedRecord> {
+fn faults_2024(
+    policy: &TimestampPolicy,
+    batch: &SentBatch<'_>,
+    now: TimeMs,
+) -> Vec<RejectedRecord> {
     let checks_limits = policy.timestamp_type == TimestampType::CreateTime;
     let marked = batch.header.timestamp_type == TimestampType::LogAppendTime;
     let mut rejected = Vec::new();
@@ -110,12 +135,17 @@ fn faults_2024(policy: &TimestampPolicy, batch: &SentBatch<'_>, now: TimeMs) -> 
         } else {
             marked.then_some(RecordFault::MarkedLogAppendTime)
         };
-        rejected.extend(fault.map(|fault| RejectedRecord { index, timestamp, fault }));
+        rejected.extend(fault.map(|fault| RejectedRecord {
+            index,
+            timestamp,
+            fault,
+        }));
     }
     if rejected.is_empty() && target_codec(policy, batch) != batch.compression {
         let negative = |record: &SentRecord| {
             let timestamp = effective_timestamp(batch, record);
-            (timestamp < 0 && timestamp != NO_TIMESTAMP).then_some((timestamp, RecordFault::Negative))
+            (timestamp < 0 && timestamp != NO_TIMESTAMP)
+                .then_some((timestamp, RecordFault::Negative))
         };
         return first_invalid(batch, negative);
     }
@@ -136,7 +166,12 @@ fn largest(batch: &SentBatch<'_>) -> Option<(TimeMs, usize)> {
 
 /// KAFKA-3026 overwrites the timestamps with LogAppendTime. With CreateTime the wrapper of a
 /// compressed batch gets −1.
-fn store_3026(policy: &TimestampPolicy, batch: &SentBatch<'_>, base: Offset, now: TimeMs) -> StoredBatch {
+fn store_3026(
+    policy: &TimestampPolicy,
+    batch: &SentBatch<'_>,
+    base: Offset,
+    now: TimeMs,
+) -> StoredBatch {
     let compression = target_codec(policy, batch);
     let overwritten = policy.timestamp_type == TimestampType::LogAppendTime;
     let (max, index) = largest(batch).unwrap_or((NO_TIMESTAMP, 0));
@@ -148,10 +183,22 @@ fn store_3026(policy: &TimestampPolicy, batch: &SentBatch<'_>, base: Offset, now
     StoredBatch {
         header,
         max_timestamp: if overwritten { now } else { max },
-        offset_of_max_timestamp: if overwritten { base } else { base + index as Offset },
+        offset_of_max_timestamp: if overwritten {
+            base
+        } else {
+            base + index as Offset
+        },
         rebuilt: compression != batch.compression,
-        times: if overwritten && header.is_none() { RecordTimes::All(now) } else { RecordTimes::AsSent },
-        types: Some(if header.is_some() { TimestampType::CreateTime } else { policy.timestamp_type }),
+        times: if overwritten && header.is_none() {
+            RecordTimes::All(now)
+        } else {
+            RecordTimes::AsSent
+        },
+        types: Some(if header.is_some() {
+            TimestampType::CreateTime
+        } else {
+            policy.timestamp_type
+        }),
         ..stored(batch, compression, base)
     }
 }
@@ -174,13 +221,19 @@ fn stored(batch: &SentBatch<'_>, compression: Compression, base_offset: Offset) 
 
 /// Kafka 0.10 overwrites each uncompressed message, but only the wrapper of compressed ones.
 /// Messages that are unpacked from a compressed batch keep their timestamps.
-fn store_0_10(policy: &TimestampPolicy, batch: &SentBatch<'_>, base: Offset, now: TimeMs) -> StoredBatch {
+fn store_0_10(
+    policy: &TimestampPolicy,
+    batch: &SentBatch<'_>,
+    base: Offset,
+    now: TimeMs,
+) -> StoredBatch {
     let compression = target_codec(policy, batch);
     let uncompressed = !compression.is_compressed() && !batch.compression.is_compressed();
-    let renumbered =
-        (0..).zip(batch.records).any(|(expected, record): (Offset, _)| record.inner_offset != expected);
-    let rebuilt =
-        !batch.has_timestamps || (!uncompressed && (compression != batch.compression || renumbered));
+    let renumbered = (0..)
+        .zip(batch.records)
+        .any(|(expected, record): (Offset, _)| record.inner_offset != expected);
+    let rebuilt = !batch.has_timestamps
+        || (!uncompressed && (compression != batch.compression || renumbered));
     let last = base + batch.records.len() as Offset - 1;
     let overwritten = policy.timestamp_type == TimestampType::LogAppendTime;
     let (max, index) = largest_0_10(batch);
@@ -201,7 +254,11 @@ fn store_0_10(policy: &TimestampPolicy, batch: &SentBatch<'_>, base: Offset, now
             (true, _, true) | (_, true, _) => last,
         },
         rebuilt,
-        times: if uncompressed && overwritten { RecordTimes::All(now) } else { RecordTimes::AsSent },
+        times: if uncompressed && overwritten {
+            RecordTimes::All(now)
+        } else {
+            RecordTimes::AsSent
+        },
         types: if uncompressed {
             Some(policy.timestamp_type)
         } else {
@@ -214,27 +271,46 @@ fn store_0_10(policy: &TimestampPolicy, batch: &SentBatch<'_>, base: Offset, now
 /// As [`largest`], but ignores the wrapper. Uncompressed messages of format 1 have none.
 fn largest_0_10(batch: &SentBatch<'_>) -> (TimeMs, Option<usize>) {
     let unmarked = SentBatch {
-        header: super::batch::SentHeader { timestamp_type: TimestampType::CreateTime, ..batch.header },
+        header: super::batch::SentHeader {
+            timestamp_type: TimestampType::CreateTime,
+            ..batch.header
+        },
         ..*batch
     };
     largest(&unmarked).map_or((NO_TIMESTAMP, None), |(max, index)| (max, Some(index)))
 }
 
 /// Kafka in 2024 changes only the header, unless the codec changes.
-fn store_2024(policy: &TimestampPolicy, batch: &SentBatch<'_>, base: Offset, now: TimeMs) -> StoredBatch {
+fn store_2024(
+    policy: &TimestampPolicy,
+    batch: &SentBatch<'_>,
+    base: Offset,
+    now: TimeMs,
+) -> StoredBatch {
     let compression = target_codec(policy, batch);
     let rebuilt = compression != batch.compression;
     let overwritten = policy.timestamp_type == TimestampType::LogAppendTime;
     let marked = batch.header.timestamp_type == TimestampType::LogAppendTime;
     let last = base + batch.records.len() as Offset - 1;
     let largest = largest(batch);
-    let max_timestamp = if overwritten { now } else { largest.map_or(NO_TIMESTAMP, |(max, _)| max) };
+    let max_timestamp = if overwritten {
+        now
+    } else {
+        largest.map_or(NO_TIMESTAMP, |(max, _)| max)
+    };
     let in_place_compressed = compression.is_compressed() && !rebuilt;
     let found = overwritten || largest.is_some() || in_place_compressed;
-    let base_timestamp =
-        if rebuilt { effective_timestamp(batch, &batch.records[0]) } else { batch.header.base_timestamp };
+    let base_timestamp = if rebuilt {
+        effective_timestamp(batch, &batch.records[0])
+    } else {
+        batch.header.base_timestamp
+    };
     StoredBatch {
-        header: Some(StoredHeader { base_timestamp, max_timestamp, timestamp_type: policy.timestamp_type }),
+        header: Some(StoredHeader {
+            base_timestamp,
+            max_timestamp,
+            timestamp_type: policy.timestamp_type,
+        }),
         max_timestamp,
         offset_of_max_timestamp: if found { last } else { -1 },
         rebuilt,

@@ -7,20 +7,21 @@ mod mirror;
 mod share;
 mod timer_queue;
 
+use mirror::{Mirror, MirrorEffect};
+use share::ShareGroup;
+
 use super::event::Event;
 use super::monitor::{Monitor, View};
-use super::trace::Subject;
 use super::observer::{LagParts, LagSample, Observer};
 use super::spec::{ClusterSpec, WriteFault};
 use super::summary::LagSummary;
+use super::trace::Subject;
 use crate::engine::{Scheduler, SimDuration, SimTime};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::Config;
 use crate::protocol::node::broker::Replica;
 use crate::protocol::records::BatchSize;
 use crate::protocol::{History, Offset, TermId};
-use mirror::{Mirror, MirrorEffect};
-use share::ShareGroup;
 
 /// The name of the lag rule of share groups.
 const SHARE_RULE: &str = "kip-1226";
@@ -84,17 +85,24 @@ struct PartitionAccess<'a> {
 impl<'a> PartitionAccess<'a> {
     fn at(partition: usize, view: &View<'a>, monitor: &Monitor) -> Self {
         let partition = PartitionIndex(partition as u32);
-        let ((latest, log), host) =
-            (monitor.latest_leader(view, partition), monitor.reachable_leader(view, partition).ok());
+        let ((latest, log), host) = (
+            monitor.latest_leader(view, partition),
+            monitor.reachable_leader(view, partition).ok(),
+        );
         let leader = host.map(|host| view.replica_on(host));
         PartitionAccess {
             broker: latest.broker,
             high_watermark: log.high_watermark,
             leader,
-            process: host
-                .map(|host| Process { broker: host.broker, incarnation: view.brokers[host.broker.index()].incarnation().0 }),
-            is_writable: leader
-                .is_some_and(|replica| !replica.state().is_under_min_isr(&view.config.partitions[partition].leader)),
+            process: host.map(|host| Process {
+                broker: host.broker,
+                incarnation: view.brokers[host.broker.index()].incarnation().0,
+            }),
+            is_writable: leader.is_some_and(|replica| {
+                !replica
+                    .state()
+                    .is_under_min_isr(&view.config.partitions[partition].leader)
+            }),
         }
     }
 }
@@ -110,19 +118,33 @@ pub(super) struct Append {
 
 impl LagActors {
     pub fn new(spec: &ClusterSpec, config: &Config) -> Self {
-        let (index, watch_interval) =
-            (|partition| spec.partition_index(partition).index(), spec.lag.watch_interval);
-        let mirrors = spec
-            .lag
-            .mirrors
-            .iter()
-            .map(|mirror| Mirror::new(mirror, index(mirror.source), index(mirror.target), watch_interval));
+        let (index, watch_interval) = (
+            |partition| spec.partition_index(partition).index(),
+            spec.lag.watch_interval,
+        );
+        let mirrors = spec.lag.mirrors.iter().map(|mirror| {
+            Mirror::new(
+                mirror,
+                index(mirror.source),
+                index(mirror.target),
+                watch_interval,
+            )
+        });
         let share_groups = spec.lag.share_groups.iter().map(|group| {
             let (mut group, partition) = (group.clone(), index(group.partition));
             group.settings = group.settings.with_defects_of(&spec.profile);
-            ShareGroup::new(&group, partition, config.partitions[partition].hosts[0].broker, watch_interval)
+            ShareGroup::new(
+                &group,
+                partition,
+                config.partitions[partition].hosts[0].broker,
+                watch_interval,
+            )
         });
-        LagActors { mirrors: mirrors.collect(), share_groups: share_groups.collect(), watch_interval }
+        LagActors {
+            mirrors: mirrors.collect(),
+            share_groups: share_groups.collect(),
+            watch_interval,
+        }
     }
 
     pub fn next_mirror_step(&self, mirror: usize) -> Subject<'static> {
@@ -146,10 +168,18 @@ impl LagActors {
     /// Schedules an event for each new step.
     pub fn schedule(&mut self, scheduler: &mut Scheduler<Event>) {
         for (index, mirror) in (0..).zip(&mut self.mirrors) {
-            mirror.timers.unscheduled.drain(..).for_each(|at| scheduler.schedule(at, Event::MirrorStep(index)));
+            mirror
+                .timers
+                .unscheduled
+                .drain(..)
+                .for_each(|at| scheduler.schedule(at, Event::MirrorStep(index)));
         }
         for (index, group) in (0..).zip(&mut self.share_groups) {
-            group.timers.unscheduled.drain(..).for_each(|at| scheduler.schedule(at, Event::ShareStep(index)));
+            group
+                .timers
+                .unscheduled
+                .drain(..)
+                .for_each(|at| scheduler.schedule(at, Event::ShareStep(index)));
         }
     }
 
@@ -162,8 +192,8 @@ impl LagActors {
         observer: &mut dyn Observer,
     ) -> Option<Append> {
         let mirror = &mut self.mirrors[index as usize];
-        let [source, target] =
-            [mirror.source, mirror.target].map(|partition| PartitionAccess::at(partition, view, monitor));
+        let [source, target] = [mirror.source, mirror.target]
+            .map(|partition| PartitionAccess::at(partition, view, monitor));
         if let Some(wait) = mirror.prepare(&source, &target, view.history) {
             mirror.timers.postpone(now + wait);
             return None;
@@ -171,7 +201,10 @@ impl LagActors {
         match mirror.step(now, source.high_watermark) {
             MirrorEffect::Nothing => {}
             MirrorEffect::Append(records, write) => {
-                let size = BatchSize { record_bytes: mirror.spec.record_bytes, records: records as u32 };
+                let size = BatchSize {
+                    record_bytes: mirror.spec.record_bytes,
+                    records: records as u32,
+                };
                 return Some(Append {
                     leader: target.broker,
                     partition: PartitionIndex(mirror.target as u32),
@@ -180,7 +213,9 @@ impl LagActors {
                 });
             }
             MirrorEffect::SampleLag => {
-                mirror.timers.add(now + self.watch_interval, mirror::Step::SampleLag);
+                mirror
+                    .timers
+                    .add(now + self.watch_interval, mirror::Step::SampleLag);
                 mirror.report(source.high_watermark, now, &mut monitor.stats.lag, observer);
                 self.count(&mut monitor.stats.lag);
             }
@@ -190,9 +225,17 @@ impl LagActors {
 
     /// Completes an append. `log` ends with the mirror's records; it is `None` if the leader
     /// rejected them.
-    pub fn on_appended(&mut self, index: u32, append: Append, log: Option<(TermId, Offset)>, now: SimTime) {
+    pub fn on_appended(
+        &mut self,
+        index: u32,
+        append: Append,
+        log: Option<(TermId, Offset)>,
+        now: SimTime,
+    ) {
         if let Some((write, log)) = append.write.zip(log) {
-            self.mirrors[index as usize].timers.add(now, mirror::Step::Written { write, log });
+            self.mirrors[index as usize]
+                .timers
+                .add(now, mirror::Step::Written { write, log });
         }
     }
 
@@ -207,11 +250,15 @@ impl LagActors {
         let group = &mut self.share_groups[index as usize];
         let access = PartitionAccess::at(group.partition, view, monitor);
         if group.needs_leader() {
-            let Some(process) = access.process else { return group.timers.postpone(now + RETRY_BACKOFF) };
+            let Some(process) = access.process else {
+                return group.timers.postpone(now + RETRY_BACKOFF);
+            };
             group.set_leader(process);
         }
         if group.step(now, access.high_watermark) {
-            group.timers.add(now + self.watch_interval, share::Step::SampleLag);
+            group
+                .timers
+                .add(now + self.watch_interval, share::Step::SampleLag);
             group.report(access.high_watermark, now, &mut monitor.stats.lag, observer);
             self.count(&mut monitor.stats.lag);
         }
@@ -224,7 +271,9 @@ impl LagActors {
         summary.script_steps = scripts.clone().map(|script| script.taken).sum();
         summary.script_steps_skipped = scripts.map(|script| script.skipped).sum();
         summary.groups = Default::default();
-        self.share_groups.iter().for_each(|group| summary.groups.add(&group.counts));
+        self.share_groups
+            .iter()
+            .for_each(|group| summary.groups.add(&group.counts));
     }
 
     /// A fault of a share group's writes to its share coordinator begins or ends.
@@ -236,15 +285,31 @@ impl LagActors {
 impl Mirror {
     /// Returns how long the next step must wait, for a leader or for replication of the mirror's
     /// write.
-    fn prepare(&mut self, source: &PartitionAccess<'_>, target: &PartitionAccess<'_>, history: &History) -> Option<SimDuration> {
+    fn prepare(
+        &mut self,
+        source: &PartitionAccess<'_>,
+        target: &PartitionAccess<'_>,
+        history: &History,
+    ) -> Option<SimDuration> {
         match (*self.timers.peek()?, source.leader, target.leader) {
-            (mirror::Step::PollArrives { .. }, Some(leader), _) => self.find_position(leader, history),
+            (mirror::Step::PollArrives { .. }, Some(leader), _) => {
+                self.find_position(leader, history)
+            }
             (mirror::Step::PollArrives { .. } | mirror::Step::SampleArrives, None, _)
             | (mirror::Step::Written { .. }, _, None) => {
                 return Some(RETRY_BACKOFF);
             }
-            (mirror::Step::WriteArrives(_), ..) if !target.is_writable => return Some(RETRY_BACKOFF),
-            (mirror::Step::Written { write, log: (term, end) }, _, Some(leader)) => {
+            (mirror::Step::WriteArrives(_), ..) if !target.is_writable => {
+                return Some(RETRY_BACKOFF);
+            }
+            (
+                mirror::Step::Written {
+                    write,
+                    log: (term, end),
+                },
+                _,
+                Some(leader),
+            ) => {
                 if !history.contains(leader.term(), leader.log().log_end_offset, term, end - 1) {
                     // Lost with its leader, so the producer sends it again.
                     self.timers.replace(mirror::Step::WriteArrives(write));
@@ -259,10 +324,15 @@ impl Mirror {
 
     /// A poll reaches the leader of the source, which may lack records that the task has polled.
     fn find_position(&mut self, leader: &Replica, history: &History) {
-        let (term, end, high_watermark) =
-            (leader.term(), leader.log().log_end_offset, leader.log().high_watermark);
+        let (term, end, high_watermark) = (
+            leader.term(),
+            leader.log().log_end_offset,
+            leader.log().high_watermark,
+        );
         let shared_end = self.polled.1.min(end);
-        let common = history.first_difference(self.polled.0, term, shared_end).unwrap_or(shared_end);
+        let common = history
+            .first_difference(self.polled.0, term, shared_end)
+            .unwrap_or(shared_end);
         if common < self.polled.1 {
             self.rewind(common);
         }
@@ -301,7 +371,13 @@ impl Mirror {
 }
 
 impl ShareGroup {
-    fn report(&self, end: Offset, at: SimTime, summary: &mut LagSummary, observer: &mut dyn Observer) {
+    fn report(
+        &self,
+        end: Offset,
+        at: SimTime,
+        summary: &mut LagSummary,
+        observer: &mut dyn Observer,
+    ) {
         let (truth, reported) = (self.truth(end), &self.reported);
         let age = |read: Option<SimTime>| read.map(|read| (at - read).as_millis() as i64);
         summary.share.record(reported.lag, truth);
@@ -314,7 +390,10 @@ impl ShareGroup {
             truth,
             end_age_ms: age(reported.end_at),
             progress_age_ms: age(reported.summary_at),
-            parts: LagParts::Share { leader: &self.leader, persisted: self.persisted.summary() },
+            parts: LagParts::Share {
+                leader: &self.leader,
+                persisted: self.persisted.summary(),
+            },
         });
     }
 }

@@ -1,7 +1,8 @@
 //! The pending steps of a mirror or share group. The scheduler holds one small event for each.
 
-use crate::engine::SimTime;
 use std::collections::BTreeMap;
+
+use crate::engine::SimTime;
 
 /// Steps in order of time, and at equal times in order of insertion.
 #[derive(Clone, Debug)]
@@ -14,7 +15,11 @@ pub(crate) struct TimerQueue<S> {
 
 impl<S> Default for TimerQueue<S> {
     fn default() -> Self {
-        TimerQueue { steps: BTreeMap::new(), inserted: 0, unscheduled: Vec::new() }
+        TimerQueue {
+            steps: BTreeMap::new(),
+            inserted: 0,
+            unscheduled: Vec::new(),
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! The lag metrics. Each rule of a mirror has the same ones, and so do share groups.
 
-use super::{Metric, MetricValue, Premise, Unit::Count, count, concat, metric};
+use super::Unit::Count;
+use super::{Metric, MetricValue, Premise, concat, count, metric};
 
 /// The metrics of one lag rule. `$of` is the path of its counts in `RunSummary::lag`.
 macro_rules! rule_metrics {
@@ -24,10 +25,30 @@ macro_rules! rule_metrics {
 /// All lag metrics, in the order of the columns of `summary.csv`.
 pub(crate) const METRICS: &[Metric] = &concat::<{ 4 * 6 + 6 + GROUPS.len() + SCRIPTS.len() }>(&[
     &rule_metrics!([mirror[0]], "mirror_lag_jira", "`jira`", Premise::MIRRORED),
-    &rule_metrics!([mirror[1]], "mirror_lag_jira_corrected", "`jira-corrected`", Premise::MIRRORED),
-    &rule_metrics!([mirror[2]], "mirror_lag_last_polled", "`last-polled`", Premise::MIRRORED),
-    &rule_metrics!([mirror[3]], "mirror_lag_end_offsets", "`end-offsets`", Premise::MIRRORED),
-    &rule_metrics!([share], "share_lag", "the group coordinator (KIP-1226)", Premise::SHARED),
+    &rule_metrics!(
+        [mirror[1]],
+        "mirror_lag_jira_corrected",
+        "`jira-corrected`",
+        Premise::MIRRORED
+    ),
+    &rule_metrics!(
+        [mirror[2]],
+        "mirror_lag_last_polled",
+        "`last-polled`",
+        Premise::MIRRORED
+    ),
+    &rule_metrics!(
+        [mirror[3]],
+        "mirror_lag_end_offsets",
+        "`end-offsets`",
+        Premise::MIRRORED
+    ),
+    &rule_metrics!(
+        [share],
+        "share_lag",
+        "the group coordinator (KIP-1226)",
+        Premise::SHARED
+    ),
     GROUPS,
     SCRIPTS,
 ]);

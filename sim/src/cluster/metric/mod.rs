@@ -88,8 +88,10 @@ pub struct Premise {
 }
 
 impl Premise {
-    pub const RAN: Premise =
-        Premise { sentence: "the run handled events", holds: |summary| summary.events > 0 };
+    pub const RAN: Premise = Premise {
+        sentence: "the run handled events",
+        holds: |summary| summary.events > 0,
+    };
     pub const ISR_CHECKED: Premise = Premise {
         sentence: "at least one ISR check had a follower to check",
         holds: |summary| summary.exercised.isr_checks > 0,
@@ -102,15 +104,23 @@ impl Premise {
         sentence: "a replica outside the ISR fetched",
         holds: |summary| summary.exercised.join_attempts > 0,
     };
-    const REQUESTED: Premise =
-        Premise { sentence: "a producer had a request to send", holds: |summary| summary.requests > 0 };
-    const ACKNOWLEDGED: Premise =
-        Premise { sentence: "a produce request succeeded", holds: |summary| summary.requests_acked > 0 };
-    const APPENDED: Premise =
-        Premise { sentence: "a leader appended a record", holds: |summary| summary.records_appended > 0 };
+    const REQUESTED: Premise = Premise {
+        sentence: "a producer had a request to send",
+        holds: |summary| summary.requests > 0,
+    };
+    const ACKNOWLEDGED: Premise = Premise {
+        sentence: "a produce request succeeded",
+        holds: |summary| summary.requests_acked > 0,
+    };
+    const APPENDED: Premise = Premise {
+        sentence: "a leader appended a record",
+        holds: |summary| summary.records_appended > 0,
+    };
     const TIMESTAMPS_CHECKED: Premise = Premise {
         sentence: "a leader checked the timestamps of a batch",
-        holds: |summary| summary.timestamps.batches_accepted + summary.timestamps.batches_rejected > 0,
+        holds: |summary| {
+            summary.timestamps.batches_accepted + summary.timestamps.batches_rejected > 0
+        },
     };
     const TIMESTAMPS_STORED: Premise = Premise {
         sentence: "a leader stored a batch with timestamps",
@@ -128,10 +138,14 @@ impl Premise {
         sentence: "the lag of a mirror or share group was checked",
         holds: |summary| summary.lag.mirror[0].samples + summary.lag.share.samples > 0,
     };
-    const CONSUMED: Premise =
-        Premise { sentence: "a consumer read a record", holds: |summary| summary.history.reads.read > 0 };
-    const FETCHED: Premise =
-        Premise { sentence: "a leader handled a fetch", holds: |summary| summary.fetches > 0 };
+    const CONSUMED: Premise = Premise {
+        sentence: "a consumer read a record",
+        holds: |summary| summary.history.reads.read > 0,
+    };
+    const FETCHED: Premise = Premise {
+        sentence: "a leader handled a fetch",
+        holds: |summary| summary.fetches > 0,
+    };
 }
 
 /// A named number that is computed from a [`RunSummary`].
@@ -158,9 +172,10 @@ impl Metric {
 
     /// Whether its value never falls during a run. That is true of counts, total times and maxima.
     pub fn is_monotonic(&self) -> bool {
-        let is_quantile = self.name.starts_with("produce_latency_") && self.name != "produce_latency_max_ms";
-        let is_lag =
-            self.name.contains("_lag") && (self.name.ends_with("_last") || self.name.ends_with("_min"));
+        let is_quantile =
+            self.name.starts_with("produce_latency_") && self.name != "produce_latency_max_ms";
+        let is_lag = self.name.contains("_lag")
+            && (self.name.ends_with("_last") || self.name.ends_with("_min"));
         self.unit != Unit::PerSecond
             && !is_quantile
             && !is_lag
@@ -175,12 +190,22 @@ const fn metric(
     value: fn(&RunSummary) -> Option<MetricValue>,
     doc: &'static str,
 ) -> Metric {
-    Metric { name, unit, doc, premise, per_topic: false, value }
+    Metric {
+        name,
+        unit,
+        doc,
+        premise,
+        per_topic: false,
+        value,
+    }
 }
 
 /// Marks a metric as available for a single topic.
 const fn per_topic(metric: Metric) -> Metric {
-    Metric { per_topic: true, ..metric }
+    Metric {
+        per_topic: true,
+        ..metric
+    }
 }
 
 fn count(value: u64) -> Option<MetricValue> {
@@ -212,8 +237,11 @@ fn latency(summary: &RunSummary, of: fn(&LatencyQuantiles) -> u64) -> Option<Met
 }
 
 /// Every metric, in the order of the columns of `summary.csv`.
-pub const METRICS: &[Metric] =
-    &concat::<{ GENERAL.len() + lag::METRICS.len() + EVENTS.len() }>(&[GENERAL, lag::METRICS, EVENTS]);
+pub const METRICS: &[Metric] = &concat::<{ GENERAL.len() + lag::METRICS.len() + EVENTS.len() }>(&[
+    GENERAL,
+    lag::METRICS,
+    EVENTS,
+]);
 
 /// Concatenates tables whose lengths add up to `N`.
 const fn concat<const N: usize>(tables: &[&[Metric]]) -> [Metric; N] {
@@ -231,8 +259,13 @@ const fn concat<const N: usize>(tables: &[&[Metric]]) -> [Metric; N] {
     all
 }
 
-const EVENTS: &[Metric] =
-    &[metric("events", Unit::Count, Premise::RAN, |s| count(s.events), "Events that the simulator handled.")];
+const EVENTS: &[Metric] = &[metric(
+    "events",
+    Unit::Count,
+    Premise::RAN,
+    |s| count(s.events),
+    "Events that the simulator handled.",
+)];
 
 #[rustfmt::skip]
 const GENERAL: &[Metric] = {
@@ -397,10 +430,21 @@ mod tests {
     #[test]
     fn names_are_unique_and_end_in_their_unit() {
         for (index, metric) in METRICS.iter().enumerate() {
-            assert!(METRICS[..index].iter().all(|other| other.name != metric.name), "{}", metric.name);
+            assert!(
+                METRICS[..index]
+                    .iter()
+                    .all(|other| other.name != metric.name),
+                "{}",
+                metric.name
+            );
             let in_ms = metric.name.ends_with("_ms") || metric.name.ends_with("_ms_max");
             assert_eq!(in_ms, metric.unit == Unit::Milliseconds, "{}", metric.name);
-            assert_eq!(metric.name.ends_with("_per_s"), metric.unit == Unit::PerSecond, "{}", metric.name);
+            assert_eq!(
+                metric.name.ends_with("_per_s"),
+                metric.unit == Unit::PerSecond,
+                "{}",
+                metric.name
+            );
             assert!(metric.doc.ends_with('.'), "{}", metric.name);
         }
         assert!(Metric::find("isr_flaps").is_some() && Metric::find("flap").is_none());
@@ -408,8 +452,11 @@ mod tests {
 
     #[test]
     fn most_metrics_are_monotonic() {
-        let others: Vec<&str> =
-            METRICS.iter().filter(|metric| !metric.is_monotonic()).map(|metric| metric.name).collect();
+        let others: Vec<&str> = METRICS
+            .iter()
+            .filter(|metric| !metric.is_monotonic())
+            .map(|metric| metric.name)
+            .collect();
         let wanted = [
             "isr_shrink_first_ms",
             "recovery_ms",
@@ -452,8 +499,12 @@ mod tests {
         summary.history.health.recovery_time = Some(crate::engine::SimDuration::ZERO);
         summary.first_shrink = Some(SimTime::from_millis(20_000));
         summary.last_isr_change = summary.first_shrink;
-        let known =
-            crate::cluster::LagCounts { last: Some(1), min: Some(-1), max: Some(2), ..Default::default() };
+        let known = crate::cluster::LagCounts {
+            last: Some(1),
+            min: Some(-1),
+            max: Some(2),
+            ..Default::default()
+        };
         summary.lag.mirror = [known; 4];
         summary.lag.share = known;
         for metric in METRICS {
@@ -466,7 +517,10 @@ mod tests {
             assert_eq!(unit, metric.unit, "{}", metric.name);
         }
         let throughput = Metric::find("records_acked_per_s").unwrap();
-        assert_eq!((throughput.value)(&summary), Some(MetricValue::PerSecond(1.5)));
+        assert_eq!(
+            (throughput.value)(&summary),
+            Some(MetricValue::PerSecond(1.5))
+        );
     }
 
     #[test]

@@ -22,19 +22,26 @@ pub(super) struct Outage {
 impl Monitor {
     pub(super) fn on_process(&mut self, broker: BrokerId, kind: BrokerChangeKind) {
         if kind == BrokerChangeKind::Stopped {
-            self.partitions
-                .iter_mut()
-                .for_each(|record| record.slow_leader = record.slow_leader.filter(|slow| slow.0 != broker));
+            self.partitions.iter_mut().for_each(|record| {
+                record.slow_leader = record.slow_leader.filter(|slow| slow.0 != broker)
+            });
         }
-        if matches!(kind, BrokerChangeKind::Stopped | BrokerChangeKind::Paused | BrokerChangeKind::Resumed) {
+        if matches!(
+            kind,
+            BrokerChangeKind::Stopped | BrokerChangeKind::Paused | BrokerChangeKind::Resumed
+        ) {
             self.changed_brokers.push(broker);
         }
     }
 
     /// A fault of the network begins or ends.
     pub fn on_network_fault(&mut self, kind: &FaultKind) {
-        if matches!(kind, FaultKind::Partition { .. } | FaultKind::LinkStall { .. }) {
-            self.changed_partitions.extend((0..self.partitions.len() as u32).map(PartitionIndex));
+        if matches!(
+            kind,
+            FaultKind::Partition { .. } | FaultKind::LinkStall { .. }
+        ) {
+            self.changed_partitions
+                .extend((0..self.partitions.len() as u32).map(PartitionIndex));
         }
     }
 
@@ -46,7 +53,9 @@ impl Monitor {
         until: Option<SimTime>,
         now: SimTime,
     ) {
-        let slow = until.filter(|&until| until - now > DELAY_THRESHOLD).map(|until| (broker, until));
+        let slow = until
+            .filter(|&until| until - now > DELAY_THRESHOLD)
+            .map(|until| (broker, until));
         for batch in batches {
             let known = &mut self.partitions[batch.partition].slow_leader;
             let latest = known
@@ -66,7 +75,9 @@ impl Monitor {
         view: &View<'_>,
         partition: PartitionIndex,
     ) -> Result<Host, Unavailability> {
-        let slot = self.partitions[partition].leader.ok_or(Unavailability::NoLeader)?;
+        let slot = self.partitions[partition]
+            .leader
+            .ok_or(Unavailability::NoLeader)?;
         let host = view.config.partitions[partition].hosts[slot];
         if view.machines[host.broker.index()].is_paused() {
             Err(Unavailability::LeaderPaused)
@@ -88,22 +99,25 @@ impl Monitor {
         partition: PartitionIndex,
         now: SimTime,
     ) -> Option<(Unavailability, SimTime)> {
-        let (record, settings) = (&self.partitions[partition], &view.config.partitions[partition].leader);
+        let (record, settings) = (
+            &self.partitions[partition],
+            &view.config.partitions[partition].leader,
+        );
         let is_slow = |host: Host| {
-            record.slow_leader.is_some_and(|(broker, until)| broker == host.broker && now < until)
+            record
+                .slow_leader
+                .is_some_and(|(broker, until)| broker == host.broker && now < until)
         };
         let reason = match self.reachable_leader(view, partition) {
             Err(reason) => reason,
-            Ok(host)
-                if view.replica_on(host)
-                    .state()
-                    .is_under_min_isr(settings) =>
-            {
+            Ok(host) if view.replica_on(host).state().is_under_min_isr(settings) => {
                 Unavailability::UnderMinIsr
             }
             Ok(host) if is_slow(host) => Unavailability::LeaderSlow,
             Ok(host) => {
-                return self.awaited_follower(view, partition, host, now).filter(|_| record.has_acks_all);
+                return self
+                    .awaited_follower(view, partition, host, now)
+                    .filter(|_| record.has_acks_all);
             }
         };
         Some((reason, SimTime::MAX))
@@ -117,19 +131,33 @@ impl Monitor {
         leader: Host,
         now: SimTime,
     ) -> Option<(Unavailability, SimTime)> {
-        let (config, broker, clock) =
-            (&view.config.partitions[partition], &view.brokers[leader.broker.index()], clock_ms(now));
-        let (state, lag_max) = (broker.replica(leader.replica).state(), config.leader.lag.time_max);
+        let (config, broker, clock) = (
+            &view.config.partitions[partition],
+            &view.brokers[leader.broker.index()],
+            clock_ms(now),
+        );
+        let (state, lag_max) = (
+            broker.replica(leader.replica).state(),
+            config.leader.lag.time_max,
+        );
         let awaited = state.follower_slots().filter_map(|slot| {
-            let (id, known) = (config.hosts[slot].broker, broker.follower(leader.replica, slot, view.config));
+            let (id, known) = (
+                config.hosts[slot].broker,
+                broker.follower(leader.replica, slot, view.config),
+            );
             // A restarted broker can fetch before it serves requests.
             let cannot_fetch = view.machines[id.index()].is_paused()
-                || !view.brokers[id.index()].is_serving() && !view.replica(partition, slot).is_following()
+                || !view.brokers[id.index()].is_serving()
+                    && !view.replica(partition, slot).is_following()
                 || view.network.cannot_fetch(id, leader.broker);
             // KAFKA-15021: the leader also waits for a follower outside the ISR while that counts
             // as caught up.
             let lingers = config.leader.waits_for_ineligible
-                && config.leader.rules.high_watermark.waits_for(&known, false, clock, lag_max);
+                && config
+                    .leader
+                    .rules
+                    .high_watermark
+                    .waits_for(&known, false, clock, lag_max);
             let ends = match state.isr().contains(slot) {
                 true => Some(SimTime::MAX),
                 false => lingers.then(|| {
@@ -138,27 +166,42 @@ impl Monitor {
                     )
                 }),
             };
-            ends.filter(|_| cannot_fetch).map(|ends| (Unavailability::WaitsForFollower(self.ids[id]), ends))
+            ends.filter(|_| cannot_fetch)
+                .map(|ends| (Unavailability::WaitsForFollower(self.ids[id]), ends))
         });
         awaited.max_by_key(|&(reason, ends)| (ends, reason))
     }
 
     pub(super) fn update_availability(&mut self, view: &View<'_>, out: &mut Reporter<'_>) {
         let now = out.now;
-        let hosted =
-            self.changed_brokers.drain(..).flat_map(|broker| view.brokers[broker.index()].replicas());
-        self.changed_partitions.extend(hosted.map(|replica| replica.partition()));
+        let hosted = self
+            .changed_brokers
+            .drain(..)
+            .flat_map(|broker| view.brokers[broker.index()].replicas());
+        self.changed_partitions
+            .extend(hosted.map(|replica| replica.partition()));
         for index in 0..self.changed_partitions.len() {
             let partition = self.changed_partitions[index];
-            let (found, outage) =
-                (self.outage_reason(view, partition, now), self.partitions[partition].outage);
+            let (found, outage) = (
+                self.outage_reason(view, partition, now),
+                self.partitions[partition].outage,
+            );
             if found != outage.map(|outage| (outage.reason, outage.ends)) {
                 self.report_outage(partition, out);
                 let record = &mut self.partitions[partition];
                 // An outage continues if the next one begins at the time at which it ends.
-                let last = outage.map(|outage| (outage.began, outage.ends.min(now))).or(record.last_outage);
-                let began = last.filter(|&(_, ended)| ended == now).map_or(now, |(began, _)| began);
-                record.outage = found.map(|(reason, ends)| Outage { began, reason, since: now, ends });
+                let last = outage
+                    .map(|outage| (outage.began, outage.ends.min(now)))
+                    .or(record.last_outage);
+                let began = last
+                    .filter(|&(_, ended)| ended == now)
+                    .map_or(now, |(began, _)| began);
+                record.outage = found.map(|(reason, ends)| Outage {
+                    began,
+                    reason,
+                    since: now,
+                    ends,
+                });
                 record.last_outage = last;
             }
             self.emit_status(partition, out);
@@ -167,9 +210,13 @@ impl Monitor {
     }
 
     pub(super) fn emit_status(&mut self, partition: PartitionIndex, out: &mut Reporter<'_>) {
-        let (minimum, record) =
-            (self.min_insync_replicas(out.config, partition), &mut self.partitions[partition]);
-        let missing_replicas = record.replication_factor.saturating_sub(record.isr.len() as u32) as u8;
+        let (minimum, record) = (
+            self.min_insync_replicas(out.config, partition),
+            &mut self.partitions[partition],
+        );
+        let missing_replicas = record
+            .replication_factor
+            .saturating_sub(record.isr.len() as u32) as u8;
         // A full ISR that is below `min.insync.replicas` is a mistake in the settings, not a failure.
         let is_failure = |outage: Outage| {
             outage.ends == SimTime::MAX
@@ -183,20 +230,38 @@ impl Monitor {
             is_unavailable: record.outage.is_some_and(is_failure),
         };
         if std::mem::replace(&mut record.status, status) != status {
-            out.history(HistoryEvent::StatusChanged { partition: partition.0, status });
+            out.history(HistoryEvent::StatusChanged {
+                partition: partition.0,
+                status,
+            });
         }
     }
 
     /// Counts and reports the time for which a partition could not be written for its current reason.
     pub(super) fn report_outage(&mut self, partition: PartitionIndex, out: &mut Reporter<'_>) {
-        let Some(outage) = &mut self.partitions[partition].outage else { return };
-        let Outage { began, reason, since, ends } = *outage;
+        let Some(outage) = &mut self.partitions[partition].outage else {
+            return;
+        };
+        let Outage {
+            began,
+            reason,
+            since,
+            ends,
+        } = *outage;
         let until = out.now.min(ends);
         outage.since = until;
         if since < until {
             self.stats.unavailable_ns += (until - since).as_nanos();
-            self.stats.unavailable_max_ns = self.stats.unavailable_max_ns.max((until - began).as_nanos());
-            out.observer.unavailable(&Unavailable { partition: partition.index(), from: since, until, reason });
+            self.stats.unavailable_max_ns = self
+                .stats
+                .unavailable_max_ns
+                .max((until - began).as_nanos());
+            out.observer.unavailable(&Unavailable {
+                partition: partition.index(),
+                from: since,
+                until,
+                reason,
+            });
         }
     }
 }

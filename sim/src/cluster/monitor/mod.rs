@@ -7,24 +7,28 @@ mod availability;
 mod partition;
 mod trace;
 
+use partition::{IsrUpdate, PartitionRecord};
+
 use super::event::EventKind;
 use super::machine::Machine;
-use super::summary::RunSummary;
 use super::network::{Envelope, Network, Peer};
 use super::observer::{
-    LocalRoleChange, BrokerChange, BrokerChangeKind, IsrAuthor, Observer, Step, StepKind, Truncation,
+    BrokerChange, BrokerChangeKind, IsrAuthor, LocalRoleChange, Observer, Step, StepKind,
+    Truncation,
 };
 use super::spec::ClusterSpec;
+use super::summary::RunSummary;
 use crate::engine::SimTime;
-use crate::history::{self, Batch, Cause, HistoryEvent, Span, Stream};
+use crate::history::{
+    Batch, Cause, HistoryEvent, Span, Stream, {self},
+};
 use crate::properties::Property;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::broker::Replica;
 use crate::protocol::node::{
-    AppendSource, Body, Broker, Config, Consumer, Event, Host, ProduceBatch, KnownCause, clock_ms,
+    AppendSource, Body, Broker, Config, Consumer, Event, Host, KnownCause, ProduceBatch, clock_ms,
 };
 use crate::protocol::{Acks, History, ReplicaSlot};
-use partition::{IsrUpdate, PartitionRecord};
 
 /// Read access to the brokers, their machines and the network.
 pub(super) struct View<'a> {
@@ -98,18 +102,27 @@ impl From<KnownCause> for Cause {
 }
 
 fn records_of(batch: &ProduceBatch) -> Batch {
-    let stream = Stream { producer: batch.producer, partition: batch.partition.0 };
-    Batch { stream, first: batch.first_record, records: batch.records }
+    let stream = Stream {
+        producer: batch.producer,
+        partition: batch.partition.0,
+    };
+    Batch {
+        stream,
+        first: batch.first_record,
+        records: batch.records,
+    }
 }
 
 impl Monitor {
     pub fn new(spec: &ClusterSpec, config: &Config, brokers: &[Broker]) -> Self {
-        let leaders = config
-            .partitions
-            .iter()
-            .map(|partition| brokers[partition.hosts[0].broker.index()].replica(partition.hosts[0].replica));
+        let leaders = config.partitions.iter().map(|partition| {
+            brokers[partition.hosts[0].broker.index()].replica(partition.hosts[0].replica)
+        });
         let mut partitions: Vec<_> = leaders.map(PartitionRecord::new).collect();
-        let acks_all = spec.producers.iter().filter(|producer| producer.settings.acks == Acks::All);
+        let acks_all = spec
+            .producers
+            .iter()
+            .filter(|producer| producer.settings.acks == Acks::All);
         for partition in acks_all.flat_map(|producer| spec.partitions_written_by(producer)) {
             partitions[partition as usize].has_acks_all = true;
         }
@@ -134,7 +147,12 @@ impl Monitor {
         self.event_counts[kind as usize] += 1;
     }
 
-    fn id_of(&self, config: &Config, partition: PartitionIndex, slot: ReplicaSlot) -> history::Replica {
+    fn id_of(
+        &self,
+        config: &Config,
+        partition: PartitionIndex,
+        slot: ReplicaSlot,
+    ) -> history::Replica {
         history::Replica {
             partition: partition.0,
             broker: self.ids[config.partitions[partition].hosts[slot].broker],
@@ -142,32 +160,58 @@ impl Monitor {
     }
 
     pub fn emit_initial_state(&mut self, view: &View<'_>, observer: &mut dyn Observer) {
-        let out = &mut Reporter { config: view.config, now: SimTime::ZERO, observer };
+        let out = &mut Reporter {
+            config: view.config,
+            now: SimTime::ZERO,
+            observer,
+        };
         for partition in view.partitions() {
             for slot in 0..view.config.partitions[partition].hosts.len() {
-                let (replica, state) =
-                    (self.id_of(view.config, partition, slot), view.replica(partition, slot));
-                for span in view.history.spans(state.term(), 0..state.log().log_end_offset) {
+                let (replica, state) = (
+                    self.id_of(view.config, partition, slot),
+                    view.replica(partition, slot),
+                );
+                for span in view
+                    .history
+                    .spans(state.term(), 0..state.log().log_end_offset)
+                {
                     out.history(HistoryEvent::Replicated { replica, span });
                 }
-                out.history(HistoryEvent::HighWatermark { replica, offset: state.log().high_watermark });
+                out.history(HistoryEvent::HighWatermark {
+                    replica,
+                    offset: state.log().high_watermark,
+                });
             }
-            let (replica, epoch) =
-                (self.id_of(view.config, partition, 0), view.replica(partition, 0).leader_epoch());
-            out.history(HistoryEvent::Elected { replica, is_unclean: false });
+            let (replica, epoch) = (
+                self.id_of(view.config, partition, 0),
+                view.replica(partition, 0).leader_epoch(),
+            );
+            out.history(HistoryEvent::Elected {
+                replica,
+                is_unclean: false,
+            });
             out.history(HistoryEvent::BecameLeader { replica, epoch });
             self.emit_status(partition, out);
         }
     }
 
     /// `broker` is the node that emits the event, if that is a broker.
-    pub fn on_event(&mut self, event: Event<'_>, broker: BrokerId, network: &Network, out: &mut Reporter<'_>) {
+    pub fn on_event(
+        &mut self,
+        event: Event<'_>,
+        broker: BrokerId,
+        network: &Network,
+        out: &mut Reporter<'_>,
+    ) {
         if self.is_traced {
             self.trace(event, broker, network, out);
         }
         let Reporter { config, now, .. } = *out;
         let (broker_id, stats) = (self.ids[broker], &mut self.stats);
-        let id = |replica: &Replica| history::Replica { partition: replica.partition().0, broker: broker_id };
+        let id = |replica: &Replica| history::Replica {
+            partition: replica.partition().0,
+            broker: broker_id,
+        };
         let step = |partition: PartitionIndex, leader: &_, kind, observer: &mut dyn Observer| {
             observer.stepped(&Step {
                 at: now,
@@ -182,28 +226,58 @@ impl Monitor {
             Event::BatchCommitted => stats.exercised.acks_all_acknowledged += 1,
             Event::FetchServed => stats.fetches += 1,
             Event::FetchWaits { .. } => stats.fetches_delayed += 1,
-            Event::Appended { replica, records, bytes, source } => {
+            Event::Appended {
+                replica,
+                records,
+                bytes,
+                source,
+            } => {
                 stats.records_appended += records as u64;
                 stats.bytes_appended += bytes;
-                self.partitions[replica.partition()].behind_since[replica.slot()].get_or_insert(now);
+                self.partitions[replica.partition()].behind_since[replica.slot()]
+                    .get_or_insert(now);
                 let (term, end) = (replica.term(), replica.log().log_end_offset);
-                let batch =
-                    if let AppendSource::Batch(batch) = source { Some(records_of(batch)) } else { None };
+                let batch = if let AppendSource::Batch(batch) = source {
+                    Some(records_of(batch))
+                } else {
+                    None
+                };
                 out.history(HistoryEvent::Appended {
-                        replica: id(replica),
-                        span: Span { term, start: end - records, end },
-                        batch,
-                    });
-                step(replica.partition(), replica.state(), StepKind::Appended { records }, out.observer);
+                    replica: id(replica),
+                    span: Span {
+                        term,
+                        start: end - records,
+                        end,
+                    },
+                    batch,
+                });
+                step(
+                    replica.partition(),
+                    replica.state(),
+                    StepKind::Appended { records },
+                    out.observer,
+                );
             }
             Event::HighWatermark { replica, .. } => {
                 let (log, record) = (replica.log(), &mut self.partitions[replica.partition()]);
                 record.end_stall(replica.slot(), now, stats);
                 record.behind_since[replica.slot()] =
                     (log.high_watermark < log.log_end_offset).then_some(now);
-                out.history(HistoryEvent::HighWatermark { replica: id(replica), offset: log.high_watermark });
+                out.history(HistoryEvent::HighWatermark {
+                    replica: id(replica),
+                    offset: log.high_watermark,
+                });
             }
-            Event::FetchRead { partition, state, slot, records, log, was_in_isr, is_unchanged, .. } => {
+            Event::FetchRead {
+                partition,
+                state,
+                slot,
+                records,
+                log,
+                was_in_isr,
+                is_unchanged,
+                ..
+            } => {
                 let offset = state.follower(slot).log_end_offset;
                 stats.max_lag_messages = stats.max_lag_messages.max(log.log_end_offset - offset);
                 stats.exercised.hw_within_isr_premise +=
@@ -211,37 +285,87 @@ impl Monitor {
                 if !was_in_isr {
                     stats.exercised.join_attempts += 1;
                     let is_behind = offset < log.high_watermark.max(state.epoch_start_offset());
-                    out.history(HistoryEvent::FetchedOutsideIsr { partition: partition.0, is_behind });
+                    out.history(HistoryEvent::FetchedOutsideIsr {
+                        partition: partition.0,
+                        is_behind,
+                    });
                 }
-                step(partition, state, StepKind::Fetched { slot, offset, records }, out.observer);
+                step(
+                    partition,
+                    state,
+                    StepKind::Fetched {
+                        slot,
+                        offset,
+                        records,
+                    },
+                    out.observer,
+                );
             }
-            Event::Replicated(replica, span) => {
-                out.history(HistoryEvent::Replicated { replica: id(replica), span })
-            }
+            Event::Replicated(replica, span) => out.history(HistoryEvent::Replicated {
+                replica: id(replica),
+                span,
+            }),
             Event::FollowerLog { replica, before } => {
                 let offset = replica.log().high_watermark;
                 if offset != before.high_watermark {
-                    out.history(HistoryEvent::HighWatermark { replica: id(replica), offset });
+                    out.history(HistoryEvent::HighWatermark {
+                        replica: id(replica),
+                        offset,
+                    });
                 }
             }
-            Event::Truncated { replica, before, reason } => {
-                let (from, log, partition) =
-                    (before.log_end_offset, replica.log(), replica.partition().index());
+            Event::Truncated {
+                replica,
+                before,
+                reason,
+            } => {
+                let (from, log, partition) = (
+                    before.log_end_offset,
+                    replica.log(),
+                    replica.partition().index(),
+                );
                 let to = log.log_end_offset;
                 stats.records_truncated += (from - to) as u64;
                 stats.records_truncated_below_hw += (before.high_watermark - to).max(0) as u64;
-                out.observer.truncated(&Truncation { at: now, partition, broker: broker_id, from, to });
-                out.history(HistoryEvent::Truncated { replica: id(replica), to, reason });
-                out.history(HistoryEvent::HighWatermark { replica: id(replica), offset: log.high_watermark });
+                out.observer.truncated(&Truncation {
+                    at: now,
+                    partition,
+                    broker: broker_id,
+                    from,
+                    to,
+                });
+                out.history(HistoryEvent::Truncated {
+                    replica: id(replica),
+                    to,
+                    reason,
+                });
+                out.history(HistoryEvent::HighWatermark {
+                    replica: id(replica),
+                    offset: log.high_watermark,
+                });
             }
             Event::Deleted(replica, reason) => {
                 if reason == history::Removal::Reassignment {
-                    self.partitions[replica.partition()].removed.remove(replica.slot());
+                    self.partitions[replica.partition()]
+                        .removed
+                        .remove(replica.slot());
                 }
-                out.history(HistoryEvent::Truncated { replica: id(replica), to: 0, reason });
+                out.history(HistoryEvent::Truncated {
+                    replica: id(replica),
+                    to: 0,
+                    reason,
+                });
             }
-            Event::Reconciled { replica, leader, rule } => {
-                out.history(HistoryEvent::Reconciled { replica: id(replica), leader: self.ids[leader], rule });
+            Event::Reconciled {
+                replica,
+                leader,
+                rule,
+            } => {
+                out.history(HistoryEvent::Reconciled {
+                    replica: id(replica),
+                    leader: self.ids[leader],
+                    rule,
+                });
             }
             Event::BecameLeader(replica) | Event::Resigned(replica) => {
                 self.on_role_changed(replica, broker, out)
@@ -250,11 +374,19 @@ impl Monitor {
             Event::IsrChecking { replica, .. } => {
                 stats.exercised.isr_checks += u64::from(replica.state().isr().len() > 1)
             }
-            Event::IsrChecked(replica) => {
-                step(replica.partition(), replica.state(), StepKind::Checked, out.observer)
-            }
+            Event::IsrChecked(replica) => step(
+                replica.partition(),
+                replica.state(),
+                StepKind::Checked,
+                out.observer,
+            ),
             Event::IsrWritten(replica) => {
-                self.change_isr(replica.partition(), replica.state().isr(), IsrAuthor::Leader, out);
+                self.change_isr(
+                    replica.partition(),
+                    replica.state().isr(),
+                    IsrAuthor::Leader,
+                    out,
+                );
                 if let Some(update) = self.isr_updates.pop() {
                     let known = |slot| *replica.state().follower(slot);
                     self.report_isr_change(update, replica.log(), known, out);
@@ -262,31 +394,66 @@ impl Monitor {
             }
             Event::IsrRefused(replica, error) => {
                 stats.isr_changes_refused += 1;
-                out.observer.isr_refused(now, replica.partition().index(), broker_id, error);
+                out.observer
+                    .isr_refused(now, replica.partition().index(), broker_id, error);
             }
-            Event::AssumedReplicated { replica, slot, from, to, known_cause } => {
-                let span = Span { term: replica.term(), start: from, end: to };
+            Event::AssumedReplicated {
+                replica,
+                slot,
+                from,
+                to,
+                known_cause,
+            } => {
+                let span = Span {
+                    term: replica.term(),
+                    start: from,
+                    end: to,
+                };
                 let replica = self.id_of(config, replica.partition(), slot);
-                out.history(HistoryEvent::AssumedReplicated { replica, span, cause: known_cause.into() });
+                out.history(HistoryEvent::AssumedReplicated {
+                    replica,
+                    span,
+                    cause: known_cause.into(),
+                });
             }
-            Event::PartitionChanged { partition, state, author } => {
+            Event::PartitionChanged {
+                partition,
+                state,
+                author,
+            } => {
                 self.on_partition_changed(partition, state, author, out);
             }
             Event::Process(broker, kind) => {
                 stats.brokers_fenced += u64::from(kind == BrokerChangeKind::Fenced);
-                out.observer.broker_changed(&BrokerChange { at: now, broker: self.ids[broker], kind });
+                out.observer.broker_changed(&BrokerChange {
+                    at: now,
+                    broker: self.ids[broker],
+                    kind,
+                });
                 self.on_process(broker, kind);
             }
-            Event::LogsLoaded(_) => out.history(HistoryEvent::BrokerRestarted { broker: broker_id }),
+            Event::LogsLoaded(_) => {
+                out.history(HistoryEvent::BrokerRestarted { broker: broker_id })
+            }
             Event::PortsOpened(broker) => self.changed_brokers.push(broker),
             Event::Checkpointed(_) => out.observer.checkpointed(broker_id),
-            Event::ProduceHandled(request, until) => self.on_handled(&request.batches, broker, until, now),
+            Event::ProduceHandled(request, until) => {
+                self.on_handled(&request.batches, broker, until, now)
+            }
             Event::ProduceDropped(request) => {
                 request.batches.iter().for_each(|batch| discard(batch, out))
             }
             Event::BatchRejected(batch) => discard(batch, out),
-            Event::Read { consumer, partition, span } => {
-                out.history(HistoryEvent::Read { consumer, partition: partition.0, span });
+            Event::Read {
+                consumer,
+                partition,
+                span,
+            } => {
+                out.history(HistoryEvent::Read {
+                    consumer,
+                    partition: partition.0,
+                    span,
+                });
             }
             Event::ConsumerLag { lag, gap } => {
                 stats.consumers.lag_max = stats.consumers.lag_max.max(lag);
@@ -294,27 +461,50 @@ impl Monitor {
             }
             Event::ConsumerRewound => stats.consumers.rewinds += 1,
             Event::Stalled(partition, defect) => {
-                out.history(HistoryEvent::Stalled { partition: partition.0, cause: Cause::Defect(defect) });
+                out.history(HistoryEvent::Stalled {
+                    partition: partition.0,
+                    cause: Cause::Defect(defect),
+                });
             }
-            Event::Violated { partition, property, known_cause } => {
+            Event::Violated {
+                partition,
+                property,
+                known_cause,
+            } => {
                 let cause = known_cause.map_or(Cause::Unknown, Cause::from);
-                out.history(HistoryEvent::Violated { partition: partition.0, property, cause });
+                out.history(HistoryEvent::Violated {
+                    partition: partition.0,
+                    property,
+                    cause,
+                });
             }
-            Event::ProduceQueued(_) | Event::ProduceResponseSkipped(_) | Event::Fetching { .. } => {}
+            Event::ProduceQueued(_) | Event::ProduceResponseSkipped(_) | Event::Fetching { .. } => {
+            }
         }
     }
 
     /// A replica starts or stops leading.
     fn on_role_changed(&mut self, state: &Replica, broker: BrokerId, out: &mut Reporter<'_>) {
         let now = out.now;
-        let (partition, slot, leads) = (state.partition(), state.slot(), state.state().is_leading());
-        let replica = history::Replica { partition: partition.0, broker: self.ids[broker] };
+        let (partition, slot, leads) =
+            (state.partition(), state.slot(), state.state().is_leading());
+        let replica = history::Replica {
+            partition: partition.0,
+            broker: self.ids[broker],
+        };
         let record = &mut self.partitions[partition];
         if leads {
             let epoch = state.leader_epoch();
-            if (0..).zip(record.epochs).any(|(other, known)| known == epoch && other != slot) {
+            if (0..)
+                .zip(record.epochs)
+                .any(|(other, known)| known == epoch && other != slot)
+            {
                 let (property, cause) = (Property::OneLeaderPerEpoch, Cause::Unknown);
-                out.history(HistoryEvent::Violated { partition: partition.0, property, cause });
+                out.history(HistoryEvent::Violated {
+                    partition: partition.0,
+                    property,
+                    cause,
+                });
             }
             if record.epochs[record.latest] <= epoch || record.latest == slot {
                 (record.latest, record.final_log) = (slot, None);
@@ -325,7 +515,11 @@ impl Monitor {
             }
         } else {
             record.end_stall(slot, now, &mut self.stats);
-            record.final_log = if record.latest == slot { Some(state.log()) } else { record.final_log };
+            record.final_log = if record.latest == slot {
+                Some(state.log())
+            } else {
+                record.final_log
+            };
             out.history(HistoryEvent::Resigned { replica });
         }
         let leader_epoch = record.epochs[slot];
@@ -348,12 +542,18 @@ impl Monitor {
         arrives: SimTime,
         observer: &mut dyn Observer,
     ) {
-        if let (Body::FetchResponse(response), Peer::Fetcher(follower, _)) =
-            (&envelope.message.body, network.link(envelope.connection).peer)
-        {
-            let (second, (known, bytes)) = (arrives.as_millis() / 1_000, &mut self.replicated[follower]);
-            (*known, *bytes) = (second, response.bytes + if second == *known { *bytes } else { 0 });
-            self.stats.replicated_bytes_per_s_max = self.stats.replicated_bytes_per_s_max.max(*bytes);
+        if let (Body::FetchResponse(response), Peer::Fetcher(follower, _)) = (
+            &envelope.message.body,
+            network.link(envelope.connection).peer,
+        ) {
+            let (second, (known, bytes)) =
+                (arrives.as_millis() / 1_000, &mut self.replicated[follower]);
+            (*known, *bytes) = (
+                second,
+                response.bytes + if second == *known { *bytes } else { 0 },
+            );
+            self.stats.replicated_bytes_per_s_max =
+                self.stats.replicated_bytes_per_s_max.max(*bytes);
         }
         if self.is_traced {
             self.trace_sent(envelope, network, now, arrives, observer);
@@ -364,20 +564,37 @@ impl Monitor {
     #[inline]
     pub fn flush(&mut self, view: &View<'_>, now: SimTime, observer: &mut dyn Observer) {
         if !(self.changed_partitions.is_empty() && self.changed_brokers.is_empty()) {
-            let out = &mut Reporter { config: view.config, now, observer };
+            let out = &mut Reporter {
+                config: view.config,
+                now,
+                observer,
+            };
             for &id in &self.changed_brokers {
                 let broker = &view.brokers[id.index()];
-                if !std::mem::replace(&mut self.is_serving[id], broker.is_serving()) && broker.is_serving() {
-                    for leader in broker.replicas().iter().filter(|leader| leader.state().is_leading()) {
-                        let replica = history::Replica { partition: leader.partition().0, broker: self.ids[id] };
-                        out.history(HistoryEvent::BecameLeader { replica, epoch: leader.leader_epoch() });
+                if !std::mem::replace(&mut self.is_serving[id], broker.is_serving())
+                    && broker.is_serving()
+                {
+                    for leader in broker
+                        .replicas()
+                        .iter()
+                        .filter(|leader| leader.state().is_leading())
+                    {
+                        let replica = history::Replica {
+                            partition: leader.partition().0,
+                            broker: self.ids[id],
+                        };
+                        out.history(HistoryEvent::BecameLeader {
+                            replica,
+                            epoch: leader.leader_epoch(),
+                        });
                     }
                 }
             }
             for update in std::mem::take(&mut self.isr_updates) {
                 let (leader, log) = self.latest_leader(view, update.partition);
-                let known =
-                    |slot| view.brokers[leader.broker.index()].follower(leader.replica, slot, view.config);
+                let known = |slot| {
+                    view.brokers[leader.broker.index()].follower(leader.replica, slot, view.config)
+                };
                 self.report_isr_change(update, log, known, out);
             }
             self.update_availability(view, out);
@@ -394,23 +611,40 @@ impl Monitor {
     ) -> RunSummary {
         for (partition, offset, up_to_date) in consumers.iter().flat_map(Consumer::positions) {
             if self.latest_leader(view, partition).1.log_end_offset > offset {
-                self.stats.consumers.gap_max_ns =
-                    self.stats.consumers.gap_max_ns.max((now - up_to_date).as_nanos());
+                self.stats.consumers.gap_max_ns = self
+                    .stats
+                    .consumers
+                    .gap_max_ns
+                    .max((now - up_to_date).as_nanos());
             }
         }
-        let out = &mut Reporter { config: view.config, now, observer };
+        let out = &mut Reporter {
+            config: view.config,
+            now,
+            observer,
+        };
         for partition in view.partitions() {
             self.report_outage(partition, out);
             self.count_isr_time(partition, out);
             for slot in 0..view.config.partitions[partition].hosts.len() {
                 self.partitions[partition].end_stall(slot, now, &mut self.stats);
                 let replica = view.replica(partition, slot);
-                let last = view.history.spans(replica.term(), 0..replica.log().log_end_offset).last();
-                out.history(HistoryEvent::FinalLog { replica: self.id_of(view.config, partition, slot), last });
+                let last = view
+                    .history
+                    .spans(replica.term(), 0..replica.log().log_end_offset)
+                    .last();
+                out.history(HistoryEvent::FinalLog {
+                    replica: self.id_of(view.config, partition, slot),
+                    last,
+                });
             }
         }
         self.stats.duration_ns = now.as_nanos();
-        let kinds = EventKind::NAMES.iter().copied().zip(self.event_counts).enumerate();
+        let kinds = EventKind::NAMES
+            .iter()
+            .copied()
+            .zip(self.event_counts)
+            .enumerate();
         self.stats.exercised.events = kinds
             .filter(|&(kind, (_, count))| kind < EventKind::TRACED || count > 0)
             .map(|(_, kind)| kind)
@@ -422,6 +656,8 @@ impl Monitor {
 /// Reports a dropped batch with `acks=0`. Its producer never finds out.
 fn discard(batch: &ProduceBatch, out: &mut Reporter<'_>) {
     if batch.acks == Acks::None {
-        out.history(HistoryEvent::Discarded { batch: records_of(batch) });
+        out.history(HistoryEvent::Discarded {
+            batch: records_of(batch),
+        });
     }
 }

@@ -2,12 +2,14 @@
 
 use super::availability::Outage;
 use super::{Monitor, Reporter, View};
-use crate::cluster::summary::RunSummary;
 use crate::cluster::observer::{
-    IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, LeaderChange, Observer, ReplicaSample,
-    Sample,
+    IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, LeaderChange, Observer,
+    ReplicaSample, Sample,
 };
-use crate::cluster::properties::{self, ReplicaState};
+use crate::cluster::properties::{
+    ReplicaState, {self},
+};
+use crate::cluster::summary::RunSummary;
 use crate::engine::{SimDuration, SimTime};
 use crate::history::{HistoryEvent, Status};
 use crate::protocol::controller::kraft::{LeaderRecovery, PartitionState};
@@ -73,13 +75,16 @@ impl PartitionRecord {
             ..Self::default()
         };
         record.epochs[0] = record.leader_epoch;
-        record.behind_since[0] = (state.high_watermark() < state.log_end_offset()).then_some(SimTime::ZERO);
+        record.behind_since[0] =
+            (state.high_watermark() < state.log_end_offset()).then_some(SimTime::ZERO);
         record
     }
 
     /// Counts a stall of a leader's high watermark, if it lasted long enough.
     pub fn end_stall(&mut self, slot: ReplicaSlot, now: SimTime, stats: &mut RunSummary) {
-        let length = self.behind_since[slot].take().map_or(0, |since| (now - since).as_nanos());
+        let length = self.behind_since[slot]
+            .take()
+            .map_or(0, |since| (now - since).as_nanos());
         if length > HW_STALL_THRESHOLD.as_nanos() {
             stats.hw_stalls += 1;
             stats.hw_stalled_ns += length;
@@ -97,7 +102,9 @@ impl Monitor {
     /// The replica that began to lead in the highest epoch, and its log as a leader.
     pub fn latest_leader(&self, view: &View<'_>, partition: PartitionIndex) -> (Host, FollowerLog) {
         let record = &self.partitions[partition];
-        let log = record.final_log.unwrap_or(view.replica(partition, record.latest).log());
+        let log = record
+            .final_log
+            .unwrap_or(view.replica(partition, record.latest).log());
         (view.config.partitions[partition].hosts[record.latest], log)
     }
 
@@ -110,29 +117,48 @@ impl Monitor {
     ) {
         let Reporter { config, now, .. } = *out;
         self.count_isr_time(partition, out);
-        let (assignment, record) = (&config.partitions[partition], &mut self.partitions[partition]);
-        let [isr, elr, replicas] = [&state.isr, &state.elr, &state.replicas].map(|list| assignment.slots(list));
+        let (assignment, record) = (
+            &config.partitions[partition],
+            &mut self.partitions[partition],
+        );
+        let [isr, elr, replicas] =
+            [&state.isr, &state.elr, &state.replicas].map(|list| assignment.slots(list));
         let is_moving = replicas != record.replicas || !record.isr.is_subset_of(replicas);
-        let by = if is_moving { IsrAuthor::Controller("reassign") } else { author };
-        let (leader, former, old_isr) =
-            (state.leader.and_then(|leader| assignment.slot_of(leader)), record.leader, record.isr);
+        let by = if is_moving {
+            IsrAuthor::Controller("reassign")
+        } else {
+            author
+        };
+        let (leader, former, old_isr) = (
+            state.leader.and_then(|leader| assignment.slot_of(leader)),
+            record.leader,
+            record.isr,
+        );
         let elected = leader.filter(|_| leader != former);
         let is_recovering = state.recovery == LeaderRecovery::Recovering;
         let is_new = |slot| !record.is_recovering || !old_isr.union(record.elr).contains(slot);
         let unclean = is_recovering && elected.is_some_and(is_new);
-        (record.leader, record.leader_epoch, record.replicas) = (leader, state.leader_epoch, replicas);
+        (record.leader, record.leader_epoch, record.replicas) =
+            (leader, state.leader_epoch, replicas);
         (record.elr, record.is_recovering) = (elr, is_recovering);
         record.replication_factor = (state.replicas.len() - state.adding.len()) as u32;
         if let Some(slot) = elected {
             // Without an eligible replica the controller elects the last known leader, whatever the setting says.
             let is_unclean = unclean && config.settings.unclean_leader_election;
-            out.history(HistoryEvent::Elected { replica: self.id_of(config, partition, slot), is_unclean });
+            out.history(HistoryEvent::Elected {
+                replica: self.id_of(config, partition, slot),
+                is_unclean,
+            });
         }
         if leader != former {
             self.stats.leader_changes += 1;
-            let [from, to] =
-                [former, leader].map(|slot| slot.map(|slot| self.id_of(config, partition, slot).broker));
-            let PartitionState { leader_epoch, partition_epoch, .. } = *state;
+            let [from, to] = [former, leader]
+                .map(|slot| slot.map(|slot| self.id_of(config, partition, slot).broker));
+            let PartitionState {
+                leader_epoch,
+                partition_epoch,
+                ..
+            } = *state;
             let partition = partition.index();
             out.observer.leader_changed(&LeaderChange {
                 at: now,
@@ -152,15 +178,22 @@ impl Monitor {
         self.change_isr(partition, isr, by, out);
     }
 
-    pub(super) fn change_isr(&mut self, partition: PartitionIndex, new_isr: ReplicaSet, by: IsrAuthor, out: &Reporter<'_>) {
+    pub(super) fn change_isr(
+        &mut self,
+        partition: PartitionIndex,
+        new_isr: ReplicaSet,
+        by: IsrAuthor,
+        out: &Reporter<'_>,
+    ) {
         self.count_isr_time(partition, out);
         let old_isr = std::mem::replace(&mut self.partitions[partition].isr, new_isr);
-        self.isr_updates.extend((old_isr != new_isr).then_some(IsrUpdate {
-            partition,
-            old_isr,
-            new_isr,
-            by,
-        }));
+        self.isr_updates
+            .extend((old_isr != new_isr).then_some(IsrUpdate {
+                partition,
+                old_isr,
+                new_isr,
+                by,
+            }));
         self.changed_partitions.push(partition);
     }
 
@@ -173,9 +206,17 @@ impl Monitor {
         out: &mut Reporter<'_>,
     ) {
         let Reporter { config, now, .. } = *out;
-        let IsrUpdate { partition, old_isr, new_isr, by } = update;
-        let (record, stats, left) =
-            (&mut self.partitions[partition], &mut self.stats, old_isr.without(new_isr));
+        let IsrUpdate {
+            partition,
+            old_isr,
+            new_isr,
+            by,
+        } = update;
+        let (record, stats, left) = (
+            &mut self.partitions[partition],
+            &mut self.stats,
+            old_isr.without(new_isr),
+        );
         let (kind, slots) = if left.is_empty() {
             (IsrChangeKind::Expand, new_isr.without(old_isr))
         } else {
@@ -194,8 +235,10 @@ impl Monitor {
         stats.last_isr_change = Some(now);
         let describe = |slot| {
             let known = follower_state(slot);
-            let (since_caught_up_ms, limit) =
-                (lag_ms(known, now), config.partitions[partition].leader.lag.time_max);
+            let (since_caught_up_ms, limit) = (
+                lag_ms(known, now),
+                config.partitions[partition].leader.lag.time_max,
+            );
             let cause = match (by, kind) {
                 (IsrAuthor::Controller(_), _) => IsrCause::Controller,
                 (_, IsrChangeKind::Expand) => IsrCause::Fetch,
@@ -203,10 +246,19 @@ impl Monitor {
                 _ => IsrCause::LagMessages,
             };
             let broker = self.id_of(config, partition, slot).broker;
-            IsrChangeReplica { slot, broker, cause, known_leo: known.log_end_offset, since_caught_up_ms }
+            IsrChangeReplica {
+                slot,
+                broker,
+                cause,
+                known_leo: known.log_end_offset,
+                since_caught_up_ms,
+            }
         };
-        let (replicas, leo, high_watermark) =
-            (slots.iter().map(describe).collect(), log.log_end_offset, log.high_watermark);
+        let (replicas, leo, high_watermark) = (
+            slots.iter().map(describe).collect(),
+            log.log_end_offset,
+            log.high_watermark,
+        );
         out.observer.isr_changed(&IsrChange {
             at: now,
             partition: partition.index(),
@@ -235,10 +287,14 @@ impl Monitor {
     /// Adds the time since the last change to the totals for the current ISR size.
     pub(super) fn count_isr_time(&mut self, partition: PartitionIndex, out: &Reporter<'_>) {
         let Reporter { config, now, .. } = *out;
-        let (minimum, record) =
-            (self.min_insync_replicas(config, partition), &mut self.partitions[partition]);
-        let (length, size) =
-            ((now - std::mem::replace(&mut record.isr_since, now)).as_nanos(), record.isr.len() as u32);
+        let (minimum, record) = (
+            self.min_insync_replicas(config, partition),
+            &mut self.partitions[partition],
+        );
+        let (length, size) = (
+            (now - std::mem::replace(&mut record.isr_since, now)).as_nanos(),
+            record.isr.len() as u32,
+        );
         self.stats.under_replicated_ns += length * u64::from(size < record.replication_factor);
         self.stats.under_min_isr_ns += length * u64::from(size < minimum);
         self.stats.at_min_isr_ns += length * u64::from(size == minimum);
@@ -256,7 +312,9 @@ impl Monitor {
                 leader: Some(replica.state()).filter(|state| state.is_leading()),
             }
         });
-        let is_current = |&slot: &ReplicaSlot| view.replica(partition, slot).leader_epoch() == record.leader_epoch;
+        let is_current = |&slot: &ReplicaSlot| {
+            view.replica(partition, slot).leader_epoch() == record.leader_epoch
+        };
         let state = properties::PartitionState {
             history: view.history,
             replicas: replicas.collect(),
@@ -266,7 +324,9 @@ impl Monitor {
             elected: record.leader.into_iter().collect(),
             true_leader: record.leader.into_iter().filter(is_current).collect(),
         };
-        self.stats.properties.resize_with(self.partitions.len(), Default::default);
+        self.stats
+            .properties
+            .resize_with(self.partitions.len(), Default::default);
         self.stats.properties[partition].record(at, state);
     }
 
@@ -276,27 +336,44 @@ impl Monitor {
             if self.checks_properties {
                 self.check_properties(view, partition, at);
             }
-            let (record, (leader, log)) = (&self.partitions[partition], self.latest_leader(view, partition));
+            let (record, (leader, log)) = (
+                &self.partitions[partition],
+                self.latest_leader(view, partition),
+            );
             let (leo, high_watermark) = (log.log_end_offset, log.high_watermark);
             replicas.clear();
-            replicas.extend((0..view.config.partitions[partition].hosts.len()).map(|slot| {
-                let (replica_log, leads, is_assigned) = (
-                    view.replica(partition, slot).log(),
-                    slot == record.latest,
-                    record.replicas.contains(slot),
-                );
-                let known = view.brokers[leader.broker.index()].follower(leader.replica, slot, view.config);
-                ReplicaSample {
-                    broker: self.id_of(view.config, partition, slot).broker,
-                    leo: replica_log.log_end_offset,
-                    high_watermark: replica_log.high_watermark,
-                    known_leo: if leads { leo } else { known.log_end_offset },
-                    lag_messages: if is_assigned && !leads { leo - replica_log.log_end_offset } else { 0 },
-                    lag_ms: if leads { Some(0) } else { lag_ms(known, at).filter(|_| is_assigned) },
-                    in_isr: record.isr.contains(slot),
-                    is_assigned,
-                }
-            }));
+            replicas.extend(
+                (0..view.config.partitions[partition].hosts.len()).map(|slot| {
+                    let (replica_log, leads, is_assigned) = (
+                        view.replica(partition, slot).log(),
+                        slot == record.latest,
+                        record.replicas.contains(slot),
+                    );
+                    let known = view.brokers[leader.broker.index()].follower(
+                        leader.replica,
+                        slot,
+                        view.config,
+                    );
+                    ReplicaSample {
+                        broker: self.id_of(view.config, partition, slot).broker,
+                        leo: replica_log.log_end_offset,
+                        high_watermark: replica_log.high_watermark,
+                        known_leo: if leads { leo } else { known.log_end_offset },
+                        lag_messages: if is_assigned && !leads {
+                            leo - replica_log.log_end_offset
+                        } else {
+                            0
+                        },
+                        lag_ms: if leads {
+                            Some(0)
+                        } else {
+                            lag_ms(known, at).filter(|_| is_assigned)
+                        },
+                        in_isr: record.isr.contains(slot),
+                        is_assigned,
+                    }
+                }),
+            );
             let leader = record.leader.map_or(-1, |slot| replicas[slot].broker);
             let (partition, isr_size) = (partition.index(), record.isr.len());
             observer.sampled(&Sample {

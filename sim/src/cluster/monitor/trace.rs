@@ -3,12 +3,14 @@
 use super::partition::lag_ms;
 use super::{Monitor, Reporter};
 use crate::cluster::network::{Envelope, Network, Peer};
-use crate::cluster::trace::{AppendSource, FetchView, TraceEvent, RequestView};
 use crate::cluster::observer::Observer;
+use crate::cluster::trace::{AppendSource, FetchView, RequestView, TraceEvent};
 use crate::engine::SimTime;
 use crate::protocol::controller::BrokerId;
 use crate::protocol::node::broker::Replica;
-use crate::protocol::node::{self, Body, ConnectionId, ProduceBatch};
+use crate::protocol::node::{
+    Body, ConnectionId, ProduceBatch, {self},
+};
 use crate::protocol::{FollowerLog, Offset, OutOfSyncRule};
 
 /// The latest fetch of a fetcher.
@@ -38,9 +40,13 @@ impl Monitor {
     /// `None` for the link of a consumer.
     pub fn fetch_view(&self, connection: ConnectionId, network: &Network) -> Option<FetchView<'_>> {
         let link = network.link(connection);
-        let Peer::Fetcher(follower, index) = link.peer else { return None };
-        let (number, entries) =
-            self.fetches.get(connection.index()).map_or((0, &[][..]), |fetch| (fetch.number, &fetch.partitions));
+        let Peer::Fetcher(follower, index) = link.peer else {
+            return None;
+        };
+        let (number, entries) = self
+            .fetches
+            .get(connection.index())
+            .map_or((0, &[][..]), |fetch| (fetch.number, &fetch.partitions));
         Some(FetchView {
             fetcher: index as usize,
             number,
@@ -59,7 +65,8 @@ impl Monitor {
         observer: &mut dyn Observer,
     ) {
         let (connection, body) = (envelope.connection, &envelope.message.body);
-        if let (Body::FetchResponse(response), Some(fetch)) = (body, self.fetches.get_mut(connection.index()))
+        if let (Body::FetchResponse(response), Some(fetch)) =
+            (body, self.fetches.get_mut(connection.index()))
         {
             for (partition, records) in &mut fetch.partitions {
                 *records = response
@@ -78,49 +85,95 @@ impl Monitor {
                 .map(view)
                 .for_each(|request| emit(TraceEvent::RequestSent { request, arrives })),
             (Body::ProduceResponse(response), _) => {
-                response.batches
-                    .iter()
-                    .map(view)
-                    .for_each(|request| emit(TraceEvent::ProduceResponseSent { request, arrives: Some(arrives) }));
+                response.batches.iter().map(view).for_each(|request| {
+                    emit(TraceEvent::ProduceResponseSent {
+                        request,
+                        arrives: Some(arrives),
+                    })
+                });
             }
             (Body::Fetch(_), Some(fetch)) => emit(TraceEvent::FetchSent { fetch, arrives }),
-            (Body::FetchResponse(response), Some(fetch)) => {
-                emit(TraceEvent::FetchResponseSent { fetch, bytes: response.bytes, arrives })
-            }
+            (Body::FetchResponse(response), Some(fetch)) => emit(TraceEvent::FetchResponseSent {
+                fetch,
+                bytes: response.bytes,
+                arrives,
+            }),
             _ => {}
         }
     }
 
-    pub(super) fn trace(&mut self, event: node::Event<'_>, id: BrokerId, network: &Network, out: &mut Reporter<'_>) {
+    pub(super) fn trace(
+        &mut self,
+        event: node::Event<'_>,
+        id: BrokerId,
+        network: &Network,
+        out: &mut Reporter<'_>,
+    ) {
         use node::Event;
-        if let Event::Fetching { connection, partitions } = event {
-            self.fetches.resize(self.fetches.len().max(connection.index() + 1), Fetch::default());
+        if let Event::Fetching {
+            connection,
+            partitions,
+        } = event
+        {
+            self.fetches.resize(
+                self.fetches.len().max(connection.index() + 1),
+                Fetch::default(),
+            );
             let fetch = &mut self.fetches[connection];
-            (fetch.number, fetch.partitions) =
-                (fetch.number + 1, partitions.iter().map(|partition| (partition.index(), 0)).collect());
+            (fetch.number, fetch.partitions) = (
+                fetch.number + 1,
+                partitions
+                    .iter()
+                    .map(|partition| (partition.index(), 0))
+                    .collect(),
+            );
         }
         let Reporter { config, now, .. } = *out;
         let mut emit = |traced: TraceEvent<'_>| out.observer.traced(now, &traced);
         let (broker, view) = (self.ids[id], |batch| self.request_view(batch, Some(id)));
         let high_watermark = |replica: &Replica, from| {
-            let (partition, leads, to) =
-                (replica.partition().index(), replica.state().is_leading(), replica.log().high_watermark);
-            (from != to).then_some(TraceEvent::HighWatermark { partition, broker, leads, from, to })
+            let (partition, leads, to) = (
+                replica.partition().index(),
+                replica.state().is_leading(),
+                replica.log().high_watermark,
+            );
+            (from != to).then_some(TraceEvent::HighWatermark {
+                partition,
+                broker,
+                leads,
+                from,
+                to,
+            })
         };
         match event {
-            Event::ProduceQueued(request) => {
-                request.batches.iter().take(1).map(view).map(TraceEvent::RequestQueued).for_each(emit)
-            }
-            Event::ProduceDropped(request) => {
-                request.batches.iter().take(1).map(view).map(TraceEvent::RequestDropped).for_each(emit)
-            }
+            Event::ProduceQueued(request) => request
+                .batches
+                .iter()
+                .take(1)
+                .map(view)
+                .map(TraceEvent::RequestQueued)
+                .for_each(emit),
+            Event::ProduceDropped(request) => request
+                .batches
+                .iter()
+                .take(1)
+                .map(view)
+                .map(TraceEvent::RequestDropped)
+                .for_each(emit),
             Event::ProduceResponseSkipped(request) => {
-                request.batches
-                    .iter()
-                    .map(view)
-                    .for_each(|request| emit(TraceEvent::ProduceResponseSent { request, arrives: None }));
+                request.batches.iter().map(view).for_each(|request| {
+                    emit(TraceEvent::ProduceResponseSent {
+                        request,
+                        arrives: None,
+                    })
+                });
             }
-            Event::Appended { replica, records, source, .. } => {
+            Event::Appended {
+                replica,
+                records,
+                source,
+                ..
+            } => {
                 let source = match source {
                     node::AppendSource::Batch(batch) => AppendSource::Request(view(batch)),
                     node::AppendSource::Mirror(mirror) => AppendSource::Mirror(mirror),
@@ -137,22 +190,46 @@ impl Monitor {
             Event::HighWatermark { replica, from } => {
                 high_watermark(replica, from).into_iter().for_each(emit)
             }
-            Event::FollowerLog { replica, before } | Event::Truncated { replica, before, .. } => {
-                let (partition, from, to) =
-                    (replica.partition().index(), before.log_end_offset, replica.log().log_end_offset);
+            Event::FollowerLog { replica, before }
+            | Event::Truncated {
+                replica, before, ..
+            } => {
+                let (partition, from, to) = (
+                    replica.partition().index(),
+                    before.log_end_offset,
+                    replica.log().log_end_offset,
+                );
                 match from.cmp(&to) {
-                    std::cmp::Ordering::Less => {
-                        emit(TraceEvent::Appended { partition, broker, source: AppendSource::Fetch, from, to })
-                    }
+                    std::cmp::Ordering::Less => emit(TraceEvent::Appended {
+                        partition,
+                        broker,
+                        source: AppendSource::Fetch,
+                        from,
+                        to,
+                    }),
                     std::cmp::Ordering::Equal => {}
-                    std::cmp::Ordering::Greater => emit(TraceEvent::Truncated { partition, broker, from, to }),
+                    std::cmp::Ordering::Greater => emit(TraceEvent::Truncated {
+                        partition,
+                        broker,
+                        from,
+                        to,
+                    }),
                 }
-                high_watermark(replica, before.high_watermark).into_iter().for_each(emit);
+                high_watermark(replica, before.high_watermark)
+                    .into_iter()
+                    .for_each(emit);
             }
             Event::BecameLeader(replica) => {
-                let (partition, FollowerLog { log_end_offset: leo, high_watermark }) =
-                    (replica.partition(), replica.log());
-                let former = self.id_of(config, partition, self.partitions[partition].latest).broker;
+                let (
+                    partition,
+                    FollowerLog {
+                        log_end_offset: leo,
+                        high_watermark,
+                    },
+                ) = (replica.partition(), replica.log());
+                let former = self
+                    .id_of(config, partition, self.partitions[partition].latest)
+                    .broker;
                 emit(TraceEvent::Elected {
                     partition: partition.index(),
                     leader: broker,
@@ -165,7 +242,10 @@ impl Monitor {
                 let (partition, state) = (replica.partition(), replica.state());
                 let settings = &config.partitions[partition].leader;
                 let counts_messages = settings.rules.out_of_sync == OutOfSyncRule::StuckOrSlow;
-                for slot in state.follower_slots().filter(|&slot| state.isr().contains(slot)) {
+                for slot in state
+                    .follower_slots()
+                    .filter(|&slot| state.isr().contains(slot))
+                {
                     let known = *state.follower(slot);
                     emit(TraceEvent::FollowerChecked {
                         partition: partition.index(),
@@ -180,11 +260,27 @@ impl Monitor {
                     });
                 }
             }
-            Event::FetchRead { connection, partition, state, slot, records, log, before, .. } => {
-                let Some(fetch) = self.fetch_view(connection, network) else { return };
+            Event::FetchRead {
+                connection,
+                partition,
+                state,
+                slot,
+                records,
+                log,
+                before,
+                ..
+            } => {
+                let Some(fetch) = self.fetch_view(connection, network) else {
+                    return;
+                };
                 let (partition, after) = (partition.index(), *state.follower(slot));
-                let (offset, FollowerLog { log_end_offset: leo, high_watermark }) =
-                    (after.log_end_offset, log);
+                let (
+                    offset,
+                    FollowerLog {
+                        log_end_offset: leo,
+                        high_watermark,
+                    },
+                ) = (after.log_end_offset, log);
                 emit(TraceEvent::FetchRead {
                     fetch,
                     partition,
@@ -197,7 +293,10 @@ impl Monitor {
                     after,
                 });
             }
-            Event::FetchWaits { connection, deadline } => {
+            Event::FetchWaits {
+                connection,
+                deadline,
+            } => {
                 self.fetch_view(connection, network)
                     .into_iter()
                     .for_each(|fetch| emit(TraceEvent::FetchWaits { fetch, deadline }));

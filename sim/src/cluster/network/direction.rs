@@ -46,7 +46,8 @@ impl Direction {
     pub fn arrival(&mut self, now: SimTime, bytes: u64) -> SimTime {
         let mut sent = now;
         if let Some(bandwidth) = self.bandwidth {
-            let nanos = (u128::from(bytes) * 1_000_000_000 / u128::from(bandwidth)).min(u64::MAX.into());
+            let nanos =
+                (u128::from(bytes) * 1_000_000_000 / u128::from(bandwidth)).min(u64::MAX.into());
             self.wire_free = self.wire_free.max(now) + SimDuration::from_nanos(nanos as u64);
             sent = self.wire_free;
         }
@@ -72,12 +73,18 @@ mod tests {
     use crate::engine::{Distribution, Streams};
 
     fn direction(latency: Distribution, bandwidth: Option<u64>) -> Direction {
-        Direction::new(Sampler::new(latency, &Streams::new(1), "link", "latency"), bandwidth)
+        Direction::new(
+            Sampler::new(latency, &Streams::new(1), "link", "latency"),
+            bandwidth,
+        )
     }
 
     #[test]
     fn messages_arrive_in_order() {
-        let jitter = Distribution::Uniform { min: SimDuration::ZERO, max: SimDuration::from_millis(50) };
+        let jitter = Distribution::Uniform {
+            min: SimDuration::ZERO,
+            max: SimDuration::from_millis(50),
+        };
         let mut link = direction(jitter, None);
         let mut last = SimTime::ZERO;
         for ms in 0..1000 {
@@ -90,12 +97,27 @@ mod tests {
 
     #[test]
     fn messages_share_the_bandwidth() {
-        let mut link = direction(Distribution::Constant(SimDuration::from_millis(5)), Some(1_000_000));
-        assert_eq!(link.arrival(SimTime::ZERO, 10_000), SimTime::from_millis(15));
-        assert_eq!(link.arrival(SimTime::ZERO, 10_000), SimTime::from_millis(25));
-        assert_eq!(link.arrival(SimTime::from_millis(100), 1_000), SimTime::from_millis(106));
+        let mut link = direction(
+            Distribution::Constant(SimDuration::from_millis(5)),
+            Some(1_000_000),
+        );
+        assert_eq!(
+            link.arrival(SimTime::ZERO, 10_000),
+            SimTime::from_millis(15)
+        );
+        assert_eq!(
+            link.arrival(SimTime::ZERO, 10_000),
+            SimTime::from_millis(25)
+        );
+        assert_eq!(
+            link.arrival(SimTime::from_millis(100), 1_000),
+            SimTime::from_millis(106)
+        );
         link.reconnect();
-        assert_eq!(link.arrival(SimTime::from_millis(100), 0), SimTime::from_millis(105));
+        assert_eq!(
+            link.arrival(SimTime::from_millis(100), 0),
+            SimTime::from_millis(105)
+        );
     }
 
     #[test]
@@ -118,9 +140,18 @@ mod tests {
     fn faults_hold_messages_and_delay_them() {
         let mut link = direction(Distribution::Constant(SimDuration::from_millis(5)), None);
         link.stalled_until = SimTime::from_secs(1);
-        assert_eq!(link.arrival(SimTime::from_millis(10), 1), SimTime::from_secs(1));
-        assert_eq!(link.arrival(SimTime::from_millis(998), 1), SimTime::from_millis(1003));
+        assert_eq!(
+            link.arrival(SimTime::from_millis(10), 1),
+            SimTime::from_secs(1)
+        );
+        assert_eq!(
+            link.arrival(SimTime::from_millis(998), 1),
+            SimTime::from_millis(1003)
+        );
         link.delay = SimDuration::from_millis(7);
-        assert_eq!(link.arrival(SimTime::from_secs(2), 1), SimTime::from_millis(2012));
+        assert_eq!(
+            link.arrival(SimTime::from_secs(2), 1),
+            SimTime::from_millis(2012)
+        );
     }
 }

@@ -2,13 +2,17 @@
 
 mod direction;
 
+use std::collections::{BTreeMap, VecDeque};
+
+use direction::{Direction, Loss};
+
 use super::sampler::Sampler;
-use super::spec::{BrokerSpec, ClusterSpec, FaultKind, FaultSpec, LinkEnd, LinkSelector, LinkSpec, LinksSpec, Node};
+use super::spec::{
+    BrokerSpec, ClusterSpec, FaultKind, FaultSpec, LinkEnd, LinkSelector, LinkSpec, LinksSpec, Node,
+};
 use crate::engine::{SimTime, Streams};
 use crate::protocol::controller::BrokerId;
 use crate::protocol::node::{Body, ConnectionId, Generation, Message};
-use direction::{Direction, Loss};
-use std::collections::{BTreeMap, VecDeque};
 
 /// The node at the other end of a broker's link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -81,7 +85,9 @@ impl Network {
             brokers: spec.brokers.clone(),
             streams,
         };
-        let brokers = (0..).map(BrokerId).zip(spec.brokers.iter().map(|broker| broker.id));
+        let brokers = (0..)
+            .map(BrokerId)
+            .zip(spec.brokers.iter().map(|broker| broker.id));
         for (broker, id) in brokers.clone() {
             let ends = [Node::Broker(id), Node::Controller];
             network.add(
@@ -92,10 +98,12 @@ impl Network {
                 &format!("broker {id}"),
             );
         }
-        let producers =
-            (0..).zip(&spec.producers).map(|(index, producer)| (Peer::Producer(index), "producer", &producer.name));
-        let consumers =
-            (0..).zip(&spec.consumers).map(|(index, consumer)| (Peer::Consumer(index), "consumer", &consumer.name));
+        let producers = (0..)
+            .zip(&spec.producers)
+            .map(|(index, producer)| (Peer::Producer(index), "producer", &producer.name));
+        let consumers = (0..)
+            .zip(&spec.consumers)
+            .map(|(index, consumer)| (Peer::Consumer(index), "consumer", &consumer.name));
         for (peer, kind, name) in producers.chain(consumers) {
             for (broker, id) in brokers.clone() {
                 let link = network.spec_of(&LinkEnd::Client(name.clone()), id);
@@ -113,8 +121,11 @@ impl Network {
 
     /// Returns the first matching override, or else the default.
     fn spec_of(&self, client: &LinkEnd, broker: i32) -> LinkSpec {
-        let default =
-            if matches!(client, LinkEnd::Broker(_)) { self.spec.follower } else { self.spec.producer };
+        let default = if matches!(client, LinkEnd::Broker(_)) {
+            self.spec.follower
+        } else {
+            self.spec.producer
+        };
         let mut overrides = self.spec.overrides.iter();
         overrides
             .find(|entry| entry.client == *client && entry.broker.is_none_or(|id| id == broker))
@@ -133,14 +144,16 @@ impl Network {
             Node::Broker(id) => format!("broker {id}"),
             _ => "the controller".to_owned(),
         };
-        let directions =
-            [(spec.request_latency, "request latency to"), (spec.response_latency, "response latency from")]
-                .map(|(latency, what)| {
-                    Direction::new(
-                        Sampler::new(latency, &self.streams, actor, &format!("{what} {server}")),
-                        spec.bandwidth,
-                    )
-                });
+        let directions = [
+            (spec.request_latency, "request latency to"),
+            (spec.response_latency, "response latency from"),
+        ]
+        .map(|(latency, what)| {
+            Direction::new(
+                Sampler::new(latency, &self.streams, actor, &format!("{what} {server}")),
+                spec.bandwidth,
+            )
+        });
         let (generation, ends) = (Generation::default(), Box::new(ends));
         self.links.push_mut(Link {
             peer,
@@ -173,16 +186,24 @@ impl Network {
         leader: BrokerId,
         number: u32,
     ) -> (ConnectionId, Generation) {
-        let (next, index) = (ConnectionId(self.links.len() as u32), self.fetchers.len() as u32);
-        let connection = *self.fetchers.entry((follower, leader, number)).or_insert(next);
+        let (next, index) = (
+            ConnectionId(self.links.len() as u32),
+            self.fetchers.len() as u32,
+        );
+        let connection = *self
+            .fetchers
+            .entry((follower, leader, number))
+            .or_insert(next);
         if connection == next {
             let (id, leader_id) = (self.brokers[follower].id, self.brokers[leader].id);
             let script = self.brokers[follower].fetch_arrivals.clone();
-            let (spec, ends) =
-                (self.spec_of(&LinkEnd::Broker(id), leader_id), [id, leader_id].map(Node::Broker));
+            let (spec, ends) = (
+                self.spec_of(&LinkEnd::Broker(id), leader_id),
+                [id, leader_id].map(Node::Broker),
+            );
             let actor = format!("broker {id} fetcher {number}");
-            self.add(Peer::Fetcher(follower, index), leader, ends, spec, &actor).script =
-                script.map(VecDeque::from);
+            self.add(Peer::Fetcher(follower, index), leader, ends, spec, &actor)
+                .script = script.map(VecDeque::from);
             for fault in &self.faults {
                 self.links[connection].apply_fault(
                     fault,
@@ -207,19 +228,26 @@ impl Network {
     /// Returns when the next fetch may be sent: `now`, or the next scripted time. `None` if the
     /// script has ended.
     pub fn fetch_time(&mut self, connection: ConnectionId, now: SimTime) -> Option<SimTime> {
-        self.links[connection].script.as_mut().map_or(Some(now), |times| {
-            times.drain(..times.partition_point(|&at| at < now));
-            times.front().copied()
-        })
+        self.links[connection]
+            .script
+            .as_mut()
+            .map_or(Some(now), |times| {
+                times.drain(..times.partition_point(|&at| at < now));
+                times.front().copied()
+            })
     }
 
     /// When a message that is sent at `now` arrives.
     pub fn arrival(&mut self, envelope: &Envelope, now: SimTime) -> SimTime {
         let (link, body) = (&mut self.links[envelope.connection], &envelope.message.body);
-        let scripted =
-            link.script.as_mut().filter(|_| matches!(body, Body::Fetch(_))).and_then(VecDeque::pop_front);
-        scripted
-            .unwrap_or_else(|| link.directions[usize::from(!envelope.is_request)].arrival(now, body.bytes()))
+        let scripted = link
+            .script
+            .as_mut()
+            .filter(|_| matches!(body, Body::Fetch(_)))
+            .and_then(VecDeque::pop_front);
+        scripted.unwrap_or_else(|| {
+            link.directions[usize::from(!envelope.is_request)].arrival(now, body.bytes())
+        })
     }
 
     /// The end of the faults that separate a broker from the controller, if there are any.
@@ -247,48 +275,81 @@ impl Network {
     }
 
     pub fn peek(&self, id: MessageId) -> &Envelope {
-        self.in_flight[id.0 as usize].as_ref().expect("a message is delivered once")
+        self.in_flight[id.0 as usize]
+            .as_ref()
+            .expect("a message is delivered once")
     }
 
     /// Removes a message. Returns `None` if it was lost with its connection.
     pub fn take(&mut self, id: MessageId) -> Option<Envelope> {
         self.free.push(id);
-        self.in_flight[id.0 as usize].take().filter(|envelope| !self.is_lost(envelope))
+        self.in_flight[id.0 as usize]
+            .take()
+            .filter(|envelope| !self.is_lost(envelope))
     }
 
     /// Whether a message belongs to a fetcher's connection that has been closed.
-    pub fn is_lost(&self, Envelope { connection, message, .. }: &Envelope) -> bool {
+    pub fn is_lost(
+        &self,
+        Envelope {
+            connection,
+            message,
+            ..
+        }: &Envelope,
+    ) -> bool {
         let link = &self.links[*connection];
-        let is_open =
-            message.generation == link.generation && (!link.is_reset || matches!(message.body, Body::Closed));
+        let is_open = message.generation == link.generation
+            && (!link.is_reset || matches!(message.body, Body::Closed));
         !is_open && matches!(link.peer, Peer::Fetcher(..))
     }
 
     pub fn in_flight(&mut self) -> impl Iterator<Item = (&Link, &mut Envelope)> {
-        self.in_flight.iter_mut().flatten().map(|envelope| (&self.links[envelope.connection], envelope))
+        self.in_flight
+            .iter_mut()
+            .flatten()
+            .map(|envelope| (&self.links[envelope.connection], envelope))
     }
 
     /// Applies a fault until `end`. Returns whether it affects any link.
     pub fn start_fault(&mut self, spec: &FaultSpec, end: SimTime) -> bool {
-        let fault = self.faults.push_mut(ActiveFault { spec: spec.clone(), end });
-        let mut links: Vec<_> =
-            self.links.iter_mut().filter(|link| affects(&spec.kind, &link.ends) != [false; 2]).collect();
+        let fault = self.faults.push_mut(ActiveFault {
+            spec: spec.clone(),
+            end,
+        });
+        let mut links: Vec<_> = self
+            .links
+            .iter_mut()
+            .filter(|link| affects(&spec.kind, &link.ends) != [false; 2])
+            .collect();
         links.sort_by_key(|link| !matches!(link.peer, Peer::Fetcher(..)));
         for (index, link) in links.iter_mut().enumerate() {
-            link.apply_fault(fault, |way| format!("lost messages {}", 2 * index + way + 1), &self.streams);
+            link.apply_fault(
+                fault,
+                |way| format!("lost messages {}", 2 * index + way + 1),
+                &self.streams,
+            );
         }
         !links.is_empty()
     }
 
     pub fn end_fault(&mut self, spec: &FaultSpec) {
-        let index =
-            self.faults.iter().position(|fault| fault.spec.name == spec.name).expect("the fault has started");
+        let index = self
+            .faults
+            .iter()
+            .position(|fault| fault.spec.name == spec.name)
+            .expect("the fault has started");
         self.faults.remove(index);
-        for link in self.links.iter_mut().filter(|link| affects(&spec.kind, &link.ends)[0]) {
+        for link in self
+            .links
+            .iter_mut()
+            .filter(|link| affects(&spec.kind, &link.ends)[0])
+        {
             for direction in &mut link.directions {
                 match spec.kind {
                     FaultKind::LinkDelay { extra, .. } => direction.delay -= extra,
-                    FaultKind::LinkLoss { .. } => direction.losses.retain(|loss| loss.fault != spec.name),
+                    FaultKind::LinkLoss { .. } => {
+                        direction.losses.retain(|loss| loss.fault != spec.name)
+                    }
                     _ => {}
                 }
             }
@@ -305,7 +366,10 @@ impl Network {
     pub fn cannot_fetch(&self, follower: BrokerId, leader: BrokerId) -> bool {
         let ends = [follower, leader].map(|broker| Node::Broker(self.brokers[broker].id));
         self.is_stalled(&ends, |kind| {
-            matches!(kind, FaultKind::Partition { .. } | FaultKind::LinkStall { .. })
+            matches!(
+                kind,
+                FaultKind::Partition { .. } | FaultKind::LinkStall { .. }
+            )
         })
     }
 
@@ -313,7 +377,9 @@ impl Network {
     pub fn is_cut_off(&self, broker: BrokerId, producers: usize) -> bool {
         let is_separated = |producer| {
             let link = &self.links[self.first_link(producer).index() + broker.index()];
-            self.is_stalled(&link.ends, |kind| matches!(kind, FaultKind::Partition { .. }))
+            self.is_stalled(&link.ends, |kind| {
+                matches!(kind, FaultKind::Partition { .. })
+            })
         };
         producers > 0 && (0..producers).all(is_separated)
     }
@@ -321,14 +387,28 @@ impl Network {
 
 impl Link {
     /// Applies a fault to this link. `purpose` names the random stream of each direction.
-    fn apply_fault(&mut self, fault: &ActiveFault, purpose: impl Fn(usize) -> String, streams: &Streams) {
+    fn apply_fault(
+        &mut self,
+        fault: &ActiveFault,
+        purpose: impl Fn(usize) -> String,
+        streams: &Streams,
+    ) {
         let affected = affects(&fault.spec.kind, &self.ends);
-        for (way, direction) in self.directions.iter_mut().enumerate().filter(|&(way, _)| affected[way]) {
+        for (way, direction) in self
+            .directions
+            .iter_mut()
+            .enumerate()
+            .filter(|&(way, _)| affected[way])
+        {
             match fault.spec.kind {
                 FaultKind::LinkDelay { extra, .. } => direction.delay += extra,
                 FaultKind::LinkLoss { one_in, .. } => {
                     let stream = streams.stream(&fault.spec.name, &purpose(way));
-                    direction.losses.push(Loss { fault: fault.spec.name.clone(), one_in, stream });
+                    direction.losses.push(Loss {
+                        fault: fault.spec.name.clone(),
+                        one_in,
+                        stream,
+                    });
                 }
                 _ => direction.stalled_until = direction.stalled_until.max(fault.end),
             }
@@ -338,19 +418,31 @@ impl Link {
 
 /// Whether a fault affects the requests of a link, and its responses.
 fn affects(kind: &FaultKind, [client, server]: &[Node; 2]) -> [bool; 2] {
-    let selects = |LinkSelector { client: wanted, broker }: &LinkSelector| {
+    let selects = |LinkSelector {
+                       client: wanted,
+                       broker,
+                   }: &LinkSelector| {
         let is_client = wanted.as_ref().is_none_or(|wanted| match (wanted, client) {
             (LinkEnd::Broker(wanted), Node::Broker(actual)) => wanted == actual,
             (LinkEnd::Client(wanted), Node::Client(actual)) => wanted == actual,
             _ => false,
         });
-        is_client && matches!(server, Node::Broker(actual) if broker.is_none_or(|wanted| wanted == *actual))
+        is_client
+            && matches!(server, Node::Broker(actual) if broker.is_none_or(|wanted| wanted == *actual))
     };
     match kind {
-        FaultKind::Partition { from, to, both_ways, .. } => {
+        FaultKind::Partition {
+            from,
+            to,
+            both_ways,
+            ..
+        } => {
             let forwards = from.contains(client) && to.contains(server);
             let backwards = from.contains(server) && to.contains(client);
-            [forwards || (*both_ways && backwards), backwards || (*both_ways && forwards)]
+            [
+                forwards || (*both_ways && backwards),
+                backwards || (*both_ways && forwards),
+            ]
         }
         FaultKind::LinkStall { link, .. }
         | FaultKind::LinkDelay { link, .. }

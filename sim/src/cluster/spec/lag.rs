@@ -65,9 +65,7 @@ pub enum MirrorStep {
     Flush,
     /// The task restarts, and responses in flight are lost. Records in flight reach the target if
     /// `written`, and are lost otherwise.
-    Restart {
-        written: bool,
-    },
+    Restart { written: bool },
     /// The source serves a request for its end offset.
     SampleServed,
     /// That response reaches the rule `end-offsets`. This needs a response in flight.

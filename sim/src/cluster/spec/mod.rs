@@ -46,19 +46,31 @@ pub struct ClusterSpec {
 impl ClusterSpec {
     /// Broker ids of all replicas that a partition has at some time of the run.
     pub fn replicas_ever(&self, target: PartitionRef) -> Vec<i32> {
-        replicas_ever(&self.topics[target.0].partitions[target.1], &self.faults, target)
+        replicas_ever(
+            &self.topics[target.0].partitions[target.1],
+            &self.faults,
+            target,
+        )
     }
 
     /// The indices of a topic's partitions, counted across all topics.
     pub(crate) fn partitions_of(&self, topic: usize) -> std::ops::Range<u32> {
-        let first: usize = self.topics[..topic].iter().map(|topic| topic.partitions.len()).sum();
+        let first: usize = self.topics[..topic]
+            .iter()
+            .map(|topic| topic.partitions.len())
+            .sum();
         first as u32..(first + self.topics[topic].partitions.len()) as u32
     }
 
     /// Returns the index of partition `only` of a topic, or else the indices of all its partitions.
-    pub(crate) fn select_partitions(&self, topic: usize, only: Option<usize>) -> std::ops::Range<u32> {
+    pub(crate) fn select_partitions(
+        &self,
+        topic: usize,
+        only: Option<usize>,
+    ) -> std::ops::Range<u32> {
         let all = self.partitions_of(topic);
-        only.map(|number| all.start + number as u32).map_or(all, |index| index..index + 1)
+        only.map(|number| all.start + number as u32)
+            .map_or(all, |index| index..index + 1)
     }
 
     pub(crate) fn partitions_written_by(&self, producer: &ProducerSpec) -> std::ops::Range<u32> {
@@ -74,20 +86,34 @@ impl ClusterSpec {
 
     pub(crate) fn broker_index(&self, id: i32) -> BrokerId {
         BrokerId(
-            self.brokers.iter().position(|broker| broker.id == id).expect("the specification was checked")
-                as u16,
+            self.brokers
+                .iter()
+                .position(|broker| broker.id == id)
+                .expect("the specification was checked") as u16,
         )
     }
 }
 
 /// Broker ids of the replicas that a partition has at the start, and then of those that reassignments add.
-pub fn replicas_ever(partition: &PartitionSpec, faults: &[FaultSpec], target: PartitionRef) -> Vec<i32> {
+pub fn replicas_ever(
+    partition: &PartitionSpec,
+    faults: &[FaultSpec],
+    target: PartitionRef,
+) -> Vec<i32> {
     let mut ids = partition.replicas.clone();
     for fault in faults {
-        if let FaultKind::Reassignment { topic, partition, replicas } = &fault.kind
+        if let FaultKind::Reassignment {
+            topic,
+            partition,
+            replicas,
+        } = &fault.kind
             && (*topic, *partition) == target
         {
-            let added: Vec<i32> = replicas.iter().filter(|id| !ids.contains(id)).copied().collect();
+            let added: Vec<i32> = replicas
+                .iter()
+                .filter(|id| !ids.contains(id))
+                .copied()
+                .collect();
             ids.extend(added);
         }
     }
@@ -349,9 +375,7 @@ pub enum Arrivals {
         until: Option<SimTime>,
     },
     /// At recorded times, in ascending order.
-    Recorded {
-        arrivals: Vec<RecordedArrival>,
-    },
+    Recorded { arrivals: Vec<RecordedArrival> },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -404,7 +428,11 @@ impl LinkSpec {
     /// The same constant latency both ways, no limit of bandwidth.
     pub fn constant(latency: SimDuration) -> Self {
         let latency = Distribution::Constant(latency);
-        LinkSpec { request_latency: latency, response_latency: latency, bandwidth: None }
+        LinkSpec {
+            request_latency: latency,
+            response_latency: latency,
+            bandwidth: None,
+        }
     }
 }
 
@@ -448,26 +476,62 @@ impl From<i32> for BrokerRef {
 pub enum FaultKind {
     /// The broker handles nothing for `length`, as in a garbage collection pause. Then it handles
     /// everything that arrived, in order.
-    Pause { broker: BrokerRef, length: SimDuration },
+    Pause {
+        broker: BrokerRef,
+        length: SimDuration,
+    },
     /// The broker's process is killed. Its connections close, its logs keep all records, and its
     /// high watermarks fall back to their last checkpoint. Without `restart_after` it stays down.
-    Crash { broker: BrokerRef, restart_after: Option<SimDuration> },
+    Crash {
+        broker: BrokerRef,
+        restart_after: Option<SimDuration>,
+    },
     /// A crash that also loses the records appended in the last `unflushed`.
-    PowerLoss { broker: BrokerRef, restart_after: Option<SimDuration>, unflushed: SimDuration },
+    PowerLoss {
+        broker: BrokerRef,
+        restart_after: Option<SimDuration>,
+        unflushed: SimDuration,
+    },
     /// A crash that also empties the logs.
-    DiskLoss { broker: BrokerRef, restart_after: Option<SimDuration> },
+    DiskLoss {
+        broker: BrokerRef,
+        restart_after: Option<SimDuration>,
+    },
     /// The broker hands over its leaderships and stops. It may start again later.
-    Shutdown { broker: BrokerRef, restart_after: Option<SimDuration> },
+    Shutdown {
+        broker: BrokerRef,
+        restart_after: Option<SimDuration>,
+    },
     /// The broker needs `extra` more time for each request.
-    SlowDisk { broker: BrokerRef, extra: SimDuration, length: SimDuration },
+    SlowDisk {
+        broker: BrokerRef,
+        extra: SimDuration,
+        length: SimDuration,
+    },
     /// Messages between two sets of nodes are held until the fault ends.
-    Partition { from: Vec<Node>, to: Vec<Node>, both_ways: bool, length: SimDuration },
+    Partition {
+        from: Vec<Node>,
+        to: Vec<Node>,
+        both_ways: bool,
+        length: SimDuration,
+    },
     /// Messages on the link are held until the fault ends.
-    LinkStall { link: LinkSelector, length: SimDuration },
+    LinkStall {
+        link: LinkSelector,
+        length: SimDuration,
+    },
     /// Messages on the link take `extra` longer.
-    LinkDelay { link: LinkSelector, length: SimDuration, extra: SimDuration },
+    LinkDelay {
+        link: LinkSelector,
+        length: SimDuration,
+        extra: SimDuration,
+    },
     /// One message in `one_in` is lost, and retransmitted after 200 ms.
-    LinkLoss { link: LinkSelector, length: SimDuration, one_in: u32 },
+    LinkLoss {
+        link: LinkSelector,
+        length: SimDuration,
+        one_in: u32,
+    },
     /// The active controller dies, and another one takes over after `length`; or it pauses.
     ControllerFailover { pauses: bool, length: SimDuration },
     /// The controller moves leadership to `leader`, or re-elects it. The fault has no effect if
@@ -491,9 +555,15 @@ pub enum FaultKind {
         partition: usize,
     },
     /// One step of the protocol happens now.
-    Step { broker: BrokerRef, step: ScriptedStep },
+    Step {
+        broker: BrokerRef,
+        step: ScriptedStep,
+    },
     /// The broker receives no new metadata until the fault ends.
-    MetadataDelay { broker: BrokerRef, length: SimDuration },
+    MetadataDelay {
+        broker: BrokerRef,
+        length: SimDuration,
+    },
     /// The broker loses the checkpoints of its high watermarks.
     DeleteCheckpoints { broker: BrokerRef },
     /// The leader proposes an unchanged ISR to the controller.
@@ -567,7 +637,9 @@ impl FaultKind {
             | FaultKind::ShareWrites { length, .. } => *length,
             FaultKind::Crash { restart_after, .. }
             | FaultKind::PowerLoss { restart_after, .. }
-            | FaultKind::DiskLoss { restart_after, .. } => restart_after.unwrap_or(SimDuration::ZERO),
+            | FaultKind::DiskLoss { restart_after, .. } => {
+                restart_after.unwrap_or(SimDuration::ZERO)
+            }
             FaultKind::Election { .. }
             | FaultKind::DeleteRecords { .. }
             | FaultKind::Reassignment { .. }

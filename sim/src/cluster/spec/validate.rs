@@ -33,7 +33,9 @@ impl SpecError {
     pub fn message(&self) -> String {
         let cause = match self {
             Self::TooManyReplicas { .. } => {
-                return format!("gives a partition replicas on more than {REPLICAS_MAX} brokers in all");
+                return format!(
+                    "gives a partition replicas on more than {REPLICAS_MAX} brokers in all"
+                );
             }
             Self::FetchNeverWaits { .. } => "answers every fetch immediately",
             Self::RecordTooLarge => "is smaller than a record, which no follower then gets",
@@ -64,29 +66,49 @@ impl ClusterSpec {
     /// If the simulator cannot run this specification.
     pub fn check(&self) -> Result<(), SpecError> {
         for fault in &self.faults {
-            if let FaultKind::Reassignment { topic, partition, .. } = fault.kind
+            if let FaultKind::Reassignment {
+                topic, partition, ..
+            } = fault.kind
                 && partition < self.topics[topic].partitions.len()
                 && self.replicas_ever((topic, partition)).len() > REPLICAS_MAX
             {
-                return Err(SpecError::TooManyReplicas { fault: fault.name.clone() });
+                return Err(SpecError::TooManyReplicas {
+                    fault: fault.name.clone(),
+                });
             }
         }
         // If neither the link nor the broker takes any time, empty fetches must wait. Otherwise
         // they would repeat forever without advancing the clock.
         let settings = &self.replication;
         let error = if settings.replica_fetch_min_bytes == 0 {
-            SpecError::FetchNeverWaits { setting: "replica.fetch.min.bytes" }
+            SpecError::FetchNeverWaits {
+                setting: "replica.fetch.min.bytes",
+            }
         } else if settings.replica_fetch_wait_max.is_zero() {
-            SpecError::FetchNeverWaits { setting: "replica.fetch.wait.max.ms" }
+            SpecError::FetchNeverWaits {
+                setting: "replica.fetch.wait.max.ms",
+            }
         } else if self.has_records_that_block_followers() {
             SpecError::RecordTooLarge
         } else {
             return Ok(());
         };
-        let is_free = |link: &LinkSpec| is_zero(&link.request_latency) && is_zero(&link.response_latency);
-        let others = self.links.overrides.iter().filter(|other| matches!(other.client, LinkEnd::Broker(_)));
-        let mut links = others.map(|other| &other.link).chain([&self.links.follower]);
-        if !links.any(is_free) || !self.brokers.iter().any(|broker| is_zero(&broker.service_time)) {
+        let is_free =
+            |link: &LinkSpec| is_zero(&link.request_latency) && is_zero(&link.response_latency);
+        let others = self
+            .links
+            .overrides
+            .iter()
+            .filter(|other| matches!(other.client, LinkEnd::Broker(_)));
+        let mut links = others
+            .map(|other| &other.link)
+            .chain([&self.links.follower]);
+        if !links.any(is_free)
+            || !self
+                .brokers
+                .iter()
+                .any(|broker| is_zero(&broker.service_time))
+        {
             return Ok(());
         }
         Err(error)

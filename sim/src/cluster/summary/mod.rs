@@ -4,7 +4,6 @@ mod lag;
 
 pub use lag::{LagCounts, LagSummary, ShareCounts};
 
-
 use super::properties::PropertyHistory;
 use crate::engine::SimTime;
 use crate::history::Findings;
@@ -182,7 +181,8 @@ impl TimestampStats {
 impl RunSummary {
     pub(crate) fn add_timestamps(&mut self, topic: usize, stats: &TimestampStats) {
         if self.topic_timestamps.len() <= topic {
-            self.topic_timestamps.resize(topic + 1, TimestampStats::default());
+            self.topic_timestamps
+                .resize(topic + 1, TimestampStats::default());
         }
         self.topic_timestamps[topic].add(stats);
         self.timestamps.add(stats);
@@ -190,8 +190,15 @@ impl RunSummary {
 
     /// Returns a copy whose timestamp statistics cover only one topic.
     pub fn for_topic(&self, topic: usize) -> RunSummary {
-        let timestamps = self.topic_timestamps.get(topic).copied().unwrap_or_default();
-        RunSummary { timestamps, ..self.clone() }
+        let timestamps = self
+            .topic_timestamps
+            .get(topic)
+            .copied()
+            .unwrap_or_default();
+        RunSummary {
+            timestamps,
+            ..self.clone()
+        }
     }
 }
 

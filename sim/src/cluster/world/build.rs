@@ -1,21 +1,21 @@
 //! Builds a cluster in a steady state from its specification.
 
+use super::fault::Fault;
+use super::{Cluster, view};
 use crate::cluster::environment::{Environment, NodeEffects};
 use crate::cluster::event::{Event, NodeId};
-use super::fault::Fault;
 use crate::cluster::lag::LagActors;
 use crate::cluster::machine::Machine;
 use crate::cluster::monitor::Monitor;
 use crate::cluster::network::{Network, Peer};
 use crate::cluster::observer::{NoObserver, Observer};
 use crate::cluster::producer::Producer;
-use crate::cluster::spec::SpecError;
-use crate::cluster::spec::{ClusterSpec, EarlierTerms, FaultKind, PartitionSpec, PartitionStart, REPLICAS_MAX};
+use crate::cluster::spec::{
+    ClusterSpec, EarlierTerms, FaultKind, PartitionSpec, PartitionStart, REPLICAS_MAX, SpecError,
+};
 use crate::cluster::timestamps::Timestamps;
-use super::{Cluster, view};
 use crate::engine::{Distribution, Scheduler, SimDuration, SimTime, Streams};
-use crate::history::{HistoryEvent, PartitionInfo, ProducerInfo, CheckerConfig};
-use crate::protocol::partition::Epochs;
+use crate::history::{CheckerConfig, HistoryEvent, PartitionInfo, ProducerInfo};
 use crate::protocol::client::{Leader, VersionedLeaders};
 use crate::protocol::controller::kraft::{
     BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerSettings, TopicSettings,
@@ -24,12 +24,14 @@ use crate::protocol::controller::{BrokerId, Controller, PartitionIndex};
 use crate::protocol::criterion::LagLimits;
 use crate::protocol::node::broker::Replica;
 use crate::protocol::node::{
-    Arena, Broker, CLOCK_AT_START_MS, Config, Consumer, ControllerNode, Host, PartitionConfig, Proposal,
-    ReplicaIndex, fetcher_number,
+    Arena, Broker, CLOCK_AT_START_MS, Config, Consumer, ControllerNode, Host, PartitionConfig,
+    Proposal, ReplicaIndex, fetcher_number,
 };
+use crate::protocol::partition::Epochs;
 use crate::protocol::records::Records;
 use crate::protocol::{
-    FollowerLog, FollowerState, LeaderSettings, PartitionLeader, ReplicaSet, TermId, TimeMs, UNKNOWN_OFFSET,
+    FollowerLog, FollowerState, LeaderSettings, PartitionLeader, ReplicaSet, TermId, TimeMs,
+    UNKNOWN_OFFSET,
 };
 
 /// A replica's log and role, and the term of its last record.
@@ -41,33 +43,52 @@ impl Cluster {
         let (streams, config, mut arena) = (Streams::new(seed), config(spec), Arena::default());
         let (mut controller, epochs) = controller(spec, &config);
         let (mut replicas, mut leaders) = (vec![Vec::new(); config.brokers], Vec::new());
-        for (partition, partition_spec) in
-            (0..).map(PartitionIndex).zip(spec.topics.iter().flat_map(|topic| &topic.partitions))
+        for (partition, partition_spec) in (0..)
+            .map(PartitionIndex)
+            .zip(spec.topics.iter().flat_map(|topic| &topic.partitions))
         {
             let (hosts, states) = (
                 &config.partitions[partition].hosts,
-                initial_states(partition_spec, &config.partitions[partition], &mut arena.records),
+                initial_states(
+                    partition_spec,
+                    &config.partitions[partition],
+                    &mut arena.records,
+                ),
             );
-            let version =
-                set_isr(&mut controller, partition, &states[0].0, &epochs, &config);
-            leaders.push(Leader { broker: hosts[0].broker.0.into(), epoch: version.leader });
+            let version = set_isr(&mut controller, partition, &states[0].0, &epochs, &config);
+            leaders.push(Leader {
+                broker: hosts[0].broker.0.into(),
+                epoch: version.leader,
+            });
             for (slot, host) in hosts.iter().enumerate() {
                 let replica = Replica::new(partition, slot, &config, CLOCK_AT_START_MS);
                 replicas[host.broker].push(match states.get(slot) {
-                    Some(&(state, term)) => replica.with_state(state, term, version, &mut arena.records),
+                    Some(&(state, term)) => {
+                        replica.with_state(state, term, version, &mut arena.records)
+                    }
                     None => replica,
                 });
             }
         }
         // The controller has been running, so its periodic checks are not aligned with the start.
-        let period =
-            config.session_timeout() / if spec.profile.controller.has_zookeeper() { 2 } else { 8 };
-        controller.run_tasks(-(phase(period, &streams, "controller", "check phase").as_millis() as i64));
+        let period = config.session_timeout()
+            / if spec.profile.controller.has_zookeeper() {
+                2
+            } else {
+                8
+            };
+        controller
+            .run_tasks(-(phase(period, &streams, "controller", "check phase").as_millis() as i64));
         controller.take_records();
         let offset = controller.next_offset() - 1;
-        arena.metadata = VersionedLeaders::new(offset.max(1) as u32, leaders.iter().map(|leader| leader.broker));
+        arena.metadata = VersionedLeaders::new(
+            offset.max(1) as u32,
+            leaders.iter().map(|leader| leader.broker),
+        );
         (0..).zip(leaders).for_each(|(partition, leader)| {
-            arena.metadata.change_at(offset.max(1) as u32, partition, leader)
+            arena
+                .metadata
+                .change_at(offset.max(1) as u32, partition, leader)
         });
 
         let check_period = spec.replication.isr_check_period.unwrap_or_else(|| {
@@ -76,7 +97,15 @@ impl Cluster {
         });
         let network = Network::new(spec, streams);
         let producers = (0..spec.producers.len())
-            .map(|id| Producer::new(spec, id as u32, network.first_link(id), arena.metadata.newest(), &streams))
+            .map(|id| {
+                Producer::new(
+                    spec,
+                    id as u32,
+                    network.first_link(id),
+                    arena.metadata.newest(),
+                    &streams,
+                )
+            })
             .collect();
         let brokers: Vec<_> = (0..)
             .zip(replicas)
@@ -104,7 +133,11 @@ impl Cluster {
             brokers,
             producers,
             consumers: Vec::new(),
-            faults: spec.faults.iter().map(|fault| Fault::new(fault, &streams)).collect(),
+            faults: spec
+                .faults
+                .iter()
+                .map(|fault| Fault::new(fault, &streams))
+                .collect(),
             environment,
         };
         cluster.start(spec, &streams);
@@ -114,8 +147,11 @@ impl Cluster {
     /// Connects the nodes, and schedules their first events.
     fn start(&mut self, spec: &ClusterSpec, streams: &Streams) {
         let observer = &mut NoObserver;
-        for (connection, link) in
-            self.environment.network.links().filter(|(_, link)| link.peer != Peer::Controller)
+        for (connection, link) in self
+            .environment
+            .network
+            .links()
+            .filter(|(_, link)| link.peer != Peer::Controller)
         {
             self.brokers[link.broker].accept(connection);
         }
@@ -131,26 +167,62 @@ impl Cluster {
             let first_heartbeat = SimTime::ZERO + broker_spec.heartbeat_phase.unwrap_or_else(drawn);
             self.broker(id, observer, |broker, cx| broker.begin(first_heartbeat, cx));
         }
-        (0..self.producers.len() as u32).for_each(|id| self.producer(id, observer, Producer::start));
+        (0..self.producers.len() as u32)
+            .for_each(|id| self.producer(id, observer, Producer::start));
         for (id, consumer_spec) in (0..).zip(&spec.consumers) {
             let partitions = spec.select_partitions(consumer_spec.topic, consumer_spec.partition);
-            let leaders =
-                partitions.clone().map(|partition| view!(self).replica(PartitionIndex(partition), 0));
-            let logs: Vec<_> = leaders.map(|leader| (leader.term(), leader.log().high_watermark)).collect();
-            let link = self.environment.network.first_link(spec.producers.len() + id as usize);
-            let Cluster { config, environment, arena, .. } = self;
-            let effects =
-                NodeEffects { node: NodeId::Consumer(id), config, environment, zookeeper: None, observer };
+            let leaders = partitions
+                .clone()
+                .map(|partition| view!(self).replica(PartitionIndex(partition), 0));
+            let logs: Vec<_> = leaders
+                .map(|leader| (leader.term(), leader.log().high_watermark))
+                .collect();
+            let link = self
+                .environment
+                .network
+                .first_link(spec.producers.len() + id as usize);
+            let Cluster {
+                config,
+                environment,
+                arena,
+                ..
+            } = self;
+            let effects = NodeEffects {
+                node: NodeId::Consumer(id),
+                config,
+                environment,
+                zookeeper: None,
+                observer,
+            };
             let consumer = effects.call(arena, |cx| {
-                Consumer::new(id, link, consumer_spec.client, consumer_spec.record_time, partitions.start, &logs, cx)
+                Consumer::new(
+                    id,
+                    link,
+                    consumer_spec.client,
+                    consumer_spec.record_time,
+                    partitions.start,
+                    &logs,
+                    cx,
+                )
             });
             self.consumers.push(consumer);
         }
         let mut started = vec![0; spec.brokers.len()];
-        for (partition, partition_spec) in spec.topics.iter().flat_map(|topic| &topic.partitions).enumerate() {
+        for (partition, partition_spec) in spec
+            .topics
+            .iter()
+            .flat_map(|topic| &topic.partitions)
+            .enumerate()
+        {
             for slot in 1..partition_spec.replicas.len() {
                 let hosts = &self.config.partitions[partition].hosts;
-                let (Host { broker: id, replica }, leader) = (hosts[slot], hosts[0].broker);
+                let (
+                    Host {
+                        broker: id,
+                        replica,
+                    },
+                    leader,
+                ) = (hosts[slot], hosts[0].broker);
                 self.broker(id, observer, |broker, cx| {
                     let fetcher = broker.assign_fetcher(replica, leader, cx);
                     if fetcher.index() == started[id] {
@@ -160,36 +232,62 @@ impl Cluster {
                 });
             }
         }
-        let Environment { scheduler, machines, .. } = &mut self.environment;
+        let Environment {
+            scheduler,
+            machines,
+            ..
+        } = &mut self.environment;
+        (0..).zip(machines).for_each(|(id, machine)| {
+            scheduler.schedule(machine.next_check, Event::IsrCheck(BrokerId(id)))
+        });
         (0..)
-            .zip(machines)
-            .for_each(|(id, machine)| scheduler.schedule(machine.next_check, Event::IsrCheck(BrokerId(id))));
-        (0..).zip(&self.faults).for_each(|(index, fault)| fault.schedule(index, scheduler));
+            .zip(&self.faults)
+            .for_each(|(index, fault)| fault.schedule(index, scheduler));
         self.lag.schedule(scheduler);
     }
 
     /// Returns the settings that decide which guarantees the history checker expects.
     pub(crate) fn checker_config(&self) -> CheckerConfig {
         let spec = &self.spec;
-        let partitions = self.config.partitions.iter().map(|partition| PartitionInfo {
-            brokers: partition.hosts.iter().map(|host| spec.brokers[host.broker].id).collect(),
-            min_insync_replicas: partition.leader.min_insync_replicas,
-        });
+        let partitions = self
+            .config
+            .partitions
+            .iter()
+            .map(|partition| PartitionInfo {
+                brokers: partition
+                    .hosts
+                    .iter()
+                    .map(|host| spec.brokers[host.broker].id)
+                    .collect(),
+                min_insync_replicas: partition.leader.min_insync_replicas,
+            });
         let producers = spec.producers.iter().map(|producer| ProducerInfo {
             partitions: spec.partitions_written_by(producer),
             acks: producer.settings.acks,
             is_idempotent: producer.settings.enable_idempotence,
             linger: producer.settings.linger,
         });
-        let requests = spec.producers.iter().map(|producer| producer.settings.request_timeout);
+        let requests = spec
+            .producers
+            .iter()
+            .map(|producer| producer.settings.request_timeout);
         // A delay that began during a fault outlasts it.
         let delays = spec.faults.iter().filter_map(|fault| match fault.kind {
             FaultKind::SlowDisk { extra, .. } | FaultKind::LinkDelay { extra, .. } => Some(extra),
             _ => None,
         });
         let fetch = self.config.fetch_timeout();
-        let timeouts = [self.config.session_timeout(), spec.replication.replica_lag_time_max, fetch];
-        let quiet_time = requests.chain(delays).chain(timeouts).max().unwrap_or_default() * 2;
+        let timeouts = [
+            self.config.session_timeout(),
+            spec.replication.replica_lag_time_max,
+            fetch,
+        ];
+        let quiet_time = requests
+            .chain(delays)
+            .chain(timeouts)
+            .max()
+            .unwrap_or_default()
+            * 2;
         CheckerConfig {
             duration: spec.duration,
             quiet_time,
@@ -199,10 +297,18 @@ impl Cluster {
     }
 
     pub(crate) fn emit_initial_state(&mut self, observer: &mut dyn Observer) {
-        self.environment.monitor.emit_initial_state(view!(self), observer);
+        self.environment
+            .monitor
+            .emit_initial_state(view!(self), observer);
         // A broker with scripted fetches stops fetching permanently, which counts as a fault
         // without an end.
-        if self.spec.brokers.iter().any(|broker| broker.fetch_arrivals.is_some()) && !self.faults.is_empty() {
+        if self
+            .spec
+            .brokers
+            .iter()
+            .any(|broker| broker.fetch_arrivals.is_some())
+            && !self.faults.is_empty()
+        {
             observer.history(SimTime::ZERO, &HistoryEvent::FaultStarted);
         }
     }
@@ -210,7 +316,11 @@ impl Cluster {
 
 /// Draws a time from 0 to `period`, so that periodic tasks are not aligned.
 fn phase(period: SimDuration, streams: &Streams, actor: &str, purpose: &str) -> SimDuration {
-    Distribution::Uniform { min: SimDuration::ZERO, max: period }.sample(&mut streams.stream(actor, purpose))
+    Distribution::Uniform {
+        min: SimDuration::ZERO,
+        max: period,
+    }
+    .sample(&mut streams.stream(actor, purpose))
 }
 
 fn config(spec: &ClusterSpec) -> Config {
@@ -221,21 +331,35 @@ fn config(spec: &ClusterSpec) -> Config {
             let hosts = spec.replicas_ever((index, number)).into_iter().map(|id| {
                 let broker = spec.broker_index(id);
                 hosted[broker] += 1;
-                Host { broker, replica: ReplicaIndex(hosted[broker] - 1) }
+                Host {
+                    broker,
+                    replica: ReplicaIndex(hosted[broker] - 1),
+                }
             });
             let leader = LeaderSettings {
                 lag: LagLimits {
                     time_max: settings.replica_lag_time_max.as_millis() as i64,
                     messages_max: settings.replica_lag_max_messages,
                 },
-                min_insync_replicas: partition.min_insync_replicas.unwrap_or(settings.min_insync_replicas),
+                min_insync_replicas: partition
+                    .min_insync_replicas
+                    .unwrap_or(settings.min_insync_replicas),
                 ..LeaderSettings::with_controller(&spec.profile)
             };
             let fetcher = fetcher_number(&topic.name, number as u32, settings.num_replica_fetchers);
-            partitions.push(PartitionConfig { hosts: hosts.collect(), leader, fetcher });
+            partitions.push(PartitionConfig {
+                hosts: hosts.collect(),
+                leader,
+                fetcher,
+            });
         }
     }
-    Config { profile: spec.profile, settings: spec.replication, brokers: spec.brokers.len(), partitions }
+    Config {
+        profile: spec.profile,
+        settings: spec.replication,
+        brokers: spec.brokers.len(),
+        partitions,
+    }
 }
 
 /// Returns a controller with all brokers and partitions registered, and the broker epochs.
@@ -251,26 +375,50 @@ fn controller(spec: &ClusterSpec, config: &Config) -> (Controller, Vec<BrokerEpo
     let mut controller = Controller::new(spec.profile.controller, settings);
     let brokers = (0..config.brokers as u16).map(BrokerId);
     let register = |broker| {
-        controller.register_broker(0, &BrokerRegistration { broker, incarnation: 0, previous_epoch: None })
+        controller.register_broker(
+            0,
+            &BrokerRegistration {
+                broker,
+                incarnation: 0,
+                previous_epoch: None,
+            },
+        )
     };
-    let epochs: Vec<_> =
-        brokers.clone().map(register).map(|epoch| epoch.expect("a first registration")).collect();
+    let epochs: Vec<_> = brokers
+        .clone()
+        .map(register)
+        .map(|epoch| epoch.expect("a first registration"))
+        .collect();
     for (broker, &epoch) in brokers.zip(&epochs) {
         let metadata_offset = controller.next_offset() - 1;
-        let heartbeat =
-            BrokerHeartbeat { broker, epoch, metadata_offset, want_fence: false, want_shut_down: false };
-        controller.heartbeat(0, &heartbeat).expect("a registered broker");
+        let heartbeat = BrokerHeartbeat {
+            broker,
+            epoch,
+            metadata_offset,
+            want_fence: false,
+            want_shut_down: false,
+        };
+        controller
+            .heartbeat(0, &heartbeat)
+            .expect("a registered broker");
     }
     // Each partition is a topic of its own, so that partitions of one topic can differ in their settings.
-    for (partition, partition_spec) in
-        config.partitions.iter().zip(spec.topics.iter().flat_map(|topic| &topic.partitions))
+    for (partition, partition_spec) in config
+        .partitions
+        .iter()
+        .zip(spec.topics.iter().flat_map(|topic| &topic.partitions))
     {
-        let replicas: Vec<_> = partition.hosts[..partition_spec.replicas.len()].iter().map(|host| host.broker).collect();
+        let replicas: Vec<_> = partition.hosts[..partition_spec.replicas.len()]
+            .iter()
+            .map(|host| host.broker)
+            .collect();
         let settings = TopicSettings {
             min_insync_replicas: Some(partition.leader.min_insync_replicas),
             unclean_leader_election: Some(config.settings.unclean_leader_election),
         };
-        controller.create_partition(&replicas, settings).expect("a checked assignment");
+        controller
+            .create_partition(&replicas, settings)
+            .expect("a checked assignment");
     }
     (controller, epochs)
 }
@@ -285,37 +433,76 @@ fn set_isr(
     config: &Config,
 ) -> Epochs {
     if leader.isr() == leader.replicas() {
-        return Epochs { leader: 0, partition: 0 };
+        return Epochs {
+            leader: 0,
+            partition: 0,
+        };
     }
     let (broker, isr) = (config.partitions[partition].hosts[0].broker, leader.isr());
-    let proposal =
-        Proposal { partition, leader_epoch: 0, partition_epoch: 0, isr, registrations: Default::default() };
-    let altered = ControllerNode::alter(controller, broker, epochs[broker.index()], &proposal, config);
+    let proposal = Proposal {
+        partition,
+        leader_epoch: 0,
+        partition_epoch: 0,
+        isr,
+        registrations: Default::default(),
+    };
+    let altered = ControllerNode::alter(
+        controller,
+        broker,
+        epochs[broker.index()],
+        &proposal,
+        config,
+    );
     let altered = altered.expect("the leader may shrink its ISR");
-    Epochs { leader: altered.leader_epoch, partition: altered.partition_epoch }
+    Epochs {
+        leader: altered.leader_epoch,
+        partition: altered.partition_epoch,
+    }
 }
 
 /// The assigned replicas of a partition at time 0. The first one leads.
-fn initial_states(spec: &PartitionSpec, config: &PartitionConfig, records: &mut Records) -> Vec<ReplicaState> {
+fn initial_states(
+    spec: &PartitionSpec,
+    config: &PartitionConfig,
+    records: &mut Records,
+) -> Vec<ReplicaState> {
     let (clock, all) = (CLOCK_AT_START_MS, ReplicaSet::first(spec.replicas.len()));
     let mut states: Vec<_> = all
         .iter()
-        .map(|slot| (PartitionLeader::new(config.hosts.len(), slot, clock), TermId::EMPTY))
+        .map(|slot| {
+            (
+                PartitionLeader::new(config.hosts.len(), slot, clock),
+                TermId::EMPTY,
+            )
+        })
         .collect();
-    let ([(leader, term)], followers) = states.split_first_chunk_mut().expect("a partition has a replica");
+    let ([(leader, term)], followers) = states
+        .split_first_chunk_mut()
+        .expect("a partition has a replica");
     leader.set_replicas(all);
     let mut isr = all;
     if let PartitionStart::ElectedAfter(earlier) = &spec.start {
-        let EarlierTerms { log_end_offset, high_watermark, .. } = **earlier;
+        let EarlierTerms {
+            log_end_offset,
+            high_watermark,
+            ..
+        } = **earlier;
         (*term, isr) = (records.begin(TermId::EMPTY, 0, -1), earlier.isr);
-        leader.set_log(FollowerLog { log_end_offset, high_watermark });
+        leader.set_log(FollowerLog {
+            log_end_offset,
+            high_watermark,
+        });
         for (state, follower_term) in followers {
             let (slot, follower) = (state.slot(), earlier.followers[state.slot()]);
             let last_caught_up = clock - follower.caught_up_before.as_millis() as TimeMs;
             let last_fetch_leader_leo = follower.fetched_at_log_end.unwrap_or(UNKNOWN_OFFSET);
             leader.set_follower(
                 slot,
-                FollowerState { last_caught_up, last_fetch_leader_leo, ..*leader.follower(slot) },
+                FollowerState {
+                    last_caught_up,
+                    last_fetch_leader_leo,
+                    ..*leader.follower(slot)
+                },
             );
             state.set_log(FollowerLog {
                 log_end_offset: follower.log_end_offset,
@@ -332,7 +519,9 @@ fn initial_states(spec: &PartitionSpec, config: &PartitionConfig, records: &mut 
             last_fetch_time: clock,
             last_fetch_leader_leo: 0,
         };
-        leader.follower_slots().for_each(|slot| leader.set_follower(slot, caught_up));
+        leader
+            .follower_slots()
+            .for_each(|slot| leader.set_follower(slot, caught_up));
     }
     states
 }

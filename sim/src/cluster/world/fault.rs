@@ -1,18 +1,19 @@
 //! Faults: when they start and end, and which node or link they affect.
 
+use std::collections::VecDeque;
+
+use super::{Cluster, view};
 use crate::cluster::event::Event;
 use crate::cluster::network::{Envelope, Peer};
-use crate::cluster::trace::TraceEvent;
 use crate::cluster::observer::{BrokerChangeKind, Observer};
 use crate::cluster::spec::{BrokerRef, FaultKind, FaultSpec, PartitionRef, ScriptedStep};
-use super::{Cluster, view};
+use crate::cluster::trace::TraceEvent;
 use crate::engine::{Distribution, Scheduler, SimDuration, SimTime, Stream, Streams};
 use crate::history::HistoryEvent;
 use crate::protocol::Offset;
 use crate::protocol::controller::BrokerId;
 use crate::protocol::node::broker::Disk;
 use crate::protocol::node::{Broker, ConnectionId, Event as NodeEvent, Host};
-use std::collections::VecDeque;
 
 /// A fault and its occurrences.
 #[derive(Clone, Debug)]
@@ -48,14 +49,19 @@ impl Fault {
     fn plan(&mut self, at: Option<SimTime>) {
         self.next = at.filter(|&at| self.spec.until.is_none_or(|until| at < until));
         if let Some(stream) = &mut self.delays {
-            self.delay =
-                Distribution::Uniform { min: SimDuration::ZERO, max: self.spec.spread }.sample(stream);
+            self.delay = Distribution::Uniform {
+                min: SimDuration::ZERO,
+                max: self.spec.spread,
+            }
+            .sample(stream);
         }
     }
 
     /// Schedules the next occurrence, if there is one.
     pub fn schedule(&self, index: u32, scheduler: &mut Scheduler<Event>) {
-        let Some(at) = self.next.map(|at| (at + self.delay).max(scheduler.now())) else { return };
+        let Some(at) = self.next.map(|at| (at + self.delay).max(scheduler.now())) else {
+            return;
+        };
         if let FaultKind::PowerLoss { unflushed, .. } = self.spec.kind {
             scheduler.schedule((at - unflushed).max(scheduler.now()), Event::Flush(index));
         }
@@ -64,8 +70,13 @@ impl Fault {
 
     /// Records the end of every log. This power loss drops all later appends.
     pub fn flush(&mut self, brokers: &[Broker]) {
-        let ends =
-            |broker: &Broker| broker.replicas().iter().map(|replica| replica.log().log_end_offset).collect();
+        let ends = |broker: &Broker| {
+            broker
+                .replicas()
+                .iter()
+                .map(|replica| replica.log().log_end_offset)
+                .collect()
+        };
         self.flushed = brokers.iter().map(ends).collect();
     }
 }
@@ -73,7 +84,12 @@ impl Fault {
 impl Cluster {
     pub(super) fn start_fault(&mut self, index: u32, observer: &mut dyn Observer) {
         let (now, fault) = (self.now(), &mut self.faults[index as usize]);
-        fault.plan(fault.next.zip(fault.spec.every).map(|(at, every)| at + every));
+        fault.plan(
+            fault
+                .next
+                .zip(fault.spec.every)
+                .map(|(at, every)| at + every),
+        );
         fault.schedule(index, &mut self.environment.scheduler);
         let spec = fault.spec.clone();
         let broker = match spec.kind.broker() {
@@ -94,11 +110,18 @@ impl Cluster {
         self.settle(observer);
         self.faults[index as usize].applied += u64::from(applied);
         if applied && spec.kind.stops_a_node() && spec.kind.broker().is_some() {
-            observer.history(now, &HistoryEvent::BrokerStopped { broker: self.spec.brokers[broker].id });
+            observer.history(
+                now,
+                &HistoryEvent::BrokerStopped {
+                    broker: self.spec.brokers[broker].id,
+                },
+            );
         }
         observer.fault(now, index as usize, true);
         if end > now {
-            self.environment.scheduler.schedule(end, Event::FaultEnds(index));
+            self.environment
+                .scheduler
+                .schedule(end, Event::FaultEnds(index));
         } else {
             self.end_fault(index, observer);
         }
@@ -122,9 +145,13 @@ impl Cluster {
             }
             FaultKind::SlowDisk { extra, .. } => self.environment.machines[id].disk_delay += extra,
             FaultKind::MetadataDelay { .. } => self.controller.hold_metadata(id, index),
-            FaultKind::ShareWrites { group, fault, .. } => self.lag.set_write_fault(group, fault, true),
+            FaultKind::ShareWrites { group, fault, .. } => {
+                self.lag.set_write_fault(group, fault, true)
+            }
             FaultKind::Crash { restart_after, .. } => {
-                return self.broker(id, observer, |broker, cx| broker.crash(Disk::Kept, restart_after, cx));
+                return self.broker(id, observer, |broker, cx| {
+                    broker.crash(Disk::Kept, restart_after, cx)
+                });
             }
             FaultKind::PowerLoss { restart_after, .. } => {
                 let ends = self.faults[index as usize].flushed[id].clone();
@@ -133,10 +160,14 @@ impl Cluster {
                 });
             }
             FaultKind::DiskLoss { restart_after, .. } => {
-                return self.broker(id, observer, |broker, cx| broker.crash(Disk::Empty, restart_after, cx));
+                return self.broker(id, observer, |broker, cx| {
+                    broker.crash(Disk::Empty, restart_after, cx)
+                });
             }
             FaultKind::Shutdown { restart_after, .. } => {
-                return self.broker(id, observer, |broker, cx| broker.shut_down(restart_after, cx));
+                return self.broker(id, observer, |broker, cx| {
+                    broker.shut_down(restart_after, cx)
+                });
             }
             FaultKind::Partition { .. }
             | FaultKind::LinkStall { .. }
@@ -145,20 +176,40 @@ impl Cluster {
                 self.environment.monitor.on_network_fault(&spec.kind);
                 return self.environment.network.start_fault(spec, end);
             }
-            FaultKind::ControllerFailover { pauses, .. } => return self.stop_controller(pauses, observer),
-            FaultKind::Election { topic, partition, leader } => {
+            FaultKind::ControllerFailover { pauses, .. } => {
+                return self.stop_controller(pauses, observer);
+            }
+            FaultKind::Election {
+                topic,
+                partition,
+                leader,
+            } => {
                 return self.elect((topic, partition), leader, observer);
             }
-            FaultKind::Reassignment { topic, partition, ref replicas } => {
+            FaultKind::Reassignment {
+                topic,
+                partition,
+                ref replicas,
+            } => {
                 let partition = self.spec.partition_index((topic, partition));
-                let brokers: Vec<_> = replicas.iter().map(|&id| self.spec.broker_index(id)).collect();
+                let brokers: Vec<_> = replicas
+                    .iter()
+                    .map(|&id| self.spec.broker_index(id))
+                    .collect();
                 return self.controller(observer, |node, cx| {
-                    node.administer(cx, |controller| controller.reassign(partition, &brokers).is_ok())
+                    node.administer(cx, |controller| {
+                        controller.reassign(partition, &brokers).is_ok()
+                    })
                 });
             }
             FaultKind::DeleteRecords { topic, partition } => {
-                let Some(leader) = self.reachable_leader((topic, partition)) else { return false };
-                let below = self.brokers[leader.broker].replica(leader.replica).log().high_watermark;
+                let Some(leader) = self.reachable_leader((topic, partition)) else {
+                    return false;
+                };
+                let below = self.brokers[leader.broker]
+                    .replica(leader.replica)
+                    .log()
+                    .high_watermark;
                 for host in self.hosts((topic, partition)) {
                     self.broker(host.broker, observer, |broker, cx| {
                         broker.delete_records(host.replica, below, cx)
@@ -167,14 +218,19 @@ impl Cluster {
             }
             FaultKind::OffloadRecords { topic, partition } => {
                 let hosts = self.hosts((topic, partition)).into_iter();
-                return hosts.filter(|host| self.brokers[host.broker].offload_records(host.replica)).count()
+                return hosts
+                    .filter(|host| self.brokers[host.broker].offload_records(host.replica))
+                    .count()
                     > 0;
             }
             FaultKind::DeleteCheckpoints { .. } => return self.brokers[id].delete_checkpoints(),
             FaultKind::EmptyIsrChange { topic, partition } => {
-                let Some(host) = self.reachable_leader((topic, partition)) else { return false };
-                return self
-                    .broker(host.broker, observer, |broker, cx| broker.propose_same_isr(host.replica, cx));
+                let Some(host) = self.reachable_leader((topic, partition)) else {
+                    return false;
+                };
+                return self.broker(host.broker, observer, |broker, cx| {
+                    broker.propose_same_isr(host.replica, cx)
+                });
             }
             FaultKind::Step { step, .. } => return self.take_step(id, step, observer),
         }
@@ -190,7 +246,9 @@ impl Cluster {
             FaultKind::Pause { .. } => self.resume(index, id, observer),
             FaultKind::SlowDisk { extra, .. } => self.environment.machines[id].disk_delay -= extra,
             FaultKind::MetadataDelay { .. } => self.release_metadata(index, id, observer),
-            FaultKind::ShareWrites { group, fault, .. } => self.lag.set_write_fault(group, fault, false),
+            FaultKind::ShareWrites { group, fault, .. } => {
+                self.lag.set_write_fault(group, fault, false)
+            }
             FaultKind::Partition { .. }
             | FaultKind::LinkStall { .. }
             | FaultKind::LinkDelay { .. }
@@ -200,7 +258,9 @@ impl Cluster {
             }
             FaultKind::ControllerFailover { .. } => {
                 let mut active = self.faults.iter().filter(|other| !other.active.is_empty());
-                if !active.any(|other| matches!(other.spec.kind, FaultKind::ControllerFailover { .. })) {
+                if !active
+                    .any(|other| matches!(other.spec.kind, FaultKind::ControllerFailover { .. }))
+                {
                     self.controller(observer, |node, cx| node.start(cx));
                 }
             }
@@ -208,17 +268,29 @@ impl Cluster {
         }
     }
 
-    fn emit_process_event(&mut self, id: BrokerId, kind: BrokerChangeKind, observer: &mut dyn Observer) {
-        self.broker(id, observer, |_, cx| cx.effects.emit(NodeEvent::Process(id, kind)));
+    fn emit_process_event(
+        &mut self,
+        id: BrokerId,
+        kind: BrokerChangeKind,
+        observer: &mut dyn Observer,
+    ) {
+        self.broker(id, observer, |_, cx| {
+            cx.effects.emit(NodeEvent::Process(id, kind))
+        });
         self.settle(observer);
     }
 
     fn hosts(&self, partition: PartitionRef) -> Vec<Host> {
-        self.config.partitions[self.spec.partition_index(partition)].hosts.clone()
+        self.config.partitions[self.spec.partition_index(partition)]
+            .hosts
+            .clone()
     }
 
     fn reachable_leader(&self, partition: PartitionRef) -> Option<Host> {
-        self.environment.monitor.reachable_leader(view!(self), self.spec.partition_index(partition)).ok()
+        self.environment
+            .monitor
+            .reachable_leader(view!(self), self.spec.partition_index(partition))
+            .ok()
     }
 
     fn is_awake(&self, id: BrokerId) -> bool {
@@ -238,8 +310,11 @@ impl Cluster {
     fn stop_controller(&mut self, pauses: bool, observer: &mut dyn Observer) -> bool {
         let was_active = self.controller(observer, |node, cx| node.stop(pauses, cx));
         if was_active && !pauses && self.spec.profile.controller.has_zookeeper() {
-            for (link, envelope) in
-                self.environment.network.in_flight().filter(|(link, _)| link.peer == Peer::Controller)
+            for (link, envelope) in self
+                .environment
+                .network
+                .in_flight()
+                .filter(|(link, _)| link.peer == Peer::Controller)
             {
                 self.controller.revoke(link.broker, &mut envelope.message);
             }
@@ -248,12 +323,24 @@ impl Cluster {
     }
 
     /// An election fails if the candidate is dead or outside the ISR.
-    fn elect(&mut self, partition: PartitionRef, candidate: i32, observer: &mut dyn Observer) -> bool {
-        let (partition, broker) = (self.spec.partition_index(partition), self.spec.broker_index(candidate));
-        let is_elected = self
-            .controller(observer, |node, cx| node.administer(cx, |controller| controller.prefer_leader(partition, broker)));
+    fn elect(
+        &mut self,
+        partition: PartitionRef,
+        candidate: i32,
+        observer: &mut dyn Observer,
+    ) -> bool {
+        let (partition, broker) = (
+            self.spec.partition_index(partition),
+            self.spec.broker_index(candidate),
+        );
+        let is_elected = self.controller(observer, |node, cx| {
+            node.administer(cx, |controller| controller.prefer_leader(partition, broker))
+        });
         if !is_elected && self.environment.monitor.is_traced {
-            let refused = TraceEvent::ElectionRefused { partition: partition.index(), candidate };
+            let refused = TraceEvent::ElectionRefused {
+                partition: partition.index(),
+                candidate,
+            };
             observer.traced(self.now(), &refused);
         }
         is_elected
@@ -262,14 +349,23 @@ impl Cluster {
     fn release_metadata(&mut self, fault: u32, id: BrokerId, observer: &mut dyn Observer) {
         let (now, others) = (self.now(), self.controller.release_metadata(id, fault));
         // Delays that end together deliver together.
-        if others.iter().any(|&other| self.faults[other as usize].active.contains(&(id, now))) {
+        if others
+            .iter()
+            .any(|&other| self.faults[other as usize].active.contains(&(id, now)))
+        {
             return;
         }
-        if let Some(message) =
-            self.is_awake(id).then(|| self.controller.push_metadata(id, &self.config)).flatten()
+        if let Some(message) = self
+            .is_awake(id)
+            .then(|| self.controller.push_metadata(id, &self.config))
+            .flatten()
         {
             self.deliver(
-                Envelope { connection: ConnectionId::to_controller(id), is_request: false, message },
+                Envelope {
+                    connection: ConnectionId::to_controller(id),
+                    is_request: false,
+                    message,
+                },
                 observer,
             );
         }
@@ -280,9 +376,13 @@ impl Cluster {
     fn take_step(&mut self, id: BrokerId, step: ScriptedStep, observer: &mut dyn Observer) -> bool {
         match step {
             ScriptedStep::IsrRemoval => {
-                let leads = self.brokers[id].replicas().iter().any(|replica| replica.state().is_leading());
-                let is_removed =
-                    self.controller(observer, |node, cx| node.administer(cx, |controller| controller.remove_from_isrs(id)));
+                let leads = self.brokers[id]
+                    .replicas()
+                    .iter()
+                    .any(|replica| replica.state().is_leading());
+                let is_removed = self.controller(observer, |node, cx| {
+                    node.administer(cx, |controller| controller.remove_from_isrs(id))
+                });
                 // No other leader is elected, so this fault has no end.
                 if is_removed && leads {
                     observer.history(self.now(), &HistoryEvent::FaultStarted);
@@ -291,14 +391,18 @@ impl Cluster {
             }
             _ if !self.is_awake(id) => false,
             ScriptedStep::Fetch { response_lost } => {
-                let awake: Vec<_> =
-                    (0..self.brokers.len() as u16).map(|other| self.is_awake(BrokerId(other))).collect();
-                let fetches =
-                    self.broker(id, observer, |broker, cx| broker.take_fetches(|leader| awake[leader], cx));
+                let awake: Vec<_> = (0..self.brokers.len() as u16)
+                    .map(|other| self.is_awake(BrokerId(other)))
+                    .collect();
+                let fetches = self.broker(id, observer, |broker, cx| {
+                    broker.take_fetches(|leader| awake[leader], cx)
+                });
                 let has_fetched = !fetches.is_empty();
                 for (connection, message) in fetches {
                     let leader = self.environment.network.link(connection).broker;
-                    self.broker(leader, observer, |broker, cx| broker.serve_now(connection, message, cx));
+                    self.broker(leader, observer, |broker, cx| {
+                        broker.serve_now(connection, message, cx)
+                    });
                     if response_lost {
                         self.environment.reset(connection, true, observer);
                     }
@@ -315,7 +419,9 @@ impl Cluster {
             }
             ScriptedStep::MetadataRefresh => {
                 let version = self.brokers[id].metadata_version();
-                self.producers.iter_mut().for_each(|producer| producer.set_metadata(version));
+                self.producers
+                    .iter_mut()
+                    .for_each(|producer| producer.set_metadata(version));
                 !self.producers.is_empty()
             }
         }

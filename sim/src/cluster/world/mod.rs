@@ -8,14 +8,16 @@ use self::fault::Fault;
 use crate::cluster::environment::{Environment, NodeEffects};
 use crate::cluster::event::{Event, EventKind, NodeId};
 use crate::cluster::lag::LagActors;
-use crate::cluster::summary::RunSummary;
 use crate::cluster::network::{Envelope, Peer};
 use crate::cluster::observer::Observer;
 use crate::cluster::producer::{Producer, ProducerContext};
 use crate::cluster::spec::ClusterSpec;
+use crate::cluster::summary::RunSummary;
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::controller::BrokerId;
-use crate::protocol::node::{Arena, Body, Broker, Config, Consumer, Context, ControllerNode, Timer};
+use crate::protocol::node::{
+    Arena, Body, Broker, Config, Consumer, Context, ControllerNode, Timer,
+};
 
 /// All nodes and their environment. A clone continues as the original does.
 #[derive(Clone)]
@@ -103,8 +105,9 @@ impl Cluster {
         let (mut next_sample, mut work) = (options.sample_every.map(|_| SimTime::ZERO), 0);
         let (run_end, now) = loop {
             // A sample comes before the events of its time.
-            let limit =
-                next_sample.map_or(Some(end), |at| at.as_nanos().checked_sub(1).map(SimTime::from_nanos));
+            let limit = next_sample.map_or(Some(end), |at| {
+                at.as_nanos().checked_sub(1).map(SimTime::from_nanos)
+            });
             let now = if let Some(event) =
                 limit.and_then(|limit| self.environment.scheduler.pop_before(limit.min(end)))
             {
@@ -115,7 +118,9 @@ impl Cluster {
                 now
             } else if let Some(at) = next_sample.filter(|&at| at <= end && at != SimTime::MAX) {
                 self.environment.monitor.sample(view!(self), at, observer);
-                next_sample = options.sample_every.map(|every| at + every.max(SimDuration::from_nanos(1)));
+                next_sample = options
+                    .sample_every
+                    .map(|every| at + every.max(SimDuration::from_nanos(1)));
                 work += self.config.partitions.len() as u64;
                 at
             } else {
@@ -130,9 +135,15 @@ impl Cluster {
                 }
             }
         };
-        let mut summary = self.environment.monitor.finish(view!(self), &self.consumers, now, observer);
-        summary.exercised.faults =
-            self.faults.iter().map(|fault| (fault.spec.name.clone(), fault.applied)).collect();
+        let mut summary =
+            self.environment
+                .monitor
+                .finish(view!(self), &self.consumers, now, observer);
+        summary.exercised.faults = self
+            .faults
+            .iter()
+            .map(|fault| (fault.spec.name.clone(), fault.applied))
+            .collect();
         (run_end, summary)
     }
 
@@ -142,14 +153,22 @@ impl Cluster {
 
     /// Handles an event, or defers it while its broker is paused.
     fn dispatch(&mut self, event: Event, observer: &mut dyn Observer) {
-        let Environment { scheduler, machines, network, monitor, .. } = &mut self.environment;
+        let Environment {
+            scheduler,
+            machines,
+            network,
+            monitor,
+            ..
+        } = &mut self.environment;
         let (now, kind) = (scheduler.now(), EventKind::of(event, network));
         if let Event::IsrCheck(broker) = event
             && let Some(at) = machines[broker].advance_check(now)
         {
             scheduler.schedule(at, event);
         }
-        let paused = event.process(network).filter(|&broker| machines[broker].is_paused());
+        let paused = event
+            .process(network)
+            .filter(|&broker| machines[broker].is_paused());
         if monitor.is_traced {
             self.trace_event(event, paused, observer);
         }
@@ -164,15 +183,23 @@ impl Cluster {
                 }
             }
             Event::Timer(NodeId::Broker(id), Timer::Broker(incarnation, timer)) => {
-                self.broker(id, observer, |broker, cx| broker.on_timer(incarnation, timer, cx));
+                self.broker(id, observer, |broker, cx| {
+                    broker.on_timer(incarnation, timer, cx)
+                });
             }
             Event::Timer(NodeId::Consumer(id), Timer::Consumer(broker, timer)) => {
-                self.consumer(id, observer, |consumer, cx| consumer.on_timer(broker, timer, cx));
+                self.consumer(id, observer, |consumer, cx| {
+                    consumer.on_timer(broker, timer, cx)
+                });
             }
             Event::Timer(..) => self.controller(observer, ControllerNode::on_timer),
-            Event::Arrival(id) => self.producer(id, observer, |producer, cx| producer.on_arrival(now, cx)),
+            Event::Arrival(id) => {
+                self.producer(id, observer, |producer, cx| producer.on_arrival(now, cx))
+            }
             Event::ProducerTimer(id, broker, timer) => {
-                self.producer(id, observer, |producer, cx| producer.on_timer(broker, timer, now, cx));
+                self.producer(id, observer, |producer, cx| {
+                    producer.on_timer(broker, timer, now, cx)
+                });
             }
             Event::IsrCheck(id) => self.broker(id, observer, Broker::check_isrs),
             Event::FaultStarts(fault) => self.start_fault(fault, observer),
@@ -180,7 +207,13 @@ impl Cluster {
             Event::Flush(fault) => self.faults[fault as usize].flush(&self.brokers),
             Event::MirrorStep(mirror) => self.step_mirror(mirror, observer),
             Event::ShareStep(group) => {
-                self.lag.step_share_group(group, view!(self), &mut self.environment.monitor, now, observer);
+                self.lag.step_share_group(
+                    group,
+                    view!(self),
+                    &mut self.environment.monitor,
+                    now,
+                    observer,
+                );
                 self.lag.schedule(&mut self.environment.scheduler);
             }
         }
@@ -190,7 +223,9 @@ impl Cluster {
     /// Delivers the notifications of the last handler, and lets the monitor report the changes.
     fn settle(&mut self, observer: &mut dyn Observer) {
         while let Some(envelope) = self.environment.notifications.pop_front() {
-            let Environment { machines, network, .. } = &mut self.environment;
+            let Environment {
+                machines, network, ..
+            } = &mut self.environment;
             let machine = &mut machines[network.link(envelope.connection).broker];
             // It can complete a fetch, which a paused leader must not do.
             if matches!(envelope.message.body, Body::Withdraw { .. }) && machine.is_paused() {
@@ -199,24 +234,36 @@ impl Cluster {
                 self.deliver(envelope, observer);
             }
         }
-        self.environment.monitor.flush(view!(self), self.now(), observer);
+        self.environment
+            .monitor
+            .flush(view!(self), self.now(), observer);
     }
 
     fn deliver(&mut self, envelope: Envelope, observer: &mut dyn Observer) {
-        let Envelope { connection, is_request, message } = envelope;
+        let Envelope {
+            connection,
+            is_request,
+            message,
+        } = envelope;
         let (link, now) = (self.environment.network.link(connection), self.now());
         match (link.peer, is_request, link.broker) {
             (Peer::Controller, true, from) => {
                 self.controller(observer, |node, cx| node.on_message(from, message, cx))
             }
             (Peer::Producer(id), false, from) => {
-                self.producer(id, observer, |producer, cx| producer.on_message(from, message, now, cx));
+                self.producer(id, observer, |producer, cx| {
+                    producer.on_message(from, message, now, cx)
+                });
             }
             (Peer::Consumer(id), false, from) => {
-                self.consumer(id, observer, |consumer, cx| consumer.on_message(from, message, cx));
+                self.consumer(id, observer, |consumer, cx| {
+                    consumer.on_message(from, message, cx)
+                });
             }
             (Peer::Fetcher(id, _), false, _) | (_, _, id) => {
-                self.broker(id, observer, |broker, cx| broker.on_message(connection, message, cx));
+                self.broker(id, observer, |broker, cx| {
+                    broker.on_message(connection, message, cx)
+                });
             }
         }
     }
@@ -228,7 +275,14 @@ impl Cluster {
         observer: &mut dyn Observer,
         handler: impl FnOnce(&mut Broker, &mut Context<'_>) -> T,
     ) -> T {
-        let Cluster { config, arena, environment, brokers, controller, .. } = self;
+        let Cluster {
+            config,
+            arena,
+            environment,
+            brokers,
+            controller,
+            ..
+        } = self;
         let effects = NodeEffects {
             node: NodeId::Broker(id),
             config,
@@ -244,9 +298,20 @@ impl Cluster {
         observer: &mut dyn Observer,
         handler: impl FnOnce(&mut ControllerNode, &mut Context<'_>) -> T,
     ) -> T {
-        let Cluster { config, arena, environment, controller, .. } = self;
-        let effects =
-            NodeEffects { node: NodeId::Controller, config, environment, zookeeper: None, observer };
+        let Cluster {
+            config,
+            arena,
+            environment,
+            controller,
+            ..
+        } = self;
+        let effects = NodeEffects {
+            node: NodeId::Controller,
+            config,
+            environment,
+            zookeeper: None,
+            observer,
+        };
         effects.call(arena, |cx| handler(controller, cx))
     }
 
@@ -256,9 +321,20 @@ impl Cluster {
         observer: &mut dyn Observer,
         handler: impl FnOnce(&mut Consumer, &mut Context<'_>),
     ) {
-        let Cluster { config, arena, environment, consumers, .. } = self;
-        let effects =
-            NodeEffects { node: NodeId::Consumer(id), config, environment, zookeeper: None, observer };
+        let Cluster {
+            config,
+            arena,
+            environment,
+            consumers,
+            ..
+        } = self;
+        let effects = NodeEffects {
+            node: NodeId::Consumer(id),
+            config,
+            environment,
+            zookeeper: None,
+            observer,
+        };
         effects.call(arena, |cx| handler(&mut consumers[id as usize], cx));
     }
 
@@ -268,13 +344,27 @@ impl Cluster {
         observer: &mut dyn Observer,
         handler: impl FnOnce(&mut Producer, &mut ProducerContext<'_>),
     ) {
-        let Cluster { arena, environment, producers, .. } = self;
-        handler(&mut producers[id as usize], &mut ProducerContext { environment, arena, observer });
+        let Cluster {
+            arena,
+            environment,
+            producers,
+            ..
+        } = self;
+        handler(
+            &mut producers[id as usize],
+            &mut ProducerContext {
+                environment,
+                arena,
+                observer,
+            },
+        );
     }
 
     fn step_mirror(&mut self, mirror: u32, observer: &mut dyn Observer) {
         let (view, now) = (view!(self), self.now());
-        if let Some(append) = self.lag.step_mirror(mirror, view, &mut self.environment.monitor, now, observer)
+        if let Some(append) =
+            self.lag
+                .step_mirror(mirror, view, &mut self.environment.monitor, now, observer)
         {
             let log = self.broker(append.leader, observer, |broker, cx| {
                 broker.append_mirrored(append.partition, append.size, mirror as usize, cx)
@@ -297,9 +387,13 @@ impl Cluster {
         }
         let (index, _) = counts.enumerate().max_by_key(|&(_, count)| count)?;
         let node = match machines.get(index) {
-            Some(machine) if machine.is_paused() => OverloadedNode::PausedBroker(self.spec.brokers[index].id),
+            Some(machine) if machine.is_paused() => {
+                OverloadedNode::PausedBroker(self.spec.brokers[index].id)
+            }
             Some(_) => OverloadedNode::Broker(self.spec.brokers[index].id),
-            None => OverloadedNode::Producer(self.spec.producers[index - machines.len()].name.clone()),
+            None => {
+                OverloadedNode::Producer(self.spec.producers[index - machines.len()].name.clone())
+            }
         };
         Some(Overload { at: now, node })
     }

@@ -29,16 +29,30 @@ pub fn round_trip(round_trip: SimDuration) -> LinkSpec {
 }
 
 pub fn every_ms(first: u64, interval: u64) -> Arrivals {
-    Arrivals::Constant { first: at_ms(first), interval: ms(interval), until: None }
+    Arrivals::Constant {
+        first: at_ms(first),
+        interval: ms(interval),
+        until: None,
+    }
 }
 
 /// A fault that happens once, at `at` milliseconds.
 pub fn named_fault(name: &str, at: u64, kind: FaultKind) -> FaultSpec {
-    FaultSpec { name: name.into(), kind, at: at_ms(at), spread: SimDuration::ZERO, every: None, until: None }
+    FaultSpec {
+        name: name.into(),
+        kind,
+        at: at_ms(at),
+        spread: SimDuration::ZERO,
+        every: None,
+        until: None,
+    }
 }
 
 pub fn pause(broker: i32, at: u64, length: u64) -> FaultSpec {
-    let kind = FaultKind::Pause { broker: broker.into(), length: ms(length) };
+    let kind = FaultKind::Pause {
+        broker: broker.into(),
+        length: ms(length),
+    };
     named_fault(&format!("pause of {broker}"), at, kind)
 }
 
@@ -55,7 +69,10 @@ pub fn one_partition(profile: &str, replicas: i32, duration_ms: u64) -> ClusterS
         duration: ms(duration_ms),
         brokers: brokers
             .iter()
-            .map(|&id| BrokerSpec { first_fetch: at_ms(1), ..BrokerSpec::new(id) })
+            .map(|&id| BrokerSpec {
+                first_fetch: at_ms(1),
+                ..BrokerSpec::new(id)
+            })
             .collect(),
         topics: vec![TopicSpec {
             name: "orders".into(),
@@ -127,8 +144,20 @@ impl Observer for Log {
 
     fn sampled(&mut self, sample: &Sample<'_>) {
         let held = sample.replicas.iter().map(|replica| replica.leo).collect();
-        let Sample { at, leader, leo, high_watermark, .. } = *sample;
-        self.samples.push(Snapshot { at_ms: at.as_millis(), leader, leo, high_watermark, held });
+        let Sample {
+            at,
+            leader,
+            leo,
+            high_watermark,
+            ..
+        } = *sample;
+        self.samples.push(Snapshot {
+            at_ms: at.as_millis(),
+            leader,
+            leo,
+            high_watermark,
+            held,
+        });
     }
 
     fn history(&mut self, at: SimTime, event: &HistoryEvent) {
@@ -136,7 +165,8 @@ impl Observer for Log {
             HistoryEvent::Sent { records, .. } => self.sent.extend((0..records).map(|_| at)),
             HistoryEvent::Acknowledged { batch } => {
                 let sent = self.sent.get(batch.first as usize).unwrap_or(&at);
-                self.produced.push((at.as_millis(), (at - *sent).as_millis()));
+                self.produced
+                    .push((at.as_millis(), (at - *sent).as_millis()));
             }
             _ => {}
         }
@@ -145,7 +175,13 @@ impl Observer for Log {
 
 /// Asserts that every violation has a known cause.
 pub fn assert_explained(summary: &RunSummary) {
-    assert_eq!(summary.history.forbidden().find(|violation| violation.cause == Cause::Unknown), None);
+    assert_eq!(
+        summary
+            .history
+            .forbidden()
+            .find(|violation| violation.cause == Cause::Unknown),
+        None
+    );
 }
 
 /// Runs to the end without samples, and returns the observer and the summary.
@@ -160,10 +196,13 @@ pub fn observe<O: Observer + Default>(spec: &ClusterSpec, seed: u64) -> (O, RunS
 /// Runs to the end, with a sample every `sample_ms`, or without samples if that is 0.
 pub fn run(spec: &ClusterSpec, seed: u64, sample_ms: u64) -> (Log, RunSummary) {
     let mut log = Log::default();
-    let options = RunOptions { sample_every: (sample_ms > 0).then(|| ms(sample_ms)) };
+    let options = RunOptions {
+        sample_every: (sample_ms > 0).then(|| ms(sample_ms)),
+    };
     let mut cluster = Simulation::new(spec, seed).unwrap();
-    let (end, summary) =
-        cluster.run(&options, &mut log, &mut |_| true).unwrap_or_else(|failure| panic!("{failure}"));
+    let (end, summary) = cluster
+        .run(&options, &mut log, &mut |_| true)
+        .unwrap_or_else(|failure| panic!("{failure}"));
     assert_eq!(end, RunEnd::Finished);
     assert_explained(&summary);
     (log, summary)

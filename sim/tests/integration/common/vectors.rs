@@ -1,14 +1,17 @@
 //! Reads sequences recorded from Kafka's own code. Each is one line of JSON in a compressed file.
 
-use flate2::read::GzDecoder;
-use serde::de::DeserializeOwned;
 use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
+use flate2::read::GzDecoder;
+use serde::de::DeserializeOwned;
+
 /// The folder of the project's own recordings of this name.
 pub fn project_folder(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/vectors").join(name)
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("tests/vectors")
+        .join(name)
 }
 
 /// Calls `act` for every recording in a folder, in order of file name and line. Returns the number
@@ -36,6 +39,10 @@ pub fn run_named_by(variable: &str, run: impl FnOnce(&Path) -> (usize, usize, us
     let folder = std::env::var_os(variable).unwrap_or_else(|| panic!("{variable} is not set"));
     let folder = Path::new(&folder);
     let (files, recordings, more) = run(folder);
-    assert!(files > 0, "{variable}={}: no file ends in .jsonl.gz", folder.display());
+    assert!(
+        files > 0,
+        "{variable}={}: no file ends in .jsonl.gz",
+        folder.display()
+    );
     eprintln!("{files} files, {recordings} recordings; {more}");
 }

@@ -9,7 +9,11 @@ impl<M: Compact> Search<'_, M> {
     /// runs.
     fn name(&self) -> String {
         let symmetry = if self.symmetry { ", with symmetry" } else { "" };
-        let second = if self.wanted.is_empty() { "" } else { ", for counterexamples" };
+        let second = if self.wanted.is_empty() {
+            ""
+        } else {
+            ", for counterexamples"
+        };
         format!("{}{symmetry}{second}", self.model.title())
     }
 
@@ -20,13 +24,17 @@ impl<M: Compact> Search<'_, M> {
         }
         saved.save(&self.name(), |parts| {
             parts.write(&(&outcome.tally, &outcome.levels, read(&self.round).to))?;
-            self.shards.iter().try_for_each(|shard| parts.write(&*read(shard)))
+            self.shards
+                .iter()
+                .try_for_each(|shard| parts.write(&*read(shard)))
         })
     }
 
     pub(super) fn save_at_end(&self, saved: &mut SavedSearches, outcome: &Outcome) {
         if self.save(saved, outcome) && outcome.stopped.is_some() {
-            saved.events.push(SaveEvent::Saved(saved.path(&self.name())));
+            saved
+                .events
+                .push(SaveEvent::Saved(saved.path(&self.name())));
         }
     }
 
@@ -37,12 +45,20 @@ impl<M: Compact> Search<'_, M> {
             for number in 0..SHARDS {
                 let mut loaded: Shard<M::Word> = parts.read()?;
                 loaded.restore();
-                round.starts[number + 1] = round.starts[number] + loaded.level_end - loaded.level_start;
+                round.starts[number + 1] =
+                    round.starts[number] + loaded.level_end - loaded.level_start;
                 self.change(number, |shard| *shard = loaded);
             }
-            Ok(Outcome { resumed: outcome.tally.states, ..outcome })
+            Ok(Outcome {
+                resumed: outcome.tally.states,
+                ..outcome
+            })
         })?;
-        saved.events.extend(outcome.as_ref().map(|outcome| SaveEvent::Resumed(outcome.resumed)));
+        saved.events.extend(
+            outcome
+                .as_ref()
+                .map(|outcome| SaveEvent::Resumed(outcome.resumed)),
+        );
         Ok(outcome)
     }
 }

@@ -6,24 +6,52 @@ use crate::client::batch::{BatchId, ProducerBatch, RequestKind};
 
 impl Blocked {
     fn refuse(&self, effects: &mut impl ProducerEffects) {
-        effects.refused(self.partition, self.records, u64::from(self.records) * u64::from(self.record_bytes));
+        effects.refused(
+            self.partition,
+            self.records,
+            u64::from(self.records) * u64::from(self.record_bytes),
+        );
     }
 }
 
 impl Producer {
     /// Accepts `records` records of `record_bytes` each from the application (`KafkaProducer.send`).
     #[inline]
-    pub fn append(&mut self, partition: u32, records: u32, record_bytes: u32, effects: &mut impl ProducerEffects) {
-        let left = if self.is_full { records } else { self.accept(partition, records, record_bytes, effects) };
+    pub fn append(
+        &mut self,
+        partition: u32,
+        records: u32,
+        record_bytes: u32,
+        effects: &mut impl ProducerEffects,
+    ) {
+        let left = if self.is_full {
+            records
+        } else {
+            self.accept(partition, records, record_bytes, effects)
+        };
         if left > 0 {
-            self.block(Blocked { since: effects.now(), partition, records: left, record_bytes }, effects);
+            self.block(
+                Blocked {
+                    since: effects.now(),
+                    partition,
+                    records: left,
+                    record_bytes,
+                },
+                effects,
+            );
         }
         self.run_deferred(effects);
     }
 
     /// Puts records into batches while there is memory. Returns how many are left.
     #[inline(always)]
-    fn accept(&mut self, partition: u32, records: u32, record_bytes: u32, effects: &mut impl ProducerEffects) -> u32 {
+    fn accept(
+        &mut self,
+        partition: u32,
+        records: u32,
+        record_bytes: u32,
+        effects: &mut impl ProducerEffects,
+    ) -> u32 {
         let (mut left, mut per_batch) = (records, records);
         if !self.settings.arrival_is_request {
             left -= self.fill_last_batch(partition, records, record_bytes, effects);
@@ -40,8 +68,12 @@ impl Producer {
             self.free_bytes -= self.memory_of(bytes);
             effects.created();
             let mut batch = ProducerBatch::empty(RequestKind::Produce, effects.now());
-            (batch.partition, batch.first_record, batch.records, batch.bytes) =
-                (partition, first_record, records, bytes);
+            (
+                batch.partition,
+                batch.first_record,
+                batch.records,
+                batch.bytes,
+            ) = (partition, first_record, records, bytes);
             let id = self.batches.add(batch);
             self.enqueue(partition, id, effects);
             left -= records;
@@ -51,7 +83,12 @@ impl Producer {
 
     /// Counts accepted records. Returns the index of the first one.
     #[inline]
-    fn count_records(&mut self, partition: u32, records: u32, effects: &mut impl ProducerEffects) -> u64 {
+    fn count_records(
+        &mut self,
+        partition: u32,
+        records: u32,
+        effects: &mut impl ProducerEffects,
+    ) -> u64 {
         effects.accepted(partition, records, self.is_full);
         let count = &mut self.queues[partition].records;
         std::mem::replace(count, *count + u64::from(records))
@@ -66,12 +103,15 @@ impl Producer {
         record_bytes: u32,
         effects: &mut impl ProducerEffects,
     ) -> u32 {
-        let Some(last) = self.queues[partition].batches.back() else { return 0 };
+        let Some(last) = self.queues[partition].batches.back() else {
+            return 0;
+        };
         let batch = &mut self.batches[last];
         if batch.attempts > 0 {
             return 0;
         }
-        let count = records.min(self.settings.batch_size.saturating_sub(batch.bytes) / record_bytes);
+        let count =
+            records.min(self.settings.batch_size.saturating_sub(batch.bytes) / record_bytes);
         batch.records += count;
         batch.bytes += count * record_bytes;
         let is_full = batch.bytes >= self.settings.batch_size;
@@ -104,7 +144,9 @@ impl Producer {
         if was_empty {
             self.resolve_sequences(partition);
         }
-        self.queues[partition].batches.push_back(&mut self.batches, id);
+        self.queues[partition]
+            .batches
+            .push_back(&mut self.batches, id);
         if !was_empty {
             self.stop_lingering(partition, effects);
         } else if let Some(broker) = self.make_ready(partition, effects) {
@@ -129,7 +171,12 @@ impl Producer {
             return records.refuse(effects);
         }
         if !self.is_full {
-            self.set_timer(Timer::Retry, 0, records.since + self.settings.max_block, effects);
+            self.set_timer(
+                Timer::Retry,
+                0,
+                records.since + self.settings.max_block,
+                effects,
+            );
         }
         self.is_full = true;
         self.blocked.push_back(records);

@@ -48,29 +48,54 @@ pub(super) struct MetadataRefresh {
 impl Producer {
     /// Adds a request to those in flight, and makes sure that it can time out.
     #[inline(always)]
-    pub(super) fn track_request(&mut self, broker: usize, request: BatchId, effects: &mut impl ProducerEffects) {
+    pub(super) fn track_request(
+        &mut self,
+        broker: usize,
+        request: BatchId,
+        effects: &mut impl ProducerEffects,
+    ) {
         let connection = &mut self.connections[broker];
         connection.in_flight.push(&mut self.batches, request);
         if !connection.deadline.is_pending() {
             std::hint::cold_path();
-            self.set_timer(Timer::Connection, broker, effects.now() + self.settings.request_timeout, effects);
+            self.set_timer(
+                Timer::Connection,
+                broker,
+                effects.now() + self.settings.request_timeout,
+                effects,
+            );
         }
     }
 
     pub(super) fn batches_in_flight(&self) -> impl Iterator<Item = BatchId> {
-        let requests = self.connections.iter().flat_map(|connection| connection.in_flight.newest_first(&self.batches));
+        let requests = self
+            .connections
+            .iter()
+            .flat_map(|connection| connection.in_flight.newest_first(&self.batches));
         requests.flat_map(|first| self.batches.of_request(first))
     }
 
     /// Connects to a broker, now or when its backoff ends.
     #[cold]
     pub(super) fn reconnect(&mut self, broker: usize, effects: &mut impl ProducerEffects) {
-        let Connection { state: State::Closed, retry_at, .. } = self.connections[broker] else { return };
+        let Connection {
+            state: State::Closed,
+            retry_at,
+            ..
+        } = self.connections[broker]
+        else {
+            return;
+        };
         if retry_at > effects.now() {
             return self.set_timer(Timer::Connection, broker, retry_at, effects);
         }
         self.connections[broker].state = State::Connecting;
-        self.set_timer(Timer::Connection, broker, effects.now() + self.settings.connection_setup_timeout, effects);
+        self.set_timer(
+            Timer::Connection,
+            broker,
+            effects.now() + self.settings.connection_setup_timeout,
+            effects,
+        );
         effects.connect(broker);
     }
 
@@ -81,7 +106,12 @@ impl Producer {
         self.send_without_records(RequestKind::Versions, broker, effects);
     }
 
-    fn send_without_records(&mut self, kind: RequestKind, broker: usize, effects: &mut impl ProducerEffects) {
+    fn send_without_records(
+        &mut self,
+        kind: RequestKind,
+        broker: usize,
+        effects: &mut impl ProducerEffects,
+    ) {
         let request = self.batches.add(ProducerBatch::empty(kind, effects.now()));
         self.track_request(broker, request, effects);
         effects.send(broker, kind, request, std::iter::empty());
@@ -93,13 +123,19 @@ impl Producer {
         self.run_deferred(effects);
     }
 
-    pub(super) fn on_connection_timer(&mut self, broker: usize, effects: &mut impl ProducerEffects) {
+    pub(super) fn on_connection_timer(
+        &mut self,
+        broker: usize,
+        effects: &mut impl ProducerEffects,
+    ) {
         let connection = &self.connections[broker];
         match connection.state {
             State::Closed => self.send_ready(broker, effects),
             State::Connecting => self.close(broker, ProduceError::RequestTimedOut, effects),
             State::Open | State::CheckingApiVersions => {
-                let Some(oldest) = connection.in_flight.newest_first(&self.batches).last() else { return };
+                let Some(oldest) = connection.in_flight.newest_first(&self.batches).last() else {
+                    return;
+                };
                 let due = self.batches[oldest].sent + self.settings.request_timeout;
                 if due > effects.now() {
                     self.set_timer(Timer::Connection, broker, due, effects);
@@ -114,10 +150,13 @@ impl Producer {
     #[cold]
     fn close(&mut self, broker: usize, error: ProduceError, effects: &mut impl ProducerEffects) {
         let connection = &mut self.connections[broker];
-        let requests: Vec<_> = std::mem::take(&mut connection.in_flight).newest_first(&self.batches).collect();
+        let requests: Vec<_> = std::mem::take(&mut connection.in_flight)
+            .newest_first(&self.batches)
+            .collect();
         (connection.state, connection.deadline) = (State::Closed, Deadline::NONE);
         connection.failures = connection.failures.saturating_add(1);
-        connection.retry_at = effects.now() + self.settings.reconnect_backoff(connection.failures.into());
+        connection.retry_at =
+            effects.now() + self.settings.reconnect_backoff(connection.failures.into());
         let mut failed = Vec::new();
         for request in requests.into_iter().rev() {
             let kind = self.batches[request].kind;
@@ -128,9 +167,13 @@ impl Producer {
                 self.batches.release(request);
             }
         }
-        failed.iter().for_each(|&id| effects.abandoned(&self.batches[id]));
+        failed
+            .iter()
+            .for_each(|&id| effects.abandoned(&self.batches[id]));
         effects.close(broker);
-        failed.into_iter().for_each(|id| self.on_attempt_failed(id, error, 0, effects));
+        failed
+            .into_iter()
+            .for_each(|id| self.on_attempt_failed(id, error, 0, effects));
         (self.wants_metadata, self.needs_rebuild) = (true, true);
     }
 
@@ -148,14 +191,23 @@ impl Producer {
         let (first, count) = (self.refresh.next_broker, self.connections.len());
         self.refresh.next_broker = (first + 1) % count;
         let connections = &self.connections;
-        let in_state = |state| (first..count).chain(0..first).filter(move |&broker| connections[broker].state == state);
+        let in_state = |state| {
+            (first..count)
+                .chain(0..first)
+                .filter(move |&broker| connections[broker].state == state)
+        };
         let load = |&broker: &usize| connections[broker].in_flight.count;
         let least_loaded = in_state(State::Open).min_by_key(load);
-        if let Some(broker) = least_loaded.filter(|broker| load(broker) < self.settings.max_in_flight) {
+        if let Some(broker) =
+            least_loaded.filter(|broker| load(broker) < self.settings.max_in_flight)
+        {
             self.refresh.is_in_flight = true;
             return self.send_without_records(RequestKind::Metadata, broker, effects);
         }
-        let is_connecting = in_state(State::Connecting).chain(in_state(State::CheckingApiVersions)).next().is_some();
+        let is_connecting = in_state(State::Connecting)
+            .chain(in_state(State::CheckingApiVersions))
+            .next()
+            .is_some();
         let closed = in_state(State::Closed).min_by_key(|&broker| connections[broker].retry_at);
         if let Some(broker) = closed.filter(|_| !is_connecting) {
             let is_cut_off = connections[broker].retry_at > now && least_loaded.is_none();
@@ -164,7 +216,12 @@ impl Producer {
             }
             self.reconnect(broker, effects);
         }
-        self.set_timer(Timer::Metadata, 0, now + self.settings.reconnect_backoff, effects);
+        self.set_timer(
+            Timer::Metadata,
+            0,
+            now + self.settings.reconnect_backoff,
+            effects,
+        );
     }
 
     /// Drops the metadata and starts again with the bootstrap servers, which have no backoff (KIP-1102).
@@ -193,16 +250,34 @@ impl Producer {
         } else {
             self.refresh.unchanged_responses += 1;
             // It repeats the request until every partition with a batch has a leader.
-            self.wants_metadata = self.queues.all.iter().any(|queue| queue.state == QueueState::Leaderless);
+            self.wants_metadata = self
+                .queues
+                .all
+                .iter()
+                .any(|queue| queue.state == QueueState::Leaderless);
         }
-        self.refresh.not_before = effects.now() + self.settings.backoff(self.refresh.unchanged_responses);
-        self.set_timer(Timer::Metadata, 0, effects.now() + self.settings.metadata_max_age, effects);
+        self.refresh.not_before =
+            effects.now() + self.settings.backoff(self.refresh.unchanged_responses);
+        self.set_timer(
+            Timer::Metadata,
+            0,
+            effects.now() + self.settings.metadata_max_age,
+            effects,
+        );
     }
 
     /// Looks up the leader of a partition in a metadata version. With KIP-951 a new leader ends the backoff.
     #[inline]
-    pub(super) fn update_leader(&mut self, partition: u32, metadata: u32, effects: &mut impl ProducerEffects) {
-        let (leader, queue) = (effects.leader(metadata, partition), &mut self.queues[partition]);
+    pub(super) fn update_leader(
+        &mut self,
+        partition: u32,
+        metadata: u32,
+        effects: &mut impl ProducerEffects,
+    ) {
+        let (leader, queue) = (
+            effects.leader(metadata, partition),
+            &mut self.queues[partition],
+        );
         queue.metadata = metadata;
         queue.leader = leader.map_or(NONE, |leader| leader.broker);
         if let Some(leader) = leader.filter(|leader| leader.epoch != queue.leader_epoch) {

@@ -26,7 +26,11 @@ impl Producer {
 
     fn expires_at(&self, id: BatchId) -> SimTime {
         let batch = &self.batches[id];
-        let since = if self.settings.rules.delivery_timeout { batch.created } else { batch.sent };
+        let since = if self.settings.rules.delivery_timeout {
+            batch.created
+        } else {
+            batch.sent
+        };
         since + self.lifetime()
     }
 
@@ -46,8 +50,9 @@ impl Producer {
             }
         }
         if self.settings.rules.delivery_timeout {
-            let can_expire =
-                |&id: &BatchId| self.batches[id].kind == RequestKind::Produce && !self.batches[id].expired_in_flight;
+            let can_expire = |&id: &BatchId| {
+                self.batches[id].kind == RequestKind::Produce && !self.batches[id].expired_in_flight
+            };
             let mut expired = Vec::new();
             for id in self.batches_in_flight().filter(can_expire) {
                 match self.expires_at(id) {
@@ -68,8 +73,15 @@ impl Producer {
         let batch = &self.batches[id];
         // An earlier attempt may have been appended.
         if self.settings.enable_idempotence && batch.attempts > 0 {
-            let (queue, next) = (&mut self.queues[batch.partition], batch.sequence + batch.records);
-            queue.unresolved = if queue.unresolved == NONE { next } else { queue.unresolved.max(next) };
+            let (queue, next) = (
+                &mut self.queues[batch.partition],
+                batch.sequence + batch.records,
+            );
+            queue.unresolved = if queue.unresolved == NONE {
+                next
+            } else {
+                queue.unresolved.max(next)
+            };
         }
         self.fail(id, ProduceError::RequestTimedOut, effects);
     }

@@ -12,6 +12,10 @@ mod send;
 #[cfg(test)]
 mod tests;
 
+use std::collections::VecDeque;
+
+use smallvec::{SmallVec, smallvec};
+
 use self::connections::{Connection, MetadataRefresh};
 use self::queue::PartitionQueues;
 use super::batch::{BatchTable, ProducerBatch, RequestKind};
@@ -20,8 +24,6 @@ use super::settings::ProducerSettings;
 use super::timer::Deadline;
 use crate::ProduceError;
 use crate::time::{SimDuration, SimTime};
-use smallvec::{SmallVec, smallvec};
-use std::collections::VecDeque;
 
 /// A timer of a producer. The caller passes it to [`Producer::on_timer`] at its time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -147,7 +149,11 @@ impl Producer {
         Producer {
             free_bytes: settings.buffer_memory,
             metadata,
-            batch_memory: if settings.arrival_is_request { 0 } else { settings.batch_size },
+            batch_memory: if settings.arrival_is_request {
+                0
+            } else {
+                settings.batch_size
+            },
             expiry: Deadline::NONE,
             needs_rebuild: false,
             wants_metadata: false,
@@ -175,7 +181,12 @@ impl Producer {
 
     /// Starts the timer for `metadata.max.age.ms`.
     pub fn start(&mut self, effects: &mut impl ProducerEffects) {
-        self.set_timer(Timer::Metadata, 0, effects.now() + self.settings.metadata_max_age, effects);
+        self.set_timer(
+            Timer::Metadata,
+            0,
+            effects.now() + self.settings.metadata_max_age,
+            effects,
+        );
     }
 
     /// Handles a timer from [`ProducerEffects::schedule`].
@@ -207,7 +218,13 @@ impl Producer {
     }
 
     #[inline(always)]
-    fn set_timer(&mut self, timer: Timer, broker: usize, at: SimTime, effects: &mut impl ProducerEffects) {
+    fn set_timer(
+        &mut self,
+        timer: Timer,
+        broker: usize,
+        at: SimTime,
+        effects: &mut impl ProducerEffects,
+    ) {
         if self.deadline(timer, broker).arm(at) {
             effects.schedule(timer, broker, at);
         }

@@ -20,7 +20,9 @@ impl Producer {
         errors: impl IntoIterator<Item = Option<ProduceError>>,
         effects: &mut impl ProducerEffects,
     ) {
-        self.connections[broker].in_flight.complete(&self.batches, correlation);
+        self.connections[broker]
+            .in_flight
+            .complete(&self.batches, correlation);
         match self.batches[correlation].kind {
             RequestKind::Produce => {
                 let mut next = correlation;
@@ -91,9 +93,11 @@ impl Producer {
         if batch.expired_in_flight {
             return self.batches.release(id);
         }
-        let is_expired = settings.rules.delivery_timeout && now >= batch.created + settings.delivery_timeout;
+        let is_expired =
+            settings.rules.delivery_timeout && now >= batch.created + settings.delivery_timeout;
         let may_retry = !is_expired && u32::from(batch.attempts) < settings.retries;
-        let is_out_of_order = settings.enable_idempotence && error == ProduceError::OutOfOrderSequenceNumber;
+        let is_out_of_order =
+            settings.enable_idempotence && error == ProduceError::OutOfOrderSequenceNumber;
         if !(may_retry && (error.is_retriable() || is_out_of_order)) {
             if settings.enable_idempotence {
                 queue.unresolved = batch.sequence + batch.records;
@@ -103,13 +107,18 @@ impl Producer {
             self.fail(id, error, effects);
             return self.batches.release(id);
         }
-        let expected = if queue.unresolved == NONE { queue.acked_sequence } else { queue.unresolved };
+        let expected = if queue.unresolved == NONE {
+            queue.acked_sequence
+        } else {
+            queue.unresolved
+        };
         // All earlier batches are complete, so the log has a gap (`TransactionManager.canRetry`).
         if is_out_of_order && batch.sequence == expected {
             (queue.needs_new_epoch, queue.unresolved) = (true, batch.sequence);
         }
         self.requeue(id, effects);
-        let has_leader_hint = settings.rules.leader_discovery && error == ProduceError::NotLeaderOrFollower;
+        let has_leader_hint =
+            settings.rules.leader_discovery && error == ProduceError::NotLeaderOrFollower;
         if has_leader_hint && metadata > self.queues[batch.partition].metadata {
             self.update_leader(batch.partition, metadata, effects);
         }
@@ -118,7 +127,8 @@ impl Producer {
     /// Puts a failed batch back into its queue, and starts its backoff.
     fn requeue(&mut self, id: BatchId, effects: &mut impl ProducerEffects) {
         let batch = &mut self.batches[id];
-        (batch.attempts, batch.sent, batch.error) = (batch.attempts.saturating_add(1), effects.now(), None);
+        (batch.attempts, batch.sent, batch.error) =
+            (batch.attempts.saturating_add(1), effects.now(), None);
         let queue = &mut self.queues[batch.partition];
         queue.retry_at = effects.now() + self.settings.backoff(batch.attempts.into());
         effects.retries(batch, queue.retry_at);
@@ -131,7 +141,12 @@ impl Producer {
         self.ensure_expiry_timer(effects);
     }
 
-    pub(super) fn fail(&mut self, id: BatchId, error: ProduceError, effects: &mut impl ProducerEffects) {
+    pub(super) fn fail(
+        &mut self,
+        id: BatchId,
+        error: ProduceError,
+        effects: &mut impl ProducerEffects,
+    ) {
         self.free_bytes += self.memory_of(self.batches[id].bytes);
         effects.failed(&self.batches[id], error);
     }
@@ -148,7 +163,9 @@ impl Producer {
             return;
         }
         queue.unresolved = NONE;
-        if !std::mem::take(&mut queue.needs_new_epoch) && queue.acked_sequence == queue.next_sequence {
+        if !std::mem::take(&mut queue.needs_new_epoch)
+            && queue.acked_sequence == queue.next_sequence
+        {
             return;
         }
         queue.begins_epoch = retries.is_empty();

@@ -1,10 +1,12 @@
 //! The queue of each partition, and the list of queues that are ready for each broker.
 
+use std::ops::{Index, IndexMut, Range};
+
+use smallvec::{SmallVec, smallvec};
+
 use crate::client::NONE;
 use crate::client::batch::{BatchQueue, ProducerBatch};
 use crate::time::SimTime;
-use smallvec::{SmallVec, smallvec};
-use std::ops::{Index, IndexMut, Range};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum QueueState {
@@ -90,7 +92,10 @@ pub(super) struct PartitionQueues {
 
 impl PartitionQueues {
     pub fn new(partitions: Range<u32>) -> Self {
-        PartitionQueues { all: smallvec![PartitionQueue::NEW; partitions.len()], partitions }
+        PartitionQueues {
+            all: smallvec![PartitionQueue::NEW; partitions.len()],
+            partitions,
+        }
     }
 }
 
@@ -128,7 +133,11 @@ impl ReadyList {
 
     #[inline]
     pub fn push_back(&mut self, queues: &mut PartitionQueues, partition: u32) {
-        let link = if self.len == 0 { &mut self.first } else { &mut queues[self.last].next_ready };
+        let link = if self.len == 0 {
+            &mut self.first
+        } else {
+            &mut queues[self.last].next_ready
+        };
         *link = partition;
         queues[partition].state = QueueState::Ready;
         self.last = partition;

@@ -11,7 +11,11 @@ impl Producer {
     /// Adds a partition to its leader's ready list if its first batch may be sent, and returns that
     /// broker. Otherwise it records why the partition waits.
     #[inline]
-    pub(super) fn make_ready(&mut self, partition: u32, effects: &mut impl ProducerEffects) -> Option<usize> {
+    pub(super) fn make_ready(
+        &mut self,
+        partition: u32,
+        effects: &mut impl ProducerEffects,
+    ) -> Option<usize> {
         let queue = &mut self.queues[partition];
         let Some(first) = queue.batches.front() else {
             queue.state = QueueState::Empty;
@@ -32,7 +36,9 @@ impl Producer {
             self.set_timer(Timer::Retry, 0, retry_at, effects);
             return None;
         }
-        let is_muted = self.settings.max_in_flight == 1 && queue.in_flight > 0 && self.settings.acks != Acks::None;
+        let is_muted = self.settings.max_in_flight == 1
+            && queue.in_flight > 0
+            && self.settings.acks != Acks::None;
         if is_muted || ((is_retry || queue.unresolved != NONE) && self.would_break_order(batch)) {
             self.queues[partition].state = QueueState::Blocked;
             return None;
@@ -43,7 +49,9 @@ impl Producer {
             || batch.bytes >= self.settings.batch_size
             || queue.batches.back() != Some(first);
         let broker = queue.leader as usize;
-        self.connections[broker].ready.push_back(&mut self.queues, partition);
+        self.connections[broker]
+            .ready
+            .push_back(&mut self.queues, partition);
         Some(broker)
     }
 
@@ -52,12 +60,19 @@ impl Producer {
     #[inline(never)]
     fn would_break_order(&self, batch: &ProducerBatch) -> bool {
         let queue = &self.queues[batch.partition];
-        let is_earlier = |other: &ProducerBatch| other.partition == batch.partition && other.sequence < batch.sequence;
+        let is_earlier = |other: &ProducerBatch| {
+            other.partition == batch.partition && other.sequence < batch.sequence
+        };
         self.settings.enable_idempotence
             && (queue.needs_new_epoch
                 || match batch.attempts {
                     0 => queue.unresolved != NONE,
-                    _ => queue.in_flight > 0 && self.batches_in_flight().any(|id| is_earlier(&self.batches[id])),
+                    _ => {
+                        queue.in_flight > 0
+                            && self
+                                .batches_in_flight()
+                                .any(|id| is_earlier(&self.batches[id]))
+                    }
                 })
     }
 
@@ -81,7 +96,10 @@ impl Producer {
             }
             let linger = self.settings.linger;
             if !linger.is_zero() && connection.ready.full == 0 && !self.is_full {
-                let oldest = self.queues[partition].batches.front().expect("a ready queue has a batch");
+                let oldest = self.queues[partition]
+                    .batches
+                    .front()
+                    .expect("a ready queue has a batch");
                 let due = self.batches[oldest].created + linger;
                 if due > effects.now() {
                     return self.set_timer(Timer::Linger, broker, due, effects);
@@ -94,11 +112,17 @@ impl Producer {
     /// Sends the first batch of each ready partition, up to `max.request.size`.
     #[inline]
     fn send_request(&mut self, broker: usize, effects: &mut impl ProducerEffects) {
-        let max_batches = if self.settings.arrival_is_request { 1 } else { self.connections[broker].ready.len };
+        let max_batches = if self.settings.arrival_is_request {
+            1
+        } else {
+            self.connections[broker].ready.len
+        };
         let (mut first, mut last, mut bytes) = (NONE, NONE, 0u64);
         for _ in 0..max_batches {
             let ready = &mut self.connections[broker].ready;
-            let Some(partition) = ready.front() else { break };
+            let Some(partition) = ready.front() else {
+                break;
+            };
             let queue = &mut self.queues[partition];
             let id = queue.batches.front().expect("a ready queue has a batch");
             bytes += u64::from(self.batches[id].bytes);

@@ -2,8 +2,12 @@
 
 use super::{Producer, ProducerEffects, Timer};
 use crate::Acks;
-use crate::ProduceError::{self, *};
-use crate::client::{ClientRules, Leader, NONE, ProducerBatch, ProducerSettings, RequestKind, VersionedLeaders};
+use crate::ProduceError::{
+    *, {self},
+};
+use crate::client::{
+    ClientRules, Leader, NONE, ProducerBatch, ProducerSettings, RequestKind, VersionedLeaders,
+};
 use crate::time::{SimDuration, SimTime};
 
 /// An action of the producer.
@@ -60,7 +64,8 @@ impl World {
 
     /// Gives partition 0 a new leader. Returns the new metadata version.
     fn elect(&mut self, broker: u32, epoch: i32) -> u32 {
-        self.leaders.change_at(self.leaders.newest() + 1, 0, Leader { broker, epoch });
+        self.leaders
+            .change_at(self.leaders.newest() + 1, 0, Leader { broker, epoch });
         self.leaders.newest()
     }
 }
@@ -80,11 +85,19 @@ impl ProducerEffects for World {
         let mut batches = vec![];
         for batch in sent {
             batches.push((batch.partition - FIRST, batch.records, batch.sequence));
-            self.epochs.extend(batch.is_first_of_epoch.then_some(batch.sequence));
+            self.epochs
+                .extend(batch.is_first_of_epoch.then_some(batch.sequence));
         }
-        self.pending.push(Pending { broker, correlation, batches: batches.len() });
+        self.pending.push(Pending {
+            broker,
+            correlation,
+            batches: batches.len(),
+        });
         self.record(match kind {
-            RequestKind::Produce => Action::Sent { to: broker, batches },
+            RequestKind::Produce => Action::Sent {
+                to: broker,
+                batches,
+            },
             kind => Action::Asked { broker, kind },
         });
     }
@@ -94,7 +107,10 @@ impl ProducerEffects for World {
     }
 
     fn close(&mut self, broker: usize) {
-        let in_flight = self.pending.extract_if(.., |request| request.broker == broker).count();
+        let in_flight = self
+            .pending
+            .extract_if(.., |request| request.broker == broker)
+            .count();
         self.record(Action::Closed { broker, in_flight });
     }
 
@@ -129,7 +145,10 @@ impl ProducerEffects for World {
     }
 
     fn failed(&mut self, batch: &ProducerBatch, error: ProduceError) {
-        self.record(Action::Failed { records: batch.records, error });
+        self.record(Action::Failed {
+            records: batch.records,
+            error,
+        });
     }
 
     fn refused(&mut self, _: u32, records: u32, bytes: u64) {
@@ -151,13 +170,19 @@ const FIRST: u32 = 7;
 impl Test {
     /// Partitions 0, 1, … are led by these brokers, of which there are three.
     fn new(leaders: &[u32], change: impl FnOnce(&mut ProducerSettings)) -> Test {
-        let mut settings =
-            ProducerSettings { linger: SimDuration::ZERO, batch_size: 1000, ..ProducerSettings::default() };
+        let mut settings = ProducerSettings {
+            linger: SimDuration::ZERO,
+            batch_size: 1000,
+            ..ProducerSettings::default()
+        };
         change(&mut settings);
         let partitions = FIRST..FIRST + leaders.len() as u32;
         let leaders = VersionedLeaders::new(1, leaders.iter().copied());
         let producer = Producer::new(settings, partitions, 3, leaders.newest());
-        let world = World { leaders, ..World::default() };
+        let world = World {
+            leaders,
+            ..World::default()
+        };
         Test { producer, world }
     }
 
@@ -178,7 +203,8 @@ impl Test {
     }
 
     fn append(&mut self, partition: u32, records: u32) -> &mut Test {
-        self.producer.append(FIRST + partition, records, RECORD, &mut self.world);
+        self.producer
+            .append(FIRST + partition, records, RECORD, &mut self.world);
         self
     }
 
@@ -192,16 +218,39 @@ impl Test {
         self.respond_with(broker, error, 0)
     }
 
-    fn respond_with(&mut self, broker: usize, error: Option<ProduceError>, metadata: u32) -> &mut Test {
-        let oldest = self.world.pending.iter().position(|request| request.broker == broker).expect("a request");
-        let Pending { correlation, batches, .. } = self.world.pending.remove(oldest);
-        self.producer.on_response(broker, correlation, metadata, vec![error; batches], &mut self.world);
+    fn respond_with(
+        &mut self,
+        broker: usize,
+        error: Option<ProduceError>,
+        metadata: u32,
+    ) -> &mut Test {
+        let oldest = self
+            .world
+            .pending
+            .iter()
+            .position(|request| request.broker == broker)
+            .expect("a request");
+        let Pending {
+            correlation,
+            batches,
+            ..
+        } = self.world.pending.remove(oldest);
+        self.producer.on_response(
+            broker,
+            correlation,
+            metadata,
+            vec![error; batches],
+            &mut self.world,
+        );
         self.until(self.world.now.as_millis())
     }
 
     /// Returns the actions since the last call.
     fn actions(&mut self) -> Vec<Action> {
-        self.timed_actions().into_iter().map(|(_, action)| action).collect()
+        self.timed_actions()
+            .into_iter()
+            .map(|(_, action)| action)
+            .collect()
     }
 
     fn timed_actions(&mut self) -> Vec<(u64, Action)> {
@@ -210,11 +259,17 @@ impl Test {
 }
 
 fn sent(to: usize, batches: &[(u32, u32, u32)]) -> Action {
-    Action::Sent { to, batches: batches.to_vec() }
+    Action::Sent {
+        to,
+        batches: batches.to_vec(),
+    }
 }
 
 fn asked(broker: usize) -> Action {
-    Action::Asked { broker, kind: RequestKind::Metadata }
+    Action::Asked {
+        broker,
+        kind: RequestKind::Metadata,
+    }
 }
 
 fn one_request_per_arrival(settings: &mut ProducerSettings) {
@@ -225,32 +280,51 @@ fn one_request_per_arrival(settings: &mut ProducerSettings) {
 fn records_gather_while_the_connection_is_full() {
     let mut test = Test::new(&[0], |settings| settings.max_in_flight = 2);
     test.append(0, 1).append(0, 1).append(0, 3).append(0, 4);
-    assert_eq!(test.actions(), [sent(0, &[(0, 1, 0)]), sent(0, &[(0, 1, 1)])]);
+    assert_eq!(
+        test.actions(),
+        [sent(0, &[(0, 1, 0)]), sent(0, &[(0, 1, 1)])]
+    );
     test.respond(0, None);
-    assert_eq!(test.actions(), [Action::Acknowledged(1), sent(0, &[(0, 7, 2)])]);
+    assert_eq!(
+        test.actions(),
+        [Action::Acknowledged(1), sent(0, &[(0, 7, 2)])]
+    );
 }
 
 #[test]
 fn a_request_carries_a_batch_of_each_partition_of_its_broker() {
-    let mut test = Test::new(&[0, 1, 0, 0], |settings| settings.linger = SimDuration::from_millis(5));
+    let mut test = Test::new(&[0, 1, 0, 0], |settings| {
+        settings.linger = SimDuration::from_millis(5)
+    });
     for partition in 0..4 {
         test.append(partition, 2);
     }
     assert_eq!(test.until(4).actions(), []);
-    assert_eq!(test.until(5).actions(), [sent(0, &[(0, 2, 0), (2, 2, 0), (3, 2, 0)]), sent(1, &[(1, 2, 0)])]);
+    assert_eq!(
+        test.until(5).actions(),
+        [
+            sent(0, &[(0, 2, 0), (2, 2, 0), (3, 2, 0)]),
+            sent(1, &[(1, 2, 0)])
+        ]
+    );
     test.respond(0, None);
     assert_eq!(test.actions(), [2, 2, 2].map(Action::Acknowledged));
 }
 
 #[test]
 fn a_full_batch_does_not_linger_and_takes_the_others_along() {
-    let mut test = Test::new(&[0, 0], |settings| settings.linger = SimDuration::from_millis(5));
+    let mut test = Test::new(&[0, 0], |settings| {
+        settings.linger = SimDuration::from_millis(5)
+    });
     test.append(1, 1).append(0, 9);
     assert_eq!(test.actions(), []);
     test.append(0, 1);
     assert_eq!(test.actions(), [sent(0, &[(1, 1, 0), (0, 10, 0)])]);
     test.append(0, 25);
-    assert_eq!(test.actions(), [sent(0, &[(0, 10, 10)]), sent(0, &[(0, 10, 20)])]);
+    assert_eq!(
+        test.actions(),
+        [sent(0, &[(0, 10, 10)]), sent(0, &[(0, 10, 20)])]
+    );
     assert_eq!(test.until(5).actions(), [sent(0, &[(0, 5, 30)])]);
 }
 
@@ -260,7 +334,10 @@ fn a_request_has_a_largest_size() {
         (settings.linger, settings.max_request_size) = (SimDuration::from_millis(5), 1000);
     });
     test.append(0, 4).append(1, 6).append(2, 1);
-    assert_eq!(test.until(5).actions(), [sent(0, &[(0, 4, 0), (1, 6, 0)]), sent(0, &[(2, 1, 0)])]);
+    assert_eq!(
+        test.until(5).actions(),
+        [sent(0, &[(0, 4, 0), (1, 6, 0)]), sent(0, &[(2, 1, 0)])]
+    );
 }
 
 #[test]
@@ -273,18 +350,33 @@ fn each_arrival_can_be_a_request() {
     test.append(0, 50).append(0, 1).append(1, 2);
     assert_eq!(test.actions(), [sent(0, &[(0, 50, 0)])]);
     test.respond(0, None);
-    assert_eq!(test.actions(), [Action::Acknowledged(50), sent(0, &[(1, 2, 0)])]);
+    assert_eq!(
+        test.actions(),
+        [Action::Acknowledged(50), sent(0, &[(1, 2, 0)])]
+    );
     test.respond(0, None);
-    assert_eq!(test.actions(), [Action::Acknowledged(2), sent(0, &[(0, 1, 50)])]);
+    assert_eq!(
+        test.actions(),
+        [Action::Acknowledged(2), sent(0, &[(0, 1, 50)])]
+    );
 }
 
 #[test]
 fn without_acks_a_request_is_complete_when_it_is_sent() {
     let mut test = Test::new(&[0], |settings| {
-        (settings.acks, settings.enable_idempotence, settings.max_in_flight) = (Acks::None, false, 1);
+        (
+            settings.acks,
+            settings.enable_idempotence,
+            settings.max_in_flight,
+        ) = (Acks::None, false, 1);
     });
     test.append(0, 1).append(0, 2);
-    let both = [Action::Acknowledged(1), sent(0, &[(0, 1, 0)]), Action::Acknowledged(2), sent(0, &[(0, 2, 1)])];
+    let both = [
+        Action::Acknowledged(1),
+        sent(0, &[(0, 1, 0)]),
+        Action::Acknowledged(2),
+        sent(0, &[(0, 2, 1)]),
+    ];
     assert_eq!(test.actions(), both);
 }
 
@@ -294,10 +386,20 @@ fn records_wait_for_memory_and_then_are_refused() {
         (settings.buffer_memory, settings.max_block) = (2000, SimDuration::from_secs(60));
     });
     // Each batch takes the whole `batch.size` of 1000 bytes.
-    test.append(0, 1).append(0, 1).append(0, 1).until(100).append(0, 2);
-    assert_eq!(test.actions(), [sent(0, &[(0, 1, 0)]), sent(0, &[(0, 1, 1)])]);
+    test.append(0, 1)
+        .append(0, 1)
+        .append(0, 1)
+        .until(100)
+        .append(0, 2);
+    assert_eq!(
+        test.actions(),
+        [sent(0, &[(0, 1, 0)]), sent(0, &[(0, 1, 1)])]
+    );
     test.respond(0, None);
-    assert_eq!(test.actions(), [Action::Acknowledged(1), sent(0, &[(0, 1, 2)])]);
+    assert_eq!(
+        test.actions(),
+        [Action::Acknowledged(1), sent(0, &[(0, 1, 2)])]
+    );
     assert!(!test.until(60_099).actions().contains(&Action::Refused(2)));
     assert!(test.until(60_100).actions().contains(&Action::Refused(2)));
 }
@@ -305,14 +407,24 @@ fn records_wait_for_memory_and_then_are_refused() {
 #[test]
 fn a_retry_waits_longer_after_each_failure_and_holds_back_its_partition() {
     let mut test = Test::new(&[0, 0], |_| {});
-    test.append(0, 1).respond(0, Some(NotEnoughReplicas)).append(0, 2).append(1, 1);
+    test.append(0, 1)
+        .respond(0, Some(NotEnoughReplicas))
+        .append(0, 2)
+        .append(1, 1);
     assert_eq!(
         test.actions(),
-        [sent(0, &[(0, 1, 0)]), Action::FailedOnce(NotEnoughReplicas), sent(0, &[(1, 1, 0)])]
+        [
+            sent(0, &[(0, 1, 0)]),
+            Action::FailedOnce(NotEnoughReplicas),
+            sent(0, &[(1, 1, 0)])
+        ]
     );
     test.respond(0, None).actions();
     assert_eq!(test.until(99).actions(), []);
-    assert_eq!(test.until(100).actions(), [sent(0, &[(0, 1, 0)]), sent(0, &[(0, 2, 1)])]);
+    assert_eq!(
+        test.until(100).actions(),
+        [sent(0, &[(0, 1, 0)]), sent(0, &[(0, 2, 1)])]
+    );
     test.respond(0, Some(NotEnoughReplicas)).actions();
     assert_eq!(test.until(299).actions(), []);
     assert_eq!(test.until(300).actions(), [sent(0, &[(0, 1, 0)])]);
@@ -326,7 +438,13 @@ fn a_request_timeout_means_a_new_connection() {
     assert_eq!(
         test.until(30_100).timed_actions(),
         [
-            (30_000, Action::Closed { broker: 0, in_flight: 2 }),
+            (
+                30_000,
+                Action::Closed {
+                    broker: 0,
+                    in_flight: 2
+                }
+            ),
             (30_000, Action::FailedOnce(RequestTimedOut)),
             (30_000, Action::FailedOnce(RequestTimedOut)),
             (30_000, asked(1)),
@@ -334,22 +452,39 @@ fn a_request_timeout_means_a_new_connection() {
         ]
     );
     test.producer.on_connected(0, &mut test.world);
-    assert_eq!(test.actions(), [Action::Asked { broker: 0, kind: RequestKind::Versions }]);
+    assert_eq!(
+        test.actions(),
+        [Action::Asked {
+            broker: 0,
+            kind: RequestKind::Versions
+        }]
+    );
     // The broker serves the new connection immediately; the first batch goes first and alone.
     test.respond(0, None);
     assert_eq!(test.actions(), [sent(0, &[(0, 1, 0)])]);
     test.respond(0, None);
-    assert_eq!(test.actions(), [Action::Acknowledged(1), sent(0, &[(0, 2, 1)])]);
+    assert_eq!(
+        test.actions(),
+        [Action::Acknowledged(1), sent(0, &[(0, 2, 1)])]
+    );
 }
 
 #[test]
 fn a_batch_in_flight_fails_at_its_delivery_timeout() {
-    let mut test = Test::new(&[0], |settings| settings.delivery_timeout = SimDuration::from_secs(31));
+    let mut test = Test::new(&[0], |settings| {
+        settings.delivery_timeout = SimDuration::from_secs(31)
+    });
     test.until(2_000).append(0, 1).actions();
     // The connection times out first; there is no time left for a response to the retry.
     let actions = test.until(40_000).timed_actions();
     assert!(actions.contains(&(32_000, Action::FailedOnce(RequestTimedOut))));
-    assert!(actions.contains(&(33_000, Action::Failed { records: 1, error: RequestTimedOut })));
+    assert!(actions.contains(&(
+        33_000,
+        Action::Failed {
+            records: 1,
+            error: RequestTimedOut
+        }
+    )));
 }
 
 #[test]
@@ -362,26 +497,56 @@ fn a_late_response_changes_nothing_for_the_application() {
     let free = test.producer.free_bytes;
     test.until(59_999).actions();
     // The timer of the delivery timeout was set first.
-    assert_eq!(test.until(60_000).actions()[0], Action::Failed { records: 1, error: RequestTimedOut });
+    assert_eq!(
+        test.until(60_000).actions()[0],
+        Action::Failed {
+            records: 1,
+            error: RequestTimedOut
+        }
+    );
     assert!(test.producer.free_bytes > free);
 }
 
 #[test]
 fn before_2_1_only_waiting_batches_expire() {
     let mut test = Test::new(&[0], |settings| {
-        settings.rules = ClientRules { delivery_timeout: false, ..ProducerSettings::default().rules };
+        settings.rules = ClientRules {
+            delivery_timeout: false,
+            ..ProducerSettings::default().rules
+        };
         settings.max_in_flight = 1;
         settings.request_timeout = SimDuration::from_secs(10);
         settings.enable_idempotence = false;
         settings.retries = 0;
     });
-    test.append(0, 1).until(5_000).respond(0, None).append(0, 1).until(6_000).append(0, 2).actions();
+    test.append(0, 1)
+        .until(5_000)
+        .respond(0, None)
+        .append(0, 1)
+        .until(6_000)
+        .append(0, 2)
+        .actions();
     let actions = test.until(17_000).timed_actions();
     assert!(
-        actions.contains(&(15_000, Action::Failed { records: 1, error: RequestTimedOut })),
+        actions.contains(&(
+            15_000,
+            Action::Failed {
+                records: 1,
+                error: RequestTimedOut
+            }
+        )),
         "in flight, no retries"
     );
-    assert!(actions.contains(&(16_000, Action::Failed { records: 2, error: RequestTimedOut })), "{actions:?}");
+    assert!(
+        actions.contains(&(
+            16_000,
+            Action::Failed {
+                records: 2,
+                error: RequestTimedOut
+            }
+        )),
+        "{actions:?}"
+    );
 }
 
 #[test]
@@ -390,12 +555,18 @@ fn new_metadata_leads_to_the_new_leader() {
     test.append(0, 1).actions();
     let changed = test.world.elect(2, 1);
     test.respond(0, Some(NotLeaderOrFollower));
-    assert_eq!(test.actions(), [Action::FailedOnce(NotLeaderOrFollower), asked(0)]);
+    assert_eq!(
+        test.actions(),
+        [Action::FailedOnce(NotLeaderOrFollower), asked(0)]
+    );
     // This broker has stale metadata. The next request waits for its backoff.
     test.respond_with(0, None, changed - 1);
     assert_eq!(test.until(100).actions(), [sent(0, &[(0, 1, 0)])]);
     test.respond(0, Some(NotLeaderOrFollower));
-    assert_eq!(test.actions(), [Action::FailedOnce(NotLeaderOrFollower), asked(1)]);
+    assert_eq!(
+        test.actions(),
+        [Action::FailedOnce(NotLeaderOrFollower), asked(1)]
+    );
     // The leader has changed, so the retry need not wait.
     test.respond_with(1, None, changed);
     assert_eq!(test.actions(), [sent(2, &[(0, 1, 0)])]);
@@ -407,14 +578,24 @@ fn an_error_may_name_the_new_leader() {
     test.append(0, 1).actions();
     let changed = test.world.elect(2, 1);
     test.respond_with(0, Some(NotLeaderOrFollower), changed);
-    assert_eq!(test.actions(), [Action::FailedOnce(NotLeaderOrFollower), sent(2, &[(0, 1, 0)]), asked(0)]);
+    assert_eq!(
+        test.actions(),
+        [
+            Action::FailedOnce(NotLeaderOrFollower),
+            sent(2, &[(0, 1, 0)]),
+            asked(0)
+        ]
+    );
 }
 
 #[test]
 fn without_a_leader_records_wait_for_one() {
     let mut test = Test::new(&[0], |_| {});
     let gone = test.world.elect(NONE, 1);
-    test.append(0, 1).respond(0, Some(NotLeaderOrFollower)).respond_with(0, None, gone).actions();
+    test.append(0, 1)
+        .respond(0, Some(NotLeaderOrFollower))
+        .respond_with(0, None, gone)
+        .actions();
     // The producer keeps asking, each time another broker.
     assert_eq!(test.until(150).actions(), [asked(1)]);
     let back = test.world.elect(1, 2);
@@ -443,7 +624,11 @@ fn idempotent_retries_keep_their_order_and_others_do_not() {
         }
         test.actions();
         let mut sent = test.until(500).actions();
-        assert_eq!(sent.len(), if idempotence { 1 } else { 3 }, "retries in flight");
+        assert_eq!(
+            sent.len(),
+            if idempotence { 1 } else { 3 },
+            "retries in flight"
+        );
         while !test.world.pending.is_empty() {
             test.respond(0, None);
             sent.extend(test.actions());
@@ -451,8 +636,22 @@ fn idempotent_retries_keep_their_order_and_others_do_not() {
         sent.retain(|action| matches!(action, Action::Sent { .. }));
         sent
     };
-    assert_eq!(order(true), [sent(0, &[(0, 1, 0)]), sent(0, &[(0, 2, 1)]), sent(0, &[(0, 3, 3)])]);
-    assert_eq!(order(false), [sent(0, &[(0, 3, 3)]), sent(0, &[(0, 2, 1)]), sent(0, &[(0, 1, 0)])]);
+    assert_eq!(
+        order(true),
+        [
+            sent(0, &[(0, 1, 0)]),
+            sent(0, &[(0, 2, 1)]),
+            sent(0, &[(0, 3, 3)])
+        ]
+    );
+    assert_eq!(
+        order(false),
+        [
+            sent(0, &[(0, 3, 3)]),
+            sent(0, &[(0, 2, 1)]),
+            sent(0, &[(0, 1, 0)])
+        ]
+    );
 }
 
 #[test]
@@ -469,7 +668,10 @@ fn a_batch_that_overtook_a_retry_is_sent_again_after_it() {
     let actions = test.until(200).actions();
     assert_eq!(actions, [sent(1, &[(0, 1, 0)])]);
     test.respond(1, None);
-    assert_eq!(test.actions(), [Action::Acknowledged(1), sent(1, &[(0, 2, 1)])]);
+    assert_eq!(
+        test.actions(),
+        [Action::Acknowledged(1), sent(1, &[(0, 2, 1)])]
+    );
 }
 
 #[test]
@@ -490,7 +692,14 @@ fn a_killed_broker_is_noticed_immediately() {
     test.disconnect(0);
     assert_eq!(
         test.actions(),
-        [Action::Closed { broker: 0, in_flight: 1 }, Action::FailedOnce(NetworkException), asked(1)]
+        [
+            Action::Closed {
+                broker: 0,
+                in_flight: 1
+            },
+            Action::FailedOnce(NetworkException),
+            asked(1)
+        ]
     );
     let changed = test.world.elect(2, 1);
     test.respond_with(1, None, changed);
@@ -514,8 +723,14 @@ fn a_producer_that_reaches_no_broker_forgets_the_leaders() {
 #[test]
 fn retries_run_out() {
     let mut test = Test::new(&[0], |settings| settings.retries = 1);
-    test.append(0, 1).respond(0, Some(NotEnoughReplicas)).until(100).respond(0, Some(NotEnoughReplicas));
-    assert!(test.actions().contains(&Action::Failed { records: 1, error: NotEnoughReplicas }));
+    test.append(0, 1)
+        .respond(0, Some(NotEnoughReplicas))
+        .until(100)
+        .respond(0, Some(NotEnoughReplicas));
+    assert!(test.actions().contains(&Action::Failed {
+        records: 1,
+        error: NotEnoughReplicas
+    }));
 }
 
 #[test]
@@ -525,7 +740,10 @@ fn a_running_producer_reuses_its_memory() {
         test.append(step % 2, 1).respond(step as usize % 2, None);
     }
     assert_eq!(test.producer.backlog(), 0);
-    assert_eq!(test.producer.free_bytes, test.producer.settings.buffer_memory);
+    assert_eq!(
+        test.producer.free_bytes,
+        test.producer.settings.buffer_memory
+    );
 }
 
 fn ms(millis: u64) -> SimDuration {
@@ -533,7 +751,10 @@ fn ms(millis: u64) -> SimDuration {
 }
 
 fn timed_out(records: u32) -> Action {
-    Action::Failed { records, error: RequestTimedOut }
+    Action::Failed {
+        records,
+        error: RequestTimedOut,
+    }
 }
 
 #[test]
@@ -544,16 +765,27 @@ fn small_records_do_not_overtake_records_that_wait_for_memory() {
     });
     test.append(0, 6).append(0, 5).until(100).actions();
     assert_eq!(test.append(0, 1).producer.blocked.len(), 2);
-    assert_eq!(test.until(600).timed_actions(), [(500, Action::Refused(5)), (500, sent(0, &[(0, 1, 6)]))]);
+    assert_eq!(
+        test.until(600).timed_actions(),
+        [(500, Action::Refused(5)), (500, sent(0, &[(0, 1, 6)]))]
+    );
 }
 
 #[test]
 fn the_last_batch_of_a_backlog_lingers() {
-    let mut test = Test::new(&[0], |settings| (settings.linger, settings.max_in_flight) = (ms(5), 2));
+    let mut test = Test::new(&[0], |settings| {
+        (settings.linger, settings.max_in_flight) = (ms(5), 2)
+    });
     assert_eq!(test.append(0, 2).world.waited, 1);
     test.append(0, 3).append(0, 40);
-    assert_eq!(test.actions(), [sent(0, &[(0, 10, 0)]), sent(0, &[(0, 10, 10)])]);
-    test.respond(0, None).respond(0, None).respond(0, None).actions();
+    assert_eq!(
+        test.actions(),
+        [sent(0, &[(0, 10, 0)]), sent(0, &[(0, 10, 10)])]
+    );
+    test.respond(0, None)
+        .respond(0, None)
+        .respond(0, None)
+        .actions();
     assert_eq!(test.until(5).timed_actions(), [(5, sent(0, &[(0, 5, 40)]))]);
 }
 
@@ -562,32 +794,68 @@ fn a_retry_does_not_linger() {
     let mut test = Test::new(&[0, 0], |settings| settings.linger = ms(500));
     test.append(0, 1).append(1, 10);
     // Only the small batch fails.
-    let Pending { broker, correlation, .. } = test.world.pending[0];
-    test.producer.on_response(broker, correlation, 0, [Some(NotEnoughReplicas), None], &mut test.world);
-    assert_eq!(test.until(500).timed_actions().pop(), Some((100, sent(0, &[(0, 1, 0)]))));
+    let Pending {
+        broker,
+        correlation,
+        ..
+    } = test.world.pending[0];
+    test.producer.on_response(
+        broker,
+        correlation,
+        0,
+        [Some(NotEnoughReplicas), None],
+        &mut test.world,
+    );
+    assert_eq!(
+        test.until(500).timed_actions().pop(),
+        Some((100, sent(0, &[(0, 1, 0)])))
+    );
 }
 
 #[test]
 fn after_a_failure_the_partition_that_was_sent_last_goes_last() {
     let mut test = Test::new(&[0, 0, 0], |settings| settings.linger = ms(5));
-    test.append(1, 10).append(0, 1).append(1, 1).append(2, 1).disconnect(2).actions();
-    assert_eq!(test.until(5).actions(), [sent(0, &[(2, 1, 0), (0, 1, 0), (1, 1, 10)])]);
+    test.append(1, 10)
+        .append(0, 1)
+        .append(1, 1)
+        .append(2, 1)
+        .disconnect(2)
+        .actions();
+    assert_eq!(
+        test.until(5).actions(),
+        [sent(0, &[(2, 1, 0), (0, 1, 0), (1, 1, 10)])]
+    );
 }
 
 #[test]
 fn without_acks_nothing_stays_in_flight() {
-    let mut test =
-        Test::new(&[0], |settings| (settings.acks, settings.enable_idempotence) = (Acks::None, false));
+    let mut test = Test::new(&[0], |settings| {
+        (settings.acks, settings.enable_idempotence) = (Acks::None, false)
+    });
     test.append(0, 1).append(0, 1);
     assert_eq!(test.producer.queues[FIRST].in_flight, 0);
-    assert_eq!(test.producer.free_bytes, test.producer.settings.buffer_memory);
+    assert_eq!(
+        test.producer.free_bytes,
+        test.producer.settings.buffer_memory
+    );
 }
 
 #[test]
 fn a_full_connection_takes_no_metadata_request_but_prevents_a_rebootstrap() {
     let mut test = Test::new(&[0], |settings| settings.max_in_flight = 1);
-    assert!(!test.append(0, 1).append(0, 2).disconnect(1).disconnect(2).actions().contains(&asked(0)));
-    assert_eq!(test.respond(0, None).actions(), [Action::Acknowledged(1), sent(0, &[(0, 2, 1)])]);
+    assert!(
+        !test
+            .append(0, 1)
+            .append(0, 2)
+            .disconnect(1)
+            .disconnect(2)
+            .actions()
+            .contains(&asked(0))
+    );
+    assert_eq!(
+        test.respond(0, None).actions(),
+        [Action::Acknowledged(1), sent(0, &[(0, 2, 1)])]
+    );
 }
 
 #[test]
@@ -603,7 +871,10 @@ fn a_rebootstrap_needs_all_brokers_in_their_reconnect_backoff() {
 fn first_attempts_in_flight_expire_once_each_and_hold_nothing_back() {
     let mut test = Test::new(&[0], |settings| settings.delivery_timeout = ms(1_000));
     test.append(0, 1).until(10).append(0, 2).actions();
-    assert_eq!(test.until(2_000).timed_actions(), [(1_000, timed_out(1)), (1_010, timed_out(2))]);
+    assert_eq!(
+        test.until(2_000).timed_actions(),
+        [(1_000, timed_out(1)), (1_010, timed_out(2))]
+    );
     assert_eq!(test.append(0, 1).actions(), [sent(0, &[(0, 1, 3)])]);
 }
 
@@ -612,15 +883,25 @@ fn before_2_1_a_retry_can_expire_while_it_waits_for_a_connection() {
     let mut test = Test::new(&[0], |settings| {
         (settings.rules.delivery_timeout, settings.request_timeout) = (false, ms(1_000))
     });
-    test.append(0, 1).respond(0, None).until(900).append(0, 2).until(1_100).disconnect(0);
-    assert!(test.until(3_000).timed_actions().contains(&(2_100, timed_out(2))));
+    test.append(0, 1)
+        .respond(0, None)
+        .until(900)
+        .append(0, 2)
+        .until(1_100)
+        .disconnect(0);
+    assert!(
+        test.until(3_000)
+            .timed_actions()
+            .contains(&(2_100, timed_out(2)))
+    );
 }
 
 #[test]
 fn after_a_failed_batch_a_new_epoch_begins_only_if_the_log_has_a_gap() {
     let (retriable, gap) = (Some(NotEnoughReplicas), Some(OutOfOrderSequenceNumber));
     // The first batch expires in its backoff, runs out of retries, or is rejected.
-    let (expires, runs_out, rejected) = ((9, retriable), (1, retriable), (9, Some(InvalidTimestamp)));
+    let (expires, runs_out, rejected) =
+        ((9, retriable), (1, retriable), (9, Some(InvalidTimestamp)));
     // How it fails, the response to the two batches behind it, and the sequence numbers that are sent then.
     for case @ ((retries, error), response, sequences, new_epoch) in [
         (expires, None, &[10][..], false),
@@ -630,37 +911,71 @@ fn after_a_failed_batch_a_new_epoch_begins_only_if_the_log_has_a_gap() {
         (runs_out, gap, &[10, 14, 15], true),
         (rejected, retriable, &[10, 14, 15], true),
     ] {
-        let mut test =
-            Test::new(&[0], |settings| (settings.retries, settings.delivery_timeout) = (retries, ms(1_000)));
-        test.append(0, 5).respond(0, retriable).until(500).append(0, 4).append(0, 1);
+        let mut test = Test::new(&[0], |settings| {
+            (settings.retries, settings.delivery_timeout) = (retries, ms(1_000))
+        });
+        test.append(0, 5)
+            .respond(0, retriable)
+            .until(500)
+            .append(0, 4)
+            .append(0, 1);
         test.until(950).respond(0, error).until(1_000).actions();
-        assert_eq!(test.append(0, 1).actions(), [], "a new batch waits: {case:?}");
-        test.respond(0, response).until(1_100).respond(0, response).until(1_200);
+        assert_eq!(
+            test.append(0, 1).actions(),
+            [],
+            "a new batch waits: {case:?}"
+        );
+        test.respond(0, response)
+            .until(1_100)
+            .respond(0, response)
+            .until(1_200);
         while !test.world.pending.is_empty() {
             test.respond(0, None);
         }
-        let sent = test.actions().into_iter().filter_map(|action| match action {
-            Action::Sent { batches, .. } => Some(batches[0].2),
-            _ => None,
-        });
+        let sent = test
+            .actions()
+            .into_iter()
+            .filter_map(|action| match action {
+                Action::Sent { batches, .. } => Some(batches[0].2),
+                _ => None,
+            });
         assert_eq!(sent.collect::<Vec<_>>(), sequences, "{case:?}");
-        assert_eq!(test.world.epochs, new_epoch.then_some(10).as_slice(), "{case:?}");
+        assert_eq!(
+            test.world.epochs,
+            new_epoch.then_some(10).as_slice(),
+            "{case:?}"
+        );
     }
 }
 
 #[test]
 fn without_acks_a_batch_does_not_wait_for_the_previous_one() {
     let mut test = Test::new(&[0], |settings| {
-        (settings.acks, settings.enable_idempotence, settings.max_in_flight) = (Acks::None, false, 1);
+        (
+            settings.acks,
+            settings.enable_idempotence,
+            settings.max_in_flight,
+        ) = (Acks::None, false, 1);
         (settings.linger, settings.batch_size) = (ms(5), 1050);
     });
-    assert_eq!(test.append(0, 11).until(200_000).timed_actions().pop(), Some((5, sent(0, &[(0, 1, 10)]))));
+    assert_eq!(
+        test.append(0, 11).until(200_000).timed_actions().pop(),
+        Some((5, sent(0, &[(0, 1, 10)])))
+    );
 }
 
 #[test]
 fn sequences_are_resolved_even_if_no_batch_is_waiting() {
     let mut test = Test::new(&[0], |settings| settings.retries = 1);
-    test.append(0, 1).respond(0, Some(NotEnoughReplicas)).until(100).append(0, 2);
-    test.respond(0, Some(NotEnoughReplicasAfterAppend)).respond(0, None).actions();
-    assert_eq!(test.append(0, 1).until(120_000).timed_actions()[0], (100, sent(0, &[(0, 1, 3)])));
+    test.append(0, 1)
+        .respond(0, Some(NotEnoughReplicas))
+        .until(100)
+        .append(0, 2);
+    test.respond(0, Some(NotEnoughReplicasAfterAppend))
+        .respond(0, None)
+        .actions();
+    assert_eq!(
+        test.append(0, 1).until(120_000).timed_actions()[0],
+        (100, sent(0, &[(0, 1, 3)]))
+    );
 }

@@ -1,7 +1,7 @@
 //! AlterPartition requests (`ReplicationControlManager.alterPartition`).
 
 use super::partition::{BrokerList, LeaderRecovery, PartitionState};
-use super::{BrokerEpoch, Controller, ControllerError, BrokerTransition};
+use super::{BrokerEpoch, BrokerTransition, Controller, ControllerError};
 use crate::controller::{BrokerId, PartitionIndex};
 
 /// One partition of an AlterPartition request (KIP-497).
@@ -32,7 +32,10 @@ impl Controller {
     /// # Errors
     /// If an epoch is stale, the sender does not lead, or the ISR is invalid or has an ineligible
     /// member. After [`ControllerError::NewLeaderElected`] the change was written.
-    pub fn alter_partition(&mut self, change: &IsrChange<'_>) -> Result<&PartitionState, ControllerError> {
+    pub fn alter_partition(
+        &mut self,
+        change: &IsrChange<'_>,
+    ) -> Result<&PartitionState, ControllerError> {
         let partition = change.partition;
         self.check_isr_change(change)?;
         let mut wanted = self.partition_or_error(partition)?.clone();
@@ -60,7 +63,9 @@ impl Controller {
             });
         };
         // A sender with a newer epoch has already heard from a newer controller.
-        if change.leader_epoch > state.leader_epoch || change.partition_epoch > state.partition_epoch {
+        if change.leader_epoch > state.leader_epoch
+            || change.partition_epoch > state.partition_epoch
+        {
             return Err(ControllerError::NotController);
         }
         if change.leader_epoch < state.leader_epoch {
@@ -76,13 +81,18 @@ impl Controller {
         let is_valid = isr.contains(&change.sender)
             && isr.iter().all(|member| state.replicas.contains(member))
             && (1..isr.len()).all(|at| !isr[..at].contains(&isr[at]));
-        let begins_recovery =
-            state.recovery == LeaderRecovery::Recovered && change.recovery == LeaderRecovery::Recovering;
-        let recovers_with_followers = change.recovery == LeaderRecovery::Recovering && isr.len() > 1;
+        let begins_recovery = state.recovery == LeaderRecovery::Recovered
+            && change.recovery == LeaderRecovery::Recovering;
+        let recovers_with_followers =
+            change.recovery == LeaderRecovery::Recovering && isr.len() > 1;
         if !is_valid || begins_recovery || recovers_with_followers {
             return Err(ControllerError::InvalidRequest);
         }
-        if !change.isr.iter().all(|member| self.is_eligible(member, change.version)) {
+        if !change
+            .isr
+            .iter()
+            .all(|member| self.is_eligible(member, change.version))
+        {
             return Err(if change.version > 1 {
                 ControllerError::IneligibleReplica
             } else {
@@ -94,7 +104,8 @@ impl Controller {
 
     fn is_eligible(&self, member: &IsrMember, version: u8) -> bool {
         let epoch = member.epoch.filter(|_| version > 2);
-        self.broker(member.broker)
-            .is_some_and(|state| state.is_active() && epoch.is_none_or(|epoch| epoch == state.epoch))
+        self.broker(member.broker).is_some_and(|state| {
+            state.is_active() && epoch.is_none_or(|epoch| epoch == state.epoch)
+        })
     }
 }

@@ -1,7 +1,7 @@
 //! Broker registration, heartbeats and fencing (`ClusterControlManager`, `BrokerHeartbeatManager`).
 
 use super::rules::{RestartRule, SessionRule};
-use super::{Controller, ControllerError, MetadataChange, BrokerTransition, PartitionState};
+use super::{BrokerTransition, Controller, ControllerError, MetadataChange, PartitionState};
 use crate::controller::BrokerId;
 use crate::{Offset, TimeMs, UNKNOWN_OFFSET};
 
@@ -103,7 +103,11 @@ impl Controller {
         now_ms: TimeMs,
         registration: &BrokerRegistration,
     ) -> Result<BrokerEpoch, ControllerError> {
-        let BrokerRegistration { broker, incarnation, previous_epoch } = *registration;
+        let BrokerRegistration {
+            broker,
+            incarnation,
+            previous_epoch,
+        } = *registration;
         let known = self.broker(broker).copied();
         let same_process = known.filter(|known| known.incarnation == incarnation);
         if same_process.is_none() && self.has_session(now_ms, broker) {
@@ -143,7 +147,13 @@ impl Controller {
         if is_clean || !self.rules.eligible_leader_replicas {
             self.leave_isrs(broker, BrokerTransition::leaving(broker));
         } else {
-            self.leave_isrs_and_elrs(broker, BrokerTransition { restarted: Some(broker), ..BrokerTransition::default() });
+            self.leave_isrs_and_elrs(
+                broker,
+                BrokerTransition {
+                    restarted: Some(broker),
+                    ..BrokerTransition::default()
+                },
+            );
         }
     }
 
@@ -190,7 +200,9 @@ impl Controller {
         }
         if phase == Phase::ShuttingDown {
             let last_offset = self.next_offset - 1;
-            self.state_mut(broker).shutdown_offset.get_or_insert(last_offset);
+            self.state_mut(broker)
+                .shutdown_offset
+                .get_or_insert(last_offset);
         }
         Ok(HeartbeatResponse {
             is_caught_up,
@@ -214,12 +226,26 @@ impl Controller {
         Ok(())
     }
 
-    fn next_phase(&self, state: &BrokerState, heartbeat: &BrokerHeartbeat, is_caught_up: bool) -> Phase {
+    fn next_phase(
+        &self,
+        state: &BrokerState,
+        heartbeat: &BrokerHeartbeat,
+        is_caught_up: bool,
+    ) -> Phase {
         let leads = self.index.leads(heartbeat.broker);
-        match (state.phase(), heartbeat.want_fence, heartbeat.want_shut_down) {
+        match (
+            state.phase(),
+            heartbeat.want_fence,
+            heartbeat.want_shut_down,
+        ) {
             (Phase::ShuttingDown, ..) => {
-                let others_have_applied = state.shutdown_offset <= Some(self.lowest_active_offset());
-                if leads || !others_have_applied { Phase::ShuttingDown } else { Phase::Stopped }
+                let others_have_applied =
+                    state.shutdown_offset <= Some(self.lowest_active_offset());
+                if leads || !others_have_applied {
+                    Phase::ShuttingDown
+                } else {
+                    Phase::Stopped
+                }
             }
             (Phase::Unfenced, false, true) if leads => Phase::ShuttingDown,
             (_, _, true) => Phase::Stopped,
@@ -240,7 +266,10 @@ impl Controller {
 
     /// Fences the broker with the oldest contact if its session has expired, and returns it.
     pub fn fence_stale_broker(&mut self, now_ms: TimeMs) -> Option<BrokerId> {
-        let stale = self.session_end_ms().filter(|end| *end < now_ms).map(|_| self.sessions.remove(0))?;
+        let stale = self
+            .session_end_ms()
+            .filter(|end| *end < now_ms)
+            .map(|_| self.sessions.remove(0))?;
         self.fence(now_ms, stale);
         Some(stale)
     }
@@ -248,7 +277,10 @@ impl Controller {
     /// KAFKA-13173: fences each expired broker based on the same initial state. If two of them
     /// change a partition, the later change wins.
     pub(super) fn fence_by_old_state(&mut self, now_ms: TimeMs) {
-        let before = Controller { records: Vec::new(), ..self.clone() };
+        let before = Controller {
+            records: Vec::new(),
+            ..self.clone()
+        };
         while let Some(end_ms) = self.session_end_ms().filter(|end_ms| *end_ms < now_ms) {
             let stale = self.sessions.remove(0);
             let mut alone = before.clone();
@@ -256,8 +288,16 @@ impl Controller {
             for record in alone.take_records() {
                 if let MetadataChange::PartitionChanged(partition, state) = record.change {
                     let known = &self.partitions[partition].state;
-                    let (leader_epoch, partition_epoch) = (known.leader_epoch + 1, known.partition_epoch + 1);
-                    self.write(partition, PartitionState { leader_epoch, partition_epoch, ..state });
+                    let (leader_epoch, partition_epoch) =
+                        (known.leader_epoch + 1, known.partition_epoch + 1);
+                    self.write(
+                        partition,
+                        PartitionState {
+                            leader_epoch,
+                            partition_epoch,
+                            ..state
+                        },
+                    );
                 }
             }
             self.state_mut(stale).fenced = true;
@@ -267,7 +307,8 @@ impl Controller {
 
     /// Returns the last time at which all sessions are valid; `None` if there is no session.
     pub fn session_end_ms(&self) -> Option<TimeMs> {
-        self.broker(*self.sessions.first()?).map(|state| self.session_end(state))
+        self.broker(*self.sessions.first()?)
+            .map(|state| self.session_end(state))
     }
 
     /// Fails over to a new active controller with the same metadata. Every unfenced broker gets a
@@ -295,7 +336,10 @@ impl Controller {
     fn unfence(&mut self, now_ms: TimeMs, broker: BrokerId) {
         self.state_mut(broker).fenced = false;
         self.registration_changed(now_ms, broker, MetadataChange::BrokerUnfenced(broker));
-        self.elect_leaderless(BrokerTransition { arriving: Some(broker), ..BrokerTransition::default() });
+        self.elect_leaderless(BrokerTransition {
+            arriving: Some(broker),
+            ..BrokerTransition::default()
+        });
     }
 
     fn begin_shutdown(&mut self, now_ms: TimeMs, broker: BrokerId) {
@@ -319,7 +363,9 @@ impl Controller {
         broker: BrokerId,
         epoch: BrokerEpoch,
     ) -> Result<&BrokerState, ControllerError> {
-        self.broker(broker).filter(|state| state.epoch == epoch).ok_or(ControllerError::StaleBrokerEpoch)
+        self.broker(broker)
+            .filter(|state| state.epoch == epoch)
+            .ok_or(ControllerError::StaleBrokerEpoch)
     }
 
     /// # Panics
@@ -330,7 +376,9 @@ impl Controller {
 
     fn has_session(&self, now_ms: TimeMs, broker: BrokerId) -> bool {
         self.sessions.contains(&broker)
-            && self.broker(broker).is_some_and(|state| self.session_end(state) >= now_ms)
+            && self
+                .broker(broker)
+                .is_some_and(|state| self.session_end(state) >= now_ms)
     }
 
     fn session_end(&self, state: &BrokerState) -> TimeMs {

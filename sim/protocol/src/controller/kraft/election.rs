@@ -1,7 +1,7 @@
 //! Manual and periodic leader elections (`ReplicationControlManager`).
 
 use super::partition::Election;
-use super::{Controller, ControllerError, BrokerTransition};
+use super::{BrokerTransition, Controller, ControllerError};
 use crate::controller::{PartitionIndex, TopicIndex};
 
 /// The maximum number of elections in one run of a periodic task.
@@ -33,15 +33,21 @@ impl Controller {
                 Election::Preferred,
                 ControllerError::PreferredLeaderNotAvailable,
             ),
-            ManualElection::Unclean => {
-                (state.leader.is_none(), Election::Unclean, ControllerError::EligibleLeadersNotAvailable)
-            }
+            ManualElection::Unclean => (
+                state.leader.is_none(),
+                Election::Unclean,
+                ControllerError::EligibleLeadersNotAvailable,
+            ),
         };
         if !is_needed {
             return Err(ControllerError::ElectionNotNeeded);
         }
         let wanted = state.clone();
-        if self.change_partition(partition, wanted, kind, BrokerTransition::default()) { Ok(()) } else { Err(failure) }
+        if self.change_partition(partition, wanted, kind, BrokerTransition::default()) {
+            Ok(())
+        } else {
+            Err(failure)
+        }
     }
 
     /// Moves leaderships back to first replicas (`auto.leader.rebalance.enable`). Returns whether
@@ -62,7 +68,9 @@ impl Controller {
                 ManualElection::Preferred => &self.index.imbalanced,
                 ManualElection::Unclean => &self.index.leaderless,
             };
-            let Some(partition) = candidates.next(from) else { return false };
+            let Some(partition) = candidates.next(from) else {
+                return false;
+            };
             from = partition.0 + 1;
             let is_allowed = election == ManualElection::Preferred
                 || self.automatic_election(self.topic_of(partition)) == Election::Unclean;
@@ -78,6 +86,10 @@ impl Controller {
         let unclean = (self.topic(topic).settings.unclean_leader_election)
             .or(self.topic_defaults.unclean_leader_election)
             .unwrap_or(false);
-        if unclean && self.rules.unclean_election_setting { Election::Unclean } else { Election::Online }
+        if unclean && self.rules.unclean_election_setting {
+            Election::Unclean
+        } else {
+            Election::Online
+        }
     }
 }

@@ -1,6 +1,8 @@
 //! The errors of controller requests.
 
-use std::fmt::{self, Write};
+use std::fmt::{
+    Write, {self},
+};
 
 /// Why the controller refused a request. Displays as Kafka's name for the error, such as
 /// `INELIGIBLE_REPLICA`.

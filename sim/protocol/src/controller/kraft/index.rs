@@ -36,12 +36,21 @@ impl Index {
         self.brokers[broker].leaderships > 0
     }
 
-    pub fn update(&mut self, partition: PartitionIndex, old: &PartitionState, new: &PartitionState) {
+    pub fn update(
+        &mut self,
+        partition: PartitionIndex,
+        old: &PartitionState,
+        new: &PartitionState,
+    ) {
         for &broker in old.isr.iter().chain(&new.isr) {
-            self.of(broker).in_isr.set(partition, new.isr.contains(&broker));
+            self.of(broker)
+                .in_isr
+                .set(partition, new.isr.contains(&broker));
         }
         for &broker in old.elr.iter().chain(&new.elr) {
-            self.of(broker).in_elr.set(partition, new.elr.contains(&broker));
+            self.of(broker)
+                .in_elr
+                .set(partition, new.elr.contains(&broker));
         }
         if let Some(leader) = old.leader {
             self.of(leader).leaderships -= 1;

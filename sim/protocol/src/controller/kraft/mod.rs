@@ -20,23 +20,25 @@ mod topic;
 mod tests;
 
 pub use alter_partition::{IsrChange, IsrMember};
-pub use broker::{BrokerEpoch, BrokerHeartbeat, BrokerRegistration, BrokerState, HeartbeatResponse};
+pub use broker::{
+    BrokerEpoch, BrokerHeartbeat, BrokerRegistration, BrokerState, HeartbeatResponse,
+};
 pub use election::ManualElection;
 pub use error::ControllerError;
+use index::Index;
 pub use partition::{BrokerList, LastKnownLeader, LeaderRecovery, PartitionState};
+use partition::{Election, PartitionChangeBuilder};
 pub(super) use partition::{contains_all, without};
 pub use record::{MetadataChange, MetadataRecord};
 pub use rules::{ControllerRules, ReassignmentRule, RestartRule, SessionRule, ShrinkRule};
 pub use task::ControllerSettings;
+use task::Tasks;
+use topic::Topic;
 pub use topic::{TopicSetting, TopicSettings};
 
 use super::{BrokerId, PartitionIndex, TopicIndex};
 use crate::Offset;
 use crate::property::Property;
-use index::Index;
-use partition::{Election, PartitionChangeBuilder};
-use task::Tasks;
-use topic::Topic;
 
 /// The active controller and its metadata.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -74,7 +76,10 @@ struct BrokerTransition {
 
 impl BrokerTransition {
     fn leaving(broker: BrokerId) -> Self {
-        BrokerTransition { leaving: Some(broker), ..BrokerTransition::default() }
+        BrokerTransition {
+            leaving: Some(broker),
+            ..BrokerTransition::default()
+        }
     }
 }
 
@@ -108,7 +113,10 @@ impl Controller {
         min_insync_replicas: u32,
         partition: PartitionState,
     ) -> Controller {
-        let mut controller = Controller { next_offset, ..Controller::new(rules, settings) };
+        let mut controller = Controller {
+            next_offset,
+            ..Controller::new(rules, settings)
+        };
         for (broker, state) in brokers {
             let count = controller.brokers.len().max(broker.index() + 1);
             controller.brokers.resize(count, None);
@@ -120,10 +128,21 @@ impl Controller {
         }
         let (topic, index) = (TopicIndex(0), PartitionIndex(0));
         let min_insync_replicas = Some(min_insync_replicas);
-        let settings = TopicSettings { min_insync_replicas, ..TopicSettings::default() };
-        controller.topics.push(Topic { partitions: vec![index], settings });
-        controller.index.update(index, &PartitionState::default(), &partition);
-        controller.partitions.push(Partition { topic, state: partition });
+        let settings = TopicSettings {
+            min_insync_replicas,
+            ..TopicSettings::default()
+        };
+        controller.topics.push(Topic {
+            partitions: vec![index],
+            settings,
+        });
+        controller
+            .index
+            .update(index, &PartitionState::default(), &partition);
+        controller.partitions.push(Partition {
+            topic,
+            state: partition,
+        });
         controller
     }
 
@@ -157,9 +176,16 @@ impl Controller {
         let is_fenced = |member: &BrokerId| self.broker(*member).is_none_or(|broker| broker.fenced);
         let has_elr = self.rules.eligible_leader_replicas;
         let is_last_member = !has_elr && state.isr.len() == 1 && state.leader.is_none();
-        if !state.isr.iter().all(|member| state.replicas.contains(member)) {
+        if !state
+            .isr
+            .iter()
+            .all(|member| state.replicas.contains(member))
+        {
             Some(Property::IsrWithinReplicas)
-        } else if state.leader.is_some_and(|leader| !state.isr.contains(&leader)) {
+        } else if state
+            .leader
+            .is_some_and(|leader| !state.isr.contains(&leader))
+        {
             Some(Property::IsrContainsLeader)
         } else if state.isr.iter().any(|member| state.elr.contains(member)) {
             Some(Property::IsrAndElrDisjoint)
@@ -172,11 +198,17 @@ impl Controller {
 
     /// Returns the partitions of a topic in order; empty if the topic is deleted.
     pub fn partitions_of(&self, topic: TopicIndex) -> &[PartitionIndex] {
-        self.topics.get(topic.index()).map_or(&[], |topic| &topic.partitions)
+        self.topics
+            .get(topic.index())
+            .map_or(&[], |topic| &topic.partitions)
     }
 
-    fn partition_or_error(&self, partition: PartitionIndex) -> Result<&PartitionState, ControllerError> {
-        self.partition(partition).ok_or(ControllerError::UnknownTopicOrPartition)
+    fn partition_or_error(
+        &self,
+        partition: PartitionIndex,
+    ) -> Result<&PartitionState, ControllerError> {
+        self.partition(partition)
+            .ok_or(ControllerError::UnknownTopicOrPartition)
     }
 
     fn topic(&self, topic: TopicIndex) -> &Topic {
@@ -192,7 +224,10 @@ impl Controller {
     }
 
     fn log(&mut self, change: MetadataChange) {
-        self.records.push(MetadataRecord { offset: self.next_offset, change });
+        self.records.push(MetadataRecord {
+            offset: self.next_offset,
+            change,
+        });
         self.next_offset += 1;
     }
 
@@ -207,7 +242,13 @@ impl Controller {
     ) -> bool {
         let Partition { topic, state: old } = &self.partitions[partition];
         let min_isr = self.min_isr(*topic);
-        let builder = PartitionChangeBuilder { rules: &self.rules, old, election, min_isr, restarted: transition.restarted };
+        let builder = PartitionChangeBuilder {
+            rules: &self.rules,
+            old,
+            election,
+            min_isr,
+            restarted: transition.restarted,
+        };
         let new = builder.build(wanted, |broker| {
             let this = Some(broker);
             this != transition.leaving
@@ -229,7 +270,9 @@ impl Controller {
     /// Removes a leaving broker from a partition's ISR, and elects a leader if necessary.
     fn apply_transition(&mut self, partition: PartitionIndex, transition: BrokerTransition) {
         let mut wanted = self.partitions[partition].state.clone();
-        wanted.isr.retain(|member| ![transition.leaving, transition.restarted].contains(&Some(*member)));
+        wanted
+            .isr
+            .retain(|member| ![transition.leaving, transition.restarted].contains(&Some(*member)));
         let election = self.automatic_election(self.topic_of(partition));
         self.change_partition(partition, wanted, election, transition);
     }

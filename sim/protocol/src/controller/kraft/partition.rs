@@ -1,8 +1,9 @@
 //! The state of a partition, and the rules for changing it (`PartitionChangeBuilder`).
 
+use smallvec::{SmallVec, smallvec};
+
 use super::rules::{ControllerRules, ReassignmentRule, ShrinkRule};
 use crate::controller::BrokerId;
-use smallvec::{SmallVec, smallvec};
 
 /// An ordered list of brokers. Up to eight need no allocation.
 pub type BrokerList = SmallVec<[BrokerId; 8]>;
@@ -136,24 +137,43 @@ impl PartitionChangeBuilder<'_> {
     }
 
     /// The leader, and whether it may lack committed records.
-    fn elect(&self, new: &PartitionState, may_lead: impl Fn(BrokerId) -> bool) -> (Option<BrokerId>, bool) {
-        let eligible = if new.isr.is_empty() { &new.elr } else { &new.isr };
+    fn elect(
+        &self,
+        new: &PartitionState,
+        may_lead: impl Fn(BrokerId) -> bool,
+    ) -> (Option<BrokerId>, bool) {
+        let eligible = if new.isr.is_empty() {
+            &new.elr
+        } else {
+            &new.isr
+        };
         let is_valid = |broker: &BrokerId| eligible.contains(broker) && may_lead(*broker);
-        let preferred = new.replicas.first().filter(|_| self.election == Election::Preferred);
-        let clean =
-            (preferred.into_iter().chain(&self.old.leader).chain(&new.replicas)).find(|b| is_valid(b));
+        let preferred = new
+            .replicas
+            .first()
+            .filter(|_| self.election == Election::Preferred);
+        let clean = (preferred
+            .into_iter()
+            .chain(&self.old.leader)
+            .chain(&new.replicas))
+        .find(|b| is_valid(b));
         if clean.is_some() {
             return (clean.copied(), false);
         }
         if self.rules.eligible_leader_replicas && new.isr.is_empty() && new.elr.is_empty() {
             let elects_dead = self.rules.elects_dead_last_known_leader;
             match self.old.last_known_leader {
-                LastKnownLeader::Broker(last) if elects_dead || may_lead(last) => return (Some(last), true),
+                LastKnownLeader::Broker(last) if elects_dead || may_lead(last) => {
+                    return (Some(last), true);
+                }
                 LastKnownLeader::Nobody if elects_dead => return (None, true),
                 _ => {}
             }
         }
-        let any = new.replicas.iter().find(|b| self.election == Election::Unclean && may_lead(**b));
+        let any = new
+            .replicas
+            .iter()
+            .find(|b| self.election == Election::Unclean && may_lead(**b));
         (any.copied(), true)
     }
 
@@ -197,7 +217,8 @@ impl PartitionState {
             ReassignmentRule::AllThatStay => contains_all(&isr, &replicas),
             ReassignmentRule::AddedUnlessFewer => {
                 let becomes_smaller = self.adding.len() < self.removing.len();
-                contains_all(&isr, &self.adding) && (!becomes_smaller || contains_all(&isr, &replicas))
+                contains_all(&isr, &self.adding)
+                    && (!becomes_smaller || contains_all(&isr, &replicas))
             }
         };
         if is_complete && !isr.is_empty() {
@@ -210,7 +231,11 @@ impl PartitionState {
 }
 
 pub(in crate::controller) fn without(brokers: &[BrokerId], excluded: &[BrokerId]) -> BrokerList {
-    brokers.iter().copied().filter(|broker| !excluded.contains(broker)).collect()
+    brokers
+        .iter()
+        .copied()
+        .filter(|broker| !excluded.contains(broker))
+        .collect()
 }
 
 pub(in crate::controller) fn contains_all(brokers: &[BrokerId], wanted: &[BrokerId]) -> bool {

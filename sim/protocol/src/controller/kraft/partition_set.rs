@@ -1,7 +1,8 @@
 //! A bit set of partitions.
 
-use crate::controller::PartitionIndex;
 use smallvec::SmallVec;
+
+use crate::controller::PartitionIndex;
 
 /// A set of partitions that iterates in ascending order.
 ///
@@ -32,7 +33,11 @@ impl PartitionSet {
     }
 
     pub fn set(&mut self, partition: PartitionIndex, member: bool) {
-        if member { self.insert(partition) } else { self.remove(partition) }
+        if member {
+            self.insert(partition)
+        } else {
+            self.remove(partition)
+        }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -48,7 +53,9 @@ impl PartitionSet {
             word += 1;
             bits = *self.words.get(word)?;
         }
-        Some(PartitionIndex(word as u32 * u64::BITS + bits.trailing_zeros()))
+        Some(PartitionIndex(
+            word as u32 * u64::BITS + bits.trailing_zeros(),
+        ))
     }
 
     pub fn iter(&self) -> impl Iterator<Item = PartitionIndex> {
@@ -57,7 +64,10 @@ impl PartitionSet {
 }
 
 fn position(partition: PartitionIndex) -> (usize, u64) {
-    ((partition.0 / u64::BITS) as usize, 1 << (partition.0 % u64::BITS))
+    (
+        (partition.0 / u64::BITS) as usize,
+        1 << (partition.0 % u64::BITS),
+    )
 }
 
 #[cfg(test)]
@@ -72,7 +82,10 @@ mod tests {
         }
         set.remove(PartitionIndex(128));
         set.remove(PartitionIndex(9_999));
-        assert_eq!(set.iter().map(|partition| partition.0).collect::<Vec<_>>(), [0, 63, 64, 200]);
+        assert_eq!(
+            set.iter().map(|partition| partition.0).collect::<Vec<_>>(),
+            [0, 63, 64, 200]
+        );
         assert_eq!(set.next(65), Some(PartitionIndex(200)));
         assert_eq!(set.next(201), None);
         assert_eq!(set.next(9_999), None);

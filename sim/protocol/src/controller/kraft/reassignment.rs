@@ -1,7 +1,7 @@
 //! Partition reassignment (KIP-455).
 
 use super::partition::{BrokerList, Election, without};
-use super::{Controller, ControllerError, BrokerTransition};
+use super::{BrokerTransition, Controller, ControllerError};
 use crate::controller::{BrokerId, PartitionIndex};
 
 impl Controller {
@@ -33,11 +33,19 @@ impl Controller {
         }
         // Kafka looks for the log directory of the new leader among those of the old replicas. An
         // added broker can only win if an earlier reassignment left it in the ELR.
-        let winner = wanted.replicas.iter().find(|b| state.elr.contains(b) && self.is_active(**b));
+        let winner = wanted
+            .replicas
+            .iter()
+            .find(|b| state.elr.contains(b) && self.is_active(**b));
         if state.isr.is_empty() && winner.is_some_and(|winner| !state.replicas.contains(winner)) {
             return Err(ControllerError::UnknownServerError);
         }
-        self.change_partition(partition, wanted, Election::Online, BrokerTransition::default());
+        self.change_partition(
+            partition,
+            wanted,
+            Election::Online,
+            BrokerTransition::default(),
+        );
         Ok(())
     }
 
@@ -45,7 +53,10 @@ impl Controller {
     ///
     /// # Errors
     /// If there is no reassignment, or the ISR would become empty and unclean elections are off.
-    pub fn cancel_reassignment(&mut self, partition: PartitionIndex) -> Result<(), ControllerError> {
+    pub fn cancel_reassignment(
+        &mut self,
+        partition: PartitionIndex,
+    ) -> Result<(), ControllerError> {
         let state = self.partition_or_error(partition)?;
         if !state.is_reassigning() {
             return Err(ControllerError::NoReassignmentInProgress);
@@ -57,8 +68,13 @@ impl Controller {
         wanted.adding.clear();
         wanted.removing.clear();
         if wanted.isr.is_empty() {
-            let first = wanted.replicas.first().filter(|_| election == Election::Unclean);
-            wanted.isr.push(*first.ok_or(ControllerError::InvalidReplicaAssignment)?);
+            let first = wanted
+                .replicas
+                .first()
+                .filter(|_| election == Election::Unclean);
+            wanted
+                .isr
+                .push(*first.ok_or(ControllerError::InvalidReplicaAssignment)?);
         }
         self.change_partition(partition, wanted, election, BrokerTransition::default());
         Ok(())
@@ -76,6 +92,10 @@ impl Controller {
         let is_valid = !replicas.is_empty()
             && sorted.len() == replicas.len()
             && sorted.iter().all(|broker| self.broker(*broker).is_some());
-        if is_valid { Ok(()) } else { Err(ControllerError::InvalidReplicaAssignment) }
+        if is_valid {
+            Ok(())
+        } else {
+            Err(ControllerError::InvalidReplicaAssignment)
+        }
     }
 }

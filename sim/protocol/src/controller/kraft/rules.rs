@@ -108,12 +108,27 @@ const V3_3: ControllerRules = ControllerRules {
     alter_partition_version: 2,
     fences_by_old_state: false,
 };
-const V3_5: ControllerRules = ControllerRules { alter_partition_version: 3, ..V3_3 };
-const V3_6: ControllerRules = ControllerRules { shrink: ShrinkRule::KeepsEpoch, ..V3_5 };
-const V3_7: ControllerRules = ControllerRules { registration_change_forgets_offset: true, ..V3_6 };
-const V3_8: ControllerRules = ControllerRules { reassignment: ReassignmentRule::AllThatStay, ..V3_7 };
-const V3_9: ControllerRules =
-    ControllerRules { unclean_election_setting: true, elects_dead_last_known_leader: true, ..V3_8 };
+const V3_5: ControllerRules = ControllerRules {
+    alter_partition_version: 3,
+    ..V3_3
+};
+const V3_6: ControllerRules = ControllerRules {
+    shrink: ShrinkRule::KeepsEpoch,
+    ..V3_5
+};
+const V3_7: ControllerRules = ControllerRules {
+    registration_change_forgets_offset: true,
+    ..V3_6
+};
+const V3_8: ControllerRules = ControllerRules {
+    reassignment: ReassignmentRule::AllThatStay,
+    ..V3_7
+};
+const V3_9: ControllerRules = ControllerRules {
+    unclean_election_setting: true,
+    elects_dead_last_known_leader: true,
+    ..V3_8
+};
 const V4_0: ControllerRules = ControllerRules {
     restart: RestartRule::ByPreviousEpoch,
     min_isr_change_clears_elr: true,
@@ -127,4 +142,7 @@ const V4_1: ControllerRules = ControllerRules {
     keeps_last_known_leader: true,
     ..V4_0
 };
-const V4_3: ControllerRules = ControllerRules { reassignment: ReassignmentRule::AddedUnlessFewer, ..V4_1 };
+const V4_3: ControllerRules = ControllerRules {
+    reassignment: ReassignmentRule::AddedUnlessFewer,
+    ..V4_1
+};

@@ -60,8 +60,13 @@ impl Controller {
         };
         if let Some(interval_ms) = settings.leader_balance_interval_ms {
             let has_work = |controller: &Self| !controller.index.imbalanced.is_empty();
-            self.tasks.balance_ms =
-                self.run_task(now_ms, self.tasks.balance_ms, interval_ms, Self::balance_leaders, has_work);
+            self.tasks.balance_ms = self.run_task(
+                now_ms,
+                self.tasks.balance_ms,
+                interval_ms,
+                Self::balance_leaders,
+                has_work,
+            );
         }
         if self.rules.unclean_election_setting {
             let interval_ms = settings.unclean_election_interval_ms;
@@ -74,7 +79,14 @@ impl Controller {
                 has_work,
             );
         }
-        [self.tasks.fence_ms, self.tasks.balance_ms, self.tasks.unclean_ms].into_iter().flatten().min()
+        [
+            self.tasks.fence_ms,
+            self.tasks.balance_ms,
+            self.tasks.unclean_ms,
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 
     /// Runs a task if it is due, and returns when it is due next.
@@ -92,6 +104,13 @@ impl Controller {
         let is_unfinished = due_ms.is_some() && run(self);
         // Up to 3.9 a task is only scheduled when there is something to do.
         let is_scheduled = self.rules.sessions == SessionRule::Heartbeat || has_work(self);
-        is_scheduled.then_some(now_ms + if is_unfinished { SHORT_DELAY_MS } else { interval_ms })
+        is_scheduled.then_some(
+            now_ms
+                + if is_unfinished {
+                    SHORT_DELAY_MS
+                } else {
+                    interval_ms
+                },
+        )
     }
 }

@@ -1,20 +1,31 @@
 //! Invariants that must hold after any sequence of requests, in each release.
 
-use super::*;
 use proptest::prelude::*;
 use proptest::sample::select;
+
+use super::*;
 
 const BROKERS: u16 = 5;
 
 #[derive(Clone, Debug)]
 enum Op {
     Wait(i64),
-    Heartbeat { broker: u16, want_fence: bool, want_shut_down: bool },
-    Restart { broker: u16, was_clean: bool },
+    Heartbeat {
+        broker: u16,
+        want_fence: bool,
+        want_shut_down: bool,
+    },
+    Restart {
+        broker: u16,
+        was_clean: bool,
+    },
     RegisterAgain(u16),
     Unregister(u16),
     FailOver,
-    AlterPartition { partition: u32, isr: u8 },
+    AlterPartition {
+        partition: u32,
+        isr: u8,
+    },
     Elect(u32, ManualElection),
     Reassign(u32, Vec<u16>),
     Cancel(u32),
@@ -52,8 +63,22 @@ fn op() -> impl Strategy<Value = Op> {
 }
 
 fn released_rules() -> impl Strategy<Value = ControllerRules> {
-    let versions = [(3, 3), (3, 5), (3, 6), (3, 7), (3, 8), (3, 9), (4, 0), (4, 1), (4, 3)];
-    select(versions.map(|(major, minor)| ControllerRules::of(major, minor).unwrap()).to_vec())
+    let versions = [
+        (3, 3),
+        (3, 5),
+        (3, 6),
+        (3, 7),
+        (3, 8),
+        (3, 9),
+        (4, 0),
+        (4, 1),
+        (4, 3),
+    ];
+    select(
+        versions
+            .map(|(major, minor)| ControllerRules::of(major, minor).unwrap())
+            .to_vec(),
+    )
 }
 
 struct Cluster {
@@ -67,16 +92,30 @@ struct Cluster {
 impl Cluster {
     fn new(rules: ControllerRules) -> Cluster {
         let controller = Controller::new(rules, ControllerSettings::default());
-        let mut cluster = Cluster { controller, now_ms: 0, incarnation: 0, has_cancelled: false };
+        let mut cluster = Cluster {
+            controller,
+            now_ms: 0,
+            incarnation: 0,
+            has_cancelled: false,
+        };
         for broker in 0..BROKERS {
             cluster.restart(broker, false);
             cluster.heartbeat(broker, false, false);
         }
         let replicas: Vec<BrokerId> = (0..3).map(BrokerId).collect();
-        let settings = TopicSettings { min_insync_replicas: Some(2), ..Default::default() };
-        cluster.controller.create_topic(&[&replicas, &replicas], settings).unwrap();
+        let settings = TopicSettings {
+            min_insync_replicas: Some(2),
+            ..Default::default()
+        };
+        cluster
+            .controller
+            .create_topic(&[&replicas, &replicas], settings)
+            .unwrap();
         for replicas in [&replicas[..1], &replicas[1..]] {
-            cluster.controller.create_topic(&[replicas], TopicSettings::default()).unwrap();
+            cluster
+                .controller
+                .create_topic(&[replicas], TopicSettings::default())
+                .unwrap();
         }
         cluster
     }
@@ -85,16 +124,27 @@ impl Cluster {
         self.incarnation += 1;
         let known = self.controller.broker(BrokerId(broker));
         let previous_epoch = known.filter(|_| was_clean).map(|known| known.epoch);
-        let registration =
-            BrokerRegistration { broker: BrokerId(broker), incarnation: self.incarnation, previous_epoch };
+        let registration = BrokerRegistration {
+            broker: BrokerId(broker),
+            incarnation: self.incarnation,
+            previous_epoch,
+        };
         let _ = self.controller.register_broker(self.now_ms, &registration);
     }
 
     fn heartbeat(&mut self, broker: u16, want_fence: bool, want_shut_down: bool) {
         let broker = BrokerId(broker);
-        let Some(epoch) = self.controller.broker(broker).map(|state| state.epoch) else { return };
+        let Some(epoch) = self.controller.broker(broker).map(|state| state.epoch) else {
+            return;
+        };
         let metadata_offset = self.controller.next_offset() - 1;
-        let heartbeat = BrokerHeartbeat { broker, epoch, metadata_offset, want_fence, want_shut_down };
+        let heartbeat = BrokerHeartbeat {
+            broker,
+            epoch,
+            metadata_offset,
+            want_fence,
+            want_shut_down,
+        };
         self.controller.heartbeat(self.now_ms, &heartbeat).unwrap();
     }
 
@@ -102,17 +152,28 @@ impl Cluster {
         let controller = &mut self.controller;
         match op {
             Op::Wait(ms) => self.now_ms += ms,
-            Op::Heartbeat { broker, want_fence, want_shut_down } => {
+            Op::Heartbeat {
+                broker,
+                want_fence,
+                want_shut_down,
+            } => {
                 self.heartbeat(*broker, *want_fence, *want_shut_down);
             }
             Op::Restart { broker, was_clean } => self.restart(*broker, *was_clean),
             Op::RegisterAgain(broker) => {
                 let broker = BrokerId(*broker);
-                let Some(incarnation) = controller.broker(broker).map(|state| state.incarnation) else {
+                let Some(incarnation) = controller.broker(broker).map(|state| state.incarnation)
+                else {
                     return;
                 };
-                let registration = BrokerRegistration { broker, incarnation, previous_epoch: None };
-                controller.register_broker(self.now_ms, &registration).unwrap();
+                let registration = BrokerRegistration {
+                    broker,
+                    incarnation,
+                    previous_epoch: None,
+                };
+                controller
+                    .register_broker(self.now_ms, &registration)
+                    .unwrap();
             }
             Op::Unregister(broker) => _ = controller.unregister_broker(BrokerId(*broker)),
             Op::FailOver => controller.fail_over(self.now_ms),
@@ -120,10 +181,17 @@ impl Cluster {
                 let partition = PartitionIndex(*partition);
                 let state = controller.partition(partition).unwrap();
                 let Some(sender) = state.leader else { return };
-                let Some(sender_state) = controller.broker(sender) else { return };
-                let members = (0..BROKERS).filter(|broker| isr & (1 << broker) != 0 || *broker == sender.0);
-                let isr: Vec<IsrMember> =
-                    members.map(|broker| IsrMember { broker: BrokerId(broker), epoch: None }).collect();
+                let Some(sender_state) = controller.broker(sender) else {
+                    return;
+                };
+                let members =
+                    (0..BROKERS).filter(|broker| isr & (1 << broker) != 0 || *broker == sender.0);
+                let isr: Vec<IsrMember> = members
+                    .map(|broker| IsrMember {
+                        broker: BrokerId(broker),
+                        epoch: None,
+                    })
+                    .collect();
                 let change = IsrChange {
                     version: 3,
                     sender,
@@ -144,7 +212,9 @@ impl Cluster {
                 _ = controller.reassign(PartitionIndex(*partition), &replicas);
             }
             Op::Cancel(partition) => {
-                self.has_cancelled |= controller.cancel_reassignment(PartitionIndex(*partition)).is_ok();
+                self.has_cancelled |= controller
+                    .cancel_reassignment(PartitionIndex(*partition))
+                    .is_ok();
             }
             Op::Set(setting) => controller.change_setting(Some(TopicIndex(0)), *setting),
         }
@@ -153,7 +223,11 @@ impl Cluster {
     }
 
     fn partitions(&self) -> Vec<PartitionState> {
-        self.controller.partitions.iter().map(|partition| partition.state.clone()).collect()
+        self.controller
+            .partitions
+            .iter()
+            .map(|partition| partition.state.clone())
+            .collect()
     }
 
     fn check(&self) {
@@ -168,17 +242,33 @@ impl Cluster {
                 elr_is_on || (state.elr.is_empty() && !state.isr.is_empty()),
                 "only ELR allows an empty ISR"
             );
-            let eligible = if state.isr.is_empty() { &state.elr } else { &state.isr };
-            let has_candidate = state.replicas.iter().any(|b| eligible.contains(b) && is_active(b));
-            assert!(state.leader.is_some() || !has_candidate, "a live eligible replica leads: {state:?}");
+            let eligible = if state.isr.is_empty() {
+                &state.elr
+            } else {
+                &state.isr
+            };
+            let has_candidate = state
+                .replicas
+                .iter()
+                .any(|b| eligible.contains(b) && is_active(b));
+            assert!(
+                state.leader.is_some() || !has_candidate,
+                "a live eligible replica leads: {state:?}"
+            );
         }
         self.check_index();
         let mut sessions = controller.sessions.clone();
         sessions.sort_unstable();
         sessions.dedup();
-        assert_eq!(sessions.len(), controller.sessions.len(), "one session per broker");
-        let contacts =
-            controller.sessions.iter().map(|broker| controller.broker(*broker).unwrap().last_contact_ms);
+        assert_eq!(
+            sessions.len(),
+            controller.sessions.len(),
+            "one session per broker"
+        );
+        let contacts = controller
+            .sessions
+            .iter()
+            .map(|broker| controller.broker(*broker).unwrap().last_contact_ms);
         assert!(contacts.is_sorted(), "longest silent first");
     }
 
@@ -226,11 +316,20 @@ proptest! {
 /// Runs the periodic tasks up to `until_ms`. Returns the changes with their times.
 fn run_tasks(cluster: &mut Cluster, until_ms: i64) -> Vec<(i64, MetadataChange)> {
     let mut changes = Vec::new();
-    while let Some(due_ms) = cluster.controller.run_tasks(cluster.now_ms).filter(|due| *due <= until_ms) {
+    while let Some(due_ms) = cluster
+        .controller
+        .run_tasks(cluster.now_ms)
+        .filter(|due| *due <= until_ms)
+    {
         assert!(due_ms > cluster.now_ms, "the same moment again: {due_ms}");
         cluster.now_ms = due_ms;
         cluster.controller.run_tasks(due_ms);
-        changes.extend(cluster.controller.take_records().map(|record| (due_ms, record.change)));
+        changes.extend(
+            cluster
+                .controller
+                .take_records()
+                .map(|record| (due_ms, record.change)),
+        );
     }
     changes
 }
@@ -248,7 +347,10 @@ fn sessions_end_on_time_up_to_3_9() {
     let mut cluster = Cluster::new(ControllerRules::of(3, 9).unwrap());
     cluster.now_ms = 1_000;
     (2..BROKERS).for_each(|broker| cluster.heartbeat(broker, false, false));
-    assert_eq!(fencings(&run_tasks(&mut cluster, 10_000)), [(9_001, 0), (9_001, 1)]);
+    assert_eq!(
+        fencings(&run_tasks(&mut cluster, 10_000)),
+        [(9_001, 0), (9_001, 1)]
+    );
 }
 
 #[test]
@@ -258,7 +360,10 @@ fn sessions_are_checked_periodically_from_4_0_on() {
     cluster.now_ms = 1_000;
     (2..BROKERS).for_each(|broker| cluster.heartbeat(broker, false, false));
     // The first check after 9,000 ms is the eighth: 100 + 8 × 1,125.
-    assert_eq!(fencings(&run_tasks(&mut cluster, 10_000)), [(9_100, 0), (9_110, 1)]);
+    assert_eq!(
+        fencings(&run_tasks(&mut cluster, 10_000)),
+        [(9_100, 0), (9_110, 1)]
+    );
 }
 
 #[test]
@@ -271,12 +376,23 @@ fn leaders_return_after_five_minutes() {
         cluster.heartbeat(0, true, false);
         cluster.heartbeat(0, false, false);
         let partition = PartitionIndex(0);
-        assert_ne!(cluster.controller.partition(partition).unwrap().leader, Some(BrokerId(0)));
-        cluster.apply(&Op::AlterPartition { partition: 0, isr: 0b111 });
+        assert_ne!(
+            cluster.controller.partition(partition).unwrap().leader,
+            Some(BrokerId(0))
+        );
+        cluster.apply(&Op::AlterPartition {
+            partition: 0,
+            isr: 0b111,
+        });
         cluster.controller.take_records();
         let changes = run_tasks(&mut cluster, 400_000);
-        assert!(matches!(changes[0], (at, MetadataChange::PartitionChanged(..)) if at == expected_ms));
-        assert_eq!(cluster.controller.partition(partition).unwrap().leader, Some(BrokerId(0)));
+        assert!(
+            matches!(changes[0], (at, MetadataChange::PartitionChanged(..)) if at == expected_ms)
+        );
+        assert_eq!(
+            cluster.controller.partition(partition).unwrap().leader,
+            Some(BrokerId(0))
+        );
     }
 }
 
@@ -288,10 +404,20 @@ fn unclean_elections_follow_a_changed_setting() {
         for broker in [0, 1, 2] {
             cluster.heartbeat(broker, true, false);
         }
-        cluster.controller.reassign(PartitionIndex(0), &[0, 3].map(BrokerId)).unwrap();
-        cluster.controller.change_setting(None, TopicSetting::UncleanLeaderElection(Some(true)));
+        cluster
+            .controller
+            .reassign(PartitionIndex(0), &[0, 3].map(BrokerId))
+            .unwrap();
+        cluster
+            .controller
+            .change_setting(None, TopicSetting::UncleanLeaderElection(Some(true)));
         run_tasks(&mut cluster, 400_000);
-        cluster.controller.partition(PartitionIndex(0)).unwrap().leader.is_none()
+        cluster
+            .controller
+            .partition(PartitionIndex(0))
+            .unwrap()
+            .leader
+            .is_none()
     };
     assert!(leaderless((3, 8)), "up to 3.8 the setting has no effect");
     assert!(!leaderless((3, 9)) && !leaderless((4, 0)));
@@ -299,14 +425,25 @@ fn unclean_elections_follow_a_changed_setting() {
 
 #[test]
 fn a_shrink_raises_the_leader_epoch_only_with_old_metadata() {
-    for (shrink, raised) in
-        [(ShrinkRule::RaisesEpochIfWanted, 1), (ShrinkRule::RaisesEpoch, 1), (ShrinkRule::KeepsEpoch, 0)]
-    {
-        let rules = ControllerRules { shrink, ..ControllerRules::of(3, 9).unwrap() };
+    for (shrink, raised) in [
+        (ShrinkRule::RaisesEpochIfWanted, 1),
+        (ShrinkRule::RaisesEpoch, 1),
+        (ShrinkRule::KeepsEpoch, 0),
+    ] {
+        let rules = ControllerRules {
+            shrink,
+            ..ControllerRules::of(3, 9).unwrap()
+        };
         let mut cluster = Cluster::new(rules);
-        cluster.apply(&Op::AlterPartition { partition: 0, isr: 0b011 });
+        cluster.apply(&Op::AlterPartition {
+            partition: 0,
+            isr: 0b011,
+        });
         assert_eq!(cluster.partitions()[0].leader_epoch, raised, "{shrink:?}");
-        cluster.apply(&Op::AlterPartition { partition: 0, isr: 0b111 });
+        cluster.apply(&Op::AlterPartition {
+            partition: 0,
+            isr: 0b111,
+        });
         assert_eq!(cluster.partitions()[0].leader_epoch, raised, "{shrink:?}");
     }
 }
@@ -328,8 +465,15 @@ fn the_last_known_leader_is_kept_while_there_is_none() {
 
 /// One partition on brokers 0 to 2, of which 2 is fenced.
 fn restored(rules: ControllerRules, leader: Option<u16>, isr: &[u16], elr: &[u16]) -> Controller {
-    let [replicas, isr, elr] = [&[0, 1, 2], isr, elr].map(|ids| ids.iter().copied().map(BrokerId).collect());
-    let state = PartitionState { leader: leader.map(BrokerId), replicas, isr, elr, ..Default::default() };
+    let [replicas, isr, elr] =
+        [&[0, 1, 2], isr, elr].map(|ids| ids.iter().copied().map(BrokerId).collect());
+    let state = PartitionState {
+        leader: leader.map(BrokerId),
+        replicas,
+        isr,
+        elr,
+        ..Default::default()
+    };
     let brokers = (0..3).map(|id| (BrokerId(id), BrokerState::registered(id.into(), 0, id == 2)));
     Controller::restored(rules, ControllerSettings::default(), 10, brokers, 2, state)
 }
@@ -339,7 +483,10 @@ fn a_restored_controller_has_its_offset_sessions_and_min_isr() {
     let mut controller = restored(ControllerRules::of(4, 1).unwrap(), Some(0), &[0, 1], &[]);
     assert_eq!(controller.next_offset(), 10);
     assert_eq!(controller.fence_stale_broker(9_001), Some(BrokerId(0)));
-    assert_eq!(controller.partition(PartitionIndex(0)).unwrap().elr[..], [BrokerId(0)]);
+    assert_eq!(
+        controller.partition(PartitionIndex(0)).unwrap().elr[..],
+        [BrokerId(0)]
+    );
 }
 
 #[test]
@@ -355,19 +502,31 @@ fn a_broken_partition_is_reported() {
         (0, Some(2), &[2], &[], Some(FencedNotInIsr)),
     ] {
         let controller = restored(ControllerRules::of(4, minor).unwrap(), leader, isr, elr);
-        assert_eq!(controller.violated_invariant(PartitionIndex(0)), broken, "{case:?}");
+        assert_eq!(
+            controller.violated_invariant(PartitionIndex(0)),
+            broken,
+            "{case:?}"
+        );
     }
 }
 
 #[test]
 fn kafka_13173_elects_a_broker_that_is_fenced_at_the_same_time() {
-    let rules = ControllerRules { fences_by_old_state: true, ..ControllerRules::of(3, 3).unwrap() };
+    let rules = ControllerRules {
+        fences_by_old_state: true,
+        ..ControllerRules::of(3, 3).unwrap()
+    };
     let mut controller = restored(rules, Some(1), &[0, 1], &[]);
-    controller.elect_leader(PartitionIndex(0), ManualElection::Preferred).unwrap();
+    controller
+        .elect_leader(PartitionIndex(0), ManualElection::Preferred)
+        .unwrap();
     for (now_ms, members, epoch) in [(9_000, 2, 1), (9_001, 1, 3)] {
         controller.run_tasks(now_ms);
         let state = controller.partition(PartitionIndex(0)).unwrap();
-        assert_eq!((state.leader, state.isr.len()), (Some(BrokerId(0)), members));
+        assert_eq!(
+            (state.leader, state.isr.len()),
+            (Some(BrokerId(0)), members)
+        );
         assert_eq!((state.leader_epoch, state.partition_epoch), (epoch, epoch));
     }
 }
@@ -375,20 +534,35 @@ fn kafka_13173_elects_a_broker_that_is_fenced_at_the_same_time() {
 #[test]
 fn one_run_of_a_task_elects_at_most_1000_leaders() {
     let mut controller = restored(ControllerRules::of(4, 1).unwrap(), Some(1), &[0, 1], &[]);
-    controller.create_topic(&[&[1, 0].map(BrokerId)[..]; 1_000], TopicSettings::default()).unwrap();
+    controller
+        .create_topic(
+            &[&[1, 0].map(BrokerId)[..]; 1_000],
+            TopicSettings::default(),
+        )
+        .unwrap();
     for partition in 1..=1_000 {
-        controller.reassign(PartitionIndex(partition), &[0, 1].map(BrokerId)).unwrap();
+        controller
+            .reassign(PartitionIndex(partition), &[0, 1].map(BrokerId))
+            .unwrap();
     }
     controller.take_records();
     for expected in [(true, 1_000), (false, 1)] {
-        assert_eq!((controller.balance_leaders(), controller.take_records().count()), expected);
+        assert_eq!(
+            (
+                controller.balance_leaders(),
+                controller.take_records().count()
+            ),
+            expected
+        );
     }
 }
 
 #[test]
 fn a_deleted_topic_is_no_longer_reassigned() {
     let mut controller = Cluster::new(ControllerRules::of(4, 1).unwrap()).controller;
-    controller.reassign(PartitionIndex(0), &[BrokerId(3)]).unwrap();
+    controller
+        .reassign(PartitionIndex(0), &[BrokerId(3)])
+        .unwrap();
     assert_eq!(controller.reassigning().count(), 1);
     controller.delete_topic(TopicIndex(0)).unwrap();
     assert_eq!(controller.reassigning().count(), 0);
@@ -397,11 +571,20 @@ fn a_deleted_topic_is_no_longer_reassigned() {
 #[test]
 fn from_4_1_on_an_unclean_election_ignores_an_unknown_last_leader() {
     for (minor, elects) in [(0, false), (1, true)] {
-        let rules =
-            ControllerRules { eligible_leader_replicas: true, ..ControllerRules::of(4, minor).unwrap() };
+        let rules = ControllerRules {
+            eligible_leader_replicas: true,
+            ..ControllerRules::of(4, minor).unwrap()
+        };
         let mut controller = restored(rules, None, &[], &[]);
         controller.partitions[0].state.last_known_leader = LastKnownLeader::Nobody;
         let _ = controller.elect_leader(PartitionIndex(0), ManualElection::Unclean);
-        assert_eq!(controller.partition(PartitionIndex(0)).unwrap().leader.is_some(), elects);
+        assert_eq!(
+            controller
+                .partition(PartitionIndex(0))
+                .unwrap()
+                .leader
+                .is_some(),
+            elects
+        );
     }
 }

@@ -48,7 +48,9 @@ impl Controller {
         assignments: &[&[BrokerId]],
         settings: TopicSettings,
     ) -> Result<TopicIndex, ControllerError> {
-        let Some(first) = assignments.first() else { return Err(ControllerError::InvalidPartitions) };
+        let Some(first) = assignments.first() else {
+            return Err(ControllerError::InvalidPartitions);
+        };
         let states = self.new_partitions(assignments, first.len())?;
         let topic = TopicIndex(self.topics.len() as u32);
         self.topics.push(Topic::default());
@@ -86,7 +88,8 @@ impl Controller {
             return Err(ControllerError::InvalidReplicaAssignment);
         }
         let model = existing[first_in_hash_order(existing.len())];
-        let states = self.new_partitions(assignments, self.partition_or_error(model)?.replicas.len())?;
+        let states =
+            self.new_partitions(assignments, self.partition_or_error(model)?.replicas.len())?;
         self.add_partitions(topic, states);
         Ok(())
     }
@@ -159,7 +162,8 @@ impl Controller {
     /// `min.insync.replicas`, but not more than the topic has replicas.
     pub(super) fn min_isr(&self, topic: TopicIndex) -> usize {
         let topic = self.topic(topic);
-        let wanted = (topic.settings.min_insync_replicas).or(self.topic_defaults.min_insync_replicas);
+        let wanted =
+            (topic.settings.min_insync_replicas).or(self.topic_defaults.min_insync_replicas);
         let replicas = self.partitions[topic.partitions[0]].state.replicas.len();
         replicas.min(wanted.unwrap_or(1) as usize)
     }
@@ -173,13 +177,18 @@ impl Controller {
             self.check_assignment(replicas)?;
             let state = PartitionState {
                 replicas: (*replicas).into(),
-                isr: replicas.iter().copied().filter(|broker| self.is_active(*broker)).collect(),
+                isr: replicas
+                    .iter()
+                    .copied()
+                    .filter(|broker| self.is_active(*broker))
+                    .collect(),
                 ..PartitionState::default()
             };
             match state.isr.first() {
-                Some(leader) if replicas.len() == replication_factor => {
-                    Ok(PartitionState { leader: Some(*leader), ..state })
-                }
+                Some(leader) if replicas.len() == replication_factor => Ok(PartitionState {
+                    leader: Some(*leader),
+                    ..state
+                }),
                 _ => Err(ControllerError::InvalidReplicaAssignment),
             }
         };
@@ -189,8 +198,12 @@ impl Controller {
     fn add_partitions(&mut self, topic: TopicIndex, states: Vec<PartitionState>) {
         for state in states {
             let partition = PartitionIndex(self.partitions.len() as u32);
-            self.index.update(partition, &PartitionState::default(), &state);
-            self.partitions.push(Partition { topic, state: state.clone() });
+            self.index
+                .update(partition, &PartitionState::default(), &state);
+            self.partitions.push(Partition {
+                topic,
+                state: state.clone(),
+            });
             self.topics[topic].partitions.push(partition);
             self.log(MetadataChange::PartitionCreated(partition, state));
         }
@@ -204,9 +217,13 @@ fn first_in_hash_order(partitions: usize) -> usize {
     while partitions * 3 > slots * 4 {
         slots *= 2;
     }
-    let slot =
-        |number: usize| (number as u64).wrapping_mul(0x9E37_79B9_7F4A_7C15) >> (u64::BITS - slots.ilog2());
-    (0..partitions).rev().find(|number| slot(*number) == 0).unwrap_or(0)
+    let slot = |number: usize| {
+        (number as u64).wrapping_mul(0x9E37_79B9_7F4A_7C15) >> (u64::BITS - slots.ilog2())
+    };
+    (0..partitions)
+        .rev()
+        .find(|number| slot(*number) == 0)
+        .unwrap_or(0)
 }
 
 #[cfg(test)]
@@ -215,6 +232,9 @@ mod tests {
     #[test]
     fn the_hash_table_grows_as_in_kafka() {
         let sizes = [2, 3, 5, 6, 10, 11, 14, 21, 22, 35];
-        assert_eq!(sizes.map(super::first_in_hash_order), [0, 2, 2, 5, 5, 0, 13, 13, 0, 34]);
+        assert_eq!(
+            sizes.map(super::first_in_hash_order),
+            [0, 2, 2, 5, 5, 0, 13, 13, 0, 34]
+        );
     }
 }

@@ -1,9 +1,10 @@
 //! Leader elections and ISR removals (`PartitionStateMachine`, `ReplicaStateMachine`).
 
+use smallvec::smallvec;
+
 use super::{Controller, Partition};
 use crate::controller::kraft::{BrokerList, LeaderRecovery, MetadataChange};
 use crate::controller::{BrokerId, PartitionIndex};
-use smallvec::smallvec;
 
 /// `leader.imbalance.per.broker.percentage`.
 const IMBALANCE_PERCENT: usize = 10;
@@ -22,8 +23,13 @@ impl Controller {
         recovery: LeaderRecovery,
     ) {
         self.store(partition, leader, isr);
-        let Partition { state, is_written, is_offline, cached_isr, .. } =
-            &mut self.partitions[partition];
+        let Partition {
+            state,
+            is_written,
+            is_offline,
+            cached_isr,
+            ..
+        } = &mut self.partitions[partition];
         (state.recovery, *is_written, *is_offline, *cached_isr) = (recovery, true, false, None);
         let state = state.clone();
         self.log(MetadataChange::PartitionChanged(partition, state));
@@ -39,18 +45,39 @@ impl Controller {
     /// Elects leaders for all partitions without a live leader.
     pub(super) fn elect_offline(&mut self) {
         for partition in self.partition_numbers() {
-            let Partition { state, allows_unclean, is_offline, .. } = &self.partitions[partition];
+            let Partition {
+                state,
+                allows_unclean,
+                is_offline,
+                ..
+            } = &self.partitions[partition];
             if !is_offline && state.leader.is_some_and(|leader| self.is_live(leader)) {
                 continue;
             }
             let is_live = |broker: &&BrokerId| self.is_live(**broker);
             let isr: BrokerList = state.isr.iter().filter(is_live).copied().collect();
-            let clean = state.replicas.iter().find(|replica| isr.contains(replica)).copied();
-            let unclean = state.replicas.iter().find(is_live).copied().filter(|_| *allows_unclean);
+            let clean = state
+                .replicas
+                .iter()
+                .find(|replica| isr.contains(replica))
+                .copied();
+            let unclean = state
+                .replicas
+                .iter()
+                .find(is_live)
+                .copied()
+                .filter(|_| *allows_unclean);
             match (clean, unclean) {
-                (Some(leader), _) => self.write(partition, Some(leader), isr, LeaderRecovery::Recovered),
+                (Some(leader), _) => {
+                    self.write(partition, Some(leader), isr, LeaderRecovery::Recovered)
+                }
                 (None, Some(leader)) => {
-                    self.write(partition, Some(leader), smallvec![leader], LeaderRecovery::Recovering);
+                    self.write(
+                        partition,
+                        Some(leader),
+                        smallvec![leader],
+                        LeaderRecovery::Recovering,
+                    );
                 }
                 (None, None) => self.partitions[partition].is_offline = true,
             }
@@ -66,7 +93,9 @@ impl Controller {
 
     fn leave_isr(&mut self, partition: PartitionIndex, broker: BrokerId) {
         // The controller reads each partition of the broker again.
-        let Partition { state, cached_isr, .. } = &mut self.partitions[partition];
+        let Partition {
+            state, cached_isr, ..
+        } = &mut self.partitions[partition];
         cached_isr.take_if(|_| state.replicas.contains(&broker));
         if let Some((leader, isr)) = self.without(partition, broker) {
             let recovery = self.partitions[partition].state.recovery;
@@ -83,8 +112,16 @@ impl Controller {
     }
 
     /// Returns the leader and the ISR without `broker`; `None` if it is not a member.
-    fn without(&self, partition: PartitionIndex, broker: BrokerId) -> Option<(Option<BrokerId>, BrokerList)> {
-        let Partition { state, allows_unclean, .. } = &self.partitions[partition];
+    fn without(
+        &self,
+        partition: PartitionIndex,
+        broker: BrokerId,
+    ) -> Option<(Option<BrokerId>, BrokerList)> {
+        let Partition {
+            state,
+            allows_unclean,
+            ..
+        } = &self.partitions[partition];
         if !state.isr.contains(&broker) {
             return None;
         }
@@ -106,9 +143,17 @@ impl Controller {
                 self.leave_isr(partition, broker);
                 continue;
             }
-            let isr: BrokerList =
-                state.isr.iter().copied().filter(|member| self.active_epoch(*member).is_some()).collect();
-            let order = if self.rules.shutdown_in_isr_order { &isr } else { &state.replicas };
+            let isr: BrokerList = state
+                .isr
+                .iter()
+                .copied()
+                .filter(|member| self.active_epoch(*member).is_some())
+                .collect();
+            let order = if self.rules.shutdown_in_isr_order {
+                &isr
+            } else {
+                &state.replicas
+            };
             match order.iter().copied().find(|replica| isr.contains(replica)) {
                 Some(leader) => self.write(partition, Some(leader), isr, LeaderRecovery::Recovered),
                 None => is_done &= state.replicas.len() == 1,
@@ -137,15 +182,23 @@ impl Controller {
             let preferred = self.partitions.iter().map(|partition| &partition.state);
             let preferred = preferred.filter(|state| state.replicas.first() == Some(&broker));
             let (count, missing) = preferred.fold((0, 0), |(count, missing), state| {
-                (count + 1, missing + usize::from(state.leader != Some(broker)))
+                (
+                    count + 1,
+                    missing + usize::from(state.leader != Some(broker)),
+                )
             });
             if missing * 100 <= count * IMBALANCE_PERCENT {
                 continue;
             }
             for partition in self.partition_numbers() {
-                let Partition { state, cached_isr, .. } = &self.partitions[partition];
+                let Partition {
+                    state, cached_isr, ..
+                } = &self.partitions[partition];
                 let seems_in_sync = cached_isr.as_ref().is_none_or(|isr| isr.contains(&broker));
-                if seems_in_sync && state.replicas.first() == Some(&broker) && state.leader != Some(broker) {
+                if seems_in_sync
+                    && state.replicas.first() == Some(&broker)
+                    && state.leader != Some(broker)
+                {
                     self.prefer_leader(partition, broker);
                 }
             }

@@ -11,16 +11,17 @@ mod rules;
 #[cfg(test)]
 mod tests;
 
+use notification::Notifier;
 pub use rules::ControllerRules;
 
 use super::kraft::{
-    BrokerEpoch, BrokerHeartbeat, BrokerList, BrokerRegistration, ControllerError, ControllerSettings,
-    HeartbeatResponse, IsrChange, MetadataChange, MetadataRecord, PartitionState,
+    BrokerEpoch, BrokerHeartbeat, BrokerList, BrokerRegistration, ControllerError,
+    ControllerSettings, HeartbeatResponse, IsrChange, MetadataChange, MetadataRecord,
+    PartitionState,
 };
 use super::{BrokerId, PartitionIndex};
 use crate::property::Property;
 use crate::{Offset, TimeMs};
-use notification::Notifier;
 
 /// ZooKeeper's default `tickTime`. Sessions end at multiples of it.
 const TICK_MS: TimeMs = 3_000;
@@ -104,11 +105,17 @@ impl Controller {
             isr: replicas.into(),
             ..PartitionState::default()
         };
-        self.partitions.push(Partition { state, allows_unclean, ..Partition::default() });
+        self.partitions.push(Partition {
+            state,
+            allows_unclean,
+            ..Partition::default()
+        });
     }
 
     pub fn partition(&self, partition: PartitionIndex) -> Option<&PartitionState> {
-        self.partitions.get(partition.index()).map(|partition| &partition.state)
+        self.partitions
+            .get(partition.index())
+            .map(|partition| &partition.state)
     }
 
     /// Returns the sequence number of the next change.
@@ -132,15 +139,23 @@ impl Controller {
 
     /// Returns the session of a broker that may join ISRs and lead.
     pub(super) fn active_epoch(&self, broker: BrokerId) -> Option<BrokerEpoch> {
-        self.live_epoch(broker).filter(|_| self.brokers[broker].shutdown.is_none())
+        self.live_epoch(broker)
+            .filter(|_| self.brokers[broker].shutdown.is_none())
     }
 
     /// Returns the first property that the state of a partition violates.
     pub(super) fn violated_invariant(&self, partition: PartitionIndex) -> Option<Property> {
         let state = self.partition(partition)?;
-        if !state.isr.iter().all(|id| state.replicas.contains(id) || state.removing.contains(id)) {
+        if !state
+            .isr
+            .iter()
+            .all(|id| state.replicas.contains(id) || state.removing.contains(id))
+        {
             Some(Property::IsrWithinReplicas)
-        } else if state.leader.is_some_and(|leader| !state.isr.contains(&leader)) {
+        } else if state
+            .leader
+            .is_some_and(|leader| !state.isr.contains(&leader))
+        {
             Some(Property::IsrContainsLeader)
         } else {
             None
@@ -159,7 +174,8 @@ impl Controller {
     ) -> Result<BrokerEpoch, ControllerError> {
         self.end_sessions(now_ms);
         let number = registration.broker.index();
-        self.brokers.resize(self.brokers.len().max(number + 1), Broker::default());
+        self.brokers
+            .resize(self.brokers.len().max(number + 1), Broker::default());
         let broker = &mut self.brokers[number];
         if broker.has_session && broker.incarnation != registration.incarnation {
             return Err(ControllerError::DuplicateBrokerRegistration);
@@ -189,7 +205,9 @@ impl Controller {
         self.end_sessions(now_ms);
         let broker = self.brokers.get_mut(heartbeat.broker.index());
         let broker = broker.filter(|broker| broker.has_session && broker.epoch == heartbeat.epoch);
-        broker.ok_or(ControllerError::StaleBrokerEpoch)?.last_ping_ms = now_ms;
+        broker
+            .ok_or(ControllerError::StaleBrokerEpoch)?
+            .last_ping_ms = now_ms;
         let stops = heartbeat.want_shut_down && self.shut_down(now_ms, heartbeat.broker);
         Ok(HeartbeatResponse {
             is_caught_up: !heartbeat.want_fence,
@@ -221,8 +239,13 @@ impl Controller {
     ///
     /// # Errors
     /// If an epoch is stale or, from 3.3 on, a member is ineligible.
-    pub fn alter_partition(&mut self, change: &IsrChange<'_>) -> Result<&PartitionState, ControllerError> {
-        let known = self.partition(change.partition).ok_or(ControllerError::UnknownTopicOrPartition)?;
+    pub fn alter_partition(
+        &mut self,
+        change: &IsrChange<'_>,
+    ) -> Result<&PartitionState, ControllerError> {
+        let known = self
+            .partition(change.partition)
+            .ok_or(ControllerError::UnknownTopicOrPartition)?;
         let isr: BrokerList = change.isr.iter().map(|member| member.broker).collect();
         if self.rules.alter_partition_version.is_some() {
             if self.live_epoch(change.sender) != Some(change.sender_epoch) {
@@ -249,7 +272,12 @@ impl Controller {
             let active = self.active_epoch(broker);
             active.is_some() && (change.version < 3 || epoch.is_none() || epoch == active)
         };
-        if change.version > 1 && !change.isr.iter().all(|member| is_eligible(member.broker, member.epoch)) {
+        if change.version > 1
+            && !change
+                .isr
+                .iter()
+                .all(|member| is_eligible(member.broker, member.epoch))
+        {
             return Err(ControllerError::IneligibleReplica);
         }
         let state = &mut self.partitions[change.partition].state;
@@ -288,8 +316,13 @@ impl Controller {
     /// Another broker becomes controller. ZooKeeper still has all sessions.
     pub fn fail_over(&mut self, now_ms: TimeMs) {
         self.is_new = true;
-        self.balance_ms = self.settings.leader_balance_interval_ms.map(|_| now_ms + FIRST_BALANCE_MS);
-        self.brokers.iter_mut().for_each(|broker| broker.shutdown = None);
+        self.balance_ms = self
+            .settings
+            .leader_balance_interval_ms
+            .map(|_| now_ms + FIRST_BALANCE_MS);
+        self.brokers
+            .iter_mut()
+            .for_each(|broker| broker.shutdown = None);
         self.partitions
             .iter_mut()
             .for_each(|partition| (partition.is_written, partition.cached_isr) = (false, None));
@@ -327,7 +360,12 @@ impl Controller {
     fn handle_bounced_brokers(&mut self) {
         let mut bounced = Vec::new();
         for (id, broker) in (0..).map(BrokerId).zip(&mut self.brokers) {
-            if broker.has_session && broker.live.take_if(|epoch| *epoch != broker.epoch).is_some() {
+            if broker.has_session
+                && broker
+                    .live
+                    .take_if(|epoch| *epoch != broker.epoch)
+                    .is_some()
+            {
                 bounced.push(id);
             }
         }
@@ -372,7 +410,10 @@ impl Controller {
     }
 
     fn log(&mut self, change: MetadataChange) {
-        self.records.push(MetadataRecord { offset: self.next_offset, change });
+        self.records.push(MetadataRecord {
+            offset: self.next_offset,
+            change,
+        });
         self.next_offset += 1;
     }
 }

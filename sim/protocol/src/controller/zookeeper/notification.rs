@@ -25,11 +25,15 @@ pub(super) struct Notifier {
 
 impl Notifier {
     pub(super) fn new(now_ms: TimeMs) -> Self {
-        Notifier { sent_ms: now_ms, ..Notifier::default() }
+        Notifier {
+            sent_ms: now_ms,
+            ..Notifier::default()
+        }
     }
 
     fn due_ms(&self) -> TimeMs {
-        let after_ms = (self.sent_ms + INTERVAL_MS).clamp(self.changed_ms, self.changed_ms + QUIET_MS);
+        let after_ms =
+            (self.sent_ms + INTERVAL_MS).clamp(self.changed_ms, self.changed_ms + QUIET_MS);
         after_ms + CHECK_PERIOD_MS - (after_ms - self.sent_ms) % CHECK_PERIOD_MS
     }
 }

@@ -26,17 +26,24 @@ impl Controller {
         replicas: &[BrokerId],
     ) -> Result<(), ControllerError> {
         self.finish_removals();
-        let known = self.partition(partition).ok_or(ControllerError::UnknownTopicOrPartition)?;
+        let known = self
+            .partition(partition)
+            .ok_or(ControllerError::UnknownTopicOrPartition)?;
         if self.reassigning.contains(&partition) && !self.rules.replaces_reassignments {
             return Err(ControllerError::ReassignmentInProgress);
         }
         if replicas.is_empty() || !replicas.iter().all(|replica| self.is_live(*replica)) {
             return Err(ControllerError::InvalidReplicaAssignment);
         }
-        let (removing, adding) = (without(&known.replicas, replicas), without(replicas, &known.replicas));
+        let (removing, adding) = (
+            without(&known.replicas, replicas),
+            without(replicas, &known.replicas),
+        );
         let (leader, isr, recovery) = (known.leader, known.isr.clone(), known.recovery);
         let waits = !contains_all(&isr, replicas);
-        let Partition { state, removal_ms, .. } = &mut self.partitions[partition];
+        let Partition {
+            state, removal_ms, ..
+        } = &mut self.partitions[partition];
         state.replicas = replicas.iter().chain(&removing).copied().collect();
         (state.adding, state.removing, *removal_ms) = (adding, removing, None);
         if waits {
@@ -64,18 +71,27 @@ impl Controller {
                 self.reassigning.push(partition);
             }
         }
-        let partitions = self.reassigning.iter().map(|partition| &self.partitions[*partition]);
-        partitions.filter_map(|partition| partition.removal_ms).min()
+        let partitions = self
+            .reassigning
+            .iter()
+            .map(|partition| &self.partitions[*partition]);
+        partitions
+            .filter_map(|partition| partition.removal_ms)
+            .min()
     }
 
     /// Returns whether the reassignment has ended.
     fn continue_reassignment(&mut self, partition: PartitionIndex, now_ms: TimeMs) -> bool {
-        let Partition { state, removal_ms, .. } = &self.partitions[partition];
+        let Partition {
+            state, removal_ms, ..
+        } = &self.partitions[partition];
         let recovery = state.recovery;
         if let Some(due_ms) = *removal_ms {
             let (leader, isr) = (state.leader, without(&state.isr, &state.removing));
             if due_ms <= now_ms {
-                let Partition { state, removal_ms, .. } = &mut self.partitions[partition];
+                let Partition {
+                    state, removal_ms, ..
+                } = &mut self.partitions[partition];
                 *removal_ms = None;
                 state.removing.clear();
                 self.write(partition, leader, isr, recovery);
@@ -88,7 +104,9 @@ impl Controller {
         if leader.is_none() || !contains_all(&isr, &replicas) {
             return false;
         }
-        let Partition { state, removal_ms, .. } = &mut self.partitions[partition];
+        let Partition {
+            state, removal_ms, ..
+        } = &mut self.partitions[partition];
         let is_over = state.removing.is_empty();
         *removal_ms = (!is_over).then_some(now_ms + REMOVAL_MS);
         state.replicas = replicas;

@@ -1,8 +1,9 @@
+use smallvec::smallvec;
+
 use super::*;
 use crate::UNKNOWN_OFFSET;
 use crate::controller::Controller::ZooKeeper;
 use crate::controller::kraft::{IsrMember, LeaderRecovery};
-use smallvec::smallvec;
 
 const FIRST: PartitionIndex = PartitionIndex(0);
 
@@ -12,7 +13,10 @@ fn ids(brokers: &[u16]) -> BrokerList {
 
 /// A controller of this version with three brokers and a partition on all of them. Ticks begin at 0.
 fn controller(version: (u8, u8), allows_unclean: bool) -> Controller {
-    let settings = ControllerSettings { session_timeout_ms: 6_000, ..ControllerSettings::default() };
+    let settings = ControllerSettings {
+        session_timeout_ms: 6_000,
+        ..ControllerSettings::default()
+    };
     let mut controller = Controller::new(ControllerRules::of(version.0, version.1), settings);
     for broker in 0..3 {
         register(&mut controller, 0, broker, 0).unwrap();
@@ -28,7 +32,11 @@ fn register(
     broker: u16,
     incarnation: u32,
 ) -> Result<BrokerEpoch, ControllerError> {
-    let registration = BrokerRegistration { broker: BrokerId(broker), incarnation, previous_epoch: None };
+    let registration = BrokerRegistration {
+        broker: BrokerId(broker),
+        incarnation,
+        previous_epoch: None,
+    };
     controller.register_broker(now_ms, &registration)
 }
 
@@ -65,8 +73,13 @@ fn alter(
     (leader_epoch, partition_epoch): (i32, i32),
     isr: &[u16],
 ) -> Result<BrokerList, ControllerError> {
-    let isr: Vec<IsrMember> =
-        isr.iter().map(|&broker| IsrMember { broker: BrokerId(broker), epoch: None }).collect();
+    let isr: Vec<IsrMember> = isr
+        .iter()
+        .map(|&broker| IsrMember {
+            broker: BrokerId(broker),
+            epoch: None,
+        })
+        .collect();
     let change = IsrChange {
         version: controller.rules.alter_partition_version.unwrap_or(0),
         sender: BrokerId(leader),
@@ -77,22 +90,31 @@ fn alter(
         isr: &isr,
         recovery: LeaderRecovery::Recovered,
     };
-    controller.alter_partition(&change).map(|state| state.isr.clone())
+    controller
+        .alter_partition(&change)
+        .map(|state| state.isr.clone())
 }
 
 /// Leader, ISR and both epochs.
 fn state(controller: &Controller) -> (Option<u16>, Vec<u16>, i32, i32) {
     let state = controller.partition(FIRST).unwrap();
     let isr = state.isr.iter().map(|broker| broker.0).collect();
-    (state.leader.map(|leader| leader.0), isr, state.leader_epoch, state.partition_epoch)
+    (
+        state.leader.map(|leader| leader.0),
+        isr,
+        state.leader_epoch,
+        state.partition_epoch,
+    )
 }
 
 #[test]
 fn a_restart_during_a_controller_pause_counts_as_a_failure_from_2_2_on() {
     let (kept, replaced) = ((Some(0), vec![0, 1, 2], 0, 0), (Some(1), vec![1, 2], 1, 1));
-    for (version, is_new, expected) in
-        [((2, 1), false, &kept), ((2, 2), false, &replaced), ((2, 2), true, &kept)]
-    {
+    for (version, is_new, expected) in [
+        ((2, 1), false, &kept),
+        ((2, 2), false, &replaced),
+        ((2, 2), true, &kept),
+    ] {
         let mut controller = controller(version, false);
         pass(&mut controller, (1_000, 8_000), &[1, 2]);
         register(&mut controller, 10_000, 0, 1).unwrap();
@@ -113,7 +135,10 @@ fn a_session_ends_at_the_first_tick_after_its_timeout() {
     pass(&mut controller, (9_000, 9_000), &[1, 2]);
     // The new ISR has no dead member, so the election is the only change.
     assert_eq!(state(&controller), (Some(1), vec![1, 2], 1, 1));
-    assert_eq!(ping(&mut controller, 9_000, 0, false), Err(ControllerError::StaleBrokerEpoch));
+    assert_eq!(
+        ping(&mut controller, 9_000, 0, false),
+        Err(ControllerError::StaleBrokerEpoch)
+    );
     assert!(!ZooKeeper(controller).sends_metadata_to(BrokerId(0)));
 }
 
@@ -122,7 +147,11 @@ fn a_process_cannot_register_while_the_session_of_the_last_one_is_open() {
     let mut controller = controller((0, 10), true);
     let refused = Err(ControllerError::DuplicateBrokerRegistration);
     assert_eq!(register(&mut controller, 8_999, 0, 1), refused);
-    assert_eq!(register(&mut controller, 8_999, 0, 0), Ok(4), "the same process may");
+    assert_eq!(
+        register(&mut controller, 8_999, 0, 0),
+        Ok(4),
+        "the same process may"
+    );
     assert_eq!(register(&mut controller, 18_000, 0, 1), Ok(5));
 }
 
@@ -139,14 +168,19 @@ fn the_last_member_leaves_the_isr_where_that_version_lets_it() {
         alter(&mut controller, 0, (0, 0), &[0]).unwrap();
         pass(&mut controller, (1_000, 9_000), &[1, 2]);
         assert_eq!(state(&controller), expected, "{version:?}");
-        let is_unclean = controller.partition(FIRST).unwrap().recovery == LeaderRecovery::Recovering;
+        let is_unclean =
+            controller.partition(FIRST).unwrap().recovery == LeaderRecovery::Recovering;
         assert_eq!(is_unclean, allows_unclean);
     }
     for (version, isr) in [((1, 0), vec![]), ((1, 1), vec![0])] {
         let mut controller = controller(version, true);
         alter(&mut controller, 0, (0, 0), &[0]).unwrap();
         controller.run_tasks(9_000);
-        assert_eq!(state(&controller).1, isr, "{version:?}: all brokers are dead");
+        assert_eq!(
+            state(&controller).1,
+            isr,
+            "{version:?}: all brokers are dead"
+        );
     }
 }
 
@@ -168,8 +202,17 @@ fn a_leader_that_returns_takes_up_its_partition_again() {
 fn a_write_fails_if_the_leader_does_not_know_the_latest_state() {
     let mut controller = controller((2, 6), false);
     assert_eq!(alter(&mut controller, 0, (0, 0), &[0, 1]), Ok(ids(&[0, 1])));
-    assert_eq!(controller.take_records().filter(|record| is_partition(&record.change)).count(), 0);
-    assert_eq!(alter(&mut controller, 0, (0, 0), &[0]), Err(ControllerError::InvalidUpdateVersion));
+    assert_eq!(
+        controller
+            .take_records()
+            .filter(|record| is_partition(&record.change))
+            .count(),
+        0
+    );
+    assert_eq!(
+        alter(&mut controller, 0, (0, 0), &[0]),
+        Err(ControllerError::InvalidUpdateVersion)
+    );
     assert_eq!(state(&controller), (Some(0), vec![0, 1], 0, 1));
 }
 
@@ -181,14 +224,34 @@ fn is_partition(change: &MetadataChange) -> bool {
 fn the_controller_validates_isr_changes_from_2_7_on() {
     let mut controller = controller((2, 7), false);
     assert_eq!(alter(&mut controller, 0, (0, 0), &[0, 1]), Ok(ids(&[0, 1])));
-    assert_eq!(controller.take_records().filter(|record| is_partition(&record.change)).count(), 1);
-    assert_eq!(alter(&mut controller, 0, (0, 0), &[0, 1]), Ok(ids(&[0, 1])), "the ISR is unchanged");
-    assert_eq!(alter(&mut controller, 0, (0, 0), &[0]), Err(ControllerError::InvalidUpdateVersion));
+    assert_eq!(
+        controller
+            .take_records()
+            .filter(|record| is_partition(&record.change))
+            .count(),
+        1
+    );
+    assert_eq!(
+        alter(&mut controller, 0, (0, 0), &[0, 1]),
+        Ok(ids(&[0, 1])),
+        "the ISR is unchanged"
+    );
+    assert_eq!(
+        alter(&mut controller, 0, (0, 0), &[0]),
+        Err(ControllerError::InvalidUpdateVersion)
+    );
     controller.rules.refuses_repeated_changes = true;
     let repeated = alter(&mut controller, 0, (0, 0), &[0, 1]);
-    assert_eq!(repeated, Err(ControllerError::InvalidUpdateVersion), "KAFKA-14144");
+    assert_eq!(
+        repeated,
+        Err(ControllerError::InvalidUpdateVersion),
+        "KAFKA-14144"
+    );
     controller.prefer_leader(FIRST, BrokerId(0));
-    assert_eq!(alter(&mut controller, 0, (0, 2), &[0]), Err(ControllerError::FencedLeaderEpoch));
+    assert_eq!(
+        alter(&mut controller, 0, (0, 2), &[0]),
+        Err(ControllerError::FencedLeaderEpoch)
+    );
 }
 
 #[test]
@@ -197,7 +260,11 @@ fn a_dead_broker_cannot_join_an_isr_from_3_3_on() {
         let mut controller = controller(version, false);
         pass(&mut controller, (1_000, 9_000), &[0, 1]);
         let response = alter(&mut controller, 0, (1, 1), &[0, 1, 2]);
-        assert_eq!(response == Err(ControllerError::IneligibleReplica), is_refused, "{response:?}");
+        assert_eq!(
+            response == Err(ControllerError::IneligibleReplica),
+            is_refused,
+            "{response:?}"
+        );
     }
 }
 
@@ -207,10 +274,19 @@ fn a_controlled_shutdown_moves_leaders_first() {
         let mut controller = controller(version, false);
         alter(&mut controller, 0, (0, 0), &[0, 2, 1]).unwrap();
         let response = ping(&mut controller, 1_000, 0, true).unwrap();
-        assert!(response.should_shut_down && response.is_caught_up && !response.in_controlled_shutdown);
-        assert_eq!((state(&controller).0, state(&controller).2), (Some(leader), 1), "{version:?}");
+        assert!(
+            response.should_shut_down && response.is_caught_up && !response.in_controlled_shutdown
+        );
+        assert_eq!(
+            (state(&controller).0, state(&controller).2),
+            (Some(leader), 1),
+            "{version:?}"
+        );
         controller.run_tasks(1_000);
-        assert_eq!((state(&controller).2, controller.is_live(BrokerId(0))), (1, false));
+        assert_eq!(
+            (state(&controller).2, controller.is_live(BrokerId(0))),
+            (1, false)
+        );
     }
 }
 
@@ -218,11 +294,24 @@ fn a_controlled_shutdown_moves_leaders_first() {
 fn a_broker_that_cannot_hand_over_stops_after_three_attempts() {
     let mut controller = controller((2, 6), false);
     alter(&mut controller, 0, (0, 0), &[0]).unwrap();
-    let stops = |now_ms| ping(&mut controller, now_ms, 0, true).unwrap().should_shut_down;
-    let first = (1_000..30_000).step_by(1_000).map(stops).position(|stops| stops);
+    let stops = |now_ms| {
+        ping(&mut controller, now_ms, 0, true)
+            .unwrap()
+            .should_shut_down
+    };
+    let first = (1_000..30_000)
+        .step_by(1_000)
+        .map(stops)
+        .position(|stops| stops);
     assert_eq!(first, Some(15));
     let announced = MetadataChange::BrokerShuttingDown(BrokerId(0));
-    assert_eq!(controller.take_records().filter(|record| record.change == announced).count(), 1);
+    assert_eq!(
+        controller
+            .take_records()
+            .filter(|record| record.change == announced)
+            .count(),
+        1
+    );
 }
 
 #[test]
@@ -269,12 +358,19 @@ fn a_controller_that_was_replaced_changes_isrs_behind_the_leaders_back() {
         controller
     };
     let mut old = replaced((1, 0));
-    assert_eq!(state(&old), (Some(0), vec![0, 1, 2], 0, 0), "leaders remove dead followers");
+    assert_eq!(
+        state(&old),
+        (Some(0), vec![0, 1, 2], 0, 0),
+        "leaders remove dead followers"
+    );
     old.take_records();
     old.finish_after_replacement();
     assert_eq!(state(&old), (Some(0), vec![0, 1], 1, 1));
     assert_eq!(old.take_records().count(), 0);
-    assert_eq!(alter(&mut old, 0, (0, 0), &[0, 1]), Err(ControllerError::InvalidUpdateVersion));
+    assert_eq!(
+        alter(&mut old, 0, (0, 0), &[0, 1]),
+        Err(ControllerError::InvalidUpdateVersion)
+    );
     // Where the new controller has written the partition, the old one gives up.
     let mut new = replaced((2, 3));
     assert_eq!(state(&new), (Some(0), vec![0, 1], 1, 1));
@@ -285,15 +381,21 @@ fn a_controller_that_was_replaced_changes_isrs_behind_the_leaders_back() {
 #[test]
 fn a_newer_leader_epoch_means_that_the_controller_was_replaced() {
     let mut controller = controller((3, 3), false);
-    assert_eq!(alter(&mut controller, 0, (1, 0), &[0]), Err(ControllerError::NotController));
+    assert_eq!(
+        alter(&mut controller, 0, (1, 0), &[0]),
+        Err(ControllerError::NotController)
+    );
 }
 
 #[test]
 fn version_3_of_alter_partition_checks_broker_epochs() {
     let stale = Some(ControllerError::IneligibleReplica);
-    for (version, epoch, error) in
-        [(2, Some(0), None), (3, Some(0), stale), (3, Some(1), None), (3, None, None)]
-    {
+    for (version, epoch, error) in [
+        (2, Some(0), None),
+        (3, Some(0), stale),
+        (3, Some(1), None),
+        (3, None, None),
+    ] {
         let change = IsrChange {
             version,
             sender: BrokerId(0),
@@ -301,19 +403,32 @@ fn version_3_of_alter_partition_checks_broker_epochs() {
             partition: FIRST,
             leader_epoch: 0,
             partition_epoch: 0,
-            isr: &[IsrMember { broker: BrokerId(0), epoch }],
+            isr: &[IsrMember {
+                broker: BrokerId(0),
+                epoch,
+            }],
             recovery: LeaderRecovery::Recovered,
         };
-        assert_eq!(controller((3, 5), false).alter_partition(&change).err(), error, "{change:?}");
+        assert_eq!(
+            controller((3, 5), false).alter_partition(&change).err(),
+            error,
+            "{change:?}"
+        );
     }
 }
 
 #[test]
 fn a_broken_isr_is_reported() {
-    for (isr, broken) in [([0, 3], Property::IsrWithinReplicas), ([1, 2], Property::IsrContainsLeader)] {
+    for (isr, broken) in [
+        ([0, 3], Property::IsrWithinReplicas),
+        ([1, 2], Property::IsrContainsLeader),
+    ] {
         let mut controller = controller((2, 6), false);
         alter(&mut controller, 0, (0, 0), &isr).unwrap();
-        assert_eq!(ZooKeeper(controller).violated_invariant(FIRST), Some(broken));
+        assert_eq!(
+            ZooKeeper(controller).violated_invariant(FIRST),
+            Some(broken)
+        );
     }
 }
 
@@ -364,14 +479,23 @@ fn a_reassignment_needs_live_replicas() {
 #[test]
 fn removed_replicas_leave_the_assignment_before_the_isr() {
     let mut controller = ZooKeeper(controller((2, 6), false));
-    controller.create_partition(&ids(&[0, 1, 2]), Default::default()).unwrap();
+    controller
+        .create_partition(&ids(&[0, 1, 2]), Default::default())
+        .unwrap();
     for partition in [FIRST, PartitionIndex(1)] {
         controller.reassign(partition, &ids(&[0, 1])).unwrap();
     }
     for (now_ms, members, watches) in [(100, 3, true), (104, 3, true), (105, 2, false)] {
         controller.run_tasks(now_ms);
         let state = controller.partition(FIRST).unwrap();
-        assert_eq!((state.replicas.len(), state.isr.len(), controller.watches_isrs()), (2, members, watches));
+        assert_eq!(
+            (
+                state.replicas.len(),
+                state.isr.len(),
+                controller.watches_isrs()
+            ),
+            (2, members, watches)
+        );
     }
 }
 
@@ -381,5 +505,8 @@ fn rules_change_in_the_versions_that_introduced_them() {
     assert!(of(0, 8).waits_for_old_session && !of(0, 9).waits_for_old_session);
     assert!(!of(2, 3).replaces_reassignments && of(2, 4).replaces_reassignments);
     assert!(!of(2, 5).balances_by_cached_isr && of(2, 6).balances_by_cached_isr);
-    assert_eq!([6, 7].map(|minor| of(2, minor).alter_partition_version), [None, Some(0)]);
+    assert_eq!(
+        [6, 7].map(|minor| of(2, minor).alter_partition_version),
+        [None, Some(0)]
+    );
 }

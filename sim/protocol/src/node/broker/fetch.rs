@@ -1,12 +1,15 @@
 //! The leader's side of a fetch (`ReplicaManager.fetchMessages`, `DelayedFetch`). It validates the
 //! fetch, reads, updates the follower's state, and responds or waits for data.
 
+use std::ops::Range;
+
 use super::session::Stage;
 use super::{Broker, BrokerTimer, Replica};
 use crate::node::replica::Reader;
 use crate::node::{
-    Body, Config, ConnectionId, Context, Event, FetchClient, FetchOutcome, FetchPosition, FetchRequest,
-    FetchResponse, FetchResult, KnownCause, OffsetQuery, OffsetResult, ReplicaIndex, Socket,
+    Body, Config, ConnectionId, Context, Event, FetchClient, FetchOutcome, FetchPosition,
+    FetchRequest, FetchResponse, FetchResult, KnownCause, OffsetQuery, OffsetResult, ReplicaIndex,
+    Socket,
 };
 use crate::partition::{FetchError, check_leader, check_position};
 use crate::profile::{Defect, FetchSizeRule};
@@ -14,7 +17,6 @@ use crate::records::{BatchSize, Records};
 use crate::time::SimDuration;
 use crate::truncation::EndOfEpoch;
 use crate::{FollowerLog, Offset, ReplicaSlot};
-use std::ops::Range;
 
 /// The limits of one fetch, and how much of them its response has used.
 #[derive(Clone, Copy, Debug)]
@@ -53,7 +55,13 @@ impl Budget {
     /// Returns how many records from `offset` up to `end` fit into the response.
     ///
     /// A full response ends at the limit, within a batch, and the client drops that part.
-    fn take(&mut self, replica: &Replica, offset: Offset, end: Offset, records: &Records) -> Offset {
+    fn take(
+        &mut self,
+        replica: &Replica,
+        offset: Offset,
+        end: Offset,
+        records: &Records,
+    ) -> Offset {
         if offset >= end {
             return 0;
         }
@@ -83,7 +91,11 @@ impl Replica {
     }
 
     fn check_leader(&self, epoch: i32, is_fenced: bool) -> Result<(), FetchError> {
-        check_leader(self.state.is_leading(), self.leader_epoch, is_fenced.then_some(epoch))
+        check_leader(
+            self.state.is_leading(),
+            self.leader_epoch,
+            is_fenced.then_some(epoch),
+        )
     }
 
     /// Returns where a follower's log diverges, if it does.
@@ -94,7 +106,8 @@ impl Replica {
         cx: &Context<'_>,
     ) -> Result<Option<EndOfEpoch>, FetchError> {
         self.check_leader(position.leader_epoch, cx.config.fences_followers())?;
-        slot.filter(|&slot| self.state.replicas().contains(slot)).ok_or(FetchError::NotLeaderOrFollower)?;
+        slot.filter(|&slot| self.state.replicas().contains(slot))
+            .ok_or(FetchError::NotLeaderOrFollower)?;
         let history = &cx.arena.records.history;
         check_position(
             &cx.config.profile,
@@ -114,11 +127,15 @@ impl Replica {
         cx: &Context<'_>,
     ) -> Result<Option<EndOfEpoch>, FetchError> {
         self.check_leader(position.leader_epoch, is_fenced)?;
-        let epoch =
-            (is_fenced && position.term != self.term).then(|| cx.arena.records.history.epoch(position.term));
-        match epoch.and_then(|epoch| self.end_of_epoch(epoch, cx)).filter(|known| known.end < position.offset)
+        let epoch = (is_fenced && position.term != self.term)
+            .then(|| cx.arena.records.history.epoch(position.term));
+        match epoch
+            .and_then(|epoch| self.end_of_epoch(epoch, cx))
+            .filter(|known| known.end < position.offset)
         {
-            None if position.offset > self.state.log_end_offset() => Err(FetchError::OffsetOutOfRange),
+            None if position.offset > self.state.log_end_offset() => {
+                Err(FetchError::OffsetOutOfRange)
+            }
             diverging => Ok(diverging),
         }
     }
@@ -133,31 +150,54 @@ impl Replica {
     ) -> FetchResult {
         let position = reader.position;
         let (diverging, end) = match client {
-            FetchClient::Consumer(settings) => {
-                (self.validate_consumer(position, settings.checks_epochs, cx), self.state.high_watermark())
-            }
-            FetchClient::Follower(..) => {
-                (self.validate_follower(reader.slot, position, cx), self.state.log_end_offset())
-            }
+            FetchClient::Consumer(settings) => (
+                self.validate_consumer(position, settings.checks_epochs, cx),
+                self.state.high_watermark(),
+            ),
+            FetchClient::Follower(..) => (
+                self.validate_follower(reader.slot, position, cx),
+                self.state.log_end_offset(),
+            ),
         };
         let outcome = match diverging {
-            Ok(None) => FetchOutcome::Records(budget.take(self, position.offset, end, &cx.arena.records)),
+            Ok(None) => {
+                FetchOutcome::Records(budget.take(self, position.offset, end, &cx.arena.records))
+            }
             Ok(Some(known)) => FetchOutcome::Diverged(known),
             Err(error) => FetchOutcome::Error(error),
         };
-        let FollowerLog { log_end_offset, high_watermark } = self.log();
-        let FetchPosition { partition, leader_epoch, .. } = position;
-        FetchResult { partition, leader_epoch, outcome, term: self.term, log_end_offset, high_watermark }
+        let FollowerLog {
+            log_end_offset,
+            high_watermark,
+        } = self.log();
+        let FetchPosition {
+            partition,
+            leader_epoch,
+            ..
+        } = position;
+        FetchResult {
+            partition,
+            leader_epoch,
+            outcome,
+            term: self.term,
+            log_end_offset,
+            high_watermark,
+        }
     }
 
     /// Whether a reader with this result is fully caught up, so that further fetches only change
     /// its times.
     fn is_idle_for(&self, reader: &Reader, result: &FetchResult) -> bool {
         let (offset, state) = (reader.position.offset, &self.state);
-        let is_up_to_date =
-            |slot| state.isr().contains(slot) && self.leadership.read_high_watermarks[slot] == offset;
+        let is_up_to_date = |slot| {
+            state.isr().contains(slot) && self.leadership.read_high_watermarks[slot] == offset
+        };
         result.outcome == FetchOutcome::Records(0)
-            && [result.high_watermark, state.high_watermark(), state.log_end_offset()] == [offset; 3]
+            && [
+                result.high_watermark,
+                state.high_watermark(),
+                state.log_end_offset(),
+            ] == [offset; 3]
             && reader.slot.is_none_or(is_up_to_date)
     }
 }
@@ -174,19 +214,26 @@ impl Broker {
         }
         self.update_session(socket, request, cx);
         match cx.effects.occupy_handler() {
-            Some(done) => {
-                self.set_timer(done, BrokerTimer::FetchHandled(socket.connection, socket.generation), cx)
-            }
+            Some(done) => self.set_timer(
+                done,
+                BrokerTimer::FetchHandled(socket.connection, socket.generation),
+                cx,
+            ),
             None => self.serve_fetch(socket, cx),
         }
     }
 
     /// Reads for the first time. Later reads of a waiting fetch do not change the follower's state.
     pub(super) fn serve_fetch(&mut self, socket: Socket, cx: &mut Context<'_>) {
-        let Socket { connection, generation } = socket;
+        let Socket {
+            connection,
+            generation,
+        } = socket;
         let session = self.session(connection);
         let is_current = (session.generation, session.stage) == (generation, Stage::Handling);
-        let Some(client) = session.client.filter(|_| is_current) else { return };
+        let Some(client) = session.client.filter(|_| is_current) else {
+            return;
+        };
         let is_follower = matches!(client, FetchClient::Follower(..));
         if is_follower {
             cx.emit(Event::FetchServed);
@@ -204,7 +251,10 @@ impl Broker {
         self.session(connection).stage = Stage::Waiting(deadline);
         self.set_expiry(connection, cx);
         if is_follower {
-            cx.emit(Event::FetchWaits { connection, deadline });
+            cx.emit(Event::FetchWaits {
+                connection,
+                deadline,
+            });
             if budget.min_bytes > 1 {
                 self.complete_if_enough(connection, cx);
             }
@@ -220,8 +270,10 @@ impl Broker {
         cx: &mut Context<'_>,
     ) -> (Budget, bool) {
         let session = self.session(connection);
-        let (mut active, mut results) =
-            (std::mem::take(&mut session.active), std::mem::take(&mut session.results));
+        let (mut active, mut results) = (
+            std::mem::take(&mut session.active),
+            std::mem::take(&mut session.results),
+        );
         active.sort_unstable();
         results.clear();
         let (mut budget, mut must_respond) = (Budget::of(client, cx.config), false);
@@ -249,31 +301,50 @@ impl Broker {
         result: &FetchResult,
         cx: &mut Context<'_>,
     ) -> bool {
-        let Reader { connection, slot: Some(slot), position, .. } = *reader else { return false };
+        let Reader {
+            connection,
+            slot: Some(slot),
+            position,
+            ..
+        } = *reader
+        else {
+            return false;
+        };
         let offset = position.offset;
         self.record_unchanged_fetches(index, cx);
         let replica = &mut self.replicas[index];
         let (log, mut is_new) = (replica.log(), false);
         match result.outcome {
             FetchOutcome::Records(_) => {
-                is_new =
-                    std::mem::replace(&mut replica.leadership.read_high_watermarks[slot], log.high_watermark)
-                        < log.high_watermark;
+                is_new = std::mem::replace(
+                    &mut replica.leadership.read_high_watermarks[slot],
+                    log.high_watermark,
+                ) < log.high_watermark;
                 if !cx.has(Defect::Kafka14139)
-                    && std::mem::replace(&mut replica.leadership.registrations[slot], epoch) != epoch
+                    && std::mem::replace(&mut replica.leadership.registrations[slot], epoch)
+                        != epoch
                 {
                     self.update_eligible(index, cx);
                 }
             }
             FetchOutcome::Diverged(_) if cx.has(Defect::Kafka13141) => {
                 let known_cause = KnownCause::Defect(Defect::Kafka13141);
-                cx.emit(Event::AssumedReplicated { replica, slot, from: log.high_watermark, to: offset, known_cause });
+                cx.emit(Event::AssumedReplicated {
+                    replica,
+                    slot,
+                    from: log.high_watermark,
+                    to: offset,
+                    known_cause,
+                });
             }
             _ => return false,
         }
         let replica = &mut self.replicas[index];
-        let (settings, isr, before) =
-            (replica.settings(cx), replica.state.isr(), *replica.state.follower(slot));
+        let (settings, isr, before) = (
+            replica.settings(cx),
+            replica.state.isr(),
+            *replica.state.follower(slot),
+        );
         let effect = replica.state.fetch(settings, slot, offset, cx.clock());
         let epoch_start = replica.state.epoch_start_offset();
         if (effect.joined || effect.proposed) && offset < epoch_start {
@@ -315,17 +386,30 @@ impl Broker {
 
     /// Emits the current fetch for each inactive partition.
     fn emit_unchanged(&self, connection: ConnectionId, cx: &mut Context<'_>) {
-        for &index in self.process.sessions.get(connection).into_iter().flat_map(|session| &session.members) {
+        for &index in self
+            .process
+            .sessions
+            .get(connection)
+            .into_iter()
+            .flat_map(|session| &session.members)
+        {
             let replica = &self.replicas[index];
-            let reader =
-                replica.readers.iter().find(|reader| reader.connection == connection && reader.recorded.is_some());
-            let Some(slot) = reader.and_then(|reader| reader.slot) else { continue };
+            let reader = replica
+                .readers
+                .iter()
+                .find(|reader| reader.connection == connection && reader.recorded.is_some());
+            let Some(slot) = reader.and_then(|reader| reader.slot) else {
+                continue;
+            };
             let (partition, log, mut state) = (replica.partition, replica.log(), replica.state);
             for other in state.follower_slots() {
                 state.set_follower(other, self.follower(index, other, cx.config));
             }
             let before = *state.follower(slot);
-            state.set_follower(slot, replica.observe_unchanged(before, cx.clock(), cx.config));
+            state.set_follower(
+                slot,
+                replica.observe_unchanged(before, cx.clock(), cx.config),
+            );
             cx.emit(Event::FetchRead {
                 connection,
                 partition,
@@ -350,12 +434,17 @@ impl Broker {
     }
 
     pub(super) fn on_fetch_expires(&mut self, socket: Socket, cx: &mut Context<'_>) {
-        let Socket { connection, generation } = socket;
+        let Socket {
+            connection,
+            generation,
+        } = socket;
         let session = self.session(connection);
         if session.generation == generation {
             session.has_timer = false;
             match session.stage {
-                Stage::Waiting(deadline) if deadline <= cx.now => self.complete_waiting_fetch(connection, cx),
+                Stage::Waiting(deadline) if deadline <= cx.now => {
+                    self.complete_waiting_fetch(connection, cx)
+                }
                 _ => self.set_expiry(connection, cx),
             }
         }
@@ -364,7 +453,12 @@ impl Broker {
     /// Completes the waiting fetches of followers that have enough data after an append.
     pub(super) fn wake_followers(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) {
         for reader in 0..self.replicas[index].readers.len() {
-            let Reader { connection, slot: Some(_), .. } = self.replicas[index].readers[reader] else {
+            let Reader {
+                connection,
+                slot: Some(_),
+                ..
+            } = self.replicas[index].readers[reader]
+            else {
                 break;
             };
             if matches!(self.session(connection).stage, Stage::Waiting(_)) {
@@ -378,8 +472,8 @@ impl Broker {
         let (settings, mut bytes) = (&cx.config.settings, 0);
         for member in 0..self.session(connection).active.len() {
             let (_, index) = self.session(connection).active[member];
-            let offsets =
-                self.reader(index, connection).position.offset..self.replicas[index].state.log_end_offset();
+            let offsets = self.reader(index, connection).position.offset
+                ..self.replicas[index].state.log_end_offset();
             if !offsets.is_empty() {
                 bytes += self.replicas[index]
                     .fit(offsets, u64::MAX, &cx.arena.records)
@@ -396,9 +490,18 @@ impl Broker {
     /// resigned.
     pub(super) fn wake_consumers(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) {
         for reader in (0..self.replicas[index].readers.len()).rev() {
-            let Reader { connection, slot: None, .. } = self.replicas[index].readers[reader] else { break };
+            let Reader {
+                connection,
+                slot: None,
+                ..
+            } = self.replicas[index].readers[reader]
+            else {
+                break;
+            };
             let session = self.session(connection);
-            let (Stage::Waiting(_), Some(client)) = (session.stage, session.client) else { continue };
+            let (Stage::Waiting(_), Some(client)) = (session.stage, session.client) else {
+                continue;
+            };
             let (budget, must_respond) = self.read_session(connection, client, false, cx);
             if must_respond || budget.bytes >= budget.min_bytes {
                 self.complete_fetch(connection, budget.bytes, cx);
@@ -407,8 +510,14 @@ impl Broker {
     }
 
     /// Responds to a waiting fetch with the data that is available now.
-    pub(super) fn complete_waiting_fetch(&mut self, connection: ConnectionId, cx: &mut Context<'_>) {
-        let Some(client) = self.session(connection).client else { return };
+    pub(super) fn complete_waiting_fetch(
+        &mut self,
+        connection: ConnectionId,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(client) = self.session(connection).client else {
+            return;
+        };
         let (budget, _) = self.read_session(connection, client, false, cx);
         self.complete_fetch(connection, budget.bytes, cx);
     }
@@ -417,12 +526,15 @@ impl Broker {
         let session = self.process.sessions.entry(connection);
         session.stage = Stage::Idle;
         let is_follower = matches!(session.client, Some(FetchClient::Follower(..)));
-        let rotates = is_follower && cx.config.profile.fetch_size_rule > FetchSizeRule::PartitionLimit;
+        let rotates =
+            is_follower && cx.config.profile.fetch_size_rule > FetchSizeRule::PartitionLimit;
         let results = std::mem::replace(&mut session.results, cx.arena.results.take());
         let mut each = results.iter();
         session.active.retain_mut(|(order, index)| {
-            let (replica, result) =
-                (&mut self.replicas[*index], each.next().expect("each active partition was read"));
+            let (replica, result) = (
+                &mut self.replicas[*index],
+                each.next().expect("each active partition was read"),
+            );
             let at = replica
                 .readers
                 .iter()
@@ -438,23 +550,39 @@ impl Broker {
                 (*order, is_idle.then_some(session.fetches));
             !is_idle
         });
-        let response =
-            FetchResponse { results, bytes, partitions: is_follower.then_some(session.members.len()) };
-        cx.respond(Socket { connection, generation: session.generation }, Body::FetchResponse(response));
+        let response = FetchResponse {
+            results,
+            bytes,
+            partitions: is_follower.then_some(session.members.len()),
+        };
+        cx.respond(
+            Socket {
+                connection,
+                generation: session.generation,
+            },
+            Body::FetchResponse(response),
+        );
     }
 
     /// Handles a follower's OffsetForLeaderEpoch or ListOffsets request.
-    pub(super) fn on_offsets(&mut self, socket: Socket, queries: Vec<OffsetQuery>, cx: &mut Context<'_>) {
+    pub(super) fn on_offsets(
+        &mut self,
+        socket: Socket,
+        queries: Vec<OffsetQuery>,
+        cx: &mut Context<'_>,
+    ) {
         let look_up = |query: OffsetQuery| {
             let replica = &self.replicas[self.index_of(query.partition, cx)];
-            let result = replica.check_leader(query.leader_epoch, cx.config.fences_followers()).map(|()| {
-                OffsetResult {
-                    end_of_epoch: query.epoch.and_then(|epoch| replica.end_of_epoch(epoch, cx)),
+            let result = replica
+                .check_leader(query.leader_epoch, cx.config.fences_followers())
+                .map(|()| OffsetResult {
+                    end_of_epoch: query
+                        .epoch
+                        .and_then(|epoch| replica.end_of_epoch(epoch, cx)),
                     term: replica.term,
                     log_start_offset: replica.log_start_offset(),
                     log_end_offset: replica.state.log_end_offset(),
-                }
-            });
+                });
             (query, result)
         };
         let body = if self.is_serving() {

@@ -9,13 +9,14 @@ use crate::controller::{BrokerId, PartitionIndex};
 use crate::log::NO_EPOCH;
 use crate::node::replica::{FetchStage, Following, OffsetRequest};
 use crate::node::{
-    Body, ConnectionId, Context, Event, FetchClient, FetchOutcome, FetchPosition, FetchRequest, FetchResult,
-    FetcherIndex, Generation, Message, OffsetQuery, OffsetResult, Removal, ReplicaIndex, Socket,
+    Body, ConnectionId, Context, Event, FetchClient, FetchOutcome, FetchPosition, FetchRequest,
+    FetchResult, FetcherIndex, Generation, Message, OffsetQuery, OffsetResult, Removal,
+    ReplicaIndex, Socket,
 };
 use crate::partition::FetchError;
 use crate::profile::Defect;
 use crate::time::SimTime;
-use crate::truncation::{TruncationStep, EndOfEpoch, truncation_step};
+use crate::truncation::{EndOfEpoch, TruncationStep, truncation_step};
 use crate::{FollowerLog, FollowerTruncation, Offset, TermId};
 
 /// One thread that fetches from one leader. It has at most one request in flight.
@@ -49,7 +50,11 @@ pub(super) struct Fetcher {
 
 impl Replica {
     fn set_stage(&mut self, stage: FetchStage, query: Option<OffsetRequest>) {
-        self.following = self.following.map(|following| Following { stage, query, ..following });
+        self.following = self.following.map(|following| Following {
+            stage,
+            query,
+            ..following
+        });
     }
 
     fn query(&self) -> Option<OffsetRequest> {
@@ -57,11 +62,18 @@ impl Replica {
     }
 
     fn is_at(&self, fetcher: FetcherIndex, stage: FetchStage) -> bool {
-        self.following.is_some_and(|following| (following.fetcher, following.stage) == (fetcher, stage))
+        self.following
+            .is_some_and(|following| (following.fetcher, following.stage) == (fetcher, stage))
     }
 
     /// Appends the records of a response, and applies its high watermark.
-    fn replicate(&mut self, term: TermId, records: Offset, high_watermark: Offset, cx: &mut Context<'_>) {
+    fn replicate(
+        &mut self,
+        term: TermId,
+        records: Offset,
+        high_watermark: Offset,
+        cx: &mut Context<'_>,
+    ) {
         let (before, mut log) = (self.log(), self.log());
         log.append(records, high_watermark);
         self.state.set_log(log);
@@ -71,7 +83,10 @@ impl Replica {
             cx.emit(Event::Replicated(self, span));
         }
         if log != before {
-            cx.emit(Event::FollowerLog { replica: self, before });
+            cx.emit(Event::FollowerLog {
+                replica: self,
+                before,
+            });
         }
     }
 
@@ -89,7 +104,12 @@ impl Replica {
 
     fn truncation_for(&self, known: Option<EndOfEpoch>, cx: &Context<'_>) -> TruncationStep {
         let rule = cx.config.profile.follower_truncation;
-        truncation_step(rule, &self.epochs(&cx.arena.records.history), self.state.high_watermark(), known)
+        truncation_step(
+            rule,
+            &self.epochs(&cx.arena.records.history),
+            self.state.high_watermark(),
+            known,
+        )
     }
 }
 
@@ -103,30 +123,55 @@ impl Broker {
     ) -> FetcherIndex {
         let number = cx.config.partitions[self.replicas[index].partition].fetcher;
         let fetchers = &mut self.process.fetchers;
-        let known = fetchers.iter().position(|fetcher| (fetcher.leader, fetcher.number) == (leader, number));
+        let known = fetchers
+            .iter()
+            .position(|fetcher| (fetcher.leader, fetcher.number) == (leader, number));
         let fetcher = FetcherIndex(known.unwrap_or(fetchers.len()) as u16);
         if known.is_none() {
             let (connection, generation) = cx.effects.connect(leader, number);
-            let socket = Socket { connection, generation };
-            fetchers.push(Fetcher { leader, number, socket, ..Fetcher::default() });
+            let socket = Socket {
+                connection,
+                generation,
+            };
+            fetchers.push(Fetcher {
+                leader,
+                number,
+                socket,
+                ..Fetcher::default()
+            });
         }
         fetchers[fetcher].joining.push(index);
-        self.replicas[index].following = Some(Following { fetcher, stage: FetchStage::Joining, query: None });
+        self.replicas[index].following = Some(Following {
+            fetcher,
+            stage: FetchStage::Joining,
+            query: None,
+        });
         fetcher
     }
 
     pub fn start_fetcher(&self, fetcher: FetcherIndex, at: SimTime, cx: &mut Context<'_>) {
-        self.set_timer(at, BrokerTimer::Fetch(fetcher, self.process.fetchers[fetcher].timers), cx);
+        self.set_timer(
+            at,
+            BrokerTimer::Fetch(fetcher, self.process.fetchers[fetcher].timers),
+            cx,
+        );
     }
 
     /// The link of a fetcher of the current process.
     pub fn fetcher_link(&self, fetcher: FetcherIndex) -> Option<ConnectionId> {
-        Some(self.process.fetchers.get(fetcher.index())?.socket.connection)
+        Some(
+            self.process
+                .fetchers
+                .get(fetcher.index())?
+                .socket
+                .connection,
+        )
     }
 
     pub(super) fn fetches_from(&self, index: ReplicaIndex) -> Option<BrokerId> {
-        let following =
-            self.replicas[index].following.filter(|following| following.stage != FetchStage::Failed)?;
+        let following = self.replicas[index]
+            .following
+            .filter(|following| following.stage != FetchStage::Failed)?;
         Some(self.process.fetchers[following.fetcher].leader)
     }
 
@@ -136,11 +181,19 @@ impl Broker {
         if rule == FollowerTruncation::ToHighWatermark {
             let to = self.replicas[index].state.high_watermark();
             self.truncate(index, to, Removal::Truncation(Some(Defect::Kafka1211)), cx);
-            cx.emit(Event::Reconciled { replica: &self.replicas[index], leader, rule: Defect::Kafka1211 });
+            cx.emit(Event::Reconciled {
+                replica: &self.replicas[index],
+                leader,
+                rule: Defect::Kafka1211,
+            });
         }
         let fetcher = self.assign_fetcher(index, leader, cx);
-        let queries_epoch = (FollowerTruncation::EpochEnd..FollowerTruncation::InFetch).contains(&rule);
-        self.replicas[index].set_stage(FetchStage::Joining, queries_epoch.then_some(OffsetRequest::OffsetForLeaderEpoch));
+        let queries_epoch =
+            (FollowerTruncation::EpochEnd..FollowerTruncation::InFetch).contains(&rule);
+        self.replicas[index].set_stage(
+            FetchStage::Joining,
+            queries_epoch.then_some(OffsetRequest::OffsetForLeaderEpoch),
+        );
         if !self.process.fetchers[fetcher].is_busy {
             self.start_fetcher(fetcher, cx.now, cx);
         }
@@ -149,14 +202,29 @@ impl Broker {
 
     pub(super) fn stop_fetching(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) {
         let replica = &mut self.replicas[index];
-        let Some(following) = replica.following.take() else { return };
-        let (fetcher, partition) = (&mut self.process.fetchers[following.fetcher], replica.partition);
-        for list in [&mut fetcher.changed, &mut fetcher.joining, &mut fetcher.querying] {
+        let Some(following) = replica.following.take() else {
+            return;
+        };
+        let (fetcher, partition) = (
+            &mut self.process.fetchers[following.fetcher],
+            replica.partition,
+        );
+        for list in [
+            &mut fetcher.changed,
+            &mut fetcher.joining,
+            &mut fetcher.querying,
+        ] {
             list.retain(|&other| other != index);
         }
         fetcher.delayed.retain(|&(_, other)| other != index);
         fetcher.members.retain(|&member| member != partition);
-        cx.notify(fetcher.socket, Body::Withdraw { partition, fetch: fetcher.fetches });
+        cx.notify(
+            fetcher.socket,
+            Body::Withdraw {
+                partition,
+                fetch: fetcher.fetches,
+            },
+        );
     }
 
     pub(super) fn truncate(
@@ -170,29 +238,55 @@ impl Broker {
         let (before, mut log) = (replica.log(), replica.log());
         log.truncate_to(to);
         replica.state.set_log(log);
-        replica.term = cx.arena.records.history.at(replica.term, log.log_end_offset);
+        replica.term = cx
+            .arena
+            .records
+            .history
+            .at(replica.term, log.log_end_offset);
         replica.local_start_offset = replica.local_start_offset.min(to);
         if log != before {
-            cx.emit(Event::Truncated { replica, before, reason });
+            cx.emit(Event::Truncated {
+                replica,
+                before,
+                reason,
+            });
         }
     }
 
     /// Returns the fetcher of a connection, unless that is closed.
     fn fetcher_on(&self, socket: Socket) -> Option<FetcherIndex> {
-        let index = self.process.fetchers.iter().position(|fetcher| fetcher.socket == socket)?;
+        let index = self
+            .process
+            .fetchers
+            .iter()
+            .position(|fetcher| fetcher.socket == socket)?;
         Some(FetcherIndex(index as u16))
     }
 
-    pub(super) fn on_fetch_timer(&mut self, id: FetcherIndex, generation: Generation, cx: &mut Context<'_>) {
+    pub(super) fn on_fetch_timer(
+        &mut self,
+        id: FetcherIndex,
+        generation: Generation,
+        cx: &mut Context<'_>,
+    ) {
         if self.process.fetchers[id].timers == generation {
             self.resume_fetcher(id, cx);
         }
     }
 
     fn resume_fetcher(&mut self, id: FetcherIndex, cx: &mut Context<'_>) {
-        let Fetcher { delayed, joining, is_busy, .. } = &mut self.process.fetchers[id];
+        let Fetcher {
+            delayed,
+            joining,
+            is_busy,
+            ..
+        } = &mut self.process.fetchers[id];
         let first = joining.len();
-        joining.extend(delayed.extract_if(.., |&mut (until, _)| until <= cx.now).map(|(_, index)| index));
+        joining.extend(
+            delayed
+                .extract_if(.., |&mut (until, _)| until <= cx.now)
+                .map(|(_, index)| index),
+        );
         joining[first..].reverse();
         if !*is_busy {
             self.send_next(id, cx);
@@ -224,7 +318,11 @@ impl Broker {
                 let replica = &self.replicas[index];
                 let epoch = (replica.query() == Some(OffsetRequest::OffsetForLeaderEpoch))
                     .then(|| cx.arena.records.history.epoch(replica.term));
-                OffsetQuery { partition: replica.partition, leader_epoch: replica.leader_epoch, epoch }
+                OffsetQuery {
+                    partition: replica.partition,
+                    leader_epoch: replica.leader_epoch,
+                    epoch,
+                }
             });
             fetcher.is_busy = true;
             cx.request(fetcher.socket, Body::Offsets(queries.collect()));
@@ -260,7 +358,9 @@ impl Broker {
 
     /// A fetcher closes its connection if a response is overdue (`BrokerBlockingSender`). Returns whether it does.
     fn times_out(&mut self, id: FetcherIndex, cx: &mut Context<'_>) -> bool {
-        let Fetcher { socket, timeout_at, .. } = self.process.fetchers[id];
+        let Fetcher {
+            socket, timeout_at, ..
+        } = self.process.fetchers[id];
         let is_overdue = timeout_at.is_some_and(|at| at <= cx.now);
         if is_overdue {
             cx.notify(socket, Body::Closed);
@@ -271,7 +371,9 @@ impl Broker {
 
     /// Returns the fetcher of a response; `None` if the request has timed out, as after a long pause.
     fn receiver(&mut self, socket: Socket, cx: &mut Context<'_>) -> Option<FetcherIndex> {
-        let id = self.fetcher_on(socket).filter(|&id| !self.times_out(id, cx))?;
+        let id = self
+            .fetcher_on(socket)
+            .filter(|&id| !self.times_out(id, cx))?;
         self.process.fetchers[id].timeout_at = None;
         Some(id)
     }
@@ -281,8 +383,19 @@ impl Broker {
         (fetcher.is_busy, fetcher.fetches) = (true, fetcher.fetches + 1);
         let mut changed = cx.arena.positions.take();
         changed.extend(fetcher.changed.drain(..).map(|index| {
-            let Replica { partition, leader_epoch, term, ref state, .. } = self.replicas[index];
-            FetchPosition { partition, leader_epoch, offset: state.log_end_offset(), term }
+            let Replica {
+                partition,
+                leader_epoch,
+                term,
+                ref state,
+                ..
+            } = self.replicas[index];
+            FetchPosition {
+                partition,
+                leader_epoch,
+                offset: state.log_end_offset(),
+                term,
+            }
         }));
         let request = FetchRequest {
             client: FetchClient::Follower(self.id, self.process.lifecycle.epoch),
@@ -291,9 +404,21 @@ impl Broker {
             forgotten: std::mem::take(&mut fetcher.forgotten),
             changed,
         };
-        let Socket { connection, generation } = fetcher.socket;
-        cx.emit(Event::Fetching { connection, partitions: &fetcher.members });
-        (connection, Message { generation, body: Body::Fetch(request) })
+        let Socket {
+            connection,
+            generation,
+        } = fetcher.socket;
+        cx.emit(Event::Fetching {
+            connection,
+            partitions: &fetcher.members,
+        });
+        (
+            connection,
+            Message {
+                generation,
+                body: Body::Fetch(request),
+            },
+        )
     }
 
     /// Returns the next fetch of each idle fetcher whose leader passes `is_awake`. For scripted
@@ -303,18 +428,34 @@ impl Broker {
         is_awake: impl Fn(BrokerId) -> bool,
         cx: &mut Context<'_>,
     ) -> Vec<(ConnectionId, Message)> {
-        let is_ready =
-            |fetcher: &Fetcher| !fetcher.is_busy && !fetcher.members.is_empty() && is_awake(fetcher.leader);
+        let is_ready = |fetcher: &Fetcher| {
+            !fetcher.is_busy && !fetcher.members.is_empty() && is_awake(fetcher.leader)
+        };
         let all = (0..self.process.fetchers.len() as u16).map(FetcherIndex);
-        let ready: Vec<_> = all.filter(|&id| is_ready(&self.process.fetchers[id])).collect();
-        ready.into_iter().map(|id| self.next_fetch(id, cx)).collect()
+        let ready: Vec<_> = all
+            .filter(|&id| is_ready(&self.process.fetchers[id]))
+            .collect();
+        ready
+            .into_iter()
+            .map(|id| self.next_fetch(id, cx))
+            .collect()
     }
 
-    pub(super) fn on_fetch_response(&mut self, socket: Socket, results: Vec<FetchResult>, cx: &mut Context<'_>) {
-        let Some(id) = self.receiver(socket, cx) else { return };
+    pub(super) fn on_fetch_response(
+        &mut self,
+        socket: Socket,
+        results: Vec<FetchResult>,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(id) = self.receiver(socket, cx) else {
+            return;
+        };
         // It appends before it fetches again (`AbstractFetcherThread.processFetchRequest`).
-        let written =
-            results.iter().any(|result| result.records() > 0).then(|| cx.effects.write_to_disk()).flatten();
+        let written = results
+            .iter()
+            .any(|result| result.records() > 0)
+            .then(|| cx.effects.write_to_disk())
+            .flatten();
         self.process.fetchers[id].writing = results;
         match written {
             Some(at) => self.set_timer(at, BrokerTimer::FetchWritten(id, socket.generation), cx),
@@ -332,15 +473,27 @@ impl Broker {
             return;
         }
         let results = std::mem::take(&mut self.process.fetchers[id].writing);
-        for result in results.iter().filter(|result| matches!(result.outcome, FetchOutcome::Records(_))) {
+        for result in results
+            .iter()
+            .filter(|result| matches!(result.outcome, FetchOutcome::Records(_)))
+        {
             let index = self.index_of(result.partition, cx);
             if self.replicas[index].is_at(id, FetchStage::Fetching) {
-                self.replicas[index].replicate(result.term, result.records(), result.high_watermark, cx);
-                self.process.fetchers[id].changed.extend((result.records() > 0).then_some(index));
+                self.replicas[index].replicate(
+                    result.term,
+                    result.records(),
+                    result.high_watermark,
+                    cx,
+                );
+                self.process.fetchers[id]
+                    .changed
+                    .extend((result.records() > 0).then_some(index));
             }
         }
-        for result in
-            results.iter().rev().filter(|result| !matches!(result.outcome, FetchOutcome::Records(_)))
+        for result in results
+            .iter()
+            .rev()
+            .filter(|result| !matches!(result.outcome, FetchOutcome::Records(_)))
         {
             let index = self.index_of(result.partition, cx);
             if self.replicas[index].is_at(id, FetchStage::Fetching) {
@@ -378,7 +531,9 @@ impl Broker {
                 self.truncate(index, to, Removal::Truncation(defect), cx);
             }
             FetchOutcome::Error(error) => {
-                fetcher.members.retain(|&member| member != replica.partition);
+                fetcher
+                    .members
+                    .retain(|&member| member != replica.partition);
                 fetcher.forgotten.push(replica.partition);
                 self.on_error(id, index, error, result.leader_epoch, cx);
             }
@@ -422,7 +577,9 @@ impl Broker {
         results: Vec<(OffsetQuery, Result<OffsetResult, FetchError>)>,
         cx: &mut Context<'_>,
     ) {
-        let Some(id) = self.receiver(socket, cx) else { return };
+        let Some(id) = self.receiver(socket, cx) else {
+            return;
+        };
         self.process.fetchers[id].querying.clear();
         for (query, result) in results {
             let index = self.index_of(query.partition, cx);
@@ -448,14 +605,21 @@ impl Broker {
     ) -> bool {
         let replica = &self.replicas[index];
         let is_epoch_query = replica.query() == Some(OffsetRequest::OffsetForLeaderEpoch);
-        let done = |to| TruncationStep { to, next_epoch: None };
+        let done = |to| TruncationStep {
+            to,
+            next_epoch: None,
+        };
         let TruncationStep { to, next_epoch } = match result.log_end_offset {
             _ if is_epoch_query => replica.truncation_for(result.end_of_epoch, cx),
             // The leader's log has grown past the follower's since the error.
-            end if end >= replica.state.log_end_offset() => {
-                done(if cx.has(Defect::Kafka2143) { 0 } else { Offset::MAX })
+            end if end >= replica.state.log_end_offset() => done(if cx.has(Defect::Kafka2143) {
+                0
+            } else {
+                Offset::MAX
+            }),
+            _ if cx.has(Defect::Kafka3410) && !cx.config.settings.unclean_leader_election => {
+                return false;
             }
-            _ if cx.has(Defect::Kafka3410) && !cx.config.settings.unclean_leader_election => return false,
             end => done(end),
         };
         let defect = match cx.config.profile.follower_truncation {
@@ -469,12 +633,19 @@ impl Broker {
         self.truncate(index, to, Removal::Truncation(defect), cx);
         let (replica, fetcher) = (&mut self.replicas[index], &mut self.process.fetchers[id]);
         let queries_again = next_epoch.is_some_and(|epoch| epoch != NO_EPOCH);
-        replica.set_stage(FetchStage::Joining, queries_again.then_some(OffsetRequest::OffsetForLeaderEpoch));
+        replica.set_stage(
+            FetchStage::Joining,
+            queries_again.then_some(OffsetRequest::OffsetForLeaderEpoch),
+        );
         fetcher.joining.push(index);
         if !queries_again {
             replica.skip_deleted(result, cx);
             if let Some(rule) = defect {
-                cx.emit(Event::Reconciled { replica, leader: fetcher.leader, rule });
+                cx.emit(Event::Reconciled {
+                    replica,
+                    leader: fetcher.leader,
+                    rule,
+                });
             }
         }
         true
@@ -485,9 +656,14 @@ impl Broker {
     /// The fetcher waits for two backoffs: one for its partitions, and one because it then has
     /// nothing to fetch. A new partition wakes it earlier.
     pub(super) fn on_fetcher_disconnected(&mut self, socket: Socket, cx: &mut Context<'_>) {
-        let Some(id) = self.fetcher_on(socket) else { return };
-        let members =
-            self.process.fetchers[id].members.iter().map(|&partition| self.index_of(partition, cx)).collect();
+        let Some(id) = self.fetcher_on(socket) else {
+            return;
+        };
+        let members = self.process.fetchers[id]
+            .members
+            .iter()
+            .map(|&partition| self.index_of(partition, cx))
+            .collect();
         let fetcher = &mut self.process.fetchers[id];
         fetcher.querying.iter().for_each(|&index| {
             let replica = &mut self.replicas[index];
@@ -499,7 +675,11 @@ impl Broker {
         (fetcher.changed, fetcher.has_queried, fetcher.timeout_at) = (members, false, None);
         if std::mem::take(&mut fetcher.is_busy) {
             fetcher.timers.advance();
-            self.start_fetcher(id, cx.now + cx.config.settings.replica_fetch_backoff * 2, cx);
+            self.start_fetcher(
+                id,
+                cx.now + cx.config.settings.replica_fetch_backoff * 2,
+                cx,
+            );
         }
     }
 }

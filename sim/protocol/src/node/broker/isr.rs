@@ -39,25 +39,47 @@ impl Replica {
             let was_forgotten = !joined.intersection(self.leadership.forgotten).is_empty();
             let is_explained = was_forgotten && property == Property::HighWatermarkWithinIsr;
             let known_cause = is_explained.then_some(KnownCause::ForgottenProposal);
-            cx.emit(Event::Violated { partition: self.partition, property, known_cause });
+            cx.emit(Event::Violated {
+                partition: self.partition,
+                property,
+                known_cause,
+            });
         }
     }
 
     /// Returns the follower that its pending proposal adds.
     pub(super) fn proposed_member(&self) -> Option<ReplicaSlot> {
-        self.state.proposed_isr()?.without(self.state.isr()).iter().next()
+        self.state
+            .proposed_isr()?
+            .without(self.state.isr())
+            .iter()
+            .next()
     }
 
     fn proposal_of(&self, isr: ReplicaSet) -> Proposal {
-        let Replica { partition, leader_epoch, partition_epoch, .. } = *self;
-        Proposal { partition, leader_epoch, partition_epoch, isr, registrations: self.leadership.registrations }
+        let Replica {
+            partition,
+            leader_epoch,
+            partition_epoch,
+            ..
+        } = *self;
+        Proposal {
+            partition,
+            leader_epoch,
+            partition_epoch,
+            isr,
+            registrations: self.leadership.registrations,
+        }
     }
 
     /// Returns its pending proposal.
     fn proposal(&self, cx: &Context<'_>) -> Option<Proposal> {
         let mut proposal = self.proposal_of(self.state.proposed_isr()?);
         // The epoch under which the follower caught up. It may have restarted since.
-        if let Some(slot) = self.proposed_member().filter(|_| !cx.has(Defect::Kafka15221)) {
+        if let Some(slot) = self
+            .proposed_member()
+            .filter(|_| !cx.has(Defect::Kafka15221))
+        {
             proposal.registrations[slot] = self.leadership.joining;
         }
         Some(proposal)
@@ -91,7 +113,10 @@ impl Broker {
             }
             self.record_unchanged_fetches(index, cx);
             let late = self.late_members(index, cx);
-            cx.emit(Event::IsrChecking { replica: &self.replicas[index], late });
+            cx.emit(Event::IsrChecking {
+                replica: &self.replicas[index],
+                late,
+            });
             if !late.is_empty() {
                 self.shrink_isr(index, late, cx);
             }
@@ -130,7 +155,11 @@ impl Broker {
             }
             proposes && cx.has(Defect::ShrinkImmediately)
         } else if let Some(until) = cx.effects.zookeeper_blocks_until() {
-            self.process.lock = Some(Lock { replica: index, late, batches: Vec::new() });
+            self.process.lock = Some(Lock {
+                replica: index,
+                late,
+                batches: Vec::new(),
+            });
             self.set_timer(until, BrokerTimer::Unlock, cx);
             false
         } else {
@@ -152,19 +181,36 @@ impl Broker {
     /// Retries the blocked ISR write, and then the batches that waited. A later fault can block it
     /// again.
     pub(super) fn unlock(&mut self, cx: &mut Context<'_>) {
-        let Some(Lock { replica, late, batches }) = self.process.lock.take() else { return };
+        let Some(Lock {
+            replica,
+            late,
+            batches,
+        }) = self.process.lock.take()
+        else {
+            return;
+        };
         if self.replicas[replica].state.is_leading() {
             self.shrink_isr(replica, late, cx);
         }
-        batches.into_iter().for_each(|batch| self.dispatch_batch(batch, cx));
+        batches
+            .into_iter()
+            .for_each(|batch| self.dispatch_batch(batch, cx));
     }
 
     /// Applies an ISR that the controller has written.
-    pub(super) fn commit_isr(&mut self, index: ReplicaIndex, isr: ReplicaSet, cx: &mut Context<'_>) {
+    pub(super) fn commit_isr(
+        &mut self,
+        index: ReplicaIndex,
+        isr: ReplicaSet,
+        cx: &mut Context<'_>,
+    ) {
         self.activate_readers(index, cx);
         let replica = &mut self.replicas[index];
         let from = replica.state.high_watermark();
-        if replica.state.commit_isr(replica.settings(cx), isr, cx.clock()) {
+        if replica
+            .state
+            .commit_isr(replica.settings(cx), isr, cx.clock())
+        {
             self.on_high_watermark(index, from, cx);
         }
         self.replicas[index].verify(cx);
@@ -175,29 +221,42 @@ impl Broker {
     pub(super) fn update_eligible(&mut self, index: ReplicaIndex, cx: &Context<'_>) {
         let replica = &mut self.replicas[index];
         if replica.state.is_leading() && cx.config.profile.controller.checks_members() {
-            let hosts =
-                cx.config.partitions[replica.partition].hosts.iter().zip(replica.leadership.registrations);
+            let hosts = cx.config.partitions[replica.partition]
+                .hosts
+                .iter()
+                .zip(replica.leadership.registrations);
             let active = &self.process.metadata.active;
-            let eligible =
-                hosts.enumerate().filter(|&(_, (host, epoch))| is_eligible(active[host.broker], epoch));
-            replica.state.set_eligible(eligible.map(|(slot, _)| slot).collect());
+            let eligible = hosts
+                .enumerate()
+                .filter(|&(_, (host, epoch))| is_eligible(active[host.broker], epoch));
+            replica
+                .state
+                .set_eligible(eligible.map(|(slot, _)| slot).collect());
         }
     }
 
     /// Queues a leader's new proposal, and sends all queued ones if no request is in flight.
     pub(super) fn propose(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) {
         let replica = &mut self.replicas[index];
-        replica.leadership.joining =
-            replica.proposed_member().and_then(|slot| replica.leadership.registrations[slot]);
+        replica.leadership.joining = replica
+            .proposed_member()
+            .and_then(|slot| replica.leadership.registrations[slot]);
         self.process.proposals.unsent.push(index);
         self.send_proposals(cx);
     }
 
     pub(super) fn send_proposals(&mut self, cx: &mut Context<'_>) {
-        let Proposals { unsent, is_in_flight } = &mut self.process.proposals;
-        let Some(epoch) = self.process.lifecycle.epoch.filter(|_| !*is_in_flight) else { return };
-        let proposals: Vec<_> =
-            unsent.drain(..).filter_map(|index| self.replicas[index].proposal(cx)).collect();
+        let Proposals {
+            unsent,
+            is_in_flight,
+        } = &mut self.process.proposals;
+        let Some(epoch) = self.process.lifecycle.epoch.filter(|_| !*is_in_flight) else {
+            return;
+        };
+        let proposals: Vec<_> = unsent
+            .drain(..)
+            .filter_map(|index| self.replicas[index].proposal(cx))
+            .collect();
         if !proposals.is_empty() {
             *is_in_flight = true;
             self.send_to_controller(Body::AlterPartition { epoch, proposals }, cx);
@@ -215,23 +274,39 @@ impl Broker {
             let index = self.index_of(proposal.partition, cx);
             let replica = &mut self.replicas[index];
             // Newer metadata may have replaced the proposal.
-            let key = |proposal: Proposal| (proposal.leader_epoch, proposal.partition_epoch, proposal.isr);
+            let key = |proposal: Proposal| {
+                (
+                    proposal.leader_epoch,
+                    proposal.partition_epoch,
+                    proposal.isr,
+                )
+            };
             if replica.proposal(cx).map(key) != Some(key(proposal)) {
                 continue;
             }
             if let Err(error) = result {
                 cx.emit(Event::IsrRefused(replica, error));
             }
-            let proposed = Epochs { leader: proposal.leader_epoch, partition: proposal.partition_epoch };
-            let response =
-                result.map(|altered| Epochs { leader: altered.leader_epoch, partition: altered.partition_epoch });
-            match (ProposalOutcome::of(&cx.config.profile, proposed, response), result) {
+            let proposed = Epochs {
+                leader: proposal.leader_epoch,
+                partition: proposal.partition_epoch,
+            };
+            let response = result.map(|altered| Epochs {
+                leader: altered.leader_epoch,
+                partition: altered.partition_epoch,
+            });
+            match (
+                ProposalOutcome::of(&cx.config.profile, proposed, response),
+                result,
+            ) {
                 (ProposalOutcome::Commit, Ok(altered)) => {
                     replica.partition_epoch = altered.partition_epoch;
                     self.commit_isr(index, altered.isr, cx);
                 }
                 (ProposalOutcome::Drop, _) => replica.state.drop_proposal(),
-                (ProposalOutcome::Stall(defect), _) => cx.emit(Event::Stalled(proposal.partition, defect)),
+                (ProposalOutcome::Stall(defect), _) => {
+                    cx.emit(Event::Stalled(proposal.partition, defect))
+                }
                 (ProposalOutcome::Retry { backs_off: waits }, _) => {
                     self.process.proposals.unsent.push(index);
                     backs_off |= waits;
@@ -291,31 +366,79 @@ mod tests {
             replica_fetch_wait_max: SimDuration::ZERO,
             ..ReplicationSettings::of_profile(&profile)
         };
-        let hosts = [0, 1].map(|id| Host { broker: BrokerId(id), replica: ReplicaIndex(0) }).to_vec();
+        let hosts = [0, 1]
+            .map(|id| Host {
+                broker: BrokerId(id),
+                replica: ReplicaIndex(0),
+            })
+            .to_vec();
         let leader = LeaderSettings::with_controller(&profile);
-        let partitions = vec![PartitionConfig { hosts, leader, fetcher: 0 }];
-        let (config, mut arena) = (Config { profile, settings, brokers: 2, partitions }, Arena::default());
+        let partitions = vec![PartitionConfig {
+            hosts,
+            leader,
+            fetcher: 0,
+        }];
+        let (config, mut arena) = (
+            Config {
+                profile,
+                settings,
+                brokers: 2,
+                partitions,
+            },
+            Arena::default(),
+        );
         let mut state = PartitionLeader::new(2, 0, CLOCK_AT_START_MS);
         state.become_leader(&leader, ReplicaSet::only(0), CLOCK_AT_START_MS);
         let replica = Replica::new(partition, 0, &config, CLOCK_AT_START_MS);
-        let epochs_at_start = Epochs { leader: 0, partition: 0 };
+        let epochs_at_start = Epochs {
+            leader: 0,
+            partition: 0,
+        };
         let replica = replica.with_state(state, TermId::EMPTY, epochs_at_start, &mut arena.records);
         let mut broker = Broker::running(BrokerId(0), vec![replica], &[5, 6], 0);
         let mut outbox = Outbox::default();
         for (number, &epoch) in (1..).zip(epochs) {
-            let refusals = outbox.0.last().map(|&last| vec![(last, Err(ControllerError::NotController))]);
-            let cx =
-                &mut Context { now: SimTime::ZERO, config: &config, arena: &mut arena, effects: &mut outbox };
-            let changed = vec![FetchPosition { partition, leader_epoch: 0, offset: 0, term: TermId::EMPTY }];
+            let refusals = outbox
+                .0
+                .last()
+                .map(|&last| vec![(last, Err(ControllerError::NotController))]);
+            let cx = &mut Context {
+                now: SimTime::ZERO,
+                config: &config,
+                arena: &mut arena,
+                effects: &mut outbox,
+            };
+            let changed = vec![FetchPosition {
+                partition,
+                leader_epoch: 0,
+                offset: 0,
+                term: TermId::EMPTY,
+            }];
             let client = FetchClient::Follower(BrokerId(1), Some(epoch));
-            let fetch =
-                Body::Fetch(FetchRequest { client, number, partitions: 1, forgotten: vec![], changed });
+            let fetch = Body::Fetch(FetchRequest {
+                client,
+                number,
+                partitions: 1,
+                forgotten: vec![],
+                changed,
+            });
             for body in std::iter::once(fetch).chain(refusals.map(Body::AlterPartitionResponse)) {
-                broker.on_message(ConnectionId(2), Message { generation: Generation(0), body }, cx);
+                broker.on_message(
+                    ConnectionId(2),
+                    Message {
+                        generation: Generation(0),
+                        body,
+                    },
+                    cx,
+                );
             }
             broker.on_timer(Generation(0), BrokerTimer::AlterPartition, cx);
         }
-        outbox.0.iter().map(|proposal| proposal.registrations[1]).collect()
+        outbox
+            .0
+            .iter()
+            .map(|proposal| proposal.registrations[1])
+            .collect()
     }
 
     /// KAFKA-14139.

@@ -92,7 +92,11 @@ impl Broker {
         cx.emit(Event::Process(self.id, BrokerChangeKind::Started));
         let registers = cx.now + cx.effects.draw(Delay::Startup);
         let recovery = cx.effects.draw(Delay::Recovery);
-        let loaded = if self.clean_epoch.is_some() { registers } else { registers + recovery };
+        let loaded = if self.clean_epoch.is_some() {
+            registers
+        } else {
+            registers + recovery
+        };
         // With ZooKeeper it registers when it has loaded its logs.
         if !cx.has_zookeeper() {
             self.set_timer(registers, BrokerTimer::Register, cx);
@@ -112,9 +116,14 @@ impl Broker {
     }
 
     pub(super) fn register(&mut self, cx: &mut Context<'_>) {
-        let (broker, incarnation, previous_epoch) = (self.id, self.incarnation.0.into(), self.clean_epoch);
+        let (broker, incarnation, previous_epoch) =
+            (self.id, self.incarnation.0.into(), self.clean_epoch);
         self.send_to_controller(
-            Body::Register(BrokerRegistration { broker, incarnation, previous_epoch }),
+            Body::Register(BrokerRegistration {
+                broker,
+                incarnation,
+                previous_epoch,
+            }),
             cx,
         );
         if self.process.lifecycle.failures == 0 && !cx.has_zookeeper() {
@@ -152,19 +161,35 @@ impl Broker {
     pub(super) fn send_heartbeat(&mut self, cx: &mut Context<'_>) {
         let (want_fence, metadata_offset) = (!self.has_roles(), self.process.metadata.offset());
         let lifecycle = &mut self.process.lifecycle;
-        let Some(epoch) = lifecycle.epoch.filter(|_| !lifecycle.awaits_heartbeat) else { return };
+        let Some(epoch) = lifecycle.epoch.filter(|_| !lifecycle.awaits_heartbeat) else {
+            return;
+        };
         // A ZooKeeper client reconnects after two ping intervals without a response.
-        let must_reconnect =
-            cx.has_zookeeper() && cx.now > lifecycle.responded_at + cx.config.heartbeat_interval() * 2;
+        let must_reconnect = cx.has_zookeeper()
+            && cx.now > lifecycle.responded_at + cx.config.heartbeat_interval() * 2;
         if must_reconnect && !std::mem::replace(&mut lifecycle.is_reconnecting, true) {
-            return self.set_timer(cx.now + cx.effects.draw(Delay::Reconnect), BrokerTimer::Heartbeat, cx);
+            return self.set_timer(
+                cx.now + cx.effects.draw(Delay::Reconnect),
+                BrokerTimer::Heartbeat,
+                cx,
+            );
         }
-        (lifecycle.heartbeat, lifecycle.awaits_heartbeat) = (lifecycle.heartbeat.wrapping_add(1), true);
+        (lifecycle.heartbeat, lifecycle.awaits_heartbeat) =
+            (lifecycle.heartbeat.wrapping_add(1), true);
         let (number, want_shut_down) = (lifecycle.heartbeat, lifecycle.is_stopping);
-        let heartbeat =
-            BrokerHeartbeat { broker: self.id, epoch, metadata_offset, want_fence, want_shut_down };
+        let heartbeat = BrokerHeartbeat {
+            broker: self.id,
+            epoch,
+            metadata_offset,
+            want_fence,
+            want_shut_down,
+        };
         self.send_to_controller(Body::Heartbeat { number, heartbeat }, cx);
-        self.set_timer(cx.now + cx.config.session_timeout() / 2, BrokerTimer::HeartbeatTimeout, cx);
+        self.set_timer(
+            cx.now + cx.config.session_timeout() / 2,
+            BrokerTimer::HeartbeatTimeout,
+            cx,
+        );
     }
 
     pub(super) fn on_heartbeat_timeout(&mut self, cx: &mut Context<'_>) {
@@ -191,7 +216,9 @@ impl Broker {
             lifecycle.awaits_heartbeat = false;
             return self.register(cx);
         }
-        let Ok(response) = response else { return self.on_heartbeat_timeout(cx) };
+        let Ok(response) = response else {
+            return self.on_heartbeat_timeout(cx);
+        };
         (lifecycle.awaits_heartbeat, lifecycle.failures) = (false, 0);
         lifecycle.is_caught_up |= response.is_caught_up;
         if response.should_shut_down && lifecycle.is_stopping {
@@ -201,7 +228,9 @@ impl Broker {
         }
         let interval = if !lifecycle.is_caught_up || (is_ready && response.is_fenced) {
             STARTING_HEARTBEATS
-        } else if lifecycle.is_stopping && !std::mem::replace(&mut lifecycle.is_shutdown_deferred, true) {
+        } else if lifecycle.is_stopping
+            && !std::mem::replace(&mut lifecycle.is_shutdown_deferred, true)
+        {
             SHUTDOWN_HEARTBEAT
         } else {
             cx.config.heartbeat_interval()
@@ -209,7 +238,11 @@ impl Broker {
         let opens_early = !cx.config.profile.opens_ports_when_unfenced && is_ready;
         if (!response.is_fenced || opens_early) && !lifecycle.is_serving {
             self.set_timer(
-                if opens_early { cx.now } else { cx.now + PORTS_OPEN },
+                if opens_early {
+                    cx.now
+                } else {
+                    cx.now + PORTS_OPEN
+                },
                 BrokerTimer::OpenPorts,
                 cx,
             );
@@ -263,7 +296,11 @@ impl Broker {
         self.clean_epoch = clean_epoch;
         self.incarnation.advance();
         cx.notify(self.controller_socket(), Body::Closed);
-        let closes_at = if clean_epoch.is_some() { cx.now } else { cx.now + KILLED_CLOSES };
+        let closes_at = if clean_epoch.is_some() {
+            cx.now
+        } else {
+            cx.now + KILLED_CLOSES
+        };
         process.producers.disconnect(closes_at, cx);
         cx.emit(Event::Process(self.id, BrokerChangeKind::Stopped));
         for index in self.indices() {
@@ -285,7 +322,9 @@ impl Broker {
 
     pub(super) fn write_checkpoints(&mut self, cx: &mut Context<'_>) {
         cx.emit(Event::Checkpointed(self.id));
-        self.replicas.iter_mut().for_each(|replica| replica.checkpoint = replica.state.high_watermark());
+        self.replicas
+            .iter_mut()
+            .for_each(|replica| replica.checkpoint = replica.state.high_watermark());
     }
 }
 
@@ -300,8 +339,13 @@ impl Replica {
             local_start_offset: self.local_start_offset,
             ..Replica::new(self.partition, self.slot(), cx.config, cx.clock())
         };
-        self.state
-            .set_log(FollowerLog { high_watermark: self.checkpoint.min(before.log_end_offset), ..before });
-        cx.emit(Event::FollowerLog { replica: self, before });
+        self.state.set_log(FollowerLog {
+            high_watermark: self.checkpoint.min(before.log_end_offset),
+            ..before
+        });
+        cx.emit(Event::FollowerLog {
+            replica: self,
+            before,
+        });
     }
 }

@@ -1,15 +1,16 @@
 //! Metadata updates, which make each replica lead, follow or change its ISR
 //! (`ReplicaManager.applyDelta`, or `becomeLeaderOrFollower` with ZooKeeper).
 
-use crate::node::replica::Leadership;
+use std::collections::BTreeMap;
+
 use super::{Broker, Replica};
 use crate::controller::kraft::{BrokerEpoch, PartitionState};
 use crate::controller::{BrokerId, PartitionIndex};
-use crate::node::{Body, Context, Event, MetadataUpdate, Removal, ReplicaIndex, KnownCause};
+use crate::node::replica::Leadership;
+use crate::node::{Body, Context, Event, KnownCause, MetadataUpdate, Removal, ReplicaIndex};
 use crate::partition::{Assignment, Epochs, RoleChange};
 use crate::profile::Defect;
 use crate::{Offset, ProduceError, ReplicaSet};
-use std::collections::BTreeMap;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Metadata {
@@ -47,7 +48,9 @@ impl Broker {
     /// brokers can do so before their registration is accepted.
     pub(super) fn has_roles(&self) -> bool {
         let metadata = &self.process.metadata;
-        self.process.lifecycle.has_loaded_logs && metadata.received.is_some() && !metadata.needs_snapshot
+        self.process.lifecycle.has_loaded_logs
+            && metadata.received.is_some()
+            && !metadata.needs_snapshot
     }
 
     pub(super) fn fetch_metadata(&self, cx: &mut Context<'_>) {
@@ -69,13 +72,20 @@ impl Broker {
         for &(_, broker, epoch) in update.brokers.iter().filter(|(offset, ..)| *offset > known) {
             (metadata.active[broker], have_brokers_changed) = (epoch, true);
         }
-        let changes = update.partitions.into_iter().filter(|(offset, ..)| *offset > known);
+        let changes = update
+            .partitions
+            .into_iter()
+            .filter(|(offset, ..)| *offset > known);
         if had_roles {
             // Eligibility is based on the brokers' state after the whole update.
-            self.indices().filter(|_| have_brokers_changed).for_each(|index| self.update_eligible(index, cx));
+            self.indices()
+                .filter(|_| have_brokers_changed)
+                .for_each(|index| self.update_eligible(index, cx));
             changes.for_each(|(_, partition, state)| self.apply_partition(partition, &state, cx));
         } else {
-            metadata.pending.extend(changes.map(|(_, partition, state)| (partition, state)));
+            metadata
+                .pending
+                .extend(changes.map(|(_, partition, state)| (partition, state)));
             self.apply_metadata(cx);
         }
         if !update.is_pushed {
@@ -92,14 +102,27 @@ impl Broker {
         }
     }
 
-    fn apply_partition(&mut self, partition: PartitionIndex, state: &PartitionState, cx: &mut Context<'_>) {
+    fn apply_partition(
+        &mut self,
+        partition: PartitionIndex,
+        state: &PartitionState,
+        cx: &mut Context<'_>,
+    ) {
         let index = self.index_of(partition, cx);
         let replica = &self.replicas[index];
-        let known = Epochs { leader: replica.leader_epoch, partition: replica.partition_epoch };
-        let new = Epochs { leader: state.leader_epoch, partition: state.partition_epoch };
+        let known = Epochs {
+            leader: replica.leader_epoch,
+            partition: replica.partition_epoch,
+        };
+        let new = Epochs {
+            leader: state.leader_epoch,
+            partition: state.partition_epoch,
+        };
         let assignment = match state.leader {
             // With ZooKeeper a replica that is removed continues until it has also left the ISR.
-            _ if !state.replicas.contains(&self.id) && !state.isr.contains(&self.id) => Assignment::None,
+            _ if !state.replicas.contains(&self.id) && !state.isr.contains(&self.id) => {
+                Assignment::None
+            }
             Some(leader) if leader == self.id => Assignment::Leader,
             _ => Assignment::Follower,
         };
@@ -129,18 +152,30 @@ impl Broker {
             RoleChange::UpdateLeader => {
                 if let Some(slot) = replica.proposed_member().filter(|_| new == known) {
                     replica.leadership.forgotten.insert(slot);
-                    let (from, known_cause) = (replica.state.high_watermark(), KnownCause::ForgottenProposal);
-                    cx.emit(Event::AssumedReplicated { replica, slot, from, to: Offset::MAX, known_cause });
+                    let (from, known_cause) = (
+                        replica.state.high_watermark(),
+                        KnownCause::ForgottenProposal,
+                    );
+                    cx.emit(Event::AssumedReplicated {
+                        replica,
+                        slot,
+                        from,
+                        to: Offset::MAX,
+                        known_cause,
+                    });
                 }
                 replica.state.set_replicas(replicas);
                 self.update_eligible(index, cx);
                 self.commit_isr(index, isr, cx);
             }
-            RoleChange::BecomeFollower if !self.keeps_following(index, state.leader, known.leader, cx) => {
+            RoleChange::BecomeFollower
+                if !self.keeps_following(index, state.leader, known.leader, cx) =>
+            {
                 self.resign(index, cx);
                 self.stop_fetching(index, cx);
-                if let Some(leader) =
-                    state.leader.filter(|&leader| self.process.metadata.active[leader].is_some())
+                if let Some(leader) = state
+                    .leader
+                    .filter(|&leader| self.process.metadata.active[leader].is_some())
                 {
                     self.follow(index, leader, cx);
                 }
@@ -162,12 +197,24 @@ impl Broker {
         let has_missed_none = cx.has(Defect::Kafka7164) || old_epoch + 1 >= replica.leader_epoch;
         let same = leader.filter(|&leader| self.fetches_from(index) == Some(leader));
         let kept = same.filter(|_| has_missed_none && !cx.config.fences_followers());
-        kept.inspect(|&leader| cx.emit(Event::Reconciled { replica, leader, rule: Defect::Kafka7164 }))
-            .is_some()
+        kept.inspect(|&leader| {
+            cx.emit(Event::Reconciled {
+                replica,
+                leader,
+                rule: Defect::Kafka7164,
+            })
+        })
+        .is_some()
     }
 
     /// Begins to lead in the replica's epoch.
-    fn lead(&mut self, index: ReplicaIndex, isr: ReplicaSet, replicas: ReplicaSet, cx: &mut Context<'_>) {
+    fn lead(
+        &mut self,
+        index: ReplicaIndex,
+        isr: ReplicaSet,
+        replicas: ReplicaSet,
+        cx: &mut Context<'_>,
+    ) {
         let replica = &mut self.replicas[index];
         let forgets_none = cx.has(Defect::Kafka1097) && replica.state.is_leading();
         if !replica.state.is_leading() {
@@ -179,8 +226,13 @@ impl Broker {
             replicas
         });
         let from = replica.state.high_watermark();
-        replica.state.become_leader(replica.settings(cx), isr, cx.clock());
-        (replica.leadership.previous.members, replica.leadership.forgotten) = (isr, ReplicaSet::EMPTY);
+        replica
+            .state
+            .become_leader(replica.settings(cx), isr, cx.clock());
+        (
+            replica.leadership.previous.members,
+            replica.leadership.forgotten,
+        ) = (isr, ReplicaSet::EMPTY);
         replica.begin_term(replica.leader_epoch, &mut cx.arena.records);
         self.update_eligible(index, cx);
         cx.emit(Event::BecameLeader(&self.replicas[index]));
@@ -196,7 +248,11 @@ impl Broker {
         self.activate_readers(index, cx);
         let replica = &mut self.replicas[index];
         replica.state.become_follower();
-        replica.term = cx.arena.records.history.at(replica.term, replica.state.log_end_offset());
+        replica.term = cx
+            .arena
+            .records
+            .history
+            .at(replica.term, replica.state.log_end_offset());
         cx.emit(Event::Resigned(replica));
         self.wake_consumers(index, cx);
         while let Some(waiter) = self.replicas[index].waiters.pop_front() {
@@ -209,7 +265,8 @@ impl Broker {
         self.resign(index, cx);
         self.stop_fetching(index, cx);
         let replica = &mut self.replicas[index];
-        let (readers, deleted_below) = (std::mem::take(&mut replica.readers), replica.deleted_below);
+        let (readers, deleted_below) =
+            (std::mem::take(&mut replica.readers), replica.deleted_below);
         *replica = Replica {
             readers,
             deleted_below,

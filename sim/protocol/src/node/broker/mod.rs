@@ -14,10 +14,12 @@ mod script;
 mod session;
 
 pub use lifecycle::Disk;
-pub use super::Replica;
 
+pub use super::Replica;
 use super::replica::BatchId;
-use super::{Body, ConnectionId, Context, FetcherIndex, Generation, Message, ReplicaIndex, Socket, Timer};
+use super::{
+    Body, ConnectionId, Context, FetcherIndex, Generation, Message, ReplicaIndex, Socket, Timer,
+};
 use crate::controller::BrokerId;
 use crate::controller::kraft::BrokerEpoch;
 use crate::time::SimTime;
@@ -102,12 +104,16 @@ impl<T: Default> ByConnection<T> {
 
     #[cold]
     fn insert(&mut self, connection: ConnectionId) {
-        self.0.resize_with(self.0.len().max(connection.index() + 1), || None);
+        self.0
+            .resize_with(self.0.len().max(connection.index() + 1), || None);
         self.0[connection] = Some(Box::default());
     }
 
     fn iter(&self) -> impl Iterator<Item = (ConnectionId, &T)> {
-        (0..).map(ConnectionId).zip(&self.0).filter_map(|(link, value)| Some((link, value.as_deref()?)))
+        (0..)
+            .map(ConnectionId)
+            .zip(&self.0)
+            .filter_map(|(link, value)| Some((link, value.as_deref()?)))
     }
 }
 
@@ -125,7 +131,13 @@ impl Broker {
             metadata: metadata::Metadata::applied(metadata_offset, epochs),
             ..Process::default()
         };
-        Broker { id, replicas, clean_epoch: None, incarnation: Generation::default(), process }
+        Broker {
+            id,
+            replicas,
+            clean_epoch: None,
+            incarnation: Generation::default(),
+            process,
+        }
     }
 
     pub fn replicas(&self) -> &[Replica] {
@@ -147,7 +159,10 @@ impl Broker {
 
     pub fn on_message(&mut self, connection: ConnectionId, message: Message, cx: &mut Context<'_>) {
         let Message { generation, body } = message;
-        let socket = Socket { connection, generation };
+        let socket = Socket {
+            connection,
+            generation,
+        };
         match body {
             Body::Produce(request) => self.on_produce(socket, request, cx),
             Body::Fetch(request) => self.on_fetch(socket, request, cx),
@@ -171,7 +186,9 @@ impl Broker {
             // The rest comes from the controller.
             _ if generation != self.incarnation => {}
             Body::RegisterResponse(response) => self.on_registered(response, cx),
-            Body::HeartbeatResponse { number, response } => self.on_heartbeat_response(number, response, cx),
+            Body::HeartbeatResponse { number, response } => {
+                self.on_heartbeat_response(number, response, cx)
+            }
             Body::AlterPartitionResponse(results) => self.on_altered(results, cx),
             Body::MetadataUpdate(update) => self.on_metadata(*update, cx),
             _ => {}
@@ -196,27 +213,45 @@ impl Broker {
             BrokerTimer::AlterPartition => self.send_proposals(cx),
             BrokerTimer::Unlock => self.unlock(cx),
             BrokerTimer::FetchTimeout(fetcher) => self.on_fetch_timeout(fetcher, cx),
-            BrokerTimer::FetchWritten(fetcher, generation) => self.on_fetch_written(fetcher, generation, cx),
-            BrokerTimer::ProduceHandled(connection, generation) => {
-                self.on_produce_handled(Socket { connection, generation }, cx)
+            BrokerTimer::FetchWritten(fetcher, generation) => {
+                self.on_fetch_written(fetcher, generation, cx)
             }
-            BrokerTimer::FetchHandled(connection, generation) => {
-                self.serve_fetch(Socket { connection, generation }, cx)
-            }
-            BrokerTimer::FetchExpires(connection, generation) => {
-                self.on_fetch_expires(Socket { connection, generation }, cx)
-            }
+            BrokerTimer::ProduceHandled(connection, generation) => self.on_produce_handled(
+                Socket {
+                    connection,
+                    generation,
+                },
+                cx,
+            ),
+            BrokerTimer::FetchHandled(connection, generation) => self.serve_fetch(
+                Socket {
+                    connection,
+                    generation,
+                },
+                cx,
+            ),
+            BrokerTimer::FetchExpires(connection, generation) => self.on_fetch_expires(
+                Socket {
+                    connection,
+                    generation,
+                },
+                cx,
+            ),
             BrokerTimer::Fetch(fetcher, generation) => self.on_fetch_timer(fetcher, generation, cx),
         }
         self.take_next_requests(cx);
     }
 
     fn set_timer(&self, at: SimTime, timer: BrokerTimer, cx: &mut Context<'_>) {
-        cx.effects.set_timer(at, Timer::Broker(self.incarnation, timer));
+        cx.effects
+            .set_timer(at, Timer::Broker(self.incarnation, timer));
     }
 
     fn controller_socket(&self) -> Socket {
-        Socket { connection: ConnectionId::to_controller(self.id), generation: self.incarnation }
+        Socket {
+            connection: ConnectionId::to_controller(self.id),
+            generation: self.incarnation,
+        }
     }
 
     fn send_to_controller(&self, body: Body, cx: &mut Context<'_>) {
@@ -229,7 +264,13 @@ impl Broker {
 
     /// Returns its replica of a partition. Messages only name partitions that it hosts at some
     /// time.
-    fn index_of(&self, partition: crate::controller::PartitionIndex, cx: &Context<'_>) -> ReplicaIndex {
-        cx.config.partitions[partition].replica_on(self.id).expect("the broker hosts the partition")
+    fn index_of(
+        &self,
+        partition: crate::controller::PartitionIndex,
+        cx: &Context<'_>,
+    ) -> ReplicaIndex {
+        cx.config.partitions[partition]
+            .replica_on(self.id)
+            .expect("the broker hosts the partition")
     }
 }

@@ -3,19 +3,20 @@
 //!
 //! It handles one request per connection at a time, and reads the next after it has responded.
 
+use std::collections::VecDeque;
+
 use super::{Broker, BrokerTimer, ByConnection};
 use crate::client::RequestKind;
 use crate::controller::PartitionIndex;
 use crate::node::replica::{BatchId, Waiter};
 use crate::node::{
-    AppendSource, Body, ConnectionId, Context, Event, Generation, Message, ProduceBatch, ProduceRequest,
-    ReplicaIndex, Socket,
+    AppendSource, Body, ConnectionId, Context, Event, Generation, Message, ProduceBatch,
+    ProduceRequest, ReplicaIndex, Socket,
 };
 use crate::profile::FetchSizeRule;
 use crate::records::{BatchSequence, BatchSize, SequenceCheck};
 use crate::time::SimTime;
 use crate::{Acks, Offset, ProduceError, TermId};
-use std::collections::VecDeque;
 
 #[derive(Clone, Debug, Default)]
 struct Connection {
@@ -40,35 +41,71 @@ pub(super) struct Connections {
 impl Connections {
     fn get(&mut self, socket: Socket) -> Option<&mut Connection> {
         let connections = self.links.get_mut(socket.connection)?;
-        connections.iter_mut().rfind(|connection| connection.generation == socket.generation)
+        connections
+            .iter_mut()
+            .rfind(|connection| connection.generation == socket.generation)
     }
 
-    pub fn open(&mut self, Socket { connection, generation }: Socket) {
-        self.links.entry(connection).push(Connection { generation, ..Connection::default() });
+    pub fn open(
+        &mut self,
+        Socket {
+            connection,
+            generation,
+        }: Socket,
+    ) {
+        self.links.entry(connection).push(Connection {
+            generation,
+            ..Connection::default()
+        });
     }
 
     /// Drops the idle connections before this one. Messages on a link arrive in order, so they get no more.
     fn drop_older(&mut self, socket: Socket) {
-        let Some(all) = self.links.get_mut(socket.connection) else { return };
-        if let Some(older @ 1..) = all.iter().position(|other| other.generation == socket.generation) {
-            all.extract_if(..older, |old| old.current.is_none() && old.queue.is_empty()).for_each(drop);
+        let Some(all) = self.links.get_mut(socket.connection) else {
+            return;
+        };
+        if let Some(older @ 1..) = all
+            .iter()
+            .position(|other| other.generation == socket.generation)
+        {
+            all.extract_if(..older, |old| old.current.is_none() && old.queue.is_empty())
+                .for_each(drop);
         }
     }
 
     pub fn close(&mut self, socket: Socket) {
         if let Some(connection) = self.get(socket) {
-            connection.reads_left.get_or_insert(connection.current.is_none().into());
+            connection
+                .reads_left
+                .get_or_insert(connection.current.is_none().into());
         }
     }
 
     /// Closes all connections when the process ends. The clients notice at `closes_at`.
     pub fn disconnect(&self, closes_at: SimTime, cx: &mut Context<'_>) {
         for (link, connections) in self.links.iter() {
-            for &Connection { generation, reads_left, ref current, ref queue, .. } in connections {
+            for &Connection {
+                generation,
+                reads_left,
+                ref current,
+                ref queue,
+                ..
+            } in connections
+            {
                 if reads_left.is_none() {
-                    cx.effects.respond(link, Message { generation, body: Body::Closed }, closes_at);
+                    cx.effects.respond(
+                        link,
+                        Message {
+                            generation,
+                            body: Body::Closed,
+                        },
+                        closes_at,
+                    );
                 }
-                current.iter().chain(queue).for_each(|request| cx.emit(Event::ProduceDropped(request)));
+                current
+                    .iter()
+                    .chain(queue)
+                    .for_each(|request| cx.emit(Event::ProduceDropped(request)));
             }
         }
     }
@@ -77,10 +114,18 @@ impl Connections {
 impl Broker {
     /// Adds a client that is connected when the simulation starts.
     pub fn accept(&mut self, connection: ConnectionId) {
-        self.process.producers.open(Socket { connection, generation: Generation::default() });
+        self.process.producers.open(Socket {
+            connection,
+            generation: Generation::default(),
+        });
     }
 
-    pub(super) fn on_produce(&mut self, socket: Socket, request: ProduceRequest, cx: &mut Context<'_>) {
+    pub(super) fn on_produce(
+        &mut self,
+        socket: Socket,
+        request: ProduceRequest,
+        cx: &mut Context<'_>,
+    ) {
         self.process.producers.drop_older(socket);
         match self.process.producers.get(socket) {
             None => cx.emit(Event::ProduceDropped(&request)),
@@ -95,7 +140,11 @@ impl Broker {
     #[inline]
     pub(super) fn take_next_requests(&mut self, cx: &mut Context<'_>) {
         while let Some(socket) = self.process.producers.ready.pop() {
-            let idle = self.process.producers.get(socket).filter(|connection| connection.current.is_none());
+            let idle = self
+                .process
+                .producers
+                .get(socket)
+                .filter(|connection| connection.current.is_none());
             if let Some(request) = idle.and_then(|connection| connection.queue.pop_front()) {
                 self.read_request(socket, request, cx);
             }
@@ -103,11 +152,17 @@ impl Broker {
     }
 
     fn connection(&mut self, socket: Socket) -> &mut Connection {
-        self.process.producers.get(socket).expect("a busy connection is kept")
+        self.process
+            .producers
+            .get(socket)
+            .expect("a busy connection is kept")
     }
 
     fn request(&mut self, socket: Socket) -> &mut ProduceRequest {
-        self.connection(socket).current.as_mut().expect("the request is not complete")
+        self.connection(socket)
+            .current
+            .as_mut()
+            .expect("the request is not complete")
     }
 
     fn read_request(&mut self, socket: Socket, request: ProduceRequest, cx: &mut Context<'_>) {
@@ -125,7 +180,11 @@ impl Broker {
         match cx.effects.occupy_handler() {
             Some(done) => {
                 cx.emit(Event::ProduceHandled(request, Some(done)));
-                self.set_timer(done, BrokerTimer::ProduceHandled(socket.connection, socket.generation), cx);
+                self.set_timer(
+                    done,
+                    BrokerTimer::ProduceHandled(socket.connection, socket.generation),
+                    cx,
+                );
             }
             None => self.handle_request(socket, cx),
         }
@@ -138,11 +197,21 @@ impl Broker {
 
     /// The number of requests that wait behind others.
     pub fn queued_requests(&self) -> usize {
-        self.process.producers.links.iter().flat_map(|(_, all)| all).map(|connection| connection.queue.len()).sum()
+        self.process
+            .producers
+            .links
+            .iter()
+            .flat_map(|(_, all)| all)
+            .map(|connection| connection.queue.len())
+            .sum()
     }
 
     /// The request that a handler works on.
-    pub fn current_request(&self, link: ConnectionId, generation: Generation) -> Option<&ProduceRequest> {
+    pub fn current_request(
+        &self,
+        link: ConnectionId,
+        generation: Generation,
+    ) -> Option<&ProduceRequest> {
         self.process
             .producers
             .links
@@ -168,7 +237,12 @@ impl Broker {
     pub(super) fn dispatch_batch(&mut self, id: BatchId, cx: &mut Context<'_>) {
         let batch = self.request(id.socket).batches[id.index];
         let index = self.index_of(batch.partition, cx);
-        if let Some(lock) = self.process.lock.as_mut().filter(|lock| lock.replica == index) {
+        if let Some(lock) = self
+            .process
+            .lock
+            .as_mut()
+            .filter(|lock| lock.replica == index)
+        {
             lock.batches.push(id);
         } else if let Err(error) = self.handle_batch(id, &batch, cx) {
             self.complete_batch(id, Some(error), cx);
@@ -183,7 +257,9 @@ impl Broker {
     ) -> Result<(), ProduceError> {
         let index = self.index_of(batch.partition, cx);
         let replica = &self.replicas[index];
-        replica.state.check_append(replica.settings(cx), batch.acks)?;
+        replica
+            .state
+            .check_append(replica.settings(cx), batch.acks)?;
         let base = replica.state.log_end_offset();
         let sequence = batch.sequence.map(|first| BatchSequence {
             producer: batch.producer,
@@ -191,7 +267,11 @@ impl Broker {
             records: batch.records,
             is_first_of_epoch: batch.is_first_of_epoch,
         });
-        match sequence.map(|sequence| cx.arena.records.check_sequence(replica.term, base, sequence)) {
+        match sequence.map(|sequence| {
+            cx.arena
+                .records
+                .check_sequence(replica.term, base, sequence)
+        }) {
             None | Some(SequenceCheck::Append) => {}
             Some(SequenceCheck::OutOfOrder) => return Err(ProduceError::OutOfOrderSequenceNumber),
             Some(SequenceCheck::Duplicate { end }) => {
@@ -202,12 +282,22 @@ impl Broker {
         cx.effects.check_timestamps(batch, base)?;
         let end = base + Offset::from(batch.records);
         if let Some(sequence) = sequence {
-            cx.arena.records.add_sequence(replica.term, end, replica.state.high_watermark(), sequence);
+            cx.arena.records.add_sequence(
+                replica.term,
+                end,
+                replica.state.high_watermark(),
+                sequence,
+            );
         }
-        let size = BatchSize { record_bytes: batch.bytes / batch.records, records: batch.records };
+        let size = BatchSize {
+            record_bytes: batch.bytes / batch.records,
+            records: batch.records,
+        };
         self.append(index, size, batch.acks, AppendSource::Batch(batch), cx);
         if batch.acks == Acks::All {
-            self.replicas[index].waiters.push_back(Waiter { batch: id, end });
+            self.replicas[index]
+                .waiters
+                .push_back(Waiter { batch: id, end });
             self.complete_waiters(index, cx);
         } else {
             self.complete_batch(id, None, cx);
@@ -219,11 +309,20 @@ impl Broker {
     /// Lets a retried batch that is already in the log wait for the high watermark.
     fn await_duplicate(&mut self, index: ReplicaIndex, waiter: Waiter, cx: &mut Context<'_>) {
         let replica = &mut self.replicas[index];
-        replica.waiters.insert(replica.waiters.partition_point(|other| other.end < waiter.end), waiter);
+        replica.waiters.insert(
+            replica
+                .waiters
+                .partition_point(|other| other.end < waiter.end),
+            waiter,
+        );
         // Update the high watermark as after an append. It may have waited for a replica that is
         // gone.
         let from = replica.state.high_watermark();
-        if replica.state.append(replica.settings(cx), 0, Acks::All, cx.clock()) == Ok(true) {
+        if replica
+            .state
+            .append(replica.settings(cx), 0, Acks::All, cx.clock())
+            == Ok(true)
+        {
             self.on_high_watermark(index, from, cx);
         }
         self.complete_waiters(index, cx);
@@ -241,7 +340,9 @@ impl Broker {
         cx: &mut Context<'_>,
     ) -> Result<(TermId, Offset), ProduceError> {
         let index = self.index_of(partition, cx);
-        self.replicas[index].state.check_append(self.replicas[index].settings(cx), Acks::All)?;
+        self.replicas[index]
+            .state
+            .check_append(self.replicas[index].settings(cx), Acks::All)?;
         self.append(index, size, Acks::All, AppendSource::Mirror(mirror), cx);
         let replica = &mut self.replicas[index];
         replica.verify(cx);
@@ -261,18 +362,33 @@ impl Broker {
         self.activate_readers(index, cx);
         let replica = &mut self.replicas[index];
         let (before, records) = (replica.log(), Offset::from(size.records));
-        let has_risen = replica.state.append(replica.settings(cx), records, acks, cx.clock()) == Ok(true);
+        let has_risen = replica
+            .state
+            .append(replica.settings(cx), records, acks, cx.clock())
+            == Ok(true);
         // Up to Kafka 0.10.2 a fetch can end between any two records.
         let is_whole = cx.config.profile.fetch_size_rule == FetchSizeRule::WholeBatches;
-        let unit = BatchSize { records: if is_whole { size.records } else { 1 }, ..size };
+        let unit = BatchSize {
+            records: if is_whole { size.records } else { 1 },
+            ..size
+        };
         if replica.batches != unit {
             let (state, base) = (&replica.state, before.log_end_offset);
             let lowest = || {
-                state.follower_slots().map(|slot| state.follower(slot).log_end_offset).min().unwrap_or(base)
+                state
+                    .follower_slots()
+                    .map(|slot| state.follower(slot).log_end_offset)
+                    .min()
+                    .unwrap_or(base)
             };
             replica.batches = cx.arena.records.append(replica.term, base, unit, lowest);
         }
-        cx.emit(Event::Appended { replica, records, bytes: size.bytes_of(records), source });
+        cx.emit(Event::Appended {
+            replica,
+            records,
+            bytes: size.bytes_of(records),
+            source,
+        });
         if has_risen {
             self.on_high_watermark(index, before.high_watermark, cx);
         }
@@ -280,16 +396,25 @@ impl Broker {
     }
 
     /// Completes waiting requests after the high watermark rose or the replica became leader.
-    pub(super) fn on_high_watermark(&mut self, index: ReplicaIndex, from: Offset, cx: &mut Context<'_>) {
+    pub(super) fn on_high_watermark(
+        &mut self,
+        index: ReplicaIndex,
+        from: Offset,
+        cx: &mut Context<'_>,
+    ) {
         self.wake_consumers(index, cx);
-        cx.emit(Event::HighWatermark { replica: &self.replicas[index], from });
+        cx.emit(Event::HighWatermark {
+            replica: &self.replicas[index],
+            from,
+        });
         self.complete_waiters(index, cx);
     }
 
     fn complete_waiters(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) {
         let high_watermark = self.replicas[index].state.high_watermark();
-        while let Some(waiter) =
-            self.replicas[index].waiters.pop_front_if(|waiter| waiter.end <= high_watermark)
+        while let Some(waiter) = self.replicas[index]
+            .waiters
+            .pop_front_if(|waiter| waiter.end <= high_watermark)
         {
             let replica = &mut self.replicas[index];
             let is_short = replica.state.is_maximal_isr_under_min(replica.settings(cx));
@@ -316,7 +441,8 @@ impl Broker {
         let request = self.request(socket);
         request.batches[index].error = error;
         // The response includes the new leader (KIP-951).
-        if error == Some(ProduceError::NotLeaderOrFollower) && cx.config.profile.sends_leader_hints {
+        if error == Some(ProduceError::NotLeaderOrFollower) && cx.config.profile.sends_leader_hints
+        {
             request.metadata = version;
         }
         if error.is_some() {
@@ -331,11 +457,16 @@ impl Broker {
 
     fn complete_request(&mut self, socket: Socket, cx: &mut Context<'_>) {
         let connection = self.connection(socket);
-        let request = connection.current.take().expect("the request is not complete");
+        let request = connection
+            .current
+            .take()
+            .expect("the request is not complete");
         let is_open = connection.reads_left.is_none();
         // With acks=0, closing the connection makes the client refresh its metadata
         // (`KafkaApis.handleProduceRequest`).
-        if is_open && !expects_response(&request) && request.batches.iter().any(|batch| batch.error.is_some())
+        if is_open
+            && !expects_response(&request)
+            && request.batches.iter().any(|batch| batch.error.is_some())
         {
             connection.reads_left = Some(0);
             cx.respond(socket, Body::Closed);

@@ -31,7 +31,10 @@ impl Broker {
             replica.checkpoint = 0;
             // A process reads the checkpoint when the replica gets its first role.
             if !replica.has_role() {
-                replica.state.set_log(FollowerLog { high_watermark: 0, ..replica.log() });
+                replica.state.set_log(FollowerLog {
+                    high_watermark: 0,
+                    ..replica.log()
+                });
             }
         }
         had_any
@@ -49,23 +52,35 @@ impl Broker {
 
     /// Serves a fetch without waiting for a handler.
     pub fn serve_now(&mut self, connection: ConnectionId, message: Message, cx: &mut Context<'_>) {
-        let Body::Fetch(request) = message.body else { return };
-        let socket = Socket { connection, generation: message.generation };
+        let Body::Fetch(request) = message.body else {
+            return;
+        };
+        let socket = Socket {
+            connection,
+            generation: message.generation,
+        };
         self.update_session(socket, request, cx);
         self.serve_fetch(socket, cx);
         self.take_next_requests(cx);
     }
 
     /// The partitions that it leads and that `follower` follows.
-    fn followed_by(&mut self, follower: BrokerId, cx: &Context<'_>) -> Vec<(ReplicaIndex, ReplicaSlot)> {
+    fn followed_by(
+        &mut self,
+        follower: BrokerId,
+        cx: &Context<'_>,
+    ) -> Vec<(ReplicaIndex, ReplicaSlot)> {
         let found = self.indices().filter_map(|index| {
             let replica = &self.replicas[index];
             let slot = cx.config.partitions[replica.partition].slot_of(follower)?;
-            (replica.state.is_leading() && replica.state.follower_slots().any(|other| other == slot))
-                .then_some((index, slot))
+            (replica.state.is_leading()
+                && replica.state.follower_slots().any(|other| other == slot))
+            .then_some((index, slot))
         });
         let found: Vec<_> = found.collect();
-        found.iter().for_each(|&(index, _)| self.activate_readers(index, cx));
+        found
+            .iter()
+            .for_each(|&(index, _)| self.activate_readers(index, cx));
         found
     }
 
@@ -74,10 +89,16 @@ impl Broker {
         let mut has_proposed = false;
         for (index, slot) in self.followed_by(follower, cx) {
             let replica = &mut self.replicas[index];
-            let (settings, offset) = (replica.settings(cx), replica.state.follower(slot).log_end_offset);
+            let (settings, offset) = (
+                replica.settings(cx),
+                replica.state.follower(slot).log_end_offset,
+            );
             if settings.uses_alter_partition
                 && offset >= 0
-                && replica.state.fetch(settings, slot, offset, cx.clock()).proposed
+                && replica
+                    .state
+                    .fetch(settings, slot, offset, cx.clock())
+                    .proposed
             {
                 self.propose(index, cx);
                 has_proposed = true;
@@ -93,7 +114,11 @@ impl Broker {
             let state = &mut self.replicas[index].state;
             state.set_follower(
                 slot,
-                FollowerState { last_caught_up: 0, last_fetch_time: 0, ..*state.follower(slot) },
+                FollowerState {
+                    last_caught_up: 0,
+                    last_fetch_time: 0,
+                    ..*state.follower(slot)
+                },
             );
         }
         self.check_isrs(cx);

@@ -9,8 +9,8 @@ use crate::controller::PartitionIndex;
 use crate::follower_state::FetchObservation;
 use crate::node::replica::Reader;
 use crate::node::{
-    Config, ConnectionId, Context, FetchClient, FetchPosition, FetchRequest, FetchResult, Generation,
-    ReplicaIndex, Socket,
+    Config, ConnectionId, Context, FetchClient, FetchPosition, FetchRequest, FetchResult,
+    Generation, ReplicaIndex, Socket,
 };
 use crate::time::SimTime;
 use crate::{FollowerState, Offset, ReplicaSlot, TimeMs};
@@ -56,8 +56,17 @@ impl Replica {
         config: &Config,
     ) -> FollowerState {
         let offset = self.state.log_end_offset();
-        let fetch = FetchObservation { offset, leader_leo: offset, high_watermark: offset, now };
-        config.partitions[self.partition].leader.rules.caught_up.observe(&mut state, fetch);
+        let fetch = FetchObservation {
+            offset,
+            leader_leo: offset,
+            high_watermark: offset,
+            now,
+        };
+        config.partitions[self.partition]
+            .leader
+            .rules
+            .caught_up
+            .observe(&mut state, fetch);
         state
     }
 }
@@ -70,11 +79,21 @@ impl Broker {
 
     pub(super) fn reader(&mut self, index: ReplicaIndex, connection: ConnectionId) -> &mut Reader {
         let readers = &mut self.replicas[index].readers;
-        readers.iter_mut().find(|reader| reader.connection == connection).expect("a member has a reader")
+        readers
+            .iter_mut()
+            .find(|reader| reader.connection == connection)
+            .expect("a member has a reader")
     }
 
     /// Returns the session of a socket. Closes that of an earlier connection on the same link.
-    fn session_of(&mut self, Socket { connection, generation }: Socket, cx: &Context<'_>) -> &mut Session {
+    fn session_of(
+        &mut self,
+        Socket {
+            connection,
+            generation,
+        }: Socket,
+        cx: &Context<'_>,
+    ) -> &mut Session {
         if self.session(connection).generation != generation {
             self.close_session(connection, cx);
         }
@@ -84,21 +103,30 @@ impl Broker {
     }
 
     pub(super) fn close_session(&mut self, connection: ConnectionId, cx: &Context<'_>) {
-        let Some(session) = self.process.sessions.get_mut(connection) else { return };
+        let Some(session) = self.process.sessions.get_mut(connection) else {
+            return;
+        };
         for index in std::mem::take(&mut session.members) {
             self.remove_reader(index, connection, cx);
         }
         let session = self.session(connection);
-        *session = Session { generation: session.generation, ..Session::default() };
+        *session = Session {
+            generation: session.generation,
+            ..Session::default()
+        };
     }
 
     fn remove_reader(&mut self, index: ReplicaIndex, connection: ConnectionId, cx: &Context<'_>) {
         self.record_unchanged_fetches(index, cx);
-        self.replicas[index].readers.retain(|reader| reader.connection != connection);
+        self.replicas[index]
+            .readers
+            .retain(|reader| reader.connection != connection);
     }
 
     fn forget(&mut self, connection: ConnectionId, partition: PartitionIndex, cx: &Context<'_>) {
-        let Some(index) = cx.config.partitions[partition].replica_on(self.id) else { return };
+        let Some(index) = cx.config.partitions[partition].replica_on(self.id) else {
+            return;
+        };
         self.remove_reader(index, connection, cx);
         let session = self.session(connection);
         session.members.retain(|&member| member != index);
@@ -113,7 +141,9 @@ impl Broker {
         cx: &mut Context<'_>,
     ) {
         let connection = socket.connection;
-        self.session_of(socket, cx).withdrawn.push((partition, fetch));
+        self.session_of(socket, cx)
+            .withdrawn
+            .push((partition, fetch));
         self.forget(connection, partition, cx);
         let session = self.session(connection);
         if matches!(session.stage, Stage::Waiting(_)) && session.members.is_empty() {
@@ -122,19 +152,45 @@ impl Broker {
     }
 
     /// Applies the changes in a request to its session, which is then ready to be served.
-    pub(super) fn update_session(&mut self, socket: Socket, request: FetchRequest, cx: &mut Context<'_>) {
+    pub(super) fn update_session(
+        &mut self,
+        socket: Socket,
+        request: FetchRequest,
+        cx: &mut Context<'_>,
+    ) {
         let (connection, session) = (socket.connection, self.session_of(socket, cx));
         session.stage = Stage::Handling;
         let mut withdrawn = std::mem::take(&mut session.withdrawn);
         withdrawn.retain(|&(_, fetch)| request.number <= fetch);
         withdrawn.sort_unstable();
-        let registration = |client| if let FetchClient::Follower(_, epoch) = client { epoch } else { None };
-        if session.client.replace(request.client).and_then(registration) != registration(request.client) {
-            session.members.clone().into_iter().for_each(|index| self.activate_readers(index, cx));
+        let registration = |client| {
+            if let FetchClient::Follower(_, epoch) = client {
+                epoch
+            } else {
+                None
+            }
+        };
+        if session
+            .client
+            .replace(request.client)
+            .and_then(registration)
+            != registration(request.client)
+        {
+            session
+                .members
+                .clone()
+                .into_iter()
+                .for_each(|index| self.activate_readers(index, cx));
         }
-        request.forgotten.iter().for_each(|&partition| self.forget(connection, partition, cx));
+        request
+            .forgotten
+            .iter()
+            .for_each(|&partition| self.forget(connection, partition, cx));
         for &position in &request.changed {
-            if withdrawn.binary_search_by_key(&position.partition, |&(partition, _)| partition).is_err() {
+            if withdrawn
+                .binary_search_by_key(&position.partition, |&(partition, _)| partition)
+                .is_err()
+            {
                 self.set_position(connection, request.client, position, cx);
             }
         }
@@ -150,7 +206,10 @@ impl Broker {
     ) {
         let index = self.index_of(position.partition, cx);
         let readers = &mut self.replicas[index].readers;
-        if let Some(known) = readers.iter().position(|reader| reader.connection == connection) {
+        if let Some(known) = readers
+            .iter()
+            .position(|reader| reader.connection == connection)
+        {
             self.activate(index, known, cx);
             self.replicas[index].readers[known].position = position;
             return;
@@ -158,14 +217,24 @@ impl Broker {
         let session = self.process.sessions.entry(connection);
         session.next_order += 1;
         let (slot, order) = match client {
-            FetchClient::Follower(broker, _) => {
-                (cx.config.partitions[position.partition].slot_of(broker), session.next_order)
-            }
+            FetchClient::Follower(broker, _) => (
+                cx.config.partitions[position.partition].slot_of(broker),
+                session.next_order,
+            ),
             FetchClient::Consumer(_) => (None, position.partition.0.into()),
         };
         let rank = |slot: Option<ReplicaSlot>| slot.unwrap_or(ReplicaSlot::MAX);
         let at = readers.partition_point(|other| rank(other.slot) <= rank(slot));
-        readers.insert(at, Reader { connection, slot, position, order, recorded: None });
+        readers.insert(
+            at,
+            Reader {
+                connection,
+                slot,
+                position,
+                order,
+                recorded: None,
+            },
+        );
         session.members.push(index);
         session.active.push((order, index));
     }
@@ -180,7 +249,11 @@ impl Broker {
             self.record_unchanged_fetch(index, reader, cx.config);
             let reader = &mut self.replicas[index].readers[reader];
             reader.recorded = None;
-            self.process.sessions.entry(reader.connection).active.push((reader.order, index));
+            self.process
+                .sessions
+                .entry(reader.connection)
+                .active
+                .push((reader.order, index));
         }
     }
 
@@ -206,23 +279,48 @@ impl Broker {
         config: &Config,
     ) -> Option<(ReplicaSlot, u64, FollowerState)> {
         let (replica, slot, recorded) = (&self.replicas[index], reader.slot?, reader.recorded?);
-        let Session { fetches: served, fetched_at: now, .. } = *self.process.sessions.get(reader.connection)?;
-        (served > recorded)
-            .then(|| (slot, served, replica.observe_unchanged(*replica.state.follower(slot), now, config)))
+        let Session {
+            fetches: served,
+            fetched_at: now,
+            ..
+        } = *self.process.sessions.get(reader.connection)?;
+        (served > recorded).then(|| {
+            (
+                slot,
+                served,
+                replica.observe_unchanged(*replica.state.follower(slot), now, config),
+            )
+        })
     }
 
     /// Returns a leader's current state of a follower, including the fetches that skipped the
     /// partition.
-    pub fn follower(&self, index: ReplicaIndex, slot: ReplicaSlot, config: &Config) -> FollowerState {
+    pub fn follower(
+        &self,
+        index: ReplicaIndex,
+        slot: ReplicaSlot,
+        config: &Config,
+    ) -> FollowerState {
         let replica = &self.replicas[index];
-        let mut readers = replica.readers.iter().filter(|reader| reader.slot == Some(slot));
+        let mut readers = replica
+            .readers
+            .iter()
+            .filter(|reader| reader.slot == Some(slot));
         let later = readers.find_map(|reader| self.after_unchanged_fetches(index, reader, config));
         later.map_or(*replica.state.follower(slot), |(.., state)| state)
     }
 
     /// Returns the offset of a follower's fetch that has no response yet.
-    pub(super) fn pending_fetch_offset(&self, index: ReplicaIndex, slot: ReplicaSlot) -> Option<Offset> {
-        let reader = self.replicas[index].readers.iter().find(|reader| reader.slot == Some(slot))?;
-        (self.process.sessions.get(reader.connection)?.stage != Stage::Idle).then_some(reader.position.offset)
+    pub(super) fn pending_fetch_offset(
+        &self,
+        index: ReplicaIndex,
+        slot: ReplicaSlot,
+    ) -> Option<Offset> {
+        let reader = self.replicas[index]
+            .readers
+            .iter()
+            .find(|reader| reader.slot == Some(slot))?;
+        (self.process.sessions.get(reader.connection)?.stage != Stage::Idle)
+            .then_some(reader.position.offset)
     }
 }

@@ -3,8 +3,8 @@
 mod script;
 mod target;
 
-use super::timer_queue::TimerQueue;
 use self::target::Target;
+use super::timer_queue::TimerQueue;
 use super::{ScriptCounts, is_every_nth, millis};
 use crate::cluster::spec::{MirrorSpec, MirrorStep};
 use crate::engine::{SimDuration, SimTime};
@@ -130,7 +130,12 @@ pub(super) enum MirrorEffect {
 }
 
 impl Mirror {
-    pub(super) fn new(spec: &MirrorSpec, source: usize, target: usize, watch_interval: SimDuration) -> Mirror {
+    pub(super) fn new(
+        spec: &MirrorSpec,
+        source: usize,
+        target: usize,
+        watch_interval: SimDuration,
+    ) -> Mirror {
         let time_to_live = spec.lro_time_to_live.map(|limit| limit.as_millis() as i64);
         let mut mirror = Mirror {
             spec: spec.clone(),
@@ -149,7 +154,9 @@ impl Mirror {
             sample: None,
             script: ScriptCounts::default(),
         };
-        mirror.timers.add(SimTime::ZERO + watch_interval, Step::SampleLag);
+        mirror
+            .timers
+            .add(SimTime::ZERO + watch_interval, Step::SampleLag);
         for &(at, step) in &spec.script {
             mirror.timers.add(at, Step::Scripted(step));
         }
@@ -184,8 +191,12 @@ impl Mirror {
     fn start(&mut self, now: SimTime) {
         self.begin(now);
         let generation = self.generation;
-        self.timers.add(now + self.spec.source_latency, Step::PollArrives { generation });
-        self.timers.add(now + self.spec.flush_interval, Step::Flush { generation });
+        self.timers.add(
+            now + self.spec.source_latency,
+            Step::PollArrives { generation },
+        );
+        self.timers
+            .add(now + self.spec.flush_interval, Step::Flush { generation });
     }
 
     /// The offsets from `from` up to `to` that hold a record.
@@ -225,7 +236,10 @@ impl Mirror {
     /// Counts the unreplicated records below the end offset that a rule uses. `None` if the rule
     /// has read no end offset of the current topic.
     pub(super) fn truth_at_read(&self, rule: usize) -> Option<Offset> {
-        let leo = self.meters[rule].state().leo.filter(|_| self.has_current_end[rule])?;
+        let leo = self.meters[rule]
+            .state()
+            .leo
+            .filter(|_| self.has_current_end[rule])?;
         // `last-polled` stores the offset of the last record, which is one below the end.
         let past = Offset::from(LagRule::ALL[rule] == LagRule::LastPolled);
         Some(self.missing_below(leo.offset + past))
@@ -253,15 +267,28 @@ impl Mirror {
 
     /// Takes the next step; `high_watermark` is the source's.
     pub(super) fn step(&mut self, now: SimTime, high_watermark: Offset) -> MirrorEffect {
-        let Some(step) = self.timers.next() else { return MirrorEffect::Nothing };
+        let Some(step) = self.timers.next() else {
+            return MirrorEffect::Nothing;
+        };
         let end = self.end_of(high_watermark);
         let spec = &self.spec;
         let (source_latency, target_latency) = (spec.source_latency, spec.target_latency);
         match step {
             Step::PollArrives { generation } if generation == self.generation => {
-                self.timers.add(now + source_latency, Step::PollReturns { generation, end, read_at: now });
+                self.timers.add(
+                    now + source_latency,
+                    Step::PollReturns {
+                        generation,
+                        end,
+                        read_at: now,
+                    },
+                );
             }
-            Step::PollReturns { generation, end, read_at } if generation == self.generation => {
+            Step::PollReturns {
+                generation,
+                end,
+                read_at,
+            } if generation == self.generation => {
                 self.poll_returned(end, read_at, now);
             }
             Step::WriteArrives(write) => {
@@ -269,30 +296,63 @@ impl Mirror {
                 if base == self.base {
                     self.in_target.below = self.in_target.below.max(to);
                 }
-                return MirrorEffect::Append(self.records_below(to) - self.records_below(from), Some(write));
+                return MirrorEffect::Append(
+                    self.records_below(to) - self.records_below(from),
+                    Some(write),
+                );
             }
-            Step::Written { write: Write { generation, from, to, .. }, .. } => {
-                self.timers.add(now + target_latency, Step::Callback { generation, from, to });
+            Step::Written {
+                write:
+                    Write {
+                        generation,
+                        from,
+                        to,
+                        ..
+                    },
+                ..
+            } => {
+                self.timers.add(
+                    now + target_latency,
+                    Step::Callback {
+                        generation,
+                        from,
+                        to,
+                    },
+                );
             }
-            Step::Callback { generation, from, to } if generation == self.generation => {
+            Step::Callback {
+                generation,
+                from,
+                to,
+            } if generation == self.generation => {
                 for offset in self.records_in(from, to) {
                     self.task.acknowledged(offset);
-                    self.meters.iter_mut().for_each(|meter| meter.replicated(offset, millis(now)));
+                    self.meters
+                        .iter_mut()
+                        .for_each(|meter| meter.replicated(offset, millis(now)));
                 }
             }
             Step::Flush { generation } if generation == self.generation => {
                 self.stored = self.task.committable();
-                self.timers.add(now + self.spec.flush_interval, Step::Flush { generation });
+                self.timers
+                    .add(now + self.spec.flush_interval, Step::Flush { generation });
             }
             Step::SampleSent => {
                 self.timers.add(now + source_latency, Step::SampleArrives);
-                self.timers.add(now + self.spec.sample_interval, Step::SampleSent);
+                self.timers
+                    .add(now + self.spec.sample_interval, Step::SampleSent);
             }
             Step::SampleArrives => {
-                self.timers.add(now + source_latency, Step::SampleReturns { end, read_at: now });
+                self.timers.add(
+                    now + source_latency,
+                    Step::SampleReturns { end, read_at: now },
+                );
             }
             Step::SampleReturns { end, read_at } => {
-                let reading = Reading { offset: end, at: millis(read_at) };
+                let reading = Reading {
+                    offset: end,
+                    at: millis(read_at),
+                };
                 self.on_sampled(reading, now);
             }
             Step::Restart => self.start(now),
@@ -336,7 +396,13 @@ impl Mirror {
         let polled = self.records_in(from, end);
         let ends = polled.first().copied().zip(polled.last().copied());
         self.task.polled(polled, end.max(from));
-        self.on_polled(Reading { offset: end, at: millis(read_at) }, ends);
+        self.on_polled(
+            Reading {
+                offset: end,
+                at: millis(read_at),
+            },
+            ends,
+        );
         (from, ends.is_some())
     }
 
@@ -344,8 +410,14 @@ impl Mirror {
         let (from, any) = self.take_poll(end, read_at);
         let generation = self.generation;
         if any {
-            let write = Write { generation, base: self.base, from, to: end };
-            self.timers.add(now + self.spec.target_latency, Step::WriteArrives(write));
+            let write = Write {
+                generation,
+                base: self.base,
+                from,
+                to: end,
+            };
+            self.timers
+                .add(now + self.spec.target_latency, Step::WriteArrives(write));
         }
         let next = now + self.spec.poll_interval + self.spec.source_latency;
         self.timers.add(next, Step::PollArrives { generation });

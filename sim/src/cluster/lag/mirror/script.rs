@@ -1,7 +1,7 @@
 //! A scripted mirror. It follows the steps of a model, which lets the simulator replay a
 //! counterexample.
 
-use super::{millis, Mirror, MirrorEffect};
+use super::{Mirror, MirrorEffect, millis};
 use crate::cluster::spec::MirrorStep;
 use crate::engine::SimTime;
 use crate::protocol::Offset;
@@ -24,27 +24,42 @@ impl Mirror {
                 self.take_poll(end, read_at);
             }
             MirrorStep::Callback(offset) => {
-                self.task.in_flight_records().find(|record| *record == (offset, false))?;
+                self.task
+                    .in_flight_records()
+                    .find(|record| *record == (offset, false))?;
                 self.task.acknowledged(offset);
                 self.in_target.add(offset);
-                self.meters.iter_mut().for_each(|meter| meter.replicated(offset, millis(now)));
+                self.meters
+                    .iter_mut()
+                    .for_each(|meter| meter.replicated(offset, millis(now)));
                 return Some(MirrorEffect::Append(1, None));
             }
             MirrorStep::Flush => self.stored = self.task.committable(),
             MirrorStep::Restart { written } => {
-                let waiting = self.task.in_flight_records().filter(|(_, acknowledged)| !acknowledged);
+                let waiting = self
+                    .task
+                    .in_flight_records()
+                    .filter(|(_, acknowledged)| !acknowledged);
                 let waiting: Vec<Offset> = waiting.map(|(offset, _)| offset).collect();
                 (self.poll, self.sample) = (None, None);
                 self.begin(now);
                 if written && !waiting.is_empty() {
-                    waiting.iter().for_each(|&offset| self.in_target.add(offset));
+                    waiting
+                        .iter()
+                        .for_each(|&offset| self.in_target.add(offset));
                     return Some(MirrorEffect::Append(waiting.len() as Offset, None));
                 }
             }
             MirrorStep::SampleServed => self.sample = Some((end, now)),
             MirrorStep::SampleReturns => {
                 let (end, read_at) = self.sample.take()?;
-                self.on_sampled(Reading { offset: end, at: millis(read_at) }, now);
+                self.on_sampled(
+                    Reading {
+                        offset: end,
+                        at: millis(read_at),
+                    },
+                    now,
+                );
             }
             MirrorStep::Recreate => {
                 (self.poll, self.sample) = (None, None);

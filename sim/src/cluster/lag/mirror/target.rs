@@ -1,7 +1,8 @@
 //! The records that have reached the target of a mirror.
 
-use crate::protocol::Offset;
 use std::collections::BTreeSet;
+
+use crate::protocol::Offset;
 
 /// Source offsets whose records are in the target.
 #[derive(Clone, Debug, Default)]
@@ -37,7 +38,10 @@ mod tests {
         let mut target = Target::default();
         target.add(2);
         target.add(1);
-        assert_eq!((target.below, target.beyond(2), target.beyond(3)), (0, 1, 2));
+        assert_eq!(
+            (target.below, target.beyond(2), target.beyond(3)),
+            (0, 1, 2)
+        );
         target.add(0);
         assert_eq!((target.below, target.beyond(3)), (3, 0));
     }

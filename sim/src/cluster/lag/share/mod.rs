@@ -4,6 +4,8 @@
 mod script;
 mod writes;
 
+use std::collections::VecDeque;
+
 use self::writes::{WriteFaults, WriteOutcome};
 use super::timer_queue::TimerQueue;
 use super::{Process, ScriptCounts, is_every_nth, millis};
@@ -13,21 +15,34 @@ use crate::engine::{SimDuration, SimTime};
 use crate::protocol::Offset;
 use crate::protocol::controller::BrokerId;
 use crate::protocol::share::{
-    AcknowledgeBatch, MemberId, OffsetRange, PersisterError, SharePartition, ShareState, StateSummary,
-    StateWrite, UNKNOWN_COUNT, share_offset,
+    AcknowledgeBatch, MemberId, OffsetRange, PersisterError, SharePartition, ShareState,
+    StateSummary, StateWrite, UNKNOWN_COUNT, share_offset,
 };
-use std::collections::VecDeque;
 
 /// A pending step of a share group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Step {
-    Fetch { member: MemberId },
-    Acknowledge { member: MemberId, range: OffsetRange, first_delivery: bool },
-    WriteArrives { write: StateWrite, outcome: WriteOutcome },
-    WriteResponse { write: StateWrite, error: Option<PersisterError> },
+    Fetch {
+        member: MemberId,
+    },
+    Acknowledge {
+        member: MemberId,
+        range: OffsetRange,
+        first_delivery: bool,
+    },
+    WriteArrives {
+        write: StateWrite,
+        outcome: WriteOutcome,
+    },
+    WriteResponse {
+        write: StateWrite,
+        error: Option<PersisterError>,
+    },
     LockCheck,
     FirstRead,
-    SecondRead { read_at: SimTime },
+    SecondRead {
+        read_at: SimTime,
+    },
     FailOver,
     MoveLogStart(Offset),
     Alter(Offset),
@@ -137,7 +152,10 @@ impl ShareGroup {
             timers: TimerQueue::default(),
             leader: SharePartition::new(spec.settings, 0),
             leader_epoch: -1,
-            led_by: Process { broker, incarnation: 0 },
+            led_by: Process {
+                broker,
+                incarnation: 0,
+            },
             persisted,
             log_start: 0,
             lock_check_at: None,
@@ -151,7 +169,9 @@ impl ShareGroup {
             script: ScriptCounts::default(),
         };
         group.take_over();
-        group.timers.add(SimTime::ZERO + watch_interval, Step::SampleLag);
+        group
+            .timers
+            .add(SimTime::ZERO + watch_interval, Step::SampleLag);
         for &(at, step) in &spec.script {
             group.timers.add(at, Step::Scripted(step));
         }
@@ -161,7 +181,9 @@ impl ShareGroup {
         for member in 1..=spec.members {
             group.timers.add(SimTime::ZERO, Step::Fetch { member });
         }
-        group.timers.add(SimTime::ZERO + spec.describe_interval, Step::FirstRead);
+        group
+            .timers
+            .add(SimTime::ZERO + spec.describe_interval, Step::FirstRead);
         for &at in &spec.fail_overs {
             group.timers.add(at, Step::FailOver);
         }
@@ -182,7 +204,10 @@ impl ShareGroup {
     pub(super) fn needs_leader(&self) -> bool {
         use Step::{Acknowledge, Fetch, FirstRead, LockCheck, SecondRead};
         self.timers.peek().is_some_and(|step| {
-            matches!(step, Fetch { .. } | Acknowledge { .. } | LockCheck | FirstRead | SecondRead { .. })
+            matches!(
+                step,
+                Fetch { .. } | Acknowledge { .. } | LockCheck | FirstRead | SecondRead { .. }
+            )
         })
     }
 
@@ -203,7 +228,9 @@ impl ShareGroup {
     fn read_state(&mut self) {
         self.leader = SharePartition::new(self.spec.settings, self.leader_epoch);
         let read = self.persisted.read(self.leader_epoch);
-        self.leader.initialize(read, self.log_start).expect("the persisted state is sound");
+        self.leader
+            .initialize(read, self.log_start)
+            .expect("the persisted state is sound");
         self.leader.log_start_moved(self.log_start);
     }
 
@@ -215,15 +242,24 @@ impl ShareGroup {
     /// Takes the next step; `end` is the partition's high watermark. Returns whether to sample the
     /// lag.
     pub(super) fn step(&mut self, now: SimTime, end: Offset) -> bool {
-        let Some(step) = self.timers.next() else { return false };
+        let Some(step) = self.timers.next() else {
+            return false;
+        };
         match step {
             Step::Fetch { member } => self.fetch(member, now, end),
-            Step::Acknowledge { member, range, first_delivery } => {
+            Step::Acknowledge {
+                member,
+                range,
+                first_delivery,
+            } => {
                 self.acknowledge(member, range, first_delivery, now);
             }
             Step::WriteArrives { write, outcome } => {
                 let error = self.deliver(&write, outcome);
-                self.timers.add(now + self.spec.write_latency, Step::WriteResponse { write, error });
+                self.timers.add(
+                    now + self.spec.write_latency,
+                    Step::WriteResponse { write, error },
+                );
             }
             Step::WriteResponse { write, error } => {
                 if self.complete_write(&write, error.is_none())
@@ -235,12 +271,18 @@ impl ShareGroup {
             Step::LockCheck => self.expire_locks(now),
             Step::FirstRead => {
                 self.read_first(now, end);
-                self.timers.add(now + self.spec.describe_gap, Step::SecondRead { read_at: now });
+                self.timers.add(
+                    now + self.spec.describe_gap,
+                    Step::SecondRead { read_at: now },
+                );
             }
             Step::SecondRead { read_at } => {
                 self.read_second(now, end);
                 // The second read may have waited for a leader.
-                self.timers.add(now.max(read_at + self.spec.describe_interval), Step::FirstRead);
+                self.timers.add(
+                    now.max(read_at + self.spec.describe_interval),
+                    Step::FirstRead,
+                );
             }
             Step::FailOver => self.take_over(),
             Step::MoveLogStart(offset) => self.move_log_start(offset),
@@ -262,7 +304,9 @@ impl ShareGroup {
         match outcome {
             WriteOutcome::Arrives => self.apply(write),
             WriteOutcome::Lost => Some(PersisterError::CoordinatorNotAvailable),
-            WriteOutcome::ResponseLost => self.apply(write).or(Some(PersisterError::CoordinatorNotAvailable)),
+            WriteOutcome::ResponseLost => self
+                .apply(write)
+                .or(Some(PersisterError::CoordinatorNotAvailable)),
         }
     }
 
@@ -310,7 +354,9 @@ impl ShareGroup {
     /// The group coordinator makes the second read and reports the lag. Returns false if there was
     /// no first read.
     fn read_second(&mut self, now: SimTime, end: Offset) -> bool {
-        let Some((read, read_at)) = self.read.take() else { return false };
+        let Some((read, read_at)) = self.read.take() else {
+            return false;
+        };
         let (summary, end, summary_at, end_at) = match read {
             Read::Summary(summary) => (summary, end, read_at, now),
             Read::EndOffset(end) => (self.persisted.summary(), end, now, read_at),
@@ -325,7 +371,11 @@ impl ShareGroup {
             self.counts.quiet_rise_max = self.counts.quiet_rise_max.max(lag - before);
         }
         self.last_lag = lag.map(|lag| (lag, end));
-        self.reported = ReportedLag { lag, summary_at: Some(summary_at), end_at: Some(end_at) };
+        self.reported = ReportedLag {
+            lag,
+            summary_at: Some(summary_at),
+            end_at: Some(end_at),
+        };
         true
     }
 
@@ -334,33 +384,58 @@ impl ShareGroup {
         let to = end.min(self.fetch_end(from));
         let acquired = if from < to && self.leader.can_acquire() {
             let fetched = [OffsetRange::new(from, to - 1)];
-            self.leader.acquire(member, self.spec.max_records, &fetched, millis(now))
+            self.leader
+                .acquire(member, self.spec.max_records, &fetched, millis(now))
         } else {
             Vec::new()
         };
         if acquired.is_empty() {
-            self.timers.add(now + self.spec.fetch_interval, Step::Fetch { member });
+            self.timers
+                .add(now + self.spec.fetch_interval, Step::Fetch { member });
             return;
         }
         let done = now + self.spec.process_time;
         for acquired in acquired {
             let first_delivery = acquired.delivery_count == 1;
-            self.timers.add(done, Step::Acknowledge { member, range: acquired.range, first_delivery });
+            self.timers.add(
+                done,
+                Step::Acknowledge {
+                    member,
+                    range: acquired.range,
+                    first_delivery,
+                },
+            );
         }
-        self.timers.add(done + self.spec.fetch_interval, Step::Fetch { member });
+        self.timers
+            .add(done + self.spec.fetch_interval, Step::Fetch { member });
         self.schedule_lock_check();
     }
 
     /// Returns the end offset of a fetch of `max.poll.records` available records.
     fn fetch_end(&self, from: Offset) -> Offset {
-        let skipped =
-            self.leader.runs().filter(|(range, record)| range.last >= from && !record.is_available());
-        skipped.fold(from + Offset::from(self.spec.max_records), |to, (range, _)| {
-            if range.first < to { to + range.last + 1 - range.first.max(from) } else { to }
-        })
+        let skipped = self
+            .leader
+            .runs()
+            .filter(|(range, record)| range.last >= from && !record.is_available());
+        skipped.fold(
+            from + Offset::from(self.spec.max_records),
+            |to, (range, _)| {
+                if range.first < to {
+                    to + range.last + 1 - range.first.max(from)
+                } else {
+                    to
+                }
+            },
+        )
     }
 
-    fn acknowledge(&mut self, member: MemberId, range: OffsetRange, first_delivery: bool, now: SimTime) {
+    fn acknowledge(
+        &mut self,
+        member: MemberId,
+        range: OffsetRange,
+        first_delivery: bool,
+        now: SimTime,
+    ) {
         let spec = &self.spec;
         let batches: Vec<AcknowledgeBatch> = (range.first..=range.last)
             .filter(|&offset| !is_every_nth(spec.forget_every, offset))
@@ -377,8 +452,10 @@ impl ShareGroup {
             .collect();
         // The acknowledgement fails if the lock has expired or the leader has changed.
         if let Ok(Some(write)) = self.leader.acknowledge(member, &batches) {
-            self.counts.acknowledged +=
-                batches.iter().filter(|batch| batch.types != [RELEASE]).count() as u64;
+            self.counts.acknowledged += batches
+                .iter()
+                .filter(|batch| batch.types != [RELEASE])
+                .count() as u64;
             self.send(write, now);
         }
     }
@@ -396,11 +473,14 @@ impl ShareGroup {
         // No write overtakes another.
         let arrives = self.last_arrival.max(now + self.spec.write_latency + extra);
         self.last_arrival = arrives;
-        self.timers.add(arrives, Step::WriteArrives { write, outcome });
+        self.timers
+            .add(arrives, Step::WriteArrives { write, outcome });
     }
 
     fn schedule_lock_check(&mut self) {
-        let Some(expiry) = self.leader.next_expiry() else { return };
+        let Some(expiry) = self.leader.next_expiry() else {
+            return;
+        };
         let at = SimTime::from_millis(expiry as u64);
         if self.lock_check_at.is_none_or(|known| at < known) {
             self.lock_check_at = Some(at);

@@ -1,8 +1,8 @@
 //! A scripted share group. It follows the steps of a model, which lets the simulator replay a
 //! counterexample.
 
-use super::{millis, ACCEPT, REJECT, RELEASE, ShareGroup};
 use super::writes::WriteOutcome;
+use super::{ACCEPT, REJECT, RELEASE, ShareGroup, millis};
 use crate::cluster::spec::ShareStep;
 use crate::engine::SimTime;
 use crate::protocol::Offset;

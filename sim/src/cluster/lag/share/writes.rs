@@ -58,10 +58,16 @@ mod tests {
         for fault in [WriteFault::ResponseLost, late, late, WriteFault::Fails] {
             faults.set(fault, true);
         }
-        assert_eq!((faults.outcome(), faults.extra()), (WriteOutcome::Lost, SimDuration::from_millis(6)));
+        assert_eq!(
+            (faults.outcome(), faults.extra()),
+            (WriteOutcome::Lost, SimDuration::from_millis(6))
+        );
         faults.set(WriteFault::Fails, false);
         faults.set(late, false);
-        assert_eq!((faults.outcome(), faults.extra()), (WriteOutcome::ResponseLost, SimDuration::from_millis(3)));
+        assert_eq!(
+            (faults.outcome(), faults.extra()),
+            (WriteOutcome::ResponseLost, SimDuration::from_millis(3))
+        );
         faults.set(WriteFault::ResponseLost, false);
         assert_eq!(faults.outcome(), WriteOutcome::Arrives);
     }
