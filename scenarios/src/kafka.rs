@@ -11,7 +11,7 @@ pub(crate) fn is_setting(name: &str) -> bool {
     SETTINGS.split_whitespace().any(|setting| setting == name)
 }
 
-/// Whether a name is a setting of Kafka, but not a key of any table here.
+/// Whether a name is a setting of Kafka, but not a key of any table in the scenario format.
 pub(crate) fn is_not_simulated(name: &str) -> bool {
     let is_security = name.starts_with("ssl.") || name.starts_with("sasl.");
     (is_security || is_setting(name)) && SchemaNode::tables().all(|table| table.key(name).is_none())

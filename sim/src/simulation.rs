@@ -6,7 +6,7 @@ use crate::cluster::{
 use crate::engine::SimTime;
 use crate::history::{HistoryChecker, Violation};
 
-/// One run of a cluster. A clone continues as the original does.
+/// One run of a cluster. A clone produces the same future events as the original.
 #[derive(Clone)]
 pub struct Simulation {
     cluster: Cluster,

@@ -1,4 +1,4 @@
-//! Optional additions to [`Model`]: texts for people and symmetry.
+//! Optional additions to [`Model`]: descriptions for reports, and symmetry reduction.
 
 use std::fmt::Debug;
 use std::hash::Hash;
@@ -65,8 +65,8 @@ pub trait Describe: Searchable + Clone {
     /// Returns the index of an action's kind in [`Describe::action_kinds`].
     fn action_kind(&self, action: &Self::Action) -> usize;
 
-    /// Whether this variant has actions of that kind. Reports list the kinds that it has and never
-    /// takes.
+    /// Whether this variant of the model has actions of that kind. Reports list such a kind if the
+    /// search never took it.
     fn has_kind(&self, _kind: &str) -> bool {
         true
     }
@@ -100,8 +100,8 @@ pub trait Describe: Searchable + Clone {
         Vec::new()
     }
 
-    /// Returns the representative of all states that differ from `state` only by a renaming. No property may
-    /// distinguish them.
+    /// Returns the representative of all states that differ from `state` only by a permutation of
+    /// ids (symmetry reduction). No property may distinguish them.
     fn canonical(&self, state: &Self::State) -> Self::State {
         state.clone()
     }
@@ -127,7 +127,7 @@ pub fn indexed_properties<M: Indexed + Describe>(model: &M) -> Vec<Property<M>> 
     )
 }
 
-/// The conditions of [`Model::properties`], in the order of [`Describe::property_info`].
+/// The `[premise, holds]` conditions of each of [`Model::properties`], in the order of [`Describe::property_info`].
 pub struct Evaluator<M: Model>(Vec<[Condition<M>; 2]>);
 
 impl<M: Describe> Evaluator<M> {

@@ -23,6 +23,8 @@ pub enum AsyncIsrVariant {
 }
 
 /// A step of the model. Replicas are numbered from 0 here, and from 1 in reports.
+///
+/// An `isr` is a bit set with one bit for each replica. The leader is replica 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EnumDiscriminants, VariantNames)]
 #[strum(serialize_all = "kebab-case")]
 pub enum AsyncIsrAction {
@@ -94,6 +96,7 @@ impl AsyncIsr {
     /// The leader requests `isr`. Until the next update, each of its members may be in the ISR.
     fn leader_requests(state: &AsyncIsrState, isr: u8) -> AsyncIsrState {
         let mut next = *state;
+        // `isr >> 1` drops the leader's bit. The remaining set of followers is used as a bit index.
         next.requests[usize::from(state.leader_version)] |= 1 << (isr >> 1);
         next.pending_isr |= isr;
         next

@@ -1,4 +1,4 @@
-//! A setting and a bound on one measure, as a stateright model.
+//! The stateright model that checks a bound on one [`Measure`] for one [`Setting`].
 //!
 //! A liveness question, such as how long a follower can stay outside the ISR, becomes an `always`
 //! property about a counter in the state. stateright's `eventually` only checks acyclic paths, and
@@ -40,9 +40,10 @@ pub struct IsrModel {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct MonitoredState {
     pub state: State,
-    /// They saturate just beyond the bound.
+    /// `counters[0]` is the measured value. Both saturate at `bound + 1` for an upper bound, and at
+    /// `bound` for a lower bound.
     pub counters: Counters,
-    /// Whether the premise was true for the step into this state.
+    /// Whether the measure applied to the step into this state. This is the property's premise.
     pub observed: bool,
     /// Whether that step violated the bound.
     pub violated: bool,
@@ -103,7 +104,7 @@ impl Describe for IsrModel {
         match action {
             Action::Fetch(slot) | Action::Return(slot) => {
                 let actual_leo = from.state.followers[usize::from(*slot) - 1].actual_leo;
-                format!("{action} (reads from {})", below(actual_leo))
+                format!("{action} (reads from {})", format_below_leo(actual_leo))
             }
             _ => action.to_string(),
         }
@@ -132,8 +133,9 @@ impl Describe for IsrModel {
             .filter(|slot| state.isr & 1 << slot != 0)
             .map(Value::Int);
         let mut variables = vec![
-            Variable::new("high watermark", below(state.high_watermark)),
+            Variable::new("high watermark", format_below_leo(state.high_watermark)),
             Variable::new("ISR", Value::Set(members.collect())),
+            // P is the number of ticks between two ISR checks.
             Variable::new("ticks since a multiple of P", i64::from(state.phase)),
             Variable::new("check due", state.check_due),
         ];
@@ -147,11 +149,14 @@ impl Describe for IsrModel {
             let mut add = |name: &str, value: Value| {
                 variables.push(Variable::new(format!("follower {slot}: {name}"), value));
             };
-            add("holds up to", below(follower.actual_leo).into());
-            add("known to hold up to", below(follower.known_leo).into());
+            add("holds up to", format_below_leo(follower.actual_leo).into());
+            add(
+                "known to hold up to",
+                format_below_leo(follower.known_leo).into(),
+            );
             add(
                 "LEO at its last fetch",
-                below(follower.leader_leo_at_fetch).into(),
+                format_below_leo(follower.leader_leo_at_fetch).into(),
             );
             add(
                 "ticks since caught up",
@@ -161,6 +166,7 @@ impl Describe for IsrModel {
                 "ticks since its last fetch",
                 capped(follower.fetch_age, self.setting.fetch_cap()),
             );
+            // A diligent follower fetches at least once every `setting.gap` ticks.
             add("diligent", follower.diligent.into());
         }
         let violated_invariant =
@@ -257,7 +263,7 @@ impl Compact for IsrModel {
 }
 
 /// Formats a distance from the leader's log end offset.
-fn below(distance: u8) -> String {
+fn format_below_leo(distance: u8) -> String {
     match distance {
         UNKNOWN => "unknown".to_owned(),
         0 => "LEO".to_owned(),

@@ -12,7 +12,7 @@ use super::state::State;
 use super::step::Action;
 use super::verify::{Counterexample, CrossCheck, verify};
 
-/// A run that refutes a bound, with the texts for its scenario.
+/// A run that refutes a bound, with a title and an explanation for the scenario made from it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refutation {
     pub setting: Setting,
@@ -26,7 +26,8 @@ pub struct Refutation {
 
 impl Refutation {
     /// Returns a run that refutes the next tighter bound than `extent`, or any bound if the measure
-    /// is unbounded. Returns `None` if no tighter bound is possible.
+    /// is unbounded. Returns `None` if no tighter bound is possible, or if the cross-check
+    /// disagrees with `extent`.
     ///
     /// # Errors
     /// The limit that stopped the search.

@@ -55,7 +55,8 @@ impl Variant {
         self.into()
     }
 
-    /// For `AsReleased`, these rules only select the properties.
+    /// Returns the checks that this variant enables. `AsReleased` takes its behaviour from the
+    /// simulator's rules, and uses the result only to select the properties to check.
     pub(super) fn rules(self) -> Rules {
         match self {
             Self::Elr | Self::AsReleased => ELR,

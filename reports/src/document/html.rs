@@ -245,6 +245,7 @@ impl Render for Table {
             .count()
         {
             _ if self.columns.len() <= 4 => "sortable",
+            // `texts` selects the card layout for tables that are mostly text.
             0 | 1 => "sortable cards texts",
             _ => "sortable cards",
         };

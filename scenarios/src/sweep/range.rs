@@ -51,20 +51,20 @@ pub(super) fn values(
     }
     let steps = count as i128 - 1;
     let between = |step: i128| {
-        let share = step as f64 / steps as f64;
+        let fraction = step as f64 / steps as f64;
         let real = || {
             if logarithmic {
-                three_digits(geometric(low, high, share)).clamp(low, high)
+                three_digits(geometric(low, high, fraction)).clamp(low, high)
             } else {
-                low + (high - low) * share
+                low + (high - low) * fraction
             }
         };
         let whole = |low: i128, high: i128| {
             if logarithmic {
-                (three_digits(geometric(low as f64, high as f64, share)).round() as i128)
+                (three_digits(geometric(low as f64, high as f64, fraction)).round() as i128)
                     .clamp(low, high)
             } else {
-                // Adding half a step makes the division round to the nearest.
+                // Adding half the divisor rounds the quotient to the nearest integer.
                 low + ((high - low) * step * 2 + steps).div_euclid(2 * steps)
             }
         };
@@ -83,9 +83,9 @@ pub(super) fn values(
     Ok(values)
 }
 
-/// Returns `first × (last / first) ^ share`. `libm` gives the same result on every machine.
-fn geometric(first: f64, last: f64, share: f64) -> f64 {
-    first * libm::exp(libm::log(last / first) * share)
+/// Returns `first × (last / first) ^ fraction`. `libm` gives the same result on every machine.
+fn geometric(first: f64, last: f64, fraction: f64) -> f64 {
+    first * libm::exp(libm::log(last / first) * fraction)
 }
 
 /// Rounds a number above 0 to three significant digits.

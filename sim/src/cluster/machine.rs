@@ -25,7 +25,7 @@ pub(super) struct Machine {
     pub disk_delay: SimDuration,
     /// When each request handler is free.
     handlers: Vec<SimTime>,
-    /// By [`Delay`].
+    /// One sampler for each [`Delay`], indexed by its discriminant.
     delays: [Sampler; 3],
     check_period: SimDuration,
     pub next_check: SimTime,
@@ -82,7 +82,7 @@ impl Machine {
         was_last
     }
 
-    /// The process ends, and its pauses and handlers with it. Returns the deferred events.
+    /// Stops the process: clears its pauses and frees its handlers. Returns the deferred events.
     pub fn stop(&mut self) -> VecDeque<Event> {
         self.pauses.clear();
         self.handlers.fill(SimTime::ZERO);
@@ -98,7 +98,8 @@ impl Machine {
         }
     }
 
-    /// Returns when the first free handler is done with a request; `None` if requests take no time.
+    /// Assigns a request to the handler that is free first. Returns the time at which the request
+    /// completes, or `None` if requests take no time.
     pub fn occupy_handler(&mut self, now: SimTime) -> Option<SimTime> {
         if matches!(self.service_time, Sampler::Constant(SimDuration::ZERO))
             && self.disk_delay.is_zero()

@@ -47,7 +47,7 @@ pub(super) struct Shard<W> {
     /// Linear probing; [`Word::EMPTY`] is free.
     table: Vec<W>,
     len: usize,
-    /// The first states in the order found, which is breadth first, each with its parent.
+    /// The first `order_max` states in breadth-first order. `parents[i]` is the parent of `order[i]`.
     order: Vec<W>,
     parents: Vec<Id>,
     /// The maximum length of `order` and `parents`.
@@ -56,7 +56,8 @@ pub(super) struct Shard<W> {
     pub level_start: usize,
     /// The index of the first state of the next level.
     pub level_end: usize,
-    /// The states of the level that is expanded, and of the next, if their words are fingerprints.
+    /// The encoded states of the current and the next breadth-first level. Empty unless a word is
+    /// only a fingerprint (hash), from which the state cannot be rebuilt.
     level: Level,
     next_level: Level,
 }
@@ -77,7 +78,7 @@ impl<W: Word> Shard<W> {
         }
     }
 
-    /// Rebuilds the fields that are not saved.
+    /// Prepares a deserialized shard: frees spare capacity and rebuilds the indexes of the levels.
     pub fn restore(&mut self) {
         self.table.shrink_to_fit();
         self.order.shrink_to_fit();
@@ -99,6 +100,7 @@ impl<W: Word> Shard<W> {
         Some((*self.order.get(index)?, self.parents[index]))
     }
 
+    /// Returns the heap memory of the shard, in bytes.
     pub fn memory(&self) -> usize {
         (self.table.len() + self.order.capacity()) * size_of::<W>()
             + self.parents.capacity() * size_of::<Id>()
@@ -161,7 +163,8 @@ impl<W: Word> Shard<W> {
         self.level_end - self.level_start
     }
 
-    /// Slots rise with the hash, so that a table that grows is read and written in order.
+    /// Returns the first slot to probe. A larger hash never has a lower slot, so `grow` reads and
+    /// writes the tables sequentially.
     #[inline]
     fn slot(&self, word: W) -> usize {
         ((u128::from(word.mix() << SHARD_BITS) * self.table.len() as u128) >> u64::BITS) as usize

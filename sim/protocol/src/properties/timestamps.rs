@@ -3,8 +3,10 @@
 use crate::TimeMs;
 use crate::timestamp::{NO_TIMESTAMP, TimestampPolicy, TimestampRules};
 
-/// Whether a stored CreateTime is within the limits of the broker's clock at the append. Unlike
-/// Kafka's check, this one cannot overflow. The rule set `2024` exempts timestamp −1.
+/// Whether a stored CreateTime is at most `before_max` ms before and `after_max` ms after `now`,
+/// the broker's clock at the append.
+///
+/// Unlike Kafka's check, this one cannot overflow. The rule set `2024` exempts timestamp −1.
 pub fn create_time_within_limits(policy: &TimestampPolicy, timestamp: TimeMs, now: TimeMs) -> bool {
     if policy.rules == TimestampRules::V2024 && timestamp == NO_TIMESTAMP {
         return true;
@@ -48,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_times_are_no_step_back() {
+    fn equal_timestamps_are_monotonic() {
         assert!(log_append_time_is_monotonic(5, 5) && log_append_time_is_monotonic(5, 6));
         assert!(!log_append_time_is_monotonic(5, 4));
     }

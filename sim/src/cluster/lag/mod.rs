@@ -347,7 +347,7 @@ impl Mirror {
         summary: &mut LagSummary,
         observer: &mut dyn Observer,
     ) {
-        let truth = self.truth(high_watermark);
+        let truth = self.true_lag(high_watermark);
         for (rule, meter) in self.meters.iter().enumerate() {
             let state = meter.state();
             summary.mirror[rule].record(state.reported, truth);
@@ -378,7 +378,7 @@ impl ShareGroup {
         summary: &mut LagSummary,
         observer: &mut dyn Observer,
     ) {
-        let (truth, reported) = (self.truth(end), &self.reported);
+        let (truth, reported) = (self.true_lag(end), &self.reported);
         let age = |read: Option<SimTime>| read.map(|read| (at - read).as_millis() as i64);
         summary.share.record(reported.lag, truth);
         observer.lag_sampled(&LagSample {

@@ -34,7 +34,7 @@ use crate::protocol::{
     UNKNOWN_OFFSET,
 };
 
-/// A replica's log and role, and the term of its last record.
+/// A replica's log and role, and the term (period of leadership) that wrote its last record.
 type ReplicaState = (PartitionLeader<REPLICAS_MAX>, TermId);
 
 impl Cluster {
@@ -55,22 +55,25 @@ impl Cluster {
                     &mut arena.records,
                 ),
             );
-            let version = set_isr(&mut controller, partition, &states[0].0, &epochs, &config);
+            let partition_epochs =
+                set_isr(&mut controller, partition, &states[0].0, &epochs, &config);
             leaders.push(Leader {
                 broker: hosts[0].broker.0.into(),
-                epoch: version.leader,
+                epoch: partition_epochs.leader,
             });
             for (slot, host) in hosts.iter().enumerate() {
                 let replica = Replica::new(partition, slot, &config, CLOCK_AT_START_MS);
                 replicas[host.broker].push(match states.get(slot) {
                     Some(&(state, term)) => {
-                        replica.with_state(state, term, version, &mut arena.records)
+                        replica.with_state(state, term, partition_epochs, &mut arena.records)
                     }
                     None => replica,
                 });
             }
         }
         // The controller has been running, so its periodic checks are not aligned with the start.
+        // Running them once at a random time before 0 sets their phase. KRaft checks sessions every
+        // eighth of the session timeout; with ZooKeeper the phase is drawn from half of it.
         let period = config.session_timeout()
             / if spec.profile.controller.has_zookeeper() {
                 2
@@ -81,6 +84,7 @@ impl Cluster {
             .run_tasks(-(phase(period, &streams, "controller", "check phase").as_millis() as i64));
         controller.take_records();
         let offset = controller.next_offset() - 1;
+        // The metadata version is this offset, but at least 1: clients use 0 for "no metadata".
         arena.metadata = VersionedLeaders::new(
             offset.max(1) as u32,
             leaders.iter().map(|leader| leader.broker),
@@ -207,7 +211,7 @@ impl Cluster {
             });
             self.consumers.push(consumer);
         }
-        let mut started = vec![0; spec.brokers.len()];
+        let mut fetchers_started = vec![0; spec.brokers.len()];
         for (partition, partition_spec) in spec
             .topics
             .iter()
@@ -225,8 +229,8 @@ impl Cluster {
                 ) = (hosts[slot], hosts[0].broker);
                 self.broker(id, observer, |broker, cx| {
                     let fetcher = broker.assign_fetcher(replica, leader, cx);
-                    if fetcher.index() == started[id] {
-                        started[id] += 1;
+                    if fetcher.index() == fetchers_started[id] {
+                        fetchers_started[id] += 1;
                         broker.start_fetcher(fetcher, spec.brokers[id].first_fetch, cx);
                     }
                 });
@@ -325,15 +329,15 @@ fn phase(period: SimDuration, streams: &Streams, actor: &str, purpose: &str) -> 
 
 fn config(spec: &ClusterSpec) -> Config {
     let settings = spec.replication;
-    let (mut partitions, mut hosted) = (Vec::new(), vec![0; spec.brokers.len()]);
+    let (mut partitions, mut replica_counts) = (Vec::new(), vec![0; spec.brokers.len()]);
     for (index, topic) in spec.topics.iter().enumerate() {
         for (number, partition) in topic.partitions.iter().enumerate() {
             let hosts = spec.replicas_ever((index, number)).into_iter().map(|id| {
                 let broker = spec.broker_index(id);
-                hosted[broker] += 1;
+                replica_counts[broker] += 1;
                 Host {
                     broker,
-                    replica: ReplicaIndex(hosted[broker] - 1),
+                    replica: ReplicaIndex(replica_counts[broker] - 1),
                 }
             });
             let leader = LeaderSettings {

@@ -128,7 +128,7 @@ impl Producer {
     #[inline]
     fn stop_lingering(&mut self, partition: u32, effects: &mut impl ProducerEffects) {
         let queue = &mut self.queues[partition];
-        // Before a rebuild the queue can be in the list of an earlier leader.
+        // Until `rebuild_ready_lists` runs, the queue can be in a former leader's ready list.
         if queue.state == QueueState::Ready && !queue.is_full && !self.needs_rebuild {
             queue.is_full = true;
             let broker = queue.leader as usize;
@@ -163,13 +163,16 @@ impl Producer {
         u64::from(bytes.max(self.batch_memory))
     }
 
-    /// Lets records wait for memory. While they do, no batch lingers.
+    /// Queues records until `buffer.memory` has room, for up to `max.block.ms`. While any record
+    /// is blocked, batches are sent without waiting for `linger.ms`.
     #[cold]
     fn block(&mut self, records: Blocked, effects: &mut impl ProducerEffects) {
         effects.blocked(records.partition, records.records);
         if self.settings.max_block.is_zero() {
             return records.refuse(effects);
         }
+        // `self.is_full` means that records are already blocked, so the timer is already set. The
+        // retry timer also serves as the `max.block.ms` timeout.
         if !self.is_full {
             self.set_timer(
                 Timer::Retry,

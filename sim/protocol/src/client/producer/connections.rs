@@ -171,6 +171,7 @@ impl Producer {
             .iter()
             .for_each(|&id| effects.abandoned(&self.batches[id]));
         effects.close(broker);
+        // There is no response, so there is no metadata version (0).
         failed
             .into_iter()
             .for_each(|id| self.on_attempt_failed(id, error, 0, effects));
@@ -210,8 +211,8 @@ impl Producer {
             .is_some();
         let closed = in_state(State::Closed).min_by_key(|&broker| connections[broker].retry_at);
         if let Some(broker) = closed.filter(|_| !is_connecting) {
-            let is_cut_off = connections[broker].retry_at > now && least_loaded.is_none();
-            if is_cut_off && self.settings.rules.rebootstrap && self.metadata != 0 {
+            let no_broker_available = connections[broker].retry_at > now && least_loaded.is_none();
+            if no_broker_available && self.settings.rules.rebootstrap && self.metadata != 0 {
                 self.rebootstrap(now);
             }
             self.reconnect(broker, effects);
@@ -241,6 +242,7 @@ impl Producer {
         self.needs_rebuild = true;
     }
 
+    /// Handles a Metadata response. `metadata` is its version number; a higher one is newer.
     #[cold]
     pub(super) fn on_metadata(&mut self, metadata: u32, effects: &mut impl ProducerEffects) {
         self.refresh.is_in_flight = false;
@@ -249,7 +251,7 @@ impl Producer {
             self.refresh.unchanged_responses = 0;
         } else {
             self.refresh.unchanged_responses += 1;
-            // It repeats the request until every partition with a batch has a leader.
+            // The producer repeats the request until every partition with a batch has a leader.
             self.wants_metadata = self
                 .queues
                 .all

@@ -28,6 +28,7 @@ impl Index {
         self.brokers.resize_with(count, BrokerPartitions::default);
     }
 
+    /// Returns the index entry of a broker.
     pub fn of(&mut self, broker: BrokerId) -> &mut BrokerPartitions {
         &mut self.brokers[broker]
     }
@@ -63,6 +64,7 @@ impl Index {
         self.reassigning.set(partition, new.is_reassigning());
     }
 
+    /// Removes a deleted partition from the indexes. `old` is its last state.
     pub fn forget(&mut self, partition: PartitionIndex, old: &PartitionState) {
         self.update(partition, old, &PartitionState::default());
         self.leaderless.remove(partition);

@@ -222,7 +222,7 @@ impl Mirror {
     }
 
     /// The true lag: records of the source that are not in the target.
-    pub(super) fn truth(&self, high_watermark: Offset) -> Offset {
+    pub(super) fn true_lag(&self, high_watermark: Offset) -> Offset {
         self.missing_below(self.end_of(high_watermark))
     }
 

@@ -39,12 +39,15 @@ pub(super) enum Step {
         error: Option<PersisterError>,
     },
     LockCheck,
+    /// To compute the lag, the group coordinator reads the state summary and the end offset at
+    /// different times. `spec.first_reading` selects their order.
     FirstRead,
     SecondRead {
         read_at: SimTime,
     },
     FailOver,
     MoveLogStart(Offset),
+    /// An administrator sets the group's start offset (AlterShareGroupOffsets).
     Alter(Offset),
     Scripted(ShareStep),
     SampleLag,
@@ -136,6 +139,8 @@ const RELEASE: i8 = 2;
 const REJECT: i8 = 3;
 
 impl ShareGroup {
+    /// Creates the group and schedules its first steps. `watch_interval` is the time between lag
+    /// samples.
     pub(super) fn new(
         spec: &ShareGroupSpec,
         partition: usize,
@@ -234,8 +239,8 @@ impl ShareGroup {
         self.leader.log_start_moved(self.log_start);
     }
 
-    /// The true lag: records that have not been delivered.
-    pub(super) fn truth(&self, end: Offset) -> Offset {
+    /// Returns the number of records below the high watermark `end` that may still be delivered.
+    pub(super) fn true_lag(&self, end: Offset) -> Offset {
         self.leader.undelivered(end)
     }
 
@@ -314,16 +319,17 @@ impl ShareGroup {
     fn apply(&mut self, write: &StateWrite) -> Option<PersisterError> {
         let mut write = write.clone();
         if !self.spec.fencing {
-            let now = self.persisted.summary();
-            (write.leader_epoch, write.state_epoch) = (now.leader_epoch, now.state_epoch);
+            // Without fencing, every write is treated as if it had the current epochs.
+            let current = self.persisted.summary();
+            (write.leader_epoch, write.state_epoch) = (current.leader_epoch, current.state_epoch);
         }
         self.persisted.write(&write).err()
     }
 
     /// Passes the result of a write to the leader, and returns true.
     ///
-    /// If the leader epoch or the state epoch has changed, it only returns false. Write numbers
-    /// restart with either.
+    /// Ignores the result and returns false if the leader epoch or the state epoch has changed.
+    /// Write numbers restart in each epoch, so the number could now identify a different write.
     fn complete_write(&mut self, write: &StateWrite, written: bool) -> bool {
         let is_current = (write.leader_epoch, write.state_epoch) == self.leader.epochs();
         if is_current {
@@ -367,6 +373,7 @@ impl ShareGroup {
             && before_end == end
             && lag > before
         {
+            // A quiet rise: the reported lag grew although no record was appended.
             self.counts.quiet_rises += 1;
             self.counts.quiet_rise_max = self.counts.quiet_rise_max.max(lag - before);
         }
@@ -440,14 +447,14 @@ impl ShareGroup {
         let batches: Vec<AcknowledgeBatch> = (range.first..=range.last)
             .filter(|&offset| !is_every_nth(spec.forget_every, offset))
             .map(|offset| {
-                let id = if is_every_nth(spec.reject_every, offset) {
+                let ack_type = if is_every_nth(spec.reject_every, offset) {
                     REJECT
                 } else if is_every_nth(spec.release_every, offset) && first_delivery {
                     RELEASE
                 } else {
                     ACCEPT
                 };
-                AcknowledgeBatch::all(offset, offset, id)
+                AcknowledgeBatch::all(offset, offset, ack_type)
             })
             .collect();
         // The acknowledgement fails if the lock has expired or the leader has changed.
@@ -482,7 +489,7 @@ impl ShareGroup {
             return;
         };
         let at = SimTime::from_millis(expiry as u64);
-        if self.lock_check_at.is_none_or(|known| at < known) {
+        if self.lock_check_at.is_none_or(|scheduled| at < scheduled) {
             self.lock_check_at = Some(at);
             self.timers.add(at, Step::LockCheck);
         }
